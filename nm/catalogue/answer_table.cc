@@ -14,7 +14,7 @@ constexpr size_t kWaitingMax = 20'000;
 std::optional<int64_t> AnswerTable::greatest(uint64_t client) {
   if (auto known = greatest_.find(client); known != greatest_.end()) return known->second;
   if (greatest_.size() >= kClientsMax) greatest_.clear();
-  auto find = db_->statement("SELECT max(sequence) FROM answers WHERE client = ?1");
+  auto find = db_->statement("SELECT max(sequence) FROM requests WHERE client = ?1");
   find.bind(client);
   auto found = find.step();
   if (!found) note_(found.error());
@@ -31,7 +31,7 @@ std::optional<Bytes> AnswerTable::find(RequestId request) {
   if (!known || static_cast<int64_t>(request.sequence) > *known) return std::nullopt;
   if (auto at = waiting_.find({request.client, request.sequence}); at != waiting_.end())
     return at->second.outcome;
-  auto find = db_->statement("SELECT outcome FROM answers WHERE client = ?1 AND sequence = ?2");
+  auto find = db_->statement("SELECT outcome FROM requests WHERE client = ?1 AND sequence = ?2");
   find.bind(request.client).bind(request.sequence);
   auto found = find.step();
   if (!found) note_(found.error());
@@ -48,10 +48,10 @@ void AnswerTable::put(uint64_t index, RequestId request, int64_t time_us, BytesV
 
 void AnswerTable::write() {
   for (const auto& [request, row] : waiting_) {
-    auto put = db_->statement("INSERT INTO answers VALUES(?1,?2,?3,?4,?5)");
-    put.bind(request.first)
+    auto put = db_->statement("INSERT INTO requests VALUES(?1,?2,?3,?4,?5)");
+    put.bind(row.index)
+        .bind(request.first)
         .bind(request.second)
-        .bind(row.index)
         .bind(static_cast<uint64_t>(row.time_us))
         .bind_blob(row.outcome);
     if (auto done = put.run(); !done) note_(done.error());
@@ -64,7 +64,7 @@ void AnswerTable::prune(int64_t before_us, uint32_t limit) {
   uint64_t last = 0;
   {
     // Time never goes back from one index to the next, so the old ones stand first.
-    auto oldest = db_->statement("SELECT raft_index, time_us FROM answers ORDER BY raft_index LIMIT ?1");
+    auto oldest = db_->statement("SELECT raft_index, time_us FROM requests ORDER BY raft_index LIMIT ?1");
     oldest.bind(uint64_t{limit});
     while (true) {
       auto found = oldest.step();
@@ -74,7 +74,7 @@ void AnswerTable::prune(int64_t before_us, uint32_t limit) {
     }
   }
   if (last == 0) return;
-  auto erase = db_->statement("DELETE FROM answers WHERE raft_index <= ?1");
+  auto erase = db_->statement("DELETE FROM requests WHERE raft_index <= ?1");
   erase.bind(last);
   if (auto done = erase.run(); !done) note_(done.error());
 }

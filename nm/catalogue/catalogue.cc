@@ -188,7 +188,6 @@ void Catalogue::dispatch(const wire::Command& command, Change& change) {
     case C::kDropPair: return drop_pair(command.drop_pair(), change);
     case C::kSetPlace: return set_place(command.set_place(), change);
     case C::kAddEvents: return;
-    case C::kGiveIds: return give_ids(command.give_ids(), change);
     case C::kNoteLease: return note_lease(command.note_lease());
     case C::kNoteStart: return note_start(command.note_start(), change);
     case C::kTogether: return together(command.together(), change);

@@ -64,7 +64,6 @@ class MoveNode;
 class MoveStep;
 class NewHint;
 class LogMark;
-class GiveIds;
 class NoteLease;
 class NoteReads;
 class NoteStart;
@@ -551,16 +550,12 @@ class Catalogue {
   void set_authority(const wire::SetAuthority& command, Change& change);
   void set_server_key(const wire::SetServerKey& command, Change& change);
   void forget_server_key(const std::string& server);
-  // born.cc
-  void give_ids(const wire::GiveIds& command, Change& change);
-  std::optional<Node> bear(const Pair& pair, const wire::AnnounceItem& item, Change& change);
-  void note_answer(const wire::AnnounceItem& item, const Change& change);
   // jobs.cc
   void announced(const wire::Announced& command, Change& change);
   void jobs_done(const wire::JobsDone& command, Change& change);
   bool job_done(ServerId target, const wire::JobDone& item);
   void add_jobs(const wire::AddJobs& command, Change& change);
-  void announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item, Change& change);
+  void announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item, const Change& change);
   void has_tombstone(ServerId target, const wire::AnnounceItem& item);
   // hints.cc
   void set_durability(const wire::SetDurability& command, Change& change);

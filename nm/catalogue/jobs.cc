@@ -99,10 +99,6 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
     return change.refuse(Code::kConflict, fmt::format("{} announced up to {} so far", server->name,
                                                       number(server->announced_lsn)));
   }
-  if (command.has_done()) {
-    Change before{.index = change.index, .now_us = change.now_us, .user = {}};
-    jobs_done(command.done(), before);
-  }
   const ServerId other = pair.other_half(server->id);
   for (const auto& item : command.items()) {
     announce_item(*server, pair, item, change);
@@ -118,18 +114,14 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
 }
 
 void Catalogue::announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item,
-                              Change& change) {
+                              const Change& change) {
   FileId id{item.file_id()};
   Version version = from_wire(item.version());
   auto old = store_->node(id);
-  if (!old && item.has_born()) old = bear(pair, item, change);
   if (!old || old->kind != NodeKind::kFile) return;  // Removed by now: its DELETE job is there.
   if (old->pair != pair.id) return;  // It moved away, with all that counts.
   if (version <= old->announced) return;  // Of a file that has come back: its tombstone, told late.
-  if (item.kind() == wire::CHANGE_DELETE) {
-    note_answer(item, change);
-    return erase_file(*old, version, Lsn{item.lsn()}, {.index = change.index, .now_us = change.now_us, .user = item.user()});
-  }
+  if (item.kind() == wire::CHANGE_DELETE) return erase_file(*old, version, Lsn{item.lsn()}, change);
   store_->erase_lost(id);
   Node node = *old;
   if (node.state == NodeState::kPending || node.state == NodeState::kUndeleting) node.state = NodeState::kLive;

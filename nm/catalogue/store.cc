@@ -137,12 +137,6 @@ const char* const kSteps[] = {
     "CREATE TABLE retired_pairs(name TEXT NOT NULL, servers TEXT NOT NULL, time_us INTEGER NOT NULL);"
     "ALTER TABLE pairs ADD COLUMN retiring INTEGER NOT NULL DEFAULT 0;"
     "ALTER TABLE cluster ADD COLUMN balancing INTEGER NOT NULL DEFAULT 0",
-    // 18: answers of many requests that stand in one entry of the log.
-    "CREATE TABLE answers(client INTEGER NOT NULL, sequence INTEGER NOT NULL, raft_index INTEGER NOT NULL, time_us INTEGER NOT NULL,"
-    "  outcome BLOB NOT NULL, PRIMARY KEY(client, sequence)) WITHOUT ROWID;"
-    "INSERT INTO answers SELECT client, sequence, raft_index, time_us, outcome FROM requests;"
-    "CREATE INDEX answers_by_age ON answers(raft_index, time_us);"
-    "DROP TABLE requests",
 };
 constexpr uint64_t kFormat = 1 + std::size(kSteps);
 

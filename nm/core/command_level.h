@@ -7,6 +7,6 @@
 namespace understudy {
 
 // Rises by one in a release that adds commands, or fields that change what a command does.
-inline constexpr uint32_t kCommandLevel = 3;
+inline constexpr uint32_t kCommandLevel = 1;
 
 }  // namespace understudy

@@ -25,7 +25,7 @@ inline std::string dump(const std::string& path, const std::string& vfs) {
   auto db = SqliteDb::open(path, {.vfs = vfs}).value();
   std::ostringstream out;
   for (auto [table, columns] : {std::pair{"cluster", 11}, {"nodes", 18}, {"servers", 14}, {"retired_stores", 2}, {"pairs", 8},
-                                {"jobs", 13}, {"answers", 5}, {"events", 2}}) {
+                                {"jobs", 13}, {"requests", 5}, {"events", 2}}) {
     auto rows = db->statement(std::string("SELECT * FROM ") + table + " ORDER BY 1, 2");
     while (rows.step().value()) {
       out << table << ":";
