@@ -21,6 +21,7 @@ libuv1-dev            # the outside world
 libsqlite3-dev        # indexes
 libssl-dev            # TLS, SHA-256
 libxxhash-dev         # checksums of records
+libzstd-dev           # compression
 libcli11-dev          # command lines
 libspdlog-dev         # logs
 libfmt-dev            # text

@@ -146,7 +146,7 @@ int run_main(int argc, char** argv) {
   Arguments arguments;
   auto& server = arguments.server;
   auto& flags = arguments.flags;
-  std::string name_nodes;
+  std::string name_nodes, compress = "auto";
   CLI::App app("A storage server of an Understudy store: holds file bytes and serves clients directly.",
                kProgram);
   app.set_version_flag("--version", std::string(kProgram) + " " + kVersion);
@@ -162,6 +162,10 @@ int run_main(int argc, char** argv) {
   app.add_option("--compaction-rate", server.compaction_mib_per_second,
                  "MiB a second that compaction reads at the most; 0: no limit")
       ->transform(as_count())
+      ->capture_default_str();
+  app.add_option("--compress", compress,
+                 "on, off, or auto: contents are compressed on the network, and on the disk unless an older release made the folder")
+      ->transform(CLI::IsMember({"auto", "on", "off"}, CLI::ignore_case))
       ->capture_default_str();
   app.add_option("--reserve", flags.reserve_bytes,
                  "Bytes of the disk kept for deletions when others fill it; 0: none; otherwise a 32nd of the disk, at most 64M")
@@ -235,6 +239,7 @@ int run_main(int argc, char** argv) {
     std::fprintf(stderr, "error: INVALID: --nm names no name node; give HOST:PORT\n");
     return kExitUsage;
   }
+  if (compress != "auto") server.compress = compress == "on";
   flags.data = server.folder;
   server.reserve_bytes = flags.reserve_bytes;
   if (auto checked = check_insecure(flags, {server.listen, server.advertise}); !checked) {

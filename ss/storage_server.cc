@@ -51,6 +51,7 @@ void StorageServer::end(Error error) {
 Task<Status> StorageServer::open() {
   FileStoreOptions store;
   store.folder = options_.folder;
+  store.compress = options_.compress;
   store.compaction_bytes_per_second = options_.compaction_mib_per_second << 20;
   store.segment_size = options_.segment_size;
   store.checkpoint_records = options_.checkpoint_records;
@@ -182,7 +183,8 @@ Task<void> StorageServer::accept_clients() {
 
 Task<void> StorageServer::serve_client(std::unique_ptr<Connection> connection) {
   Peer peer(env_, std::move(connection), client_calls_.get(),
-            {.handled_bytes_max = ServerState::kClientBytesMax, .crowd = &crowd_, .observer = observer_});
+            {.handled_bytes_max = ServerState::kClientBytesMax, .crowd = &crowd_, .observer = observer_,
+             .compresses = options_.compress != false});
   co_await peer.run();
   // What it asked for ends even so: a staged chunk finds its upload.
   co_await peer.join_handlers();

@@ -8,6 +8,7 @@
 
 #include "ss/store/engine.h"
 #include "tests/sim/sim_world.h"
+#include "tests/sim/some_bytes.h"
 
 namespace understudy {
 
@@ -188,13 +189,5 @@ class StoreOnHost {
   sim::SimProcess* process_ = nullptr;
   std::shared_ptr<Opened> opened_;
 };
-
-// Bytes that no two calls repeat by accident.
-inline Bytes some_bytes(uint64_t seed, size_t size) {
-  sim::SimRandom random(seed);
-  Bytes bytes(size, '\0');
-  for (char& c : bytes) c = static_cast<char>(random.next());
-  return bytes;
-}
 
 }  // namespace understudy

@@ -174,7 +174,7 @@ Task<Status> inspect_packed(Env& env, std::string path, Output* out) {
   CO_ASSIGN_OR_RETURN(auto packed, co_await loading);
   const PackedHeader& header = packed->header;
   out->note(fmt::format("what compaction left of a log's positions {} to {}, format {}, of store {}, {}, packed when the log ended at {}",
-                        number(header.base), number(header.end), kPackedFormat, header.store_id, counted(size, "byte"),
+                        number(header.base), number(header.end), header.format(), header.store_id, counted(size, "byte"),
                         number(header.packed_at)));
   LogReader reader(file, path, packed, header.base);
   auto inspecting = inspect_records(&reader, out);

@@ -81,7 +81,7 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
     link->refused = {name_node ? Code::kInvalid : Code::kUnavailable, link->address + ": is no " + (name_node ? "name node" : "storage server") +
                                              " of this cluster, by its certificate"};
   } else {
-    auto peer = std::make_shared<Peer>(env_, *std::move(connection), static_cast<PeerHandler*>(this));
+    auto peer = std::make_shared<Peer>(env_, *std::move(connection), static_cast<PeerHandler*>(this), PeerOptions{.compresses = true});
     link->sessions_over.clear();
     tasks_.spawn(run_peer(link, peer));
     wire::HelloRequest hello;

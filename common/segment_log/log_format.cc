@@ -6,6 +6,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
+#include "common/base/compression.h"
 
 namespace understudy {
 namespace {
@@ -53,7 +54,7 @@ void append_record_header(Bytes& out, RecordHeader header, uint64_t payload_chec
   put_fixed<uint32_t>(out, header.head_size);
   put_fixed<uint32_t>(out, header.body_size);
   put_fixed<uint32_t>(out, header.type);
-  put_fixed<uint32_t>(out, 0);
+  put_fixed<uint32_t>(out, header.full_size);
   put_fixed<uint64_t>(out, number(header.lsn));
   put_fixed<uint64_t>(out, number(header.durable_lsn));
   put_fixed<uint64_t>(out, checksum(BytesView(out).substr(start), payload_checksum));
@@ -78,15 +79,24 @@ bool decode_record_header(BytesView bytes, Lsn lsn, RecordHeader& header) {
   header.head_size = load_fixed<uint32_t>(at);
   header.body_size = load_fixed<uint32_t>(at + 4);
   header.type = load_fixed<uint32_t>(at + 8);
+  header.full_size = load_fixed<uint32_t>(at + 12);
   header.lsn = Lsn{load_fixed<uint64_t>(at + 16)};
   header.durable_lsn = Lsn{load_fixed<uint64_t>(at + 24)};
   header.checksum = load_fixed<uint64_t>(at + kRecordChecksumAt);
-  return header.lsn == lsn && header.durable_lsn <= lsn && header.payload_size() <= kRecordPayloadMax;
+  return header.lsn == lsn && header.durable_lsn <= lsn && header.payload_size() <= kRecordPayloadMax &&
+         header.full_size <= kRecordPayloadMax;
 }
 
 bool record_matches(BytesView header_bytes, const RecordHeader& header, BytesView head, BytesView body) {
   uint64_t payload = payload_checksum(head, checksum(body));
   return header.checksum == checksum(header_bytes.substr(0, kRecordChecksumAt), payload);
+}
+
+std::optional<Bytes> full_body(const RecordHeader& header, Bytes stored) {
+  if (header.full_size == 0) return stored;
+  auto body = decompress(stored, header.full_size);
+  if (body && body->size() != header.full_size) body.reset();
+  return body;
 }
 
 Lsn lsn_in_header(BytesView header) { return Lsn{load_fixed<uint64_t>(header.data() + 16)}; }

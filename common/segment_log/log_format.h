@@ -2,7 +2,7 @@
 //
 //   segment := header record*
 //   header  := magic format reserved store_id base_lsn checksum          64 bytes
-//   record  := head_size body_size type reserved lsn durable_lsn checksum head body padding to 8
+//   record  := head_size body_size type full_size lsn durable_lsn checksum head body padding to 8
 //
 // A position (Lsn) counts headers too: the record at `lsn` stands at lsn - base_lsn
 // in its file, and a segment's base is the end of the one before.
@@ -43,6 +43,7 @@ struct RecordHeader {
   uint32_t head_size = 0;
   uint32_t body_size = 0;
   uint32_t type = 0;
+  uint32_t full_size = 0;  // Not 0, in a packed segment only: the body is compressed, and has so many bytes when it is not.
   Lsn lsn = kNoLsn;
   Lsn durable_lsn = kNoLsn;
   uint64_t checksum = 0;
@@ -67,6 +68,9 @@ bool decode_record_header(BytesView bytes, Lsn lsn, RecordHeader& header);
 // The position that a record's header names, without decoding the rest.
 Lsn lsn_in_header(BytesView header);
 bool record_matches(BytesView header_bytes, const RecordHeader& header, BytesView head, BytesView body);
+
+// The body as it was appended, of a record that matches. Nothing: it is not what its header says.
+std::optional<Bytes> full_body(const RecordHeader& header, Bytes stored);
 
 // A record as it is read back.
 struct LogRecord {

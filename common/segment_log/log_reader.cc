@@ -75,19 +75,22 @@ Task<Result<std::optional<LogRecord>>> LogReader::record_at(uint64_t offset) {
   BytesView head = view(offset + kRecordHeaderSize, header.head_size);
   BytesView body = view(offset + kRecordHeaderSize + header.head_size, header.body_size);
   if (!record_matches(view(offset, kRecordHeaderSize), header, head, body)) co_return std::nullopt;
+  auto full = header.full_size == 0 || packed_ ? full_body(header, Bytes(body)) : std::nullopt;
+  if (!full) co_return std::nullopt;
+  found_end_ = offset + size;
   LogRecord record;
   record.lsn = header.lsn;
   record.durable_lsn = header.durable_lsn;
   record.type = header.type;
   record.head = head;
-  record.body = body;
+  record.body = *std::move(full);
   co_return record;
 }
 
 Task<Result<std::optional<LogRecord>>> LogReader::next_whole() {
   auto record = co_await record_at(offset_);
   if (!record || !*record) co_return record;
-  offset_ += record_size((*record)->head.size() + (*record)->body.size());
+  offset_ = found_end_;
   if (packed_) position_ = (*record)->end();
   co_return record;
 }

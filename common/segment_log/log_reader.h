@@ -63,6 +63,7 @@ class LogReader {
   std::string path_;
   uint64_t base_;
   uint64_t offset_;
+  uint64_t found_end_ = 0;  // In the file, of the last record that record_at() found.
   uint64_t file_size_;
   std::shared_ptr<const PackedTable> packed_;  // Null: a plain segment.
   Lsn position_ = kNoLsn;                      // Of a packed one.

@@ -7,6 +7,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
+#include "common/base/compression.h"
 
 namespace understudy {
 namespace {
@@ -17,7 +18,7 @@ constexpr uint32_t kHeaderChecksumAt = kPackedHeaderSize - 8;
 
 Bytes encode_header(const PackedHeader& header) {
   Bytes out(kPackedMagic);
-  put_fixed<uint32_t>(out, kPackedFormat);
+  put_fixed<uint32_t>(out, header.format());
   put_fixed<uint32_t>(out, 0);
   out += header.store_id;
   out.append(kStoreIdSize - header.store_id.size(), '\0');
@@ -25,7 +26,7 @@ Bytes encode_header(const PackedHeader& header) {
   put_fixed<uint64_t>(out, number(header.end));
   put_fixed<uint64_t>(out, number(header.packed_at));
   put_fixed<uint64_t>(out, header.table_at);
-  out.append(kHeaderChecksumAt - out.size(), '\0');
+  put_fixed<uint64_t>(out, header.saved_bytes);
   put_fixed<uint64_t>(out, checksum(out));
   CHECK(out.size() == kPackedHeaderSize);
   return out;
@@ -40,8 +41,9 @@ Result<PackedHeader> decode_packed_header(BytesView bytes) {
   if (load_fixed<uint64_t>(bytes.data() + kHeaderChecksumAt) != checksum(bytes.substr(0, kHeaderChecksumAt))) {
     return fail(Code::kCorrupt, "a damaged header");
   }
-  if (uint32_t format = load_fixed<uint32_t>(bytes.data() + 8); format != kPackedFormat) {
-    return fail(Code::kInvalid, fmt::format("packed segment format {}; this program knows {}", format, kPackedFormat));
+  const auto format = load_fixed<uint32_t>(bytes.data() + 8);
+  if (format != kPackedFormat && format != kCompressedFormat) {
+    return fail(Code::kInvalid, fmt::format("packed segment format {}; this program knows {}", format, kCompressedFormat));
   }
   PackedHeader header;
   header.store_id = bytes.substr(16, kStoreIdSize);
@@ -51,6 +53,8 @@ Result<PackedHeader> decode_packed_header(BytesView bytes) {
   header.end = Lsn{load_fixed<uint64_t>(at + 8)};
   header.packed_at = Lsn{load_fixed<uint64_t>(at + 16)};
   header.table_at = load_fixed<uint64_t>(at + 24);
+  header.compressed = format == kCompressedFormat;
+  header.saved_bytes = load_fixed<uint64_t>(at + 32);
   return header;
 }
 
@@ -97,10 +101,44 @@ Task<Result<std::shared_ptr<const PackedTable>>> load_packed(std::shared_ptr<Fil
   co_return std::shared_ptr<const PackedTable>(std::move(table));
 }
 
+PackedWriter::PackedWriter(Env& env, std::shared_ptr<File> file, PackedHeader header)
+    : env_(env), file_(std::move(file)), header_(std::move(header)) {
+  header_.saved_bytes = 0;
+}
+
 Task<Status> PackedWriter::add(LogRecord record) {
-  const uint64_t size = record_size(record.head.size() + record.body.size());
   if (record.lsn < position_) co_return fail(Code::kInternal, "a record would not be found behind one that grew");
   position_ = record.end();
+  added_bytes_ += record_size(record.head.size() + record.body.size());
+  added_.push_back({std::move(record)});
+  if (added_bytes_ < kWriteSize) co_return Status{};
+  co_await place_added();
+  co_return co_await flush();
+}
+
+// The original goes when the segment is whole, so the way back is tried first.
+void PackedWriter::Added::compress() {
+  auto shorter = understudy::compress(record.body, Effort::kThorough);
+  if (!shorter || decompress(*shorter, record.body.size()) != record.body) return;
+  full_size = static_cast<uint32_t>(record.body.size());
+  record.body = *std::move(shorter);
+}
+
+Task<void> PackedWriter::place_added() {
+  // Shared with the worker, so that packing may be cancelled.
+  auto added = std::make_shared<std::vector<Added>>(std::exchange(added_, {}));
+  added_bytes_ = 0;
+  if (header_.compressed && !added->empty()) {
+    auto compressed = env_.workers.run([added] { std::ranges::for_each(*added, &Added::compress); });
+    co_await compressed;
+  }
+  for (const Added& one : *added) place(one);
+}
+
+void PackedWriter::place(const Added& added) {
+  const LogRecord& record = added.record;
+  const uint64_t size = record_size(record.head.size() + record.body.size());
+  if (added.full_size != 0) header_.saved_bytes += added.full_size - record.body.size();
   const uint64_t size_so_far = this->size();
   const bool large = size > kBlockSize;
   if (large || marked_behind_large_ || size_so_far - marks_.back().offset >= kBlockSize) {
@@ -111,6 +149,7 @@ Task<Status> PackedWriter::add(LogRecord record) {
   header.head_size = static_cast<uint32_t>(record.head.size());
   header.body_size = static_cast<uint32_t>(record.body.size());
   header.type = record.type;
+  header.full_size = added.full_size;
   header.lsn = record.lsn;
   header.durable_lsn = record.durable_lsn;
   const size_t start = pending_.size();
@@ -118,11 +157,10 @@ Task<Status> PackedWriter::add(LogRecord record) {
   pending_ += record.head;
   pending_ += record.body;
   pending_.resize(start + size, '\0');
-  if (pending_.size() >= kWriteSize) co_return co_await flush();
-  co_return Status{};
 }
 
 Task<Status> PackedWriter::add_damaged(Bytes bytes) {
+  co_await place_added();
   pending_ += bytes;
   marked_behind_large_ = true;
   if (pending_.size() >= kWriteSize) co_return co_await flush();
@@ -139,6 +177,7 @@ Task<Status> PackedWriter::flush() {
 }
 
 Task<Status> PackedWriter::finish() {
+  co_await place_added();
   header_.table_at = offset_ + pending_.size();
   Bytes table;
   for (const auto& mark : marks_) {

@@ -2,13 +2,16 @@
 // as one file, written once. docs/disk.md has the grammar.
 //
 //   packed := header record* table
-//   header := magic format reserved store_id base_lsn end_lsn packed_at table_at checksum    96 bytes
+//   header := magic format reserved store_id base_lsn end_lsn packed_at table_at saved checksum    96 bytes
 //   table  := (lsn offset)* checksum
 //
 // A record keeps its position (Lsn) although others around it went, so nothing that
 // names a position changes. Its bytes are those of a plain segment's record; it may
 // have lost part of its payload, never its position. Records stand in order of
 // position; the table says where about every sixteenth KiB of them stands.
+//
+// In format 2 bodies are compressed where that pays. Positions go on counting their full size, and readers get
+// them as they were appended.
 //
 // It stands for the positions [base_lsn, end_lsn), under a name that says so, and was
 // synced before it got that name: so there is no torn tail, and whatever in it does not
@@ -28,6 +31,7 @@ namespace understudy {
 
 inline constexpr std::string_view kPackedMagic = "USEGPAK\n";
 inline constexpr uint32_t kPackedFormat = 1;
+inline constexpr uint32_t kCompressedFormat = 2;
 inline constexpr uint32_t kPackedHeaderSize = 96;
 inline constexpr uint64_t kPackedTableSizeMax = 256 << 20;
 
@@ -37,6 +41,10 @@ struct PackedHeader {
   Lsn end = kNoLsn;
   Lsn packed_at = kNoLsn;
   uint64_t table_at = 0;
+  bool compressed = false;
+  uint64_t saved_bytes = 0;  // By that.
+
+  uint32_t format() const { return compressed ? kCompressedFormat : kPackedFormat; }
 };
 
 struct PackedTable {
@@ -68,8 +76,7 @@ Task<Result<std::shared_ptr<const PackedTable>>> load_packed(std::shared_ptr<Fil
 // Builds the file front to back. Only finish() makes it one.
 class PackedWriter {
  public:
-  PackedWriter(std::shared_ptr<File> file, PackedHeader header)
-      : file_(std::move(file)), header_(std::move(header)) {}
+  PackedWriter(Env& env, std::shared_ptr<File> file, PackedHeader header);
 
   // In order of position. INTERNAL: the one before takes more than its place.
   Task<Status> add(LogRecord record);
@@ -77,16 +84,27 @@ class PackedWriter {
   Task<Status> add_damaged(Bytes bytes);
   // Everything is durable when it returns.
   Task<Status> finish();
+  // Once it is finished.
   uint64_t size() const { return offset_ + pending_.size(); }
 
  private:
+  struct Added {
+    LogRecord record;
+    uint32_t full_size = 0;  // As in RecordHeader.
+    void compress();
+  };
+  Task<void> place_added();
+  void place(const Added& added);
   Task<Status> flush();
 
+  Env& env_;
   std::shared_ptr<File> file_;
   PackedHeader header_;
   std::vector<PackedTable::Mark> marks_;
   uint64_t offset_ = kPackedHeaderSize;
   Bytes pending_;  // Stands at offset_.
+  std::vector<Added> added_;  // Behind it; a worker compresses many at a time.
+  uint64_t added_bytes_ = 0;
   bool marked_behind_large_ = true;
   Lsn position_ = kNoLsn;  // No record stands before it any more.
 };

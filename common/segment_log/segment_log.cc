@@ -57,12 +57,16 @@ namespace {
 struct Checking {
   Bytes bytes;
   RecordHeader header;
-  bool good = false;
+  Bytes head;
+  std::optional<Bytes> body;  // Of a good one.
 
   void run() {
     BytesView payload = BytesView(bytes).substr(kRecordHeaderSize);
-    good = record_matches(bytes, header, payload.substr(0, header.head_size),
-                          payload.substr(header.head_size, header.body_size));
+    head = payload.substr(0, header.head_size);
+    if (!record_matches(bytes, header, head, payload.substr(header.head_size, header.body_size))) return;
+    bytes.resize(kRecordHeaderSize + header.payload_size());
+    bytes.erase(0, kRecordHeaderSize + header.head_size);
+    body = full_body(header, std::move(bytes));
   }
 };
 
@@ -113,6 +117,8 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   } else {
     CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
     CO_ASSIGN_OR_RETURN(offset, co_await offset_in_packed(segment, lsn));
+    // The caller knows its full size only.
+    size_hint = static_cast<uint32_t>(std::min<uint64_t>(size_hint, segment.packed->block_of(lsn)->end - offset));
     file = std::move(segment.file);
     path = std::move(segment.path);
   }
@@ -132,20 +138,15 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
     checking->bytes += more;
   }
   if (checking->bytes.size() >= size) {
-    if (header.payload_size() >= kOffloadSize) {
+    if (header.payload_size() + header.full_size >= kOffloadSize) {
       auto checked = env_.workers.run([checking] { checking->run(); });
       co_await checked;
     } else {
       checking->run();
     }
   }
-  if (!checking->good) co_return damaged(path, offset, "a damaged record");
-  LogRecord record{lsn, header.durable_lsn, header.type, {}, {}};
-  record.head = checking->bytes.substr(kRecordHeaderSize, header.head_size);
-  record.body = std::move(checking->bytes);
-  record.body.resize(size);
-  record.body.erase(0, kRecordHeaderSize + header.head_size);
-  co_return record;
+  if (!checking->body) co_return damaged(path, offset, "a damaged record");
+  co_return LogRecord{lsn, header.durable_lsn, header.type, std::move(checking->head), *std::move(checking->body)};
 }
 
 Task<Result<std::unique_ptr<LogReader>>> SegmentLog::open_segment(Lsn base, Lsn from, Lsn upto) {
@@ -230,7 +231,7 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
   CO_ASSIGN_OR_RETURN(auto file, files_->create_packing());
   // Of a plain one nothing was ever taken out.
   const Lsn end = *files_->end_of(base);
-  PackedWriter writer(file, segment.packed ? segment.packed->header : PackedHeader{options_.store_id, base, end, kNoLsn, 0});
+  PackedWriter writer(env_, file, segment.packed ? segment.packed->header : PackedHeader{options_.store_id, base, end, kNoLsn, 0});
   std::optional<LogReader> whole;
   if (segment.packed) {
     whole.emplace(segment.file, segment.path, segment.packed, base);
@@ -339,24 +340,35 @@ Result<uint64_t> SegmentLog::stored_bytes() const {
   return bytes;
 }
 
-Task<Result<Lsn>> SegmentLog::packed_at(Lsn lsn) {
+Task<Result<PackedHeader>> SegmentLog::packed_header(Lsn lsn) {
   const Lsn base = files_->containing(lsn);
-  if (!files_->is_packed(base)) co_return kNoLsn;
+  if (!files_->is_packed(base)) co_return PackedHeader{};
   // Its header alone: of a large log it is asked of thousands, whose tables nobody needs.
   if (auto opened = env_.disk.open(files_->path(base), OpenMode::kRead)) {
     const std::unique_ptr<File> file = *std::move(opened);
     auto read = file->read(0, kPackedHeaderSize);
     auto bytes = co_await read;
     auto header = bytes ? decode_packed_header(*bytes) : std::unexpected(bytes.error());
-    if (header) co_return header->packed_at;
+    if (header) co_return header;
   }
   CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
-  co_return segment.packed->header.packed_at;
+  co_return segment.packed ? segment.packed->header : PackedHeader{};
+}
+
+Task<Result<std::vector<Bytes>>> SegmentLog::sample(Lsn base, uint32_t pieces, uint32_t piece_size) {
+  CO_ASSIGN_OR_RETURN(const std::unique_ptr<File> file, env_.disk.open(files_->path(base), OpenMode::kRead));
+  CO_ASSIGN_OR_RETURN(const uint64_t size, file->size());
+  std::vector<Bytes> sample;
+  for (uint64_t at = 0; at < size; at += std::max<uint64_t>(size / pieces + 1, piece_size)) {
+    auto read = file->read(at, piece_size);
+    CO_ASSIGN_OR_RETURN(sample.emplace_back(), co_await read);
+  }
+  co_return sample;
 }
 
 Task<Result<uint64_t>> SegmentLog::write_packed(Lsn base, Lsn end, PackOptions options) {
   CO_ASSIGN_OR_RETURN(auto file, files_->create_packing());
-  PackedWriter writer(file, {options_.store_id, base, end, durable_end(), 0});
+  PackedWriter writer(env_, file, {options_.store_id, base, end, durable_end(), 0, options.compress});
   const Instant began = env_.clock.now();
   Turns turns(env_, kRecordsInTurn);
   uint64_t bytes = 0;
@@ -470,7 +482,7 @@ Task<Status> describe_segment(Env& env, std::string path,
   if (path.ends_with(".pack")) {
     CO_ASSIGN_OR_RETURN(auto packed, co_await load_packed(file, path));
     const auto& header = packed->header;
-    print(fmt::format("packed segment format {} store {} positions {} to {} packed at {} file size {}", kPackedFormat,
+    print(fmt::format("packed segment format {} store {} positions {} to {} packed at {} file size {}", header.format(),
                       header.store_id, number(header.base), number(header.end), number(header.packed_at), size));
     LogReader records(file, path, packed, header.base);
     auto described = describe_records(&records, std::move(describe), std::move(print));

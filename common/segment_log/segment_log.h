@@ -50,6 +50,7 @@ struct PackOptions {
   // error ends the packing and leaves all as it was.
   std::function<Result<bool>(LogRecord& record)> stays;
   uint64_t bytes_per_second = 0;  // Read; 0: no limit.
+  bool compress = false;          // Bodies, where it pays.
 };
 
 class SegmentLog {
@@ -97,8 +98,10 @@ class SegmentLog {
   // point. Readers are not disturbed. Returns the bytes that it takes now. NO_SPACE,
   // CORRUPT and the like change nothing.
   Task<Result<uint64_t>> pack(Lsn base, Lsn end, PackOptions options);
-  // The durable end when it was decided what stays of what stands at `lsn`; kNoLsn: never.
-  Task<Result<Lsn>> packed_at(Lsn lsn);
+  // Of the segment in which `lsn` stands; of a plain one an empty one, which was packed at kNoLsn.
+  Task<Result<PackedHeader>> packed_header(Lsn lsn);
+  // So many pieces from all over a segment's file, as they stand there.
+  Task<Result<std::vector<Bytes>>> sample(Lsn base, uint32_t pieces, uint32_t piece_size);
   // The next append begins another segment.
   void close_last_segment() { writer_.close_segment(); }
   // Bytes of all segment files.

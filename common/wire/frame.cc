@@ -32,7 +32,7 @@ void FrameWriter::add(Frame frame) {
   store_fixed<uint32_t>(header + 8, static_cast<uint32_t>(frame.body.size()));
   store_fixed<uint16_t>(header + 12, frame.type);
   store_fixed<uint8_t>(header + 14, static_cast<uint8_t>(frame.kind));
-  store_fixed<uint8_t>(header + 15, 0);
+  store_fixed<uint8_t>(header + 15, frame.compressed);
   store_fixed<uint64_t>(header + 16, frame.request_id);
   store_fixed<uint64_t>(header + kChecksumAt, frame_checksum({header, kFrameHeaderSize}, frame.message));
   size_bytes_ += kFrameHeaderSize + frame.message.size() + frame.body.size();
@@ -87,7 +87,7 @@ Status FrameDecoder::read_header() {
   frame_ = Frame();
   frame_.type = load_fixed<uint16_t>(at + 12);
   auto kind = load_fixed<uint8_t>(at + 14);
-  auto zero = load_fixed<uint8_t>(at + 15);
+  frame_.compressed = load_fixed<uint8_t>(at + 15);
   frame_.kind = static_cast<FrameKind>(kind);
   frame_.request_id = load_fixed<uint64_t>(at + 16);
   if (message_size_ > limits_.message_size_max) {
@@ -98,7 +98,7 @@ Status FrameDecoder::read_header() {
     return fail(Code::kInvalid, fmt::format("a frame announces a body of {} bytes, {} are allowed", body_size_,
                                             limits_.body_size_max));
   }
-  if (kind < 1 || kind > 4 || zero != 0) return fail(Code::kInvalid, fmt::format("a frame of unknown kind {}", kind));
+  if (kind < 1 || kind > 4 || (frame_.compressed & ~parts_compressed_) != 0) return fail(Code::kInvalid, fmt::format("a frame of unknown kind {}", kind));
   return {};
 }
 

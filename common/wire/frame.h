@@ -6,7 +6,7 @@
 //        8     4  body size
 //       12     2  type (wire::MessageType)
 //       14     1  kind (FrameKind)
-//       15     1  zero
+//       15     1  which parts are compressed (frame_compression.h)
 //       16     8  request id
 //       24     8  checksum of the message, seeded with that of the 24 bytes before
 //       32        the message (protobuf; of an error: one byte code, then text), then the body
@@ -36,12 +36,16 @@ struct FrameLimits {
 inline constexpr FrameLimits kHelloLimits{4 << 10, 0};
 inline constexpr FrameLimits kFrameLimits{16 << 20, (1 << 20) + (64 << 10)};
 
+inline constexpr uint8_t kMessageCompressed = 1;
+inline constexpr uint8_t kBodyCompressed = 2;
+
 struct Frame {
   FrameKind kind = FrameKind::kRequest;
   uint16_t type = 0;
   uint64_t request_id = 0;
   Bytes message;
   Bytes body;
+  uint8_t compressed = 0;
 };
 
 // Collects frames as pieces for one Connection::write. Small parts are joined, large
@@ -68,6 +72,8 @@ class FrameDecoder {
  public:
   explicit FrameDecoder(FrameLimits limits) : limits_(limits) {}
   void set_limits(FrameLimits limits) { limits_ = limits; }
+  // Such frames come out as they came.
+  void take_compressed() { parts_compressed_ = kMessageCompressed | kBodyCompressed; }
 
   // Only once next() gave nothing.
   void feed(Bytes bytes);
@@ -87,6 +93,7 @@ class FrameDecoder {
   Status read_header();
 
   FrameLimits limits_;
+  uint8_t parts_compressed_ = 0;  // Those that may be.
   State state_ = State::kHeader;
   Bytes input_;
   size_t at_ = 0;  // In input_.

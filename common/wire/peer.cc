@@ -3,6 +3,8 @@
 #include <fmt/format.h>
 
 #include "common/base/log.h"
+#include "common/env/env_util.h"
+#include "common/wire/frame_compression.h"
 #include "common/wire/peer_crowd.h"
 
 namespace understudy {
@@ -31,6 +33,7 @@ Peer::Peer(Env& env, std::unique_ptr<Connection> connection, PeerHandler* handle
       handled_(env.executor),
       handlers_(env.executor),
       writer_(env.executor) {
+  if (is_loopback(address_)) options_.compresses = false;
   writer_.spawn(write_loop());
   if (!options_.crowd) return;
   options_.crowd->joined(this);
@@ -129,6 +132,8 @@ void Peer::notify(uint16_t type, Bytes message, Bytes body) {
 
 void Peer::send(Frame frame) {
   if (closed_) return;
+  if (options_.compresses && frame.type == kHelloType && frame.kind != FrameKind::kError) offer_compression(frame.message);
+  if (compressing_) compress_frame(frame);
   outgoing_.add(std::move(frame));
   to_write_.notify_all();
 }
@@ -220,6 +225,7 @@ Task<Status> Peer::take_frames() {
     if (!greeted_) {
       CO_RETURN_IF_ERROR(co_await greet(*std::move(frame)));
     } else if (frame->kind == FrameKind::kResponse || frame->kind == FrameKind::kError) {
+      CO_RETURN_IF_ERROR(decompress_frame(*frame, options_.limits));
       answered(*std::move(frame));
     } else {
       while (full() && !closed_) {
@@ -228,6 +234,8 @@ Task<Status> Peer::take_frames() {
       }
       if (options_.crowd && options_.crowd->full()) co_await options_.crowd->room(this);
       if (options_.crowd && options_.crowd->takes_no_more()) continue;
+      // Only now: while it waited for room it took no more than was sent.
+      CO_RETURN_IF_ERROR(decompress_frame(*frame, options_.limits));
       if (!closed_) handlers_.spawn(serve(*std::move(frame)));
     }
   }
@@ -250,6 +258,7 @@ Task<Status> Peer::greet(Frame frame) {
   bool ours = frame.kind != FrameKind::kRequest;
   if (ours && !calls_.contains(frame.request_id)) co_return fail(Code::kInvalid, "an answer to nothing before the Hello");
   uint64_t id = frame.request_id;
+  const bool both_compress = options_.compresses && offers_compression(frame.message);
   if (ours) {
     greeted_ = frame.kind == FrameKind::kResponse;
     answered(std::move(frame));
@@ -260,6 +269,8 @@ Task<Status> Peer::greet(Frame frame) {
   }
   if (greeted_) {
     decoder_.set_limits(options_.limits);
+    compressing_ = both_compress;
+    if (options_.compresses) decoder_.take_compressed();
     if (frame_timer_) env_.clock.cancel(*frame_timer_);
     frame_timer_.reset();
   }

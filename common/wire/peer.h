@@ -63,6 +63,7 @@ struct PeerOptions {
   bool hello = true;
   PeerCrowd* crowd = nullptr;  // Of a connection that a server accepted.
   RequestObserver* observer = nullptr;  // Outlives it.
+  bool compresses = false;  // Contents, if the other end does too and is not reached over loopback.
 };
 
 class Peer {
@@ -139,6 +140,7 @@ class Peer {
   FrameWriter outgoing_;
   bool writing_ = false;
   bool greeted_;
+  bool compressing_ = false;  // Both ends have offered it.
   bool closed_ = false;
   std::optional<Error> lost_;  // Why, where that is known.
   uint64_t next_request_ = 1;

@@ -25,7 +25,7 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   for (size_t i = 0; i < segments.size(); ++i) {
     const SegmentFacts& segment = segments[i];
     const uint64_t dead = std::min(segment.bytes, segment.dead_bytes);
-    if (dead < std::min(kWorthwhile, facts.segment_size / 4) || dead < segment.bytes / (scarce ? 8 : 2) || segment.live() > room) continue;
+    if (segment.in_full(dead) < std::min(kWorthwhile, facts.segment_size / 4) || dead < segment.bytes / (scarce ? 8 : 2) || segment.live() > room) continue;
     // The most given back for what is copied.
     auto better = [](const SegmentFacts& a, const SegmentFacts& b) {
       return std::pair(a.live(), b.dead_bytes) < std::pair(b.live(), a.dead_bytes);
@@ -35,18 +35,22 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   if (!best) {
     // Neighbours that are small together: one file less.
     for (size_t i = 0; i + 1 < segments.size(); ++i) {
-      const uint64_t both = segments[i].live() + segments[i + 1].live();
+      const uint64_t both = segments[i].live_in_full() + segments[i + 1].live_in_full();
       if (adjoin(i) && both <= facts.segment_size / 4 && both <= room) return SegmentRun{segments[i].base, segments[i + 1].end};
     }
     return std::nullopt;
   }
   size_t first = *best, last = *best;
-  uint64_t live = segments[*best].live();
+  uint64_t live = segments[*best].live_in_full();
   const uint64_t most = std::min(facts.segment_size, room);
-  auto small = [&](size_t i) { return segments[i].live() <= facts.segment_size / 4 && live + segments[i].live() <= most; };
-  while (first > 0 && adjoin(first - 1) && small(first - 1)) live += segments[--first].live();
-  while (last + 1 < segments.size() && adjoin(last) && small(last + 1)) live += segments[++last].live();
+  auto small = [&](size_t i) { return segments[i].live_in_full() <= facts.segment_size / 4 && live + segments[i].live_in_full() <= most; };
+  while (first > 0 && adjoin(first - 1) && small(first - 1)) live += segments[--first].live_in_full();
+  while (last + 1 < segments.size() && adjoin(last) && small(last + 1)) live += segments[++last].live_in_full();
   return SegmentRun{segments[first].base, segments[last].end};
+}
+
+bool has_room_to_spare(const CompactionFacts& facts, const SegmentFacts& segment) {
+  return facts.free_bytes >= segment.bytes + 2 * kScarce;
 }
 
 uint64_t reclaimable_bytes(const std::vector<SegmentFacts>& segments) {

@@ -18,8 +18,13 @@ struct SegmentFacts {
   Lsn end{};
   uint64_t bytes = 0;       // On the disk.
   uint64_t dead_bytes = 0;  // Of these, about.
+  bool compressed = false;
+  uint64_t saved_bytes = 0;  // By that.
 
   uint64_t live() const { return bytes - std::min(bytes, dead_bytes); }
+  // What packing it has to work through: a segment that is small only by compression is no small one.
+  uint64_t in_full(uint64_t some) const { return saved_bytes == 0 ? some : some * (bytes + saved_bytes) / bytes; }
+  uint64_t live_in_full() const { return in_full(live()); }
 };
 
 struct CompactionFacts {
@@ -40,6 +45,9 @@ inline constexpr uint64_t kPackingLeavesFree = 2 << 20;
 
 // Nothing: none is worth it, or the copy of none has room.
 std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts);
+
+// Whether a copy that nobody needs leaves enough of the disk to those who write.
+bool has_room_to_spare(const CompactionFacts& facts, const SegmentFacts& segment);
 
 // What packing would give back.
 uint64_t reclaimable_bytes(const std::vector<SegmentFacts>& segments);

@@ -113,7 +113,7 @@ Task<Status> DirectLink::connect(wire::Endpoint other) {
   if (!identity.may_be(PeerIdentity::Role::kStorageServer, other.server()) || !identity.has_one_of(other.keys())) {
     co_return fail(Code::kUnavailable, "another server answers there");
   }
-  auto peer = std::make_shared<Peer>(state_->env, std::move(connection), nullptr, PeerOptions{.observer = state_->observer});
+  auto peer = std::make_shared<Peer>(state_->env, std::move(connection), nullptr, PeerOptions{.observer = state_->observer, .compresses = state_->options.compress != false});
   tasks_.spawn(run(peer));
   wire::HelloRequest hello;
   hello.set_protocol_version(kProtocolVersion);

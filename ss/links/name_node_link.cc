@@ -126,7 +126,7 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
     co_return fail(Code::kUnavailable, address + ": is no name node of this cluster, by its certificate; check --nm");
   }
   peer_ = std::make_unique<Peer>(state_->env, std::move(connection), this,
-                                 PeerOptions{.handled_bytes_max = ServerState::kNameNodeBytesMax, .observer = state_->observer});
+                                 PeerOptions{.handled_bytes_max = ServerState::kNameNodeBytesMax, .observer = state_->observer, .compresses = state_->options.compress != false});
   connected.tasks.spawn(peer_->run());
   auto greeted = co_await call<wire::HelloReply>(peer_.get(), wire::HELLO, hello, kNameNodeTimeout);
   if (!greeted) co_return std::unexpected(for_now(greeted.error()));

@@ -39,6 +39,7 @@ struct StorageServerOptions {
   Address listen = "127.0.0.1:0";
   Address advertise;                     // Empty: what listen came to.
   size_t clients_max = 8000;             // Connections at once.
+  std::optional<bool> compress;                    // Not set: on the network, and on the disk as FileStoreOptions says.
   uint64_t compaction_mib_per_second = 32;         // 0: no limit.
   uint64_t segment_size = 0;                       // As in FileStoreOptions, and the next one.
   uint64_t checkpoint_records = 10'000;

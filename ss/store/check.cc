@@ -13,6 +13,7 @@
 #include "common/segment_log/packed_recovery.h"
 #include "ss/index/index_db.h"
 #include "ss/store/stored_version.h"
+#include "ss/store/folder.h"
 
 namespace understudy {
 namespace {
@@ -59,16 +60,12 @@ struct Checking {
 };
 
 Task<Status> Checking::identify() {
-  auto content = co_await read_small_file(env, folder + "/store", 4096);
-  if (!content && content.error().code == Code::kNotFound) {
+  auto label = co_await read_store_label(env, folder);
+  if (!label && label.error().code == Code::kNotFound) {
     co_return fail(Code::kInvalid, folder + ": has no file 'store': not a storage server's folder");
   }
-  if (!content) co_return std::unexpected(content.error());
-  constexpr std::string_view kStoreFormat = "understudy store, format 1\n";
-  if (!content->starts_with(kStoreFormat) || content->size() != kStoreFormat.size() + kStoreIdSize + 1) {
-    co_return fail(Code::kInvalid, folder + "/store: made by another program, or in a format that this one does not know");
-  }
-  store_id = content->substr(kStoreFormat.size(), kStoreIdSize);
+  if (!label) co_return std::unexpected(label.error());
+  store_id = label->store_id;
   co_return Status{};
 }
 

@@ -4,6 +4,7 @@
 
 #include "common/base/log.h"
 #include "common/env/aside.h"
+#include "ss/store/compressible.h"
 
 namespace understudy {
 namespace {
@@ -43,13 +44,17 @@ Status strip(LogRecord& record) {
 }  // namespace
 
 Task<Result<std::vector<SegmentFacts>>> Compactor::segment_facts() {
+  CO_RETURN_IF_ERROR(co_await note_packings());
   const Instant began = env_.clock.now();
   CO_ASSIGN_OR_RETURN(auto closed, core_.log().closed_segments());
   std::vector<SegmentFacts> facts;
   Turns turns(env_, kSegmentsInTurn);
   for (const auto& segment : closed) {
     CO_ASSIGN_OR_RETURN(uint64_t dead, core_.index().dead_bytes(segment.base, segment.end));
-    facts.push_back({segment.base, segment.end, segment.bytes, dead});
+    const PackedHeader& packing = packings_[segment.base];
+    // The index counts contents by their full size.
+    if (packing.saved_bytes != 0) dead = dead * segment.bytes / (segment.bytes + packing.saved_bytes);
+    facts.push_back({segment.base, segment.end, segment.bytes, dead, packing.compressed, packing.saved_bytes});
     if (turns.is_over()) {
       auto turn = turns.others();
       co_await turn;
@@ -116,6 +121,9 @@ Task<Status> Compactor::compact_one() {
     if (const uint64_t held = core_.reserve().held_bytes()) facts.free_bytes += held / 2 + kPackingLeavesFree;
     facts.total_bytes = space.total_bytes;
     auto run = choose_compaction(facts);
+    if (!run) {
+      CO_ASSIGN_OR_RETURN(run, co_await next_compressible(&core_, facts));
+    }
     if (!run) co_return Status{};
     // What is taken out may have been all that told of a change: no start may need to replay it.
     if (run->end > core_.index().synced()) {
@@ -153,8 +161,11 @@ Task<Status> Compactor::compact_one() {
 
 Task<Status> Compactor::compact_run(SegmentRun run, uint64_t bytes_before, uint64_t bytes_per_second) {
   CO_RETURN_IF_ERROR(co_await note_packings());
-  packings_.erase(packings_.lower_bound(run.base), packings_.lower_bound(run.end));
+  const auto first = packings_.lower_bound(run.base), behind = packings_.lower_bound(run.end);
   PackOptions options;
+  // What is compressed stays so: packing must never need more room than it gives back.
+  options.compress = core_.compresses() || std::any_of(first, behind, [](const auto& one) { return one.second.compressed; });
+  packings_.erase(first, behind);
   options.bytes_per_second = bytes_per_second;
   options.stays = [this, run](LogRecord& record) { return stays(record, run); };
   CO_ASSIGN_OR_RETURN(uint64_t bytes, co_await core_.log().pack(run.base, run.end, std::move(options)));
@@ -168,16 +179,16 @@ Task<Status> Compactor::compact_run(SegmentRun run, uint64_t bytes_before, uint6
 // When each packed segment was packed, for stays(), which cannot wait. Each is asked once: those that are packed anew
 // are forgotten by compact_run().
 Task<Status> Compactor::note_packings() {
-  std::map<Lsn, Lsn> packings;
+  std::map<Lsn, PackedHeader> packings;
   CO_ASSIGN_OR_RETURN(auto closed, core_.log().closed_segments());
   Turns turns(env_, kSegmentsInTurn);
   for (const auto& segment : closed) {
     auto known = packings_.find(segment.base);
-    Lsn at = segment.packed && known != packings_.end() ? known->second : kNoLsn;
-    if (segment.packed && at == kNoLsn) {
-      CO_ASSIGN_OR_RETURN(at, co_await core_.log().packed_at(segment.base));
+    PackedHeader packing = segment.packed && known != packings_.end() ? known->second : PackedHeader{};
+    if (segment.packed && packing.end != segment.end) {
+      CO_ASSIGN_OR_RETURN(packing, co_await core_.log().packed_header(segment.base));
     }
-    packings[segment.base] = at;
+    packings[segment.base] = std::move(packing);
     if (turns.is_over()) {
       auto turn = turns.others();
       co_await turn;
@@ -191,15 +202,15 @@ Task<Status> Compactor::note_packings() {
 bool Compactor::packed_since(Lsn lsn, Lsn trimmed_at, SegmentRun run) const {
   if (lsn >= run.base && lsn < run.end) return true;
   auto above = packings_.upper_bound(lsn);
-  return above != packings_.begin() && std::prev(above)->second > trimmed_at;
+  return above != packings_.begin() && std::prev(above)->second.packed_at > trimmed_at;
 }
 
 // Whether all that stands up to `upto`, wherever that is, was packed since `forgotten_at`, or is just being packed.
 bool Compactor::all_packed_since(Lsn upto, Lsn forgotten_at, SegmentRun run) const {
-  for (const auto& [base, packed_at] : packings_) {
+  for (const auto& [base, packing] : packings_) {
     if (base > upto) return true;
     if (base >= run.base && base < run.end) continue;
-    if (packed_at <= forgotten_at) return false;
+    if (packing.packed_at <= forgotten_at) return false;
   }
   return true;
 }

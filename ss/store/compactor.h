@@ -36,7 +36,7 @@ class Compactor {
 
   StoreCore& core_;
   Env& env_;
-  std::map<Lsn, Lsn> packings_;        // When each closed segment was packed.
+  std::map<Lsn, PackedHeader> packings_;  // When and how each closed segment was packed.
   std::map<Lsn, Instant> left_alone_;  // Segments that are damaged, and until when nobody tries to pack them.
   uint64_t reclaimable_ = 0;           // At the last look at all segments,
   uint64_t dead_in_last_ = 0;          // so much of it in the one that is written to,

@@ -35,9 +35,10 @@ StoreCore::StoreCore(Env& env, FileStoreOptions options)
       failed_(env.executor) {}
 
 Task<Status> StoreCore::open() {
-  CO_ASSIGN_OR_RETURN(StoreFolder claimed, co_await claim_folder(env_, options_.folder));
+  CO_ASSIGN_OR_RETURN(StoreFolder claimed, co_await claim_folder(env_, options_.folder, options_.compress));
   lock_ = std::move(claimed.lock);
-  store_id_ = std::move(claimed.store_id);
+  store_id_ = std::move(claimed.label.store_id);
+  compresses_ = options_.compress.value_or(claimed.label.may_compress);
   reserve_.open();
   CO_RETURN_IF_ERROR(open_index());
   co_return co_await open_log();

@@ -76,6 +76,7 @@ class StoreCore {
   Env& env() const { return env_; }
   const FileStoreOptions& options() const { return options_; }
   const StoreId& store_id() const { return store_id_; }
+  bool compresses() const { return compresses_; }
   SegmentLog& log() const { return *log_; }
   IndexDb& index() const { return *index_; }
   ChunkPins& pins() { return pins_; }
@@ -172,6 +173,7 @@ class StoreCore {
   std::unique_ptr<FileLock> lock_;
   SpaceReserve reserve_;
   StoreId store_id_;
+  bool compresses_ = false;
   uint64_t segment_size_ = 0;
   std::unique_ptr<IndexDb> index_;
   OpeningDamage damage_at_start_;

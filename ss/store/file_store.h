@@ -56,6 +56,9 @@ struct FileStoreOptions {
   std::function<Status(const Change&, uint64_t new_bytes)> has_room;
   // Read by compaction, at the most; 0: as fast as it can.
   uint64_t compaction_bytes_per_second = 32 << 20;
+  // Contents are compressed when their segment is packed. Not set: unless the folder has format 1, which older
+  // programs can open (folder.h).
+  std::optional<bool> compress = std::nullopt;
   uint64_t segment_size = 0;  // 0: what suits the disk.
   uint64_t checkpoint_records = 10'000;  // After so many the index is made durable, so that a start replays little.
   // The index is made anew from the log, whatever state it is in.

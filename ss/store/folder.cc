@@ -10,8 +10,9 @@
 namespace understudy {
 namespace {
 
-constexpr std::string_view kStoreFormat = "understudy store, format 1\n";
 constexpr size_t kStoreIdDigits = 32;
+
+std::string format_line(bool may_compress) { return fmt::format("understudy store, format {}\n", may_compress ? 2 : 1); }
 
 // Only what a start that was cut short, or whoever starts servers, leaves behind, or a store.
 Status check_folder(Env& env, const std::string& folder) {
@@ -30,7 +31,18 @@ Status check_folder(Env& env, const std::string& folder) {
 
 }  // namespace
 
-Task<Result<StoreFolder>> claim_folder(Env& env, std::string folder) {
+Task<Result<StoreLabel>> read_store_label(Env& env, std::string folder) {
+  const std::string path = folder + "/store";
+  CO_ASSIGN_OR_RETURN(const Bytes content, co_await read_small_file(env, path, 4096));
+  for (const bool may_compress : {false, true}) {
+    const std::string line = format_line(may_compress);
+    if (!content.starts_with(line) || content.size() != line.size() + kStoreIdDigits + 1) continue;
+    co_return StoreLabel{content.substr(line.size(), kStoreIdDigits), may_compress};
+  }
+  co_return fail(Code::kInvalid, path + ": made by another program, or in a format that this one does not know");
+}
+
+Task<Result<StoreFolder>> claim_folder(Env& env, std::string folder, std::optional<bool> compress) {
   if (folder.empty()) co_return fail(Code::kInvalid, "--data is empty; give a folder");
   CO_RETURN_IF_ERROR(make_folder_durably(env, folder));
   CO_RETURN_IF_ERROR(check_folder(env, folder));  // Before anything is written there.
@@ -40,22 +52,16 @@ Task<Result<StoreFolder>> claim_folder(Env& env, std::string folder) {
                    folder + ": another process has this folder; stop it, or give another --data");
   }
   if (!lock) co_return std::unexpected(lock.error());
-  StoreFolder claimed{*std::move(lock), {}};
-  const std::string path = folder + "/store";
-  auto content = co_await read_small_file(env, path, 4096);
-  if (!content && content.error().code != Code::kNotFound) co_return std::unexpected(content.error());
-  if (!content) {
-    claimed.store_id = fmt::format("{:016x}{:016x}", env.random.next(), env.random.next());
-    CO_RETURN_IF_ERROR(
-        co_await replace_small_file(env, path, fmt::format("{}{}\n", kStoreFormat, claimed.store_id)));
-    co_return std::move(claimed);
+  auto found = co_await read_store_label(env, folder);
+  if (!found && found.error().code != Code::kNotFound) co_return std::unexpected(found.error());
+  StoreLabel label = found.value_or(StoreLabel{});
+  if (!found) label.store_id = fmt::format("{:016x}{:016x}", env.random.next(), env.random.next());
+  label.may_compress = label.may_compress || compress.value_or(!found);
+  if (!found || label.may_compress != found->may_compress) {
+    auto writing = replace_small_file(env, folder + "/store", format_line(label.may_compress) + label.store_id + "\n");
+    CO_RETURN_IF_ERROR(co_await writing);
   }
-  if (!content->starts_with(kStoreFormat) || content->size() != kStoreFormat.size() + kStoreIdDigits + 1) {
-    co_return fail(Code::kInvalid,
-                   path + ": made by another program, or in a format that this one does not know");
-  }
-  claimed.store_id = content->substr(kStoreFormat.size(), kStoreIdDigits);
-  co_return std::move(claimed);
+  co_return StoreFolder{*std::move(lock), std::move(label)};
 }
 
 }  // namespace understudy

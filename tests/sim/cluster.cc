@@ -101,13 +101,14 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
 
 Result<StorageServerOptions> storage_server_options(const std::string& name, const std::vector<std::string>& words,
                                                      std::vector<Address> name_nodes) {
-  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--backup-of", "--scrub-interval", "--segment-size", "--checkpoint-records", "--reserve"}));
+  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--backup-of", "--scrub-interval", "--segment-size", "--checkpoint-records", "--reserve", "--compress"}));
   StorageServerOptions options;
   options.name = name;
   options.backup_of = arguments.text("--backup-of", "");
   options.folder = arguments.text("--data", "/data");
   options.name_nodes = std::move(name_nodes);
   options.listen = name + ":0";
+  if (const std::string compress = arguments.text("--compress", "auto"); compress != "auto") options.compress = compress == "on";
   options.segment_size = std::strtoull(arguments.text("--segment-size", "0").c_str(), nullptr, 10);
   options.reserve_bytes = std::strtoull(arguments.text("--reserve", "0").c_str(), nullptr, 10);
   options.checkpoint_records = std::strtoull(arguments.text("--checkpoint-records", "10000").c_str(), nullptr, 10);

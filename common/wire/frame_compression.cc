@@ -1,0 +1,62 @@
+#include "common/wire/frame_compression.h"
+
+#include <algorithm>
+
+#include "common/base/compression.h"
+#include "common/wire/moves.pb.h"
+#include "common/wire/understudy.pb.h"
+
+namespace understudy {
+namespace {
+
+// Less goes into one packet as it is.
+constexpr size_t kCompressedPartMin = 1 << 10;
+// Else a few bytes from a stranger could keep a server busy for seconds.
+constexpr size_t kGrowthMax = 16;
+
+// Small files go from server to server inside their versions.
+bool has_contents_in_message(uint16_t type) {
+  return type == wire::FETCH || type == wire::APPLY || type == wire::REPLICATE || type == wire::FETCH_LENT;
+}
+
+bool compress_part(Bytes& part) {
+  auto shorter = part.size() < kCompressedPartMin ? std::nullopt : compress(part, Effort::kQuick);
+  if (!shorter) return false;
+  shorter->resize(std::max(shorter->size(), part.size() / kGrowthMax + 1));
+  part = *std::move(shorter);
+  return true;
+}
+
+Status decompress_part(Bytes& part, size_t size_max) {
+  auto whole = decompress(part, std::min(size_max, part.size() * kGrowthMax));
+  if (!whole) return fail(Code::kInvalid, "a compressed frame is damaged, or holds more than is allowed");
+  part = *std::move(whole);
+  return {};
+}
+
+}  // namespace
+
+void offer_compression(Bytes& hello) {
+  wire::Offers offers;
+  offers.set_compression(true);
+  if (hello.size() + offers.ByteSizeLong() <= kHelloLimits.message_size_max) offers.AppendToString(&hello);
+}
+
+bool offers_compression(BytesView hello) {
+  wire::Offers offers;
+  return offers.ParseFromArray(hello.data(), static_cast<int>(hello.size())) && offers.compression();
+}
+
+void compress_frame(Frame& frame) {
+  if (has_contents_in_message(frame.type) && compress_part(frame.message)) frame.compressed |= kMessageCompressed;
+  if (compress_part(frame.body)) frame.compressed |= kBodyCompressed;
+}
+
+Status decompress_frame(Frame& frame, FrameLimits limits) {
+  const uint8_t parts = std::exchange(frame.compressed, 0);
+  if (parts & kMessageCompressed) RETURN_IF_ERROR(decompress_part(frame.message, limits.message_size_max));
+  if (parts & kBodyCompressed) RETURN_IF_ERROR(decompress_part(frame.body, limits.body_size_max));
+  return {};
+}
+
+}  // namespace understudy
