@@ -17,7 +17,7 @@ BIN := $(if $(filter release,$(MODE)),bin,$(OUT)/bin)
 ifeq ($(MODE),release)
   MODE_FLAGS := -O2 -g1
 else ifeq ($(MODE),quick)
-  MODE_FLAGS := -O0 -g1
+  MODE_FLAGS := -O0
 else ifeq ($(MODE),asan)
   MODE_FLAGS := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 else ifeq ($(MODE),tsan)
@@ -90,7 +90,7 @@ RUN_MODE = $(if $(filter-out release,$(MODE)),$(MODE),$(if $(wildcard $(BIN)/und
 TELL_QUICK = echo 'Compiled quickly, to begin with; once `make` has compiled faster programs, they run here.' >&2;
 .PHONY: run
 run:  ## build, start a cluster under ./var and open the shell (or run the commands on standard input)
-	+@{ $(MAKE) --no-print-directory deps && $(AGAIN) MODE=$(RUN_MODE) servers; } >&2 </dev/null
+	+@{ $(MAKE) --no-print-directory deps $(if $(filter release quick,$(MODE)),FOR=programs) && $(AGAIN) MODE=$(RUN_MODE) servers; } >&2 </dev/null
 	@$(if $(filter quick,$(RUN_MODE)),$(TELL_QUICK)) \
 	  BIN=$(if $(filter release,$(RUN_MODE)),bin,$(BUILD)/$(RUN_MODE)/bin) scripts/run.sh
 
@@ -190,9 +190,15 @@ FORCE:
 $(OUT)/libunderstudy.a: $(LIBRARY_OBJECTS) $(PROTO_OBJECTS) $(LLHTTP_OBJECTS) $(OUT)/sources
 	@rm -f $@; llvm-ar-19 rcsT $@ $(filter %.o,$^)
 
-# Parsed once for all sources. ccache takes its .sum for it, which is the same in every clone.
+# Parsed once for all sources, and on top of it what most sources of one part include (PCH= builds without). ccache takes
+# the .sum beside each for it, which is the same in every clone.
 PCH := $(OUT)/precompiled.pch
-INCLUDE_PCH := $(if $(PCH),-include-pch $(PCH))
+SHARED_nm := nm/catalogue/catalogue.h nm/servers/server_calls.h nm/failover/failover_driver.h
+SHARED_ss := ss/store/core.h ss/store/contents.h ss/serving/server_state.h
+SHARED_client := client/session/session.h client/commands/commands.h
+SHARED_tests := gmock/gmock.h filesystem fstream tests/sim/cluster.h nm/catalogue/catalogue.h ss/store/core.h
+OWN_PCH = $(PCH)
+INCLUDE_PCH = $(if $(PCH),-include-pch $(OWN_PCH))
 export CCACHE_SLOPPINESS := pch_defines,time_macros
 export CCACHE_PCH_EXTSUM := 1
 # A second clone of the same text compiles nothing: no path of this one gets into an object or its key. What a
@@ -204,6 +210,22 @@ $(PCH): common/wire/precompiled.h $(OUT)/flags | $(PROTO_HEADERS)
 	@echo "  PCH $<"
 	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW) -E -x c++-header $< | sha256sum > $@.sum
 	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW) -MMD -MP -x c++-header -Xclang -fno-pch-timestamp -fpch-instantiate-templates -o $@ $<
+$(OUT)/shared-%.h: FORCE
+	@mkdir -p $(@D)
+	@printf '#include <%s>\n' $(SHARED_$*) | cmp -s - $@ || printf '#include <%s>\n' $(SHARED_$*) > $@
+$(OUT)/shared-%.pch: $(OUT)/shared-%.h $(PCH)
+	@echo "  PCH $<"
+	@{ cat $(PCH).sum; $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW) -E -x c++-header $<; } | sha256sum > $@.sum
+	@$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW) -include-pch $(PCH) -MMD -MP -x c++-header -Xclang -fno-pch-timestamp -fpch-instantiate-templates -o $@ $<
+# $(1): a part, $(2): its objects.
+define SHARE
+$(2): $(OUT)/shared-$(1).pch
+$(2): private OWN_PCH = $(OUT)/shared-$(1).pch
+endef
+ifneq ($(PCH),)
+  $(foreach part,nm ss client,$(eval $(call SHARE,$(part),$(filter $(OUT)/together/$(part)-%,$(LIBRARY_OBJECTS)))))
+  $(eval $(call SHARE,tests,$(TESTS:=.o)))
+endif
 
 define COMPILE
 @mkdir -p $(@D)
@@ -244,7 +266,7 @@ $(OUT)/llhttp/%.o: /usr/share/llhttp/%.c
 	@$(CCACHE) $(CXX) -x c $(MODE_FLAGS) $(MACHINE_FLAGS) $(LLHTTP_FLAGS) -c -o $@ $<
 
 # A fuzzer follows the branches of what was built for it: of everything in MODE=fuzz, else of its own file only.
-$(OUT)/tests/fuzz/%.o: OWN_FLAGS := -fsanitize=fuzzer-no-link
+$(OUT)/tests/fuzz/%.o: OWN_FLAGS := -O1 -fsanitize=fuzzer-no-link
 $(OUT)/tests/fuzz/%.o: INCLUDE_PCH =
 $(OUT)/fuzz/%: $(OUT)/tests/fuzz/%.o $(SIM_OBJECTS) $(OUT)/libunderstudy.a
 	@mkdir -p $(@D)

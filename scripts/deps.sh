@@ -2,18 +2,15 @@
 # Installs the Debian packages that building and testing need, those that are missing only. When all are
 # there it costs milliseconds and says nothing; what it says goes to standard error.
 #
-# PACKAGES: these instead.
+# FOR=programs: only what building the programs needs.  PACKAGES: these instead.
 set -eu
 exec >&2
 
 # One a line, with what it is for.
 packages=$(sed 's/ *#.*//' <<'LIST'
 clang-19              # the compiler (g++ 12 miscompiles coroutines)
-libclang-rt-19-dev    # its sanitizers
 lld-19                # the linker
 llvm-19               # llvm-ar, and llvm-symbolizer for the sanitizers
-clang-format-19       # the style of new files
-clang-tidy-19
 ccache                # a rebuild in seconds
 protobuf-compiler     # messages
 libprotobuf-dev
@@ -27,10 +24,19 @@ libspdlog-dev         # logs
 libfmt-dev            # text
 libedit-dev           # line editing in the shell
 libjemalloc-dev       # the programs' allocator
-libgtest-dev          # tests
-libgmock-dev
 LIST
 )
+for_tests=$(sed 's/ *#.*//' <<'LIST'
+libgtest-dev
+libgmock-dev
+libclang-rt-19-dev    # sanitizers and fuzzers
+clang-format-19       # the style of new files
+clang-tidy-19
+libhiredis-dev        # which reads bench/peers/load.cc too
+librados-dev
+LIST
+)
+[ "${FOR:-}" = programs ] || packages="$packages $for_tests"
 
 # The HTTP parser: Debian 12 has it as C sources only.
 if [ "$(. /etc/os-release 2>/dev/null; echo "${VERSION_ID:-}")" = 12 ]; then packages="$packages node-llhttp"; else packages="$packages libllhttp-dev"; fi

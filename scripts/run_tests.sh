@@ -1,14 +1,14 @@
 #!/usr/bin/env bash
-# run_tests.sh TEST…: runs GoogleTest binaries and drills (test_*.sh), two at a time, each with its own time
+# run_tests.sh TEST…: runs GoogleTest binaries and drills (test_*.sh), several at a time, each with its own time
 # limit and temporary folder; shows the output of those that fail; ends with one line `N passed, N failed`
 # (`, N skipped`) over all their cases. Fails if one failed or nothing ran.
 #
 # OUT: the build's folder, for logs.  BIN: where the programs are, for drills.  ONLY: patterns of names to run.
-# TEST_SECONDS: the limit for each (default 300; sanitizers make it slower: 3600).  JOBS: how many at a time.
+# TEST_SECONDS: the limit for each (default 900; sanitizers make it slower: 3600).  JOBS: how many at a time, of each of the two kinds below.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export OUT=${OUT:-build/release} BIN=${BIN:-bin}
-case $OUT in *release*) default_seconds=300 ;; *) default_seconds=3600 ;; esac
+case $OUT in *release*) default_seconds=900 ;; *) default_seconds=3600 ;; esac
 export TEST_SECONDS=${TEST_SECONDS:-$default_seconds}
 export RESULTS=$OUT/results
 # For the campaign, which tells them of a run that breaks something.
@@ -54,8 +54,6 @@ run_one() {
   # A drill and a unit test may have one name: test_x.sh, test_x.
   name=$(basename "$test")
   log=$RESULTS/$name.log
-  # On a new machine clang-tidy reads every new file once.
-  [ "$name" != test_style ] || TEST_SECONDS=$((TEST_SECONDS * 3))
   local folder
   folder=$(mktemp -d "${TMPDIR:-/tmp}/understudy-test.XXXXXX")
   case $test in
@@ -104,9 +102,24 @@ for test in "$@"; do
     [[ $name == $pattern ]] && chosen+=("$test") && break
   done
 done
-# Drills first: they wait more than they work.
-printf '%s\n' "${chosen[@]}" | sed '/^$/d' | sort -t. -k2,2r -s |
-  xargs -r -P "${JOBS:-2}" -I{} bash -c 'run_one "$1"' run_one {}
+# Tests with real servers and clocks wait more than they work. The others only compute, and take what those leave of the
+# processors; the long ones begin first.
+waiting=() long=() short=()
+for test in "${chosen[@]}"; do
+  name=$(basename "$test")
+  if [[ $test == test_*.sh ]] || grep -qsE 'uv_runtime\.h|real_processes\.h' "tests/$name.cc"; then
+    waiting+=("$test")
+  elif [[ $name =~ style|cluster_scripts|sim_|explore|store_space ]]; then
+    long+=("$test")
+  else
+    short+=("$test")
+  fi
+done
+run_all() { # NICENESS TEST…
+  printf '%s\n' "${@:2}" | nice -n "$1" xargs -r -P "${JOBS:-2}" -I{} bash -c 'run_one "$1"' run_one {}
+}
+# In a pipe, not in the background: so ^C ends both.
+{ run_all 7 "${long[@]}" "${short[@]}" >&3 | run_all 0 "${waiting[@]}"; } 3>&1
 
 cat /dev/null "$RESULTS"/*.counts 2>/dev/null | awk -v expected="${#chosen[@]}" '
   { passed += $1; failed += $2; skipped += $3 }

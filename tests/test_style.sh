@@ -21,7 +21,7 @@ check() {
   fi
 }
 
-mkdir -p "$OUT/style" "$PASSED"
+mkdir -p "$OUT/style/tests" "$PASSED"
 find "$PASSED" -type f -mtime +60 -delete
 find bench client common nm ss tests -name '*.cc' -o -name '*.h' | LC_ALL=C sort >"$OUT/style/all"
 LC_ALL=C sort tests/style_exempt.txt >"$OUT/style/exempt"
@@ -32,26 +32,34 @@ no_exempt_is_gone() {
 }
 formatted() { xargs -r -n 32 -P "$(nproc)" clang-format-19 "$@" <"$OUT/style/new"; }
 
-# Most of clang-tidy's time goes into what a file includes, so up to eight sources of a folder go together.
+# Most of clang-tidy's time goes into what a file includes, so up to sixteen sources of a folder go together.
 groups() {
   grep '\.cc$' "$OUT/style/new" | awk '
     { folder = $0; sub("/[^/]*$", "", folder) }
     folder != last { count = 0 }
-    NR > 1 { printf "%s", count++ % 8 ? " " : "\n" }
+    NR > 1 { printf "%s", count++ % 16 ? " " : "\n" }
     NR == 1 { count = 1 }
     { printf "%s", $0; last = folder }
     END { print "" }'
 }
+# Tests are programs of their own, and may use the same names: a copy of each has them in a namespace of its own.
+set_apart() {
+  [[ $1 == tests/test_* ]] || { echo "$1"; return; }
+  sed "s/^namespace {/namespace $(basename "$1" .cc) {/" "$1" >"$OUT/style/$1"
+  echo "$OUT/style/$1"
+}
 # With them their folder's headers. Those that do not compile together are looked at one by one. FLAGS: the compiler's.
 tidy_group() {
-  local headers names unit key said source
+  local headers names unit pch key said source
   headers=$(grep "^${1%/*}/[^/]*\.h$" "$OUT/style/new")
   key=$PASSED/$(sha256sum .clang-tidy "$@" $headers | sha256sum | cut -c1-32)
   [ ! -e "$key" ] || return 0
   unit=$OUT/style/${1//\//-}
-  printf '#include "%s"\n' "$@" >"$unit"
+  pch=$OUT/shared-${1%%/*}.pch
+  [ -e "$pch" ] && [[ $1 != tests/*/* ]] || pch=$OUT/precompiled.pch
+  for source; do printf '#include "%s"\n' "$(set_apart "$source")"; done >"$unit"
   names=$(printf ',{"name":"%s"}' "$@" $headers)
-  if said=$(clang-tidy-19 --quiet --header-filter=. --line-filter="[${names#,}]" "$unit" -- $FLAGS 2>&1); then
+  if said=$(clang-tidy-19 --quiet --header-filter=. --line-filter="[${names#,}]" "$unit" -- -include-pch "$pch" $FLAGS 2>&1); then
     touch "$key"
   elif [ $# -gt 1 ] && [[ $said == *clang-diagnostic-error* ]]; then
     for source; do tidy_group "$source" || said=; done
@@ -61,9 +69,9 @@ tidy_group() {
     return 1
   fi
 }
-export -f tidy_group
+export -f set_apart tidy_group
 tidy() {
-  FLAGS="-include-pch $OUT/precompiled.pch -isystem /usr/share/include/llhttp $(sed -n 2p "$OUT/flags" | cut -d' ' -f2-)"
+  FLAGS="-isystem /usr/share/include/llhttp $(sed -n 2p "$OUT/flags" | cut -d' ' -f2-)"
   export FLAGS
   groups | xargs -r -d '\n' -n 1 -P "$(nproc)" bash -c 'tidy_group $1' tidy
 }

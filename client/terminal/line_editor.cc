@@ -43,17 +43,17 @@ struct LineEditor::Thread {
   std::string prompt;
   std::string history_file;
   bool interrupted = false;
-  EditLine* editor = nullptr;
+  ::EditLine* editor = nullptr;
   History* history = nullptr;
 
-  static Thread* of(EditLine* editor) {
+  static Thread* of(::EditLine* editor) {
     void* self = nullptr;
     el_get(editor, EL_CLIENTDATA, &self);
     return static_cast<Thread*>(self);
   }
-  static char* show_prompt(EditLine* editor) { return of(editor)->prompt.data(); }
+  static char* show_prompt(::EditLine* editor) { return of(editor)->prompt.data(); }
 
-  static unsigned char interrupt_line(EditLine* editor, int) {
+  static unsigned char interrupt_line(::EditLine* editor, int) {
     of(editor)->interrupted = true;
     const LineInfo* line = el_line(editor);
     el_cursor(editor, characters({line->cursor, static_cast<size_t>(line->lastchar - line->cursor)}));
@@ -61,7 +61,7 @@ struct LineEditor::Thread {
     return CC_NEWLINE;
   }
 
-  static unsigned char complete_word(EditLine* editor, int) {
+  static unsigned char complete_word(::EditLine* editor, int) {
     Thread* self = of(editor);
     const LineInfo* line = el_line(editor);
     std::string before(line->buffer, line->cursor);

@@ -32,7 +32,9 @@ for source in tests/fuzz/fuzz_*.cc; do
   options=(-artifact_prefix="$folder/found-" -timeout=250 -rss_limit_mb=2048)
   check "$name has a corpus" test -n "$(ls "$corpus" 2>/dev/null)"
   check "$name: its corpus" "$OUT/fuzz/$name" "${options[@]}" -runs=0 "$corpus"
-  check "$name: $runs executions" "$OUT/fuzz/$name" "${options[@]}" -runs=$runs -seed=1 "$folder/$name" "$corpus"
+  # What the fuzzer would learn from comparisons has addresses and fresh keys in it, and differs from run to run.
+  same=(-seed=1 -use_cmp=0 -use_memmem=0 -reload=0)
+  check "$name: $runs executions" "$OUT/fuzz/$name" "${options[@]}" -runs=$runs "${same[@]}" "$folder/$name" "$corpus"
 done
 echo "$passed passed, $failed failed"
 [ "$failed" = 0 ]
