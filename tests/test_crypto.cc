@@ -26,7 +26,9 @@ class KeyRingTest : public ::testing::Test {
 TEST(HmacTest, KnownAnswer) {
   Mac mac = HmacKey("key").mac("tag", "hello");
   EXPECT_EQ(hex({mac.data(), mac.size()}), "6857f2641dedcb5a25478f7298a20f1a5232d7c673ead44ea2fd344a018c891e");
-  EXPECT_NE(HmacKey("key").mac("ta", "ghello"), mac);
+  const HmacKey key("key");
+  EXPECT_NE(key.mac("ta", "ghello"), mac);
+  EXPECT_EQ(key.mac("tag", "hello"), mac) << "nothing stays of the message before";
 }
 
 TEST_F(KeyRingTest, OpensWhatAnyOfItsKeysSigned) {

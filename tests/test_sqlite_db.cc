@@ -29,7 +29,7 @@ class SqliteDbTest : public testing::Test {
   }
   void reopen() {
     db_.reset();
-    auto db = SqliteDb::open(folder_ + "/index.db", {});
+    auto db = SqliteDb::open(folder_ + "/index.db", {.only_writer = true});
     ASSERT_TRUE(db) << db.error().to_string();
     db_ = *std::move(db);
   }
@@ -121,6 +121,23 @@ TEST_F(SqliteDbTest, AFlippedBitIsSaid) {
   }
   reopen();
   EXPECT_EQ(get(399), Bytes(699, static_cast<char>('a' + 399 % 26)));
+}
+
+Task<void> checkpoint_aside(Env& env, SqliteDb* db, Status* done) { *done = co_await db->checkpoint(env); }
+
+TEST_F(SqliteDbTest, TheLockThatIsKeptForReadingHoldsUpNoCheckpoint) {
+  UvRuntime runtime;
+  for (uint64_t key = 0; key < 40; ++key) {
+    ASSERT_TRUE(db_->begin() && put(key, "x") && db_->commit());
+    EXPECT_EQ(get(key), "x");
+    Status done;
+    if (key % 2 == 0) runtime.run(checkpoint_aside(runtime.env(), db_.get(), &done));
+    else done = db_->checkpoint_here();
+    ASSERT_TRUE(done) << done.error().message;
+    EXPECT_EQ(get(key), "x");
+  }
+  EXPECT_LT(std::filesystem::file_size(folder_ + "/index.db-wal"), 40'000u) << "it starts over each time";
+  EXPECT_TRUE(db_->execute("DROP TABLE pairs"));
 }
 
 // A page that cannot be read takes the transaction back, whoever asked for it.

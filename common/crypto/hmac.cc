@@ -10,7 +10,7 @@
 namespace understudy {
 
 struct HmacKey::Parts {
-  EVP_MAC_CTX* keyed = nullptr;  // Copied for each message: the key is hashed once.
+  EVP_MAC_CTX* keyed = nullptr;  // Begun anew for each message: the key is hashed once.
   ~Parts() { EVP_MAC_CTX_free(keyed); }
 };
 
@@ -30,8 +30,8 @@ HmacKey& HmacKey::operator=(HmacKey&&) noexcept = default;
 HmacKey::~HmacKey() = default;
 
 Mac HmacKey::mac(BytesView label, BytesView message) const {
-  EVP_MAC_CTX* context = EVP_MAC_CTX_dup(parts_->keyed);
-  CHECK(context != nullptr);
+  EVP_MAC_CTX* context = parts_->keyed;
+  CHECK(EVP_MAC_init(context, nullptr, 0, nullptr) == 1);
   auto feed = [context](BytesView bytes) {
     CHECK(EVP_MAC_update(context, reinterpret_cast<const unsigned char*>(bytes.data()), bytes.size()) == 1);
   };
@@ -43,7 +43,6 @@ Mac HmacKey::mac(BytesView label, BytesView message) const {
   size_t size = 0;
   CHECK(EVP_MAC_final(context, reinterpret_cast<unsigned char*>(mac.data()), &size, mac.size()) == 1);
   CHECK(size == mac.size());
-  EVP_MAC_CTX_free(context);
   return mac;
 }
 

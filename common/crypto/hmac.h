@@ -19,7 +19,7 @@ class HmacKey {
   HmacKey& operator=(HmacKey&&) noexcept;
   ~HmacKey();
 
-  // Of `label` and then `message`: one key may sign several kinds of things.
+  // Of `label` and then `message`: one key may sign several kinds of things. One thread at a time.
   Mac mac(BytesView label, BytesView message) const;
 
  private:

@@ -13,6 +13,9 @@ namespace {
 
 constexpr std::string_view kCheckpoint = "checkpoint";
 
+// Before anything else of SQLite: it would count its memory under a lock, for each allocation.
+[[maybe_unused]] const int kConfigured = sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
+
 Code code_of(int sqlite_code) {
   switch (sqlite_code & 0xff) {
     case SQLITE_FULL:
@@ -106,6 +109,7 @@ SqliteStatement& SqliteStatement::bind_null() {
 Result<bool> SqliteStatement::step() {
   if (db_->lost_) return std::unexpected(*db_->lost_);
   if (!status_) return std::unexpected(status_.error());
+  if (!db_->begun_) db_->keep_read_lock(sqlite3_stmt_readonly(handle()) != 0 && !db_->in_transaction());
   int code = sqlite3_step(handle());
   if (code == SQLITE_ROW) return true;
   if (code == SQLITE_DONE) return false;
@@ -181,6 +185,7 @@ SqliteDb::SqliteDb(sqlite3* handle, std::string path, SqliteOptions options)
 
 SqliteDb::~SqliteDb() {
   for (auto& [sql, cached] : statements_) sqlite3_finalize(cached.handle);
+  sqlite3_finalize(read_lock_);
   sqlite3_close(handle_);
 }
 
@@ -194,6 +199,7 @@ Error SqliteDb::error(int code, std::string_view doing) const {
 
 Status SqliteDb::execute(const char* sql) {
   if (lost_) return std::unexpected(*lost_);
+  keep_read_lock(false);
   int code = sqlite3_exec(handle_, sql, nullptr, nullptr, nullptr);
   if (code == SQLITE_OK) return {};
   auto failed = error(code, sql);
@@ -203,6 +209,13 @@ Status SqliteDb::execute(const char* sql) {
 
 void SqliteDb::note_lost(const Error& error) {
   if (begun_ && !lost_ && sqlite3_get_autocommit(handle_) != 0) lost_ = error;
+}
+
+// What goes wrong here is met again, and told, by the statement that follows. The simulator has no such locks.
+void SqliteDb::keep_read_lock(bool kept) {
+  if (!options_.only_writer || !options_.vfs.empty() || kept == (sqlite3_stmt_busy(read_lock_) != 0)) return;
+  if (read_lock_ == nullptr) sqlite3_prepare_v2(handle_, "SELECT 1 FROM sqlite_master", -1, &read_lock_, nullptr);
+  if (read_lock_ != nullptr && (!kept || sqlite3_step(read_lock_) != SQLITE_ROW)) sqlite3_reset(read_lock_);
 }
 
 SqliteStatement SqliteDb::statement(std::string_view sql) {
@@ -248,6 +261,7 @@ bool SqliteDb::in_transaction() const { return lost_ || sqlite3_get_autocommit(h
 
 Status SqliteDb::checkpoint_here() {
   if (lost_) return std::unexpected(*lost_);
+  keep_read_lock(false);
   int frames = 0, copied = 0;
   int code = sqlite3_wal_checkpoint_v2(handle_, nullptr, SQLITE_CHECKPOINT_PASSIVE, &frames, &copied);
   if (code != SQLITE_OK) return std::unexpected(error(code, kCheckpoint));
@@ -268,6 +282,7 @@ Status checkpoint_alone(const std::string& path) {
 
 Task<Status> SqliteDb::checkpoint(Env& env) {
   if (!options_.vfs.empty()) co_return checkpoint_here();
+  keep_read_lock(false);
   auto result = std::make_shared<Status>();
   auto done = env.workers.run([result, path = path_] { *result = checkpoint_alone(path); });
   co_await done;

@@ -86,6 +86,9 @@ struct SqliteOptions {
   std::string vfs;  // Disk::sqlite_vfs(); empty: SQLite's own.
   uint32_t cache_kib_max = 16 * 1024;
   bool read_only = false;  // For looking at somebody else's: nothing of it changes, its write-ahead log stays too.
+  // No other connection changes it. So the lock for reading is kept from one statement to the next, until this one
+  // writes or checkpoints: taking it and giving it back are two system calls, which cost more than a look-up.
+  bool only_writer = false;
 };
 
 class SqliteDb {
@@ -129,12 +132,14 @@ class SqliteDb {
   SqliteDb(sqlite3* handle, std::string path, SqliteOptions options);
   Error error(int code, std::string_view doing) const;
   void note_lost(const Error& error);
+  void keep_read_lock(bool kept);
 
   std::unique_ptr<CheckedVfs> checked_;  // The connection goes first.
   sqlite3* handle_;
   std::string path_;
   SqliteOptions options_;
   bool begun_ = false;
+  sqlite3_stmt* read_lock_ = nullptr;  // Holds it for as long as it stands on a row.
   std::optional<Error> lost_;  // The transaction that was begun.
   std::map<std::string, SqliteStatement::Cached, std::less<>> statements_;
 };

@@ -12,9 +12,8 @@ namespace understudy {
 namespace {
 
 constexpr size_t kChecksumAt = 24;
-// Copying so much costs less than a piece of its own.
-constexpr size_t kJoinedMessageMax = 16 << 10;
-constexpr size_t kJoinedBodyMax = 1 << 10;
+// Copying so much costs less than a piece of its own, which is a TLS record of its own.
+constexpr size_t kJoinedPartMax = 16 << 10;
 constexpr size_t kJoinedPieceMax = 64 << 10;
 constexpr size_t kReservedMax = kFrameLimits.body_size_max;
 constexpr size_t kErrorTextMax = 2000;  // Fits a frame before the Hello.
@@ -38,8 +37,8 @@ void FrameWriter::add(Frame frame) {
   size_bytes_ += kFrameHeaderSize + frame.message.size() + frame.body.size();
 
   join({header, kFrameHeaderSize});
-  add_part(std::move(frame.message), kJoinedMessageMax);
-  add_part(std::move(frame.body), kJoinedBodyMax);
+  add_part(std::move(frame.message));
+  add_part(std::move(frame.body));
 }
 
 void FrameWriter::join(BytesView part) {
@@ -50,8 +49,8 @@ void FrameWriter::join(BytesView part) {
   pieces_.back().append(part);
 }
 
-void FrameWriter::add_part(Bytes part, size_t joined_max) {
-  if (part.size() <= joined_max) return join(part);
+void FrameWriter::add_part(Bytes part) {
+  if (part.size() <= kJoinedPartMax) return join(part);
   pieces_.push_back(std::move(part));
   joining_ = false;
 }

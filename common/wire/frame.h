@@ -59,7 +59,7 @@ class FrameWriter {
 
  private:
   void join(BytesView part);
-  void add_part(Bytes part, size_t joined_max);
+  void add_part(Bytes part);
 
   std::vector<Bytes> pieces_;
   bool joining_ = false;  // The last piece is ours to append to.

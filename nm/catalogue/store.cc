@@ -195,7 +195,7 @@ std::string new_database_cluster_row(const std::string& database_id) {
 
 Result<std::unique_ptr<CatalogueStore>> CatalogueStore::open(std::string path, std::string vfs,
                                                              std::string new_database_id) {
-  ASSIGN_OR_RETURN(auto db, SqliteDb::open(std::move(path), {.vfs = std::move(vfs), .cache_kib_max = 64 * 1024}));
+  ASSIGN_OR_RETURN(auto db, SqliteDb::open(std::move(path), {.vfs = std::move(vfs), .cache_kib_max = 64 * 1024, .only_writer = true}));
   std::unique_ptr<CatalogueStore> store(new CatalogueStore(std::move(db)));
   RETURN_IF_ERROR(store->prepare(new_database_id));
   RETURN_IF_ERROR(store->reload());

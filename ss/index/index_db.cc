@@ -70,7 +70,7 @@ uint64_t digest_of(const ObjectRow& object) {
 }  // namespace
 
 Result<std::unique_ptr<IndexDb>> IndexDb::open(Env& env, std::string path, StoreId store_id) {
-  ASSIGN_OR_RETURN(auto db, SqliteDb::open(path, {env.disk.sqlite_vfs(), 16 * 1024}));
+  ASSIGN_OR_RETURN(auto db, SqliteDb::open(path, {.vfs = env.disk.sqlite_vfs(), .only_writer = true}));
   std::unique_ptr<IndexDb> index(new IndexDb(std::move(db)));
   RETURN_IF_ERROR(index->load(store_id));
   return index;
