@@ -1,4 +1,5 @@
-// Contents that are compressed: by themselves, in a frame, and in a store, with the power going at every point.
+// Contents that are compressed: by themselves, in a frame, and in a store, with the power going at every
+// point.
 #include "common/base/compression.h"
 #include "common/wire/frame_compression.h"
 #include "ss/store/check.h"
@@ -25,7 +26,7 @@ TEST(Compression, OnlyWhereItPays) {
 
 TEST(CompressedFrame, LeavesSecretsAlone) {
   const Bytes text = some_text(1, 5'000);
-  Frame put{FrameKind::kRequest, wire::PUT_FILES, 1, text, text};
+  Frame put{FrameKind::kRequest, wire::PUT, 1, text, text};
   compress_frame(put);
   EXPECT_EQ(put.compressed, kBodyCompressed);
   EXPECT_EQ(put.message, text);
@@ -66,9 +67,12 @@ struct StoredTexts {
     }
     return true;
   }
-  bool has_format(char format) { return ss.disk().peek("/data/store")->contains(std::string("format ") + format); }
+  bool has_format(char format) {
+    return ss.disk().peek("/data/store")->contains(std::string("format ") + format);
+  }
   size_t packed() {
-    return std::ranges::count_if(*ss.engine().log().closed_segments(), &ClosedSegment::packed);
+    return std::ranges::count_if(ss.disk().find("/data/segments")->entries,
+                                 [](const auto& file) { return file.first.ends_with(".pack"); });
   }
 
   sim::SimWorld world;

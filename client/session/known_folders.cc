@@ -1,6 +1,7 @@
 #include "client/session/known_folders.h"
 
 #include <algorithm>
+#include <bit>
 #include <string_view>
 
 #include "common/wire/identity.pb.h"
@@ -12,6 +13,7 @@ using namespace std::chrono_literals;
 
 constexpr size_t kFoldersMax = 10'000;
 constexpr size_t kFoundMax = 10'000;
+constexpr int kAskedOneByOne = 12;
 constexpr int kCreditMax = 8;
 constexpr Duration kPauseMin = 100ms;
 constexpr Duration kPauseMax = 10s;
@@ -24,10 +26,18 @@ std::string_view name_in(std::string_view path) { return path.substr(path.rfind(
 
 }  // namespace
 
-bool KnownFolders::asks_for(const std::string& path) const {
-  auto known = folders_.find(std::string(folder_in(path)));
+void KnownFolders::ask_along(wire::LocateRequest* request) {
+  const std::string folder(folder_in(request->path()));
+  auto known = folders_.find(folder);
   const Instant now = env_.clock.now();
-  return known == folders_.end() || (now >= known->second.until && now >= known->second.not_before);
+  if (known != folders_.end() && (now < known->second.until || now < known->second.not_before)) return;
+  request->set_with_folder(true);
+  if (asked_.size() > kFoldersMax) asked_.clear();
+  Asked& asked = asked_[std::string(folder_in(folder))];
+  if (now >= asked.until) asked = {.count = 0, .until = now + kLocationLife};
+  // Ever more seldom, where they are too many or of no use.
+  const auto rounds = static_cast<unsigned>(++asked.count / kAskedOneByOne);
+  request->set_with_neighbours(asked.count % kAskedOneByOne == 0 && std::has_single_bit(rounds));
 }
 
 void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply) {
@@ -40,6 +50,15 @@ void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply
   folder.location = std::make_shared<wire::Location>(reply.folder());
   folder.location->mutable_name()->set_folder_id(reply.folder().file_id());
   folder.location->clear_file_id();
+  const std::string_view above = folder_in(folder_in(path));
+  for (const auto& told : reply.neighbours()) {
+    auto location = std::make_shared<wire::Location>(*folder.location);
+    location->mutable_name()->set_folder_id(told.folder_id());
+    location->set_capability(told.capability());
+    Folder& neighbour = folders_[std::string(above) + "/" + told.name()];
+    neighbour.location = std::move(location);
+    neighbour.until = folder.until;
+  }
 }
 
 void KnownFolders::pause() { not_before_ = std::max(not_before_, env_.clock.now() + kLocationLife); }

@@ -26,8 +26,9 @@ class KnownFolders {
  public:
   explicit KnownFolders(Env& env) : env_(env) {}
 
-  // Whether LOCATE is to tell of the folder that `path` is in.
-  bool asks_for(const std::string& path) const;
+  // Has LOCATE tell of the folder that the file is in, unless that is known; and of its neighbours, once so
+  // many of them were asked for one by one that all together would have cost no more.
+  void ask_along(wire::LocateRequest* request);
   // What it told.
   void heard(const std::string& path, const wire::LocateReply& reply);
   // This session's last change of names stands there in the log: what is older is no answer.
@@ -67,7 +68,14 @@ class KnownFolders {
     Instant at{};
   };
 
+  // Of the folders in one folder: how many were asked for lately.
+  struct Asked {
+    int count = 0;
+    Instant until{};
+  };
+
   Env& env_;
+  std::unordered_map<std::string, Asked> asked_;     // By path. Never iterated.
   std::unordered_map<std::string, Folder> folders_;  // By path. Never iterated.
   std::unordered_map<std::string, Found> found_;     // Files, by path. Never iterated.
   uint64_t index_ = 0;

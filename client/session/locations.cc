@@ -55,7 +55,7 @@ Task<void> Locations::ask_again(std::string path, wire::Right right, std::shared
   request.set_path(path);
   request.set_follow_link(true);
   request.set_right(right);
-  request.set_with_folder(folders_.asks_for(path));
+  folders_.ask_along(&request);
   using End = Question::End;
   for (int tries = 0; !question->end; ++tries) {
     const Instant silent_at = env_.clock.now() + kNameNodeSilence;
@@ -143,7 +143,7 @@ Task<Result<wire::Location>> Locations::find(std::string path, Create create, wi
   question.set_follow_link(true);
   question.set_right(right);
   if (create != wire::LocateRequest::LOOK_UP) *question.mutable_request() = request;
-  question.set_with_folder(create == wire::LocateRequest::LOOK_UP && folders_.asks_for(path));
+  if (create == wire::LocateRequest::LOOK_UP) folders_.ask_along(&question);
   auto asking = account_->ask(wire::LOCATE, question.SerializeAsString());
   auto answer = co_await asking;
   if (!answer) {

@@ -48,7 +48,8 @@ bool offers_compression(BytesView hello) {
 }
 
 void compress_frame(Frame& frame) {
-  if (has_contents_in_message(frame.type) && compress_part(frame.message)) frame.compressed |= kMessageCompressed;
+  if (has_contents_in_message(frame.type) && compress_part(frame.message))
+    frame.compressed |= kMessageCompressed;
   if (compress_part(frame.body)) frame.compressed |= kBodyCompressed;
 }
 

@@ -35,6 +35,13 @@ Right right_wanted(const wire::LocateRequest& request) {
   return static_cast<Right>(std::min<uint32_t>(request.right(), static_cast<uint32_t>(Right::kOwn)));
 }
 
+// The announcement of a tombstone brings it to the other half, or wakes the worker who does.
+bool is_yet_to_be_announced(Catalogue* catalogue, const wire::RemovedFile& removed) {
+  const auto node = catalogue->node(FileId{removed.object_id()});
+  const Server* acting = node ? catalogue->halves(node->pair).acting : nullptr;
+  return acting != nullptr && removed.version().epoch() == removed.epoch() && Lsn{removed.lsn()} > acting->announced_lsn;
+}
+
 }  // namespace
 
 NamespaceCalls::NamespaceCalls(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
@@ -135,7 +142,7 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
   if (found && !(create && request.create() == wire::LocateRequest::EXCLUSIVE)) {
     CO_RETURN_IF_ERROR(admit(*found, request.path(), user, create, right_wanted(request), peer));
     *reply.mutable_location() = location(*found, user, caller.session);
-    if (auto folder = request.with_folder() ? folder_to_read(request.path(), *found, user) : std::nullopt) *reply.mutable_folder() = *std::move(folder);
+    if (request.with_folder()) tell_of_folder(request, *found, user, &reply);
     co_return reply;
   }
   if (found && found->kind == NodeKind::kFile && place_of(*found).newest_absent()) {
@@ -343,6 +350,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::go_on_removing(wire::CommandOutc
       }
       co_return std::unexpected(removed.error());
     }
+    const bool told_anyway = is_yet_to_be_announced(catalogue_, *removed);
     wire::Command done;
     done.set_user(user);
     *done.mutable_remove_done()->add_files() = *std::move(removed);
@@ -350,7 +358,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::go_on_removing(wire::CommandOutc
     // The primary was replaced meanwhile: the next one gets a tombstone too.
     if (!ended && ended.error().code == Code::kStaleEpoch) continue;
     if (!ended) co_return fail(Code::kUnavailable, "outcome unknown: the removal is begun (" + ended.error().message + ")");
-    failover_->wake_workers();
+    if (!told_anyway) failover_->wake_workers();
     reply.set_raft_index(ended->raft_index());
     co_return reply;
   }

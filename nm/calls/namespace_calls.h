@@ -39,6 +39,7 @@ class Capabilities;
 class FailoverDriver;
 class Peer;
 struct Node;
+struct Pair;
 
 // Files that a request is busy with; housekeeping leaves them to it.
 class AtWork {
@@ -144,7 +145,8 @@ class NamespaceCalls {
   void put_halves(PairId pair, wire::Location* location);
   wire::Durability put_durability(const Node& node, wire::Location* location);
   // For reads by name of what is in the folder that `file` is in, if that is where `path` leads (reads_by_name.cc).
-  std::optional<wire::Location> folder_to_read(const std::string& path, const Node& file, const std::string& user);
+  void tell_of_folder(const wire::LocateRequest& request, const Node& file, const std::string& user, wire::LocateReply* reply);
+  void tell_of_neighbours(const Node& folder, const Pair& pair, const std::string& user, wire::LocateReply* reply);
   wire::Entry entry(const Node& node, std::string name, bool with_location, const std::string& user);
 
   Env& env_;

@@ -7,27 +7,55 @@
 
 namespace understudy {
 
-std::optional<wire::Location> NamespaceCalls::folder_to_read(const std::string& path, const Node& file,
-                                                             const std::string& user) {
+void NamespaceCalls::tell_of_folder(const wire::LocateRequest& request, const Node& file,
+                                    const std::string& user, wire::LocateReply* reply) {
+  const std::string& path = request.path();
   const auto [pair, acting, other] = catalogue_->halves(file.pair);
-  if (file.kind != NodeKind::kFile || acting == nullptr || !failover_->monitor().serving(pair->name))
-    return std::nullopt;
+  if (file.kind != NodeKind::kFile || acting == nullptr || !failover_->monitor().serving(pair->name)) return;
   const ServerLink* link = links_->find(acting->name);
-  if (link == nullptr || !link->reads_by_name) return std::nullopt;
+  if (link == nullptr || !link->reads_by_name) return;
   // Where a link led to the file, what else stands beside that link is elsewhere.
   const size_t slash = path.rfind('/');
-  if (slash == std::string::npos || path.substr(slash + 1) != file.name) return std::nullopt;
+  if (slash == std::string::npos || path.substr(slash + 1) != file.name) return;
   auto folder = catalogue_->find(slash == 0 ? "/" : path.substr(0, slash), /*follow_link=*/true);
-  if (!folder || folder->id != file.parent) return std::nullopt;
+  if (!folder || folder->id != file.parent) return;
   wire::Location location;
   location.set_capability(capabilities_->issue_in_folder(*folder, *pair, user));
-  if (location.capability().empty()) return std::nullopt;
+  if (location.capability().empty()) return;
   location.set_file_id(number(folder->id));
   location.set_kind(wire::KIND_FOLDER);
   location.set_pair(pair->name);
   location.set_epoch(number(pair->epoch));
   *location.mutable_primary() = catalogue_->endpoint(*acting);
-  return location;
+  *reply->mutable_folder() = std::move(location);
+  if (!request.with_neighbours() || slash == 0) return;
+  // The same of a link that led to the folder.
+  auto named = catalogue_->find(path.substr(0, slash), /*follow_link=*/false);
+  if (named && named->id == folder->id) tell_of_neighbours(*folder, *pair, user, reply);
+}
+
+// Those behind it first: who goes through a tree comes to them next.
+void NamespaceCalls::tell_of_neighbours(const Node& folder, const Pair& pair, const std::string& user,
+                                        wire::LocateReply* reply) {
+  constexpr uint32_t kLookedAtMax = 256;
+  std::vector<Node> beside = catalogue_->children(folder.parent, folder.name, kLookedAtMax);
+  for (Node& node :
+       catalogue_->children(folder.parent, "", kLookedAtMax - static_cast<uint32_t>(beside.size()))) {
+    if (node.name < folder.name) beside.push_back(std::move(node));
+  }
+  for (const Node& node : beside) {
+    if (node.kind != NodeKind::kFolder) continue;
+    if (catalogue_->pairs().size() > 1) {
+      const std::vector<Node> first = catalogue_->children(node.id, "", 1);
+      if (first.empty() || first[0].pair != pair.id) continue;
+    }
+    Bytes capability = capabilities_->issue_in_folder(node, pair, user);
+    if (capability.empty()) continue;
+    auto* neighbour = reply->add_neighbours();
+    neighbour->set_name(node.name);
+    neighbour->set_folder_id(number(node.id));
+    neighbour->set_capability(std::move(capability));
+  }
 }
 
 }  // namespace understudy

@@ -19,6 +19,8 @@ using std::chrono::milliseconds;
 
 constexpr size_t kUncommittedMax = 2000;
 constexpr Duration kCommitEvery = milliseconds(200);
+// A commit writes a page for each file that was made or changed, up to a thousand or so: while many are, it waits.
+constexpr size_t kUncommittedBusy = 50;
 constexpr Duration kRetryEvery = milliseconds(1000);
 constexpr Duration kQuickSync = milliseconds(50);
 constexpr uint64_t kWriteAheadMax = 256 << 20;
@@ -220,9 +222,10 @@ Status Catalogue::begin_if_needed() {
 
 void Catalogue::schedule_commit(Duration after) {
   if (commit_timer_ || broken_) return;
-  commit_timer_ = env_.clock.schedule(env_.clock.now() + after, [this] {
+  commit_timer_ = env_.clock.schedule(env_.clock.now() + after, [this, before = uncommitted_.size()] {
     commit_timer_.reset();
-    if (checkpointing_) return schedule_commit(kCommitEvery);
+    const bool busy = uncommitted_.size() >= before + kUncommittedBusy && !out_of_space_;
+    if (checkpointing_ || busy) return schedule_commit(kCommitEvery);
     (void)commit();  // Its failures are kept in broken_ and out_of_space_.
   });
 }

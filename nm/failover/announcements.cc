@@ -60,6 +60,10 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
     if (item < count) request.mutable_items(static_cast<int>(item))->set_held(true);
   }
   const bool all_held = std::ranges::all_of(request.items(), [](const auto& item) { return item.held(); });
+  std::vector<FileId> deleted;
+  for (const auto& item : request.items()) {
+    if (item.kind() == wire::CHANGE_DELETE) deleted.push_back(FileId{item.file_id()});
+  }
   wire::Command command;
   auto* announced = command.mutable_announced();
   announced->set_server(request.server());
@@ -70,7 +74,12 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->set_other_lsn(brought.log_end);
   announced->mutable_items()->Swap(request.mutable_items());
   CO_ASSIGN_OR_RETURN(auto outcome, co_await proposer_->propose(std::move(command)));
-  if (!all_held) failover_->wake_workers();
+  // Who removes a file counts on that too, if anything is left of its job.
+  const auto [source, pair, other, acting] = catalogue_->half(request.server());
+  auto has_job = [&](FileId file) {
+    return other != nullptr && catalogue_->job(other->id, file).has_value();
+  };
+  if (!all_held || std::ranges::any_of(deleted, has_job)) failover_->wake_workers();
   wire::AnnounceReply reply;
   reply.set_announced_lsn(outcome.announced_lsn());
   co_return reply;

@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "common/base/log.h"
+#include "common/env/wait_until.h"
 #include "common/wire/call.h"
 #include "ss/serving/server_state.h"
 #include "ss/links/sync_writes.h"
@@ -22,7 +23,7 @@ constexpr size_t kContentsMax = 1 << 20;
 }  // namespace
 
 Announcer::Announcer(ServerState* state, Incarnation incarnation)
-    : state_(state), incarnation_(incarnation), progress_(state->env.executor) {}
+    : state_(state), incarnation_(incarnation), hurried_(state->env.executor), progress_(state->env.executor) {}
 
 void Announcer::go_on_after(Lsn confirmed) {
   confirmed_ = confirmed;
@@ -60,6 +61,7 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
     Bytes contents = state_->relayed ? take_contents(batch) : Bytes();
     request.set_to_lsn(batch.items.back().lsn());
     for (auto& item : batch.items) request.mutable_items()->Add(std::move(item));
+    const Instant next = pace_.next(state_->env.clock.now(), batch.items.size(), contents.size());
     auto reply = co_await call<wire::AnnounceReply>(peer, wire::ANNOUNCE, request, call_timeout, std::move(contents));
     if (!reply && reply.error().code == Code::kNoSpace) {
       // Known by every other means; this can wait until there is room.
@@ -82,6 +84,11 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
       if (item.held()) state_->sync_writes->announced(FileId{item.file_id()}, from_wire(item.version()));
     }
     progress_.notify_all();
+    if (state_->env.clock.now() < next && std::max(looked_through_, confirmed_) >= awaited_) {
+      auto gathering = wait_until(state_->env, {&hurried_}, next);
+      co_await gathering;
+      hurried_.notify_all();  // It forgets who waited.
+    }
   }
 }
 
@@ -128,6 +135,8 @@ Bytes Announcer::take_contents(AnnounceBatch& batch) const {
 
 Task<Status> Announcer::flush() {
   Lsn upto = state_->store->durable_lsn();
+  awaited_ = upto;
+  hurried_.notify_all();
   // While others write there may always be more to announce: that need not be waited for.
   while (std::max(looked_through_, confirmed_) < upto) {
     if (state_->fence.serving() == kNoEpoch) {

@@ -1,6 +1,6 @@
 // Tells the name node of every version that was made here (ANNOUNCE), in log
-// order, from what it confirmed last: one call in flight, the next at once behind
-// it with all that became durable meanwhile. A lost answer is harmless: the name
+// order, from what it confirmed last: one call in flight, the next behind it
+// (ss/core/announce_pace.h) with all that became durable meanwhile. A lost answer is harmless: the name
 // node says at the next registration where to go on.
 #pragma once
 
@@ -9,6 +9,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
+#include "ss/core/announce_pace.h"
 
 namespace understudy {
 
@@ -44,6 +45,9 @@ class Announcer {
   bool waits_for_space_ = false;
   Lsn waits_upto_ = kNoLsn;  // The confirmation of versions up to here is waited for,
   Instant waits_until_{};    // and how long.
+  AnnouncePace pace_;
+  Lsn awaited_ = kNoLsn;  // Somebody waits for all up to here: nothing gathers before that has gone.
+  Notifier hurried_;
   Notifier progress_;
 };
 

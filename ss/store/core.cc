@@ -14,7 +14,11 @@ using namespace std::chrono_literals;
 
 constexpr uint64_t kCacheBytes = 32 << 20;
 constexpr Duration kCommitEvery = 200ms;
-constexpr size_t kUncommittedMax = 2000;
+// New files go to all 1,024 partitions in turn, so a commit writes two pages for each of them up to some
+// thousands, and hardly more for many more. While many come, commits are rare.
+constexpr size_t kUncommittedBusy = 50;
+constexpr Duration kBusyCommitEvery = 3s;
+constexpr size_t kUncommittedMax = 8000;
 constexpr Duration kQuickSync = 50ms;
 constexpr uint64_t kWriteAheadMax = 256 << 20;  // Of the index; a longer one is the greater evil.
 // The log leaves so much of the disk to the index.
@@ -185,8 +189,12 @@ Task<void> StoreCore::keep_index() {
       auto fed = index_fed_.wait();
       co_await fed;
     }
-    auto sleep = sleep_for(env_, kCommitEvery);
-    co_await sleep;
+    const Instant latest = env_.clock.now() + kBusyCommitEvery;
+    for (size_t before = index_->uncommitted();; before = index_->uncommitted()) {
+      auto sleep = sleep_for(env_, kCommitEvery);
+      co_await sleep;
+      if (index_->uncommitted() < before + kUncommittedBusy || env_.clock.now() >= latest) break;
+    }
     Status kept = commit_index();
     if (kept && !index_full_ && index_->records_since_checkpoint() >= options_.checkpoint_records) {
       kept = co_await checkpoint_index();

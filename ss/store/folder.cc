@@ -12,7 +12,9 @@ namespace {
 
 constexpr size_t kStoreIdDigits = 32;
 
-std::string format_line(bool may_compress) { return fmt::format("understudy store, format {}\n", may_compress ? 2 : 1); }
+std::string format_line(bool may_compress) {
+  return fmt::format("understudy store, format {}\n", may_compress ? 2 : 1);
+}
 
 // Only what a start that was cut short, or whoever starts servers, leaves behind, or a store.
 Status check_folder(Env& env, const std::string& folder) {
@@ -39,7 +41,8 @@ Task<Result<StoreLabel>> read_store_label(Env& env, std::string folder) {
     if (!content.starts_with(line) || content.size() != line.size() + kStoreIdDigits + 1) continue;
     co_return StoreLabel{content.substr(line.size(), kStoreIdDigits), may_compress};
   }
-  co_return fail(Code::kInvalid, path + ": made by another program, or in a format that this one does not know");
+  co_return fail(Code::kInvalid,
+                 path + ": made by another program, or in a format that this one does not know");
 }
 
 Task<Result<StoreFolder>> claim_folder(Env& env, std::string folder, std::optional<bool> compress) {
@@ -58,7 +61,8 @@ Task<Result<StoreFolder>> claim_folder(Env& env, std::string folder, std::option
   if (!found) label.store_id = fmt::format("{:016x}{:016x}", env.random.next(), env.random.next());
   label.may_compress = label.may_compress || compress.value_or(!found);
   if (!found || label.may_compress != found->may_compress) {
-    auto writing = replace_small_file(env, folder + "/store", format_line(label.may_compress) + label.store_id + "\n");
+    auto writing =
+        replace_small_file(env, folder + "/store", format_line(label.may_compress) + label.store_id + "\n");
     CO_RETURN_IF_ERROR(co_await writing);
   }
   co_return StoreFolder{*std::move(lock), std::move(label)};

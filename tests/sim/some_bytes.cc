@@ -12,8 +12,9 @@ Bytes some_bytes(uint64_t seed, size_t size) {
 }
 
 Bytes some_text(uint64_t seed, size_t size) {
-  constexpr std::string_view kWords[] = {"the ", "server ", "holds ", "every ", "file ", "and ", "its ", "understudy ",
-                                         "follows ", "each ", "change ", "until ", "one ", "of ", "them ", "fails.\n"};
+  constexpr std::string_view kWords[] = {"the ", "server ",     "holds ",   "every ",  "file ",   "and ",
+                                         "its ", "understudy ", "follows ", "each ",   "change ", "until ",
+                                         "one ", "of ",         "them ",    "fails.\n"};
   sim::SimRandom random(seed);
   Bytes text;
   while (text.size() < size) text += kWords[random.next() % std::size(kWords)];

@@ -1,0 +1,29 @@
+// When the next announcement may leave. Each costs a sync at the other half and one at the name node, whether
+// it tells of one version or of fifty. So under a steady stream of small writes they gather for a moment; a
+// write now and then, and a backlog, go at once. Pure.
+#pragma once
+
+#include <algorithm>
+
+#include "common/base/types.h"
+
+namespace understudy {
+
+class AnnouncePace {
+ public:
+  static constexpr Duration kGather = std::chrono::milliseconds(8);
+
+  // Behind one that left at `left` with so many versions and bytes of contents; kGather later at the most.
+  Instant next(Instant left, size_t versions, size_t bytes) {
+    used_until_ = std::clamp<Instant>(used_until_ + kGather, left + kGather, left + kAtOnce * kGather);
+    const bool worth_its_syncs = versions >= 100 || bytes >= (512 << 10);
+    return worth_its_syncs ? left : used_until_ - (kAtOnce - 1) * kGather;
+  }
+
+ private:
+  static constexpr int kAtOnce = 16;  // So many in a row make no stream yet.
+
+  Instant used_until_{};  // Each takes kGather of the time ahead.
+};
+
+}  // namespace understudy
