@@ -164,14 +164,13 @@ void StoreCore::feed_index(IndexRecord record) {
   } else if (auto* version = std::get_if<VersionRow>(&record.row); version && version_fed) {
     version_fed(*version);
   }
-  if (index_->uncommitted() >= kUncommittedMax && !index_full_) {
-    if (auto committed = commit_index(); !committed) broken(committed.error());
-  }
+  if (index_->uncommitted() >= kUncommittedMax && !index_full_) (void)commit_index();
   index_fed_.notify_all();
   durable_changed_.notify_all();
 }
 
 Status StoreCore::commit_index() {
+  if (failure_) return std::unexpected(*failure_);
   auto committed = index_->commit();
   while (draw_reserve_after(env_.disk, committed)) committed = index_->commit();
   const bool full = !committed && committed.error().code == Code::kNoSpace;
@@ -179,6 +178,8 @@ Status StoreCore::commit_index() {
     log_warning(committed.error().message + "; changes are refused until there is space");
   index_full_ = full;
   if (full) return {};
+  // It took rows along, and the next one would say that the index covers them.
+  if (!committed) broken(committed.error());
   return committed;
 }
 
