@@ -45,7 +45,7 @@ refused "a name node's folder" 1 "^error: INVALID: .*not a storage server's" "$s
 check 'another cluster starts' "$bin/understudy" up --data "$folder/third"
 refused "another cluster's folder" 1 '^error: (INVALID|UNAUTHENTICATED): ' "$ss" --name ss1 --data "$another/ss1" --nm "$(cat "$folder/third/nm1/address")"
 check 'another cluster stops' "$bin/understudy" down --data "$folder/third"
-sed -i 's/format 1/format 9/' "$another/ss1/store"
+sed -i 's/format [0-9]*/format 9/' "$another/ss1/store"
 refused 'a newer format' 1 '^error: INVALID: .*format' "$ss" --name ss1 --data "$another/ss1" --nm "$at"
 check 'the servers stand' all_run
 inspected() {

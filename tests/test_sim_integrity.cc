@@ -20,7 +20,7 @@ class SimIntegrity : public testing::Test {
       cluster_.start(name, {"--heartbeat-interval", "200ms", "--compare-interval", "5s", "--scrub-interval", "3s", "--retain-versions", "2",
                             "--log-segment-size", "4096"});
     } else {
-      cluster_.start(name, {"--segment-size", "16384", "--checkpoint-records", "10", "--scrub-interval", "3s"});
+      cluster_.start(name, {"--segment-size", "16384", "--checkpoint-records", "10", "--scrub-interval", "3s", "--compress", compress_});
     }
   }
   void SetUp() override {
@@ -90,6 +90,7 @@ class SimIntegrity : public testing::Test {
     world_.kill(process);
   }
 
+  std::string compress_ = "off";  // So that records are found by their contents.
   SimWorld world_{1};
   Cluster cluster_{world_};
 };
@@ -397,10 +398,12 @@ struct BadBlocks {
   // The index had been told of what stood there. Else nobody knows; of the end of the log, all is as it was as soon as the halves
   // were compared.
   bool known = true;
+  bool compressed = false;
 };
 
 class SimBadBlocks : public SimIntegrity, public testing::WithParamInterface<BadBlocks> {
  protected:
+  SimBadBlocks() { compress_ = GetParam().compressed ? "on" : "off"; }
   // The process is gone, with its index behind its log.
   bool spoil(const std::string& host, const std::string& where) {
     auto spoil_file = [&](const std::string& path, bool first, bool last) {
@@ -474,10 +477,12 @@ INSTANTIATE_TEST_SUITE_P(Places, SimBadBlocks,
                          testing::Values(BadBlocks{"ss1", "first_block"}, BadBlocks{"ss1_backup", "first_block"}, BadBlocks{"ss1", "tail"},
                                          BadBlocks{"ss1_backup", "tail"}, BadBlocks{"ss1", "all_of_the_last"},
                                          BadBlocks{"ss1_backup", "all_of_the_last"}, BadBlocks{"ss1", "index"},
-                                         BadBlocks{"ss1", "closed_first_block"},
+                                         BadBlocks{"ss1", "closed_first_block"}, BadBlocks{"ss1", "closed_first_block", true, true},
+                                         BadBlocks{"ss1", "index", true, true},
                                          BadBlocks{"ss1", "tail", false}, BadBlocks{"ss1_backup", "tail", false},
                                          BadBlocks{"ss1", "all_of_the_last", false}, BadBlocks{"ss1_backup", "first_block", false}),
-                         [](const auto& place) { return std::string(place.param.host) + "_" + place.param.where + (place.param.known ? "" : "_unknown"); });
+                         [](const auto& place) { return std::string(place.param.host) + "_" + place.param.where + (place.param.known ? "" : "_unknown") +
+                                                        (place.param.compressed ? "_compressed" : ""); });
 
 // A pass of the scrubber comes a day later; what a start met is looked through at once.
 TEST_F(SimBadBlocksAtOnce, WithoutAPass) {

@@ -17,6 +17,7 @@
 #include "tests/sim/cluster.h"
 #include "tests/sim/filled_files.h"
 #include "tests/sim/script.h"
+#include "tests/sim/some_bytes.h"
 
 namespace understudy::sim {
 namespace {
@@ -165,7 +166,7 @@ class Play {
     SimDisk& alice = world_.host("alice").disk;
     for (const std::string n : {"1", "2", "3"}) {
       // The end of each is that of all.
-      alice.put("/big" + n, labelled_content("/big" + n, 60'000) + labelled_content("/big", 90'000));
+      alice.put("/big" + n, labelled_content("/big" + n, 60'000) + some_text(1, 90'000));
       contents_["/d/big"].push_back(*alice.peek("/big" + n));
     }
     for (const std::string n : {"1", "2", "3", "4", "5", "6", "7", "8"}) {

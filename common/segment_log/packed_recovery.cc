@@ -11,10 +11,18 @@ namespace {
 constexpr uint64_t kMarkEvery = 16 << 10;
 constexpr uint32_t kMarkSize = 16;
 
+// What the disk cannot read is no header and no table.
+Task<Result<Bytes>> read_or_nothing(std::shared_ptr<File> file, uint64_t at, uint32_t size) {
+  auto read = file->read(at, size);
+  auto bytes = co_await read;
+  if (!bytes && bytes.error().code == Code::kCorrupt) co_return Bytes();
+  co_return bytes;
+}
+
 // Whether a whole table stands from there to the end of the file.
 Task<Result<bool>> is_table(std::shared_ptr<File> file, uint64_t at, uint64_t size) {
   if (at + 8 > size || size - at > kPackedTableSizeMax || (size - at - 8) % kMarkSize != 0) co_return false;
-  auto read = file->read(at, static_cast<uint32_t>(size - at));
+  auto read = read_or_nothing(file, at, static_cast<uint32_t>(size - at));
   CO_ASSIGN_OR_RETURN(Bytes bytes, co_await read);
   if (bytes.size() != size - at) co_return false;
   const BytesView marks = BytesView(bytes).substr(0, bytes.size() - 8);
@@ -26,7 +34,7 @@ Task<Result<bool>> is_table(std::shared_ptr<File> file, uint64_t at, uint64_t si
 Task<Result<std::shared_ptr<const PackedTable>>> recover_packed(std::shared_ptr<File> file, std::string path,
                                                                 PackedRange range, StoreId store_id) {
   CO_ASSIGN_OR_RETURN(const uint64_t size, file->size());
-  auto read = file->read(0, kPackedHeaderSize);
+  auto read = read_or_nothing(file, 0, kPackedHeaderSize);
   CO_ASSIGN_OR_RETURN(Bytes bytes, co_await read);
   auto header = decode_packed_header(bytes);
   const bool fits = header && header->base == range.base && header->end == range.end && header->store_id == store_id &&
@@ -48,6 +56,7 @@ Task<Result<std::shared_ptr<const PackedTable>>> recover_packed(std::shared_ptr<
       continue;
     }
     if (behind_damage || at - table->marks.back().offset >= kMarkEvery) table->marks.push_back({record->lsn, at});
+    if (reader.offset() - at < number(record->end()) - number(record->lsn)) table->header.compressed = true;
     behind_damage = reader.offset() - at > kMarkEvery;
     end = reader.offset();
   }

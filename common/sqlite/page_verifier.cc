@@ -21,6 +21,12 @@ size_t first_misfit(BytesView pages, uint64_t offset, uint32_t page_size) {
   return pages.size();
 }
 
+// What the disk cannot read is damage too.
+Result<std::string> unread(const Error& error) {
+  if (error.code != Code::kCorrupt) return std::unexpected(error);
+  return "a page cannot be read (" + error.message + ")";
+}
+
 }  // namespace
 
 Task<Result<std::string>> PageVerifier::verify(uint64_t bytes_per_second) {
@@ -29,15 +35,16 @@ Task<Result<std::string>> PageVerifier::verify(uint64_t bytes_per_second) {
   }
   std::shared_ptr<File> file = file_;
   auto first = file->read(0, 4096);
-  CO_ASSIGN_OR_RETURN(Bytes header, co_await first);
-  const uint32_t page_size = checked_page_size(header);
+  auto header = co_await first;
+  if (!header) co_return unread(header.error());
+  const uint32_t page_size = checked_page_size(*header);
   if (page_size == 0) co_return std::string();
   std::string problems;
   int looks = 0;
   for (uint64_t offset = 0;;) {
     auto read = file->read(offset, kVerifiedAtOnce);
     auto pages = std::make_shared<Result<Bytes>>(co_await read);
-    if (!*pages) co_return std::unexpected(pages->error());
+    if (!*pages) co_return unread(pages->error());
     if ((*pages)->size() < page_size) co_return problems;
     auto misfit = std::make_shared<size_t>(0);
     auto looking = env_.workers.run([pages, misfit, offset, page_size] { *misfit = first_misfit(**pages, offset, page_size); });

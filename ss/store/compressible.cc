@@ -27,7 +27,7 @@ Task<bool> gets_shorter(SegmentLog* log, Lsn base) {
 }  // namespace
 
 Task<Result<std::optional<SegmentRun>>> next_compressible(StoreCore* core, CompactionFacts facts) {
-  if (!core->compresses() || !core->has_room()) co_return std::nullopt;
+  if (!core->compresses() || !core->writable() || core->reserve().drawn()) co_return std::nullopt;
   CO_ASSIGN_OR_RETURN(const Bytes noted, core->index().state(kCompressedUpto));
   uint64_t from = 0;
   std::from_chars(noted.data(), noted.data() + noted.size(), from);
