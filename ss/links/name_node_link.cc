@@ -1,10 +1,12 @@
 #include "ss/links/name_node_link.h"
 
 #include <algorithm>
+#include <sstream>
 
 #include "common/base/version.h"
 #include "common/base/bounded_time.h"
 #include "common/base/log.h"
+#include "common/env/env_util.h"
 #include "common/wire/call.h"
 #include "ss/links/enrollment.h"
 #include "ss/links/second_copies.h"
@@ -23,6 +25,8 @@ constexpr Duration kRegisterTimeout = 10s;
 constexpr uint32_t kHeartbeatsInFlightMax = 8;
 constexpr Duration kLookAtCertificate = 500ms;
 constexpr size_t kNameNodesMax = 32;
+constexpr char kNameNodesFile[] = "/name-nodes";
+constexpr uint32_t kNameNodesFileMax = 16 << 10;
 
 // Another name node, or the same a little later, may answer otherwise.
 bool is_passing(Code code) {
@@ -67,6 +71,9 @@ NameNodeLink::NameNodeLink(ServerState* state, Announcer* announcer, PeerHandler
 NameNodeLink::~NameNodeLink() = default;
 
 Task<Error> NameNodeLink::run() {
+  co_await recall_name_nodes();
+  TaskGroup remembering(state_->env.executor);
+  remembering.spawn(remember_name_nodes());
   Duration backoff = kRegisterAgainMin;
   for (size_t turn = 0;;) {
     at_ = leader_.empty() ? name_nodes_[turn++ % name_nodes_.size()] : std::exchange(leader_, {});
@@ -96,10 +103,43 @@ wire::HelloRequest NameNodeLink::greeting() const {
   return hello;
 }
 
-void NameNodeLink::heard(const wire::Leadership& told) {
-  for (const std::string& address : told.name_nodes()) {
-    if (name_nodes_.size() < kNameNodesMax && std::ranges::find(name_nodes_, address) == name_nodes_.end()) name_nodes_.push_back(address);
+void NameNodeLink::learn(const Address& name_node) {
+  if (name_nodes_.size() < kNameNodesMax && std::ranges::find(name_nodes_, name_node) == name_nodes_.end()) name_nodes_.push_back(name_node);
+}
+
+// The one that --nm names may be the one that is away.
+Task<void> NameNodeLink::recall_name_nodes() {
+  const std::string path = state_->options.folder + kNameNodesFile;
+  if (!state_->env.disk.info(path)) co_return;
+  auto text = co_await read_small_file(state_->env, path, kNameNodesFileMax);
+  group_ = remembered_ = text.value_or("");
+  std::istringstream lines(group_);
+  for (Address address; lines >> address;) learn(address);
+}
+
+Task<void> NameNodeLink::remember_name_nodes() {
+  while (true) {
+    while (group_ == remembered_) {
+      auto changed = changed_.wait();
+      co_await changed;
+    }
+    const std::string group = group_;
+    auto writing = replace_small_file(state_->env, state_->options.folder + kNameNodesFile, group);
+    if (co_await writing) {
+      remembered_ = group;
+    } else {
+      co_await sleep_for(state_->env, kAgainMax);
+    }
   }
+}
+
+void NameNodeLink::heard(const wire::Leadership& told) {
+  std::string group;
+  for (const std::string& address : told.name_nodes()) {
+    learn(address);
+    group += address + "\n";
+  }
+  if (told.here() && std::exchange(group_, group) != group) changed_.notify_all();
   // Others may have joined the one that this server is registered at.
   for (const Address& address : name_nodes_) {
     if (told.name_nodes_size() > 1 && address != at_) watch_.add(address);
@@ -174,7 +214,7 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
 // A server that was taken once does not end because a stranger answers at its name node's address.
 Error NameNodeLink::for_now(const Error& error) const {
   bool stranger = error.code == Code::kUnauthenticated || error.code == Code::kInvalid;
-  return ever_registered_ && stranger ? Error{Code::kUnavailable, error.message} : error;
+  return (ever_registered_ || !group_.empty()) && stranger ? Error{Code::kUnavailable, error.message} : error;
 }
 
 wire::RegisterRequest NameNodeLink::registration() {

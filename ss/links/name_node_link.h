@@ -48,6 +48,9 @@ class NameNodeLink : public PeerHandler {
   Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes message, Bytes body) override;
   void closed(Peer* peer) override;
   void heard(const wire::Leadership& told);
+  void learn(const Address& name_node);
+  Task<void> recall_name_nodes();
+  Task<void> remember_name_nodes();
   static Task<Result<Reply>> done();
   wire::HelloRequest greeting() const;
   // Whether the server may go on; the error is for good.
@@ -74,6 +77,8 @@ class NameNodeLink : public PeerHandler {
   Duration failure_timeout_;
 
   std::vector<Address> name_nodes_;  // All that are known.
+  std::string group_;                // As the leader told last, one in a line; empty: it was always alone.
+  std::string remembered_;           // What the folder has of that.
   Address at_;                       // The one that this server is connected to.
   Address leader_;                   // Another one leads: to that one next; empty: none is known.
   uint64_t term_ = 0;                // Of the leader that it is connected to.
@@ -84,7 +89,7 @@ class NameNodeLink : public PeerHandler {
   bool ever_registered_ = false;
   bool lost_ = false;             // The connection is of no more use.
   bool register_again_ = false;
-  Notifier changed_;              // One of the two above.
+  Notifier changed_;              // One of the two above, or group_.
   std::optional<Promise<Unit>> heartbeat_due_;
   uint32_t heartbeats_in_flight_ = 0;
   Duration lease_retry_;

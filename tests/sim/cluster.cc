@@ -1,5 +1,6 @@
 #include "tests/sim/cluster.h"
 
+#include "common/base/log.h"
 #include "nm/name_node.h"
 #include "ss/storage_server.h"
 #include "tests/sim/script.h"
@@ -61,7 +62,9 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
   NameNodeOptions options;
   options.folder = arguments.text("--data", "/data");
   options.listen = name + kNameNodePort;
-  if (name != kNameNode) options.join = {arguments.text("--join", kNameNode) + kNameNodePort};
+  for (const std::string& other : names_of(arguments.text("--join", name == kNameNode ? "" : kNameNode))) {
+    options.join.push_back(other + kNameNodePort);
+  }
   options.alone = arguments.text("--alone", "no") == "yes";
   ASSIGN_OR_RETURN(options.compare_interval, parse_duration(arguments.text("--compare-interval", "10m")));
   options.rebuild_from = names_of(arguments.text("--rebuild-from-servers", ""));
@@ -101,12 +104,13 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
 
 Result<StorageServerOptions> storage_server_options(const std::string& name, const std::vector<std::string>& words,
                                                      std::vector<Address> name_nodes) {
-  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--backup-of", "--scrub-interval", "--segment-size", "--checkpoint-records", "--reserve", "--compress"}));
+  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--nm", "--backup-of", "--scrub-interval", "--segment-size", "--checkpoint-records", "--reserve", "--compress"}));
   StorageServerOptions options;
   options.name = name;
   options.backup_of = arguments.text("--backup-of", "");
   options.folder = arguments.text("--data", "/data");
   options.name_nodes = std::move(name_nodes);
+  if (const std::string only = arguments.text("--nm", ""); !only.empty()) options.name_nodes = {only + kNameNodePort};
   options.listen = name + ":0";
   if (const std::string compress = arguments.text("--compress", "auto"); compress != "auto") options.compress = compress == "on";
   options.segment_size = std::strtoull(arguments.text("--segment-size", "0").c_str(), nullptr, 10);
@@ -193,6 +197,7 @@ Task<void> Cluster::run_name_node(Env& env, Cluster* cluster, std::string name, 
   NameNode node(env, *name_node_options(name, arguments));
   Running running(&cluster->name_nodes_, name, &node);
   Status ended = co_await node.run();
+  if (!ended) log_error("has ended: " + ended.error().to_string());
   cluster->results_[name] = ended;
 }
 
