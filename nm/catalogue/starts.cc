@@ -96,10 +96,13 @@ bool Catalogue::has_servers() const {
 }
 
 Status Catalogue::set_copy(bool copy, bool log_begins_anew) {
-  RETURN_IF_ERROR(begin_if_needed());
-  store_->set_copy(copy, log_begins_anew);
-  if (!log_begins_anew) RETURN_IF_ERROR(store_->db().execute("DROP TABLE IF EXISTS begins_behind"));
-  RETURN_IF_ERROR(commit());
+  // A commit that has to draw on the reserve begins anew, with the commands of the log alone.
+  do {
+    RETURN_IF_ERROR(begin_if_needed());
+    store_->set_copy(copy, log_begins_anew);
+    if (!log_begins_anew) RETURN_IF_ERROR(store_->db().execute("DROP TABLE IF EXISTS begins_behind"));
+    RETURN_IF_ERROR(commit());
+  } while (store_->is_copy != copy || store_->log_begins_anew != log_begins_anew);
   return store_->db().checkpoint_here();
 }
 
