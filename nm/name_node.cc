@@ -141,8 +141,17 @@ void NameNode::fatal(Error error) {
 }
 
 Task<Status> NameNode::run() {
+  LogOnce reopening("the catalogue that came whole waits for room");
+  bool installed = false;
   while (true) {
     auto opened = co_await open();
+    if (!opened && !stopped_ && installed && opened.error().code == Code::kNoSpace) {
+      reopening.heard(opened);
+      catalogue_.reset();
+      auto pause = sleep_for(env_, kHouseworkEvery);
+      co_await pause;
+      continue;
+    }
     if (!opened && !stopped_) co_return opened;
     if (!opened) co_return Status{};
     auto ended = ended_.future();
@@ -160,6 +169,7 @@ Task<Status> NameNode::run() {
     close_parts();
     listener_.reset();
     if (status) status = co_await close_log();
+    installed = install_;
     if (!status || stopped_ || !(copy_noticed_ || install_)) co_return status;
     if (install_) CO_RETURN_IF_ERROR(install_catalogue());
     ended_ = Promise<Status>(env_.executor);
@@ -213,7 +223,7 @@ Task<Status> NameNode::close_log() {
   members_.reset();
   copies_.reset();
   hint_store_.reset();
-  auto committed = catalogue_->commit();
+  auto committed = install_ ? Status() : catalogue_->commit();  // One that is replaced needs no room.
   raft_.reset();
   catalogue_.reset();
   co_return committed;
@@ -233,7 +243,7 @@ Status NameNode::claim_folder() {
     return fail(Code::kInvalid, options_.folder + ": is a storage server's folder; give another --data");
   }
   if (has("removed")) {
-    return fail(Code::kConflict, options_.folder + ": this name node was taken out of its group; to let one join again, give an empty --data");
+    return fail(Code::kConflict, options_.folder + ": this name node was taken out of its group, or its folder is an older copy; to let one join again, give an empty --data and --join");
   }
   // Only what a start that was cut short, or whoever starts servers, leaves behind.
   constexpr std::string_view kLeftBehind[] = {"lock", "pid", "pid.new", "address", "address.new", "log", "audit", "stderr",
@@ -394,7 +404,7 @@ Task<Status> NameNode::lead() {
                                         hint_store_.get(), delivery_.get());
   sync_ = std::make_unique<SyncCalls>(env_, options_.durability, me_.name(), catalogue_.get(), this, &links_, failover_.get(), hints_.get());
   announcements_ = std::make_unique<Announcements>(env_, catalogue_.get(), this, &links_, failover_.get());
-  sync_->on_wrong_machine([this] { return lead_elsewhere(); });
+  sync_->on_wrong_machine([this] { return heir_elsewhere() != raft::kNobody; }, [this] { lead_elsewhere(); });
   names_ = std::make_unique<NamespaceCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), capabilities_.get(),
                                             options_.retention, options_.durability.sync);
   names_->set_second_copy_refusal([this](const std::string& server) { return sync_->second_copy(server).refusal(); });

@@ -153,6 +153,7 @@ class NameNode : public Proposer {
   bool leads() const { return leading_; }
   // For tests that look inside; nullptr before it is open.
   const Catalogue* catalogue() const { return catalogue_.get(); }
+  const RaftNode* log() const { return raft_.get(); }
 
   Task<Result<wire::CommandOutcome>> propose(wire::Command command) override;
   bool all_know(uint32_t commands) const override;
@@ -230,7 +231,8 @@ class NameNode : public Proposer {
   Error nobody_leads() const;
   Error not_leading(const Session* session) const;
   Task<void> let_another_lead();
-  bool lead_elsewhere();
+  raft::MemberId heir_elsewhere() const;
+  void lead_elsewhere();
   Task<void> hand_lead_to(raft::MemberId member);
   Task<Result<Reply>> from_member(raft::MemberId from, uint16_t type, Bytes message);
   Task<Status> open_hints();
@@ -256,7 +258,7 @@ class NameNode : public Proposer {
   LatestConnections latest_;
   std::map<raft::MemberId, std::string> machines_;  // Of the other name nodes.
   std::map<raft::MemberId, uint32_t> commands_known_;  // By the others, as they said when they came.
-  Instant led_elsewhere_at_{};
+  Instant keeps_lead_until_{};  // Whatever sync writes want.
   Semaphore opening_hints_;
   bool copy_noticed_ = false;   // Names are to be taken over from the storage servers before anything goes on.
   bool vouched_for_ = false;

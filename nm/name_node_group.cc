@@ -4,6 +4,7 @@
 // A change of leader is a start for all the parts that decide something: they are made when this one begins
 // to lead, from what the log says, and gone when it ends.
 #include <algorithm>
+#include <set>
 
 #include "common/base/log.h"
 #include "common/base/log_once.h"
@@ -34,6 +35,7 @@ constexpr Duration kFetchAgainMax = std::chrono::seconds(30);
 constexpr Duration kLookAtHintsEvery = std::chrono::seconds(5);
 constexpr Duration kLookAtAuthorityEvery = std::chrono::milliseconds(500);
 constexpr Duration kOthersWithin = std::chrono::seconds(1);
+constexpr Duration kLeadsAtLeast = std::chrono::seconds(1);
 constexpr Duration kLeaderWithin = std::chrono::milliseconds(1500);  // Those who dial wait two seconds.
 
 }  // namespace
@@ -79,7 +81,8 @@ Task<Status> NameNode::go_on_alone() {
   }
   log_warning(me_.name() +
               " goes on without the other name nodes; what only they had comes from the storage servers, as "
-              "far as those have it");
+              "far as those have it. Passwords and events of their last moments may be lost, and so is what "
+              "they kept for a storage server that is away");
   me_.group = env_.random.next() | 1;
   CO_RETURN_IF_ERROR(co_await write_member_file(env_, options_.folder, me_));
   CO_RETURN_IF_ERROR(catalogue_->keep_hints_of(me_.id));
@@ -110,17 +113,20 @@ Task<void> NameNode::keep_authority() {
 // ---- Who leads -----------------------------------------------------------------------------
 
 Task<void> NameNode::keep_role() {
+  std::optional<TaskGroup> following;
   while (true) {
     meet_members();
-    if (raft_->removed()) {
+    if (raft_->removed() || raft_->set_back()) {
       auto noting = replace_small_file(env_, options_.folder + kRemovedNote, me_.name() + "\n");
       (void)co_await noting;
-      fatal({Code::kConflict, me_.name() + " is no name node any more: it was taken out; to let it join "
-                                           "again, start it with an empty --data and --join"});
+      const char* why = raft_->set_back() ? "its folder is an older copy" : "it was taken out";
+      fatal({Code::kConflict, me_.name() + " is no name node any more: " + why +
+                                  "; to let it join again, start it with an empty --data and --join"});
       co_return;
     }
     const uint64_t term = raft_->leads_in();
     if (term != 0) {
+      following.reset();
       auto beginning = lead();
       const Status led = co_await beginning;
       if (!led && raft_->leads_in() == term) {
@@ -128,6 +134,7 @@ Task<void> NameNode::keep_role() {
         co_return;
       }
       leading_ = led.has_value();
+      keeps_lead_until_ = env_.clock.now() + kLeadsAtLeast;
       // What clients sent while this one did not lead, and comes late, they have asked another one since.
       for (auto& [number, session] : hearers_) {
         if (session->role == wire::HelloRequest::CLIENT) session->peer->close();
@@ -146,6 +153,10 @@ Task<void> NameNode::keep_role() {
       close_parts();
       tasks_.spawn(accept());
       continue;
+    }
+    if (!following) {
+      following.emplace(env_.executor);
+      following->spawn(reserve_.keep([this](bool) { log_warning(reserve_.words()); }));
     }
     role_changed_.notify_all();
     tell_leadership();
@@ -225,7 +236,7 @@ Error NameNode::nobody_leads() const {
   for (const NameNodeMember& member : members) {
     if (member.role != raft::Role::kVoter) continue;
     ++voters;
-    const bool here = member.id == me_.id || members_->reaches(member.id);
+    const bool here = member.id == me_.id || members_->answers(member.id);
     there += here;
     if (!here) away += (away.empty() ? "" : ", ") + member.name();
   }
@@ -234,10 +245,10 @@ Error NameNode::nobody_leads() const {
     return {Code::kUnavailable,
             me_.name() + (lone ? " is starting" : " is being filled by the other name nodes")};
   }
-  if (there > voters / 2) return {Code::kUnavailable, "the name nodes are choosing a leader; try again"};
-  return {Code::kUnavailable, "no majority of the name nodes is there: of " + std::to_string(voters) + " " +
-                                  away + " cannot be reached; start " +
-                                  (voters - there > 1 ? "one of them" : "it")};
+  if (there > voters / 2) return {Code::kUnavailable, "the name nodes are choosing a leader"};
+  return {Code::kUnavailable,
+          fmt::format("no majority of the {} name nodes is there: {} cannot be reached; start {}", voters,
+                      away, voters - there > 1 ? fmt::format("{} of them", voters / 2 + 1 - there) : "it")};
 }
 
 // MOVED to who knows what that means here: nothing was done. Programs of before go on to the next address on
@@ -261,25 +272,35 @@ Task<void> NameNode::hand_lead_to(raft::MemberId member) {
   (void)co_await handing_over;
 }
 
-// What this one would keep for a storage server that is away would stand on the machine of the server that is
-// left.
-bool NameNode::lead_elsewhere() {
-  constexpr Duration kOnceIn = std::chrono::seconds(1);
-  const std::string own = env_.processes.self().machine;
-  for (const auto& member : raft_->raft().membership()) {
-    auto machine = machines_.find(member.id);
-    if (member.id == me_.id || member.role != raft::Role::kVoter || machine == machines_.end() ||
-        machine->second == own)
-      continue;
-    if (!members_->reaches(member.id)) continue;
-    if (env_.clock.now() >= led_elsewhere_at_ + kOnceIn) {
-      led_elsewhere_at_ = env_.clock.now();
-      log_info("a name node on another machine is to lead: it has to hold what a storage server here writes");
-      roles_.spawn(hand_lead_to(member.id));
-    }
-    return true;
+// A voter on another machine that answers. Best is one that can keep hints for all pairs: no storage server
+// beside it is without its partner.
+raft::MemberId NameNode::heir_elsewhere() const {
+  std::set<std::string> with_lone_halves;
+  for (const auto& [id, pair] : catalogue_->pairs()) {
+    const auto [same, acting, other] = catalogue_->halves(id);
+    if (acting != nullptr && other != nullptr && !other->in_sync) with_lone_halves.insert(acting->machine);
   }
-  return false;
+  const std::string own = env_.processes.self().machine;
+  raft::MemberId heir = raft::kNobody;
+  for (const auto& one : raft_->raft().progress()) {
+    auto machine = machines_.find(one.member.id);
+    if (one.member.role != raft::Role::kVoter || machine == machines_.end() || machine->second == own)
+      continue;
+    if (one.low || one.answered_at + kOthersWithin < env_.clock.now()) continue;
+    heir = one.member.id;
+    if (!with_lone_halves.contains(machine->second)) break;
+  }
+  return heir;
+}
+
+// A sync write waits: what this one would keep for a storage server that is away would stand on the machine
+// of the server that is left.
+void NameNode::lead_elsewhere() {
+  const raft::MemberId heir = heir_elsewhere();
+  if (heir == raft::kNobody || env_.clock.now() < keeps_lead_until_) return;
+  keeps_lead_until_ = env_.clock.now() + kLeadsAtLeast;
+  log_info("a name node on another machine is to lead: it has to hold what a storage server here writes");
+  roles_.spawn(hand_lead_to(heir));
 }
 
 // ---- What other name nodes ask ------------------------------------------------------------------
@@ -290,6 +311,7 @@ Task<Result<Reply>> NameNode::from_member(raft::MemberId from, uint16_t type, By
     case wire::RAFT: {
       CO_ASSIGN_OR_RETURN(auto told, decode_raft(message));
       if (told.from != from) co_return fail(Code::kDenied, "it speaks for another one");
+      members_->heard_from(from);
       raft_->received(std::move(told));
       co_return Reply{};
     }

@@ -21,6 +21,8 @@ using namespace std::chrono_literals;
 constexpr Duration kMembersLookedAtEvery = 100ms;
 constexpr Duration kChangeWithin = 5s;
 constexpr Duration kGoneAfter = 3s;
+constexpr Duration kRollCallWithin = 1s;
+constexpr Duration kAwayToldAfter = 10s;  // A restart is not worth a message.
 constexpr uint32_t kAuthorityMax = 64 << 10;
 constexpr size_t kNameNodesMax = 7;
 
@@ -50,6 +52,22 @@ bool GroupCalls::answers(raft::MemberId member) const {
   return std::ranges::any_of(progress, [&](const auto& one) {
     return one.member.id == member && one.answered_at + kGoneAfter > env_.clock.now();
   });
+}
+
+Task<std::set<raft::MemberId>> GroupCalls::call_roll() {
+  const Instant begun = env_.clock.now();
+  while (true) {
+    std::set<raft::MemberId> there;
+    size_t voters = 0;
+    for (const auto& one : raft_->raft().progress()) {
+      if (one.member.role != raft::Role::kVoter) continue;
+      ++voters;
+      if (one.member.id == facts_.self.id || one.answered_at > begun) there.insert(one.member.id);
+    }
+    if (there.size() == voters || env_.clock.now() >= begun + kRollCallWithin) co_return there;
+    auto pause = sleep_for(env_, 20ms);
+    co_await pause;
+  }
 }
 
 // One change at a time; another one under way is waited for.
@@ -156,6 +174,7 @@ Task<void> GroupCalls::promote_filled() {
 }
 
 void GroupCalls::moved(raft::MemberId member, const Address& shown, const Address& seen) {
+  somebody_came_ = true;
   if (shown.empty()) return;
   const auto known = members();
   auto self = std::ranges::find(known, facts_.self.id, &NameNodeMember::id);
@@ -176,6 +195,27 @@ Task<void> GroupCalls::forget_lost_hints() {
   }
 }
 
+Task<void> GroupCalls::tell_who_is_away() {
+  for (const auto& one : raft_->raft().progress()) {
+    if (one.member.role != raft::Role::kVoter || one.member.id == facts_.self.id) continue;
+    const std::string name = name_node_member(one.member).name();
+    const bool away = one.answered_at + kAwayToldAfter < env_.clock.now();
+    if (away && away_.insert(one.member.id).second) {
+      co_await tell("name-node-away", name, name + " does not answer the other name nodes; start it again");
+    } else if (!away && away_.erase(one.member.id) > 0) {
+      co_await tell("name-node-back", name, name + " answers again");
+    }
+  }
+}
+
+// A member learns the log's time from the commands that it gets. One that was started while nothing happens
+// would know only its own clock, or the time of a command of long ago.
+Task<void> GroupCalls::tell_time() {
+  wire::Command nothing;
+  nothing.mutable_add_events();
+  (void)co_await proposer_->propose(std::move(nothing));
+}
+
 Task<void> GroupCalls::run() {
   co_await forget_lost_hints();  // Who led before may have ended in the middle of it.
   while (true) {
@@ -193,6 +233,8 @@ Task<void> GroupCalls::run() {
       (void)co_await changing;
     }
     co_await promote_filled();
+    if (std::exchange(somebody_came_, false)) co_await tell_time();
+    co_await tell_who_is_away();
   }
 }
 
@@ -254,6 +296,25 @@ void GroupCalls::describe(wire::StatusReply* status) {
   }
 }
 
+// A change of the members counts at once, and without a majority of those that stay nothing can take it back.
+Task<Status> GroupCalls::check_majority_without(NameNodeMember leaving) {
+  const auto there = co_await call_roll();
+  size_t stay = 0, answer = 0;
+  std::string away;
+  for (const NameNodeMember& member : members()) {
+    if (member.role != raft::Role::kVoter || member.id == leaving.id) continue;
+    ++stay;
+    answer += there.contains(member.id);
+    if (!there.contains(member.id)) away = member.name();
+  }
+  if (answer > stay / 2) co_return Status{};
+  co_return fail(
+      Code::kConflict,
+      fmt::format(
+          "without {} no majority would be there, because {} is away: start that one, or take it out first",
+          leaving.name(), away));
+}
+
 Task<Status> GroupCalls::take_out(NameNodeMember member, bool force) {
   if (const uint64_t promised = catalogue_->promised_hints(member.id); promised > 0 && !force) {
     co_return fail(Code::kConflict, fmt::format("{} keeps {} acknowledged versions for a storage server that "
@@ -298,12 +359,17 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
                      known.size() == 1 ? name + " is the only name node"
                                        : name + " leads; let another one lead first: NAMENODES --lead NAME");
     }
+    CO_RETURN_IF_ERROR(co_await check_majority_without(wanted));
     CO_RETURN_IF_ERROR(co_await take_out(wanted, request.force()));
     reply.set_text(name + " is no name node any more; its process ends, and its folder can go");
     co_return reply;
   }
   reply.set_text(name + " leads");
   if (wanted.id == facts_.self.id) co_return reply;
+  // No name is changed while a hand-over is tried. STALE_EPOCH: nothing happened, and the client asks again.
+  const auto there = co_await call_roll();
+  if (wanted.role == raft::Role::kVoter && !there.contains(wanted.id))
+    co_return fail(Code::kStaleEpoch, name + " does not answer, so it cannot lead; start it");
   auto handing_over = raft_->transfer(wanted.id);
   CO_RETURN_IF_ERROR(co_await handing_over);
   co_return reply;

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "common/env/env.h"
@@ -35,9 +36,9 @@ class GroupCalls {
   GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
              TrustCalls* trust);
 
-  // Makes voters of those that have everything.
+  // Makes voters of those that have everything, and tells who is away.
   Task<void> run();
-  // A member says where it is now; its connection comes from `seen`.
+  // A member has come, and says where it is now; its connection comes from `seen`.
   void moved(raft::MemberId member, const Address& shown, const Address& seen);
 
   Task<Result<wire::JoinNameNodesReply>> join(wire::JoinNameNodesRequest request, std::weak_ptr<Peer> peer);
@@ -57,6 +58,11 @@ class GroupCalls {
   Task<void> forget_lost_hints();
   // Within the last seconds.
   bool answers(raft::MemberId member) const;
+  // The voters that answer something that is sent from now on, this one too.
+  Task<std::set<raft::MemberId>> call_roll();
+  Task<Status> check_majority_without(NameNodeMember leaving);
+  Task<void> tell_who_is_away();
+  Task<void> tell_time();
 
   Env& env_;
   GroupFacts facts_;
@@ -67,6 +73,8 @@ class GroupCalls {
   Instant leads_since_;
   Semaphore joining_;  // One after the other: each gets a number that is free.
   std::map<raft::MemberId, Address> moved_;
+  std::set<raft::MemberId> away_;  // As was told.
+  bool somebody_came_ = false;
 };
 
 }  // namespace understudy

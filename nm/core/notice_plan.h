@@ -28,10 +28,11 @@ class NoticePlan {
   };
 
   static bool matters(std::string_view kind) {
-    constexpr std::array<std::string_view, 18> kKinds = {
-        "failed",        "promoted", "in-sync",  "set-back",  "refused",  "disk-full",
-        "disk-has-room", "damaged",  "lost",     "lost-disk", "behind",   "divergent",
-        "certificate",   "expired",  "restored", "rebuilt",   "password", "halves-differ"};
+    constexpr std::array<std::string_view, 20> kKinds = {
+        "failed",    "promoted",      "in-sync",       "set-back",       "refused",
+        "disk-full", "disk-has-room", "damaged",       "lost",           "lost-disk",
+        "behind",    "divergent",     "certificate",   "expired",        "restored",
+        "rebuilt",   "password",      "halves-differ", "name-node-away", "name-node-back"};
     return std::ranges::find(kKinds, kind) != kKinds.end();
   }
 

@@ -22,11 +22,14 @@ constexpr Duration kPatience = 20s;
 }  // namespace
 
 // Who has both halves on one machine was promised no second one.
+bool SyncCalls::is_second_machine(const Server& source, const Server& target) const {
+  const std::string machine = env_.processes.self().machine;
+  return machine.empty() || source.machine != machine || target.machine == machine;
+}
+
 Status SyncCalls::hints_back_up(const Server& source, const Server& target) {
   RETURN_IF_ERROR(hints_->possible());
-  const std::string machine = env_.processes.self().machine;
-  if (machine.empty() || source.machine != machine || target.machine == machine) return {};
-  if (lead_elsewhere_ && lead_elsewhere_()) return {};
+  if (is_second_machine(source, target) || (can_lead_elsewhere_ && can_lead_elsewhere_())) return {};
   return fail(Code::kUnavailable, source.name + " shares its machine with the name node, so nobody else could hold what is written");
 }
 
@@ -66,7 +69,12 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
       if (auto possible = hints_back_up(*server, *other); !possible) {
         co_return fail(Code::kUnavailable, target + " is not in sync, and " + possible.error().message);
       }
-      reply = co_await hint(source, target, epoch, versions);
+      // Without versions it only asks how much room there is.
+      if (versions.empty() || is_second_machine(*server, *other)) {
+        reply = co_await hint(source, target, epoch, versions);
+      } else {
+        lead_elsewhere_();  // The storage server asks that one again.
+      }
       // It came to be in sync meanwhile.
       if (!reply && reply.error().code == Code::kConflict) reply = fail(Code::kUnavailable, reply.error().message);
       if (reply) reply->set_room_bytes(hints_->room_bytes());

@@ -35,8 +35,11 @@ class SyncCalls {
         failover_(failover),
         hints_(hints) {}
 
-  // Has a name node on another machine lead soon; false: there is none. Not set: there is none.
-  void on_wrong_machine(std::function<bool()> lead_elsewhere) { lead_elsewhere_ = std::move(lead_elsewhere); }
+  // Whether a name node on another machine could lead, and what has it lead soon. Not set: there is none.
+  void on_wrong_machine(std::function<bool()> can_lead_elsewhere, std::function<void()> lead_elsewhere) {
+    can_lead_elsewhere_ = std::move(can_lead_elsewhere);
+    lead_elsewhere_ = std::move(lead_elsewhere);
+  }
 
   // UNAVAILABLE: not held now, ask again; STALE_EPOCH: not the acting primary.
   Task<Result<wire::ReplicateReply>> replicate(wire::ReplicateRequest request);
@@ -45,6 +48,8 @@ class SyncCalls {
 
  private:
   // Whether a hint here would be on another machine than what it backs up.
+  bool is_second_machine(const Server& source, const Server& target) const;
+  // Whether this name node can keep such a hint, or one that could lead in its place.
   Status hints_back_up(const Server& source, const Server& target);
   Task<Result<wire::ReplicateReply>> relay(std::string source, std::string target, Epoch epoch, std::string pair,
                                            std::vector<wire::VersionRecord> versions);
@@ -60,7 +65,8 @@ class SyncCalls {
   ServerLinks* links_;
   FailoverDriver* failover_;
   HintKeeper* hints_;
-  std::function<bool()> lead_elsewhere_;
+  std::function<bool()> can_lead_elsewhere_;
+  std::function<void()> lead_elsewhere_;
 };
 
 }  // namespace understudy

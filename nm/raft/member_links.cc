@@ -14,6 +14,7 @@ using namespace std::chrono_literals;
 constexpr Duration kMemberDialTimeout = 1s;
 constexpr Duration kDialAgainMin = 10ms;
 constexpr Duration kDialAgainMax = 250ms;
+constexpr Duration kSilentAfter = 1500ms;  // Without a leader everybody speaks more often.
 
 }  // namespace
 
@@ -87,6 +88,16 @@ std::shared_ptr<Peer> MemberLinks::peer(raft::MemberId member) const {
   auto arrived = arrived_.find(member);
   auto peer = arrived == arrived_.end() ? nullptr : arrived->second.lock();
   return peer && !peer->closed() ? peer : nullptr;
+}
+
+bool MemberLinks::answers(raft::MemberId member) const {
+  auto heard = heard_at_.find(member);
+  return reaches(member) && heard != heard_at_.end() && env_.clock.now() < heard->second + kSilentAfter;
+}
+
+std::string MemberLinks::name_of(raft::MemberId member) const {
+  auto link = links_.find(member);
+  return link == links_.end() ? "" : link->second->member.name();
 }
 
 Task<Result<Reply>> MemberLinks::handle(Peer* peer, uint16_t type, Bytes message, Bytes) {

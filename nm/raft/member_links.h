@@ -43,6 +43,11 @@ class MemberLinks final : private PeerHandler {
     return last != arrived_.end() && last->second.lock().get() == peer;
   }
   bool reaches(raft::MemberId member) const { return peer(member) != nullptr; }
+  // A connection may stand while the other end hangs, or is cut off.
+  void heard_from(raft::MemberId member) { heard_at_[member] = env_.clock.now(); }
+  bool answers(raft::MemberId member) const;
+  // "nm2"; empty: it is no member.
+  std::string name_of(raft::MemberId member) const;
 
   // Dropped where there is no connection: Raft says it again.
   void send(const raft::Message& message);
@@ -61,6 +66,7 @@ class MemberLinks final : private PeerHandler {
   Heard heard_;
   std::map<raft::MemberId, std::shared_ptr<Link>> links_;
   std::map<raft::MemberId, std::weak_ptr<Peer>> arrived_;
+  std::map<raft::MemberId, Instant> heard_at_;
 };
 
 }  // namespace understudy

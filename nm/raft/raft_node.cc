@@ -209,6 +209,8 @@ void RaftNode::step() {
   }
   for (const raft::Entry& entry : effects.apply) apply(entry);
   for (raft::Message& message : effects.messages) {
+    reaches_.heard({options_.id, message.term, applied_index()});
+    message.reaches = reaches_.of(raft_->membership());
     if (hooks_.send) hooks_.send(std::move(message));
   }
   while (!readings_.empty() && readings_.front().ticket <= effects.reads) {
@@ -321,13 +323,17 @@ void RaftNode::timer() {
 // ---- The disk failed --------------------------------------------------------------------
 
 void RaftNode::fail_for_good(Error error) {
-  if (std::exchange(failed_, true)) return;
+  if (failed_) return;
   log_error("the Raft log failed: " + error.to_string());
-  const Error unknown{Code::kUnavailable, "outcome unknown: the name node's disk failed"};
-  for (auto& proposal : std::exchange(queue_, {})) proposal.promise.try_set(std::unexpected(unknown));
-  give_up(unknown);
-  changed_.notify_all();
+  fall_silent({Code::kUnavailable, "outcome unknown: the name node's disk failed"});
   if (hooks_.fatal) hooks_.fatal(std::move(error));
+}
+
+void RaftNode::fall_silent(const Error& answer) {
+  failed_ = true;
+  for (auto& proposal : std::exchange(queue_, {})) proposal.promise.try_set(std::unexpected(answer));
+  give_up(answer);
+  changed_.notify_all();
 }
 
 // ---- Leadership -----------------------------------------------------------------------
@@ -370,6 +376,10 @@ LogMetrics RaftNode::metrics() const {
 
 void RaftNode::received(raft::Message message) {
   if (failed_) return;
+  for (const raft::Reach& reach : message.reaches) reaches_.heard(reach);
+  set_back_ = reaches_.is_set_back({options_.id, term(), last_index()});
+  if (set_back_)
+    return fall_silent({Code::kUnavailable, "outcome unknown: this name node's folder is an older copy"});
   raft_->received(std::move(message), env_.clock.now());
   step();
 }

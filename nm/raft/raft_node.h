@@ -21,6 +21,7 @@
 #include "common/env/task.h"
 #include "nm/core/log_metrics.h"
 #include "nm/core/raft/raft.h"
+#include "nm/core/raft/reaches.h"
 
 namespace understudy {
 
@@ -96,6 +97,8 @@ class RaftNode {
   // Leadership, the leader or the members may have changed, or this member was removed.
   Notifier& changed() { return changed_; }
   bool removed() const { return removed_; }
+  // The others know that its disk once had more. It takes no part any more.
+  bool set_back() const { return set_back_; }
   const raft::Raft& raft() const { return *raft_; }
 
   // ---- Of a group of several.
@@ -164,6 +167,7 @@ class RaftNode {
   Task<void> save(raft::Vote vote);
   Task<void> take_snapshot(raft::TakeSnapshot take);
   void fail_for_good(Error error);
+  void fall_silent(const Error& answer);
   void count_leadership(raft::MemberId leader, bool leads);
 
   Env& env_;
@@ -183,6 +187,8 @@ class RaftNode {
   bool failed_ = false;
   bool closing_ = false;
   bool removed_ = false;
+  bool set_back_ = false;
+  raft::Reaches reaches_;
   uint64_t appends_ = 0;
   LogMetrics counted_;  // What is counted here; the rest is looked up.
   raft::MemberId leader_ = raft::kNobody;

@@ -79,6 +79,12 @@ Bytes encode_raft(const raft::Message& message) {
   out.set_from(message.from);
   out.set_to(message.to);
   out.set_term(message.term);
+  for (const raft::Reach& reach : message.reaches) {
+    auto* one = out.add_reaches();
+    one->set_member(reach.member);
+    one->set_term(reach.term);
+    one->set_index(reach.index);
+  }
   std::visit(Encoder{&out}, message.body);
   return out.SerializeAsString();
 }
@@ -86,6 +92,8 @@ Bytes encode_raft(const raft::Message& message) {
 Result<raft::Message> decode_raft(BytesView bytes) {
   ASSIGN_OR_RETURN(auto in, parse_message<wire::RaftRequest>(bytes));
   raft::Message message{.from = in.from(), .to = in.to(), .term = in.term(), .body = raft::TimeoutNow{}};
+  for (const auto& reach : in.reaches())
+    message.reaches.push_back({reach.member(), reach.term(), reach.index()});
   using Body = wire::RaftRequest;
   switch (in.body_case()) {
     case Body::kVote:

@@ -102,6 +102,7 @@ Task<Status> HintDelivery::restore(std::string target) {
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   const ServerId id = server->id;
   bool all = true;
+  Status keepers;  // Whether all are there that keep something that was promised.
   uint64_t after = 0;
   while (true) {
     std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
@@ -111,6 +112,11 @@ Task<Status> HintDelivery::restore(std::string target) {
     auto nothing = [&](const Job& job) { return job.kind == JobKind::kDelete && catalogue_->hints(id, job.object).empty(); };
     std::erase_if(page, [&](const Job& job) { return !job.to || nothing(job); });
     if (page.empty()) continue;
+    for (const Job& job : page) {
+      for (const Hint& hint : catalogue_->hints(id, job.object)) {
+        if (hint.sync && keepers) keepers = places_->check_there(hint.name_node);
+      }
+    }
     auto done = co_await bring(target, page);
     if (!done) co_return std::unexpected(done.error());
     std::vector<std::pair<Job, Version>> diverged;  // With the head that is there instead.
@@ -135,6 +141,7 @@ Task<Status> HintDelivery::restore(std::string target) {
     }
     CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(page), *std::move(done)));
   }
+  CO_RETURN_IF_ERROR(keepers);
   // More may have been queued behind a page meanwhile.
   after = 0;
   while (all) {

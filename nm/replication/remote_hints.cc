@@ -56,6 +56,15 @@ HintReader* HintPlaces::reader(raft::MemberId keeper) {
   return remote.get();
 }
 
+Status HintPlaces::check_there(raft::MemberId keeper) {
+  const std::string name = links_ == nullptr ? "" : links_->name_of(keeper);
+  if (name.empty() || reader(keeper) != nullptr) return {};
+  return fail(
+      Code::kUnavailable,
+      name + " keeps acknowledged versions, and is away: start it, or give them up with NAMENODES --remove " +
+          name + " --force");
+}
+
 Task<Result<Reply>> read_hint(HintStore* store, wire::ReadHintRequest request) {
   wire::ReadHintReply reply;
   if (request.hash().empty()) {

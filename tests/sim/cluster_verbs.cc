@@ -121,6 +121,8 @@ class ClusterStage final : public Stage {
     verb("leader", "leader VERB [MORE...]", 1, &ClusterStage::to_leader);
     verb("victim", "victim VERB [MORE...]", 1, &ClusterStage::to_victim);
     verb("name-nodes", "name-nodes", 0, &ClusterStage::show_name_nodes);
+    verb("who-leads", "who-leads", 0, &ClusterStage::who_leads);
+    verb("log-time", "log-time", 0, &ClusterStage::show_log_time);
   }
   void add_many_files_verbs() {
     verb("fill", "fill USER FOLDER COUNT BYTES", 4, &ClusterStage::fill);
@@ -245,6 +247,14 @@ class ClusterStage final : public Stage {
     std::string line = command.words[0] + " " + victim_;
     for (size_t i = 1; i < command.words.size(); ++i) line += " " + command.words[i];
     return runner_.execute(line);
+  }
+  Output who_leads(const ScriptCommand&) { return cluster_.leader(); }
+  // Beside a clock that is right.
+  Output show_log_time(const ScriptCommand&) {
+    if (cluster_.catalogue() == nullptr) return fail(Code::kUnavailable, "no name node leads");
+    const auto right = world_.host("observer").clock.wall(world_.now()).time_since_epoch();
+    const auto ahead = std::chrono::microseconds(cluster_.catalogue()->now_us()) - right;
+    return ahead > 20s ? "ahead" : ahead < -20s ? "behind" : "right";
   }
   uint64_t voters() {
     auto status = cluster_.status();

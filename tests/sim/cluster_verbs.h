@@ -14,6 +14,8 @@
 //   until CONDITION LIMIT            in-sync | serving NAME | failed NAME | returning NAME | idle |
 //                                    event "TEXT" | ended NAME | led | voters N | entries HOST FOLDER (there are any)
 //   pair                             the pairs in one line each
+//   leader VERB…, victim VERB…       that verb for the name node that leads; for the same one again
+//   name-nodes, who-leads, log-time  how many vote; which one leads; whether its log's time is right
 //   events KIND…                     the events of these kinds
 //   fill USER FOLDER COUNT BYTES     puts files f0, f1, …, each time with other contents
 //   check USER                       reads all that was filled

@@ -126,6 +126,11 @@ void add_time_verbs(ScriptRunner& runner, SimWorld* world) {
     world->set_clock_rate(world->host(command.words[0]), 1'000'000 + percent * 10'000);
     return "";
   });
+  runner.add_verb("date-ahead", "date-ahead HOST TIME", 2, [world](const ScriptCommand& command) -> Output {
+    ASSIGN_OR_RETURN(Duration forward, parse_duration(command.words[1]));
+    world->host(command.words[0]).clock.jump_wall(forward);
+    return "";
+  });
   runner.add_verb("jump", "jump HOST TIME", 2, [world](const ScriptCommand& command) -> Output {
     ASSIGN_OR_RETURN(Duration forward, parse_duration(command.words[1]));
     world->jump_clock(world->host(command.words[0]), forward);

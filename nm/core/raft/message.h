@@ -52,11 +52,19 @@ struct AppendAnswer {
 // Become leader now: an order of the one that leads.
 struct TimeoutNow {};
 
+// What a member's disk once had, and can never have less of (reaches.h).
+struct Reach {
+  MemberId member = kNobody;
+  uint64_t term = 0;
+  uint64_t index = 0;  // Committed.
+};
+
 struct Message {
   MemberId from = kNobody;
   MemberId to = kNobody;
   uint64_t term = 0;  // The sender's, always: whoever hears of a higher one adopts it.
   std::variant<VoteRequest, VoteAnswer, Append, AppendAnswer, SnapshotOffer, TimeoutNow> body;
+  std::vector<Reach> reaches{};  // Told and heard by who drives the core.
 };
 
 }  // namespace understudy::raft
