@@ -375,7 +375,7 @@ void play_round(uint64_t seed, Duration faulty_for, bool* has_namespaces, std::m
     UvRuntime runtime;
     Round round(&runtime, &processes, script);
     runtime.run(round.run());
-    std::printf("SEED=%llu, %u pairs, %s, %s, %u clients: %s\n", static_cast<unsigned long long>(seed), script.scene.pairs,
+    std::printf("SEED=%llu, %u name nodes, %u pairs, %s, %s, %u clients: %s\n", static_cast<unsigned long long>(seed), script.scene.name_nodes, script.scene.pairs,
                 script.scene.durability.c_str(), script.scene.path.c_str(), script.scene.clients, round.summary().c_str());
     for (const auto& [kind, count] : round.struck()) (*totals)[kind] += count;
     (*totals)["acknowledged"] += round.acknowledged();

@@ -6,16 +6,22 @@
 // acknowledged is there, on both halves, once (promises 1, 3 and 7), and what another user read all the
 // time was never anything but a whole version, and never an older one than before (promise 5).
 //
-// `make test` takes every SWEEP_STEP-th place (default 149), SWEEP_STEP=1 takes all: `make sweep`.
+// With three or five name nodes the fault strikes the one that leads first, or one that joins in the middle,
+// gets the whole catalogue, and then leads.
+//
+// `make test` takes every SWEEP_STEP-th place (default 149; with several name nodes one, for some faults),
+// SWEEP_STEP=1 takes all: `make sweep`.
 #include <gtest/gtest.h>
 
 #include <cstdlib>
 
 #include "common/segment_log/log_format.h"
+#include "nm/name_node.h"
 #include "ss/index/records.h"
 #include "ss/store/check.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/filled_files.h"
+#include "tests/sim/log_watch.h"
 #include "tests/sim/script.h"
 #include "tests/sim/some_bytes.h"
 
@@ -49,6 +55,7 @@ const std::vector<std::string> kStory = {
     "APPEND /d/a ' three.'",
     "REVERT /d/a first",
     "WRITE /d/a 0 --edit '0 Well,'",
+    "!join",
     "PUT /big1 /d/big",
     "PUT /big2 /d/big",
     "MOVE /d/a /d/e/moved",
@@ -67,6 +74,7 @@ const std::vector<std::string> kStory = {
     "APPEND /d/e/moved ' five.'",  // Held by the name node.
     "APPEND /d/v base.",
     "!pass 1500ms",  // It takes hints of what is async too.
+    "!lead",  // The hints are with another one then.
     "!up",
     "PUT /big3 /d/big",
     "PUT /r5 /d/r",
@@ -95,6 +103,9 @@ struct Fault {
   std::string host;
   FaultKind kind = FaultKind::kPower;
   uint64_t at = 0;  // From the beginning of the story; 0: never.
+  int name_nodes = 1;
+  bool from_installation = false;  // `at` counts from the moment in which a whole catalogue is put in place.
+  std::string reserve = "262144";  // Of name nodes.
 };
 
 std::vector<std::string> words_of(const std::string& line) {
@@ -114,12 +125,14 @@ class Play {
   // What went wrong; empty: nothing.
   std::string run() {
     const bool together = fault_.kind == FaultKind::kAllPower;
-    for (const auto& host : kHosts) world_.host(host, together ? "machine" : "machine-of-" + host);
-    for (const auto& host : kHosts) start(host);
+    for (int n = 2; n <= fault_.name_nodes; ++n) hosts_.push_back("nm" + std::to_string(n));
+    for (const auto& host : hosts_) world_.host(host, together ? "machine" : "machine-of-" + host);
+    if (fault_.name_nodes > 1) hosts_.pop_back();
+    for (const auto& host : hosts_) start(host);
     if (!in_sync(60s)) return "the cluster did not come up";
     prepare();
     const uint64_t before = passed();
-    arm();
+    fault_.from_installation ? arm_at_installation(false) : arm();
     began_ = true;
     for (const auto& line : kStory) {
       std::string wrong = line.starts_with('!') ? act(words_of(line.substr(1))) : tell(line);
@@ -128,7 +141,7 @@ class Play {
     }
     places_ = passed() - before;
     make_room();
-    for (const auto& host : kHosts) {
+    for (const auto& host : hosts_) {
       world_.host(host).disk.forget_failure();
       world_.host(host).disk.cut_power_at(0);
       world_.host(host).disk.strike_at(0, nullptr);
@@ -140,12 +153,18 @@ class Play {
   const std::set<std::string>& made() const { return made_; }
 
  private:
+  std::string last_name_node() const { return "nm" + std::to_string(fault_.name_nodes); }
   SimDisk& disk() { return world_.host(fault_.host).disk; }
   uint64_t passed() {
     if (fault_.kind == FaultKind::kError) return disk().calls();
     return fault_.kind == FaultKind::kNoSpace ? disk().calls(DiskCall::kWrite) : disk().crash_points();
   }
 
+  void arm_at_installation(bool was_coming) {
+    const bool comes = disk().find("/data/catalogue.incoming") != nullptr;
+    if (was_coming && !comes) return arm();
+    disk().strike_at(1, [this, comes] { arm_at_installation(comes); });
+  }
   void arm() {
     if (fault_.at == 0) return;
     switch (fault_.kind) {
@@ -182,9 +201,9 @@ class Play {
   }
 
   void start(const std::string& name) {
-    if (name == "nm") {
+    if (name.starts_with("nm")) {
       cluster_.start(name, {"--heartbeat-interval", "200ms", "--retain-versions", "2", "--hint-interval", "1s",
-                            "--log-segment-size", "4096", "--snapshot-entries", "15", "--reserve", "262144"});
+                            "--log-segment-size", "4096", "--snapshot-entries", "15", "--reserve", fault_.reserve});
     } else {
       cluster_.start(name, {"--segment-size", "16384", "--checkpoint-records", "10", "--scrub-interval", "2s", "--reserve", "262144"});
     }
@@ -196,17 +215,22 @@ class Play {
       world_.run_for(kSlice);
       if (began_) read_on();
       if (began_ && fault_.at == 0) note_records();
+      if (std::string wrong = logs_.look(cluster_); !wrong.empty()) wrong_ = wrong;
       start_fallen();
     }
   }
   void start_fallen() {
+    const auto last = cluster_.name_nodes().find(last_name_node());
+    has_begun_ = has_begun_ || (last != cluster_.name_nodes().end() && last->second->log() != nullptr);
     if (full_since_ && world_.now() > *full_since_ + kFullFor) make_room();
-    for (const auto& name : kHosts) {
+    for (const auto& name : hosts_) {
       SimHost& host = world_.host(name);
       SimProcess* process = world_.find_process(name);
       const auto ended = cluster_.result(name);
       if (host.powered && process->alive() && !ended) continue;
-      if (full_since_ && name == fault_.host && ended && !*ended) {
+      // Nobody begins on an empty folder without any room.
+      const bool begins = name == last_name_node() && !has_begun_;
+      if (full_since_ && !begins && name == fault_.host && ended && !*ended) {
         wrong_ = name + " ended with its disk full: " + ended->error().to_string();
       }
       if (down_.contains(name)) continue;
@@ -235,6 +259,7 @@ class Play {
     const Instant end = world_.now() + kCommandLimit;
     while (!run.ended() && world_.now() < end) pass(kSlice);
     std::string answer = run.ended() ? run.output() : "error: no answer";
+    if (answer.starts_with("note: no name node answers")) answer.erase(0, answer.find('\n') + 1);
     // Who answered may be told too.
     if (const size_t note = answer.find("\nnote: "); note != std::string::npos) answer.resize(note);
     return answer;
@@ -296,11 +321,18 @@ class Play {
     } else if (verb == "down") {
       down_.insert(words[1]);
       if (SimProcess* process = world_.find_process(words[1]); process->alive()) world_.kill(*process);
+    } else if (verb == "join") {
+      if (fault_.name_nodes > 1) start(hosts_.emplace_back(last_name_node()));
+    } else if (verb == "lead") {
+      // One that has fallen, or whose disk is full, may not.
+      if (fault_.name_nodes > 1) (void)perform("NAMENODES --lead " + last_name_node());
     } else if (verb == "up") {
       down_.clear();
     } else if (verb == "apart") {
       apart_ = true;
-      world_.net().partition(words[1], words[2]);
+      for (const auto& host : hosts_) {
+        if (host.starts_with(words[1])) world_.net().partition(host, words[2]);
+      }
     } else if (verb == "together") {
       apart_ = false;
       world_.net().heal_all();
@@ -391,6 +423,8 @@ class Play {
       auto status = cluster_.status();
       if (!status || status->pairs_size() != 1 || status->pairs(0).members_size() != 2 || !status->pairs(0).serving()) continue;
       if (status->pairs(0).acting_primary() != "ss1") continue;
+      auto votes = [](const auto& node) { return node.votes() && node.silent_ms() >= 0 && node.silent_ms() < 1000; };
+      if (!began_ && std::ranges::count_if(status->name_nodes(), votes) != std::ssize(hosts_) - 2) continue;
       const auto& members = status->pairs(0).members();
       if (std::ranges::all_of(members, [](auto& half) {
             return half.in_sync() && half.jobs() == 0 && half.state() == wire::MemberStatus::ALIVE;
@@ -406,13 +440,13 @@ class Play {
     if (!in_sync(120s)) return "the halves did not come to be in sync";
     if (std::string wrong = check_content(); !wrong.empty()) return wrong;
     // Everybody once more, from what is on the disks.
-    for (const auto& name : kHosts) world_.power_cut(world_.host(name));
+    for (const auto& name : hosts_) world_.power_cut(world_.host(name));
     if (!in_sync(120s)) return "the halves did not come to be in sync behind the last power cut";
     if (std::string wrong = check_content(); !wrong.empty()) return "behind the last power cut: " + wrong;
     auto one = cluster_.digest("ss1"), other = cluster_.digest("ss1_backup");
     if (!one || !other || !std::ranges::equal(one->partitions(), other->partitions())) return "the halves differ";
     pass(3s);  // The scrubber has come by.
-    return check_folders();
+    return wrong_.empty() ? check_folders() : wrong_;
   }
   std::string check_content() {
     struct Wanted {
@@ -486,8 +520,11 @@ class Play {
   SimWorld world_;
   Cluster cluster_;
   Fault fault_;
+  std::vector<std::string> hosts_ = kHosts;  // That were started.
+  LogWatch logs_;
   uint64_t places_ = 0;
   bool began_ = false;
+  bool has_begun_ = false;  // The name node that joins.
   bool cut_again_ = false;
   bool apart_ = false;
   int deleted_ = 0;
@@ -511,6 +548,7 @@ uint64_t number_from(const char* name, uint64_t otherwise) {
 struct Sweep {
   const char* host;
   FaultKind kind;
+  int name_nodes;
 };
 
 // What the places are places in.
@@ -526,19 +564,27 @@ TEST(SimSweeps, TheStoryWritesAllThereIs) {
   }
 }
 
+TEST(SimSweeps, ADiskRunsFullWhileACatalogueIsPutInPlace) {
+  for (const char* reserve : {"262144", "0"}) {
+    EXPECT_EQ(Play(1, {"nm3", FaultKind::kNoSpaceAtAll, 12, 3, true, reserve}).run(), "") << reserve;
+  }
+}
+
 class SimSweep : public testing::TestWithParam<Sweep> {};
 
 // SWEEP_SEED=2 makes all times others; SWEEP_AT=17 takes one place alone.
 TEST_P(SimSweep, NothingAcknowledgedIsLost) {
-  const auto& [host, kind] = GetParam();
+  const auto& [host, kind, name_nodes] = GetParam();
   const uint64_t seed = number_from("SWEEP_SEED", 1);
-  Play calm(seed, {host, kind, 0});
+  Play calm(seed, {host, kind, 0, name_nodes});
   ASSERT_EQ(calm.run(), "");
   ASSERT_GT(calm.places(), 100u);
   const uint64_t only = number_from("SWEEP_AT", 0);
   uint64_t failures = 0;
-  for (uint64_t at = only ? only : 1; at <= (only ? only : calm.places()) && failures < 5; at += number_from("SWEEP_STEP", 149)) {
-    Play play(seed, {host, kind, at});
+  const uint64_t step = number_from("SWEEP_STEP", name_nodes == 1 ? 149 : calm.places());
+  const uint64_t first = name_nodes == 1 ? 1 : 1 + step / 2;
+  for (uint64_t at = only ? only : first; at <= (only ? only : calm.places()) && failures < 5; at += step) {
+    Play play(seed, {host, kind, at, name_nodes});
     std::string wrong = play.run();
     EXPECT_EQ(wrong, "") << "SWEEP_AT=" << at << " of " << calm.places();
     failures += !wrong.empty();
@@ -548,15 +594,18 @@ TEST_P(SimSweep, NothingAcknowledgedIsLost) {
 
 std::string name_of(const testing::TestParamInfo<Sweep>& one) {
   static const char* const kinds[] = {"power", "power_of_all", "error", "no_space_once", "little_space", "no_space"};
-  return std::string(one.param.host) + "_" + kinds[static_cast<int>(one.param.kind)];
+  const std::string group = one.param.name_nodes == 1 ? "" : "_of_" + std::to_string(one.param.name_nodes);
+  return one.param.host + group + "_" + kinds[static_cast<int>(one.param.kind)];
 }
 
 std::vector<Sweep> all_sweeps() {
   std::vector<Sweep> all;
-  for (const auto& host : kHosts) {
+  const std::pair<const char*, int> struck[] = {{"nm", 1}, {"ss1", 1}, {"ss1_backup", 1}, {"nm", 3}, {"nm3", 3}, {"nm", 5}, {"nm5", 5}};
+  for (const auto& [host, name_nodes] : struck) {
     for (auto kind : {FaultKind::kPower, FaultKind::kAllPower, FaultKind::kError, FaultKind::kNoSpace, FaultKind::kLittleSpace,
                       FaultKind::kNoSpaceAtAll}) {
-      all.push_back({host.c_str(), kind});
+      const bool always = name_nodes == 1 || kind == FaultKind::kPower || (kind == FaultKind::kNoSpaceAtAll && name_nodes == 3);
+      if (always || number_from("SWEEP_STEP", 0) + number_from("SWEEP_AT", 0) > 0) all.push_back({host, kind, name_nodes});
     }
   }
   return all;

@@ -27,6 +27,8 @@
 //   epoch        An epoch has one holder, and a pair one live lease; nobody acknowledges under an epoch when its
 //                pair has acknowledged under a later one, or for files of another pair; and no half answers as the
 //                acting primary while the other one serves a later epoch.
+//   log          Of the name nodes one leads in a term, and it has every entry that was committed before; all commit the same
+//                entry at an index; none has less on its disk than it once told the others (log_watch.h).
 //   begins       An epoch begins with every version that was acknowledged in sync mode, in the line of its file.
 //   equal        Both halves of a pair hold the same versions in the same line; of the past, unless EVENTS tells that some
 //                may be missing. They know the names that the name node has, and never differed while they counted as in sync.

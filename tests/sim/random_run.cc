@@ -10,6 +10,7 @@
 #include "ss/storage_server.h"
 #include "ss/links/sync_writes.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/log_watch.h"
 #include "tests/sim/run_clients.h"
 #include "tests/sim/run_faults.h"
 #include "tests/sim/run_survey.h"
@@ -208,6 +209,7 @@ class Run {
       }
     }
     for (const std::string& name : watch_.look(halves, &record_.violations)) check_begin(name);
+    if (std::string wrong = logs_.look(cluster_); !wrong.empty()) violated("log", wrong);
     if (++looks_ % 16 == 0) look_at_queues();
   }
 
@@ -306,6 +308,9 @@ class Run {
 
   bool all_in_sync(const std::optional<wire::StatusReply>& status) const {
     if (!status || static_cast<size_t>(status->pairs_size()) != pairs_.size()) return false;
+    // In the beginning further name nodes join under the first faults.
+    auto votes = [](const auto& node) { return node.votes() && node.silent_ms() >= 0 && node.silent_ms() < 1000; };
+    if (record_.stopping && std::ranges::count_if(status->name_nodes(), votes) != scene_.name_nodes) return false;
     return std::ranges::all_of(status->pairs(), [](const wire::PairStatus& pair) {
       // An operator may have wished for the other one.
       const std::string& wanted = pair.preferred().empty() ? pair.pair() : pair.preferred();
@@ -342,6 +347,7 @@ class Run {
   std::vector<std::unique_ptr<RunClient>> clients_;
   std::optional<RunFaults> faults_;
   EpochWatch watch_;
+  LogWatch logs_;
   FinalState final_;
   uint64_t looks_ = 0;
   Instant begun_{};

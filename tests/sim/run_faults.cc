@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/wire/name_nodes.pb.h"
 #include "nm/catalogue/catalogue.h"
 #include "ss/storage_server.h"
 #include "tests/sim/run_survey.h"
@@ -58,7 +59,54 @@ void RunFaults::start(const std::string& name) {
   if (running(name) != nullptr) return;
   if (auto lost = lost_disks_.find(name); lost != lost_disks_.end() && !lost->second) return;
   tell("start " + name);
-  cluster_.start(name, name.starts_with("nm") ? name_node_arguments_ : std::vector<std::string>());
+  cluster_.start(name, arguments_of(name));
+}
+
+RunFaults::Words RunFaults::arguments_of(const std::string& name) {
+  if (!name.starts_with("nm")) return {};
+  Words arguments = name_node_arguments_;
+  if (scene_.name_nodes == 1) return arguments;
+  // So that who was away for some seconds gets the whole catalogue.
+  arguments.insert(arguments.end(), {"--snapshot-entries", "100"});
+  std::string others;
+  for (const std::string& other : servers_) {
+    if (other.starts_with("nm") && other != name) others += other + ",";
+  }
+  if (name != "nm" || renewed_.contains(name)) arguments.insert(arguments.end(), {"--join", others});
+  return arguments;
+}
+
+bool RunFaults::strike_group(const Words& words) {
+  if (words[0] != "lead" && words[0] != "take-out") return false;
+  SimClient& client = cluster_.client("operator");
+  client.spawn(change_group(&client.session(), words));
+  return true;
+}
+
+// Name nodes are numbered as they join, whatever their hosts are called.
+Task<void> RunFaults::change_group(client::Session* session, Words words) {
+  auto listing = session->ask<wire::ListNameNodesReply>(wire::LIST_NAME_NODES, {});
+  auto listed = co_await listing;
+  if (!listed) co_return;
+  for (const auto& node : listed->name_nodes()) {
+    if (!node.address().starts_with(words[1] + ":")) continue;
+    wire::ChangeNameNodesRequest request;
+    *request.mutable_request() = session->next_request();
+    words[0] == "lead" ? request.set_lead(node.name()) : request.set_remove(node.name());
+    auto changing = session->ask<wire::ChangeNameNodesReply>(wire::CHANGE_NAME_NODES, request.SerializeAsString());
+    static_cast<void>(co_await changing);
+  }
+}
+
+void RunFaults::renew_taken_out() {
+  for (const std::string& name : servers_) {
+    const auto ended = name.starts_with("nm") && running(name) == nullptr ? cluster_.result(name) : std::nullopt;
+    if (!ended || *ended || ended->error().message.find("was taken out") == std::string::npos) continue;
+    host(name).disk.replace();
+    renewed_.insert(name);
+    ++counts_["joins-anew"];
+    start(name);
+  }
 }
 
 void RunFaults::start_later(const std::string& name, Duration after) {
@@ -68,6 +116,7 @@ void RunFaults::start_later(const std::string& name, Duration after) {
 void RunFaults::pass() {
   Instant now = cluster_.world().now();
   if (!begun_) begun_ = now;
+  renew_taken_out();
   while (!repairs_.empty() && repairs_.begin()->first <= now) {
     auto repair = repairs_.extract(repairs_.begin());
     repair.mapped()();
@@ -96,7 +145,8 @@ bool RunFaults::strike(const Words& words) {
   if (is_undecided()) return false;
   auto at = std::ranges::find(words, "for");
   Duration time = at == words.end() ? 1s : time_of(*(at + 1));
-  return strike_process(words, time) || strike_net(words, time) || strike_disk(words, time) || strike_planned(words);
+  return strike_process(words, time) || strike_net(words, time) || strike_disk(words, time) || strike_planned(words) ||
+         strike_group(words);
 }
 
 // Who is not heard may be taken for failed while the other half's machine is lost: then nobody holds everything,
@@ -373,6 +423,7 @@ Task<void> RunFaults::send_again(Env& env, Address address, Bytes bytes) {
 }
 
 void RunFaults::keep_lost_ones_running() {
+  renew_taken_out();
   for (const auto& [name, said] : lost_disks_) start(name);
 }
 

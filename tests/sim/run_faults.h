@@ -13,6 +13,8 @@
 //   bit-rot NAME PLACE, lose-disk NAME
 //   move PAIR, hand-back PAIR, drain SERVER      planned moves, which are no faults
 //   move-partition N PAIR               that of the N-th file that there is, to that pair
+//   lead NAME                           that name node is to lead
+//   take-out NAME                       that name node; when it has ended, it joins again with an empty disk
 #pragma once
 
 #include <functional>
@@ -53,6 +55,10 @@ class RunFaults {
   bool strike_disk(const Words& words, Duration time);
   void start(const std::string& name);
   bool strike_planned(const Words& words);
+  bool strike_group(const Words& words);
+  static Task<void> change_group(client::Session* session, Words words);
+  Words arguments_of(const std::string& name);
+  void renew_taken_out();
   std::string nth_file(uint64_t n);
   bool lose_disk(const std::string& name, Duration time);
   bool rot(const std::string& name, uint64_t place);
@@ -81,6 +87,7 @@ class RunFaults {
   std::vector<std::string> name_node_arguments_;
   std::multimap<Instant, std::function<void()>> repairs_;
   std::map<std::string, bool> lost_disks_;  // And whether REPLACE was said: no new one is begun before.
+  std::set<std::string> renewed_;           // Name nodes that were taken out.
   std::map<std::string, uint64_t> counts_;
 };
 

@@ -203,6 +203,13 @@ class FaultPlan {
   void make(std::vector<Step>* steps) {
     for (Duration at = pause(); at < scene_.faulty_for; at += pause()) steps->push_back({-1, at, strike()});
   }
+  // Among the faults that are there, name nodes hand over, leave and join.
+  void change_group(std::vector<Step>* steps) {
+    for (Duration at = pause(); at < scene_.faulty_for; at += 2 * pause()) {
+      auto later = std::ranges::find_if(*steps, [at](const Step& step) { return step.client < 0 && step.time > at; });
+      steps->insert(later, {-1, at, {random_.one_in(2) ? "lead" : "take-out", any_name_node()}});
+    }
+  }
 
  private:
   // Now and then one fault comes right behind another.
@@ -367,6 +374,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
     ClientPlan(scene, i, works, pause_max, random.split("client " + text(i))).make(scene.faulty_for, &script.steps);
   }
   FaultPlan(scene, std::move(faults), random.split("faults")).make(&script.steps);
+  if (scene.name_nodes > 1 && !options.real && !group.one_in(3)) FaultPlan(scene, {}, group).change_group(&script.steps);
   // As the text says it, so that both are played alike.
   auto whole = [](Duration time) { return std::chrono::floor<std::chrono::milliseconds>(time); };
   scene.faulty_for = whole(scene.faulty_for);
