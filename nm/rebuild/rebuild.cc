@@ -9,6 +9,7 @@
 #include "common/env/env_util.h"
 #include "common/wire/call.h"
 #include "nm/access/authority.h"
+#include "nm/raft/member_file.h"
 #include "nm/raft/raft_node.h"
 #include "nm/servers/server_calls.h"
 
@@ -31,6 +32,8 @@ class Rebuild::Session : public PeerHandler {
   Task<Result<Reply>> handle(Peer*, uint16_t type, Bytes message, Bytes) override {
     switch (type) {
       case wire::HELLO: {
+        CO_ASSIGN_OR_RETURN(auto hello, parse_message<wire::HelloRequest>(message));
+        if (hello.has_name_node()) CO_RETURN_IF_ERROR(give_way());
         wire::HelloReply reply;
         reply.set_protocol_version(1);
         reply.set_cluster_id(rebuild_->catalogue_->cluster_id());
@@ -61,6 +64,17 @@ class Rebuild::Session : public PeerHandler {
   std::shared_ptr<Peer> peer;
 
  private:
+  // Another name node looks for a member here: its group goes on, and this one would found a second one beside it. A folder
+  // that says which member it is has left that group on purpose (--alone).
+  Status give_way() {
+    if (!peer->identity().may_be(PeerIdentity::Role::kNameNode)) return {};
+    if (rebuild_->env_.disk.info(rebuild_->options_.folder + "/" + kMemberFile)) return {};
+    rebuild_->failure_ = fail(Code::kConflict, "another name node is there, and has the names: start this one with an empty --data and --join, "
+                                               "or, if no majority is left, that one with --alone");
+    rebuild_->changed_.notify_all();
+    return rebuild_->failure_;
+  }
+
   Rebuild* rebuild_;
 };
 
