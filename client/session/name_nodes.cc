@@ -19,6 +19,9 @@ constexpr size_t kNameNodesMax = 32;
 constexpr Duration kNamedAgain = std::chrono::milliseconds(10);
 constexpr int kHopsMax = 4;
 
+// What a name node says of the others tells more than their silence.
+bool names_the_missing(const std::string& refusal) { return refusal.starts_with("no majority"); }
+
 }  // namespace
 
 NameNodes::NameNodes(Awake* awake, Links* links, std::vector<Address> addresses, Duration timeout)
@@ -78,7 +81,8 @@ Task<void> NameNodes::try_one(size_t which, Search* search) {
   --search->under_way;
   if (reached) {
     if (!search->found) search->found = which;
-  } else if (!search->refusal || may_pass(reached.error().code)) {
+  } else if (!search->refusal ||
+             (may_pass(reached.error().code) && !names_the_missing(search->refusal->message))) {
     // One that may be there later counts more than one that never will be.
     search->refusal = std::move(reached).error();
   }
@@ -149,6 +153,7 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
   // now.
   const bool looks_up = type == wire::LOCATE || type == wire::LOCATE_FILES;
   Patience waiting(awake_, timeout_, "", !looks_up && is_change(type));
+  std::string missing;
   for (;;) {
     Duration attempt = std::min<Duration>(timeout_, kNameNodeSilence) + patience;
     std::optional<Awake::Silence> silence;
@@ -163,6 +168,8 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     // A stale epoch means that nothing happened, and so does one that does not lead.
     if (outcome.sent && code != Code::kStaleEpoch && code != Code::kMoved) waiting.was_sent();
     std::string reason = std::move(outcome.result.error().message);
+    if (names_the_missing(reason)) missing = reason;
+    if (!missing.empty() && !outcome.sent) reason = missing;
     // Users know servers by their names, and this one by none.
     if (!outcome.sent) reason = "no name node: " + reason;
     auto going_on = waiting.again(std::move(reason));
