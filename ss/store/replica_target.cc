@@ -200,6 +200,11 @@ Task<Result<wire::SetAsideDone>> ReplicaTarget::set_aside_file(wire::SetAsideIte
     if (keep) {
       auto loaded = co_await contents_.load(row->lsn, kInlineSizeMax);
       if (!loaded && !is_damage(loaded.error().code)) co_return std::unexpected(loaded.error());
+      if (!loaded && core_.partner()) {
+        // It is repaired by way of the name node. If that one has gone meanwhile, the next one asks again.
+        auto asked = co_await core_.partner()->name(file);
+        if (!asked && asked.error().code == Code::kUnavailable) co_return std::unexpected(asked.error());
+      }
       if (loaded) kept = *std::move(loaded);
       if (!kept) keep = {};
     }
