@@ -21,11 +21,14 @@ Status IndexDb::note_arriving(FileId file, uint64_t move) {
 }
 
 Status IndexDb::end_arriving(BytesView still_arriving) {
+  // It says nothing of moves that began later, also when it is appended once more behind their files.
+  uint64_t as_of = 0;
+  if (!get_fixed(still_arriving, as_of)) return {};
   std::set<uint64_t> still;
   for (uint64_t move = 0; get_fixed(still_arriving, move);) still.insert(move);
   for (auto at = arriving_.begin(); at != arriving_.end();) {
     const auto& [move, files] = *at;
-    if (still.contains(move)) {
+    if (move > as_of || still.contains(move)) {
       ++at;
       continue;
     }

@@ -64,7 +64,8 @@ Task<Result<wire::ApplyReply>> StoreEngine::apply_moved(wire::ApplyRequest reque
   for (const auto& item : request.items()) {
     if (item.has_version()) CO_RETURN_IF_ERROR(moved_.check_no_old_copy(FileId{item.version().file_id()}));
   }
-  co_return co_await target_.apply(std::move(request));
+  const uint64_t move = request.arriving();
+  co_return co_await moved_.arrive(move, target_.apply(std::move(request)));
 }
 
 void StoreEngine::reserve_changed(bool drawn) {

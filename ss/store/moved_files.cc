@@ -44,17 +44,41 @@ Task<Status> MovedFiles::follow(wire::PartitionOrders orders) {
   co_return co_await end_arrivals(std::move(orders));
 }
 
+bool MovedFiles::is_over(uint64_t move) const {
+  return move != 0 && move <= followed_index_ && !going_on_.contains(move);
+}
+
+Task<Result<wire::ApplyReply>> MovedFiles::arrive(uint64_t move, Task<Result<wire::ApplyReply>> applying) {
+  if (is_over(move)) co_return fail(Code::kConflict, "that move of a partition is over");
+  under_way_.insert(move);
+  struct Ended {
+    MovedFiles* files;
+    uint64_t move;
+    ~Ended() {
+      files->under_way_.erase(files->under_way_.find(move));
+      files->arrived_.notify_all();
+    }
+  } ended{this, move};
+  co_return co_await applying;
+}
+
 Task<Status> MovedFiles::end_arrivals(wire::PartitionOrders orders) {
+  if (orders.index() < followed_index_) co_return fail(Code::kUnavailable, "newer orders have come since");
+  followed_index_ = orders.index();
+  going_on_ = {orders.arriving().begin(), orders.arriving().end()};
+  while (std::ranges::any_of(under_way_, [this](uint64_t move) { return is_over(move); })) {
+    auto arrived = arrived_.wait();
+    co_await arrived;
+  }
+  // Also those of which the index knows nothing yet: their first files may get into the log before this does.
   Bytes still;
+  put_fixed(still, followed_index_);
+  for (uint64_t move : going_on_) put_fixed(still, move);
   bool changed = false;
   for (uint64_t move : core_.index().arriving_moves()) {
-    auto is_listed = [move](const auto& moves) { return std::ranges::find(moves, move) != moves.end(); };
-    if (move > orders.index() || is_listed(orders.arriving())) {
-      put_fixed(still, move);
-      continue;
-    }
+    if (!is_over(move)) continue;
     changed = true;
-    if (is_listed(orders.arrived())) continue;
+    if (std::ranges::find(orders.arrived(), move) != orders.arrived().end()) continue;
     log_info("what came with move " + std::to_string(move) + " of a partition goes: it was given up");
     CO_RETURN_IF_ERROR(co_await drop_files(core_.index().arriving_partition(move), move));
   }

@@ -3,6 +3,7 @@
 // goes as a whole, by TRIM records as retention writes them, and nothing tells that it was ever deleted.
 #pragma once
 
+#include <set>
 #include <vector>
 
 #include "common/env/sync.h"
@@ -13,7 +14,8 @@ namespace understudy {
 
 class MovedFiles {
  public:
-  explicit MovedFiles(StoreCore& core) : core_(core), env_(core.env()), turn_(core.env().executor, 1) {}
+  explicit MovedFiles(StoreCore& core)
+      : core_(core), env_(core.env()), turn_(core.env().executor, 1), arrived_(core.env().executor) {}
 
   // Ends when nothing is left to do. Told again it goes on.
   Task<Status> follow(wire::PartitionOrders orders);
@@ -21,8 +23,11 @@ class MovedFiles {
   Task<Status> drop_copies(uint64_t move, std::vector<FileId> files);
   // UNAVAILABLE: the pair has that file, or an old copy, so it cannot arrive.
   Status check_no_old_copy(FileId file);
+  // Runs what brings files with that move, whose end waits for it. CONFLICT: the move is over.
+  Task<Result<wire::ApplyReply>> arrive(uint64_t move, Task<Result<wire::ApplyReply>> applying);
 
  private:
+  bool is_over(uint64_t move) const;
   Task<Status> end_arrivals(wire::PartitionOrders orders);
   Task<Status> let_go(wire::PartitionOrders orders);
   Task<Status> drop_files(uint32_t partition, uint64_t arriving);
@@ -31,6 +36,10 @@ class MovedFiles {
   StoreCore& core_;
   Env& env_;
   Semaphore turn_;
+  uint64_t followed_index_ = 0;        // Of the newest orders,
+  std::set<uint64_t> going_on_;        // and the moves with which files may come by them.
+  std::multiset<uint64_t> under_way_;  // The moves of calls of arrive().
+  Notifier arrived_;
 };
 
 }  // namespace understudy
