@@ -83,6 +83,17 @@ TEST_F(GrowthTest, AFoldersPlaceCountsForAllBelowIt) {
   refused(Code::kNotFound, place("/none", "ss1"));
 }
 
+TEST_F(GrowthTest, APlaceCountsAtAPairThatWasNearlyEmptied) {
+  auto* map = const_cast<PartitionMap*>(&catalogue_->places());
+  const PairId ss1 = catalogue_->pair("ss1")->id, ss2 = catalogue_->pair("ss2")->id;
+  for (uint32_t partition = 20; partition < kPartitions; ++partition) {
+    for (const auto& one : map->after_move(partition, ss2, ss1, 7)) map->put(one);
+  }
+  done(folder("/films"));
+  done(place("/films", "ss2"));
+  EXPECT_EQ(pairs_of("/films", 10), std::set<std::string>{"ss2"});
+}
+
 TEST_F(GrowthTest, APairLeavesOnceItHasNothing) {
   refused(Code::kConflict, drop("ss2"));
   refused(Code::kNotFound, retire("ss9"));

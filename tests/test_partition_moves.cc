@@ -145,6 +145,18 @@ TEST_F(MovesTest, ASwitchIsRefusedWhenSomethingHasChanged) {
   EXPECT_EQ(catalogue_->map_version(), 0u);
 }
 
+// It may have another disk by now, and what arrives is not among what it is filled with.
+TEST_F(MovesTest, ASwitchIsRefusedWhenAHalfOfTheTargetHasComeBack) {
+  done(plan(partition(), "ss1", "ss2"));
+  done(step(wire::MoveStep::BEGIN));
+  auto old = step(wire::MoveStep::SWITCH);
+  done(failed("ss2_backup"));
+  done(hello("ss2_backup", std::string(32, 'd'), false, 100));
+  done(in_sync("ss2_backup"));
+  refused(Code::kConflict, old);
+  done(step(wire::MoveStep::SWITCH));
+}
+
 TEST_F(MovesTest, LetsGoOnceTwoMachinesHaveIt) {
   done(plan(partition(), "ss1", "ss2"));
   done(step(wire::MoveStep::BEGIN));

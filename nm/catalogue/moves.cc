@@ -53,8 +53,12 @@ bool Catalogue::is_elsewhere(FileId file, PairId pair) {
 void Catalogue::pass_over_ids(PairId pair, bool wanted_there) {
   constexpr uint32_t kLookedAtMax = 16 * kPartitions;
   if (places().empty() && !wanted_there) return;
+  // A pair that was being emptied may have none of those left.
+  bool staying = false;
+  for (uint32_t partition = kPartitions - 1; wanted_there && stays_in_place(partition); --partition)
+    staying = staying || places().holds(pair, partition);
   auto fits = [&](uint32_t partition) {
-    return (!wanted_there || stays_in_place(partition)) && places().holds(pair, partition);
+    return (!staying || stays_in_place(partition)) && places().holds(pair, partition);
   };
   uint64_t& next = store_->cluster.next_object;
   for (uint32_t i = 0; i < kLookedAtMax && !fits(partition_of(make_file_id(next))); ++i) ++next;
@@ -191,9 +195,9 @@ void Catalogue::switch_move(PartitionMove move, const wire::MoveStep& command, C
   // The next versions of its files would have smaller numbers than the last ones.
   if (to.epoch <= from.epoch)
     return change.refuse(Code::kConflict, to.name + " is yet to begin an epoch behind that of " + from.name);
-  // Whoever registers anew goes on with what it held up.
+  // Whoever registers anew goes on with what it held up, or may have a disk without what was copied.
   if (move.registered > command.held_index())
-    return change.refuse(Code::kConflict, from.name + " has not held up changes all the time");
+    return change.refuse(Code::kConflict, "a server of one of the pairs has registered anew");
   for (const Pair* pair : {&from, &to}) {
     if (auto whole = check_halves(*this, *pair, change.without_given_up); !whole)
       return change.refuse(whole.error());
@@ -242,7 +246,7 @@ void Catalogue::drop_jobs_of_partition(const Pair& pair, uint32_t partition) {
 void Catalogue::note_registration(PairId pair, const Change& change) {
   std::vector<PartitionMove> held;
   for (const auto& [id, move] : store_->moves()) {
-    if (move.state == MoveState::kCopying && move.from == pair) held.push_back(move);
+    if (move.state == MoveState::kCopying && (move.from == pair || move.to == pair)) held.push_back(move);
   }
   for (PartitionMove& move : held) {
     move.registered = change.index;
