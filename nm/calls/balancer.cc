@@ -35,6 +35,24 @@ Error not_all_know() {
 
 std::string partitions(uint64_t count) { return counted(count, "partition"); }
 
+constexpr const char* kPausedWords = "; paused, until BALANCE resume";
+
+// What does not fit on the other pairs' disks of all that a pair stores: the catalogue, by which moves are
+// planned, knows the sizes of the newest versions only.
+uint64_t bytes_beyond_room(const Catalogue& catalogue, ServerLinks* links, const FailoverDriver& failover,
+                           const std::string& retires) {
+  uint64_t stored = 0, free_bytes = 0;
+  for (const PairRoom& room : rooms_of_pairs(catalogue, links, failover)) {
+    const auto [pair, acting, other] = catalogue.halves(PairId{room.pair});
+    if (!pair->retiring && pair->name != retires) {
+      free_bytes += room.free_bytes;
+    } else if (const ServerLink* link = acting == nullptr ? nullptr : links->find(acting->name)) {
+      stored += link->last_heartbeat.space().live();
+    }
+  }
+  return stored - std::min(stored, free_bytes);
+}
+
 }  // namespace
 
 Balancer::Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
@@ -63,7 +81,7 @@ std::vector<BalancePair> Balancer::look_at_pairs(const std::string& retires) con
     const Pair& pair = *catalogue_->pair(PairId{room.pair});
     const bool retiring = pair.retiring || pair.name == retires;
     bool whole = room.serving && room.size_bytes > 0 &&
-                 (!doubled || (pair.home != kNoServer && pair.backup != kNoServer));
+                 (!doubled || retiring || (pair.home != kNoServer && pair.backup != kNoServer));
     for (ServerId half : {pair.home, pair.backup}) {
       const Server* server = catalogue_->server(half);
       // What retires is emptied from the other half, if this one does not come back.
@@ -331,6 +349,7 @@ wire::BalanceReply Balancer::reply_for(const Planned& planned) const {
                                             : fmt::format("{} with {} to move, of {} that are stored",
                                                           partitions(reply.partitions()),
                                                           format_size(reply.bytes()), format_size(all)));
+  if (catalogue_->moves_paused()) reply.set_text(reply.text() + kPausedWords);
   if (!absent.empty())
     reply.set_text(reply.text() +
                    "; left out, because not both servers are there, in sync and of this release: " + absent);
@@ -379,17 +398,28 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
     const Planned planned = co_await planning;
     const bool others =
         std::ranges::any_of(planned.pairs, [](const BalancePair& one) { return !one.retiring; });
-    if (others && planned.plan.no_room_bytes > 0) {
+    const uint64_t no_room_bytes = std::max(
+        planned.plan.no_room_bytes, bytes_beyond_room(*catalogue_, links_, *failover_, request.pair()));
+    if (others && no_room_bytes > 0) {
+      for (const BalancePair& one : planned.pairs) {
+        if (one.retiring || !one.away) continue;
+        co_return fail(
+            Code::kConflict,
+            fmt::format(
+                "{}: its files have no place until both servers of {} are there and in sync; see STATUS",
+                request.pair(), catalogue_->pair(PairId{one.pair})->name));
+      }
       co_return fail(
           Code::kNoSpace,
           fmt::format("{}: for {} of its files there is no room on the other pairs; add a pair first",
-                      request.pair(), format_size(planned.plan.no_room_bytes)));
+                      request.pair(), format_size(no_room_bytes)));
     }
     text = fmt::format("{} is being emptied: {} to move to the other pairs", request.pair(),
                        format_size(planned.plan.bytes));
     const Pair* now = catalogue_->pair(request.pair());
     const std::string half = now == nullptr ? "" : waits_for_half(*now);
     if (!half.empty()) text = request.pair() + " is to be emptied, and waits for " + half;
+    if (catalogue_->moves_paused()) text += kPausedWords;
   }
   wire::Command command;
   *command.mutable_request() = request.request();
@@ -469,6 +499,8 @@ void Balancer::describe(wire::StatusReply* status) const {
   }
   for (const RetiredPairRow& row : catalogue_->retired_pairs()) {
     if (catalogue_->now_us() - row.time_us > kRetiredShownUs) continue;
+    // Servers of these names have joined anew, and are needed.
+    if (catalogue_->pair(row.name) != nullptr) continue;
     auto* told = status->add_retired();
     told->set_pair(row.name);
     told->set_time_us(row.time_us);

@@ -142,6 +142,7 @@ class ClusterStage final : public Stage {
   void add_moving_verbs() {
     verb("move", "move PATH PAIR [begin]", 2, &ClusterStage::move_partition);
     verb("moves", "moves", 0, &ClusterStage::show_moves);
+    verb("retired", "retired", 0, &ClusterStage::show_retired);
     verb("writing", "writing USER PATH", 2, &ClusterStage::begin_writing);
     verb("written", "written USER", 1, &ClusterStage::end_writing);
   }
@@ -205,6 +206,14 @@ class ClusterStage final : public Stage {
     const auto there = static_cast<uint64_t>(std::ranges::count((*read)->bytes, '\n'));
     if (there == writing->lines) return "each line is there once";
     return std::to_string(writing->lines) + " lines were acknowledged, and " + std::to_string(there) + " are there";
+  }
+  // The pairs of which STATUS says that they may be switched off.
+  Output show_retired(const ScriptCommand&) {
+    auto status = cluster_.status();
+    if (!status) return fail(Code::kUnavailable, "no answer");
+    std::string text;
+    for (const auto& retired : status->retired()) text += retired.pair() + "\n";
+    return text.empty() ? "none" : text;
   }
   // Whatever has begun, and how far that is.
   Output show_moves(const ScriptCommand&) {
