@@ -5,6 +5,7 @@
 #include <random>
 
 #include "common/wire/moves.pb.h"
+#include "nm/catalogue/catalogue.h"
 #include "ss/storage_server.h"
 #include "tests/sim/cluster.h"
 
@@ -63,10 +64,10 @@ class PartitionCopies : public testing::Test {
     return back && *back == content;
   }
   // Where /a is when the move has ended, or after so long.
-  std::string move(const std::string& pair, Duration limit) {
+  std::string move(const std::string& pair, Duration limit, const char* path = "/a") {
     SimClient& client = cluster_.client("admin");
     wire::MovePartitionRequest request;
-    request.set_path("/a");
+    request.set_path(path);
     request.set_to(pair);
     const auto type = static_cast<wire::MessageType>(wire::MOVE_PARTITION);
     for (const Instant end = world_.now() + limit;; world_.run_for(100ms)) {
@@ -77,7 +78,7 @@ class PartitionCopies : public testing::Test {
     }
   }
   void slow_down(std::initializer_list<const char*> servers) {
-    for (const char* server : servers) world_.net().set_link("nm", server, {.bytes_per_second = 1'000'000});
+    for (const char* server : servers) world_.net().set_link("nm", server, {.bytes_per_second = 500'000});
   }
 
   SimWorld world_{1};
@@ -98,6 +99,89 @@ TEST_F(PartitionCopies, GoThroughTheNameNodeWherePairsDoNotReachEachOther) {
   world_.net().partition("ss1", "ss2");
   EXPECT_EQ(move("ss2", 1min), "ss2");
   EXPECT_TRUE(holds(noise(4 << 20, 1)));
+}
+
+TEST_F(PartitionCopies, LeaveTheLastRoomOfADiskToUsers) {
+  begin({}, 1 << 20);
+  world_.host("ss2_backup").disk.set_quota(60 << 20);
+  world_.run_for(3s);
+  EXPECT_EQ(move("ss2", 5s), "ss1");
+  EXPECT_TRUE(run("STATUS").contains("waits: the disk of ss2_backup is nearly full"));
+  world_.host("ss2_backup").disk.set_quota(std::nullopt);
+  EXPECT_EQ(move("ss2", 1min), "ss2");
+}
+
+TEST_F(PartitionCopies, InOppositeDirectionsDoNotOutbidEachOthersEpochs) {
+  begin({}, 8);
+  run("SETPLACE / ss2");
+  run("PUT /a /b");
+  for (const char* server : {"ss1", "ss2"}) world_.host(server).disk.set_quota(60 << 20);
+  world_.run_for(3s);
+  move("ss2", 1s);
+  move("ss1", 5s, "/b");
+  const Epoch epoch = cluster_.catalogue()->pair("ss1")->epoch;
+  world_.run_for(10s);
+  EXPECT_EQ(cluster_.catalogue()->pair("ss1")->epoch, epoch);
+  for (const char* server : {"ss1", "ss2"}) world_.host(server).disk.set_quota(std::nullopt);
+  EXPECT_EQ(move("ss2", 1min), "ss2");
+  EXPECT_EQ(move("ss1", 1min, "/b"), "ss1");
+}
+
+TEST_F(PartitionCopies, GoOnForAsLongAsTheyGetFurther) {
+  begin({"--move-rate", "10000", "--heartbeat-interval", "5s"}, 6 << 20);
+  EXPECT_EQ(move("ss2", 1s), "ss1");
+  for (const Duration copied : {11min, 1min}) {
+    world_.kill(*world_.find_process("ss2_backup"));
+    world_.kill(*world_.find_process("ss2"));
+    world_.run_for(4min);
+    start_pair("ss2", 2);
+    world_.run_for(copied);
+    const std::string status = run("STATUS");
+    EXPECT_TRUE(status.contains("ss1 to ss2") && !status.contains("waits: ")) << status;
+  }
+  EXPECT_FALSE(run("EVENTS").contains("move-undone"));
+}
+
+// A server keeps chunks that no version names for ten minutes.
+TEST_F(PartitionCopies, BringAFileThatTakesLongerThanChunksAreKept) {
+  begin({"--move-rate", "8000", "--heartbeat-interval", "20s"}, 8 << 20);
+  EXPECT_EQ(move("ss2", 0s), "ss1");
+  world_.run_for(40min);
+  EXPECT_EQ(move("ss2", 0s), "ss2");
+}
+
+// What came from a pipe cannot be sent again.
+TEST_F(PartitionCopies, WaitForALongUpload) {
+  begin({}, 8);
+  const Bytes content = noise(68 << 20, 2);
+  CommandRun& upload = cluster_.client("alice").begin("PUT - /a");
+  upload.type(content);
+  world_.run_for(5s);
+  EXPECT_EQ(move("ss2", 3s), "ss1");
+  upload.end_input();
+  world_.run_until([&] { return upload.ended(); }, 2min);
+  EXPECT_TRUE(upload.output().starts_with("put /a")) << upload.output();
+  EXPECT_EQ(move("ss2", 1min), "ss2");
+}
+
+TEST_F(PartitionCopies, CountOlderVersionsBeforeAPairRetires) {
+  begin({}, 4 << 20);
+  EXPECT_TRUE(put("small"));
+  run("SETPLACE / any");
+  world_.host("ss2").disk.leave_free(3 << 20);
+  world_.run_for(2min);
+  const std::string said = run("RETIRE ss1");
+  EXPECT_TRUE(said.contains("NO_SPACE")) << said;
+}
+
+TEST_F(PartitionCopies, TellHowFarABigFileIs) {
+  begin({"--move-rate", "1000000"}, 8 << 20);
+  EXPECT_EQ(move("ss2", 12s), "ss1");
+  const auto status = cluster_.status();
+  ASSERT_TRUE(status && status->moves_size() == 1);
+  EXPECT_LT(status->moves(0).bytes_left(), 5u << 20);
+  EXPECT_GT(status->moves(0).left_ms(), 1'000);
+  EXPECT_LT(status->moves(0).left_ms(), 12'000);
 }
 
 TEST_F(PartitionCopies, AreNotWaitedForMuchLongerThan3s) {

@@ -13,14 +13,17 @@ constexpr uint64_t kFullShare = 32;  // With less than such a part of its disk f
 // Where no pair is as good as can be, the next best will do: a file that waits for its pair is better than
 // none.
 int goodness(const PairRoom& room) {
-  const bool full =
-      room.size_bytes != 0 && room.free_bytes < std::max(kFullBytes, room.size_bytes / kFullShare);
+  const bool full = room.size_bytes != 0 && is_nearly_full(room.free_bytes, room.size_bytes);
   if (room.retiring) return 0;
   if (!room.serving) return 1;
   return full ? 2 : 3;
 }
 
 }  // namespace
+
+bool is_nearly_full(uint64_t free_bytes, uint64_t size_bytes) {
+  return free_bytes < std::max(kFullBytes, size_bytes / kFullShare);
+}
 
 void Placement::know(const std::vector<PairRoom>& pairs) {
   int best = 0;

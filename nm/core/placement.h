@@ -19,6 +19,9 @@ struct PairRoom {
   uint64_t size_bytes = 0;  // Free, and taken by the store; 0: neither is known yet.
 };
 
+// What is left of such a disk is for changes of the files that it has: it gets no others.
+bool is_nearly_full(uint64_t free_bytes, uint64_t size_bytes);
+
 // What a folder has already.
 struct FolderContent {
   uint64_t files = 0;

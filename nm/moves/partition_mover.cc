@@ -47,6 +47,17 @@ Status check_in_sync(const Catalogue& catalogue, PairId id) {
   return {};
 }
 
+// Another epoch at the target sets back what leaves it, which asks for another one in turn: the older move
+// goes first.
+Status check_none_leaves_first(const Catalogue& catalogue, const PartitionMove& move) {
+  for (const auto& [id, other] : catalogue.moves()) {
+    if (other.state != MoveState::kCopying || other.from != move.to || other.begun > move.begun) continue;
+    return fail(Code::kUnavailable,
+                fmt::format("partition {} leaves {} first", other.partition, catalogue.pair(move.to)->name));
+  }
+  return {};
+}
+
 }  // namespace
 
 Task<void> PartitionMover::run() {
@@ -60,7 +71,8 @@ Task<void> PartitionMover::run() {
       pause = kTryAgainMin;
       continue;
     }
-    if (waits_for_.empty()) waits_since_ = env_.clock.now();
+    // An upload is waited for, however long it takes.
+    if (waits_for_.empty() || done.error().code == Code::kLocked) waits_since_ = env_.clock.now();
     if (move.state == MoveState::kCopying && env_.clock.now() - waits_since_ > kGivenUpAfter)
       (void)co_await note(wire::MoveStep::CANCEL, "");
     if (waits_for_ != done.error().message)
@@ -122,15 +134,21 @@ Task<Status> PartitionMover::copy_and_switch(PartitionMove move) {
   const Epoch epoch = from->epoch;
   const std::string to = catalogue_->pair(move.to)->name;
   // The numbers of versions go on from there.
-  if (catalogue_->pair(move.to)->epoch <= epoch) CO_RETURN_IF_ERROR(co_await failover_->renew_epoch(to));
+  if (catalogue_->pair(move.to)->epoch <= epoch) {
+    CO_RETURN_IF_ERROR(check_none_leaves_first(*catalogue_, move));
+    CO_RETURN_IF_ERROR(co_await failover_->renew_epoch(to));
+  }
   // What came before, and is not to be counted on, is gone before it is looked at.
   CO_RETURN_IF_ERROR(co_await order(move.to, /*also_absent=*/true));
   copy_ = std::make_unique<PartitionCopy>(env_, move, source_name, halves_of(*catalogue_, move.to),
                                           catalogue_, links_, pace_, direct_);
   struct Ended {
-    std::unique_ptr<PartitionCopy>* copy;
-    ~Ended() { copy->reset(); }
-  } ended{&copy_};
+    PartitionMover* mover;
+    ~Ended() {
+      if (mover->progress().advanced) mover->waits_since_ = mover->env_.clock.now();
+      mover->copy_.reset();
+    }
+  } ended{this};
   CO_RETURN_IF_ERROR(co_await copy_->run());
   for (int rounds = 0; rounds < kRoundsMax; ++rounds) {
     CO_ASSIGN_OR_RETURN(const uint64_t changed, co_await copy_->catch_up(/*hurry=*/false));

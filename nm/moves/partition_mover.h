@@ -38,7 +38,7 @@ class PartitionMover {
   // Until nothing is left to do for it.
   Task<void> run();
   // Why it does not go on; empty: it does.
-  const std::string& waits_for() const { return waits_for_; }
+  std::string waits_for() const { return progress().advanced ? "" : waits_for_; }
   CopyProgress progress() const { return copy_ ? copy_->progress() : CopyProgress{}; }
 
  private:

@@ -23,6 +23,15 @@ constexpr MoveLimits kDirect = {.at_once = 256, .of_a_pair = 4, .waiting = 64};
 constexpr Duration kLookAtMovesEvery = std::chrono::milliseconds(500);
 constexpr Duration kMoveWaitMax = std::chrono::seconds(10);
 
+// By files, or by bytes where few files are big. All, as long as the pairs have not been compared.
+double part_left(const PartitionMove& move, const CopyProgress& progress) {
+  auto part = [](uint64_t some, uint64_t all) {
+    return all == 0 ? 1 : static_cast<double>(some) / static_cast<double>(all);
+  };
+  return std::min(part(progress.files_left, progress.files_total),
+                  part(move.bytes - std::min(move.bytes, progress.relayed_bytes), move.bytes));
+}
+
 }  // namespace
 
 PartitionMoves::PartitionMoves(Env& env, uint64_t bytes_per_s, bool direct, Catalogue* catalogue,
@@ -161,9 +170,13 @@ void PartitionMoves::tell(wire::StatusReply* status) const {
     auto mover = under_way_.find(id);
     if (mover == under_way_.end() || move.state != MoveState::kCopying) continue;
     const CopyProgress progress = mover->second->progress();
+    const double left = part_left(move, progress);
     told->set_files_left(progress.files_left);
-    told->set_bytes_left(progress.files_total == 0 ? 0
-                                                   : move.bytes * progress.files_left / progress.files_total);
+    told->set_bytes_left(static_cast<uint64_t>(left * static_cast<double>(move.bytes)));
+    if (progress.advanced && left < 1) {
+      const std::chrono::duration<double, std::milli> took = env_.clock.now() - progress.began;
+      told->set_left_ms(static_cast<int64_t>(took.count() * left / (1 - left)));
+    }
     told->set_waits_for(mover->second->waits_for());
   }
 }

@@ -7,6 +7,7 @@
 
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/placement.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
 
@@ -30,8 +31,12 @@ class PartitionCopy::Receiving final : public ServerChunks {
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
     CO_RETURN_IF_ERROR(copy_->may_go_on());
     if (!copy_->hurry_) co_await copy_->pace_->take(bytes.size(), copy_->move_.from, copy_->move_.to);
+    CO_RETURN_IF_ERROR(copy_->check_room());
     auto storing = ServerChunks::store(ref, level, std::move(bytes));
-    co_return co_await storing;
+    CO_RETURN_IF_ERROR(co_await storing);
+    copy_->progress_.relayed_bytes += ref.size / copy_->targets_.size();
+    copy_->progress_.advanced = true;
+    co_return Status{};
   }
 
  protected:
@@ -68,6 +73,7 @@ Task<Result<PartitionCopy::Listing>> PartitionCopy::list(std::string server, uin
 }
 
 Task<Status> PartitionCopy::run() {
+  progress_.began = env_.clock.now();
   CO_RETURN_IF_ERROR(co_await compare());
   progress_.files_total = progress_.files_left = differing_.size();
   CO_RETURN_IF_ERROR(co_await bring_all(std::exchange(differing_, {})));
@@ -113,6 +119,7 @@ Task<Result<uint64_t>> PartitionCopy::catch_up(bool hurry) {
   }
   const uint64_t count = wanted.size();
   CO_RETURN_IF_ERROR(co_await bring_all(std::move(wanted)));
+  if (aside_due_) CO_RETURN_IF_ERROR(co_await bring_aside());
   looked_upto_ = changed.lsn;
   co_return count;
 }
@@ -124,14 +131,15 @@ Task<Status> PartitionCopy::bring_all(std::vector<Wanted> wanted) {
     size_t left = some.size();
     for (int attempts = 0; !some.empty();) {
       CO_RETURN_IF_ERROR(co_await bring(&some));
-      attempts = some.size() < left || std::exchange(comes_in_parts_, false) ? 0 : attempts + 1;
+      attempts = std::exchange(comes_in_parts_, false) || some.size() < left ? 0 : attempts + 1;
+      progress_.advanced |= attempts == 0;
+      progress_.files_left -= std::min<uint64_t>(progress_.files_left, left - some.size());
       left = some.size();
       if (attempts == kAttemptsToCopy) {
         co_return fail(Code::kUnavailable, fmt::format("file {:016x} cannot be copied to {}",
                                                        number(some.front().file), targets_.front()));
       }
     }
-    progress_.files_left -= std::min<uint64_t>(progress_.files_left, end - at);
   }
   co_return Status{};
 }
@@ -142,9 +150,22 @@ Status PartitionCopy::may_go_on() const {
   return fail(Code::kUnavailable, "the move was given up");
 }
 
+Status PartitionCopy::check_room() const {
+  for (const std::string& target : targets_) {
+    const ServerLink* link = links_->find(target);
+    if (link == nullptr || link->last_heartbeat.server().empty()) continue;
+    const uint64_t free_bytes = link->last_heartbeat.disk_free_bytes();
+    if (is_nearly_full(free_bytes, free_bytes + link->last_heartbeat.space().stored()))
+      return fail(Code::kNoSpace, "the disk of " + target + " is nearly full");
+  }
+  return {};
+}
+
 // As much of these as goes in one call; what is left of them stays.
 Task<Status> PartitionCopy::bring(std::vector<Wanted>* wanted) {
   CO_RETURN_IF_ERROR(may_go_on());
+  CO_RETURN_IF_ERROR(check_room());
+  aside_due_ |= std::ranges::any_of(*wanted, &Wanted::anew);
   if (direct_ && !hurry_ && pull_.is_possible()) {
     co_await pace_->take(0, move_.from, move_.to);
     const Status pulled = co_await pull(wanted);
@@ -224,10 +245,6 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
     file.anew = false;
     uint64_t named = UINT64_MAX;  // Nothing of its name is to be told.
     for (auto& version : *got.mutable_versions()) {
-      if (is_big(version)) {
-        Status carried = co_await carry_chunks_of(version);
-        if (!carried) co_return carried;
-      }
       file.from = from_wire(version.version());
       named = version.name().meta_version();
       *apply.add_items()->mutable_version() = std::move(version);
@@ -259,19 +276,39 @@ void PartitionCopy::add_name(FileId file, uint64_t known, wire::ApplyRequest* re
   }
 }
 
-Task<Status> PartitionCopy::carry_chunks_of(wire::VersionRecord version) {
-  for (const std::string& target : targets_) {
-    ServerChunks from(links_, source_, version);
-    Receiving to(this, target, version);
-    auto carrying = carry_chunks(&env_.executor, &from, &to, version);
-    CO_RETURN_IF_ERROR(co_await carrying);
+Task<Status> PartitionCopy::carry_chunks_to(std::string target, wire::VersionRecord version) {
+  ServerChunks from(links_, source_, version);
+  Receiving to(this, std::move(target), version);
+  auto carrying = carry_chunks(&env_.executor, &from, &to, version);
+  co_return co_await carrying;
+}
+
+// Each version soon behind its chunks: a server does not keep those for long that no version names.
+Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target, wire::ApplyRequest request) {
+  wire::ApplyReply all;
+  for (int at = 0; at < request.items_size() || request.anew_size() > 0;) {
+    wire::ApplyRequest part;
+    part.set_arriving(request.arriving());
+    part.mutable_anew()->Swap(request.mutable_anew());
+    for (uint64_t bytes = 0; at < request.items_size(); ++at) {
+      auto& item = *request.mutable_items(at);
+      if (is_big(item.version())) {
+        if (bytes > 0 && bytes + item.version().size_bytes() > kCopiedBytes) break;
+        bytes += item.version().size_bytes();
+        CO_RETURN_IF_ERROR(co_await carry_chunks_to(target, item.version()));
+      }
+      *part.add_items() = std::move(item);
+    }
+    CO_ASSIGN_OR_RETURN(auto reply,
+                        co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, part));
+    all.MergeFrom(reply);
   }
-  co_return Status{};
+  co_return all;
 }
 
 Task<void> PartitionCopy::apply_at(std::string target, wire::ApplyRequest request,
                                    Result<wire::ApplyReply>* reply) {
-  *reply = co_await call_server<wire::ApplyReply>(links_, std::move(target), wire::APPLY, request);
+  *reply = co_await apply_in_parts(std::move(target), std::move(request));
 }
 
 Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>* misfits) {
@@ -300,6 +337,7 @@ Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>
 // Versions that diverged once, and are kept beside the line. Only a returning half brings new ones, and then
 // this is begun anew.
 Task<Status> PartitionCopy::bring_aside() {
+  aside_due_ = false;
   wire::ListAsideRequest request;
   request.set_limit(kAsideInListing);
   while (true) {
@@ -308,31 +346,34 @@ Task<Status> PartitionCopy::bring_aside() {
     for (const auto& file : page.files()) {
       request.set_after_file_id(file.file_id());
       if (partition_of(FileId{file.file_id()}) != move_.partition) continue;
-      wire::FetchRequest fetch;
-      fetch.set_bytes_max(kCopiedBytes);
-      for (const auto& version : file.versions()) {
-        auto* item = fetch.add_items();
-        item->set_file_id(file.file_id());
-        *item->mutable_to() = version;
-        item->set_alone(true);
-      }
-      CO_ASSIGN_OR_RETURN(auto fetched,
-                          co_await call_server<wire::FetchReply>(links_, source_, wire::FETCH, fetch));
-      wire::KeepAsideRequest keep;
-      keep.set_arriving(move_.begun);
-      for (auto& got : *fetched.mutable_files()) {
-        for (auto& version : *got.mutable_versions()) {
-          if (is_big(version)) CO_RETURN_IF_ERROR(co_await carry_chunks_of(version));
-          *keep.add_versions() = std::move(version);
-        }
-      }
-      for (const std::string& target : targets_) {
-        auto kept = co_await call_server<wire::KeepAsideReply>(links_, target, wire::KEEP_ASIDE, keep);
-        if (!kept) co_return std::unexpected(kept.error());
-      }
+      for (const auto& version : file.versions())
+        CO_RETURN_IF_ERROR(co_await keep_aside(file.file_id(), version));
     }
     if (!page.more() || page.files_size() == 0) co_return Status{};
   }
+}
+
+// One at a time: among several, one that cannot be read would be passed over.
+Task<Status> PartitionCopy::keep_aside(uint64_t file, wire::VersionNumber number) {
+  wire::FetchRequest fetch;
+  auto* item = fetch.add_items();
+  item->set_file_id(file);
+  *item->mutable_to() = std::move(number);
+  item->set_alone(true);
+  CO_ASSIGN_OR_RETURN(auto fetched,
+                      co_await call_server<wire::FetchReply>(links_, source_, wire::FETCH, fetch));
+  if (fetched.files_size() != 1) co_return fail(Code::kInternal, source_ + " answered for other files");
+  wire::KeepAsideRequest keep;
+  keep.set_arriving(move_.begun);
+  keep.mutable_versions()->Swap(fetched.mutable_files(0)->mutable_versions());
+  for (const std::string& target : targets_) {
+    for (const auto& version : keep.versions()) {
+      if (is_big(version)) CO_RETURN_IF_ERROR(co_await carry_chunks_to(target, version));
+    }
+    auto kept = co_await call_server<wire::KeepAsideReply>(links_, target, wire::KEEP_ASIDE, keep);
+    if (!kept) co_return std::unexpected(kept.error());
+  }
+  co_return Status{};
 }
 
 }  // namespace understudy

@@ -23,6 +23,9 @@ class Catalogue;
 struct CopyProgress {
   uint64_t files_total = 0;  // That were lacking when it began.
   uint64_t files_left = 0;
+  uint64_t relayed_bytes = 0;  // That each half of the target got by way of here.
+  bool advanced = false;       // Anything got there.
+  Instant began{};
 };
 
 class PartitionCopy {
@@ -61,16 +64,20 @@ class PartitionCopy {
   class Receiving;
   // UNAVAILABLE: the move was given up.
   Status may_go_on() const;
+  // NO_SPACE: a half of the target needs what room it has for its own files.
+  Status check_room() const;
   Task<Result<Listing>> list(std::string server, uint64_t arriving, uint64_t behind_lsn);
   Task<Status> compare();
   Task<Status> bring_all(std::vector<Wanted> wanted);
   Task<Status> bring(std::vector<Wanted>* wanted);
   Task<Status> relay(std::vector<Wanted>* wanted);
   Task<Status> pull(std::vector<Wanted>* wanted);
-  Task<Status> carry_chunks_of(wire::VersionRecord version);
+  Task<Status> carry_chunks_to(std::string target, wire::VersionRecord version);
   Task<Status> apply(wire::ApplyRequest request, std::set<uint64_t>* misfits);
+  Task<Result<wire::ApplyReply>> apply_in_parts(std::string target, wire::ApplyRequest request);
   Task<void> apply_at(std::string target, wire::ApplyRequest request, Result<wire::ApplyReply>* reply);
   Task<Status> bring_aside();
+  Task<Status> keep_aside(uint64_t file, wire::VersionNumber number);
   void add_name(FileId file, uint64_t known, wire::ApplyRequest* request);
 
   Env& env_;
@@ -84,7 +91,8 @@ class PartitionCopy {
   PartitionPull pull_;
   bool comes_in_parts_ = false;  // A file is so big that one call does not bring it.
   bool hurry_ = false;
-  uint64_t looked_upto_ = 0;          // In the source's log.
+  bool aside_due_ = false;    // A file came anew, and what was set aside of it went with its first copy.
+  uint64_t looked_upto_ = 0;  // In the source's log.
   std::map<uint64_t, Version> have_;  // What both halves of the target have of each file.
   std::vector<Wanted> differing_;
   CopyProgress progress_;

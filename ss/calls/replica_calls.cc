@@ -161,6 +161,7 @@ Task<Result<Reply>> ReplicaCalls::hold_partition(wire::HoldPartitionRequest requ
     co_return make_reply(wire::Done());
   }
   CO_RETURN_IF_ERROR(state_->fence.check_change(Epoch{request.epoch()}, state_->env.clock.now()));
+  if (state_->uploads.has_long_one(partition)) co_return fail(Code::kLocked, "a big file is being put there");
   CO_RETURN_IF_ERROR(state_->partitions.hold(partition));
   co_await state_->partitions.ended(partition);
   CO_RETURN_IF_ERROR(co_await state_->sync_writes->settled_in(partition));

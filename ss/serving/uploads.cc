@@ -59,6 +59,20 @@ Result<Uploads::Taken> Uploads::take(FileId file, uint64_t upload, uint64_t chun
   return Taken(this, file, upload, std::move(chunks));
 }
 
+bool Uploads::has_long_one(uint32_t partition) const {
+  constexpr uint64_t kLongBytes = 8 << 20;  // Less is sent again, also where it came from a pipe.
+  constexpr Duration kLately = std::chrono::minutes(2);
+  for (const auto& [key, upload] : uploads_) {
+    if (partition_of(key.first) != partition || env_.clock.now() - upload.last_used > kLately) continue;
+    uint64_t bytes = 0;
+    for (const auto& [index, chunk] : upload.chunks) {
+      bytes += chunk.size;
+      if (bytes >= kLongBytes) return true;
+    }
+  }
+  return false;
+}
+
 void Uploads::expire(Instant now) {
   for (auto at = uploads_.begin(); at != uploads_.end();) {
     if (now - at->second.last_used < idle_limit_) {

@@ -52,6 +52,8 @@ class Uploads {
 
   // Drops those idle for too long.
   void expire(Instant now);
+  // Whether much has come of a file of that partition, and some of it lately.
+  bool has_long_one(uint32_t partition) const;
   size_t size() const { return uploads_.size(); }
 
  private:
