@@ -1,6 +1,7 @@
 #include "tests/sim/cluster.h"
 
 #include "common/base/log.h"
+#include "nm/catalogue/catalogue.h"
 #include "nm/name_node.h"
 #include "ss/storage_server.h"
 #include "tests/sim/script.h"
@@ -240,8 +241,14 @@ std::string Cluster::leader() const {
 }
 
 const Catalogue* Cluster::catalogue() const {
-  const std::string leads = leader();
-  auto at = name_nodes_.find(leads.empty() ? kNameNode : leads);
+  // One that is paused still takes itself for the leader.
+  const Catalogue* newest = nullptr;
+  for (const auto& [name, node] : name_nodes_) {
+    const Catalogue* one = node->leads() ? node->catalogue() : nullptr;
+    if (one != nullptr && (newest == nullptr || one->applied_index() > newest->applied_index())) newest = one;
+  }
+  if (newest != nullptr) return newest;
+  auto at = name_nodes_.find(kNameNode);
   return at == name_nodes_.end() ? nullptr : at->second->catalogue();
 }
 

@@ -29,12 +29,13 @@ struct Told {
     for (const auto& event : state.events) {
       FileVersion version{FileId{event.file_id()}, {Epoch{event.version().epoch()}, event.version().counter()}};
       if (event.kind() == "divergent" || event.kind() == "rescued") aside.insert(version);
+      if (event.kind() == "rescued") rescued.insert(version);
       if (event.kind() == "lost") lost.insert(version.first);
       if (event.text().find("versions of the past may be missing here") != std::string::npos) gaps.insert(event.server());
     }
   }
   std::set<std::string> gaps;  // Servers that lost what stood in the middle of their logs, and know no more of it.
-  std::set<FileVersion> aside;
+  std::set<FileVersion> aside, rescued;
   std::set<FileId> lost;
 };
 
@@ -496,6 +497,20 @@ class StateCheck {
     });
   }
 
+  // What came back as a newer version moves to another pair as that one, without the original beside the line.
+  bool moved_as_rescued(const Op& op) const {
+    if (op.sync || !state_.moved.contains(partition_of(op.file)) || !told_.rescued.contains({op.file, op.version})) return false;
+    return std::ranges::any_of(state_.halves, [&](auto& half) {
+      auto file = half.files.find(op.file);
+      return file != half.files.end() && std::ranges::any_of(file->second.line, [&](Version later) {
+               if (later <= op.version) return false;
+               const FinalState::Kept* version = kept(half, op.file, later);
+               return version == nullptr || version->trimmed || op.kind == Op::Kind::kUndo || op.kind == Op::Kind::kRevert ||
+                      std::ranges::find(version->tokens, op.token) != version->tokens.end();
+             });
+    });
+  }
+
   void check_acknowledged() {
     for (const Op& op : history_.ops()) {
       if (op.outcome != Op::Outcome::kDone || !makes_version(op.kind)) continue;
@@ -513,7 +528,7 @@ class StateCheck {
           violations_->add("lost", to_string(op) + ": that version on " + half.server + " is " + list_of(version->tokens));
         }
       }
-      if (in_line || is_deleted(op.file)) continue;
+      if (in_line || is_deleted(op.file) || (!found && moved_as_rescued(op))) continue;
       if (!found) {
         bool whole = std::ranges::all_of(state_.halves, [&](auto& half) {
           auto file = half.files.find(op.file);

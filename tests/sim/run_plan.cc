@@ -318,6 +318,19 @@ std::vector<Kind> some_of(size_t count, SimRandom& random) {
   return chosen;
 }
 
+// A move of a partition takes some milliseconds: most faults come right behind the beginning of some.
+void add_moves(const Scene& scene, SimRandom random, std::vector<Step>* faults) {
+  std::vector<Duration> times;
+  for (const Step& fault : *faults) {
+    for (uint64_t i = random.below(4); i > 0; --i) times.push_back(std::max<Duration>(0ms, fault.time - random.between(0ms, 60ms)));
+  }
+  for (Duration at = 300ms; at < scene.faulty_for; at += random.between(10ms, 800ms)) times.push_back(at);
+  for (Duration at : times) {
+    faults->push_back({-1, at, {"move-partition", text(random.below(1000)), "ss" + text(1 + random.below(scene.pairs))}});
+  }
+  std::ranges::sort(*faults, {}, [](const Step& step) { return std::tie(step.time, step.words); });
+}
+
 void choose_durability(Scene& scene, SimRandom& random) {
   if (random.one_in(3)) scene.durability = "sync";
   if (random.one_in(3)) scene.path = "direct";
@@ -337,6 +350,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   scene.seed = seed;
   scene.pairs = random.one_in(2) ? 1 : static_cast<uint32_t>(1 + random.below(4));
   if (options.pairs != 0) scene.pairs = options.pairs;
+  if (options.moves) scene.pairs = std::max(scene.pairs, 2u);
   scene.one_machine = random.one_in(2);
   scene.heartbeat = random.one_in(2) ? 200ms : 1000ms;
   scene.clients = static_cast<uint32_t>(2 + random.below(4));
@@ -373,7 +387,11 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   for (size_t i = 0; i < scene.clients; ++i) {
     ClientPlan(scene, i, works, pause_max, random.split("client " + text(i))).make(scene.faulty_for, &script.steps);
   }
-  FaultPlan(scene, std::move(faults), random.split("faults")).make(&script.steps);
+  const bool moves = scene.pairs > 1 && (options.moves || std::ranges::find(faults, Fault::kMovePartition) != faults.end());
+  std::vector<Step> struck;
+  FaultPlan(scene, std::move(faults), random.split("faults")).make(&struck);
+  if (moves) add_moves(scene, SimRandom(seed).split("moves"), &struck);
+  script.steps.insert(script.steps.end(), struck.begin(), struck.end());
   if (scene.name_nodes > 1 && !options.real && !group.one_in(3)) FaultPlan(scene, {}, group).change_group(&script.steps);
   // As the text says it, so that both are played alike.
   auto whole = [](Duration time) { return std::chrono::floor<std::chrono::milliseconds>(time); };

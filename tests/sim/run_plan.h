@@ -10,6 +10,7 @@ struct PlanOptions {
   Duration faulty_for{};  // 0: as the seed says.
   uint32_t pairs = 0;     // 0: as the seed says.
   bool real = false;      // Only what can be done to real processes on one machine.
+  bool moves = false;     // Partitions move all the time, whatever the seed says.
 };
 
 RunScript plan_run(uint64_t seed, const PlanOptions& options = {});

@@ -52,7 +52,9 @@ class Survey {
       const bool was_older = std::ranges::any_of(file.aside, [&](Version version) {
         return version.epoch == file.line[i].epoch && version > file.line[i];
       });
-      if ((i >= retained_ || was_older) && trimmed_.contains({id, file.line[i]})) continue;
+      // Those may be of a later epoch, which the same half began for a move.
+      const auto newer = static_cast<size_t>(std::ranges::count_if(file.aside, [&](Version version) { return version > file.line[i]; }));
+      if ((i + (i == 0 ? 0 : newer) >= retained_ || was_older) && trimmed_.contains({id, file.line[i]})) continue;
       co_await look_at_content(id, file.line[i]);
     }
     for (size_t i = 0; with_contents && i < file.aside.size(); ++i) co_await look_at_content(id, file.aside[i]);
