@@ -257,7 +257,20 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     return put_access_list(id, name);
   }
   note_old_copies(all, choice);
-  if (choice.newest->object.deleted()) return;  // Or the copy knows that it came back.
+  const auto buried = store_->deleted_node(id);
+  if (choice.newest->object.deleted()) {
+    // It comes back from the pair to which it has moved since.
+    const PairId pair = members_[choice.newest->server].pair;
+    const Version tombstone = from_wire(choice.newest->object.head());
+    if (buried && buried->pair != pair && tombstone >= buried->announced) {
+      Node moved = *store_->dig_up_node(id);
+      moved.pair = pair;
+      moved.announced = tombstone;
+      store_->update_node(*buried, moved);
+      store_->hide_node(moved);
+    }
+    return;  // Or the copy knows that it came back.
+  }
   auto node = chosen_node(choice);
   if (!node) {
     if (!old || old->kind == NodeKind::kFile || name.meta_version() <= old->meta_version) return;
@@ -266,14 +279,17 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     return store_->erase_node(*old);
   }
   if (!old) {
-    if (const auto buried = store_->deleted_node(id); buried && node->announced <= buried->announced) return;
-    if (store_->deleted_node(id)) {
+    // It was taken for deleted because its pair had it no more, before the one to which it had moved came.
+    const bool moved = buried && node->announced == buried->announced && node->pair != buried->pair;
+    if (buried && node->announced <= buried->announced && !moved) return;
+    if (buried) {
       old = store_->dig_up_node(id);
       old->state = NodeState::kUndeleting;  // Its end takes the deletion's row with it.
     }
     ++summary_.came;
   }
-  const bool newer_name = !old || name.meta_version() > old->meta_version;
+  // The row of a deleted file has no name.
+  const bool newer_name = !old || buried || name.meta_version() > old->meta_version;
   if (!newer_name) {
     node->parent = old->parent;
     node->name = old->name;
