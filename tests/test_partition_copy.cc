@@ -164,6 +164,19 @@ TEST_F(PartitionCopies, WaitForALongUpload) {
   EXPECT_EQ(move("ss2", 1min), "ss2");
 }
 
+TEST_F(PartitionCopies, DoNotBreakALongUploadToTheirTarget) {
+  begin({}, 8);
+  EXPECT_EQ(move("ss2", 1min), "ss2");
+  CommandRun& upload = cluster_.client("alice").begin("PUT - /b");
+  upload.type(noise(68 << 20, 2));
+  world_.run_for(5s);
+  EXPECT_EQ(move("ss1", 1min), "ss1");  // Which begins another epoch for it.
+  world_.run_for(70s);                  // The first capability has expired.
+  upload.end_input();
+  world_.run_until([&] { return upload.ended(); }, 2min);
+  EXPECT_TRUE(upload.output().starts_with("put /b")) << upload.output();
+}
+
 TEST_F(PartitionCopies, CountOlderVersionsBeforeAPairRetires) {
   begin({}, 4 << 20);
   EXPECT_TRUE(put("small"));

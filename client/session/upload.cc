@@ -15,6 +15,12 @@ constexpr Duration kCapabilityGood = std::chrono::seconds(20);
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
 
+bool is_same_place(const wire::Location& now, const wire::Location& before) {
+  return now.file_id() == before.file_id() && now.epoch() != 0 &&
+         now.primary().server() == before.primary().server() &&
+         now.primary().address() == before.primary().address();
+}
+
 }  // namespace
 
 Upload::Upload(Awake* awake, const SessionOptions* session, Locations* locations, ActingPrimary* primary,
@@ -35,7 +41,9 @@ struct Upload::Staging {
   uint64_t size_bytes = 0;
   uint64_t staged_bytes = 0;
   bool known_first = false;  // The file may have some of the chunks: those need not travel.
-  Bytes capability;          // A long upload outlives those that it began with.
+  uint64_t staged_chunks = 0;
+  // A long upload outlives the capability that it began with, and the epoch too while the same server acts.
+  wire::Location location;
   Instant capability_until{};
   std::optional<Error> failed;  // MOVED: all again at another server.
   Semaphore window;
@@ -74,7 +82,6 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
                                Staging* staging) {
   wire::StageRequest request;
   request.set_file_id(location.file_id());
-  request.set_epoch(location.epoch());
   request.set_upload_id(upload_id_);
   request.set_index(index);
   Patience patience(awake_, session_->timeout, printable(path), false);
@@ -88,17 +95,24 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
           staging->failed = std::move(now).error();  // What it could do was taken away since.
         break;
       }
-      bool same = now && now->file_id() == location.file_id() && now->epoch() == location.epoch();
-      staging->capability = same ? now->capability() : location.capability();
+      if (now && is_same_place(*now, location)) staging->location = *std::move(now);
     }
-    request.set_capability(staging->capability);
+    location = staging->location;
+    request.set_epoch(location.epoch());
+    request.set_capability(location.capability());
     if (staging->known_first) {
       auto asking = is_known(path, location, &request, &chunk, staging);
       if (co_await asking) break;
     }
+    const uint64_t staged_before = staging->staged_chunks;
     auto outcome =
         co_await primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), chunk);
     if (outcome.result) {
+      wire::StageReply reply;
+      if (reply.ParseFromString(outcome.result->message) && reply.staged() < staged_before &&
+          !staging->failed)
+        staging->failed = Error{Code::kMoved, location.primary().server() + " has lost what was sent"};
+      staging->staged_chunks = std::max<uint64_t>(staging->staged_chunks, reply.staged());
       staging->staged_bytes += chunk.size();
       if (options_.progress) options_.progress(staging->staged_bytes);
       break;
@@ -106,9 +120,19 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     Error error = std::move(outcome.result.error());
     // Its time was over when it came there: this process slept, or all is slow.
     const bool expired = error.code == Code::kUnauthenticated;
-    if (expired && request.capability() == staging->capability) {
+    if (expired && request.capability() == staging->location.capability()) {
       staging->capability_until = {};
       locations_->doubt(path, error.code);
+    }
+    if (expired || error.code == Code::kMoved) {
+      // A pair to which partitions move begins another epoch, and its server keeps what was staged.
+      locations_->doubt(path, error.code);
+      auto locating = locations_->find(path, wire::RIGHT_WRITE);
+      auto now = co_await locating;
+      if (now && is_same_place(*now, location) && now->epoch() > location.epoch()) {
+        staging->location = *std::move(now);
+        continue;
+      }
     }
     if (error.code == Code::kUnavailable || expired) {
       bool moved = co_await locations_->has_moved(path, location);
@@ -183,7 +207,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
     if (reachable && (!staged_at || staged_at->file_id() != location.file_id())) {
       Staging staging(env_);
       staging.known_first = !location.created() && !location.pending() && !options_.append;
-      staging.capability = location.capability();
+      staging.location = location;
       staging.capability_until = env_.clock.now() + kCapabilityGood;
       auto stage = stage_all(path, location, &staging);
       auto staged = co_await stage;
