@@ -40,6 +40,10 @@ check 'with its content' by_user diff -r --no-dereference in out
 check 'with its holes' [ "$(du -k out/holes | cut -f1)" -lt 1000 ]
 check 'and again, onto folders that are read-only' understudy GET -r /tree out
 check 'as before' [ "$(described out)" = "$before" ]
+by_user bash -c 'cd out && chmod u+w readonly && mkdir sub/more && touch readonly/more sub/more/file && chmod a-w readonly sub/more'
+check 'what is too much in read-only folders would be deleted' understudy SYNC --back --delete --dry-run /tree out
+check 'and is' understudy SYNC --back --delete /tree out
+check 'and the folders keep their modes and times' [ "$(described out)" = "$before" ]
 
 # ---- What others have put in the way.
 printf 'key' | by_user tee home/.ssh/authorized_keys >/dev/null
@@ -54,7 +58,10 @@ check 'and writes through no link' [ "$(cat home/.ssh/*)" = key ]
 check 'nor makes anything behind one' [ "$(ls home/.ssh)" = authorized_keys ]
 if [ ${#ordinary[@]} != 0 ]; then
   ln -s "$folder/home/.ssh/authorized_keys" planted && ln -s "$folder/home/.ssh" planted-folder && chown -h 1:1 planted planted-folder
-  for command in "GET /tree/exact planted" "GET -r /tree/sub planted-folder" "GET -r /tree/sub planted-folder/"; do
+  by_user ln -s planted-folder/. own
+  for command in "GET /tree/exact planted" "GET -r /tree/sub planted-folder" "GET -r /tree/sub planted-folder/" \
+    "GET -r /tree/sub planted-folder/below" "GET /tree/exact planted-folder/authorized_keys" "GET /tree/exact own/" \
+    "SYNC --back --delete /tree/sub planted-folder"; do
     said=$(understudy $command 2>&1)
     check "$command is refused at another user's link" [ "$?" = 1 ]
     check 'and says why' [ "${said#error: DENIED: planted*is another user?s link}" != "$said" ]

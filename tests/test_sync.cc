@@ -2,9 +2,15 @@
 // differs travels, only what was compared is deleted.
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <filesystem>
+#include <fstream>
 
 #include "client/files/local_io.h"
 #include "client/files/quick_check.h"
+#include "common/uv/uv_runtime.h"
 #include "tests/sim/cluster.h"
 
 namespace understudy::sim {
@@ -145,7 +151,10 @@ TEST_F(SyncTest, OneBadEntryEndsNothing) {
 
 TEST_F(SyncTest, KeysOfAClusterAreLeftOut) {
   file("/in/var/nm1/catalogue.db", "names");
-  file("/in/var/nm1/lock", "");
+  file("/in/var/nm1/raft/log/0.log", "");
+  file("/in/backup/catalogue.db", "as BACKUP makes it");
+  file("/in/backup/raft/log/0.log", "");
+  file("/in/ss7/segments/0.log", "");
   file("/in/var/cluster.json", "{}");
   file("/in/ss7/store", "id");
   file("/in/ss7/lock", "");
@@ -153,6 +162,93 @@ TEST_F(SyncTest, KeysOfAClusterAreLeftOut) {
               HasSubstr("/in/var is the data folder of a server or cluster; left out"));
   EXPECT_THAT(does("VIEWFOLDER /t"), Not(HasSubstr("ss7")));
   EXPECT_THAT(does("VIEWFOLDER /t"), Not(HasSubstr("var")));
+  EXPECT_THAT(does("VIEWFOLDER /t"), Not(HasSubstr("backup")));
+}
+
+TEST_F(SyncTest, FoldersWithSomeOfAServersNamesAreStored) {
+  for (const char* path :
+       {"/in/pkg/lock/lock.go", "/in/pkg/store/store.go", "/in/shop/catalogue.db", "/in/shop/lock"})
+    file(path, "mine");
+  EXPECT_THAT(does("PUT -r /in /t"), HasSubstr("8 files"));
+}
+
+// As a variable that is not set gives it.
+TEST_F(SyncTest, AnEmptyNameIsNotTheRoot) {
+  does("PUT -r /in /t");
+  for (const char* line :
+       {"SYNC --back --delete /t ''", "SYNC --back --dry-run /t ''", "SYNC --delete '' /u"})
+    EXPECT_THAT(fails(line), HasSubstr("cannot be empty"));
+  EXPECT_TRUE(disk().info("/in/a"));
+  fails("VIEWFOLDER /u");
+  fails("SYNC --delete /in ''");
+  fails("SYNC --back --delete '' /in");
+}
+
+TEST_F(SyncTest, ModesCountWhereContentsAreCompared) {
+  does("PUT -r /in /t");
+  does("SYNC --back /t /out");
+  ASSERT_TRUE(disk().set_attributes("/in/a", 0600, disk().info("/in/a")->modified));
+  EXPECT_THAT(does("SYNC --checksum /in /t"), HasSubstr("3 files unchanged"));
+  does("SYNC --back --checksum /t /out");
+  EXPECT_EQ(disk().info("/out/a")->mode, 0600u);
+  file("/in/b", "/in/b");
+  EXPECT_THAT(does("PUT -r --checksum /in /t"), HasSubstr("4 files unchanged"));
+}
+
+TEST_F(SyncTest, AClosedFolderIsClosedWhileItIsFilled) {
+  ASSERT_TRUE(disk().set_attributes("/in/sub", 0700, disk().info("/in/a")->modified));
+  does("PUT -r /in /t");
+  auto& getting = cluster_.client("alice").begin("GET -r /t /out");
+  ASSERT_TRUE(world_.run_until([&] { return disk().info("/out/sub/deep").has_value(); }, 10s));
+  EXPECT_EQ(disk().info("/out/sub")->mode, 0700u);
+  ASSERT_TRUE(world_.run_until([&] { return getting.ended(); }, 60s));
+}
+
+TEST_F(SyncTest, NothingIsDeletedInAServersFolder) {
+  does("PUT -r /in /t");
+  const auto kept = {"/out/sub/store", "/out/sub/lock", "/out/sub/segments/0.log", "/out/sub/deep/more"};
+  for (const char* path : kept) file(path, "a server's");
+  does("SYNC --back --delete /t /out");
+  for (const char* path : kept) EXPECT_TRUE(disk().info(path)) << path;
+}
+
+TEST_F(SyncTest, AHalfThatIsBehindAndAnswersFirstGivesNoOldFile) {
+  does("PUT -r /in /t");
+  does("SYNC --back /t /compared");
+  does("CHECKPOINT /t/sub/c tag");
+  does("WAIT");
+  world_.host("ss1_backup").disk.set_latency({60s, 60s}, {60s, 60s}, {});
+  world_.net().set_link("alice", "ss1", {.latency_min = 50ms, .latency_max = 50ms});
+  EXPECT_EQ(run("APPEND /t/a more", "bob").status(), 0);
+  does("GET -r /t /out");
+  EXPECT_EQ(world_.host("alice").disk.peek("/out/a"), "/in/amore");
+  EXPECT_EQ(disk().info("/out/sub/c")->modified, disk().info("/in/sub/c")->modified);
+  EXPECT_EQ(run("APPEND /t/b more", "bob").status(), 0);
+  does("SYNC --back --checksum /t /compared");
+  EXPECT_EQ(world_.host("alice").disk.peek("/compared/b"), "/in/bmore");
+}
+
+TEST_F(SyncTest, BackWithDeleteAFolderMakesWay) {
+  does("PUT -r /in /t");
+  for (const char* path : {"/out/a/old", "/out/link/old"}) file(path, "old");
+  EXPECT_THAT(fails("SYNC --back /t /out"), HasSubstr("a folder of that name is in the way"));
+  EXPECT_THAT(does("SYNC --back --delete --dry-run /t /out"), HasSubstr("delete /out/a\nget /out/a\n"));
+  EXPECT_THAT(does("SYNC --back --delete /t /out"), HasSubstr("3 files unchanged; 2 names deleted"));
+  EXPECT_EQ(world_.host("alice").disk.peek("/out/a"), "/in/a");
+  EXPECT_EQ(disk().info("/out/link")->link_target, "a");
+}
+
+TEST_F(SyncTest, AFolderThatGoesAwayInTheStoreMeanwhileEmptiesNoLocalOne) {
+  does("PUT -r /in /t");
+  does("SYNC --back /t /out");
+  ASSERT_TRUE(disk().remove("/out/a"));
+  world_.net().set_link("alice", "nm", {.latency_min = 200ms, .latency_max = 200ms});
+  auto& syncing = cluster_.client("alice").begin("SYNC --back --delete /t /out");
+  ASSERT_TRUE(world_.run_until([&] { return disk().info("/out/a").has_value(); }, 10s));
+  for (const char* line : {"DELETEFOLDER -r /t", "PURGE -a"}) EXPECT_EQ(run(line, "bob").status(), 0) << line;
+  ASSERT_TRUE(world_.run_until([&] { return syncing.ended(); }, 60s));
+  EXPECT_EQ(syncing.status(), 1) << syncing.output();
+  EXPECT_TRUE(disk().info("/out/b"));
 }
 
 TEST_F(SyncTest, NoMixtureOfOldAndNewIsRead) {
@@ -213,7 +309,7 @@ TEST_F(SyncTest, ADryRunBackListsWhatTheRealOneDeletes) {
   does("PUT -r /in /t");
   does("SYNC --back /t /out");
   for (const char* path : {"/out/old/x", "/out/mixed/goes", "/out/mixed/deep/goes", "/out/mixed/stays\xff",
-                           "/out/nm1/catalogue.db", "/out/nm1/lock"})
+                           "/out/nm1/catalogue.db", "/out/nm1/raft/log/0.log"})
     file(path, "mine");
   const std::string would = does("SYNC --back --delete --dry-run /t /out");
   for (const char* gone : {"/out/old", "/out/mixed/goes", "/out/mixed/deep"}) {
@@ -281,6 +377,31 @@ TEST_F(SyncTest, OfAChangedFileOnlyNewChunksTravel) {
   EXPECT_GE(staged_, 1u);
   EXPECT_LE(staged_, 4u) << "chunks of 256 KiB, of 16 MiB";
   EXPECT_EQ(does("READ /t/big"), text);
+}
+
+Task<void> read_to_the_end(client::FileSource* source) {
+  auto reading = source->read(0, 100);
+  static_cast<void>(co_await reading);
+}
+
+TEST(RealFileTest, AWriterThatPutsTheTimeBackIsNoticed) {
+  std::string path = std::filesystem::temp_directory_path() / "understudy-sync-XXXXXX";
+  close(mkstemp(path.data()));
+  auto changed_at = [&] {
+    struct stat about{};
+    CHECK(stat(path.c_str(), &about) == 0);
+    return std::pair(about.st_ctim.tv_sec, about.st_ctim.tv_nsec);
+  };
+  std::ofstream(path) << "old";
+  const auto modified = std::filesystem::last_write_time(path);
+  UvRuntime runtime;
+  auto source = client::FileSource::open(runtime.env(), path).value();
+  // Times of files go in steps.
+  for (const auto before = changed_at(); changed_at() == before;) std::ofstream(path) << "new";
+  std::filesystem::last_write_time(path, modified);
+  runtime.run(read_to_the_end(source.get()));
+  EXPECT_TRUE(source->changed());
+  std::filesystem::remove(path);
 }
 
 TEST(QuickCheckTest, TimesAreComparedAsExactlyAsBothSidesKeepThem) {

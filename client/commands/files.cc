@@ -92,9 +92,10 @@ Task<Status> run_put(Shell* shell, Command command) {
   std::string local = command.arguments[0];
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[1]));
   if (command.has("-r")) {
-    auto putting = put_tree(shell, local, path, {});
+    auto putting = put_tree(shell, local, path, {.checksum = command.has("--checksum")});
     co_return co_await putting;
   }
+  if (command.has("--checksum")) co_return fail(Code::kInvalid, "--checksum compares trees; use it with -r");
   ProgressBar bar(shell->out, "PUT " + printable(path), 0);
   UploadOptions options;
   options.progress = [&bar, shell](uint64_t done) { bar.show(done, shell->env.clock.now()); };

@@ -3,7 +3,7 @@
 // Others may write to the folder that it goes to, and may have prepared it. So every step starts from an open
 // folder, takes a single name and follows no link: what stands in the way is replaced, at every level.
 #include "client/commands/listing.h"
-#include "client/commands/tree.h"
+#include "client/commands/local_tree.h"
 #include "client/files/quick_check.h"
 
 namespace understudy::client {
@@ -14,7 +14,7 @@ constexpr uint32_t kPage = 1000;
 // A local folder that is being filled. Whatever works in it holds it, its subfolders too; when all have let
 // go it gets its mode and time, which making something in it would touch, or be forbidden by.
 struct Place {
-  Place(Tree* tree, std::shared_ptr<Place> above, std::unique_ptr<Folder> opened, std::string local,
+  Place(Tree* tree, std::shared_ptr<Place> above, std::shared_ptr<Folder> opened, std::string local,
         std::string remote, Attributes wanted)
       : tree(tree),
         is_top(!above),
@@ -24,10 +24,14 @@ struct Place {
         remote(std::move(remote)),
         attributes(std::move(wanted)) {
     if (attributes.mode) *attributes.mode &= kFolderModeTaken;
-    // Its owner may fill it, whatever its mode says.
     auto before = folder->info(".");
-    if (!before || (before->mode & 0700) == 0700) return;
-    if (folder->set_attributes({before->mode | 0700, {}}) && !attributes.mode) attributes.mode = before->mode;
+    if (!before) return;
+    // Its owner may fill it, whatever its mode says. Who will be kept out is kept out before anything is in
+    // it.
+    const uint32_t closed = 0077 & ~attributes.mode.value_or(0077);
+    const uint32_t meanwhile = (before->mode | 0700) & ~closed;
+    if (meanwhile == before->mode) return;
+    if (folder->set_attributes({meanwhile, {}}) && !attributes.mode) attributes.mode = before->mode;
   }
   Place(const Place&) = delete;
   ~Place() {
@@ -65,18 +69,30 @@ Task<Status> unless_vanished_there(Tree* tree, std::string remote, Status status
   co_return Status{};
 }
 
-// `pending`: as far as the name node knows it has no content yet; its server knows better.
-Task<Status> get_file(Tree* tree, std::shared_ptr<Place> place, std::string name, bool pending) {
-  CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
+// With --delete a folder makes way with all that is in it.
+void remove_folder_in_the_way(Tree* tree, const Place& place, const std::string& name) {
+  const auto info = place.folder->info(name);
+  if (info && info->kind == FileInfo::Kind::kFolder)
+    remove_local(tree, *place.folder, name, join_local(place.local, name));
+}
+
+Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
+  const std::string& name = entry.name();
+  if (!options.remove) CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
   CO_ASSIGN_OR_RETURN(auto sink, FileSink::create(tree->shell->env, place->folder, name));
   const std::string remote = join_remote(place->remote, name);
-  auto downloading = tree->shell->session.download(remote, {}, sink.get());
+  auto downloading = download_listed(tree->shell, remote, from_wire(entry.announced()), sink.get());
   auto downloaded = co_await downloading;
-  if (!downloaded && pending && downloaded.error().code == Code::kNotFound) co_return Status{};
+  // As far as the name node knows it has no content yet; its server knows better.
+  if (!downloaded && entry.pending() && downloaded.error().code == Code::kNotFound) co_return Status{};
   if (!downloaded) {
     auto looking = unless_vanished_there(tree, remote, std::unexpected(std::move(downloaded).error()));
     co_return co_await looking;
   }
+  // The listed version may be a checkpoint, whose own time is not that of the content.
+  if (downloaded->version == from_wire(entry.announced()) && entry.has_mode())
+    downloaded->attributes = attributes_of(entry);
+  if (options.remove) remove_folder_in_the_way(tree, *place, name);
   CO_RETURN_IF_ERROR(sink->finish(downloaded->attributes));
   tree->moved(downloaded->size_bytes);
   co_return Status{};
@@ -93,20 +109,21 @@ bool is_here(Folder& folder, const wire::Entry& entry) {
   return here && difference(wanted, entry_of(*here)) == Difference::kNone;
 }
 
-Task<Status> get_if_other(Tree* tree, bool checksum, std::shared_ptr<Place> place, std::string name,
-                          bool pending) {
+Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
+  const std::string& name = entry.name();
   auto here = place->folder->info(name);
   if (here && here->kind == FileInfo::Kind::kFile) {
     std::string remote = join_remote(place->remote, name);
-    auto comparing = checksum ? same_content(tree->shell, join_local(place->local, name), remote)
-                              : same_on_server(tree->shell, *here, remote, kModeTaken);
+    auto comparing = options.checksum ? same_content(tree->shell, join_local(place->local, name), remote,
+                                                     from_wire(entry.announced()), kModeTaken)
+                                      : same_on_server(tree->shell, *here, remote, kModeTaken);
     auto same = co_await comparing;
     if (same && *same) {
       tree->unchanged_file(here->size_bytes);
       co_return Status{};
     }
   }
-  auto getting = get_file(tree, place, name, pending);
+  auto getting = get_file(tree, options, place, entry);
   co_return co_await getting;
 }
 
@@ -145,15 +162,15 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::sha
       } else if (entry.kind() == wire::KIND_FOLDER) {
         deeper->push_back({place, name, attributes_of(entry)});
       } else if (entry.kind() == wire::KIND_LINK) {
+        if (options.remove) remove_folder_in_the_way(tree, *place, name);
         tree->check(local, get_link(tree, *place->folder, entry));
       } else if (settled && !options.checksum && is_here(*place->folder, entry)) {
         tree->unchanged_file(entry.size_bytes());
       } else {
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
-        auto spawning =
-            tree->spawn(local, ask ? get_if_other(tree, options.checksum, place, name, entry.pending())
-                                   : get_file(tree, place, name, entry.pending()));
+        auto spawning = tree->spawn(
+            local, ask ? get_if_other(tree, options, place, entry) : get_file(tree, options, place, entry));
         co_await spawning;
       }
     }
@@ -201,44 +218,33 @@ Task<void> get_folders(Tree* tree, SyncOptions options, bool settled, std::share
   }
 }
 
-// Where the user says, behind links of their own.
-Result<std::unique_ptr<Folder>> open_target(Env& env, std::string local) {
-  const std::string shown = printable(local);
-  while (local.size() > 1 && local.ends_with('/')) local.pop_back();
-  auto info = behind_links(env, local, Follow::kOwn);
-  if (!info && info.error().code != Code::kNotFound) return std::unexpected(std::move(info).error());
-  if (info && info->kind != FileInfo::Kind::kFolder)
-    return fail(Code::kNotFolder, shown + " is no folder here");
-  if (!info) RETURN_IF_ERROR(env.disk.make_folder(local));
-  return folders_of(env).open_folder(local);
-}
-
 }  // namespace
 
+Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared_ptr<Folder> target) {
+  auto settling = settle(&tree->shell->session);
+  auto settled = co_await settling;
+  if (top.remote == "/") top.attributes = {};  // The root has none.
+  auto getting = get_folders(
+      tree, options, settled && *settled,
+      std::make_shared<Place>(tree, nullptr, std::move(target), top.local, top.remote, top.attributes));
+  co_await getting;
+  auto finishing = tree->finish();
+  co_await finishing;
+  if (tree->gone == 0) co_return;
+  auto again = tree->shell->session.look_up(top.remote, true);
+  if (auto there = co_await again; !there) tree->check(top.remote, std::unexpected(std::move(there).error()));
+}
+
 Task<Status> get_tree(Shell* shell, std::string path, std::string local, SyncOptions options) {
-  if (local == "-") co_return fail(Code::kInvalid, "a tree does not go to standard output; name a folder");
-  if (local.empty()) co_return fail(Code::kInvalid, "a local folder's name cannot be empty");
   auto looking = shell->session.look_up(path, true);
   CO_ASSIGN_OR_RETURN(wire::Location location, co_await looking);
   if (location.kind() != wire::KIND_FOLDER) {
     co_return fail(Code::kNotFolder, printable(path) + " is no folder; use GET without -r");
   }
-  CO_ASSIGN_OR_RETURN(auto target, open_target(shell->env, local));
-  auto settling = settle(&shell->session);
-  auto settled = co_await settling;
+  CO_ASSIGN_OR_RETURN(auto target, open_target(shell->env, local, /*make=*/true));
   Tree tree(shell, "GET -r " + printable(path));
-  // The root has no attributes.
-  Attributes attributes = path == "/" ? Attributes{} : attributes_of(location.name());
-  auto getting =
-      get_folders(&tree, options, settled && *settled,
-                  std::make_shared<Place>(&tree, nullptr, std::move(target), local, path, attributes));
+  auto getting = get_into(&tree, options, {local, path, attributes_of(location.name())}, std::move(target));
   co_await getting;
-  auto finishing = tree.finish();
-  co_await finishing;
-  if (tree.gone > 0) {
-    auto again = shell->session.look_up(path, true);
-    if (auto there = co_await again; !there) tree.check(path, std::unexpected(std::move(there).error()));
-  }
   co_return tree.report("got", path);
 }
 

@@ -19,6 +19,7 @@ StoredEntry stored_entry(wire::Entry& entry) {
   stored.info.size_bytes = entry.size_bytes();
   stored.info.attributes = attributes_of(entry);
   stored.info.link_target = std::move(*entry.mutable_link_target());
+  stored.version = from_wire(entry.announced());
   stored.pending = entry.pending();
   // Announced by an earlier program, or written without a mode: that the name node's time is the content's is
   // not said.

@@ -14,6 +14,7 @@ struct StoredEntry {
   wire::NodeKind kind = wire::KIND_NONE;
   uint64_t id = 0;
   TreeEntry info;
+  Version version;       // Of a file: the newest that the name node knows.
   bool pending = false;  // A file that somebody is writing for the first time.
   bool unsure = false;   // A file whose size and time its server has to be asked for.
 };

@@ -58,7 +58,7 @@ class PutTree {
   Task<void> put_entry(const PutFolder* folder, std::string name, FileInfo info, const StoredEntry* there);
   void check_top(const std::string& local);
   void would_put(const std::string& local, const std::string& remote);
-  Task<Status> put_if_other(FileInfo info, std::string local, std::string remote);
+  Task<Status> put_if_other(FileInfo info, std::string local, std::string remote, Version listed);
   Task<void> put_link(std::string local, FileInfo info, std::string remote);
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
@@ -184,8 +184,8 @@ void PutTree::would_put(const std::string& local, const std::string& remote) {
 }
 
 // The name node does not know enough of it: its server does, or the content has to be compared.
-Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string remote) {
-  auto comparing = options_.checksum ? same_content(shell_, local, remote)
+Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string remote, Version listed) {
+  auto comparing = options_.checksum ? same_content(shell_, local, remote, listed, kModeBits)
                                      : same_on_server(shell_, info, remote, kModeBits);
   auto same = co_await comparing;
   if (!same) co_return tree_.unless_vanished_here(local, std::unexpected(std::move(same).error()));
@@ -262,7 +262,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
   }
   const uint64_t weight = is_file ? Tree::weight(info.size_bytes) : Tree::kSmall;
   if (look) {
-    auto spawning = tree_.spawn(local, put_if_other(info, local, remote), weight);
+    auto spawning = tree_.spawn(local, put_if_other(info, local, remote, there->version), weight);
     co_await spawning;
     co_return;
   }
@@ -390,6 +390,7 @@ Task<Status> PutTree::run(PutFolder top) {
 }  // namespace
 
 Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOptions options) {
+  if (local.empty()) co_return fail(Code::kInvalid, "a local folder's name cannot be empty");
   // Behind links; what stands in front of "/." can only be a folder.
   auto looked = shell->env.disk.info(join_local(local, "."));
   if (!looked && looked.error().code == Code::kNotFound)

@@ -31,13 +31,40 @@ class ComparingSink : public Sink {
 
 }  // namespace
 
-Task<Result<bool>> same_content(Shell* shell, std::string local, std::string path) {
+Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, Version listed, Sink* sink) {
+  Session& session = shell->session;
+  auto reading = session.download(path, {}, sink);
+  auto read = co_await reading;
+  if (!read || read->linearizable || read->version >= listed) co_return read;
+  auto looking = session.look_up(path, true);
+  const auto location = co_await looking;
+  if (location && location->epoch() != 0 && session.options().read_from == ReadFrom::kPrimary) {
+    // The listed one may have gone with its server by now: then whatever is the newest.
+    for (const Version version : {listed, Version{}}) {
+      CO_RETURN_IF_ERROR(sink->restart());
+      auto again = session.download(path, {.version = version}, sink);
+      read = co_await again;
+      if (read && version) co_return read;
+      if (!read && read.error().code != Code::kNotFound) break;
+    }
+  }
+  if (read && read->version < listed) {
+    shell->out.note("note: " + printable_whole(path) + ": " + read->server + " answered with version " +
+                    read->version.to_string() + ", which may not be the newest");
+  }
+  co_return read;
+}
+
+Task<Result<bool>> same_content(Shell* shell, std::string local, std::string path, Version listed,
+                                uint32_t mode_bits) {
   CO_ASSIGN_OR_RETURN(auto source, FileSource::open(shell->env, local));
   ComparingSink sink(source.get());
-  auto reading = shell->session.download(path, {}, &sink);
+  auto reading = download_listed(shell, path, listed, &sink);
   auto read = co_await reading;
   if (sink.differs()) co_return false;
   if (!read) co_return std::unexpected(std::move(read).error());
+  const auto& mode = read->attributes.mode;
+  if (mode && ((*mode ^ source->info().mode) & mode_bits) != 0) co_return false;
   co_return read->size_bytes == source->info().size_bytes;
 }
 

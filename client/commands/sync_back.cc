@@ -3,7 +3,7 @@
 //
 // As in GET -r every step starts from an open folder and follows no link: others may write there too.
 #include "client/commands/listing.h"
-#include "client/commands/tree.h"
+#include "client/commands/local_tree.h"
 #include "client/files/data_folder.h"
 #include "client/files/quick_check.h"
 
@@ -13,7 +13,8 @@ namespace {
 class SyncBack {
  public:
   SyncBack(Shell* shell, SyncOptions options, Tree* tree) : options_(options), shell_(shell), tree_(tree) {}
-  Task<void> run(std::string path, uint64_t id, std::string local);
+  // `target`: none if it is yet to be made.
+  Task<void> run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target);
 
  private:
   // A folder that both have, or that is yet to be made here: then `above` is not set.
@@ -23,14 +24,11 @@ class SyncBack {
     std::string local;
     std::string remote;
     uint64_t id = 0;
+    bool spared = false;  // Nothing in it is deleted.
   };
   Task<void> compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there);
   Task<bool> differs(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
-  void remove_extra(Folder& folder, const std::string& name, const std::string& local);
-  // False: something in it stays, and so does it. `gone`: the topmost of what goes, which a dry run leaves
-  // there.
-  Result<bool> remove(Folder& folder, const std::string& name, const std::string& local,
-                      std::vector<std::string>* gone);
+  Task<void> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
 
   const SyncOptions options_;
   Shell* shell_;
@@ -38,40 +36,19 @@ class SyncBack {
   std::vector<Deeper> deeper_;
 };
 
-Result<bool> SyncBack::remove(Folder& folder, const std::string& name, const std::string& local,
-                              std::vector<std::string>* gone) {
-  ASSIGN_OR_RETURN(FileInfo info, folder.info(name));
-  // What no store can have was never compared with one.
-  if (!check_name(name) || info.kind == FileInfo::Kind::kOther ||
-      (info.kind == FileInfo::Kind::kFolder && is_data_folder(shell_->env.disk, local))) {
-    shell_->out.note("note: " + printable_whole(local) + " is nothing that the store could have; it stays");
-    return false;
+Task<void> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names) {
+  if (names.empty()) co_return;
+  // A folder that went away in the store meanwhile was listed as an empty one, or in part.
+  auto looking = shell_->session.look_up(at.remote, true);
+  auto now = co_await looking;
+  if (!now && Tree::ends_all(now.error())) {
+    tree_->check(at.remote, std::unexpected(std::move(now).error()));
+  } else if (!now || now->file_id() != at.id) {
+    tree_->check(at.local, fail(Code::kConflict,
+                                "its folder in the store went away meanwhile; nothing in it was deleted"));
+  } else {
+    for (const std::string& name : names) remove_local(tree_, *folder, name, join_local(at.local, name));
   }
-  const size_t before = gone->size();
-  if (info.kind == FileInfo::Kind::kFolder) {
-    ASSIGN_OR_RETURN(auto inner, folder.open_folder(name));
-    ASSIGN_OR_RETURN(auto names, inner->list());
-    bool all = true;
-    for (const std::string& one : names) {
-      ASSIGN_OR_RETURN(bool goes, remove(*inner, one, join_local(local, one), gone));
-      all = all && goes;
-    }
-    if (!all) return false;
-  }
-  RETURN_IF_ERROR(options_.dry_run ? folder.may_remove(name) : folder.remove(name));
-  gone->resize(before);
-  gone->push_back(local);
-  return true;
-}
-
-void SyncBack::remove_extra(Folder& folder, const std::string& name, const std::string& local) {
-  std::vector<std::string> gone;
-  auto removed = remove(folder, name, local, &gone);
-  for (const std::string& path : gone) {
-    if (options_.dry_run) tree_->would("delete", path);
-  }
-  if (!options_.dry_run) tree_->removed += gone.size();
-  if (!removed) tree_->check(local, std::unexpected(std::move(removed).error()));
 }
 
 Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::string local,
@@ -82,7 +59,8 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::stri
   const bool look = stored->kind == wire::KIND_FILE && here.kind == FileInfo::Kind::kFile &&
                     (stored->unsure || wanted.size_bytes == here.size_bytes);
   if ((!options_.checksum && !stored->unsure) || !look) co_return !alike;
-  auto comparing = options_.checksum ? same_content(shell_, std::move(local), std::move(remote))
+  auto comparing = options_.checksum ? same_content(shell_, std::move(local), std::move(remote),
+                                                    stored->version, kModeTaken)
                                      : same_on_server(shell_, here, std::move(remote), kModeTaken);
   auto same = co_await comparing;
   co_return !same || !*same;
@@ -98,20 +76,25 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     }
     names = *std::move(listed);
   }
+  std::vector<std::string> extra;
+  // A disk that ignores letter case, as most sticks do, finds a name that it lists in another spelling.
+  std::vector<FileInfo> spelled_otherwise;
   auto here = names.begin();
   for (const StoredEntry& stored : there) {
-    for (; here != names.end() && *here < stored.name; ++here) {
-      if (options_.remove) remove_extra(*folder, *here, join_local(at.local, *here));
-    }
+    while (here != names.end() && *here < stored.name) extra.push_back(*here++);
+    const bool listed = here != names.end() && *here == stored.name;
+    if (listed) ++here;
+    if (!check_name(stored.name)) continue;
     std::string local = join_local(at.local, stored.name), remote = join_remote(at.remote, stored.name);
     std::optional<FileInfo> info;
-    if (here != names.end() && *here == stored.name) {
-      ++here;
+    if (folder) {
       if (auto found = folder->info(stored.name)) info = *std::move(found);
     }
+    if (info && !listed) spelled_otherwise.push_back(*info);
     const bool is_folder = stored.kind == wire::KIND_FOLDER;
     const bool both = is_folder && info && info->kind == FileInfo::Kind::kFolder;
-    if (is_folder) deeper_.push_back({both ? folder : nullptr, stored.name, local, remote, stored.id});
+    if (is_folder)
+      deeper_.push_back({both ? folder : nullptr, stored.name, local, remote, stored.id, at.spared});
     if (!options_.dry_run || both || stored.pending) continue;
     bool brings = !info;
     if (info) {
@@ -120,32 +103,45 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     }
     if (!brings) continue;
     // As GET -r would find it.
-    const Status clear = info && !is_folder ? clear_the_way(*folder, stored.name, true) : Status();
+    bool in_the_way = info && info->kind == FileInfo::Kind::kFolder;
+    if (in_the_way && options_.remove) in_the_way = !remove_local(tree_, *folder, stored.name, local);
+    const Status clear = in_the_way ? clear_the_way(*folder, stored.name, true) : Status();
     if (clear) tree_->would(is_folder ? "make" : "get", local);
     tree_->check(local, clear);
   }
-  for (; here != names.end(); ++here) {
-    if (options_.remove) remove_extra(*folder, *here, join_local(at.local, *here));
-  }
+  if (!options_.remove || at.spared) co_return;
+  extra.insert(extra.end(), here, names.end());
+  std::erase_if(extra, [&](const std::string& name) {
+    const auto info = folder->info(name);
+    return info && std::ranges::any_of(spelled_otherwise, [&](const FileInfo& other) {
+             return other.modified == info->modified &&
+                    difference(entry_of(other), entry_of(*info)) == Difference::kNone;
+           });
+  });
+  auto removing = remove_extra(std::move(folder), std::move(at), std::move(extra));
+  co_await removing;
 }
 
-Task<void> SyncBack::run(std::string path, uint64_t id, std::string local) {
-  deeper_.push_back({nullptr, "", local, path, id});
-  for (bool top = true; !deeper_.empty() && !tree_->stopped; top = false) {
+Task<void> SyncBack::run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target) {
+  deeper_.push_back({nullptr, "", std::move(local), std::move(path), id});
+  while (!deeper_.empty() && !tree_->stopped) {
     Deeper at = std::move(deeper_.back());
     deeper_.pop_back();
-    std::shared_ptr<Folder> folder;
-    if (top || at.above) {
-      auto opened =
-          top ? folders_of(shell_->env).open_folder(join_local(local, ".")) : at.above->open_folder(at.name);
-      if (opened) {
-        folder = *std::move(opened);
-      } else if (!top || opened.error().code != Code::kNotFound) {
+    std::shared_ptr<Folder> folder = std::exchange(target, nullptr);
+    if (at.above) {
+      auto opened = at.above->open_folder(at.name);
+      if (!opened) {
         tree_->check(at.local, std::unexpected(std::move(opened).error()));
         continue;
       }
+      folder = *std::move(opened);
     }
     if (!folder && !options_.dry_run) continue;  // Just deleted by somebody.
+    if (folder && options_.remove && !at.spared && is_data_folder(shell_->env.disk, at.local)) {
+      shell_->out.note("note: " + printable_whole(at.local) +
+                       " is the data folder of a server or cluster; what is in it stays");
+      at.spared = true;
+    }
     StoredFolder there;
     std::vector<ListedFolder> wanted = {{at.id, at.remote, &there}};
     auto listing = list_folders(&shell_->session, std::move(wanted));
@@ -167,32 +163,32 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
     co_return fail(Code::kNotFolder, printable(path) + " is no folder in the store");
   auto settling = settle(&shell->session);
   CO_RETURN_IF_ERROR(co_await settling);
-  if (options.remove) {
+  CO_ASSIGN_OR_RETURN(auto target, open_target(shell->env, local, /*make=*/!options.dry_run));
+  if (options.remove && target) {
     // Somebody who deletes everything says so by another command.
     StoredFolder there;
     std::vector<ListedFolder> wanted = {{location.file_id(), path, &there}};
     auto listing = list_folders(&shell->session, std::move(wanted));
     CO_RETURN_IF_ERROR(co_await listing);
-    auto here = shell->env.disk.list(local);
+    auto here = target->list();
     if (there.empty() && here && !here->empty()) {
       co_return fail(Code::kNotEmpty, printable_whole(path) + " is empty in the store, and " +
                                           printable_whole(local) + " is not; nothing was deleted");
     }
   }
-  Status got;
-  if (!options.dry_run) {
-    auto getting = get_tree(shell, path, local, options);
-    got = co_await getting;
-    if (!options.remove || (!got && Tree::ends_all(got.error()))) co_return got;
-  }
   Tree tree(shell, "SYNC --back " + printable(path));
   tree.dry_run = options.dry_run;
-  SyncBack back(shell, options, &tree);
-  auto running = back.run(path, location.file_id(), local);
-  co_await running;
-  if (!options.dry_run && tree.removed == 0 && tree.failures.empty() && !tree.stopped) co_return got;
-  Status compared = tree.report("synced", path);
-  co_return got ? compared : got;
+  // First, so that nothing is deleted where nothing can be brought.
+  if (!options.dry_run) {
+    auto getting = get_into(&tree, options, {local, path, attributes_of(location.name())}, target);
+    co_await getting;
+  }
+  if (options.dry_run || options.remove) {
+    SyncBack back(shell, options, &tree);
+    auto running = back.run(path, location.file_id(), local, target);
+    co_await running;
+  }
+  co_return tree.report(options.dry_run || tree.removed > 0 ? "synced" : "got", path);
 }
 
 }  // namespace understudy::client

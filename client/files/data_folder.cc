@@ -3,9 +3,19 @@
 namespace understudy::client {
 
 bool is_data_folder(Disk& disk, const std::string& folder) {
-  auto has = [&](const char* name) { return disk.info(folder + "/" + name).has_value(); };
-  if (has("lock")) return has("catalogue.db") || has("store");
-  return has("cluster.json") && has("nm1/catalogue.db");
+  // A link counts as either: parts of it may be on other disks.
+  auto has_other_than = [&](FileInfo::Kind kind, const std::string& name) {
+    const auto info = disk.info(folder + "/" + name);
+    return info && info->kind != kind;
+  };
+  auto has_folder = [&](const std::string& name) { return has_other_than(FileInfo::Kind::kFile, name); };
+  auto has_file = [&](const std::string& name) { return has_other_than(FileInfo::Kind::kFolder, name); };
+  // By many names at once, since each alone is common: somebody's own folder must never be taken for one.
+  auto name_node = [&](const std::string& in) {
+    return has_file(in + "catalogue.db") && has_folder(in + "raft/log");
+  };
+  if (name_node("") || (has_file("cluster.json") && name_node("nm1/"))) return true;
+  return has_file("store") && has_file("lock") && has_folder("segments");
 }
 
 }  // namespace understudy::client

@@ -11,6 +11,26 @@ namespace understudy::client {
 namespace {
 
 constexpr size_t kLineSizeMax = 16 << 20;
+constexpr int kLinksMax = 40;
+
+// DENIED if the way leads through another user's link. What else is wrong with it shows when it is taken.
+Status check_own_links(Env& env, std::string path) {
+  int followed = 0;
+  for (size_t end = 0; end != path.npos && followed <= kLinksMax;) {
+    end = path.find('/', end + 1);
+    const std::string part = path.substr(0, end);
+    const auto info = env.disk.info(part);
+    if (!info || info->kind != FileInfo::Kind::kLink) continue;
+    const std::string& target = info->link_target;
+    if (folders_of(env).is_of_others(part)) {
+      return fail(Code::kDenied, printable(part) + " is another user's link, to " + printable(target) + "; name what it leads to, or remove it");
+    }
+    end = target.starts_with('/') ? 0 : part.rfind('/') + 1;
+    path.replace(end, part.size() - end, target);
+    ++followed;
+  }
+  return {};
+}
 
 }  // namespace
 
@@ -85,14 +105,11 @@ Status OutputSink::restart() {
 }
 
 Result<FileInfo> behind_links(Env& env, std::string& path, Follow follow) {
-  constexpr int kLinksMax = 40;
+  if (follow == Follow::kOwn) RETURN_IF_ERROR(check_own_links(env, path));
   for (int followed = 0; followed < kLinksMax; ++followed) {
     auto info = env.disk.info(path);
     if (!info || info->kind != FileInfo::Kind::kLink) return info;
     const std::string& target = info->link_target;
-    if (follow == Follow::kOwn && folders_of(env).is_of_others(path)) {
-      return fail(Code::kDenied, printable(path) + " is another user's link, to " + printable(target) + "; name what it leads to, or remove it");
-    }
     path = target.starts_with('/') ? target : path.substr(0, path.size() - last_name(path).size()) + target;
   }
   return fail(Code::kInvalid, printable(path) + ": too many links");
@@ -125,7 +142,13 @@ Task<Result<Bytes>> FileSource::read(uint64_t offset, uint32_t size) {
   co_return bytes;
 }
 
+std::optional<FileTime> FileSource::changed_at() const {
+  const auto* local = dynamic_cast<const LocalFile*>(file_.get());
+  return local != nullptr ? local->changed_at() : std::nullopt;
+}
+
 bool FileSource::is_as_before() const {
+  if (changed_at() != changed_at_) return false;  // Some programs put the time back behind their writes.
   auto now = env_.disk.info(path_);
   if (!now || now->kind != info_.kind || now->size_bytes != info_.size_bytes) return false;
   return now->modified == info_.modified && now->modified_ns == info_.modified_ns;

@@ -72,17 +72,19 @@ class FileSource : public Source {
 
  private:
   FileSource(Env& env, std::string path, std::unique_ptr<File> file, FileInfo info)
-      : env_(env), path_(std::move(path)), file_(std::move(file)), info_(std::move(info)) {}
+      : env_(env), path_(std::move(path)), file_(std::move(file)), info_(std::move(info)), changed_at_(changed_at()) {}
+  std::optional<FileTime> changed_at() const;
   bool is_as_before() const;
   Env& env_;
   std::string path_;
   std::unique_ptr<File> file_;
   FileInfo info_;
+  std::optional<FileTime> changed_at_;
   bool changed_ = false;
   bool as_it_is_ = false;
 };
 
-// Whose links a typed path leads through. What is written goes through the user's own and root's: anybody may have put
+// Whose links a typed path leads through, at any level. What is written goes through the user's own and root's: anybody may have put
 // others into a shared folder, to anywhere.
 enum class Follow : uint8_t { kAll, kOwn };
 

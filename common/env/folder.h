@@ -4,6 +4,7 @@
 #pragma once
 
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,8 @@ namespace understudy {
 class LocalFile : public File {
  public:
   virtual Status set_attributes(const Attributes& attributes) = 0;
+  // When anything of it changed last, which no program can set back. Not every disk knows.
+  virtual std::optional<FileTime> changed_at() const { return std::nullopt; }
 };
 
 class Folder {
@@ -31,8 +34,9 @@ class Folder {
   virtual Status make_link(const std::string& target, const std::string& name) = 0;  // EXISTS.
   virtual Status set_link_time(const std::string& name, const FileTime& time) = 0;
   virtual Status rename(const std::string& from, const std::string& to) = 0;  // Replaces what is no folder.
-  virtual Status remove(const std::string& name) = 0;      // A file, a link or an empty folder.
-  virtual Status may_remove(const std::string& name) = 0;  // DENIED where the folder's mode forbids that.
+  virtual Status remove(const std::string& name) = 0;  // A file, a link or an empty folder.
+  // DENIED where the folder's mode forbids that, and is not the user's to change.
+  virtual Status may_remove(const std::string& name) = 0;
   virtual Status set_attributes(const Attributes& attributes) = 0;  // Of the folder itself.
 };
 

@@ -245,6 +245,13 @@ class UvFile final : public LocalFile, public DirectIo {
     return {};
   }
 
+  std::optional<FileTime> changed_at() const override {
+    struct stat about;
+    if (fstat(file_->number, &about) != 0) return std::nullopt;
+    const timespec& time = about.st_ctim;
+    return FileTime{int64_t{time.tv_sec} * 1'000'000 + time.tv_nsec / 1000, static_cast<uint32_t>(time.tv_nsec % 1000)};
+  }
+
  private:
   Future<Status> submit_write(uint64_t offset, std::vector<Bytes> pieces, Sync sync, bool direct) {
     Promise<Status> promise(loop_);

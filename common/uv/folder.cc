@@ -114,7 +114,10 @@ class UvFolder final : public Folder {
   }
 
   Status may_remove(const std::string& name) override {
-    return done(faccessat(folder_.number, ".", W_OK | X_OK, AT_EACCESS), name);
+    if (faccessat(folder_.number, ".", W_OK | X_OK, AT_EACCESS) == 0) return {};
+    struct stat about;
+    const bool own = errno == EACCES && fstat(folder_.number, &about) == 0 && about.st_uid == geteuid();
+    return own ? Status() : error(name);
   }
 
   // By its number: no name is found in a folder that may not be searched, not even ".". The mode last, which

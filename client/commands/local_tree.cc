@@ -1,0 +1,94 @@
+#include "client/commands/local_tree.h"
+
+#include "client/files/data_folder.h"
+
+namespace understudy::client {
+namespace {
+
+// While it lives the folder's owner may delete in it, whatever its mode says. Then the folder has its mode
+// and time again. Another user's folder is left as it is.
+class Unlocked {
+ public:
+  Unlocked(Folder* folder, bool dry_run) : folder_(folder) {
+    auto info = folder->info(".");
+    if (dry_run || !info) return;
+    before_.modified = info->attributes().modified;
+    if ((info->mode & 0700) != 0700 && folder->set_attributes({info->mode | 0700, {}}))
+      before_.mode = info->mode;
+  }
+  Unlocked(const Unlocked&) = delete;
+  ~Unlocked() {
+    if (before_.modified) static_cast<void>(folder_->set_attributes(before_));
+  }
+
+ private:
+  Folder* folder_;
+  Attributes before_;
+};
+
+// False: something in it stays, and so does it. `gone`: the topmost of what goes.
+bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::string& local,
+                std::vector<std::string>* gone) {
+  auto failed = [&](const Error& error) {
+    if (error.code == Code::kNotFound) return true;  // Somebody else was faster.
+    tree->check(local, std::unexpected(error));
+    return false;
+  };
+  const auto info = folder.info(name);
+  if (!info) return failed(info.error());
+  const bool is_folder = info->kind == FileInfo::Kind::kFolder;
+  // What no store can have was never compared with one.
+  if (!check_name(name) || info->kind == FileInfo::Kind::kOther ||
+      (is_folder && is_data_folder(tree->shell->env.disk, local))) {
+    tree->shell->out.note("note: " + printable_whole(local) +
+                          " is nothing that the store could have; it stays");
+    return false;
+  }
+  const size_t before = gone->size();
+  if (is_folder) {
+    const auto inner = folder.open_folder(name);
+    if (!inner) return failed(inner.error());
+    // First: what cannot be read was never stored either.
+    const auto names = (*inner)->list();
+    if (!names) return failed(names.error());
+    const Unlocked unlocked(inner->get(), tree->dry_run);
+    bool all = true;
+    for (const std::string& one : *names)
+      all = remove_all(tree, **inner, one, join_local(local, one), gone) && all;
+    if (!all) return false;
+  }
+  const Status removed = tree->dry_run ? folder.may_remove(name) : folder.remove(name);
+  if (!removed) return failed(removed.error());
+  gone->resize(before);
+  gone->push_back(local);
+  return true;
+}
+
+}  // namespace
+
+Result<std::shared_ptr<Folder>> open_target(Env& env, std::string local, bool make) {
+  if (local == "-") return fail(Code::kInvalid, "a tree does not go to standard output; name a folder");
+  if (local.empty()) return fail(Code::kInvalid, "a local folder's name cannot be empty");
+  const std::string shown = printable(local);
+  while (local.size() > 1 && local.ends_with('/')) local.pop_back();
+  auto info = behind_links(env, local, Follow::kOwn);
+  if (!info && info.error().code != Code::kNotFound) return std::unexpected(std::move(info).error());
+  if (info && info->kind != FileInfo::Kind::kFolder)
+    return fail(Code::kNotFolder, shown + " is no folder here");
+  if (!info && !make) return nullptr;
+  if (!info) RETURN_IF_ERROR(env.disk.make_folder(local));
+  return folders_of(env).open_folder(local);
+}
+
+bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std::string& local) {
+  const Unlocked unlocked(&folder, tree->dry_run);
+  std::vector<std::string> gone;
+  const bool all = remove_all(tree, folder, name, local, &gone);
+  for (const std::string& path : gone) {
+    if (tree->dry_run) tree->would("delete", path);
+  }
+  if (!tree->dry_run) tree->removed += gone.size();
+  return all;
+}
+
+}  // namespace understudy::client

@@ -1,0 +1,22 @@
+// The local side of GET -r and SYNC --back: the folder that they go to, and what is deleted there.
+#pragma once
+
+#include <memory>
+#include <string>
+
+#include "client/commands/tree.h"
+
+namespace understudy::client {
+
+// The folder that the user named, behind links of their own. Where it is missing it is made, or with
+// `make` false nothing is answered. All that is written or deleted starts from it, never again from its path.
+Result<std::shared_ptr<Folder>> open_target(Env& env, std::string local, bool make);
+
+// Brings what differs into `target`, and notes in `tree` what went wrong (get_tree.cc).
+Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared_ptr<Folder> target);
+
+// Deletes a name of `folder` with all that is in it, but for what no store could have; in a dry run it only
+// says so. The folder keeps its mode and time. False: something stays.
+bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std::string& local);
+
+}  // namespace understudy::client
