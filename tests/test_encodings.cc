@@ -94,6 +94,22 @@ TEST_F(EncodingsTest, Utf16OfEitherOrderWithAndWithoutMark) {
   EXPECT_TRUE(says(append("x"), "within a character"));
 }
 
+TEST_F(EncodingsTest, OtherAlphabetsInUtf16WithoutMark) {
+  for (const char* encoding : {"UTF-16LE", "UTF-16BE"}) {
+    for (const std::string text : {"Привет", "Καλημέρα κόσμε.", "שלום עולם"}) {
+      save(in(encoding, text));
+      EXPECT_EQ(write(0, 0, "Oh"), "done");
+      EXPECT_EQ(append("!"), "done");
+      EXPECT_EQ(saved(), in(encoding, "Oh " + text + "!"));
+    }
+  }
+}
+
+TEST_F(EncodingsTest, JapaneseMailOnlyLooksLikeAscii) {
+  save("\x1B$BF|K\\8l$N!#\x1B(B");
+  EXPECT_TRUE(says(write(0, 1, "x"), "ISO-2022-JP"));
+}
+
 TEST_F(EncodingsTest, NothingIsPutInFrontOfAByteOrderMark) {
   save("\uFEFFFirst one.");
   EXPECT_EQ(write(0, 0, "The"), "done");

@@ -35,6 +35,7 @@ char16_t unit_at(Encoding encoding, BytesView text, size_t at) {
 bool is_text_control(char32_t code) { return (code >= 0x07 && code <= 0x0D) || code == 0x1A || code == 0x1B; }
 
 // Text of western letters has a zero in every other byte, always on the same side, and nothing else has.
+// Greek, Cyrillic, Armenian, Hebrew and Arabic letters have 3 to 6 there, which no other text has either.
 bool is_unmarked_utf16(Encoding encoding, BytesView text) {
   size_t letters = 0;
   const size_t units = text.size() / 2;
@@ -45,10 +46,13 @@ bool is_unmarked_utf16(Encoding encoding, BytesView text) {
     const bool first = unit >= 0xD800 && unit < 0xDC00, second = unit >= 0xDC00 && unit < 0xE000;
     if (second) return false;
     if (first && ++i < units && (unit_at(encoding, text, 2 * i) & 0xFC00) != 0xDC00) return false;
-    letters += unit < 0x100;
+    letters += unit < 0x100 || (unit >= 0x370 && unit < 0x700);
   }
   return letters > units / 2;
 }
+
+// Of Japanese mail. It looks like ASCII, but a byte that is a full stop there may be half a letter here.
+constexpr char kIso2022[] = "text in ISO-2022-JP";
 
 struct Signature {
   BytesView bytes;
@@ -140,7 +144,10 @@ TextForm form_of(BytesView beginning) {
   if (sample.starts_with("\xEF\xBB\xBF")) return {.mark_size = 3};
   if (sample.starts_with("\xFF\xFE")) return {Encoding::kUtf16Le, 2};
   if (sample.starts_with("\xFE\xFF")) return {Encoding::kUtf16Be, 2};
-  if (sample.find('\0') == sample.npos) return {};
+  if (std::ranges::none_of(sample, is_binary)) {
+    const bool shifts = sample.contains("\x1B$B") || sample.contains("\x1B$@");
+    return {.if_no_text = shifts ? kIso2022 : nullptr};
+  }
   for (const Encoding encoding : {Encoding::kUtf16Le, Encoding::kUtf16Be}) {
     if (is_unmarked_utf16(encoding, sample)) return {encoding, 0};
   }
@@ -154,7 +161,7 @@ TextStyle::TextStyle(TextForm form, const TextTraits& traits, uint64_t size_byte
   if (form_.encoding != Encoding::kUtf8) return;
   beyond_ascii_ = traits.beyond_ascii;
   eight_bit_ = traits.beyond_utf8;
-  no_text_ = traits.zeros || (traits.beyond_utf8 && traits.controls);
+  no_text_ = traits.zeros || (traits.beyond_utf8 && traits.controls) || form.if_no_text == kIso2022;
 }
 
 std::string TextStyle::name() const {
@@ -164,6 +171,8 @@ std::string TextStyle::name() const {
 }
 
 Status TextStyle::check() const {
+  if (no_text_ && name().starts_with("text "))
+    return fail(Code::kInvalid, "the file is " + name() + ", which cannot be edited here; use GET and PUT");
   if (no_text_) return fail(Code::kInvalid, "the file is no text but " + name() + "; use GET and PUT");
   if (half_at_end_)
     return fail(Code::kInvalid, "the file is text in UTF-16 that ends within a character; use GET and PUT");
