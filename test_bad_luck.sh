@@ -23,7 +23,7 @@ all_run() { kill -0 "$(pid_of nm1)" "$(pid_of ss1)" "$(pid_of ss1_backup)"; }
 # ---- Data folders that are not for this server.
 mkdir -p "$folder/home" && echo precious >"$folder/home/file"
 another="$folder/another"
-check 'a cluster starts' understudy up --hint-ttl 2h
+check 'a cluster starts' understudy up --hint-ttl 2h --durability ASYNC
 at=$(cat "$cluster/nm1/address")
 refused 'a second server in one folder' 1 '^error: LOCKED: .*another process' "$ss" --name ss1 --data "$cluster/ss1" --nm "$at"
 refused 'a second name node in one folder' 1 '^error: LOCKED: ' "$nm" --data "$cluster/nm1" --listen 127.0.0.1:0

@@ -283,16 +283,16 @@ int run(int argc, char** argv) {
   app.add_option("--resync-rate", flags.resync_rate, "MiB a second to a half that is not in sync; 0: no limit")->transform(as_count());
   app.add_option("--move-rate", flags.move_rate, "MiB a second from pair to pair, where partitions move; 0: no limit")->transform(as_count());
   app.add_option("--balance", flags.balance, "auto: a pair that joins gets its share of the files by itself; manual: when somebody says BALANCE")
-      ->check(CLI::IsMember({"auto", "manual"}));
+      ->transform(CLI::IsMember({"auto", "manual"}, CLI::ignore_case));
   app.add_option("--session-life", flags.session_life, "How long a log-in holds without being used: 1m to a year");
   app.add_option("--capability-life", flags.capability_life, "How long a look-up lets a client work with a file: 5s to 5m");
   app.add_option("--key-life", flags.key_life, "How old the keys of sessions and capabilities get: 10m to a year");
   app.add_option("--durability", flags.durability, "What an acknowledged write means where no folder says otherwise: async or sync")
-      ->check(CLI::IsMember({"async", "sync"}));
+      ->transform(CLI::IsMember({"async", "sync"}, CLI::ignore_case));
   app.add_option("--replication-path", flags.replication_path, "relay: through the name node; direct: from half to half")
-      ->check(CLI::IsMember({"relay", "direct"}));
+      ->transform(CLI::IsMember({"relay", "direct"}, CLI::ignore_case));
   app.add_option("--hints", flags.hints, "on: keep the contents of what a half that is away misses")
-      ->check(CLI::IsMember({"on", "off"}));
+      ->transform(CLI::IsMember({"on", "off"}, CLI::ignore_case));
   app.add_option("--hint-interval", flags.hint_interval, "How often hints are taken in and looked through");
   app.add_option("--hint-ttl", flags.hint_ttl, "Older hints go, unless they stand for an acknowledgement");
   app.add_option("--hint-bytes", flags.hint_bytes, "How many bytes the hints may take")
@@ -306,13 +306,15 @@ int run(int argc, char** argv) {
   app.add_flag("--metrics-public", flags.metrics_public, "That address may be one that other machines reach; nobody logs in there");
   app.add_option("--notify", flags.notify, "COMMAND of the shell that is run for each event that matters, with the event as JSON to read");
   app.add_option("--stop-timeout", flags.stop_timeout, "How long a stop waits for what is under way");
-  app.add_option("--log-format", flags.log_format, "text or json");
-  app.add_option("--log-level", flags.log_level, "debug, info, warning or error");
+  app.add_option("--log-format", flags.log_format, "text or json")
+      ->transform(CLI::IsMember({"text", "json"}, CLI::ignore_case));
+  app.add_option("--log-level", flags.log_level, "debug, info, warning or error")
+      ->transform(CLI::IsMember({"debug", "info", "warning", "error"}, CLI::ignore_case));
   app.add_option("--log-size", flags.log_bytes_max, "Bytes after which the log begins anew")
       ->transform(as_size())->check(CLI::Range(uint64_t{64} << 10, uint64_t{1} << 40));
   app.add_option("--log-files", flags.log_files_max, "Older logs that are kept")->transform(as_count())->check(CLI::Range(0, 1000));
   app.add_option("--audit", flags.audit, "DIR/audit, a line for each request: text, json or off")
-      ->check(CLI::IsMember({"text", "json", "off"}))->capture_default_str();
+      ->transform(CLI::IsMember({"text", "json", "off"}, CLI::ignore_case))->capture_default_str();
   app.add_option("--audit-size", flags.audit_bytes_max, "Bytes after which the audit trail begins anew")
       ->transform(as_size())->check(CLI::Range(uint64_t{64} << 10, uint64_t{1} << 40));
   app.add_option("--audit-files", flags.audit_files_max, "Older audit trails that are kept")->transform(as_count())->check(CLI::Range(0, 1000));

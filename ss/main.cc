@@ -182,16 +182,16 @@ int run_main(int argc, char** argv) {
   app.add_flag("--metrics-public", flags.metrics_public, "That address may be one that other machines reach; nobody logs in there");
   app.add_option("--stop-timeout", flags.stop_timeout, "How long a stop waits for what is under way")->capture_default_str();
   app.add_option("--log-level", flags.log_level, "debug, info, warning or error")
-      ->check(CLI::IsMember({"debug", "info", "warning", "error"}))
+      ->transform(CLI::IsMember({"debug", "info", "warning", "error"}, CLI::ignore_case))
       ->capture_default_str();
   app.add_option("--log-format", flags.log_format, "text or json")
-      ->check(CLI::IsMember({"text", "json"}))
+      ->transform(CLI::IsMember({"text", "json"}, CLI::ignore_case))
       ->capture_default_str();
   app.add_option("--log-size", flags.log_bytes_max, "Bytes after which the log begins anew")
       ->transform(as_size())->check(CLI::Range(uint64_t{64} << 10, uint64_t{1} << 40));
   app.add_option("--log-files", flags.log_files_max, "Older logs that are kept")->transform(as_count())->check(CLI::Range(0, 1000));
   app.add_option("--audit", flags.audit, "DIR/audit, a line for each request: text, json or off")
-      ->check(CLI::IsMember({"text", "json", "off"}))->capture_default_str();
+      ->transform(CLI::IsMember({"text", "json", "off"}, CLI::ignore_case))->capture_default_str();
   app.add_option("--audit-size", flags.audit_bytes_max, "Bytes after which the audit trail begins anew")
       ->transform(as_size())->check(CLI::Range(uint64_t{64} << 10, uint64_t{1} << 40));
   app.add_option("--audit-files", flags.audit_files_max, "Older audit trails that are kept")->transform(as_count())->check(CLI::Range(0, 1000));

@@ -27,6 +27,8 @@ TEST(SettingsText, TakesWhatPeopleWrite) {
   EXPECT_EQ(read("--heartbeat_interval: 1s   # fast\ndata = \"/srv/a # b\"\n"),
             "heartbeat-interval=1s|data=/srv/a # b|");
   EXPECT_EQ(read("data=/srv/a#b\ninsecure\n"), "data=/srv/a#b|insecure=true|");
+  EXPECT_EQ(read("# ours\rdurability=sync\r"), "durability=sync|");
+  EXPECT_THAT(read("\r\n\r\ncolour=red"), HasSubstr("line 3"));
   EXPECT_EQ(read(""), "");
 }
 

@@ -88,9 +88,9 @@ Result<std::vector<Setting>> parse_settings(std::string_view text, const std::st
   std::map<std::string, size_t> line_of;
   size_t number = 0;
   while (!text.empty()) {
-    const size_t end = std::min(text.find('\n'), text.size());
+    const size_t end = std::min(text.find_first_of("\r\n"), text.size());
     const std::string_view line = trimmed(without_comment(text.substr(0, end)));
-    text.remove_prefix(std::min(end + 1, text.size()));
+    text.remove_prefix(std::min(end + (text.substr(end).starts_with("\r\n") ? 2 : 1), text.size()));
     const std::string at = file + ", line " + std::to_string(++number) + ": ";
     if (line.empty()) continue;
     if (line.front() == '[')
