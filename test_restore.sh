@@ -63,6 +63,11 @@ put_back "$folder/backup"
 check 'a name node starts on the backup, beside running storage servers' start
 check 'both halves are in sync' whole
 check 'all is there' eval 'reads ann later /ann/later && reads bob "of bob, changed" /bob && reads ann "dear diary" /diary'
+stop
+put_back "$folder/backup"
+check 'a cluster that was stopped starts on it too' start
+check 'both halves are in sync' whole
+check 'all is there' reads ann later /ann/later
 
 # ---- Copied while it runs, by somebody who has not heard of BACKUP.
 (for n in $(seq 200); do put bob "$n" "/many$n" || exit; done) &

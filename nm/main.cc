@@ -157,13 +157,17 @@ Task<void> stop_by_signal(UvRuntime* runtime, NameNode* node, Duration within) {
   co_await ending;
 }
 
+void write_notes(const std::string& folder, const Address& metrics, const Address& address) {
+  Status noted = write_note(folder, "pid", std::to_string(getpid()));
+  if (noted && !metrics.empty()) noted = write_note(folder, "metrics", metrics);
+  if (noted) noted = write_note(folder, "address", address);
+  if (!noted) log_warning(noted.error().to_string());
+}
+
 Task<void> tell_address(NameNode* node, std::string folder, Address metrics) {
   auto started = node->started();
   co_await started;
-  Status noted = write_note(folder, "pid", std::to_string(getpid()));
-  if (noted && !metrics.empty()) noted = write_note(folder, "metrics", metrics);
-  if (noted) noted = write_note(folder, "address", node->address());
-  if (!noted) log_warning(noted.error().to_string());
+  write_notes(folder, metrics, node->address());
 }
 
 Task<void> serve(UvRuntime* runtime, NameNodeOptions options, Flags flags, Status* ended) {
@@ -174,6 +178,8 @@ Task<void> serve(UvRuntime* runtime, NameNodeOptions options, Flags flags, Statu
   TlsNet tls(runtime->env(), &credentials);
   Env env = tls.env();
   if (flags.insecure.empty()) options.tls = &tls;
+  // Whoever starts the storage servers may be waiting for it.
+  options.waiting_at = [&](const Address& address) { write_notes(flags.data, pages.address(), address); };
   std::unique_ptr<LineSink> audit_file;
   std::optional<Audit> audit;
   NameNode node(flags.insecure.empty() ? env : runtime->env(), options);

@@ -119,6 +119,8 @@ struct NameNodeOptions {
   // (nm/rebuild/rebuild.h). Those of `rebuild_without` may come later.
   std::vector<std::string> rebuild_from;
   std::vector<std::string> rebuild_without;
+  // The folder is a copy, and the name node starts only when storage servers have come to that address. May be empty.
+  std::function<void(const Address&)> waiting_at;
   IdentityOptions identity;
   DiskScrubOptions scrub;
   uint64_t log_segment_size = 16 << 20;  // Of the Raft log; of hints half of it.

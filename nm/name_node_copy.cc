@@ -34,6 +34,7 @@ Task<Status> NameNode::take_over_names(const ClusterAuthority* authority) {
                           .without = {},
                           .authority = authority};
     wanted.onto = true;
+    wanted.listening = options_.waiting_at;
     Rebuild rebuild(env_, std::move(wanted));
     struct Running {
       Rebuild** at;

@@ -153,6 +153,7 @@ Task<Status> Rebuild::run() {
   if (options_.authority && !options_.onto) CO_RETURN_IF_ERROR(co_await hand_out_token());
   log_info((options_.onto ? "this folder is a copy; taking over what it lacks, at " : "rebuilding the catalogue at ") + address_ +
            "; waiting for " + waiting_for());
+  if (options_.listening) options_.listening(address_);
   progress_at_ = env_.clock.now();
   tasks_.spawn(accept());
   if (options_.onto) tasks_.spawn(look_again());

@@ -9,6 +9,7 @@
 // their folders changes.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -39,6 +40,7 @@ struct RebuildOptions {
   // no longer than `patience` while others are here.
   bool onto = false;
   Duration patience = std::chrono::seconds(10);
+  std::function<void(const Address&)> listening;  // May be empty.
 };
 
 // What stands in a name node's folder of its Raft log; without `vote_too` its term and vote stay, which it has to keep as long as it is
