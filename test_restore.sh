@@ -50,12 +50,16 @@ check 'what was deleted stays deleted' refuses ann NOT_FOUND READ /ann/gone
 check 'who was removed stays out' refuses eve UNAUTHENTICATED VIEWFOLDER /
 
 # ---- BACKUP of a running one; then its disk is gone.
+mkdir "$folder/tree" && echo open >"$folder/tree/file" && chmod 644 "$folder/tree/file"
+check 'a tree' understudy SYNC "$folder/tree" /tree
 check 'BACKUP' understudy BACKUP "$folder/backup"
 check 'its keys are for their owner alone' [ "$(stat -c %a "$folder/backup")$(stat -c %a "$folder/backup/authority.pem")" = 700600 ]
 check 'nothing half done is beside it' [ ! -e "$folder/backup.part" ]
 check 'not over another one' bash -c '"$@" 2>&1 | grep -q "^error: EXISTS: "' - "$bin/understudy" --data "$cluster" BACKUP "$folder/backup"
 check 'nor where there is no folder' bash -c '"$@" 2>&1 | grep -q "^error: NOT_FOUND: "' - "$bin/understudy" --data "$cluster" BACKUP "$folder/none/backup"
 check 'more is written behind it' eval 'put ann later /ann/later && put bob "of bob, changed" /bob'
+chmod 600 "$folder/tree/file"
+check 'and a file is closed' understudy SYNC "$folder/tree" /tree
 check 'on both halves' understudy WAIT
 kill -9 "$(pid_of nm1)"
 until_true 10 [ ! -e "/proc/$(pid_of nm1)" ]
@@ -68,6 +72,7 @@ put_back "$folder/backup"
 check 'a cluster that was stopped starts on it too' start
 check 'both halves are in sync' whole
 check 'all is there' reads ann later /ann/later
+check 'with its mode and time' grep -q '"unchanged":1,' <(understudy --json SYNC "$folder/tree" /tree)
 
 # ---- Copied while it runs, by somebody who has not heard of BACKUP.
 (for n in $(seq 200); do put bob "$n" "/many$n" || exit; done) &

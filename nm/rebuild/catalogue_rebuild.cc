@@ -34,6 +34,23 @@ std::string home_of(const wire::RegisterRequest& request) {
   return std::string(name.ends_with(kBackupEnding) ? name.substr(0, name.size() - kBackupEnding.size()) : name);
 }
 
+// No server knows how much is in a removed folder.
+Status measure_removed(CatalogueStore& store) {
+  auto rows = store.db().statement(
+      "WITH RECURSIVE below(top, id, kind, size) AS (SELECT id, id, kind, 0 FROM nodes WHERE parent = ?1 AND kind = 2 UNION ALL "
+      "SELECT b.top, n.id, n.kind, n.size_bytes FROM below b CROSS JOIN nodes n ON n.parent = b.id WHERE b.kind = 2 AND n.state != 3) "
+      "SELECT top, sum(kind = 1), sum(kind = 2), sum(size) FROM below GROUP BY top ORDER BY top");
+  rows.bind(number(kTrashFolder));
+  while (true) {
+    ASSIGN_OR_RETURN(bool found, rows.step());
+    if (!found) return {};
+    auto removed = store.removed_folder(FileId{rows.column_uint64(0)});
+    if (!removed) continue;
+    removed->size = {.files = rows.column_uint64(1), .folders = rows.column_uint64(2), .bytes = rows.column_uint64(3)};
+    store.put_removed(*removed);
+  }
+}
+
 }  // namespace
 
 std::string RebuildSummary::to_string() const {
@@ -143,6 +160,7 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   CO_RETURN_IF_ERROR(summary_.onto ? merge_objects() : for_each_object(true, [this](const auto& all) { insert_object(all); }));
   keep_arrivals();
   settle_folders();
+  CO_RETURN_IF_ERROR(measure_removed(*store_));
   settle_lists();
   people_are_known_from_now();
   if (summary_.onto) end_copy();

@@ -95,6 +95,8 @@ void CatalogueRebuild::merge_members() {
     if (!was_absent && !lost_starts.contains(member.mark.start())) summary_.was_older = true;
     summary_.late += (summary_.late.empty() ? "" : ", ") + name;
   }
+  // Marks are up to a second old; names tell of that last second too.
+  if (summary_.late.empty() && greatest_ > cluster.applied_index) summary_.was_older = true;
   for (auto& [name, member] : members_) {
     greatest_ = std::max(greatest_, member.mark.index());
     Server& server = store_->servers[place_member(name, member).id];
@@ -140,7 +142,14 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   const bool in_doubt = other_exists && !other_here && !best->request.serving();
   pair.epoch = std::max(pair.epoch, Epoch{best->request.epoch()});
   pair.objects_before = store_->cluster.next_object;
-  if (newest && pair.acting != kNoServer) return;
+  if (newest && pair.acting != kNoServer) {
+    // But its jobs are dropped, and the last writes never had any: the other half has to be compared.
+    auto second = store_->servers.find(pair.other_half(pair.acting));
+    if (second == store_->servers.end() || !store_->servers[pair.acting].in_sync) return;
+    second->second.in_sync = false;
+    store_->set_unfilled(second->first, true);
+    return;
+  }
   pair.acting = in_doubt ? other->first : best->id;
   first.in_sync = !in_doubt;
   // No job tells what either lacks.
@@ -294,7 +303,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     node->parent = old->parent;
     node->name = old->name;
     node->owner = old->owner;
-    node->mode_and_ns = old->mode_and_ns;
+    if (node->kind != NodeKind::kFile) node->mode_and_ns = old->mode_and_ns;  // A file's go with its version.
     node->link_target = old->link_target;
     node->meta_version = old->meta_version;
     node->placed_us = old->placed_us;
@@ -310,6 +319,10 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     node->access_generation =
         std::max(node->access_generation, old->access_generation) + (newer_name ? 1 : 0);
     node->returned_index = old->returned_index;
+    if (node->kind == NodeKind::kFile && old->announced >= node->announced) {
+      node->mode_and_ns = old->mode_and_ns;
+      node->modified_us = old->modified_us;
+    }
     if (old->announced > node->announced) {
       // Only who is away can have it.
       node->announced = old->announced;

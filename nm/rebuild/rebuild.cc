@@ -242,6 +242,7 @@ Result<Reply> Rebuild::register_server(Session* session, const wire::RegisterReq
   reply.set_cluster_id(request.cluster_id());
   reply.set_announced_lsn(request.log_end_lsn());
   reply.set_heartbeat_interval_ms(kHeartbeatMs);
+  reply.set_retain_deleted_ms(-1);  // Everything is kept, until the name node itself says for how long.
   if (session->peer && !listed_.contains(name) && being_listed_.insert(name).second) {
     tasks_.spawn(list(session->peer, name));
   }

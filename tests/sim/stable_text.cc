@@ -37,7 +37,9 @@ std::string StableText::from_cluster(std::string_view given) {
   static const std::regex kIndex(R"(\b(log index|position|offset) \d+)");
   // Which one leads behind the first is drawn.
   static const std::regex kLater(R"(\balso on nm[2-9])");
+  static const std::regex kBackup(R"(on its machine, [^;]+B;)");
   std::string text(given);
+  if (text.contains("is copied to")) text = std::regex_replace(text, kBackup, "on its machine, <size>;");
   text = replace_all(text, kLater, [](const std::smatch&) { return "also on <name node>"; });
   text = replace_all(text, kTime, [](const std::smatch&) { return "<time>"; });
   text = replace_all(text, kPort, [](const std::smatch& m) { return m[1].str() + ":<port>"; });
