@@ -118,6 +118,17 @@ ln -s "$folder/home" out/sub
 check 'another' understudy PUT -r in /in2/sub
 check 'GET -r replaces a link inside' understudy GET -r /in2 out
 check 'writes nothing behind it' [ "$(ls home)" = file ]
+
+# ---- A terminal that is closed in the middle of a download.
+mkdir closed
+kill -STOP "$(pid_of nm1)"
+env --default-signal=HUP "$bin/understudy" --data "$cluster" GET /plain closed/plain &
+getting=$!
+check 'a download waits' until_true 20 compgen -G 'closed/.understudy-*.part'
+kill -HUP "$getting"
+wait "$getting"
+kill -CONT "$(pid_of nm1)"
+check 'SIGHUP leaves nothing of it' rmdir closed
 cd - >/dev/null || exit 1
 
 finish

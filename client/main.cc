@@ -32,7 +32,10 @@ using namespace std::chrono_literals;
 
 // Ends the process as an interruption should: nothing half-written stays.
 Task<void> end_on_signal(UvRuntime* runtime) {
-  auto signal = runtime->signal({SIGINT, SIGTERM});
+  // A terminal that is closed is one too, unless nohup says otherwise.
+  struct sigaction hangup {};
+  sigaction(SIGHUP, nullptr, &hangup);
+  auto signal = hangup.sa_handler == SIG_IGN ? runtime->signal({SIGINT, SIGTERM}) : runtime->signal({SIGINT, SIGTERM, SIGHUP});
   int number = co_await signal;
   remove_unfinished_files();
   restore_terminal();

@@ -153,7 +153,7 @@ TEST_F(SyncTest, KeysOfAClusterAreLeftOut) {
   file("/in/var/nm1/catalogue.db", "names");
   file("/in/var/nm1/raft/log/0.log", "");
   file("/in/backup/catalogue.db", "as BACKUP makes it");
-  file("/in/backup/raft/log/0.log", "");
+  file("/in/backup/authority.pem", "");
   file("/in/ss7/segments/0.log", "");
   file("/in/var/cluster.json", "{}");
   file("/in/ss7/store", "id");

@@ -90,8 +90,10 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
     co_return co_await looking;
   }
   // The listed version may be a checkpoint, whose own time is not that of the content.
-  if (downloaded->version == from_wire(entry.announced()) && entry.has_mode())
-    downloaded->attributes = attributes_of(entry);
+  auto& modified = downloaded->attributes.modified;
+  if (downloaded->version == from_wire(entry.announced()) && entry.has_mode() && modified &&
+      modified->us != entry.modified_us())
+    modified = attributes_of(entry).modified;
   if (options.remove) remove_folder_in_the_way(tree, *place, name);
   CO_RETURN_IF_ERROR(sink->finish(downloaded->attributes));
   tree->moved(downloaded->size_bytes);

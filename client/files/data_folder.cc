@@ -12,7 +12,7 @@ bool is_data_folder(Disk& disk, const std::string& folder) {
   auto has_file = [&](const std::string& name) { return has_other_than(FileInfo::Kind::kFolder, name); };
   // By many names at once, since each alone is common: somebody's own folder must never be taken for one.
   auto name_node = [&](const std::string& in) {
-    return has_file(in + "catalogue.db") && has_folder(in + "raft/log");
+    return has_file(in + "catalogue.db") && (has_folder(in + "raft/log") || has_file(in + "authority.pem"));
   };
   if (name_node("") || (has_file("cluster.json") && name_node("nm1/"))) return true;
   return has_file("store") && has_file("lock") && has_folder("segments");
