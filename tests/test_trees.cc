@@ -17,7 +17,8 @@ using ::testing::HasSubstr;
 class TreesTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    for (const char* name : {"nm", "ss1", "ss1_backup"}) cluster_.start(name);
+    cluster_.start("nm", name_node_options_);
+    for (const char* name : {"ss1", "ss1_backup"}) cluster_.start(name);
     auto serves = [&] {
       auto status = cluster_.status();
       return status && status->pairs_size() == 1 && status->pairs(0).serving();
@@ -50,6 +51,7 @@ class TreesTest : public ::testing::Test {
     return world_.host("alice").disk.peek(path).value_or("(none)");
   }
 
+  std::vector<std::string> name_node_options_;
   SimWorld world_{5};
   Cluster cluster_{world_};
 };
@@ -71,6 +73,23 @@ TEST_F(TreesTest, WhatStandsInTheWayMakesWay) {
   EXPECT_EQ(content("/out/a") + content("/out/b") + content("/out/d/deep"), "/in/a/in/b/in/d/deep");
   EXPECT_EQ(disk().info("/out/link")->link_target, "a");
   EXPECT_EQ(disk().list("/elsewhere").value(), std::vector<std::string>{"kept"});
+}
+
+class ShortRetentionTest : public TreesTest {
+ protected:
+  ShortRetentionTest() { name_node_options_ = {"--retain-deleted", "1s"}; }
+};
+
+TEST_F(ShortRetentionTest, RemovedFoldersGoAsFastAsTheyCome) {
+  constexpr int kFolders = 40;
+  for (int i = 0; i < kFolders; ++i) file("/in/" + std::to_string(i) + "/f", "content");
+  does("PUT -r /in /t");
+  world_.net().set_link("nm", "ss1", {.latency_min = 100ms, .latency_max = 100ms});
+  for (int i = 0; i < kFolders; ++i) {
+    does("DELETEFOLDER -r /t/" + std::to_string(i));
+    world_.run_for(300ms);
+  }
+  EXPECT_LE(cluster_.status()->removed_files(), 12u);
 }
 
 TEST_F(TreesTest, OneBadEntryEndsNothing) {

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <map>
+#include <utility>
 
 #include "nm/calls/delete_files.h"
 #include "nm/catalogue/catalogue.h"
@@ -26,11 +27,18 @@ constexpr Duration kLookForRoom = 100ms;
 }  // namespace
 
 Task<void> TrashCalls::run() {
+  uint64_t left = 0;  // Names that are to go.
+  uint64_t owed = 0;  // Of those, how many go without a pause.
   while (true) {
     const Instant began = env_.clock.now();
     const bool more = co_await empty_some();
     const Instant now = env_.clock.now();
-    const Duration others = (now - began) * (now < hurry_until_ ? kLeftInAHurry : kLeftToOthers);
+    // More has come before the last was gone: at the usual pace the disk would fill.
+    const TreeSize going = more ? catalogue_->going_size("") : TreeSize{};
+    const uint64_t before = std::exchange(left, going.files + going.folders);
+    owed = left > before ? owed + std::min(before, left - before) : owed - std::min(owed, before - left);
+    const int usual = now < hurry_until_ ? kLeftInAHurry : kLeftToOthers;
+    const Duration others = (now - began) * (owed > 0 && !stuck_ ? 0 : usual);
     auto pause = sleep_for(env_, more ? std::clamp<Duration>(others, 1ms, 5s) : kTrashLookedAtEvery);
     co_await pause;
   }
