@@ -24,6 +24,8 @@ id_of() { as "$1" --json INFO "$2" | sed -n 's/.*"file_id":"\{0,1\}\([^",}]*\).*
 
 check 'a cluster starts' start
 for user in ann bob eve; do new_password=$user-secret understudy ADDUSER "$user" >/dev/null 2>&1 || UNDERSTUDY_NEW_PASSWORD=$user-secret understudy ADDUSER "$user" >/dev/null || not_ok "ADDUSER $user"; done
+UNDERSTUDY_PASSWORD=eve-secret understudy --user eve WHOAMI >/dev/null
+check '--user counts for one command' grep -q '^admin' <(understudy WHOAMI)
 check 'a folder and files' eval 'as ann CREATEFOLDER /ann && put ann old /ann/kept && put ann "to be deleted" /ann/gone && put ann moves /ann/moved'
 check 'all is on both halves' understudy WAIT
 check 'stopped' stop

@@ -82,6 +82,8 @@ Task<Status> run_login(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string password, co_await reading);
   auto entering = shell->session.login(user, std::move(password));
   CO_RETURN_IF_ERROR(co_await entering);
+  // Only here: a password that is given for one command makes nobody else of whoever comes next.
+  if (auto* keeper = shell->session.options().keeper) keeper->choose(shell->session.options().user);
   shell->out.done("logged in as " + user, Json().text("user", user));
   co_return Status{};
 }

@@ -66,7 +66,6 @@ Task<Status> Account::login(std::string user, std::string password) {
   request.set_known_by(options_->token);
   auto entering = enter(std::move(request));
   CO_RETURN_IF_ERROR(co_await entering);
-  if (options_->keeper) options_->keeper->choose(options_->user);
   options_->password = std::move(password);
   entered_();
   co_return Status{};
