@@ -92,6 +92,12 @@ TEST_F(SyncTest, SizeAndTimeDecideUnlessContentsAreCompared) {
   EXPECT_EQ(versions("/t/b"), 1);
 }
 
+TEST_F(SyncTest, ACheckpointLeavesAFileItsTime) {
+  for (const char* line : {"PUT -r /in /t", "CHECKPOINT /t/a tag", "DELETE /t/a", "UNDELETE /t/a"})
+    does(line);
+  EXPECT_THAT(does("SYNC /in /t"), HasSubstr("4 files unchanged"));
+}
+
 TEST_F(SyncTest, DeletesWhatIsGoneHere) {
   does("PUT -r /in /t");
   does("APPEND /t/sub/deep/d more");

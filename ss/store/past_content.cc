@@ -131,6 +131,7 @@ Task<Result<VersionInfo>> Changes::append_checkpoint(Change change) {
                      name_of(change.file) + ": has a checkpoint " + printable(change.tag) + " already");
     }
     change.undo_target = stands_at(head->record());
+    change.attributes.modified = attributes_of(head->record()).modified;
     co_return co_await submit(std::move(change), content_of(head));
   }
 }
