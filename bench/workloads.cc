@@ -6,6 +6,8 @@
 #include <numeric>
 #include <utility>
 
+#include "bench/kernel_counts.h"
+
 namespace understudy::bench {
 
 namespace {
@@ -139,7 +141,9 @@ Task<Status> Workloads::wait_for_both() {
 }
 
 Task<Status> Workloads::small(std::string operation) {
-  Kind kind = operation == "put" ? Kind::kPut : operation == "get" ? Kind::kGet : operation == "stat" ? Kind::kStat : Kind::kDelete;
+  const std::map<std::string, Kind> kinds = {
+      {"put", Kind::kPut}, {"overwrite", Kind::kOverwrite}, {"get", Kind::kGet}, {"stat", Kind::kStat}, {"delete", Kind::kDelete}};
+  const Kind kind = kinds.at(operation);
   auto prepared = co_await prepare();
   if (!prepared) co_return prepared;
   ++round_;
@@ -158,6 +162,7 @@ Task<Status> Workloads::small(std::string operation) {
 
   first_error_.clear();
   ProcessorTime processor(options_.cluster);
+  const KernelCounts turns = KernelCounts::now(options_.cluster);
   Recorder recorder;
   recorder.start();
   until_ = SteadyClock::now() + options_.time;
@@ -175,6 +180,7 @@ Task<Status> Workloads::small(std::string operation) {
   JsonLine line;
   line.text("op", operation).number("clients", options_.clients).number("size", options_.size_bytes).recorder(recorder);
   line.processor(processor, recorder.operations());
+  KernelCounts::now(options_.cluster).tell(turns, recorder.operations(), line);
   if (kind == Kind::kPut || kind == Kind::kDelete) line.number("on_both_after_ms", on_both_after_ms, 1);
   // Each async put is a job, and the last has ended by then.
   const double until_on_both_s = recorder.seconds() + on_both_after_ms / 1000;
@@ -252,6 +258,7 @@ Task<Status> Workloads::each_once(std::string operation) {
   co_await sleep_for(env_, std::chrono::seconds(1));  // What they learnt by that is forgotten.
   first_error_.clear();
   ProcessorTime processor(options_.cluster);
+  const KernelCounts turns = KernelCounts::now(options_.cluster);
   Recorder recorder;
   recorder.start();
   TaskGroup group(env_.executor);
@@ -263,7 +270,9 @@ Task<Status> Workloads::each_once(std::string operation) {
   operations_per_s_ = recorder.operations_per_s();
   JsonLine line;
   line.text("op", operation).number("clients", options_.clients).number("size", options_.size_bytes).number("files", options_.files_once);
-  line.text("order", options_.in_order ? "as made" : "random").recorder(recorder).processor(processor, recorder.operations()).print();
+  line.text("order", options_.in_order ? "as made" : "random").recorder(recorder).processor(processor, recorder.operations());
+  KernelCounts::now(options_.cluster).tell(turns, recorder.operations(), line);
+  line.print();
   if (recorder.errors() > 0) fmt::print(stderr, "{}: first of {} errors: {}\n", operation, recorder.errors(), first_error_);
   co_return Status{};
 }
