@@ -192,7 +192,7 @@ int fail_with(Output& out, const Error& error, bool usage = false) {
 int run_up(const ClientOptions& options, Output& out) {
   std::vector<std::string> arguments(options.command.begin() + 1, options.command.end());
   auto up = parse_up(arguments, options.data.empty() ? default_data_folder() : options.data);
-  if (!up) return fail_with(out, up.error(), !up.error().message.contains("not available"));
+  if (!up) return fail_with(out, up.error(), /*usage=*/true);
   if (up->insecure.empty() && !options.insecure.empty()) up->insecure = options.insecure == "force" ? "--insecure=force" : "--insecure";
   auto cluster = start_cluster(*up);
   if (!cluster) return fail_with(out, cluster.error());

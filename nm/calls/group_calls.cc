@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/path.h"
 #include "common/env/env_util.h"
+#include "common/env/wait_until.h"
 #include "common/wire/peer.h"
 #include "nm/calls/trust_calls.h"
 #include "nm/catalogue/catalogue.h"
@@ -65,7 +66,7 @@ Task<std::set<raft::MemberId>> GroupCalls::call_roll() {
       if (one.member.id == facts_.self.id || one.answered_at > begun) there.insert(one.member.id);
     }
     if (there.size() == voters || env_.clock.now() >= begun + kRollCallWithin) co_return there;
-    auto pause = sleep_for(env_, 20ms);
+    auto pause = wait_until(env_, {&raft_->stepped()}, begun + kRollCallWithin);
     co_await pause;
   }
 }
@@ -79,7 +80,7 @@ Task<Status> GroupCalls::settle(raft::Member member) {
     if (changed || changed.error().code != Code::kUnavailable || !raft_->is_leader() ||
         env_.clock.now() >= end)
       co_return changed;
-    auto pause = sleep_for(env_, 20ms);
+    auto pause = wait_until(env_, {&raft_->stepped()}, end);
     co_await pause;
   }
 }
@@ -328,7 +329,7 @@ Task<Status> GroupCalls::take_out(NameNodeMember member, bool force) {
     auto removed = co_await removing;
     if (!removed && removed.error().code == Code::kUnavailable && raft_->is_leader() &&
         env_.clock.now() < end) {
-      auto pause = sleep_for(env_, 20ms);
+      auto pause = wait_until(env_, {&raft_->stepped()}, end);
       co_await pause;
       continue;
     }

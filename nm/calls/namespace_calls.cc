@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/path.h"
+#include "common/env/wait_until.h"
 #include "common/wire/balance.pb.h"
 #include "nm/access/capabilities.h"
 #include "nm/calls/name_commands.h"
@@ -24,6 +25,8 @@ constexpr uint32_t kUnbornAtOnce = 64;
 constexpr auto kStatPatience = std::chrono::seconds(3);
 constexpr size_t kMadeMax = 20'000;
 constexpr auto kForgetPatience = std::chrono::seconds(1);
+constexpr auto kAskAgainAfter = std::chrono::milliseconds(20);
+constexpr auto kLookAgainAfter = std::chrono::milliseconds(1000);
 constexpr auto kRemovalPatience = std::chrono::seconds(10);
 constexpr int64_t kPendingLifeUs = int64_t{3600} * 1'000'000;
 // A client that uploads asks for the file again every 20 s; a storage server keeps an idle upload for so long.
@@ -370,6 +373,13 @@ bool NamespaceCalls::came_back(const wire::CommandOutcome& intent) {
   return node && node->returned_index > intent.raft_index();
 }
 
+// A primary that serves and has refused tells nobody when that passes. That one begins to serve is heard.
+Task<void> NamespaceCalls::until_worth_asking(PairId id, Instant end) {
+  const Pair* pair = catalogue_->pair(id);
+  const bool refused = pair == nullptr || failover_->monitor().serving(pair->name);
+  return wait_until(env_, {&failover_->changed()}, std::min<Instant>(end, env_.clock.now() + (refused ? kAskAgainAfter : kLookAgainAfter)));
+}
+
 // Until a primary has the tombstone, or `end`. NOT_FOUND: the file is gone, or was and came back.
 Task<Result<wire::RemovedFile>> NamespaceCalls::remove_at_primary(uint64_t object_id, wire::RequestNumber request,
                                                                   std::string user, Instant end, bool only_unborn) {
@@ -412,7 +422,7 @@ Task<Result<wire::RemovedFile>> NamespaceCalls::remove_at_primary(uint64_t objec
     if (env_.clock.now() >= end) {
       co_return fail(Code::kUnavailable, "no acting primary in reach; the removal is begun and ends when there is one");
     }
-    auto pause = sleep_for(env_, std::chrono::milliseconds(20));
+    auto pause = until_worth_asking(node->pair, end);
     co_await pause;
   }
 }

@@ -142,6 +142,7 @@ class NamespaceCalls {
   Task<void> propose_one(wire::Command command, wire::CommandOutcome* outcome);
   wire::Location place_of(const Node& node);
   // What all files of that pair have in common.
+  Task<void> until_worth_asking(PairId pair, Instant end);
   void put_halves(PairId pair, wire::Location* location);
   wire::Durability put_durability(const Node& node, wire::Location* location);
   // For reads by name of what is in the folder that `file` is in, if that is where `path` leads (reads_by_name.cc).

@@ -168,7 +168,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
     if (env_.clock.now() >= end) {
       co_return fail(Code::kUnavailable, "outcome unknown: no acting primary in reach; the file comes back when there is one");
     }
-    auto pause = sleep_for(env_, std::chrono::milliseconds(20));
+    auto pause = until_worth_asking(node->pair, end);
     co_await pause;
   }
   failover_->wake_workers();

@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/env/attempt.h"
+#include "common/env/wait_until.h"
 #include "nm/raft/raft_disk.h"
 
 namespace understudy {
@@ -50,6 +51,7 @@ RaftNode::RaftNode(Env& env, RaftNodeOptions options, RaftNodeHooks hooks)
       hooks_(std::move(hooks)),
       work_(env.executor),
       changed_(env.executor),
+      stepped_(env.executor),
       tasks_(env.executor) {}
 
 RaftNode::~RaftNode() {
@@ -227,6 +229,7 @@ void RaftNode::step() {
   if (effects.take) tasks_.spawn(take_snapshot(*std::move(effects.take)));
   if (effects.fetch_from != raft::kNobody && hooks_.fetch) hooks_.fetch(effects.fetch_from);
   if (effects.leadership || effects.membership || effects.removed) changed_.notify_all();
+  stepped_.notify_all();
   schedule();
   if (snapshot_behind_ && raft_->applied_index() > *snapshot_behind_) {
     snapshot_behind_.reset();
@@ -418,8 +421,8 @@ Task<Status> RaftNode::transfer(raft::MemberId to) {
   step();
   const Instant end = env_.clock.now() + 3 * raft::Settings().election;
   while (is_leader() && env_.clock.now() < end) {
-    auto pause = sleep_for(env_, std::chrono::milliseconds(10));
-    co_await pause;
+    auto changed = wait_until(env_, {&changed_}, end);
+    co_await changed;
   }
   if (is_leader()) co_return fail(Code::kUnavailable, "the other name node did not take over; try again");
   co_return Status{};

@@ -96,6 +96,8 @@ class RaftNode {
   uint64_t leads_in() const { return failed_ ? 0 : leads_in_; }
   // Leadership, the leader or the members may have changed, or this member was removed.
   Notifier& changed() { return changed_; }
+  // Anything may have: a member has answered, an entry is committed, time has passed.
+  Notifier& stepped() { return stepped_; }
   bool removed() const { return removed_; }
   // The others know that its disk once had more. It takes no part any more.
   bool set_back() const { return set_back_; }
@@ -199,6 +201,7 @@ class RaftNode {
   Result<DiskSpace> space_{};
   Notifier work_;
   Notifier changed_;
+  Notifier stepped_;
   TaskGroup tasks_;
 };
 
