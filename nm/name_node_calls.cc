@@ -103,6 +103,13 @@ struct NameNode::Calls {
     return ask(kMethod, node, session, std::move(message));
   }
 
+  template <auto kMethod>
+  static Task<Result<Reply>> in_step_with_trash(NameNode* node, Session* session, Bytes message) {
+    auto answering = by<kMethod>(node, session, std::move(message));
+    co_await node->trash_->keep_in_step();
+    co_return co_await answering;
+  }
+
   // What a folder says that may be an older copy is no answer, nor what one says that may lead no more.
   static Task<Result<Reply>> answer_proven(NameNode* node, Session* session, const Row* row, Bytes message) {
     if (row->who == Asker::kNames) CO_RETURN_IF_ERROR(co_await node->wait_for_voucher());
@@ -130,7 +137,7 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::HELLO, Asker::kAnybody, by<&NameNode::hello>},
     // Names.
     {wire::LOCATE, Asker::kNames, by<&NamespaceCalls::locate>},
-    {wire::LOCATE_FILES, Asker::kNames, by<&NamespaceCalls::locate_files>},
+    {wire::LOCATE_FILES, Asker::kNames, in_step_with_trash<&NamespaceCalls::locate_files>},
     {wire::CHANGE_NAMES, Asker::kNames, by<&NamespaceCalls::change_names>},
     {wire::CREATE_FOLDER, Asker::kNames, by<&NamespaceCalls::create_folder>},
     {wire::CREATE_LINK, Asker::kNames, by<&NamespaceCalls::create_link>},

@@ -92,6 +92,23 @@ TEST_F(ShortRetentionTest, RemovedFoldersGoAsFastAsTheyCome) {
   EXPECT_LE(cluster_.status()->removed_files(), 12u);
 }
 
+class NoRetentionTest : public TreesTest {
+ protected:
+  NoRetentionTest() { name_node_options_ = {"--retain-deleted", "0s"}; }
+};
+
+TEST_F(NoRetentionTest, TreesAreMadeNoFasterThanTheyGo) {
+  constexpr uint64_t kFiles = 2500;
+  for (uint64_t i = 0; i < kFiles; ++i) file("/in/" + std::to_string(i), "content");
+  world_.net().set_link("nm", "ss1", {.latency_min = 40ms, .latency_max = 40ms});
+  for (int i = 0; i < 8; ++i) {
+    does("PUT -r /in /t");
+    does("DELETEFOLDER -r /t");
+  }
+  EXPECT_LE(cluster_.status()->removed_files(), 4 * kFiles);
+  EXPECT_GT(cluster_.status()->removed_files(), 0u) << "they are counted";
+}
+
 TEST_F(TreesTest, OneBadEntryEndsNothing) {
   ASSERT_TRUE(cluster_.add_users({"alice", "ben"}));
   const std::string long_name(255, 'n');

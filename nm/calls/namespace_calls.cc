@@ -264,7 +264,8 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest reque
       // What somebody makes in it meanwhile goes with it.
       auto weighing = weigh(env_, catalogue_, found->id, catalogue_->is_administrator(user) ? "" : user);
       CO_ASSIGN_OR_RETURN(Weighed tree, co_await weighing);
-      removal->set_keep(retention_.deleted.count() != 0);
+      // A large one is kept for a moment in any case: only then is it counted, and emptying keeps pace by that count.
+      removal->set_keep(retention_.deleted.count() != 0 || tree.size.files > kHouseworkAtOnce);
       removal->set_files(tree.size.files);
       removal->set_folders(tree.size.folders);
       removal->set_bytes(tree.size.bytes);

@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "common/env/wait_until.h"
 #include "nm/calls/delete_files.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
@@ -22,6 +23,8 @@ constexpr uint32_t kFoldersAtOnce = 500;
 constexpr int kLeftToOthers = 4;
 constexpr int kLeftInAHurry = 1;
 constexpr Duration kHurry = 5s;
+constexpr uint64_t kOwedMax = 4 * kFilesAtOnce;
+constexpr Duration kInStepWithin = 1s;
 constexpr Duration kLookForRoom = 100ms;
 
 }  // namespace
@@ -37,10 +40,21 @@ Task<void> TrashCalls::run() {
     const TreeSize going = more ? catalogue_->going_size("") : TreeSize{};
     const uint64_t before = std::exchange(left, going.files + going.folders);
     owed = left > before ? owed + std::min(before, left - before) : owed - std::min(owed, before - left);
+    behind_ = owed > kOwedMax && !in_vain_;
+    step_taken_ = false;
+    emptied_.notify_all();
     const int usual = now < hurry_until_ ? kLeftInAHurry : kLeftToOthers;
-    const Duration others = (now - began) * (owed > 0 && !stuck_ ? 0 : usual);
+    const Duration others = (now - began) * (owed > 0 && !in_vain_ ? 0 : usual);
     auto pause = sleep_for(env_, more ? std::clamp<Duration>(others, 1ms, 5s) : kTrashLookedAtEvery);
     co_await pause;
+  }
+}
+
+Task<void> TrashCalls::keep_in_step() {
+  const Instant end = env_.clock.now() + kInStepWithin;
+  while (behind_ && std::exchange(step_taken_, true) && env_.clock.now() < end) {
+    auto emptied = wait_until(env_, {&emptied_}, end);
+    co_await emptied;
   }
 }
 
@@ -81,7 +95,8 @@ Task<bool> TrashCalls::empty_some() {
     if (purged) gone += purged->count();
     failover_->wake_workers();
   }
-  if (gone == 0) stuck_ = trash.folder;
+  in_vain_ = gone == 0;
+  if (in_vain_) stuck_ = trash.folder;
   co_return true;
 }
 

@@ -8,6 +8,7 @@
 
 #include "common/base/retention.h"
 #include "common/env/env.h"
+#include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
@@ -33,6 +34,9 @@ class TrashCalls {
 
   // Until it is destroyed.
   Task<void> run();
+  // Before a batch of new files. While removed folders come faster than they are emptied, one batch is made
+  // for each that goes: trees would fill the disk otherwise.
+  Task<void> keep_in_step();
   Task<Result<wire::PurgeReply>> purge(wire::PurgeRequest request, std::string user);
 
  private:
@@ -54,6 +58,10 @@ class TrashCalls {
   Retention retention_;
   std::optional<FileId> stuck_;  // Of that folder nothing goes now.
   Instant hurry_until_{};        // Somebody waits for the space.
+  bool in_vain_ = false;         // Nothing went the last time.
+  bool behind_ = false;
+  bool step_taken_ = false;
+  Notifier emptied_{env_.executor};
 };
 
 }  // namespace understudy
