@@ -42,7 +42,8 @@ at=$(cat "$cluster/nm1/address")
 refused "another server's folder" 1 '^error: INVALID: .*belongs to ss1, not to ss9' "$ss" --name ss9 --data "$another/ss1" --nm "$at"
 refused "the other half's folder" 1 '^error: INVALID: .*belongs to ss1_backup, not to ss1' "$ss" --name ss1 --data "$another/ss1_backup" --nm "$at"
 refused "a name node's folder" 1 "^error: INVALID: .*not a storage server's" "$ss" --name ss9 --data "$another/nm1" --nm "$at"
-check 'another cluster starts' "$bin/understudy" up --data "$folder/third"
+check 'another cluster starts' "$bin/understudy" up --data "$folder/third" --compress off
+check "in the format that older programs know" grep -q "format 1" "$folder/third/ss1/store"
 refused "another cluster's folder" 1 '^error: (INVALID|UNAUTHENTICATED): ' "$ss" --name ss1 --data "$another/ss1" --nm "$(cat "$folder/third/nm1/address")"
 check 'another cluster stops' "$bin/understudy" down --data "$folder/third"
 sed -i 's/format [0-9]*/format 9/' "$another/ss1/store"

@@ -125,6 +125,36 @@ TEST(CompressedStore, WhatIsDeletedIsGivenBack) {
   EXPECT_LT(texts.stored(), before - StoredTexts::kBytes / 8);
 }
 
+TEST(CompressedStore, AlsoWhatDiesWhileItIsPacked) {
+  sim::SimWorld world(1);
+  StoreOnHost ss(world, "ss1");
+  ss.options.segment_size = 1 << 20;
+  ss.options.compaction_bytes_per_second = 1;  // A pause behind each record: ten seconds for the segment.
+  ASSERT_TRUE(ss.open());
+  ss->set_retention({.versions = 1, .deleted = 0s});
+  ss->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+  ss.put(1, some_text(1, 800'000));
+  for (uint64_t file = 2; file < 2'000; ++file) ss.put(file, "x");
+  ss.put(9'000, Bytes(100'000, 'x'));
+  ASSERT_TRUE(world.run_until([&] { return ss.disk().peek("/data/segments/packing.new").has_value(); }, 10s));
+  world.run_for(200ms);
+  ss.remove(1);
+  world.run_for(1min);
+  EXPECT_GT(ss->space().compacted(), 750'000u);
+}
+
+// Logs and photos in one segment: either may be what is dead.
+TEST(CompressedStore, AScarceDiskTrustsNoEstimate) {
+  auto packs = [](uint64_t stored, uint64_t dead, uint64_t free) {
+    const SegmentFacts segment{Lsn{0}, Lsn{64 << 20}, stored << 20, dead << 20, true, (64 - stored) << 20};
+    return choose_compaction({{segment}, 64 << 20, free << 20, 1 << 30}).has_value();
+  };
+  EXPECT_FALSE(packs(22, 44, 15)) << "the copy may need 20";
+  EXPECT_TRUE(packs(22, 44, 25));
+  EXPECT_TRUE(packs(8, 7, 25)) << "7 of 8 may come back";
+  EXPECT_FALSE(packs(8, 7, 500));
+}
+
 TEST(CompressedStore, AnOlderFolderWaitsForTheWord) {
   StoredTexts texts(false);
   texts.ss.options.compress.reset();

@@ -298,6 +298,9 @@ Result<UpOptions> parse_up(const std::vector<std::string>& arguments, std::strin
     const std::string& value = arguments[++i];
     if (name == "--data") {
       options.data = value;
+    } else if (name == "--compress") {
+      if (value != "on" && value != "off" && value != "auto") return fail(Code::kInvalid, "--compress takes on, off or auto");
+      options.compress = value;
     } else if (name == "--pairs" || name == "--name-nodes") {
       ASSIGN_OR_RETURN(uint64_t count, parse_count(value, name));
       if (name == "--name-nodes" && count != 1 && count != 3 && count != 5) {
@@ -427,6 +430,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options) {
   for (const std::string& name : names) {
     if (running_server(data / name, kStorageProgram) || has_retired(data / name)) continue;
     std::vector<std::string> arguments = {"--name", name, "--nm", name_nodes};
+    if (!options.compress.empty()) arguments.insert(arguments.end(), {"--compress", options.compress});
     if (options.insecure.empty()) {
       arguments.insert(arguments.end(), {"--join-token", newest_token(data, "join-token").string()});
     } else {

@@ -26,6 +26,7 @@ struct UpOptions {
   uint32_t pairs = 1;
   uint32_t name_nodes = 0;                     // 0: as many as there are, and at least one.
   std::string insecure;                        // "--insecure" or "--insecure=force", passed on to every server.
+  std::string compress;                        // Passed on to the storage servers that are started.
   OptionValues name_node_options;  // Passed on, and kept in DIR for later starts.
 };
 // Arguments behind `up`. INVALID.

@@ -284,6 +284,13 @@ Task<Status> SegmentLog::mend_elsewhere(Lsn base, Lsn from, Lsn to, std::map<Lsn
     co_return fail(Code::kUnavailable, fmt::format("{}: is written to, and mended behind the next change", files_->path(base)));
   }
   const Lsn end = *files_->end_of(base);
+  // It is tried again and again, and is not to fill the disk each time.
+  const auto space = env_.disk.space(options_.folder);
+  const auto file = env_.disk.info(files_->path(base));
+  const uint64_t reserve = env_.disk.reserve() ? env_.disk.reserve()->held_bytes() : 0;
+  if (space && file && space->free_bytes + reserve < file->size_bytes) {
+    co_return fail(Code::kNoSpace, fmt::format("{}: is mended by a copy of {} MiB; make room", files_->path(base), (file->size_bytes >> 20) + 1));
+  }
   auto written = co_await write_mended(base, from, to, std::move(records));
   if (!written) {
     (void)files_->drop_packing();

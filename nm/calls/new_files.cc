@@ -30,7 +30,7 @@ std::vector<PairRoom> rooms_of_pairs(const Catalogue& catalogue, ServerLinks* li
       if (room.size_bytes != 0 && free_bytes >= room.free_bytes) continue;
       const auto& beat = link->last_heartbeat;
       room.free_bytes = free_bytes;
-      room.size_bytes = free_bytes + std::max(beat.space().stored(), beat.bytes());
+      room.size_bytes = free_bytes + (beat.space().stored() != 0 ? beat.space().stored() : beat.bytes());
     }
     rooms.push_back(room);
   }

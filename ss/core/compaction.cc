@@ -24,8 +24,9 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   std::optional<size_t> best;
   for (size_t i = 0; i < segments.size(); ++i) {
     const SegmentFacts& segment = segments[i];
-    const uint64_t dead = std::min(segment.bytes, segment.dead_bytes);
-    if (segment.in_full(dead) < std::min(kWorthwhile, facts.segment_size / 4) || dead < segment.bytes / (scarce ? 8 : 2) || segment.live() > room) continue;
+    const bool much = scarce ? segment.dead_at_most() >= segment.bytes / 8 : segment.bytes - segment.live() >= segment.bytes / 2;
+    const uint64_t dead = std::min(segment.bytes + segment.saved_bytes, segment.dead_bytes);
+    if (!much || dead < std::min(kWorthwhile, facts.segment_size / 4) || segment.live_at_most() > room) continue;
     // The most given back for what is copied.
     auto better = [](const SegmentFacts& a, const SegmentFacts& b) {
       return std::pair(a.live(), b.dead_bytes) < std::pair(b.live(), a.dead_bytes);
@@ -55,7 +56,7 @@ bool has_room_to_spare(const CompactionFacts& facts, const SegmentFacts& segment
 
 uint64_t reclaimable_bytes(const std::vector<SegmentFacts>& segments) {
   uint64_t bytes = 0;
-  for (const auto& segment : segments) bytes += std::min(segment.bytes, segment.dead_bytes);
+  for (const auto& segment : segments) bytes += segment.bytes - segment.live();
   return bytes;
 }
 

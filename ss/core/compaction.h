@@ -17,14 +17,16 @@ struct SegmentFacts {
   Lsn base{};
   Lsn end{};
   uint64_t bytes = 0;       // On the disk.
-  uint64_t dead_bytes = 0;  // Of these, about.
+  uint64_t dead_bytes = 0;  // About; contents count by their full size.
   bool compressed = false;
   uint64_t saved_bytes = 0;  // By that.
 
-  uint64_t live() const { return bytes - std::min(bytes, dead_bytes); }
   // What packing it has to work through: a segment that is small only by compression is no small one.
-  uint64_t in_full(uint64_t some) const { return saved_bytes == 0 ? some : some * (bytes + saved_bytes) / bytes; }
-  uint64_t live_in_full() const { return in_full(live()); }
+  uint64_t live_in_full() const { return bytes + saved_bytes - std::min(bytes + saved_bytes, dead_bytes); }
+  // On the disk. Nobody knows whether what is dead was compressed more than the rest, or less.
+  uint64_t live() const { return saved_bytes == 0 ? live_in_full() : live_in_full() * bytes / (bytes + saved_bytes); }
+  uint64_t live_at_most() const { return std::min(bytes, live_in_full()); }
+  uint64_t dead_at_most() const { return std::min(bytes, dead_bytes); }
 };
 
 struct CompactionFacts {

@@ -171,7 +171,7 @@ class IndexDb {
   Status end_staged(FileId file);
   // Bytes of the log in [base, end) that are known to be dead, about; forgotten once they are given back.
   Result<uint64_t> dead_bytes(Lsn base, Lsn end);
-  Status clear_dead(Lsn base, Lsn end);
+  Status clear_dead(Lsn base, Lsn end, uint64_t bytes);  // So many of them.
 
   // ---- Repairing and checking (index_repair.cc).
   // What stands in the log from `from` up to `to`, exclusive: for repairing it.

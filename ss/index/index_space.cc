@@ -198,12 +198,14 @@ Result<uint64_t> IndexDb::dead_bytes(Lsn base, Lsn end) {
   return found ? find.column_uint64(0) : 0;
 }
 
-Status IndexDb::clear_dead(Lsn base, Lsn end) {
+Status IndexDb::clear_dead(Lsn base, Lsn end, uint64_t bytes) {
   RETURN_IF_ERROR(begin_if_needed());
-  return db_->statement("DELETE FROM dead WHERE bucket >= ?1 AND bucket < ?2")
-      .bind(number(base) >> kDeadShift)
-      .bind(std::max((number(base) >> kDeadShift) + 1, number(end) >> kDeadShift))
-      .run();
+  ASSIGN_OR_RETURN(const uint64_t dead, dead_bytes(base, end));
+  RETURN_IF_ERROR(db_->statement("DELETE FROM dead WHERE bucket >= ?1 AND bucket < ?2")
+                      .bind(number(base) >> kDeadShift)
+                      .bind(std::max((number(base) >> kDeadShift) + 1, number(end) >> kDeadShift))
+                      .run());
+  return dead > bytes ? add_dead(base, dead - bytes) : Status();
 }
 
 Status IndexDb::note_staged(FileId file) {

@@ -44,16 +44,14 @@ Status strip(LogRecord& record) {
 }  // namespace
 
 Task<Result<std::vector<SegmentFacts>>> Compactor::segment_facts() {
-  CO_RETURN_IF_ERROR(co_await note_packings());
   const Instant began = env_.clock.now();
+  CO_RETURN_IF_ERROR(co_await note_packings());
   CO_ASSIGN_OR_RETURN(auto closed, core_.log().closed_segments());
   std::vector<SegmentFacts> facts;
   Turns turns(env_, kSegmentsInTurn);
   for (const auto& segment : closed) {
     CO_ASSIGN_OR_RETURN(uint64_t dead, core_.index().dead_bytes(segment.base, segment.end));
     const PackedHeader& packing = packings_[segment.base];
-    // The index counts contents by their full size.
-    if (packing.saved_bytes != 0) dead = dead * segment.bytes / (segment.bytes + packing.saved_bytes);
     facts.push_back({segment.base, segment.end, segment.bytes, dead, packing.compressed, packing.saved_bytes});
     if (turns.is_over()) {
       auto turn = turns.others();
@@ -168,8 +166,10 @@ Task<Status> Compactor::compact_run(SegmentRun run, uint64_t bytes_before, uint6
   packings_.erase(first, behind);
   options.bytes_per_second = bytes_per_second;
   options.stays = [this, run](LogRecord& record) { return stays(record, run); };
+  // What dies while it is packed may have been copied already.
+  CO_ASSIGN_OR_RETURN(const uint64_t dead, core_.index().dead_bytes(run.base, run.end));
   CO_ASSIGN_OR_RETURN(uint64_t bytes, co_await core_.log().pack(run.base, run.end, std::move(options)));
-  CO_RETURN_IF_ERROR(core_.index().clear_dead(run.base, run.end));
+  CO_RETURN_IF_ERROR(core_.index().clear_dead(run.base, run.end, dead));
   core_.wake_index_keeper();  // Committed soon, also where nobody writes: else each start behind a kill packs it again.
   compacted_ += bytes_before - std::min(bytes_before, bytes);
   log_info(fmt::format("compacted {} KiB to {} KiB", bytes_before >> 10, bytes >> 10));

@@ -6,6 +6,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/log.h"
+#include "common/env/aside.h"
 #include "common/env/env_util.h"
 #include "common/segment_log/log_format.h"
 #include "common/segment_log/log_reader.h"
@@ -14,6 +15,7 @@ namespace understudy {
 namespace {
 
 constexpr size_t kLookedUpAtOnce = 256;  // Chunks in the index, in a row.
+constexpr uint32_t kRecordsAtOnce = 16;
 constexpr size_t kChunksAtOnce = 4096;
 
 constexpr uint64_t kGapSizeMax = 1 << 20;  // About.
@@ -371,10 +373,16 @@ Task<void> Repair::look_through(Lsn base) {
   auto opened = co_await core_.log().open_segment(base, kNoLsn, core_.log().durable_end());
   if (!opened) co_return;
   std::unique_ptr<LogReader> reader = *std::move(opened);
+  Turns turns(env_, kRecordsAtOnce);
   while (true) {
     const Lsn at = reader->position();
     auto record = co_await reader->next();
     if (!record || (!*record && reader->at_file_end())) co_return;
+    // One read of a compressed segment may hold all of it.
+    if (turns.is_over()) {
+      auto turn = turns.others();
+      co_await turn;
+    }
     if (*record) continue;
     auto skipped = co_await reader->skip_damage();
     if (!skipped) co_return;
