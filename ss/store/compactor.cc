@@ -129,7 +129,6 @@ Task<Status> Compactor::compact_one() {
       if (core_.index_full()) co_return Status{};
       auto synced = co_await core_.sync_index();
       if (!synced && synced.error().code == Code::kUnavailable) co_return Status{};  // Somebody is at it.
-      if (!synced && synced.error().code != Code::kNoSpace) core_.broken(synced.error());
       if (!synced) co_return synced;
       if (run->end > core_.index().synced()) co_return Status{};
     }

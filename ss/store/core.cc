@@ -209,6 +209,8 @@ Task<void> StoreCore::keep_index() {
 Task<Status> StoreCore::sync_index() {
   auto synced = co_await index_->checkpoint(env_);
   while (draw_reserve_after(env_.disk, synced)) synced = co_await index_->checkpoint(env_);
+  if (!synced && synced.error().code != Code::kNoSpace && synced.error().code != Code::kUnavailable)
+    broken(synced.error());
   co_return synced;
 }
 
