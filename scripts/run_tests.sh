@@ -110,7 +110,7 @@ for test in "${chosen[@]}"; do
   if [[ $test == test_*.sh ]] || grep -qsE 'uv_runtime\.h|real_processes\.h' "tests/$name.cc"; then
     waiting+=("$test")
   elif [[ $name =~ style|cluster_scripts|sim_|explore|store_space ]]; then
-    long+=("$test")
+    long=("$test" "${long[@]}")
   else
     short+=("$test")
   fi

@@ -1,5 +1,6 @@
 // READ and STAT of a file by its name in a folder, at a storage server in the simulator, with a name node
 // that does as the test says.
+#include "common/base/coding.h"
 #include "ss/core/name_horizon.h"
 #include "ss/index/index_db.h"
 #include "tests/storage_server_fixture.h"
@@ -48,7 +49,9 @@ TEST(NamesInIndexTest, AFileThatIsOnlyComingIsNotFound) {
   auto found = index.file_named(FileId{kFolder}, "f5");
   ASSERT_TRUE(found);
   EXPECT_FALSE(found->has_value());
-  ASSERT_TRUE(index.apply({Lsn{300}, StateRow{std::string(IndexDb::kArriving), ""}}));
+  Bytes none_as_of;
+  put_fixed<uint64_t>(none_as_of, 10);
+  ASSERT_TRUE(index.apply({Lsn{300}, StateRow{std::string(IndexDb::kArriving), none_as_of}}));
   found = index.file_named(FileId{kFolder}, "f5");
   ASSERT_TRUE(found && *found);
   EXPECT_EQ((*found)->id, FileId{kFile});

@@ -32,12 +32,12 @@ no_exempt_is_gone() {
 }
 formatted() { xargs -r -n 32 -P "$(nproc)" clang-format-19 "$@" <"$OUT/style/new"; }
 
-# Most of clang-tidy's time goes into what a file includes, so up to sixteen sources of a folder go together.
+# Most of clang-tidy's time goes into what a file includes, so several sources of a folder go together.
 groups() {
   grep '\.cc$' "$OUT/style/new" | awk '
     { folder = $0; sub("/[^/]*$", "", folder) }
     folder != last { count = 0 }
-    NR > 1 { printf "%s", count++ % 16 ? " " : "\n" }
+    NR > 1 { printf "%s", count++ % (folder == "tests" ? 16 : 8) ? " " : "\n" }
     NR == 1 { count = 1 }
     { printf "%s", $0; last = folder }
     END { print "" }'

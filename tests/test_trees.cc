@@ -104,6 +104,7 @@ TEST_F(NoRetentionTest, TreesAreMadeNoFasterThanTheyGo) {
   for (int i = 0; i < 8; ++i) {
     does("PUT -r /in /t");
     does("DELETEFOLDER -r /t");
+    world_.run_for(300ms);
   }
   EXPECT_LE(cluster_.status()->removed_files(), 4 * kFiles);
   EXPECT_GT(cluster_.status()->removed_files(), 0u) << "they are counted";
