@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Whole trees into the store, against rsync onto the same disk (a Debian package; the product needs it for nothing else). One
-# JSON line a step: first (an empty store; rsync -a and a sync), same (nothing changed; rsync -a again), three (three files
-# changed, of a tree of 5,700 unless FILES says fewer). Ours ends when both halves have everything. Each step is
+# JSON line a step: first (an empty store; rsync -a and a sync), same (nothing changed; rsync -a again), second (once: another
+# copy beside the first), three (three files changed, of a tree of 5,700 unless FILES says fewer). Ours ends when both halves have everything. Each step is
 # done ROUNDS times (default 3), by turns with rsync; the median counts.
 # BIN: where the programs are.  FILES (default 67000), SIZE of a file (default 4096).  TREE: a folder to take instead of a made one.
 set -euo pipefail
@@ -41,9 +41,11 @@ tree=${TREE:-$folder/tree}
 [ -n "${TREE:-}" ] || make_tree "$tree" "$files"
 count=$(find "$tree" -type f | wc -l)
 for ((n = 0; n < rounds; n++)); do
-  milliseconds ours "$tree" "/t$n" >>"$folder/first"
+  [ "$n" = 0 ] || { understudy down && rm -rf "$cluster" && understudy up; } >&2
+  sync -f "$folder"
+  milliseconds ours "$tree" /t0 >>"$folder/first"
+  sync -f "$folder"
   milliseconds theirs_synced "$tree" "$folder/r$n" >>"$folder/first-rsync"
-  [ "$n" = 0 ] || rm -rf "$folder/r$n"
 done
 step first "$count" "$(median <"$folder/first")" "$(median <"$folder/first-rsync")"
 for ((n = 0; n < rounds; n++)); do
@@ -51,6 +53,7 @@ for ((n = 0; n < rounds; n++)); do
   milliseconds theirs "$tree" "$folder/r0" >>"$folder/same-rsync"
 done
 step same "$count" "$(median <"$folder/same")" "$(median <"$folder/same-rsync")"
+step second "$count" "$(milliseconds ours "$tree" /t1)" "$(median <"$folder/first-rsync")"
 
 small=$folder/small
 make_tree "$small" $((files < 5700 ? files : 5700))

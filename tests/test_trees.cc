@@ -101,10 +101,10 @@ TEST_F(NoRetentionTest, TreesAreMadeNoFasterThanTheyGo) {
   constexpr uint64_t kFiles = 2500;
   for (uint64_t i = 0; i < kFiles; ++i) file("/in/" + std::to_string(i), "content");
   world_.net().set_link("nm", "ss1", {.latency_min = 40ms, .latency_max = 40ms});
-  for (int i = 0; i < 8; ++i) {
+  for (int i = 0; i < 10; ++i) {
     does("PUT -r /in /t");
     does("DELETEFOLDER -r /t");
-    world_.run_for(300ms);
+    world_.run_for(250ms);
   }
   EXPECT_LE(cluster_.status()->removed_files(), 4 * kFiles);
   EXPECT_GT(cluster_.status()->removed_files(), 0u) << "they are counted";
