@@ -14,6 +14,9 @@ using namespace std::chrono_literals;
 
 // Announcements stand behind each other: none is held up for longer by a half that is slow.
 constexpr Duration kWithin = 50ms;
+// Whole trees keep both halves busy, and what is given up on is brought a second time.
+constexpr Duration kManyWithin = 300ms;
+constexpr int kMany = 100;
 constexpr Duration kAgainAfter = 1s;
 
 }  // namespace
@@ -34,7 +37,8 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   meant.set_epoch(epoch);
   meant.set_pair(pair->name);
   told.mutable_apply()->append(meant.SerializeAsString());
-  auto asking = peer->call(wire::APPLY, std::move(*told.mutable_apply()), {}, kWithin);
+  auto asking = peer->call(wire::APPLY, std::move(*told.mutable_apply()), {},
+                           told.items_size() < kMany ? kWithin : kManyWithin);
   auto answer = co_await asking;
   wire::ApplyReply applied;
   if (!answer || !applied.ParseFromString(answer->message) || applied.outcomes_size() != told.items_size()) {

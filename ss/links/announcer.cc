@@ -31,6 +31,7 @@ void Announcer::go_on_after(Lsn confirmed) {
 }
 
 Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
+  size_t items_max = kItemsMax;
   for (;;) {
     if (state_->fence.serving() == kNoEpoch) {
       progress_.notify_all();
@@ -40,7 +41,7 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
     }
     auto changed = state_->store->durable_changed();
     Lsn durable = state_->store->durable_lsn();
-    auto batch = state_->store->announceable(confirmed_, kItemsMax);
+    auto batch = state_->store->announceable(confirmed_, items_max);
     if (batch.items.empty()) {
       looked_through_ = durable;
       progress_.notify_all();
@@ -59,6 +60,8 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
     }
     batch.items.resize(announced);
     Bytes contents = state_->relayed ? take_contents(batch) : Bytes();
+    // Where contents end each batch early, the rest would be looked up again and again.
+    items_max = batch.items.size() < announced ? batch.items.size() * 5 / 4 + 1 : kItemsMax;
     request.set_to_lsn(batch.items.back().lsn());
     for (auto& item : batch.items) request.mutable_items()->Add(std::move(item));
     const Instant next = pace_.next(state_->env.clock.now(), batch.items.size(), contents.size());

@@ -62,7 +62,7 @@ Task<Result<VersionInfo>> Changes::undo(Change change) {
                      fmt::format("{}: nothing is left to undo, what came before version {} is kept no more",
                                  name_of(change.file), standing.to_string()));
     }
-    CO_ASSIGN_OR_RETURN(StoredVersionRef before, co_await contents_.load(parent->lsn, kInlineSizeMax));
+    CO_ASSIGN_OR_RETURN(StoredVersionRef before, co_await contents_.load(parent->lsn, parent->size_bytes));
     CO_RETURN_IF_ERROR(co_await check_room_for(change, before));
     CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));
     // Somebody else's change came first: that one is the last.

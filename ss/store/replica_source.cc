@@ -190,8 +190,8 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_back(Version from,
 // `onto`: in the place of its parent, which is gone.
 Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> onto,
                                         wire::FetchedFile* fetched, Fetching* fetching) {
-  auto loading = fetching->for_repair ? contents_.load_here(row.lsn, kInlineSizeMax)
-                                      : contents_.load(row.lsn, kInlineSizeMax);
+  auto loading = fetching->for_repair ? contents_.load_here(row.lsn, row.size_bytes)
+                                      : contents_.load(row.lsn, row.size_bytes);
   auto loaded = co_await loading;
   const bool for_copy = !fetching->for_repair && !fetching->headers_only && !fetching->alone;
   if (for_copy && !loaded && loaded.error().code == Code::kCorrupt)

@@ -198,7 +198,7 @@ Task<Result<wire::SetAsideDone>> ReplicaTarget::set_aside_file(wire::SetAsideIte
     // Without its content it can be no head: the other half's comes as a whole.
     if (!row || row->trimmed) keep = {};
     if (keep) {
-      auto loaded = co_await contents_.load(row->lsn, kInlineSizeMax);
+      auto loaded = co_await contents_.load(row->lsn, row->size_bytes);
       if (!loaded && !is_damage(loaded.error().code)) co_return std::unexpected(loaded.error());
       if (!loaded && core_.partner()) {
         // It is repaired by way of the name node. If that one has gone meanwhile, the next one asks again.

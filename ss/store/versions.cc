@@ -93,7 +93,7 @@ Error Versions::content_gone(const VersionRow& row) const {
 Task<Result<StoredVersionRef>> Versions::load_version(FileId file, Version version) {
   CO_ASSIGN_OR_RETURN(VersionRow row, durable_row(file, version));
   if (row.trimmed) co_return std::unexpected(content_gone(row));
-  co_return co_await contents_.load(row.lsn, kInlineSizeMax);
+  co_return co_await contents_.load(row.lsn, row.size_bytes);
 }
 
 Result<VersionRow> Versions::named_row(VersionRow row) {
@@ -107,7 +107,7 @@ Result<VersionRow> Versions::named_row(VersionRow row) {
 Task<Result<IndexDb::Target>> Versions::target_of(VersionRow row) {
   CO_ASSIGN_OR_RETURN(auto known, core_.index().target(row.lsn));
   if (known) co_return *std::move(known);
-  CO_ASSIGN_OR_RETURN(StoredVersionRef version, co_await contents_.load(row.lsn, kInlineSizeMax));
+  CO_ASSIGN_OR_RETURN(StoredVersionRef version, co_await contents_.load(row.lsn, row.size_bytes));
   co_return IndexDb::Target{from_wire(version->record().undo_target()), version->record().tag()};
 }
 
@@ -235,7 +235,7 @@ Task<Result<std::vector<TextStep>>> Versions::text_steps(FileId file, Version si
                   .size_bytes = row->size_bytes,
                   .user = row->user};
     if (step.kind == wire::CHANGE_EDIT) {
-      CO_ASSIGN_OR_RETURN(StoredVersionRef version, co_await contents_.load(row->lsn, kInlineSizeMax));
+      CO_ASSIGN_OR_RETURN(StoredVersionRef version, co_await contents_.load(row->lsn, row->size_bytes));
       step.edit_record = version->record().edit_record();
     }
     steps.push_back(std::move(step));
