@@ -15,7 +15,7 @@ for round in 1 2; do
   for clients in 1 8 32; do
     for operation in put stat; do
       for cluster in one three; do
-        echo "$operation, $clients clients, $cluster: $(measure "$cluster" --clients "$clients" --seconds 3 --files 100 "$operation" | grep -oE '"(ops_per_s|p50_us|p99_us)":[0-9.]+' | tr '\n' ' ')"
+        echo "$operation, $clients clients, $cluster: $(measure "$cluster" --clients "$clients" --seconds 2 --no-baseline --files 100 "$operation" | grep -oE '"(ops_per_s|p50_us|p99_us)":[0-9.]+' | tr '\n' ' ')"
       done
     done
   done
