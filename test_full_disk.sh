@@ -30,10 +30,13 @@ reads() { [ "$(understudy READ "$1")" = "the content of $1" ]; }
 reserve_of() { member "$1" reserve_bytes; }
 whole() { for server in ss1 ss1_backup; do member_is "$server" reserve_bytes "$(member "$server" reserve_wanted_bytes)" || return 1; done; }
 
-# Which half needed its reserve behind the restart is chance: what little there was to write may have fitted.
+# told KIND SERVER…: that is the last that was said of each one's disk since the start of all.
 told() {
-  [ "$(events disk-full ss1)" -ge 1 ] && [ "$(events disk-has-room nm1)" -ge 1 ] &&
-    [ $(($(events disk-has-room ss1) + $(events disk-has-room ss1_backup))) -ge 1 ]
+  local server
+  for server in "${@:2}"; do
+    understudy --json EVENTS | tail -n "+$((events_before + 1))" | grep -E "\"kind\":\"disk-[a-z-]*\",\"server\":\"$server\"" |
+      tail -n 1 | grep -q "\"$1\"" || return 1
+  done
 }
 
 check 'a cluster starts' understudy up
@@ -51,6 +54,7 @@ check 'another' understudy DELETE /f2
 check 'another' understudy DELETE /big
 check 'reaches both halves' understudy WAIT
 check 'full' fill
+events_before=$(understudy --json EVENTS | wc -l)
 kill -9 "$(pid_of nm1)" "$(pid_of ss1)" "$(pid_of ss1_backup)"
 check 'full when all are killed' fill
 check 'a folder is verified there' "$bin/understudy-ss" --check --data "$cluster/ss1"
@@ -61,12 +65,13 @@ check 'full' fill
 check 'a deletion' understudy DELETE /f3
 check 'content is refused' refused_for_space understudy PUT "$folder/big" /more
 check 'STATUS says why' grep -q 'DISK FULL' <<<"$(understudy STATUS)"
+check 'and so do EVENTS' until_true 20 told disk-full $servers
 make_room
 check 'with room content is taken' until_true 15 understudy PUT "$folder/big" /more
 check 'on both' understudy WAIT
 check 'the reserves are whole' until_true 15 whole
 check 'what was deleted is gone' [ "$(understudy VIEW -a | sort | tr '\n' ' ')" = '/f4 /f5 /f6 /f7 /f8 /more ' ]
-check 'EVENTS tell' until_true 10 told
+check 'EVENTS tell' until_true 20 told disk-has-room $servers
 check 'what is left is as it was' reads /f8
 
 stop_all

@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/base/log_once.h"
 #include "common/base/path.h"
+#include "common/env/wait_until.h"
 #include "common/sqlite/settle_log.h"
 #include "common/tls/tls_net.h"
 #include "common/wire/understudy.pb.h"
@@ -43,7 +44,6 @@ namespace {
 
 constexpr char kCatalogueFile[] = "catalogue.db";
 constexpr auto kHouseworkEvery = std::chrono::milliseconds(500);
-constexpr auto kLastAnswersEvery = std::chrono::milliseconds(2);
 constexpr uint64_t kLeavesFreeBytes = RaftNodeOptions().free_bytes_min;
 
 std::string hex_id(Random& random) {
@@ -111,7 +111,7 @@ NameNode::NameNode(Env& env, NameNodeOptions options)
       vouched_(env.executor),
       backing_up_(env.executor, 1),
       crowd_(env, options_.clients_max),
-      ages_(env, {options_.folder + "/" + kCatalogueFile, options_.folder + "/" + kCatalogueFile + "-wal"}),
+      ages_(env, options_.folder, kCatalogueFile),
       reserve_(env, {options_.folder, options_.reserve_bytes, kLeavesFreeBytes}),
       ended_(env.executor), started_(env.executor), roles_(env.executor), tasks_(env.executor) {}
 
@@ -160,6 +160,7 @@ Task<Status> NameNode::run() {
     if (authority_) roles_.spawn(keep_authority());
     roles_.spawn(let_go_of_hints());
     roles_.spawn(copies_->run());
+    roles_.spawn(ages_.keep());
     Status status = co_await ended;
     if (status && stopped_) co_await let_another_lead();
     if (listener_) listener_->close();
@@ -183,8 +184,8 @@ Task<void> NameNode::answer_the_last() {
   crowd_.take_no_more();
   cluster_->wait_no_more();
   while (crowd_.unanswered() > 0 && env_.clock.now() < end) {
-    auto pause = sleep_for(env_, kLastAnswersEvery);
-    co_await pause;
+    auto fewer = wait_until(env_, {&crowd_.released()}, end);
+    co_await fewer;
   }
   if (size_t left = crowd_.unanswered(); left > 0 && options_.stop_limit > Duration::zero()) {
     log_warning("stopping with requests without an answer: " + std::to_string(left) + "; who asked asks again");
@@ -249,7 +250,7 @@ Status NameNode::claim_folder() {
   constexpr std::string_view kLeftBehind[] = {"lock", "pid", "pid.new", "address", "address.new", "log", "audit", "stderr",
                                               "raft", "lost+found", "authority.pem", "authority.pem.new", "ca.pem", "ca.pem.new",
                                               "join-token", "join-token.new", "name-node-token", "name-node-token.new",
-                                              "member", "member.new", "catalogue.incoming", "copies"};
+                                              "member", "member.new", "catalogue.incoming", "copies", "clocks", "clocks.new"};
   // A rebuilding that did not come to its end.
   constexpr std::string_view kRebuilding[] = {"catalogue.new", "catalogue.new-wal", "catalogue.new-shm", "rebuild.db",
                                               "rebuild.db-wal", "rebuild.db-shm"};
@@ -347,6 +348,7 @@ Task<Status> NameNode::open() {
   }
   forget_incoming();
   if (!copy_noticed_) reserve_.open();
+  co_await ages_.open();
   CO_ASSIGN_OR_RETURN(me_, co_await read_member_file(env_, options_.folder));
   const bool fresh = !env_.disk.info(options_.folder + "/" + kCatalogueFile);
   if (fresh && !options_.join.empty()) CO_RETURN_IF_ERROR(co_await join(me_.id != MemberIdentity().id));

@@ -117,6 +117,7 @@ Task<Status> StorageServer::serve() {
   sync_writes_ = std::make_unique<SyncWrites>(env_, store_.get(), &state_->fence, second_copies_.get());
   state_->sync_writes = sync_writes_.get();
   announcer_ = std::make_unique<Announcer>(state_.get(), incarnation);
+  state_->announcer = announcer_.get();
   client_calls_ = std::make_unique<ClientCalls>(state_.get());
   replica_calls_ = std::make_unique<ReplicaCalls>(state_.get(), announcer_.get(), client_calls_.get(),
                                                   pull_calls_.get(), [this] { link_->heartbeat_soon(); });

@@ -23,6 +23,16 @@ TEST(AnnouncePaceTest, OnlyAStreamOfSmallOnesGathers) {
   EXPECT_LE(pace.next(now, 1, 100), now);
 }
 
+TEST(AnnouncePaceTest, OnlyWhatIsAnsweredQuicklyGrows) {
+  AnnouncePace pace;
+  pace.answered(100, 1ms);
+  EXPECT_EQ(pace.contents_max(), AnnouncePace::kContentsMin);
+  for (int i = 0; i < 5; ++i) pace.answered(pace.contents_max(), 20ms);
+  EXPECT_EQ(pace.contents_max(), AnnouncePace::kContentsMax);
+  for (int i = 0; i < 5; ++i) pace.answered(pace.contents_max(), 400ms);
+  EXPECT_EQ(pace.contents_max(), AnnouncePace::kContentsMin);
+}
+
 class ShortWays : public testing::Test {
  protected:
   static constexpr int kFolders = 60;
@@ -118,6 +128,18 @@ TEST_F(ShortWays, AStreamOfWritesSharesItsWayToTheOtherHalf) {
   EXPECT_LE(answers_[wire::APPLY], turns + 20);
   world_.run_for(50ms);
   EXPECT_EQ(cluster_.digest("ss1")->SerializeAsString(), cluster_.digest("ss1_backup")->SerializeAsString());
+}
+
+TEST_F(ShortWays, ATreeDoesNotOutrunItsWayToTheOtherHalf) {
+  start({"--compress", "off"});
+  world_.host("ss1_backup").disk.set_latency({10us, 20us}, {15ms, 16ms}, {10us, 20us});
+  const Bytes content = some_bytes(1, 50'000);
+  for (int n = 0; n < 1200; ++n) world_.host("alice").disk.put(fmt::format("/tree/f{}", n), content);
+  perform("PUT -r /tree /t");
+  perform("WAIT");
+  EXPECT_EQ(answers_[wire::FETCH], 0);
+  EXPECT_LT(answers_[wire::APPLY], 40);
+  EXPECT_EQ(cluster_.digest("ss1_backup")->files(), 1200u);
 }
 
 TEST_F(ShortWays, ADeletionTravelsOnce) {

@@ -23,7 +23,7 @@ class SpaceReserveTest : public testing::Test {
   void fill(uint64_t files) {
     open();
     for (uint64_t file = 1; file <= files; ++file) ASSERT_EQ(ss_.upload(file, some_bytes(file, 300 << 10)), "3.1");
-    world_.run_for(2s);
+    world_.run_for(2500ms);  // Between two looks at the disk, each of which is believed for a moment.
   }
   void open() {
     ss_.options.segment_size = 1 << 20;
@@ -80,6 +80,19 @@ TEST_F(SpaceReserveTest, OnADiskWithoutAByteDeletionsAndCompactionGoOn) {
   const std::string before = ss_.dump();
   ASSERT_TRUE(ss_.rebuild());
   EXPECT_EQ(ss_.dump(), before);
+}
+
+TEST_F(SpaceReserveTest, AFullDiskIsToldThoughNothingNeededTheReserve) {
+  Listener listener;
+  fill(1);
+  ss_->set_partner(&listener);
+  ss_.disk().leave_free(1 << 20);
+  world_.run_for(5s);
+  EXPECT_EQ(held(), kReserve);
+  EXPECT_EQ(listener.told, std::vector<std::string>({"disk-full"}));
+  ss_.disk().leave_free(100 << 20);
+  world_.run_for(5s);
+  EXPECT_EQ(listener.told, std::vector<std::string>({"disk-full", "disk-has-room"}));
 }
 
 // Whoever takes what was given back before it is used gets no more than a step at a time.

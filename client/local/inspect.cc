@@ -355,6 +355,7 @@ Task<Status> inspect_file(Env& env, std::string path, Output* out) {
     co_return Status{};
   }
   if (start.starts_with("understudy store, format")) out->note("what makes this folder a storage server's, and its store id");
+  if (start.starts_with("understudy clocks, format")) out->note("when the server ran last, and how its clock has jumped");
   if (start.starts_with("understudy scrub, format")) out->note("how far the scrubber came; nothing depends on it");
   // What is for people (pid, address, cluster.json, log) is words already.
   bool text = start.size() < kNoteSizeMax ? is_valid_utf8(start) : path.ends_with("log");

@@ -170,6 +170,12 @@ std::vector<Bytes> LogWriter::encode(std::deque<Pending>* records, size_t from) 
   for (size_t i = from; i < records->size(); ++i) {
     Pending& record = (*records)[i];
     if (record.starts_segment) piece = encode_segment_header({options_.store_id, durable_});
+    if (piece.empty()) {
+      size_t size = 0;
+      for (size_t k = i; k < records->size() && (*records)[k].body.size() <= kCopyMax; ++k)
+        size += record_size((*records)[k].header.payload_size());
+      piece.reserve(size);
+    }
     record.header.durable_lsn = durable_;
     append_record_header(piece, record.header, record.payload_checksum);
     piece += record.head;

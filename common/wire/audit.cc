@@ -26,6 +26,7 @@ using google::protobuf::Message;
 // Longer requests are between servers: what they hold is audited where it was asked for.
 constexpr size_t kParsedBytesMax = 64 * 1024;
 constexpr size_t kShownBytesMax = 2048;
+constexpr size_t kUsualLineBytes = 320;
 
 // Texts that say what is asked for. Any other is left out, whatever is added to the messages.
 constexpr std::array<std::string_view, 16> kShownTexts = {"path", "from", "to",     "pair",       "server",    "tag",
@@ -72,14 +73,19 @@ std::string word(std::string_view value) {
   return quoted + '"';
 }
 
+template <class Wanted>
+const Wanted* message_as(const Message& message) {
+  return typeid(message) == typeid(Wanted) ? static_cast<const Wanted*>(&message) : nullptr;
+}
+
 void show_message(std::string& text, const std::string& name, const Message& message) {
-  if (auto* version = dynamic_cast<const wire::VersionNumber*>(&message)) {
+  if (auto* version = message_as<wire::VersionNumber>(message)) {
     show(text, name, fmt::format("{}.{}", version->epoch(), version->counter()));
-  } else if (auto* request = dynamic_cast<const wire::RequestNumber*>(&message)) {
+  } else if (auto* request = message_as<wire::RequestNumber>(message)) {
     show(text, name, fmt::format("{:x}.{}", request->client(), request->sequence()));
-  } else if (auto* record = dynamic_cast<const wire::NameRecord*>(&message)) {
+  } else if (auto* record = message_as<wire::NameRecord>(message)) {
     show(text, "name", word(record->name()));
-  } else if (auto* in = dynamic_cast<const wire::InFolder*>(&message)) {
+  } else if (auto* in = message_as<wire::InFolder>(message)) {
     show(text, "folder_id", std::to_string(in->folder_id()));
     show(text, "name", word(in->name()));
   }
@@ -93,7 +99,8 @@ uint64_t file_told(const Bytes& message) {
 
 void show_fields(std::string& text, const Message& message) {
   const auto* reflection = message.GetReflection();
-  std::vector<const FieldDescriptor*> fields;
+  thread_local std::vector<const FieldDescriptor*> fields;  // For its memory.
+  text.reserve(kUsualLineBytes);
   reflection->ListFields(message, &fields);
   for (const FieldDescriptor* field : fields) {
     const std::string& name = field->name();
@@ -297,11 +304,13 @@ void Audit::line(const Peer& peer, std::string_view operation, std::string_view 
     else line += fmt::format(R"(,"result":"done","answer":{})", json_text(answer));
     line += fmt::format(R"(,"took_us":{}}})", took_us);
   } else {
-    line = fmt::format("{} {} {}={} {}", time, peer.address(), kind, who.empty() ? "-" : word(who), operation);
-    if (!asked.empty()) line += fmt::format(" {}", asked);
-    if (refusal) line += fmt::format(": {} {}", code_name(refusal->code), word(refusal->message));
-    else line += answer.empty() ? ": done" : fmt::format(": done {}", answer);
-    line += fmt::format(" in {} us", took_us);
+    line.reserve(kUsualLineBytes);
+    auto add = [&](const auto&... parts) { (line.append(parts), ...); };
+    add(time, " ", peer.address(), " ", kind, "=", who.empty() ? "-" : word(who), " ", operation);
+    if (!asked.empty()) add(" ", asked);
+    if (refusal) add(": ", code_name(refusal->code), " ", word(refusal->message));
+    else add(answer.empty() ? ": done" : ": done ", answer);
+    add(" in ", std::to_string(took_us), " us");
   }
   sink_->line(line);
   if (flush_waits_) return;

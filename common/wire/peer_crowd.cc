@@ -30,7 +30,7 @@ void PeerCrowd::release(uint64_t bytes) {
   CHECK(bytes <= bytes_);
   bool was_full = full();
   bytes_ -= bytes;
-  if (was_full && !full()) released_.notify_all();
+  if (takes_no_more_ || (was_full && !full())) released_.notify_all();
 }
 
 Task<void> PeerCrowd::room(Peer* peer) {

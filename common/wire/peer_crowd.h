@@ -37,6 +37,8 @@ class PeerCrowd {
   bool takes_no_more() const { return takes_no_more_; }
   // Requests that are not answered yet, and answers that are not sent.
   size_t unanswered() const;
+  // Behind take_no_more(): they may have become fewer.
+  Notifier& released() { return released_; }
 
   // For Peer.
   void joined(Peer* peer) { peers_.insert(peer); }

@@ -65,8 +65,8 @@ Task<void> TrashCalls::forget_folders(std::vector<FileId> folders) {
 }
 
 Task<bool> TrashCalls::empty_some() {
-  if (retention_.deleted.count() >= 0) {
-    const int64_t over_us = catalogue_->age_now_us() - retention_.deleted.count() * 1000;
+  if (auto oldest = catalogue_->oldest_removed_us(); oldest && retention_.deleted.count() >= 0) {
+    const int64_t over_us = catalogue_->age_now_us(*oldest) - retention_.deleted.count() * 1000;
     auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce);
     if (!over.empty()) co_await forget_folders(std::move(over));
   }

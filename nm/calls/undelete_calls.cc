@@ -238,10 +238,10 @@ Task<bool> NamespaceCalls::keep_deleted() {
     (void)co_await end_undelete(number(node.id), node.announced, {}, node.owner, env_.clock.now());
   }
   if (retention_.deleted.count() < 0) co_return false;
-  const int64_t before_us = catalogue_->age_now_us() - retention_.deleted.count() * 1000;
-  bool over = false;
-  if (auto oldest = catalogue_->oldest_deleted_us()) over = *oldest < before_us;
-  if (!over) co_return false;
+  const auto oldest = catalogue_->oldest_deleted_us();
+  if (!oldest) co_return false;
+  const int64_t before_us = catalogue_->age_now_us(*oldest) - retention_.deleted.count() * 1000;
+  if (*oldest >= before_us) co_return false;
   wire::Command command;
   command.mutable_forget_deleted()->set_before_us(before_us);
   command.mutable_forget_deleted()->set_limit(kAtOnce);

@@ -20,7 +20,8 @@ using std::chrono::milliseconds;
 constexpr size_t kUncommittedMax = 2000;
 constexpr Duration kCommitEvery = milliseconds(200);
 // A commit writes a page for each file that was made or changed, up to a thousand or so: while many are, it waits.
-constexpr size_t kUncommittedBusy = 50;
+constexpr size_t kBusyCommandBytes = 4 << 10;
+constexpr Duration kBusyCommitEvery = milliseconds(3000);
 constexpr Duration kRetryEvery = milliseconds(1000);
 constexpr Duration kQuickSync = milliseconds(50);
 constexpr uint64_t kWriteAheadMax = 256 << 20;
@@ -68,6 +69,8 @@ Bytes Catalogue::apply(uint64_t index, BytesView command) {
     outcome.set_message("the name node's catalogue failed");
     return serialized(outcome);
   }
+  if (uncommitted_.empty()) uncommitted_since_ = env_.clock.now();
+  applied_bytes_ += command.size();
   uncommitted_.emplace_back(index, Bytes(command));
   Bytes outcome = apply_to_transaction(index, command);
   // A checkpoint lets commits wait, within limits: then the write-ahead log can start over.
@@ -222,9 +225,10 @@ Status Catalogue::begin_if_needed() {
 
 void Catalogue::schedule_commit(Duration after) {
   if (commit_timer_ || broken_) return;
-  commit_timer_ = env_.clock.schedule(env_.clock.now() + after, [this, before = uncommitted_.size()] {
+  commit_timer_ = env_.clock.schedule(env_.clock.now() + after, [this, before = applied_bytes_] {
     commit_timer_.reset();
-    const bool busy = uncommitted_.size() >= before + kUncommittedBusy && !out_of_space_;
+    const bool busy = applied_bytes_ >= before + kBusyCommandBytes && !out_of_space_ &&
+                      env_.clock.now() < uncommitted_since_ + kBusyCommitEvery;
     if (checkpointing_ || busy) return schedule_commit(kCommitEvery);
     (void)commit();  // Its failures are kept in broken_ and out_of_space_.
   });

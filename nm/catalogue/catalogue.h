@@ -199,6 +199,7 @@ class Catalogue {
     Node node;
   };
   std::optional<RemovedNode> removed_at(std::string_view path);
+  std::optional<int64_t> oldest_removed_us() { return answered(store_->oldest_removed_us()); }
   // Those that can come back and were removed before that time; of `owner` unless empty.
   std::vector<FileId> removed_folders(int64_t before_us, std::string_view owner, uint32_t limit) {
     return answered(store_->removed_folders(before_us, owner, limit));
@@ -274,8 +275,11 @@ class Catalogue {
     log_time_.committed(time_us(), env_.clock.now());
     return log_time_.now_us(env_.clock.wall(), env_.clock.now());
   }
-  // For what is thrown away because of its age.
-  int64_t age_now_us() const { return ages_ == nullptr ? now_us() : std::min(now_us(), ages_->now_us()); }
+  // For what is thrown away because of its age, and is of the time `oldest_us` or later.
+  int64_t age_now_us(int64_t oldest_us) const {
+    if (ages_ == nullptr) return now_us();
+    return std::min<int64_t>(now_us(), env_.clock.wall().time_since_epoch().count() - ages_->jumped_since_us(oldest_us));
+  }
   void set_ages(AgeClock* ages) { ages_ = ages; }
   // What was applied last came from another name node, just now.
   void heard_time() { log_time_.heard(time_us(), env_.clock.now()); }
@@ -582,6 +586,8 @@ class Catalogue {
   bool checkpointing_ = false;
   // Applied, not committed yet: index and command.
   std::deque<std::pair<uint64_t, Bytes>> uncommitted_;
+  Instant uncommitted_since_{};
+  uint64_t applied_bytes_ = 0;  // Of commands: one may stand for hundreds of files.
   std::optional<TimerId> commit_timer_;
   uint64_t people_changes_;
   mutable LogTime log_time_;

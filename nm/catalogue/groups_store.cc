@@ -9,6 +9,9 @@ constexpr uint32_t kReadersKept = 20;
 }  // namespace
 
 void PeopleStore::load() {
+  last_user_.reset();
+  auto lists = db_->statement("SELECT 1 FROM access LIMIT 1");
+  has_lists_ = step(lists);
   auto any = db_->statement("SELECT 1 FROM access_limits LIMIT 1");
   has_limits_ = step(any);
   auto groups = db_->statement("SELECT 1 FROM user_groups LIMIT 1");

@@ -62,10 +62,11 @@ void PeopleStore::run(SqliteStatement& statement) {
 }
 
 std::optional<UserRow> PeopleStore::user_ever(std::string_view name) {
+  if (last_user_ && last_user_->name == name) return last_user_;
   auto find = db_->statement("SELECT name, administrator, generation, created_us, password, removed, taken_index FROM users WHERE name = ?1");
   find.bind_text(name);
   if (!step(find)) return std::nullopt;
-  return user_of(find);
+  return last_user_ = user_of(find);
 }
 
 std::optional<UserRow> PeopleStore::user(std::string_view name) {
@@ -83,6 +84,7 @@ std::vector<UserRow> PeopleStore::users(std::string_view after, uint32_t limit) 
 }
 
 void PeopleStore::put_user(const UserRow& user) {
+  last_user_.reset();
   auto put = db_->statement("INSERT OR REPLACE INTO users VALUES(?1,?2,?3,?4,?5,?6,?7)");
   put.bind_text(user.name).bind(uint64_t{user.administrator}).bind(user.generation);
   put.bind(static_cast<uint64_t>(user.created_us)).bind_blob(user.password).bind(uint64_t{user.removed}).bind(user.taken_index);
@@ -156,6 +158,7 @@ AccessRow PeopleStore::access_of(FileId object, std::string_view user) {
 }
 
 std::vector<AccessRow> PeopleStore::access_list(FileId object, std::string_view after, uint32_t limit) {
+  if (!has_lists_) return {};
   auto find = db_->statement("SELECT user, right, since_us FROM access WHERE object = ?1 AND user > ?2 ORDER BY user LIMIT ?3");
   find.bind(number(object)).bind_text(after).bind(uint64_t{limit});
   std::vector<AccessRow> found;
@@ -164,6 +167,7 @@ std::vector<AccessRow> PeopleStore::access_list(FileId object, std::string_view 
 }
 
 void PeopleStore::put_access(FileId object, const AccessRow& row) {
+  has_lists_ = true;
   auto put = db_->statement("INSERT OR REPLACE INTO access VALUES(?1,?2,?3,?4)");
   put.bind(number(object)).bind_text(row.user).bind(static_cast<uint64_t>(row.right)).bind(static_cast<uint64_t>(row.since_us));
   run(put);

@@ -150,6 +150,8 @@ class PeopleStore {
   SqliteDb* db_;
   Note note_;
   std::function<void()> settle_;
+  std::optional<UserRow> last_user_;  // That was looked up.
+  bool has_lists_ = false;
   bool has_limits_ = false;
   bool has_groups_ = false;
 };

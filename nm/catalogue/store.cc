@@ -249,6 +249,7 @@ void CatalogueStore::rollback() {
 }
 
 void CatalogueStore::forget_waiting() {
+  last_folder_.reset();
   nodes_.clear();
   names_.clear();
   deletions_.clear();
@@ -439,11 +440,14 @@ std::optional<Node> CatalogueStore::node(FileId id) {
   if (const WaitingNode* known = waiting(id)) {
     return known->node && known->node->state != NodeState::kDeleted ? known->node : std::nullopt;
   }
+  if (last_folder_ && last_folder_->id == id) return last_folder_;
   static const std::string sql = fmt::format("SELECT {} FROM nodes WHERE id = ?1 AND state != 3", kNodeColumns);
   auto find = db_->statement(sql);
   find.bind(number(id));
   if (!step(find)) return std::nullopt;
-  return placed(node_of(find));
+  Node found = placed(node_of(find));
+  if (found.kind == NodeKind::kFolder && !nodes_.empty()) last_folder_ = found;
+  return found;
 }
 
 std::optional<Node> CatalogueStore::child(FileId parent, std::string_view name) {
@@ -495,11 +499,19 @@ std::vector<Node> CatalogueStore::unsettled(NodeState state, int64_t created_bef
   static const std::string sql = fmt::format(
       "SELECT {} FROM nodes WHERE state = ?1 AND state != 1 AND created_us < ?2 ORDER BY created_us, id LIMIT ?3",
       kNodeColumns);
-  auto find = settled(sql);
-  find.bind(static_cast<uint64_t>(state)).bind(static_cast<uint64_t>(created_before_us)).bind(uint64_t{limit});
-  std::vector<Node> found;
-  while (step(find)) found.push_back(placed(node_of(find)));
-  return found;
+  // Housework asks all the time, and mostly finds nothing. For that no new file is written, to be written again when it is announced.
+  auto is_asked_for = [&](const auto& one) {
+    const std::optional<Node>& node = one.second.node;
+    return node && node->state == state && node->created_us < created_before_us;
+  };
+  if (std::ranges::any_of(nodes_, is_asked_for)) settle();
+  for (;; settle()) {
+    auto find = db_->statement(sql);
+    find.bind(static_cast<uint64_t>(state)).bind(static_cast<uint64_t>(created_before_us)).bind(uint64_t{limit});
+    std::vector<Node> found;
+    while (step(find)) found.push_back(placed(node_of(find)));
+    if (std::ranges::none_of(found, [&](const Node& node) { return nodes_.contains(node.id); })) return found;
+  }
 }
 
 std::vector<std::pair<FileId, uint64_t>> CatalogueStore::names() {
@@ -537,6 +549,7 @@ void CatalogueStore::change_node(const Node& old, std::optional<Node> now) {
 }
 
 void CatalogueStore::write_nodes() {
+  last_folder_.reset();
   if (nodes_.empty()) return;
   // All names that are free by now, first.
   for (const auto& [id, waiting] : nodes_) {
@@ -743,7 +756,8 @@ std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_
 }
 
 std::optional<int64_t> CatalogueStore::oldest_deleted_us() {
-  auto find = settled("SELECT deleted_us FROM deleted WHERE " BURIED "ORDER BY deleted_us LIMIT 1");
+  if (!deletions_.empty()) settle();
+  auto find = db_->statement("SELECT deleted_us FROM deleted WHERE " BURIED "ORDER BY deleted_us LIMIT 1");
   if (!step(find)) return std::nullopt;
   return static_cast<int64_t>(find.column_uint64(0));
 }

@@ -184,6 +184,7 @@ class CatalogueStore {
   // Newest first, behind (after_us, after_id) if that is not (0, 0); of `owner` unless empty.
   std::vector<DeletedFile> deleted(int64_t after_us, FileId after_id, std::string_view owner, uint32_t limit);
   std::optional<int64_t> oldest_deleted_us();
+  std::optional<int64_t> oldest_removed_us();  // Of the folders that can come back.
   std::vector<FileId> forget_deleted(int64_t before_us, uint32_t limit);
   // It is forgotten for good; false: it is none of them.
   bool erase_deleted(FileId id);
@@ -324,6 +325,7 @@ class CatalogueStore {
   JobTable jobs_;
   AnswerTable answers_;
   std::map<FileId, WaitingNode> nodes_;
+  std::optional<Node> last_folder_;  // That was read while those wait: until they are written the table does not change.
   // Of each node that waits; and names under which the table has nothing that counts: kNoFile.
   std::unordered_map<NameKey, FileId, NameHash, NameSame> names_;  // Never iterated.
   std::map<FileId, std::optional<DeletedFile>> deletions_;         // Nothing: forgotten.

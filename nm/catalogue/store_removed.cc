@@ -85,6 +85,12 @@ std::vector<FileId> CatalogueStore::removed_folders(int64_t before_us, std::stri
   return found;
 }
 
+std::optional<int64_t> CatalogueStore::oldest_removed_us() {
+  auto find = db_->statement("SELECT removed_us FROM trashed WHERE fate = 1 ORDER BY removed_us LIMIT 1");
+  if (!step(find)) return std::nullopt;
+  return static_cast<int64_t>(find.column_uint64(0));
+}
+
 TreeSize CatalogueStore::going_size(std::string_view owner) {
   auto sum = db_->statement(
       "SELECT total(files), total(folders) + count(*), total(bytes) FROM trashed WHERE fate = 2 AND (?1 = '' "

@@ -17,28 +17,29 @@ constexpr Duration kWithin = 50ms;
 // Whole trees keep both halves busy, and what is given up on is brought a second time.
 constexpr Duration kManyWithin = 300ms;
 constexpr int kMany = 100;
+constexpr size_t kManyBytes = 512 << 10;
 constexpr Duration kAgainAfter = 1s;
 
 }  // namespace
 
-Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t epoch, Bytes contents) {
+Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t epoch,
+                                                  wire::AnnouncedContents told) {
   const auto [server, pair, other, acting] = catalogue_->half(source);
   const bool acts = pair != nullptr && acting == server && number(pair->epoch) == epoch;
-  if (contents.empty() || !acts || other == nullptr || !other->in_sync) co_return Brought{};
+  if (told.items().empty() || !acts || other == nullptr || !other->in_sync) co_return Brought{};
   if (!proposer_->all_know(kCommandLevel)) co_return Brought{};
   const std::string target = other->name;
   const std::shared_ptr<Peer> peer = links_->peer(target);
   if (!peer || env_.clock.now() < not_before_[target]) co_return Brought{};
-  wire::AnnouncedContents told;
-  if (!told.ParseFromString(contents)) co_return Brought{};
-  contents.clear();
   // Of a message whose parts stand one behind the other the last one counts: what it is for is said here.
   wire::ApplyRequest meant;
   meant.set_epoch(epoch);
   meant.set_pair(pair->name);
-  told.mutable_apply()->append(meant.SerializeAsString());
-  auto asking = peer->call(wire::APPLY, std::move(*told.mutable_apply()), {},
-                           told.items_size() < kMany ? kWithin : kManyWithin);
+  Bytes apply;
+  apply.reserve(told.apply().size() + meant.ByteSizeLong());
+  apply.append(told.apply()).append(meant.SerializeAsString());
+  const bool many = told.items_size() >= kMany || told.apply().size() >= kManyBytes;
+  auto asking = peer->call(wire::APPLY, std::move(apply), {}, many ? kManyWithin : kWithin);
   auto answer = co_await asking;
   wire::ApplyReply applied;
   if (!answer || !applied.ParseFromString(answer->message) || applied.outcomes_size() != told.items_size()) {
@@ -55,7 +56,8 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
 }
 
 Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest request, Bytes contents) {
-  auto bringing = bring(request.server(), request.epoch(), std::move(contents));
+  if (!contents.empty() && !request.mutable_contents()->ParseFromString(contents)) request.clear_contents();
+  auto bringing = bring(request.server(), request.epoch(), std::move(*request.mutable_contents()));
   const Brought brought = co_await bringing;
   const Server* server = catalogue_->server(request.server());
   if (server == nullptr) co_return fail(Code::kNotFound, request.server() + " is not registered");

@@ -35,7 +35,7 @@ class Announcements {
     std::vector<uint32_t> items;  // Those that the other half has by now.
     uint64_t log_end = 0;         // How far its log was durable then.
   };
-  Task<Brought> bring(std::string source, uint64_t epoch, Bytes contents);
+  Task<Brought> bring(std::string source, uint64_t epoch, wire::AnnouncedContents told);
 
   Env& env_;
   Catalogue* catalogue_;

@@ -409,6 +409,7 @@ void CatalogueRebuild::people_are_known_from_now() {
   auto update = store_->db().statement("UPDATE users SET taken_index = ?1");
   update.bind(summary_.index);
   (void)update.run();  // Damage shows at the next statement.
+  store_->people().load();
 }
 
 // Lists that an earlier program wrote say all there is to say of their object; the others add to those above.

@@ -5,6 +5,7 @@
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
 #include "ss/calls/client_calls.h"
+#include "ss/links/announcer.h"
 
 namespace understudy {
 namespace {
@@ -21,6 +22,7 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
     co_return fail(Code::kInvalid, fmt::format("contents of {} bytes in a body of {}", bytes, body.size()));
   if (request.files_size() > kPutAtOnceMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} files are put at once", kPutAtOnceMax));
+  co_await state_->announcer->keeps_up();
   std::vector<std::optional<Result<VersionInfo>>> done(static_cast<size_t>(request.files_size()));
   std::vector<Epoch> epochs;
   TaskGroup putting(state_->env.executor);

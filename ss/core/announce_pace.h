@@ -20,9 +20,21 @@ class AnnouncePace {
     return worth_its_syncs ? left : used_until_ - (kAtOnce - 1) * kGather;
   }
 
+  // Of contents in one announcement. A backlog goes in fewer and larger ones, while those are answered
+  // quickly.
+  static constexpr size_t kContentsMin = 1 << 20, kContentsMax = 4 << 20;
+  size_t contents_max() const { return contents_max_; }
+  void answered(size_t bytes, Duration took) {
+    if (took > 2 * kQuickly) contents_max_ = std::max(contents_max_ / 2, kContentsMin);
+    if (took < kQuickly && bytes > contents_max_ / 2)
+      contents_max_ = std::min(contents_max_ * 2, kContentsMax);
+  }
+
  private:
+  static constexpr Duration kQuickly = std::chrono::milliseconds(100);
   static constexpr int kAtOnce = 16;  // So many in a row make no stream yet.
 
+  size_t contents_max_ = kContentsMin;
   Instant used_until_{};  // Each takes kGather of the time ahead.
 };
 

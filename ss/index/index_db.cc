@@ -114,6 +114,7 @@ Status IndexDb::save_summary() {
 }
 
 Status IndexDb::restore_summary() {
+  highest_ = {};
   auto get = db_->statement("SELECT value FROM meta WHERE key = 'summary'");
   ASSIGN_OR_RETURN(bool found, get.step());
   BytesView value = found ? get.column_bytes(0) : BytesView();
@@ -320,6 +321,7 @@ void IndexDb::count(const ObjectRow& object, int sign) {
 }
 
 Status IndexDb::put_object(const ObjectRow& object, bool is_new) {
+  if (auto& highest = highest_[partition_of(object.id)]) highest = std::max(*highest, object.id);
   auto put = is_new ? db_->statement("INSERT INTO objects VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)")
                     : db_->statement(
                           "UPDATE objects SET kind = ?2, meta_version = ?3, name_lsn = ?4, created_us = ?5, "
@@ -394,8 +396,23 @@ Status IndexDb::checkpoint_here() {
   return {};
 }
 
+// Ids rise within a partition, so a new file is known to be new without a look at the tables.
+Result<bool> IndexDb::may_have(FileId id) {
+  std::optional<FileId>& highest = highest_[partition_of(id)];
+  if (!highest) {
+    auto find = db_->statement(
+        "SELECT max(id) FROM (SELECT max(id) AS id FROM objects WHERE id BETWEEN ?1 AND ?2 "
+        "UNION ALL SELECT max(file_id) FROM changes WHERE file_id BETWEEN ?1 AND ?2)");
+    ASSIGN_OR_RETURN(bool found, find.bind(number(id) & ~kObjectCountMask).bind(number(id) | kObjectCountMask).step());
+    highest = found ? FileId{find.column_uint64(0)} : kNoFile;
+  }
+  return id <= *highest;
+}
+
 Result<std::optional<ObjectRow>> IndexDb::object(FileId id) {
   if (last_ && last_->id == id) return last_;
+  ASSIGN_OR_RETURN(const bool may, may_have(id));
+  if (!may) return std::nullopt;
   ++lookups_;
   auto find = db_->statement(OBJECT_SELECT "WHERE o.id = ?1");
   ASSIGN_OR_RETURN(bool found, find.bind(number(id)).step());
@@ -417,6 +434,8 @@ Result<std::optional<VersionRow>> IndexDb::head(FileId file) {
 
 Result<std::optional<VersionRow>> IndexDb::version(FileId file, Version version) {
   if (last_ && last_->id == file && last_->head && last_->head->version == version) return last_->head;
+  ASSIGN_OR_RETURN(const bool may, may_have(file));
+  if (!may) return std::nullopt;
   ++lookups_;
   auto find = db_->statement("SELECT " CHANGE_COLUMNS
                              " FROM changes c WHERE c.file_id = ?1 AND c.epoch = ?2 AND "
@@ -429,6 +448,8 @@ Result<std::optional<VersionRow>> IndexDb::version(FileId file, Version version)
 
 Result<std::optional<VersionRow>> IndexDb::request(FileId file, RequestId request) {
   if (!request) return std::nullopt;
+  ASSIGN_OR_RETURN(const bool may, may_have(file));
+  if (!may) return std::nullopt;
   auto find = db_->statement("SELECT " CHANGE_COLUMNS
                              " FROM changes c WHERE c.client = ?1 AND c.sequence = ?2 AND "
                              "c.client <> 0 AND c.file_id = ?3 AND " IN_LINE);

@@ -213,6 +213,7 @@ class IndexDb {
   Status add_dead(Lsn lsn, uint64_t bytes);
   Status note_staged(FileId file);
   Result<bool> has_chunk(FileId file);
+  Result<bool> may_have(FileId id);
   std::optional<ObjectRow> looked_up(ObjectRow object);
   Status restore_staged();
   Status note_arriving(FileId file, uint64_t move);
@@ -253,6 +254,7 @@ class IndexDb {
   uint32_t checkpoints_under_way_ = 0;
   uint64_t lookups_ = 0;
   std::optional<ObjectRow> last_;  // That was looked up, until anything changes.
+  std::array<std::optional<FileId>, kPartitions> highest_;  // No object of the partition has a higher id. Read when needed.
   bool changing_ = false;
   bool has_checkpoints_ = false;   // Most stores have none.
 };

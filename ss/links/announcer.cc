@@ -17,8 +17,8 @@ namespace {
 constexpr Duration kHeldWait = std::chrono::milliseconds(50);
 constexpr Duration kHeldSoon = std::chrono::milliseconds(2);
 constexpr Duration kSpaceRetry = std::chrono::milliseconds(250);
-// Of contents in one announcement.
-constexpr size_t kContentsMax = 1 << 20;
+constexpr uint64_t kBacklogBytesMax = 8 << 20;
+constexpr Duration kBacklogWait = std::chrono::milliseconds(500);
 
 }  // namespace
 
@@ -59,13 +59,19 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
       continue;
     }
     batch.items.resize(announced);
-    Bytes contents = state_->relayed ? take_contents(batch) : Bytes();
+    auto contents = state_->relayed ? take_contents(batch) : wire::AnnouncedContents();
+    const size_t bytes = contents.ByteSizeLong();
+    Bytes body;
+    if (bytes <= kFrameLimits.body_size_max) body = contents.SerializeAsString();
+    else *request.mutable_contents() = std::move(contents);
     // Where contents end each batch early, the rest would be looked up again and again.
-    items_max = batch.items.size() < announced ? batch.items.size() * 5 / 4 + 1 : kItemsMax;
+    items_max = batch.items.size() < announced ? std::min(kItemsMax, batch.items.size() * 5 / 4 + 1) : kItemsMax;
     request.set_to_lsn(batch.items.back().lsn());
     for (auto& item : batch.items) request.mutable_items()->Add(std::move(item));
-    const Instant next = pace_.next(state_->env.clock.now(), batch.items.size(), contents.size());
-    auto reply = co_await call<wire::AnnounceReply>(peer, wire::ANNOUNCE, request, call_timeout, std::move(contents));
+    const Instant left = state_->env.clock.now();
+    const Instant next = pace_.next(left, batch.items.size(), bytes);
+    auto reply = co_await call<wire::AnnounceReply>(peer, wire::ANNOUNCE, request, call_timeout, std::move(body));
+    pace_.answered(bytes, state_->env.clock.now() - left);
     if (!reply && reply.error().code == Code::kNoSpace) {
       // Known by every other means; this can wait until there is room.
       if (!std::exchange(waits_for_space_, true)) log_warning("announcing waits: " + reply.error().message);
@@ -83,6 +89,7 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
       co_return;
     }
     confirmed_ = confirmed;
+    confirmed_at_ = state_->env.clock.now();
     for (const auto& item : request.items()) {
       if (item.held()) state_->sync_writes->announced(FileId{item.file_id()}, from_wire(item.version()));
     }
@@ -114,7 +121,7 @@ size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
 
 // What is small and still in memory goes along: the name node brings it to the other half at once, and need not queue and
 // fetch it. The batch ends where no more fits.
-Bytes Announcer::take_contents(AnnounceBatch& batch) const {
+wire::AnnouncedContents Announcer::take_contents(AnnounceBatch& batch) const {
   wire::AnnouncedContents contents;
   wire::ApplyRequest apply;
   size_t bytes = 0;
@@ -122,9 +129,9 @@ Bytes Announcer::take_contents(AnnounceBatch& batch) const {
     auto version = batch.items[i].held() ? std::nullopt : state_->store->recent(batch.places[i]);
     if (!version || is_big(*version)) continue;
     const size_t size = version->ByteSizeLong();
-    if (size > kContentsMax) continue;
+    if (size > AnnouncePace::kContentsMin) continue;
     bytes += size;
-    if (bytes > kContentsMax) {
+    if (bytes > pace_.contents_max()) {
       batch.items.resize(i);
       break;
     }
@@ -133,7 +140,18 @@ Bytes Announcer::take_contents(AnnounceBatch& batch) const {
   }
   if (contents.items().empty()) return {};
   contents.set_apply(apply.SerializeAsString());
-  return contents.SerializeAsString();
+  return contents;
+}
+
+Task<void> Announcer::keeps_up() {
+  const Instant began = state_->env.clock.now();
+  while (state_->relayed && state_->fence.serving() != kNoEpoch &&
+         number(state_->store->durable_lsn()) > number(std::max(looked_through_, confirmed_)) + kBacklogBytesMax) {
+    const Instant end = std::min(began, confirmed_at_) + kBacklogWait;
+    if (state_->env.clock.now() >= end) break;
+    auto progress = wait_until(state_->env, {&progress_}, end);
+    co_await progress;
+  }
 }
 
 Task<Status> Announcer::flush() {

@@ -34,9 +34,13 @@ class Announcer {
   // is not serving, so there is nobody to announce for.
   Task<Status> flush();
 
+  // For who brings many files at once: until few enough wait to be announced that their contents are still in memory
+  // then. Not for long, and not while the name node is silent.
+  Task<void> keeps_up();
+
  private:
   size_t mark_held(std::vector<wire::AnnounceItem>& items);
-  Bytes take_contents(AnnounceBatch& batch) const;
+  wire::AnnouncedContents take_contents(AnnounceBatch& batch) const;
 
   ServerState* state_;
   Incarnation incarnation_;
@@ -46,6 +50,7 @@ class Announcer {
   Lsn waits_upto_ = kNoLsn;  // The confirmation of versions up to here is waited for,
   Instant waits_until_{};    // and how long.
   AnnouncePace pace_;
+  Instant confirmed_at_{};
   Lsn awaited_ = kNoLsn;  // Somebody waits for all up to here: nothing gathers before that has gone.
   Notifier hurried_;
   Notifier progress_;

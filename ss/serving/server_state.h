@@ -23,6 +23,7 @@
 
 namespace understudy {
 
+class Announcer;
 class Enrollment;
 class KnownNames;
 class SyncWrites;
@@ -130,7 +131,8 @@ struct ServerState {
   std::string partner;  // and its other half; empty: none yet.
   bool relayed = false;  // That one is in sync, and gets what it lacks through the name node.
 
-  SyncWrites* sync_writes = nullptr;  // These two are set before anything is served.
+  SyncWrites* sync_writes = nullptr;  // These three are set before anything is served.
+  Announcer* announcer = nullptr;
   KnownNames* known_names = nullptr;
 
   ChangeTable changes;  // Last: its tasks use all of the above.

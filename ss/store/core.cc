@@ -33,6 +33,7 @@ StoreCore::StoreCore(Env& env, FileStoreOptions options)
     : env_(env),
       options_(std::move(options)),
       reserve_(env, {options_.folder, options_.reserve_bytes, kContentReserveBytes}),
+      ages_(env, options_.folder, "index.db"),
       cache_(kCacheBytes),
       durable_changed_(env.executor),
       index_fed_(env.executor),
@@ -44,6 +45,7 @@ Task<Status> StoreCore::open() {
   store_id_ = std::move(claimed.label.store_id);
   compresses_ = options_.compress.value_or(claimed.label.may_compress);
   reserve_.open();
+  co_await ages_.open();
   CO_RETURN_IF_ERROR(open_index());
   co_return co_await open_log();
 }

@@ -15,6 +15,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "common/env/age_clock.h"
 #include "common/env/space_reserve.h"
 #include "common/env/sync.h"
 #include "common/segment_log/segment_log.h"
@@ -82,6 +83,7 @@ class StoreCore {
   ChunkPins& pins() { return pins_; }
   VersionCache& cache() { return cache_; }
   SpaceReserve& reserve() { return reserve_; }
+  AgeClock& ages() { return ages_; }
   uint64_t segment_size() const { return segment_size_; }
   OpeningDamage& damage_at_start() { return damage_at_start_; }
   const OpeningDamage& damage_at_start() const { return damage_at_start_; }
@@ -172,6 +174,7 @@ class StoreCore {
   FileStoreOptions options_;
   std::unique_ptr<FileLock> lock_;
   SpaceReserve reserve_;
+  AgeClock ages_;
   StoreId store_id_;
   bool compresses_ = false;
   uint64_t segment_size_ = 0;

@@ -47,13 +47,15 @@ Task<Status> StoreEngine::start() {
   tasks_.spawn(core_.watch_log());
   tasks_.spawn(trimmer_.keep());
   tasks_.spawn(compactor_.keep());
-  tasks_.spawn(core_.reserve().keep([this](bool drawn) { reserve_changed(drawn); }));
+  tasks_.spawn(core_.ages().keep());
+  tasks_.spawn(core_.reserve().keep([this](bool) { tell_room(); }));
+  tasks_.spawn(watch_room());
   co_return Status{};
 }
 
 void StoreEngine::set_partner(Partner* partner) {
   core_.set_partner(partner);
-  if (partner && core_.reserve().drawn()) reserve_changed(true);  // At the start nobody was there to be told.
+  if (partner && std::exchange(told_full_, false)) tell_room();  // At the start nobody was there to be told.
 }
 
 Task<Result<wire::ApplyReply>> StoreEngine::apply_moved(wire::ApplyRequest request) {
@@ -68,10 +70,22 @@ Task<Result<wire::ApplyReply>> StoreEngine::apply_moved(wire::ApplyRequest reque
   co_return co_await moved_.arrive(move, target_.apply(std::move(request)));
 }
 
-void StoreEngine::reserve_changed(bool drawn) {
+// Somebody else may fill the disk, while nothing is written here.
+Task<void> StoreEngine::watch_room() {
+  for (;;) {
+    auto rest = sleep_for(core_.env(), std::chrono::seconds(1));
+    co_await rest;
+    tell_room();
+  }
+}
+
+// A disk is full while content is refused, whether or not the reserve was needed.
+void StoreEngine::tell_room() {
+  const Status room = core_.has_room();
+  if (core_.failure() || std::exchange(told_full_, !room) == !room) return;
   wire::Event event;
-  event.set_kind(drawn ? "disk-full" : "disk-has-room");
-  event.set_text(core_.reserve().words());
+  event.set_kind(room ? "disk-has-room" : "disk-full");
+  event.set_text(room || core_.reserve().drawn() ? core_.reserve().words() : room.error().message);
   core_.report(std::move(event));
 }
 

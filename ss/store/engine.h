@@ -160,7 +160,8 @@ class StoreEngine final : public FileStore {
 
  private:
   Task<Result<wire::ApplyReply>> apply_moved(wire::ApplyRequest request);
-  void reserve_changed(bool drawn);
+  Task<void> watch_room();
+  void tell_room();
 
   StoreCore core_;
   Contents contents_;
@@ -181,6 +182,7 @@ class StoreEngine final : public FileStore {
   std::string server_name_;
   wire::SpaceReport space_report_;
   Instant space_report_until_{};
+  bool told_full_ = false;
   TaskGroup tasks_;
 };
 

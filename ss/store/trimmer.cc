@@ -88,6 +88,11 @@ bool Trimmer::turn_is_over() {
   return true;
 }
 
+// The time of a version, had the clock of now given it.
+int64_t Trimmer::by_wall_clock(int64_t time_us) {
+  return time_us == kPurgedUs ? time_us : time_us + core_.ages().jumped_since_us(time_us);
+}
+
 // Removed folders and links, once nobody who knew them could bring them back to a name node that is rebuilt.
 Task<Status> Trimmer::forget_names() {
   for (size_t forgotten = kNamesAtOnce; forgotten == kNamesAtOnce;) {
@@ -142,14 +147,14 @@ Task<Result<bool>> Trimmer::trim_due() {
 // The oldest deletions first.
 Result<bool> Trimmer::add_expired(std::vector<FileId>* files) {
   if (retention_->deleted.count() < 0) return false;
-  const int64_t now_us = ages_.now_us();
+  const int64_t now_us = core_.wall_us();
   const int64_t kept_us = std::chrono::duration_cast<std::chrono::microseconds>(retention_->deleted).count();
   ASSIGN_OR_RETURN(auto deletions, core_.index().deletions(deleted_upto_, files_at_once_));
   for (const auto& deletion : deletions) {
     if (files->size() >= files_at_once_) return true;
     // One that the name node has not heard of may yet turn out to be none.
     if (deletion.originated && deletion.end > core_.announced()) return false;
-    const int64_t age_us = now_us - deletion.time_us;
+    const int64_t age_us = now_us - by_wall_clock(deletion.time_us);
     if (age_us >= 0 && age_us < kept_us) return false;
     deleted_upto_ = deletion.lsn;
     // By a clock that was ahead: its time is waited for by step_through_all(), and holds up nobody.
@@ -229,7 +234,7 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
     line.push_back({.version = row.version,
                     // What the other half once made it has, as soon as it is told to be in sync.
                     .end = row.originated ? row.end : kFromTheOther,
-                    .time_us = row.time_us,
+                    .time_us = by_wall_clock(row.time_us),
                     .bytes = row.new_bytes,
                     .first = !row.parent,
                     .checkpoint = row.checkpoint(),
@@ -245,7 +250,7 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
 Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
   rows_looked_at_ = 1;
   RetentionFacts facts{.retention = *retention_,
-                       .now_us = ages_.now_us(),
+                       .now_us = core_.wall_us(),
                        .deleted = false,
                        .replicated = core_.replicated()};
   RetentionPassed passed;

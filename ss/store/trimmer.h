@@ -9,7 +9,6 @@
 #include <set>
 #include <vector>
 
-#include "common/env/age_clock.h"
 #include "ss/core/retention.h"
 #include "ss/store/chunk_freer.h"
 #include "ss/store/read_pins.h"
@@ -26,11 +25,7 @@ struct Held {
 class Trimmer {
  public:
   Trimmer(StoreCore& core, Contents& contents, const ReadPins& read_pins)
-      : core_(core),
-        env_(core.env()),
-        ages_(core.env(), {core.options().folder + "/index.db", core.options().folder + "/index.db-wal"}),
-        read_pins_(read_pins),
-        chunk_freer_(core, contents) {}
+      : core_(core), env_(core.env()), read_pins_(read_pins), chunk_freer_(core, contents) {}
 
   // As FileStore has them.
   void set_retention(Retention retention);
@@ -50,6 +45,7 @@ class Trimmer {
   Task<Status> step_through_all();
   Task<Status> forget_names();
   bool turn_is_over();
+  int64_t by_wall_clock(int64_t time_us);
   static Status without_damage(Status looked);
 
   Result<std::vector<PastVersion>> past_of(const std::vector<VersionRow>& rows, std::set<Version>* named);
@@ -61,7 +57,6 @@ class Trimmer {
 
   StoreCore& core_;
   Env& env_;
-  AgeClock ages_;
   const ReadPins& read_pins_;
   ChunkFreer chunk_freer_;
   std::optional<Retention> retention_;     // Nothing: not told yet.
