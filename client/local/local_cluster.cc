@@ -19,6 +19,7 @@
 #include <sstream>
 #include <thread>
 
+#include "client/local/free_address.h"
 #include "client/shell/grammar.h"
 #include "client/shell/options.h"
 #include "common/base/amounts.h"
@@ -416,9 +417,9 @@ Result<StartedCluster> start_cluster(const UpOptions& options) {
       if (!wanted.contains("--listen")) arguments.insert(arguments.end(), {"--listen", address});
       return start_server(name_node.string(), "nm1", std::move(arguments));
     };
-    // Clients, and storage servers that still run, know it by its old address.
-    auto address = start_at(known ? known->front() : "127.0.0.1:0");
-    if (!address && known && !some_run && address.error().message.contains("cannot listen")) address = start_at("127.0.0.1:0");
+    // Clients, and storage servers that still run, know it by its old address. One that is ending may still hold it.
+    if (known && fs::exists(name_node)) RETURN_IF_ERROR(wait_for_folder(name_node));
+    auto address = start_at(known && (some_run || can_listen_on(known->front())) ? known->front() : "127.0.0.1:0");
     if (!address) return std::unexpected(std::move(address).error());
     if (wanted != kept) RETURN_IF_ERROR(keep_options(data, wanted));
     cluster.name_nodes = {*address};
