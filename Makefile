@@ -15,7 +15,10 @@ OUT := $(BUILD)/$(MODE)
 BIN := $(if $(filter release,$(MODE)),bin,$(OUT)/bin)
 
 ifeq ($(MODE),release)
-  MODE_FLAGS := -O2 -g1
+  # Programs know the names of their functions. LINES_TOO=1 adds line numbers, for a tenth more time.
+  MODE_FLAGS := -O2 $(if $(LINES_TOO),-g1)
+  # Most code runs once for a request, and gains nothing by being inlined; a sixth of its compilation does.
+  INLINING := -mllvm -inline-threshold=50 -mllvm -inlinehint-threshold=100
 else ifeq ($(MODE),quick)
   MODE_FLAGS := -O0
 else ifeq ($(MODE),asan)
@@ -113,8 +116,8 @@ sim: deps  ## the campaign: random clusters under faults, SEEDS=100 (default 25)
 
 .PHONY: sweep
 sweep: deps  ## one fault at every place of a whole cluster's disks: power cuts, failed calls, full disks (SWEEP_STEP=1)
-	+@$(AGAIN) $(OUT)/tests/test_sim_sweeps
-	@SWEEP_STEP=$${SWEEP_STEP:-1} TEST_SECONDS=$${TEST_SECONDS:-7200} OUT=$(OUT) scripts/run_tests.sh $(OUT)/tests/test_sim_sweeps
+	+@$(AGAIN) $(OUT)/tests/test_sim_sweeps $(OUT)/tests/test_store_space
+	@SWEEP_STEP=$${SWEEP_STEP:-1} TEST_SECONDS=$${TEST_SECONDS:-7200} OUT=$(OUT) scripts/run_tests.sh $(OUT)/tests/test_sim_sweeps $(OUT)/tests/test_store_space
 
 .PHONY: bench
 bench: deps  ## a short run of every measurement, one JSON line each (bench/README.md)
@@ -149,7 +152,7 @@ tsan:  ## every test under the thread sanitizer
 lint: deps  ## what is checked without running: layers, coroutine rules, file lengths, the style of new files, the scripts' syntax
 	@for script in $(wildcard scripts/*.sh bench/*.sh tests/*.sh tests/fuzz/*.sh) $(DRILLS) .ci/run; do bash -n "$$script" || exit 1; done
 	+@$(AGAIN) $(OUT)/tests/test_layers
-	@OUT=$(OUT) scripts/run_tests.sh $(OUT)/tests/test_layers tests/test_style.sh
+	@TIDY=all OUT=$(OUT) scripts/run_tests.sh $(OUT)/tests/test_layers tests/test_style.sh
 
 .PHONY: install
 install: build  ## the programs into $(DESTDIR)$(PREFIX)/bin
@@ -177,7 +180,7 @@ fuzzers: $(FUZZERS) ; @:
 # g++ 12 miscompiles coroutine expressions (docs/hacking.md), so only clang may be the compiler.
 $(OUT)/flags: FORCE
 	@mkdir -p $(@D)
-	@{ $(CXX) --version | head -n 1; echo '$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW)'; } > $@.new
+	@{ $(CXX) --version | head -n 1; echo '$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW)'; echo '$(INLINING)'; } > $@.new
 	@head -n 1 $@.new | grep -q clang || { echo "error: $(CXX) is not clang; g++ miscompiles coroutines (docs/hacking.md)" >&2; exit 1; }
 	@if cmp -s $@.new $@; then rm $@.new; else mv $@.new $@; fi
 $(OUT)/sources: FORCE
@@ -196,7 +199,8 @@ PCH := $(OUT)/precompiled.pch
 SHARED_nm := nm/catalogue/catalogue.h nm/servers/server_calls.h nm/failover/failover_driver.h
 SHARED_ss := ss/store/core.h ss/store/contents.h ss/serving/server_state.h
 SHARED_client := client/session/session.h client/commands/commands.h
-SHARED_tests := gmock/gmock.h filesystem fstream tests/sim/cluster.h nm/catalogue/catalogue.h ss/store/core.h
+SHARED_tests := gmock/gmock.h filesystem fstream random common/uv/uv_runtime.h tests/sim/cluster.h nm/catalogue/catalogue.h \
+  ss/store/core.h ss/storage_server.h
 OWN_PCH = $(PCH)
 INCLUDE_PCH = $(if $(PCH),-include-pch $(OWN_PCH))
 export CCACHE_SLOPPINESS := pch_defines,time_macros
@@ -224,13 +228,17 @@ $(2): private OWN_PCH = $(OUT)/shared-$(1).pch
 endef
 ifneq ($(PCH),)
   $(foreach part,nm ss client,$(eval $(call SHARE,$(part),$(filter $(OUT)/together/$(part)-%,$(LIBRARY_OBJECTS)))))
-  $(eval $(call SHARE,tests,$(TESTS:=.o)))
+  $(eval $(call SHARE,tests,$(TESTS:=.o) $(SIM_OBJECTS)))
 endif
 
+# With its memory in huge pages the compiler is a tenth faster.
+COMPILER = GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(CCACHE) $(CXX)
+# Loops over every byte.
+$(OUT)/together/common-base-%.o: private INLINING =
 define COMPILE
 @mkdir -p $(@D)
 @echo "  CXX $<"
-@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW) $(OWN_FLAGS) $(INCLUDE_PCH) -MD -MP -c -o $@ $<
+@$(COMPILER) $(CPPFLAGS) $(CXXFLAGS) $(INLINING) $(NO_THROW) $(OWN_FLAGS) $(INCLUDE_PCH) -MD -MP -c -o $@ $<
 @sed -i 's| /[^ ]*||g; /^\/.*:$$/d' $(@:.o=.d)
 endef
 $(OUT)/%.o: %.cc $(PCH) $(OUT)/flags | $(PROTO_HEADERS)
@@ -245,15 +253,17 @@ $(OUT)/proto/%.pb.cc $(OUT)/proto/%.pb.h &: %.proto
 # Behind all of the headers: one that is written while it is read is in no cache.
 $(OUT)/proto/%.pb.o: $(OUT)/proto/%.pb.cc $(OUT)/flags | $(PROTO_HEADERS)
 	@echo "  CXX $<"
-	@$(CCACHE) $(CXX) $(CPPFLAGS) $(CXXFLAGS) -MD -MP -c -o $@ $<
+	@$(COMPILER) $(CPPFLAGS) $(CXXFLAGS) $(INLINING) -MD -MP -c -o $@ $<
 
+# Of a template that many sources use the linker keeps the first copy, so what is not optimized comes last.
 $(OUT)/tests/%: $(OUT)/tests/%.o $(SIM_OBJECTS) $(OUT)/libunderstudy.a
 	@echo "  LD  $@"
-	@$(CXX) $(LDFLAGS) -o $@ $< $(SIM_OBJECTS) $(OUT)/libunderstudy.a $(TEST_LDLIBS) $(LDLIBS)
+	@$(CXX) $(LDFLAGS) -o $@ $(LIBRARY_OBJECTS) $(PROTO_OBJECTS) $(SIM_OBJECTS) $< $(OUT)/libunderstudy.a $(TEST_LDLIBS) $(LDLIBS)
 
 $(CATCHING): private NO_THROW =
 $(CATCHING): private INCLUDE_PCH =
-# Programs' main files too are optimized: of a template that many sources use the linker keeps the first copy, which is theirs.
+# These only read their command lines.
+$(filter %/main.o,$(CATCHING)): private OWN_FLAGS := -O0
 
 # Tests are run once for each time they are compiled. The header that was parsed at -O2 serves them all the same.
 $(OUT)/tests/test_%.o: OWN_FLAGS := -O0 -Xclang -fno-validate-pch
@@ -273,11 +283,13 @@ $(OUT)/fuzz/%: $(OUT)/tests/fuzz/%.o $(SIM_OBJECTS) $(OUT)/libunderstudy.a
 	@echo "  LD  $@"
 	@$(CXX) $(LDFLAGS) -fsanitize=fuzzer -o $@ $< $(SIM_OBJECTS) $(OUT)/libunderstudy.a -lgmock -lgtest $(LDLIBS)
 
+parts_of = $(filter $(OUT)/together/common-% $(OUT)/together/$(1:bench=client)-%,$(LIBRARY_OBJECTS)) $(PROTO_OBJECTS) \
+  $(if $(filter bench,$(1)),$(BENCH_OBJECTS))
 define PROGRAM_RULE
 $(patsubst %-client,%,$(1:%/main.cc=$(BIN)/understudy-%)): $(OUT)/$(1:.cc=.o) $(if $(filter bench/%,$(1)),$(BENCH_OBJECTS)) $(OUT)/libunderstudy.a
 	@mkdir -p $$(@D)
 	@echo "  LD  $$@"
-	@$(CXX) $(LDFLAGS) -o $$@ $$(filter %.o %.a,$$^) $(LDLIBS) $(PROGRAM_LDLIBS)
+	@$(CXX) $(LDFLAGS) -o $$@ $(call parts_of,$(1:%/main.cc=%)) $$< $(OUT)/libunderstudy.a $(LDLIBS) $(PROGRAM_LDLIBS)
 endef
 $(foreach main,$(MAINS),$(eval $(call PROGRAM_RULE,$(main))))
 

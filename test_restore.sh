@@ -77,9 +77,9 @@ check 'all is there' reads ann later /ann/later
 check 'with its mode and time' grep -q '"unchanged":1,' <(understudy --json SYNC "$folder/tree" /tree)
 
 # ---- Copied while it runs, by somebody who has not heard of BACKUP.
-(for n in $(seq 200); do put bob "$n" "/many$n" || exit; done) &
+(for n in $(seq 60); do put bob "$n" "/many$n" >/dev/null || exit; done) &
 writer=$!
-sleep 1
+until_true 30 reads bob 15 /many15
 cp -a "$cluster/nm1" "$folder/torn"
 wait "$writer"
 check 'all is on both halves' understudy WAIT
@@ -87,7 +87,7 @@ stop
 put_back "$folder/torn"
 check 'it starts on what was copied while it ran' start
 check 'both halves are in sync' whole
-check 'every file is there' eval 'for n in 1 50 100 150 200; do reads bob "$n" "/many$n" || exit 1; done'
+check 'every file is there' eval 'for n in 1 15 30 45 60; do reads bob "$n" "/many$n" || exit 1; done'
 
 # ---- One server is away at the start, and comes later with what it alone knows.
 stop

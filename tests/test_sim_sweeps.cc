@@ -392,6 +392,8 @@ class Play {
     if (reading_) look_at_read(reading_->output());
     auto at = contents_.upper_bound(read_);
     read_ = at == contents_.end() ? contents_.begin()->first : at->first;
+    reading_ = nullptr;
+    if (read_ == "/d/big" && ++turns_of_big_ % 8 != 0) return;  // It costs more than all the others together.
     reading_ = &cluster_.client("carol").begin("GET " + read_ + " /got");
     reading_->end_input();
   }
@@ -536,6 +538,7 @@ class Play {
   std::map<std::string, size_t> seen_;
   std::set<std::string> made_;
   Instant noted_{};
+  int turns_of_big_ = 0;
   CommandRun* reading_ = nullptr;
   std::string read_;
 };

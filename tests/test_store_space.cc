@@ -541,9 +541,12 @@ TEST(StoreSpacePowerTest, CutAtEveryWriteAndSync) {
 
 class StoreSpaceErrorTest : public testing::TestWithParam<Code> {};
 
+// `make sweep` takes every call.
 TEST_P(StoreSpaceErrorTest, EveryCallFailsOnce) {
+  const char* asked = std::getenv("SWEEP_STEP");
+  const int step = std::clamp(asked ? std::atoi(asked) : 5, 1, 5);
   uint64_t n = 1;
-  for (;; ++n) {
+  for (;; n += step) {
     SCOPED_TRACE("call " + std::to_string(n));
     sim::SimWorld world(n);
     StoreOnHost ss(world, "ss1");

@@ -3,7 +3,8 @@
 # before stand in tests/style_exempt.txt; a file that is moved takes its line there with it. FIX=1 formats them, and
 # does nothing else.
 #
-# What clang-tidy let pass is not looked at again until its text changes, in any clone: PASSED has a file for each.
+# clang-tidy reads what differs from the upstream branch; with TIDY=all (CI, `make lint`), or without one, it reads all.
+# What it let pass is not looked at again until its text changes, in any clone: PASSED has a file for each.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 export OUT=${OUT:-build/release} PASSED=${PASSED:-${XDG_CACHE_HOME:-${HOME:-/tmp}/.cache}/understudy/style}
@@ -26,6 +27,10 @@ find "$PASSED" -type f -mtime +60 -delete
 find bench client common nm ss tests -name '*.cc' -o -name '*.h' | LC_ALL=C sort >"$OUT/style/all"
 LC_ALL=C sort tests/style_exempt.txt >"$OUT/style/exempt"
 LC_ALL=C comm -23 "$OUT/style/all" "$OUT/style/exempt" >"$OUT/style/new"
+
+if [ "${TIDY:-}" = all ] || ! { git diff --name-only '@{upstream}' && git ls-files --others --exclude-standard; } >"$OUT/style/changed" 2>/dev/null; then
+  cp "$OUT/style/new" "$OUT/style/changed"
+fi
 
 no_exempt_is_gone() {
   ! LC_ALL=C comm -13 "$OUT/style/all" "$OUT/style/exempt" | grep .
@@ -52,6 +57,7 @@ set_apart() {
 tidy_group() {
   local headers names unit pch key said source
   headers=$(grep "^${1%/*}/[^/]*\.h$" "$OUT/style/new")
+  grep -qFxf "$OUT/style/changed" <(printf '%s\n' "$@" $headers) || return 0
   key=$PASSED/$(sha256sum .clang-tidy "$@" $headers | sha256sum | cut -c1-32)
   [ ! -e "$key" ] || return 0
   unit=$OUT/style/${1//\//-}
