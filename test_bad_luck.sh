@@ -56,6 +56,7 @@ inspected() {
   done
 }
 check 'inspect takes nothing away from servers that run' inspected
+check 'and knows what a server remembers of the name node' until_true 20 "$bin/understudy" inspect "$cluster/ss1/name-node-log"
 
 # ---- A log that somebody moves away, as logrotate does.
 moved_logs() {

@@ -354,6 +354,10 @@ Task<Status> inspect_file(Env& env, std::string path, Output* out) {
     out->note("space kept for deletions on a full disk; its bytes mean nothing");
     co_return Status{};
   }
+  if (const bool log = path.ends_with("name-node-log"); log || path.ends_with("name-node-users")) {
+    out->note(fmt::format("what this storage server remembers of the name node: {}", log ? "how far its log has come" : "its users"));
+    co_return Status{};
+  }
   if (start.starts_with("understudy store, format")) out->note("what makes this folder a storage server's, and its store id");
   if (start.starts_with("understudy clocks, format")) out->note("when the server ran last, and how its clock has jumped");
   if (start.starts_with("understudy scrub, format")) out->note("how far the scrubber came; nothing depends on it");

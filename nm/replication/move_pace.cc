@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 
 namespace understudy {
@@ -9,9 +10,8 @@ namespace {
 
 // So many versions that wait for the other half are more than come and go by themselves.
 constexpr uint64_t kJobsThatGoFirst = 256;
-constexpr Duration kGivesWayFor = std::chrono::milliseconds(20);
 // A move is to come to an end also where users write without a pause.
-constexpr int kGivesWayTimes = 25;
+constexpr Duration kGivesWayFor = std::chrono::milliseconds(500);
 
 }  // namespace
 
@@ -24,9 +24,10 @@ bool MovePace::users_wait(PairId id) const {
 }
 
 Task<void> MovePace::take(uint64_t bytes, PairId from, PairId to) {
-  for (int i = 0; i < kGivesWayTimes && (users_wait(from) || users_wait(to)); ++i) {
-    auto pause = sleep_for(env_, kGivesWayFor);
-    co_await pause;
+  const Instant end = env_.clock.now() + kGivesWayFor;
+  while (env_.clock.now() < end && (users_wait(from) || users_wait(to))) {
+    auto fewer = wait_until(env_, {&catalogue_->applied()}, end);
+    co_await fewer;
   }
   co_await rate_.take(bytes);
 }
