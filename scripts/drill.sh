@@ -61,18 +61,43 @@ finish() {
 
 now_ms() { echo $((${EPOCHREALTIME/[.,]/} / 1000)); }
 
-# until_true SECONDS COMMAND…: asks again every 50 ms until the command succeeds. Under sanitizers all takes longer.
+# until_true SECONDS COMMAND…: asks again until the command succeeds, at first soon and then four times a second. The last try
+# begins when the time is over, so a machine that stood still fails nothing. Under sanitizers all takes longer.
 case $bin in */asan/* | */tsan/*) slower=5 ;; *) slower=1 ;; esac
 until_true() {
-  local end=$(($(now_ms) + $1 * 1000 * slower))
+  local end=$(($(now_ms) + $1 * 1000 * slower)) pause_ms=25
   shift
   until "$@" >/dev/null 2>&1; do
-    [ "$(now_ms)" -lt "$end" ] || return 1
-    sleep 0.05
+    sleep "${pause_ms}e-3"
+    [ "$pause_ms" -ge 250 ] || pause_ms=$((pause_ms + 25))
+    [ "$(now_ms)" -lt "$end" ] || { "$@"; return; }
   done
 }
 
+# newest COMMAND…: a read that waits is answered by the other half, perhaps with something older, and says so. This asks until
+# the acting primary was the faster.
+newest() {
+  local said=$folder/newest-$BASHPID status
+  for _ in {1..100}; do
+    "$@" >"$said.out" 2>"$said.err"
+    status=$?
+    [[ $(<"$said.err") == *'may not '*' the newest'* ]] || break
+  done
+  cat "$said.out"
+  [ ! -s "$said.err" ] || cat "$said.err" >&2
+  return "$status"
+}
+
 pid_of() { cat "$cluster/$1/pid"; }
+# ended PID: with all its threads, whether or not its parent has asked yet how.
+ended() { ! grep -qsE '^State:[[:space:]]+[^ZX[:space:]]' "/proc/$1"/task/*/status; }
+# end_by SIGNAL SERVER…: all at once, and until they have ended. Before that `up` takes them for running.
+end_by() {
+  local server pid ending=()
+  for server in "${@:2}"; do ending+=("$(pid_of "$server")"); done
+  kill "-$1" "${ending[@]}" || return 1
+  for pid in "${ending[@]}"; do until_true 60 ended "$pid" || return 1; done
+}
 understudy() {
   case $1 in
     up | down) "$bin/understudy" "$1" --data "$cluster" "${@:2}" ;;
@@ -86,8 +111,9 @@ pair() { understudy --json STATUS | tr '{' '\n' | sed -n "s/^\"pair\":\"$1\",.*\
 member_is() { [ "$(member "$1" "$2")" = "$3" ]; }
 pair_is() { [ "$(pair "$1" "$2")" = "$3" ]; }
 in_sync() {
-  local server
-  for server in "$@"; do member_is "$server" state alive && member_is "$server" in_sync true || return 1; done
+  local server alive
+  alive=$(understudy --json STATUS | tr '{' '\n' | grep '"state":"alive".*"in_sync":true')
+  for server in "$@"; do [[ $alive == *"\"server\":\"$server\","* ]] || return 1; done
 }
 # How many events of a kind a server had.
 events() { understudy --json EVENTS | grep -c "\"kind\":\"$1\",\"server\":\"$2\""; }
