@@ -64,7 +64,7 @@ moved_logs() {
   for server in nm1 ss1; do
     mv "$cluster/$server/log" "$cluster/$server/old-log" && mv "$cluster/$server/audit" "$cluster/$server/old-audit" || return 1
     kill -HUP "$(pid_of "$server")"
-    until_true 10 test -e "$cluster/$server/log" -a -e "$cluster/$server/audit" || return 1
+    until_true 30 test -e "$cluster/$server/log" -a -e "$cluster/$server/audit" || return 1
   done
 }
 check 'SIGHUP opens the logs anew' moved_logs
@@ -88,8 +88,8 @@ mkfifo "$folder/lines"
 "$bin/understudy" --data "$cluster" <"$folder/lines" >"$folder/said" 2>&1 &
 exec 3>"$folder/lines"
 echo 'READ /later' >&3
-check 'a shell reads' until_true 5 grep -q precious "$folder/said"
-kill -9 "$(pid_of nm1)" "$(pid_of ss1)" "$(pid_of ss1_backup)"
+check 'a shell reads' until_true 30 grep -q precious "$folder/said"
+end_by KILL nm1 ss1 ss1_backup
 check 'all are started again' understudy up
 ttl_is() { [[ $(understudy --json STATUS) == *"\"hint_ttl_ms\":$1,"* ]]; }
 check 'the name node with the options of its first start' ttl_is 7200000

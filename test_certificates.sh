@@ -82,7 +82,7 @@ refused 'and does not come back' 1 '^error: UNAUTHENTICATED: wrong user or passw
 rm -f "$kept"
 
 # ---- The audit trail has it all, and no secret is anywhere.
-audited() { grep -q "$2" "$cluster/$1/audit"; }
+audited() { until_true 30 grep -q "$2" "$cluster/$1/audit"; }
 check 'audited: who logged in, who was refused' eval "audited nm1 ' LOGIN user=ann: done ' && audited nm1 ' LOGIN user=ann: UNAUTHENTICATED '"
 check 'audited: a log-out and a removal' eval "audited nm1 'user=ann LOGOUT' && audited nm1 'user=admin REMOVE_USER .*name=ann .*: CONFLICT'"
 check 'audited: a write at the storage server' audited ss1 'user=ann PUT .*: done version='
@@ -124,7 +124,7 @@ check 'and another goes in' eval 'echo two | understudy PUT - /two'
 check 'to both halves' understudy WAIT 20
 
 # ---- A server that was away until its certificate expired, with nothing but its key.
-kill -KILL "$(cat "$cluster/ss1_backup/pid")"
+end_by KILL ss1_backup
 certificate_expired() { "$cli" inspect "$cluster/ss1_backup/server.pem" | grep -q 'ss1_backup, .*, expired '; }
 check 'its certificate expires' until_true 20 certificate_expired
 start_ss ss1_backup

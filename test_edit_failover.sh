@@ -11,7 +11,7 @@ fi
 cluster=$folder/cluster
 
 put_text() { printf "%s" "$1" | understudy PUT - "$2"; }
-reads() { [ "$(understudy READ "$1")" = "$2" ]; }
+reads() { [ "$(newest understudy READ "$1")" = "$2" ]; }
 # The shell of a user, on a terminal of its own: type NAME LINE types there, shown NAME TEXT looks at its screen.
 open_shell() {
   local name=$1
@@ -45,7 +45,7 @@ check "alice's line is taken" until_true 20 shown alice "The black cat sat..."
 type_in bob "1 old"
 check "bob's line is taken" until_true 20 shown bob "The old dog ran?!"
 
-kill -KILL "$(pid_of ss1)"
+end_by KILL ss1
 check "ss1_backup becomes acting primary" until_true 30 pair_is ss1 acting_primary ss1_backup
 check "alice has her sentence again, and is told in one line" until_true 20 shown alice "ss1 was lost, ss1_backup serves now: nobody had changed your sentence"
 check "bob too" until_true 20 shown bob "ss1 was lost, ss1_backup serves now: nobody had changed your sentence"
@@ -72,7 +72,7 @@ check "the document has alice's words once, all else as it was" reads /doc "$exp
 # ---- A shell that is killed frees its sentence at once; one-shot and script go through the same door.
 type_in alice "WRITE /doc 1"
 check "alice has it open" until_true 20 open_sentences 1
-for shell in $shells; do pkill -KILL -P "$shell"; done
+for shell in $shells; do kill -KILL $(pgrep -P "$shell"); done
 check "a killed shell frees its sentence" until_true 20 open_sentences 0
 for shell in $shells; do wait "$shell" 2>/dev/null; done
 check "one-shot, from the command line" understudy WRITE /doc 1 --edit "1 quick" --edit "0 So,"

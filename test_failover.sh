@@ -66,7 +66,7 @@ writer=$!
 check "writes are acknowledged" until_true 20 acked_more_than 10
 
 # ---- ss1 is killed.
-kill -KILL "$(pid_of ss1)"
+end_by KILL ss1
 check "ss1_backup becomes acting primary" until_true 30 pair_is ss1 acting_primary ss1_backup
 check "EVENTS tells of it" test "$(events promoted ss1_backup)" = 1
 check "the tree reads back byte for byte from ss1_backup" same_tree
@@ -86,7 +86,7 @@ check "WAIT: all is on both halves" understudy WAIT
 check "every acknowledged write is readable, or listed as set aside" acked_are_there
 
 # ---- Now its partner is killed: what ss1 has stands alone.
-kill -KILL "$(pid_of ss1_backup)"
+end_by KILL ss1_backup
 check "ss1_backup is failed" until_true 30 member_is ss1_backup state failed
 check "the tree reads back byte for byte from ss1" same_tree
 check "every acknowledged write is still there" acked_are_there
@@ -104,7 +104,7 @@ check "both halves are in sync" until_true 60 in_sync ss1 ss1_backup
 check "what was put meanwhile is there" test "$(understudy READ /during)" = "written while ss1 hung"
 
 # ---- A deletion while a half is away does not come back.
-kill -KILL "$(pid_of ss1)"
+end_by KILL ss1
 check "ss1_backup becomes acting primary" until_true 30 pair_is ss1 acting_primary ss1_backup
 check "a file is deleted meanwhile" understudy DELETE /during
 check "ss1 starts again" understudy up
@@ -113,7 +113,7 @@ understudy READ /during >/dev/null 2>"$folder/refusal"
 check "the deleted file stays deleted" grep -q '^error: NOT_FOUND: ' "$folder/refusal"
 
 # ---- The name node is killed.
-kill -KILL "$(pid_of nm1)"
+end_by KILL nm1
 check "the name node starts again" understudy up
 check "both halves are in sync" until_true 60 in_sync ss1 ss1_backup
 check "the tree reads back byte for byte" same_tree

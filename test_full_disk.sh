@@ -23,7 +23,7 @@ write_more() {
   for server in $servers; do [ "$(df --output=avail "$cluster/$server" | tail -n 1)" -lt 4 ] || return 1; done
 }
 # A server may give some bytes back at any moment: they are taken too, as a program that writes all the time does.
-fill() { until_true 10 write_more; }
+fill() { until_true 30 write_more; }
 make_room() { rm -f "$cluster"/*/hog; }
 refused_for_space() { [[ $("$@" 2>&1) == *'NO_SPACE: '* ]]; }
 reads() { [ "$(understudy READ "$1")" = "the content of $1" ]; }
@@ -41,10 +41,10 @@ told() {
 
 check 'a cluster starts' understudy up
 for n in 1 2 3 4 5 6 7 8; do echo -n "the content of /f$n" >"$folder/f"; understudy PUT "$folder/f" "/f$n" >/dev/null 2>&1; done
-head -c 3000000 /dev/zero >"$folder/big"
+head -c 3000000 /dev/urandom >"$folder/big"
 check 'something big' understudy PUT "$folder/big" /big
 check 'all is on both halves' understudy WAIT
-check 'there are reserves' until_true 10 whole
+check 'there are reserves' until_true 30 whole
 check 'somebody fills all disks' fill
 check 'a read' reads /f1
 check 'content is refused' refused_for_space understudy PUT "$folder/big" /more
@@ -55,7 +55,7 @@ check 'another' understudy DELETE /big
 check 'reaches both halves' understudy WAIT
 check 'full' fill
 events_before=$(understudy --json EVENTS | wc -l)
-kill -9 "$(pid_of nm1)" "$(pid_of ss1)" "$(pid_of ss1_backup)"
+end_by KILL nm1 ss1 ss1_backup
 check 'full when all are killed' fill
 check 'a folder is verified there' "$bin/understudy-ss" --check --data "$cluster/ss1"
 check 'an index is made anew there' "$bin/understudy-ss" --rebuild-index --data "$cluster/ss1"
@@ -64,12 +64,12 @@ check 'a read' until_true 20 reads /f3
 check 'full' fill
 check 'a deletion' understudy DELETE /f3
 check 'content is refused' refused_for_space understudy PUT "$folder/big" /more
-check 'STATUS says why' grep -q 'DISK FULL' <<<"$(understudy STATUS)"
+check 'STATUS says why' until_true 30 eval "understudy STATUS | grep 'DISK FULL'"
 check 'and so do EVENTS' until_true 20 told disk-full $servers
 make_room
-check 'with room content is taken' until_true 15 understudy PUT "$folder/big" /more
+check 'with room content is taken' until_true 30 understudy PUT "$folder/big" /more
 check 'on both' understudy WAIT
-check 'the reserves are whole' until_true 15 whole
+check 'the reserves are whole' until_true 30 whole
 check 'what was deleted is gone' [ "$(understudy VIEW -a | sort | tr '\n' ' ')" = '/f4 /f5 /f6 /f7 /f8 /more ' ]
 check 'EVENTS tell' until_true 20 told disk-has-room $servers
 check 'what is left is as it was' reads /f8

@@ -50,13 +50,9 @@ all_is_there() {
 }
 
 # The name node's options count when it starts.
-start() { "$bin/understudy" up --data "$cluster" --heartbeat-interval 200ms --hint-interval 100ms "$@"; }
+start() { "$bin/understudy" up --data "$cluster" --heartbeat-interval 200ms --heartbeat-misses 15 --hint-interval 100ms "$@"; }
 start_only() {
   setsid "$bin/understudy-ss" --name "$1" --data "$cluster/$1" --nm "$(cat "$cluster/nm1/address")" >/dev/null 2>&1 &
-}
-stop_only() {
-  local pid
-  pid=$(pid_of "$1") && kill -TERM "$pid" && until_true 20 eval "! kill -0 $pid"
 }
 
 check "a cluster starts" start
@@ -66,7 +62,7 @@ check "a folder" understudy CREATEFOLDER /d
 # ---- Killed, and back.
 check "data" before a
 check "WAIT: it is on both halves" understudy WAIT
-kill -KILL "$(pid_of ss1_backup)"
+end_by KILL ss1_backup
 check "ss1_backup is failed" until_true 30 member_is ss1_backup state failed
 check "more data: files, changes, deletions, a big one, half of it sync" meanwhile a
 check "the name node keeps hints, which STATUS shows" until_true 20 has_hints ss1_backup 10
@@ -74,9 +70,9 @@ check "some of them stand for acknowledgements" test "$(member ss1_backup sync_h
 check "it returns" understudy up
 check "both halves are in sync" until_true 60 in_sync ss1 ss1_backup
 check "WAIT: all is on both halves" understudy WAIT
-check "EVENTS: the hints were handed off" until_true 10 event_says "handed off to ss1_backup"
-check "no hint is left" test "$(member ss1_backup hints)" = 0
-kill -KILL "$(pid_of ss1)"
+check "EVENTS: the hints were handed off" until_true 30 event_says "handed off to ss1_backup"
+check "no hint is left" until_true 30 member_is ss1_backup hints 0
+end_by KILL ss1
 check "ss1_backup alone has everything" until_true 30 all_is_there a
 check "ss1 returns" understudy up
 check "both halves are in sync" until_true 60 in_sync ss1 ss1_backup
@@ -85,11 +81,11 @@ check "ss1 acts again" until_true 60 pair_is ss1 acting_primary ss1
 # ---- The source is lost before the target returns: the target and the name node's hints rebuild what was promised.
 check "data" before b
 check "WAIT: it is on both halves" understudy WAIT
-kill -KILL "$(pid_of ss1_backup)"
+end_by KILL ss1_backup
 check "ss1_backup is failed" until_true 30 member_is ss1_backup state failed
 check "more data" meanwhile b
 check "hints for all of it are there" until_true 20 has_hints ss1_backup 11
-kill -KILL "$(pid_of ss1)"
+end_by KILL ss1
 mv "$cluster/ss1" "$folder/lost-ss1"
 check "the target returns alone" start_only ss1_backup
 check "it is restored from hints, and acts" until_true 60 pair_is ss1 acting_primary ss1_backup
@@ -103,18 +99,18 @@ check "everything is there" all_is_there b
 check "what was written meanwhile too" reads "after the loss" /d/after-loss
 
 # ---- The same with the time limit over: only promised hints stay, and resync takes over.
-check "the name node stops" stop_only nm1
+check "the name node stops" end_by TERM nm1
 check "it starts with a short time limit" start --hint-ttl 300ms
 check "both halves are in sync" until_true 60 in_sync ss1 ss1_backup
 check "data" before c
 check "WAIT: it is on both halves" understudy WAIT
-kill -KILL "$(pid_of ss1_backup)"
+end_by KILL ss1_backup
 check "ss1_backup is failed" until_true 30 member_is ss1_backup state failed
 check "more data" meanwhile c
 check "EVENTS: hints expired" until_true 20 event_says "for ss1_backup expired"
 only_promised() { [ "$(member ss1_backup hints)" = "$(member ss1_backup sync_hints)" ]; }
 check "only the promised ones stay" until_true 20 only_promised
-kill -KILL "$(pid_of ss1)"
+end_by KILL ss1
 check "the target returns alone" start_only ss1_backup
 promised_handed() { [ "$(member ss1_backup sync_hints)" = 0 ]; }
 check "the promised hints are handed off" until_true 60 promised_handed
@@ -122,7 +118,7 @@ check "it does not act: what is not promised is on ss1 only" pair_is ss1 acting_
 check "ss1 returns" understudy up
 check "resync brings the rest" until_true 60 in_sync ss1 ss1_backup
 check "everything is there" all_is_there c
-kill -KILL "$(pid_of ss1)"
+end_by KILL ss1
 check "ss1_backup alone has everything" until_true 30 all_is_there c
 
 check "the cluster stops" understudy down

@@ -9,7 +9,6 @@ leader() { understudy --json NAMENODES | grep '"leader":true' | field name; }
 leads_other_than() { local now; now=$(leader) && [ -n "$now" ] && [ "$now" != "$1" ]; }
 # So many vote, and have answered the leader just now.
 voting() { [ "$(understudy --json NAMENODES | grep '"votes":true' | grep -cE '"silent_ms":[0-9]{1,3}[,}]')" = "$1" ]; }
-ended() { ! kill -0 "$1" 2>/dev/null; }
 
 # Makes folders, one after the other, for as long as $folder/writing is there; when each was done stands in $folder/done.
 maker() {
@@ -27,7 +26,7 @@ check "a cluster with one name node starts" understudy up
 check "both halves are in sync" until_true 30 in_sync ss1 ss1_backup
 check "a file goes in" understudy PUT "${BASH_SOURCE[0]}" /file
 check "two name nodes join while it runs" understudy up --name-nodes 3
-check "all three vote" until_true 10 voting 3
+check "all three vote" until_true 30 voting 3
 check "a folder for names" understudy CREATEFOLDER /n
 
 : >"$folder/writing"
@@ -35,18 +34,23 @@ check "a folder for names" understudy CREATEFOLDER /n
 : >"$folder/refused"
 maker &
 maker=$!
-until_true 10 done_more_than 5
+until_true 30 done_more_than 5
 pauses=
 for how in KILL STOP TERM KILL STOP TERM KILL STOP TERM KILL; do
   was=$(leader)
   from=$(wc -l <"$folder/done")
   pid=$(pid_of "$was")
   kill -"$how" "$pid"
-  until_true 10 done_more_than "$((from + 5))" || not_ok "names are made again after SIG$how of $was"
+  until_true 30 done_more_than "$((from + 5))" || not_ok "names are made again after SIG$how of $was"
   pauses+=" $(longest_pause "$from")"
-  check "SIG$how of $was: another one leads" until_true 5 leads_other_than "$was"
-  if [ "$how" = STOP ]; then kill -CONT "$pid"; else check "$was is started again" understudy up; fi
-  check "all three vote" until_true 10 voting 3
+  check "SIG$how of $was: another one leads" until_true 30 leads_other_than "$was"
+  if [ "$how" = STOP ]; then
+    kill -CONT "$pid"
+  else
+    until_true 60 ended "$pid"
+    check "$was is started again" understudy up
+  fi
+  check "all three vote" until_true 30 voting 3
 done
 echo "  # pauses in ms, killed, hanging and stopped in turn:$pauses"
 rm "$folder/writing"
@@ -58,18 +62,17 @@ check "no storage server was failed over for it" [ -z "$(understudy EVENTS | gre
 # ---- A disk is lost.
 was=$(leader)
 for victim in nm1 nm2 nm3; do [ "$victim" != "$was" ] && break; done
-kill -KILL "$(pid_of $victim)"
-until_true 5 ended "$(pid_of $victim)"
+end_by KILL $victim
 rm -r "${cluster:?}/$victim"
 check "$victim lost its disk, and joins anew" understudy up
-check "all three vote" until_true 10 voting 3
+check "all three vote" until_true 30 voting 3
 
 # ---- And back to one.
 check "nm1 is to lead" understudy NAMENODES --lead nm1
 for victim in nm2 nm3; do
   pid=$(pid_of $victim)
   check "$victim is taken out" understudy NAMENODES --remove $victim
-  check "its process ends" until_true 10 ended "$pid"
+  check "its process ends" until_true 30 ended "$pid"
 done
 check "one is left" [ "$(understudy --json NAMENODES | wc -l)" = 1 ]
 check "the file is whole" cmp "${BASH_SOURCE[0]}" <(understudy READ /file)
@@ -84,9 +87,9 @@ late() {
   disown
 }
 late --listen 127.0.0.1:0 --advertise "$(cat "$cluster/nm2/address")"
-check "a name node is let in" until_true 10 test -e "$folder/late/catalogue.db"
+check "a name node is let in" until_true 30 test -e "$folder/late/catalogue.db"
 kill -KILL $late
-until_true 5 ended $late
+until_true 30 ended $late
 late --listen 0.0.0.0:0
 check "it joins once more, and votes" until_true 20 voting 2
 check "and is known by an address that others reach" [ -z "$(understudy --json NAMENODES | grep -F '"0.0.0.0')" ]

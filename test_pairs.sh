@@ -15,7 +15,7 @@ writer() {
   while [ ! -e "$folder/stop" ]; do
     round=$((round + 1))
     echo "writer $1, round $round" >"$folder/in/w$1/$round"
-    cp "$folder/in/w$1/$round" "$folder/own/w$1/$round"
+    echo "writer $1, round $round" >"$folder/own/w$1/$round"
     echo "PUT $folder/in/w$1/$round /load/w$1/$round"
     if [ $((round % 3)) = 0 ]; then
       echo "APPEND /load/w$1/$round more"
@@ -31,7 +31,7 @@ same_tree() { rm -rf "$2" && understudy GET -r "$1" "$2" && diff -r "$3" "$2"; }
 killed() {
   local server
   for server in "$@"; do
-    kill -9 "$(pid_of "$server")" || return 1
+    end_by KILL "$server" || return 1
     until_true 20 member_is "$server" state failed || return 1
     understudy up --pairs "$pairs" || return 1
     until_true 60 in_sync "$server" || return 1
@@ -41,8 +41,9 @@ killed() {
 mkdir -p "$folder/tree"
 for i in $(seq 400); do head -c $((20000 + i * 100)) /dev/urandom >"$folder/tree/$i"; done
 pairs=4
-check 'four pairs start' understudy up --pairs 4 --heartbeat-interval 300ms
+check 'four pairs start' understudy up --pairs 4 --heartbeat-interval 300ms --heartbeat-misses 15
 check 'a tree of 16 MB' understudy PUT -r "$folder/tree" /tree
+check 'is on two machines' understudy WAIT
 check 'a folder for those who write' understudy CREATEFOLDER -p /load
 for i in 1 2 3; do
   understudy CREATEFOLDER "/load/w$i"
@@ -57,9 +58,14 @@ check 'it gets its share all the same' until_true 120 event balanced
 check 'the tree is as it was' same_tree /tree "$folder/out" "$folder/tree"
 
 check 'a pair retires' understudy RETIRE ss2
-check 'while one of its servers is killed' killed ss2
+check 'while one of its servers is killed' end_by KILL ss2
+# The pair may be let go at any moment, also before that one is back.
+missed() { member_is ss2 state failed || event retired; }
+back() { understudy up --pairs 5 || event retired; }
+check 'which is noticed' until_true 30 missed
+check 'and started again' back
 check 'and is let go' until_true 180 event retired
-gone() { ! kill -0 "$(pid_of ss2)" && ! kill -0 "$(pid_of ss2_backup)"; }
+gone() { ended "$(pid_of ss2)" && ended "$(pid_of ss2_backup)"; }
 check 'its servers end' until_true 20 gone
 
 touch "$folder/stop"

@@ -17,20 +17,17 @@ start() {
   "${@:2}" >>"$folder/output.$1" 2>&1 </dev/null &
   disown
 }
-start_nm() { start nm1 "$bin/understudy-nm" --data "$cluster/nm1" --heartbeat-interval 300ms "$@"; }
+start_nm() { start nm1 "$bin/understudy-nm" --data "$cluster/nm1" --heartbeat-interval 300ms --heartbeat-misses 10 "$@"; }
 start_ss() { start "$1" "$bin/understudy-ss" --name "$1" --data "$cluster/$1" --nm "$at" --join-token "$folder/join-token"; }
 both_in_sync() { in_sync ss1 ss1_backup; }
 lose_the_name_node() {
-  local pid
-  pid=$(pid_of nm1)
-  kill -9 "$pid"
-  until_true 10 [ ! -e "/proc/$pid" ]
+  end_by KILL nm1
   rm -rf "$cluster/nm1"
 }
 # All that is to come back, in words.
 told() {
   local path
-  for path in /notes /notes/a.txt /notes/tree/deep/b; do as alice INFO "$path" 2>&1 | grep -v '^last access'; done
+  for path in /notes /notes/a.txt /notes/tree/deep/b; do newest as alice INFO "$path" 2>&1 | grep -v '^last access'; done
   as alice HISTORY /notes/a.txt
   as alice LISTCHECKPOINTS /notes/a.txt
   as alice VIEWCHECKPOINT /notes/a.txt draft
@@ -42,7 +39,7 @@ start_nm --listen 127.0.0.1:0
 until_true 30 test -s "$cluster/nm1/address"
 at=$(cat "$cluster/nm1/address")
 ca=$cluster/nm1/ca.pem
-until_true 10 test -s "$cluster/nm1/join-token"
+until_true 30 test -s "$cluster/nm1/join-token"
 cp "$cluster/nm1/join-token" "$folder/join-token"
 start_ss ss1
 start_ss ss1_backup

@@ -8,11 +8,11 @@ export XDG_CONFIG_HOME=$folder/config
 as() {
   local user=$1
   shift
-  UNDERSTUDY_PASSWORD=$user-secret UNDERSTUDY_NEW_PASSWORD=${new_password:-} timeout 60 \
+  UNDERSTUDY_PASSWORD=$user-secret timeout 60 \
     "$bin/understudy" --nm "$(cat "$cluster/nm1/address")" --ca "$cluster/nm1/ca.pem" --user "$user" "$@" </dev/null
 }
 put() { printf '%s' "$2" >"$folder/content" && as "$1" PUT "$folder/content" "$3" >/dev/null; }
-reads() { [ "$(as "$1" READ "$3")" = "$2" ]; }
+reads() { [ "$(newest as "$1" READ "$3")" = "$2" ]; }
 refuses() { local said; said=$(as "$1" "${@:3}" 2>&1) && return 1; grep -q "^error: $2" <<<"$said" || { echo "$said"; return 1; }; }
 event_says() { understudy EVENTS | grep -q "$1"; }
 # A copy under the name node's place, as an operator puts one back.
@@ -20,10 +20,9 @@ put_back() { rm -rf "$cluster/nm1" && cp -a "$1" "$cluster/nm1"; }
 start() { understudy up >/dev/null 2>&1; }
 stop() { understudy down >/dev/null 2>&1; }
 whole() { until_true 60 in_sync ss1 ss1_backup; }
-id_of() { as "$1" --json INFO "$2" | sed -n 's/.*"file_id":"\{0,1\}\([^",}]*\).*/\1/p'; }
 
 check 'a cluster starts' start
-for user in ann bob eve; do new_password=$user-secret understudy ADDUSER "$user" >/dev/null 2>&1 || UNDERSTUDY_NEW_PASSWORD=$user-secret understudy ADDUSER "$user" >/dev/null || not_ok "ADDUSER $user"; done
+for user in ann bob eve; do UNDERSTUDY_NEW_PASSWORD=$user-secret understudy ADDUSER "$user" >/dev/null || not_ok "ADDUSER $user"; done
 UNDERSTUDY_PASSWORD=eve-secret understudy --user eve WHOAMI >/dev/null
 check '--user counts for one command' grep -q '^admin' <(understudy WHOAMI)
 check 'a folder and files' eval 'as ann CREATEFOLDER /ann && put ann old /ann/kept && put ann "to be deleted" /ann/gone && put ann moves /ann/moved'
@@ -36,12 +35,11 @@ check 'it starts again' start
 check 'a diary, changes, a deletion, a move' eval 'put ann "dear diary" /diary && put ann new /ann/kept && as ann DELETE /ann/gone && as ann MOVE /ann/moved /ann/there && put ann another /ann/moved'
 check 'a user is removed' understudy DELUSER eve
 check 'all is on both halves' understudy WAIT
-sleep 2
 stop
 put_back "$folder/night"
 check 'it starts on the copy of that night' start
 check 'both halves are in sync' whole
-check 'EVENTS tell of it in one line' event_says 'restored.*older copy'
+check 'EVENTS tell of it in one line' until_true 30 event_says 'restored.*older copy'
 check 'what was written since is there' reads ann 'dear diary' /diary
 check "a new file of another user's" put bob 'of bob' /bob
 check 'holds what he wrote' reads bob 'of bob' /bob
@@ -63,8 +61,7 @@ check 'more is written behind it' eval 'put ann later /ann/later && put bob "of 
 chmod 600 "$folder/tree/file"
 check 'and a file is closed' understudy SYNC "$folder/tree" /tree
 check 'on both halves' understudy WAIT
-kill -9 "$(pid_of nm1)"
-until_true 10 [ ! -e "/proc/$(pid_of nm1)" ]
+end_by KILL nm1
 put_back "$folder/backup"
 check 'a name node starts on the backup, beside running storage servers' start
 check 'both halves are in sync' whole
@@ -77,7 +74,7 @@ check 'all is there' reads ann later /ann/later
 check 'with its mode and time' grep -q '"unchanged":1,' <(understudy --json SYNC "$folder/tree" /tree)
 
 # ---- Copied while it runs, by somebody who has not heard of BACKUP.
-(for n in $(seq 60); do put bob "$n" "/many$n" >/dev/null || exit; done) &
+(for n in $(seq 60); do put bob "$n" "/many$n" 2>/dev/null || exit; done) &
 writer=$!
 until_true 30 reads bob 15 /many15
 cp -a "$cluster/nm1" "$folder/torn"
@@ -95,13 +92,15 @@ rm -rf "$folder/before"
 cp -a "$cluster/nm1" "$folder/before"
 start
 check 'both halves are in sync' whole
-kill -9 "$(pid_of ss1)"
+end_by KILL ss1
 check 'ss1_backup acts alone' until_true 30 pair_is ss1 acting_primary ss1_backup
+marks() { grep -c ' KEEP_MARK.*: done' "$cluster/ss1_backup/audit"; }
+more_marks_than() { [ "$(marks)" -gt "$1" ]; }
+marks_before=$(marks)
 check 'written to it alone' until_true 30 put ann 'only on one' /ann/one
-sleep 2
+check "which is told how far the name node's log is" until_true 30 more_marks_than "$marks_before"
 at=$(cat "$cluster/nm1/address")
-kill -9 "$(pid_of ss1_backup)" "$(pid_of nm1)"
-until_true 10 [ ! -e "/proc/$(pid_of nm1)" ]
+end_by KILL ss1_backup nm1
 put_back "$folder/before"
 mv "$cluster/ss1_backup" "$folder/away"
 mkdir "$cluster/elsewhere"
@@ -113,7 +112,7 @@ start_by_hand understudy-nm "$cluster/nm1" --listen "$at"
 until_true 30 test -s "$cluster/nm1/address"
 start_by_hand understudy-ss "$cluster/ss1" --name ss1 --nm "$at"
 check 'the name node serves again with one server' until_true 60 event_says 'ss1_backup'
-check 'and takes no writes onto what may be older' refuses ann UNAVAILABLE --timeout 3s PUT "$folder/content" /ann/one
+check 'and takes no writes onto what may be older' refuses ann UNAVAILABLE --timeout 2s PUT "$folder/content" /ann/one
 mv "$folder/away" "$cluster/ss1_backup"
 start_by_hand understudy-ss "$cluster/ss1_backup" --name ss1_backup --nm "$at"
 check 'the other comes: both halves are in sync' whole
@@ -154,7 +153,7 @@ reset() { UNDERSTUDY_NEW_PASSWORD=$1 "$bin/understudy-nm" --data "$cluster/nm1" 
 check 'whoever has the folder sets a password, of a running name node' reset ann-new-secret ann
 check 'the old one holds no more' refuses ann UNAUTHENTICATED WHOAMI
 check 'the new one does' env UNDERSTUDY_PASSWORD=ann-new-secret "$bin/understudy" --nm "$(cat "$cluster/nm1/address")" --ca "$cluster/nm1/ca.pem" --user ann WHOAMI
-check 'EVENTS tell' event_says 'password of ann was set'
+check 'EVENTS tell' until_true 30 event_says 'password of ann was set'
 check 'nobody of that name: refused' eval '! reset nobody-secret nobody'
 stop
 check 'of a stopped one' reset ann-secret ann

@@ -9,28 +9,22 @@ options=()
 : >"$folder/acked"
 : >"$folder/refused"
 touch "$folder/working"
-# Behind a hedged read another half's answer may be older, and says so: then once more, until the primary was the faster.
-newest() {
-  local tries said=$folder/said-$BASHPID out
-  for tries in $(seq 100); do
-    out=$(understudy "$@" 2>"$said") || { cat "$said"; return 1; }
-    grep -q 'may not be the newest' "$said" || break
-    [ "$1" = GET ] && rm -f "$3"
-  done
-  printf '%s\n' "$out"
-}
 # Each writer in its own files, one command after the other: a new file, an overwrite, an append, then reads it back.
 writer() {
   local n=0 out
   while [ -e "$folder/working" ]; do
     n=$((n + 1))
-    out=$({ printf 'first %d\n' "$n" | understudy -q PUT - "/w$1/$n" &&
-      printf 'text %d\n' "$n" | understudy -q PUT - "/w$1/$n" && understudy -q APPEND "/w$1/$n" more; } 2>&1 >/dev/null) ||
+    echo "first $n" >"$folder/first-$1"
+    echo "text $n" >"$folder/text-$1"
+    out=$(understudy -q 2>&1 >/dev/null <<<"PUT \"$folder/first-$1\" /w$1/$n
+PUT \"$folder/text-$1\" /w$1/$n
+APPEND /w$1/$n more") ||
       echo "writer $1, file $n: $out" >>"$folder/refused"
-    out=$(newest READ "/w$1/$n")
+    out=$(newest understudy READ "/w$1/$n" 2>"$folder/said-$1") || out=$(cat "$folder/said-$1")
     [ "$out" = "text $n
 more" ] || echo "reader $1, file $n: $out" >>"$folder/refused"
     echo "/w$1/$n" >>"$folder/acked"
+    sleep 0.1
   done
 }
 # One sentence after the other at the end of one file, each open for a while.
@@ -50,7 +44,7 @@ big_writer() {
     n=$((n + 1))
     head -c 48000000 /dev/urandom >"$folder/big"
     out=$(understudy -q PUT "$folder/big" "/big/$((n % 2))" 2>&1 >/dev/null) || echo "big file $n: $out" >>"$folder/refused"
-    out=$(newest GET "/big/$((n % 2))" "$folder/big-back" 2>&1) || echo "big file $n: $out" >>"$folder/refused"
+    out=$(newest understudy GET "/big/$((n % 2))" "$folder/big-back" 2>&1) || echo "big file $n: $out" >>"$folder/refused"
     cmp "$folder/big" "$folder/big-back" >>"$folder/refused" 2>&1
     rm -f "$folder/big-back"
     echo "$n" >"$folder/big-files"
@@ -60,30 +54,26 @@ acked() { wc -l <"$folder/acked"; }
 acked_more_than() { [ "$(acked)" -gt "$1" ]; }
 goes_on() { local before; before=$(acked); until_true 30 acked_more_than $((before + 6)); }
 healthy() { in_sync ss1 ss1_backup && pair_is ss1 acting_primary "$1"; }
+acts() { pair_is ss1 acting_primary "$1" && until_true 30 healthy "$1"; }
 # Stops one server as an operator does, and starts what is missing.
-restart() {
-  local pid
-  pid=$(pid_of "$1")
-  kill -TERM "$pid"
-  until_true 30 test ! -e "/proc/$pid" && until_true 30 understudy up "${options[@]}"
-}
+restart() { end_by TERM "$1" && until_true 30 understudy up "${options[@]}"; }
 nobody_was_refused() { [ ! -s "$folder/refused" ] || { cat "$folder/refused"; return 1; }; }
 all_there() {
   local path n
+  for n in 1 2 3; do understudy -q GET -r "/w$n" "$folder/w$n" || return 1; done
   while read -r path; do
-    n=${path##*/}
-    [ "$(newest READ "$path" 2>&1)" = "text $n
-more" ] || { echo "$path: $(understudy READ "$path" 2>&1)"; return 1; }
+    [ "$(<"$folder$path")" = "text ${path##*/}
+more" ] || { echo "$path: $(cat "$folder$path" 2>&1)"; return 1; }
   done <"$folder/acked"
 }
 
 # Moved about and restarted, with everybody at work.
 tour() {
   check "PROMOTE moves it to the backup" understudy PROMOTE ss1
-  check "which acts" healthy ss1_backup
+  check "which acts" acts ss1_backup
   check "work goes on" goes_on
   check "HANDBACK moves it home" understudy HANDBACK ss1
-  check "which acts" healthy ss1
+  check "which acts" acts ss1
   check "work goes on" goes_on
 
   check "DRAIN: nothing stands on ss1 alone" understudy DRAIN ss1
@@ -131,12 +121,12 @@ check "which STATUS shows" path_is direct
 check "both halves are in sync, ss1 acts" until_true 60 healthy ss1
 tour
 
+check "enough sentences are written" until_true 120 at_least sentences 10
+check "and big files" until_true 120 at_least big-files 4
 rm "$folder/working"
 wait "${writers[@]}"
 check "not one command was refused" nobody_was_refused
+check "all of it is on both machines" understudy WAIT 60
 check "everything that was written is there" all_there
 check "every sentence stands where it was put" every_sentence
-check "there were enough of them" at_least sentences 10
-check "and of big files" at_least big-files 4
-check "all of it is on both machines" understudy WAIT 30
 finish
