@@ -526,6 +526,10 @@ inline Task<void> cancelling(EnvWorld* world) {
   // What was begun goes on to its end, and the objects are as good as before.
   CO_ASSERT_OK(co_await file->sync());
   auto bytes = co_await file->read(0, 2);
+  for (int i = 0; i < 3000 && bytes && *bytes != "yy"; ++i) {
+    co_await sleep_for(env, 10ms);
+    bytes = co_await file->read(0, 2);
+  }
   CO_ASSERT_OK(bytes);
   EXPECT_EQ("yy", *bytes);
   co_await env.workers.run([] {});

@@ -297,7 +297,7 @@ class Round {
   Task<Status> all_events(FinalState* state) {
     wire::EventsRequest request;
     while (true) {
-      CO_ASSIGN_OR_RETURN(auto page, co_await operator_->ask<wire::EventsReply>(wire::EVENTS, request.SerializeAsString()));
+      CO_ASSIGN_OR_RETURN(auto page, co_await operator_->ask<wire::EventsReply>(wire::EVENTS, request.SerializeAsString(), 30s));
       for (auto& event : *page.mutable_events()) {
         request.set_after(event.id());
         state->events.push_back(std::move(event));

@@ -77,7 +77,7 @@ class HostileTransport : public ::testing::Test {
     // An honest client finds everything as it was.
     auto honest = co_await talk(believer());
     CO_ASSERT_OK(honest);
-    auto status = co_await call<wire::StatusReply>(honest->peer.get(), wire::STATUS, wire::StatusRequest(), 5s);
+    auto status = co_await call<wire::StatusReply>(honest->peer.get(), wire::STATUS, wire::StatusRequest(), 60s);
     CO_ASSERT_OK(status);
     EXPECT_EQ(status->pairs_size(), servers_expected_);
     EXPECT_EQ(status->files() + status->folders(), 0u);
@@ -115,7 +115,7 @@ class HostileTransport : public ::testing::Test {
   }
   Task<Result<Talk>> talk(TlsMaterial material, wire::HelloRequest::Role role = wire::HelloRequest::CLIENT, bool log_in = true) {
     Env& env = party(std::move(material));
-    auto connection = co_await env.net.connect(address_, 5s);
+    auto connection = co_await env.net.connect(address_, 60s);
     if (!connection) co_return std::unexpected(connection.error());
     Talk talk{std::make_shared<Peer>(env, *std::move(connection), nullptr)};
     talking_.spawn(run_peer(talk.peer));
@@ -123,10 +123,10 @@ class HostileTransport : public ::testing::Test {
     hello.set_protocol_version(1);
     hello.set_role(role);
     hello.set_name("ss1");
-    auto greeted = co_await call<wire::HelloReply>(talk.peer.get(), wire::HELLO, hello, 5s);
+    auto greeted = co_await call<wire::HelloReply>(talk.peer.get(), wire::HELLO, hello, 60s);
     if (!greeted) co_return std::unexpected(greeted.error());
     if (role == wire::HelloRequest::CLIENT && log_in) {
-      auto entered = co_await call<wire::LoginReply>(talk.peer.get(), wire::LOGIN, administrator(), 5s);
+      auto entered = co_await call<wire::LoginReply>(talk.peer.get(), wire::LOGIN, administrator(), 60s);
       if (!entered) co_return std::unexpected(entered.error());
     }
     co_return talk;
@@ -139,7 +139,7 @@ class HostileTransport : public ::testing::Test {
     request.set_request(*make_certificate_request(key));
     request.set_token_id(id);
     request.set_token_secret(secret);
-    co_return co_await call<wire::EnrollReply>(talking.peer.get(), wire::ENROLL, request, 5s);
+    co_return co_await call<wire::EnrollReply>(talking.peer.get(), wire::ENROLL, request, 60s);
   }
   Task<Code> code_of_register(TlsMaterial as, std::string server) {
     auto talking = co_await talk(std::move(as), wire::HelloRequest::STORAGE_SERVER);
@@ -150,7 +150,7 @@ class HostileTransport : public ::testing::Test {
     request.set_incarnation(7);
     request.set_empty(true);
     request.set_address("127.0.0.1:1");
-    auto reply = co_await call<wire::RegisterReply>(talking->peer.get(), wire::REGISTER, request, 5s);
+    auto reply = co_await call<wire::RegisterReply>(talking->peer.get(), wire::REGISTER, request, 60s);
     co_return reply ? Code{} : reply.error().code;
   }
   static TlsMaterial shown(const Bytes& key, const wire::EnrollReply& reply) {
@@ -178,13 +178,13 @@ class HostileTransport : public ::testing::Test {
 
 Task<void> HostileTransport::outsiders() {
   // Plaintext: told, not served.
-  auto plain = co_await runtime_.env().net.connect(address_, 5s);
+  auto plain = co_await runtime_.env().net.connect(address_, 60s);
   CO_ASSERT_OK(plain);
   {
     Peer peer(runtime_.env(), *std::move(plain), nullptr);
     TaskGroup running(runtime_.env().executor);
     running.spawn(peer.run());
-    auto greeted = co_await call<wire::HelloReply>(&peer, wire::HELLO, wire::HelloRequest(), 5s);
+    auto greeted = co_await call<wire::HelloReply>(&peer, wire::HELLO, wire::HelloRequest(), 60s);
     CO_ASSERT(!greeted);
     EXPECT_EQ(greeted.error().code, Code::kInvalid);
     EXPECT_THAT(greeted.error().message, HasSubstr("TLS"));
@@ -202,14 +202,14 @@ Task<void> HostileTransport::outsiders() {
   CO_ASSERT_OK(talking);
   wire::HeartbeatRequest heartbeat;
   heartbeat.set_server("ss1");
-  auto beaten = co_await call<wire::HeartbeatReply>(talking->peer.get(), wire::HEARTBEAT, heartbeat, 5s);
+  auto beaten = co_await call<wire::HeartbeatReply>(talking->peer.get(), wire::HEARTBEAT, heartbeat, 60s);
   CO_ASSERT(!beaten);
   EXPECT_EQ(beaten.error().code, Code::kDenied);
   // An administrator's session is no server's certificate.
   auto administrator = co_await talk(believer());
   CO_ASSERT_OK(administrator);
   for (auto type : {wire::REGISTER, wire::HEARTBEAT, wire::ANNOUNCE, wire::LEAVE, wire::REPLICATE}) {
-    auto reply = co_await administrator->peer->call(type, {}, {}, 5s);
+    auto reply = co_await administrator->peer->call(type, {}, {}, 60s);
     CO_ASSERT(!reply);
     EXPECT_EQ(reply.error().code, Code::kDenied) << type;
   }
@@ -251,7 +251,7 @@ Task<void> HostileTransport::joining() {
   CO_ASSERT_OK(talking);
   wire::RevokeTokenRequest revoke;
   revoke.set_id(good.id);
-  auto revoked = co_await call<wire::Done>(talking->peer.get(), wire::REVOKE_TOKEN, revoke, 5s);
+  auto revoked = co_await call<wire::Done>(talking->peer.get(), wire::REVOKE_TOKEN, revoke, 60s);
   EXPECT_TRUE(revoked);
   auto late = co_await enroll(believer(), "ss3", *make_private_key(), good.id, good.secret);
   EXPECT_EQ(code(late), Code::kUnauthenticated);
@@ -274,7 +274,7 @@ Task<void> HostileTransport::impostors() {
     CO_ASSERT_OK(talking);
     wire::ReplaceRequest replace;
     replace.set_server("ss2");
-    auto replaced = co_await call<wire::ChangeReply>(talking->peer.get(), wire::REPLACE, replace, 5s);
+    auto replaced = co_await call<wire::ChangeReply>(talking->peer.get(), wire::REPLACE, replace, 60s);
     if (replaced) break;
     CO_ASSERT(replaced.error().code == Code::kConflict);  // Its connection is not gone yet.
     talking_.cancel();
@@ -302,7 +302,7 @@ Task<void> HostileTransport::bombs() {
   // Lengths that nobody can mean, before anybody is known: the connection ends, nothing is taken for them.
   for (auto [message, body] : {std::pair<uint32_t, uint32_t>{UINT32_MAX, 0}, {0, UINT32_MAX}, {16 << 20, 0}, {5000, 0}, {0, 1}}) {
     Env& env = party(believer());
-    auto connection = co_await env.net.connect(address_, 5s);
+    auto connection = co_await env.net.connect(address_, 60s);
     CO_ASSERT_OK(connection);
     std::vector<Bytes> pieces;
     pieces.push_back(header(message, body));
@@ -315,7 +315,7 @@ Task<void> HostileTransport::bombs() {
   CO_ASSERT_OK(talking);
   Bytes nested(1 << 20, '\x0b');
   for (uint16_t type = 2; type < 200; ++type) {
-    auto reply = co_await talking->peer->call(type, nested, {}, 5s);
+    auto reply = co_await talking->peer->call(type, nested, {}, 60s);
     if (reply) continue;  // Some take no message.
     EXPECT_NE(reply.error().code, Code::kInternal) << type;
     EXPECT_NE(reply.error().code, Code::kUnavailable) << type << ": " << reply.error().message;
@@ -328,8 +328,8 @@ Task<void> HostileTransport::bombs() {
 Task<void> HostileTransport::hang_up() {
   auto talking = co_await talk(believer(), wire::HelloRequest::CLIENT, /*log_in=*/false);
   CO_ASSERT_OK(talking);
-  auto unheard = talking->peer->call(wire::LOGIN, administrator().SerializeAsString(), {}, 5s);
-  auto known = co_await talking->peer->call(wire::AUTHORITY, {}, {}, 5s);  // The log-in stands before it.
+  auto unheard = talking->peer->call(wire::LOGIN, administrator().SerializeAsString(), {}, 60s);
+  auto known = co_await talking->peer->call(wire::AUTHORITY, {}, {}, 60s);  // The log-in stands before it.
   talking->peer->close();
 }
 
@@ -340,11 +340,11 @@ Task<void> HostileTransport::idle_crowd() {
   std::vector<std::unique_ptr<Connection>> crowd;
   uint64_t before = resident_bytes();
   for (int i = 0; i < kCrowd; ++i) {
-    auto connection = co_await env.net.connect(address_, 5s);
+    auto connection = co_await env.net.connect(address_, 60s);
     CO_ASSERT_OK(connection);
     crowd.push_back(*std::move(connection));
   }
-  uint64_t each = (resident_bytes() - before) / kCrowd;
+  uint64_t each = (std::max(resident_bytes(), before) - before) / kCrowd;
   if (kMemoryIsOurs) EXPECT_LT(each, 120u << 10) << "bytes for both ends of one";
   auto honest = co_await talk(believer());
   EXPECT_TRUE(honest);

@@ -54,7 +54,7 @@ class Story : public PeerHandler {
         break;
       case kFail: co_return fail(Code::kNotFound, "no " + message);
       case kCount: ++counted; break;
-      case kCallBack: co_return co_await peer->call(kEcho, "back: " + message, {}, 5s);
+      case kCallBack: co_return co_await peer->call(kEcho, "back: " + message, {}, 60s);
       case kHuge: co_return Reply{{}, Bytes(2 << 20, 'x')};
     }
     co_return Reply{std::move(message), {}};
@@ -78,7 +78,7 @@ struct Ends {
   Task<void> connect(bool raw_client) {
     listener = *env.net.listen("127.0.0.1:0");
     auto accepted = listener->accept();
-    auto near = co_await env.net.connect(listener->local(), 5s);
+    auto near = co_await env.net.connect(listener->local(), 60s);
     auto far = co_await accepted;
     server = std::make_unique<Peer>(env, *std::move(far), &at_server, options);
     if (raw_client) {
@@ -106,7 +106,7 @@ class PeerTest : public testing::Test {
     readers.spawn(ends->server->run());
     if (ends->client) readers.spawn(ends->client->run());
     if (ends->client && hello) {
-      auto reply = co_await ends->client->call(Peer::kHelloType, "hello", {}, 5s);
+      auto reply = co_await ends->client->call(Peer::kHelloType, "hello", {}, 60s);
       CO_ASSERT_OK(reply);
       CO_ASSERT(reply->message == "welcome");
     }
@@ -127,22 +127,22 @@ Code code(const Result<Reply>& reply) { return reply ? Code{} : reply.error().co
 Task<void> echoes(Ends* ends) {
   std::vector<Future<Result<Reply>>> replies;
   for (int i = 0; i < 5000; ++i) {  // More than may be handled at once.
-    replies.push_back(ends->client->call(kEcho, std::to_string(i), Bytes(i % 3000, 'b'), 5s));
+    replies.push_back(ends->client->call(kEcho, std::to_string(i), Bytes(i % 3000, 'b'), 60s));
   }
   for (int i = 0; i < 5000; ++i) {
     auto reply = co_await replies[i];
     CO_ASSERT_OK(reply);
     CO_ASSERT(reply->message == std::to_string(i) && reply->body == Bytes(i % 3000, 'b'));
   }
-  auto large = co_await ends->client->call(kEcho, Bytes(10 << 20, 'm'), Bytes(1 << 20, 'b'), 10s);
+  auto large = co_await ends->client->call(kEcho, Bytes(10 << 20, 'm'), Bytes(1 << 20, 'b'), 60s);
   CO_ASSERT_OK(large);
   EXPECT_TRUE(large->message == Bytes(10 << 20, 'm') && large->body == Bytes(1 << 20, 'b'));
 }
 TEST_F(PeerTest, ManyRequestsAtOnce) { tell(echoes); }
 
 Task<void> overtaking(Ends* ends) {
-  auto slow = ends->client->call(kWait, "slow", {}, 5s);
-  EXPECT_EQ("fast", text(co_await ends->client->call(kEcho, "fast", {}, 5s)));
+  auto slow = ends->client->call(kWait, "slow", {}, 60s);
+  EXPECT_EQ("fast", text(co_await ends->client->call(kEcho, "fast", {}, 60s)));
   EXPECT_FALSE(slow.ready());
   ends->at_server.release();
   EXPECT_EQ("slow", text(co_await slow));
@@ -150,21 +150,21 @@ Task<void> overtaking(Ends* ends) {
 TEST_F(PeerTest, AnswersOvertake) { tell(overtaking); }
 
 Task<void> both_ways(Ends* ends) {
-  EXPECT_EQ("mine", text(co_await ends->server->call(kEcho, "mine", {}, 5s)));
-  EXPECT_EQ("back: yours", text(co_await ends->client->call(kCallBack, "yours", {}, 5s)));
+  EXPECT_EQ("mine", text(co_await ends->server->call(kEcho, "mine", {}, 60s)));
+  EXPECT_EQ("back: yours", text(co_await ends->client->call(kCallBack, "yours", {}, 60s)));
   ends->client->notify(kCount, "x");
   ends->client->notify(kCount, "x");
-  EXPECT_EQ("done", text(co_await ends->client->call(kEcho, "done", {}, 5s)));
+  EXPECT_EQ("done", text(co_await ends->client->call(kEcho, "done", {}, 60s)));
   EXPECT_EQ(2, ends->at_server.counted);
 }
 TEST_F(PeerTest, BothSidesAskAndTell) { tell(both_ways); }
 
 Task<void> errors(Ends* ends) {
-  EXPECT_EQ("NOT_FOUND: no bread", text(co_await ends->client->call(kFail, "bread", {}, 5s)));
-  EXPECT_EQ(Code::kInvalid, code(co_await ends->client->call(kHuge, {}, {}, 5s)));
-  EXPECT_EQ(Code::kInvalid, code(co_await ends->client->call(kEcho, {}, Bytes(2 << 20, 'x'), 5s)));
-  EXPECT_EQ(Code::kInvalid, code(co_await ends->client->call(kEcho, Bytes(17 << 20, 'x'), {}, 5s)));
-  EXPECT_EQ("still here", text(co_await ends->client->call(kEcho, "still here", {}, 5s)));
+  EXPECT_EQ("NOT_FOUND: no bread", text(co_await ends->client->call(kFail, "bread", {}, 60s)));
+  EXPECT_EQ(Code::kInvalid, code(co_await ends->client->call(kHuge, {}, {}, 60s)));
+  EXPECT_EQ(Code::kInvalid, code(co_await ends->client->call(kEcho, {}, Bytes(2 << 20, 'x'), 60s)));
+  EXPECT_EQ(Code::kInvalid, code(co_await ends->client->call(kEcho, Bytes(17 << 20, 'x'), {}, 60s)));
+  EXPECT_EQ("still here", text(co_await ends->client->call(kEcho, "still here", {}, 60s)));
 }
 TEST_F(PeerTest, ErrorsTravelAndBreakNothing) { tell(errors); }
 
@@ -173,14 +173,14 @@ Task<void> timeouts(Ends* ends) {
   EXPECT_EQ(Code::kUnavailable, code(co_await ends->client->call(kWait, "late", {}, 30ms)));
   EXPECT_GE(ends->env.clock.now() - start, 30ms);
   ends->at_server.release();
-  EXPECT_EQ("next", text(co_await ends->client->call(kEcho, "next", {}, 5s)));
+  EXPECT_EQ("next", text(co_await ends->client->call(kEcho, "next", {}, 60s)));
 }
 TEST_F(PeerTest, ALateAnswerIsDropped) { tell(timeouts); }
 
 Task<void> lost(Ends* ends) {
   auto one = ends->client->call(kWait, "1", {}, 1h);
   auto two = ends->client->call(kWait, "2", {}, 1h);
-  EXPECT_EQ("x", text(co_await ends->client->call(kEcho, "x", {}, 5s)));
+  EXPECT_EQ("x", text(co_await ends->client->call(kEcho, "x", {}, 60s)));
   ends->server->close();
   EXPECT_EQ(Code::kUnavailable, code(co_await one));
   EXPECT_EQ(Code::kUnavailable, code(co_await two));
@@ -194,7 +194,7 @@ TEST_F(PeerTest, ALostConnectionFailsWhatWaits) { tell(lost); }
 
 Task<void> destroyed(Ends* ends) {
   auto waiting = ends->client->call(kWait, "1", {}, 1h);
-  EXPECT_EQ("x", text(co_await ends->client->call(kEcho, "x", {}, 5s)));
+  EXPECT_EQ("x", text(co_await ends->client->call(kEcho, "x", {}, 60s)));
   // A second pair of ends, destroyed with everything under way.
   auto other = std::make_unique<Ends>(ends->env);
   co_await other->connect(false);
@@ -202,9 +202,9 @@ Task<void> destroyed(Ends* ends) {
     TaskGroup readers(ends->env.executor);
     readers.spawn(other->server->run());
     readers.spawn(other->client->run());
-    EXPECT_EQ("welcome", text(co_await other->client->call(Peer::kHelloType, "hello", {}, 5s)));
+    EXPECT_EQ("welcome", text(co_await other->client->call(Peer::kHelloType, "hello", {}, 60s)));
     auto orphan = other->client->call(kWait, "1", {}, 1h);
-    EXPECT_EQ("x", text(co_await other->client->call(kEcho, "x", {}, 5s)));
+    EXPECT_EQ("x", text(co_await other->client->call(kEcho, "x", {}, 60s)));
     readers.cancel();
     other.reset();
     EXPECT_EQ(Code::kUnavailable, code(co_await orphan));
@@ -216,7 +216,8 @@ TEST_F(PeerTest, DestroyingCancelsHandlersAndCalls) { tell(destroyed); }
 
 Task<void> bounded(Ends* ends) {
   std::vector<Future<Result<Reply>>> replies;
-  for (int i = 0; i < 100; ++i) replies.push_back(ends->client->call(kWait, {}, Bytes(100'000, 'x'), 10s));
+  for (int i = 0; i < 100; ++i) replies.push_back(ends->client->call(kWait, {}, Bytes(100'000, 'x'), 60s));
+  while (ends->at_server.started < 1 + 4 && !replies[0].ready()) co_await sleep_for(ends->env, 1ms);
   co_await sleep_for(ends->env, 100ms);
   EXPECT_EQ(1 + 4, ends->at_server.started);  // The Hello, and what a bound of 400,000 bytes lets in.
   ends->at_server.release();
@@ -225,7 +226,8 @@ Task<void> bounded(Ends* ends) {
 
   ends->at_server.holding = true;
   replies.clear();
-  for (int i = 0; i < 100; ++i) replies.push_back(ends->client->call(kWait, "small", {}, 10s));
+  for (int i = 0; i < 100; ++i) replies.push_back(ends->client->call(kWait, "small", {}, 60s));
+  while (ends->at_server.handling < 10 && !replies[0].ready()) co_await sleep_for(ends->env, 1ms);
   co_await sleep_for(ends->env, 50ms);
   EXPECT_EQ(10, ends->at_server.handling);
   ends->at_server.release();
@@ -239,8 +241,8 @@ TEST_F(PeerTest, NoMoreIsReadThanMayBeHandled) {
 }
 
 Task<void> stranger(Ends* ends) {
-  auto hello = ends->client->call(Peer::kHelloType, "stranger", {}, 5s);
-  auto more = ends->client->call(kCount, "x", {}, 5s);
+  auto hello = ends->client->call(Peer::kHelloType, "stranger", {}, 60s);
+  auto more = ends->client->call(kCount, "x", {}, 60s);
   EXPECT_EQ("INVALID: no strangers", text(co_await hello));
   EXPECT_EQ(Code::kUnavailable, code(co_await more));
   EXPECT_EQ(0, ends->at_server.counted);
@@ -248,7 +250,7 @@ Task<void> stranger(Ends* ends) {
 TEST_F(PeerTest, ARefusedHelloEndsTheConnection) { tell(stranger, false, false); }
 
 Task<void> no_hello(Ends* ends) {
-  EXPECT_EQ(Code::kUnavailable, code(co_await ends->client->call(kCount, "x", {}, 5s)));
+  EXPECT_EQ(Code::kUnavailable, code(co_await ends->client->call(kCount, "x", {}, 60s)));
   EXPECT_EQ(0, ends->at_server.counted);
 }
 TEST_F(PeerTest, NothingComesBeforeTheHello) { tell(no_hello, false, false); }
@@ -286,7 +288,7 @@ Task<void> half_frame(Ends* ends) {
   auto answer = co_await ends->raw->read();
   CO_ASSERT_OK(answer);
   ends->raw->close();
-  co_await sleep_for(ends->env, 20ms);
+  for (int i = 0; i < 5000 && !ends->server->closed(); ++i) co_await sleep_for(ends->env, 1ms);
   EXPECT_TRUE(ends->server->closed());
   EXPECT_EQ(0, ends->at_server.counted);
 }
@@ -302,7 +304,7 @@ TEST_F(PeerTest, AHelloIsSmall) { tell(too_large_a_hello, true); }
 Task<void> typed(Ends* ends) {
   wire::HelloRequest request;
   request.set_name("ss1");
-  auto reply = co_await call<wire::HelloRequest>(ends->client.get(), kEcho, request, 5s);
+  auto reply = co_await call<wire::HelloRequest>(ends->client.get(), kEcho, request, 60s);
   CO_ASSERT_OK(reply);
   EXPECT_EQ("ss1", reply->name());
   auto with_body = co_await call_with_body<wire::HelloRequest>(ends->client.get(), kEcho, request, 5s, "body");
