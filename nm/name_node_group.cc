@@ -38,6 +38,27 @@ constexpr Duration kOthersWithin = std::chrono::seconds(1);
 constexpr Duration kLeadsAtLeast = std::chrono::seconds(1);
 constexpr Duration kLeaderWithin = std::chrono::milliseconds(1500);  // Those who dial wait two seconds.
 
+using Fetched = Result<raft::Snapshot>;
+
+Task<void> tell_fetched(Task<Fetched> fetching, Promise<Fetched> done) { done.try_set(co_await fetching); }
+
+Task<void> tell_other_leader(RaftNode* raft, raft::MemberId from, Promise<Fetched> done) {
+  while (raft->raft().leader() == from || raft->raft().leader() == raft::kNobody) {
+    auto changed = raft->changed().wait();
+    co_await changed;
+  }
+  done.try_set(fail(Code::kUnavailable, "another name node leads by now"));
+}
+
+// A copy may take minutes to make, so one that has lost its power would be waited for as long.
+Task<Fetched> while_it_leads(Env& env, RaftNode* raft, raft::MemberId from, Task<Fetched> fetching) {
+  Promise<Fetched> done(env.executor);
+  TaskGroup either(env.executor);
+  either.spawn(tell_fetched(std::move(fetching), done));
+  either.spawn(tell_other_leader(raft, from, done));
+  co_return co_await done.future();
+}
+
 }  // namespace
 
 // ---- Coming in ----------------------------------------------------------------------------
@@ -373,7 +394,7 @@ Task<void> NameNode::fetch_all(raft::MemberId from) {
   co_await turn;
   const std::string path = options_.folder + kIncoming;
   Attempt attempt(env_, &fetches_);
-  auto fetching = fetch_catalogue(env_, members_.get(), from, path);
+  auto fetching = while_it_leads(env_, raft_.get(), from, fetch_catalogue(env_, members_.get(), from, path));
   auto fetched = co_await fetching;
   if (!fetched) {
     if (std::exchange(fetch_error_, fetched.error().message) != fetch_error_) {

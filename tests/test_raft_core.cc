@@ -680,6 +680,19 @@ TEST_F(RaftTest, AnAppendFromTheBeginningComesAgainAfterCompaction) {
   EXPECT_EQ(At(2).last_index(), last + 1);
 }
 
+TEST_F(RaftTest, WhoIsFilledAfterItsRemovalHearsOfIt) {
+  Begin(3, SmallSnapshots(0));
+  group_.cut_off = {3};
+  ASSERT_TRUE(At(1).remove(3));
+  group_.carry(1);
+  Submit(1, 15);
+  group_.cut_off = {};
+  Give({.from = 1, .to = 3, .term = At(1).term(), .body = SnapshotOffer{.log_begins_behind = 10}});
+  group_.pass(milliseconds(3000));
+  EXPECT_GT(Host(3).fetches, 0);
+  EXPECT_TRUE(Host(3).removed);
+}
+
 TEST_F(RaftTest, ALateSnapshotTakesNothingAway) {
   Begin(3, SmallSnapshots(0));
   group_.crash(3);

@@ -544,6 +544,9 @@ bool Raft::fetched(const Snapshot& snapshot) {
   CHECK(std::exchange(fetching_, false));
   answer_due_ = true;
   if (snapshot.index <= commit_) return false;
+  // It was removed meanwhile. Only while it takes itself for a member does it ask, and hear so.
+  const Membership& before = log_.membership_at(std::min(snapshot.index, log_.last_index())).second;
+  if (find(before, id_) != nullptr && find(snapshot.membership, id_) == nullptr) return false;
   if (snapshot.index <= log_.last_index() && log_.term_at(snapshot.index) == snapshot.term) {
     // The log has it all: what it holds behind that may count already, and stays.
     commit_ = snapshot.index;
