@@ -91,7 +91,7 @@ check 'no password and no token in a log or an error' eval '! grep -rlaF -e "$se
 # From a file, for what looks is a process too.
 printf '%s\n' "$UNDERSTUDY_PASSWORD" "$(cut -d: -f4 "$cluster/nm1/join-token")" >"$folder/secrets"
 check 'nor in the list of processes' eval '! cat /proc/[0-9]*/cmdline 2>/dev/null | tr "\0" "\n" | grep -qxF -f "$folder/secrets"'
-refused '--insecure beyond this machine' 1 '^error: INVALID: .*--insecure is for this machine' "$cli" --insecure --nm 192.0.2.1:7400 STATUS
+refused '--insecure beyond this machine' 1 '^error: INVALID: .*--insecure is for this machine' "$cli" --insecure --nm "0.0.0.0:$(cut -d: -f2 "$cluster/nm1/address")" STATUS
 refused 'a name node that listens to all without TLS' 2 '^error: INVALID: .*--insecure is for this machine' "$nm" --data "$folder/e5" --listen 0.0.0.0:0 --insecure
 
 # ---- An insecure cluster, and who meets it.
