@@ -60,6 +60,15 @@ TEST_F(MovedFilesTest, WhatIsJustComingGoesWithAMoveThatIsGivenUp) {
   EXPECT_EQ(target_.get(1), "NOT_FOUND");
 }
 
+TEST_F(MovedFilesTest, WhatIsJustComingFromTheOtherHalfIsLetGoOfToo) {
+  target_.spawn(apply(arrival(1, 0)));
+  wire::PartitionOrders orders;
+  orders.add_left()->set_let_go(1);
+  ASSERT_TRUE(target_.await(target_->follow(orders)));
+  world_.run_for(std::chrono::seconds(1));
+  EXPECT_EQ(target_.get(1), "NOT_FOUND");
+}
+
 // The next move would find it there, and it would be dropped behind that one's switch.
 TEST_F(MovedFilesTest, NothingComesLateWithAMoveThatIsOver) {
   ASSERT_TRUE(follow(20, {15}, {}));

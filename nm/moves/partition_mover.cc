@@ -11,6 +11,7 @@
 #include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/old_copies.h"
+#include "nm/replication/replication_worker.h"
 #include "nm/servers/partition_orders.h"
 #include "nm/servers/server_calls.h"
 
@@ -276,8 +277,15 @@ Task<Status> PartitionMover::settle(PartitionMove move) {
   const Status source_told = co_await order(move.from, /*also_absent=*/false);
   CO_RETURN_IF_ERROR(co_await order(move.to, /*also_absent=*/true));
   CO_RETURN_IF_ERROR(source_told);
-  if (move.state == MoveState::kSwitched) co_return co_await note(wire::MoveStep::LET_GO, "");
-  co_return co_await note(wire::MoveStep::END, "");
+  if (move.state != MoveState::kSwitched) co_return co_await note(wire::MoveStep::END, "");
+  // What got there after it has let go would stay.
+  for (const std::string& half : halves_of(*catalogue_, move.from)) {
+    while (failover_->worker(half)->carries(move.partition)) {
+      auto ended = failover_->worker(half)->jobs_ended().wait();
+      co_await ended;
+    }
+  }
+  co_return co_await note(wire::MoveStep::LET_GO, "");
 }
 
 }  // namespace understudy

@@ -38,6 +38,11 @@ class ReplicationWorker {
   // Paused while a resync sets the target's heads: no batch starts; idle() says that none is under way.
   void pause(bool paused);
   Task<void> idle();
+  // Something of that partition is on its way to the target.
+  bool carries(uint32_t partition) const {
+    auto first = under_way_.lower_bound(FileId{uint64_t{partition} << kPartitionShift});
+    return first != under_way_.end() && partition_of(*first) == partition;
+  }
   // Speaks when some of its jobs have ended, or a batch has.
   Notifier& jobs_ended() { return finished_; }
   // A target that is not in sync gets no versions before its heads were compared: what

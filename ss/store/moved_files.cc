@@ -91,6 +91,9 @@ Task<Status> MovedFiles::let_go(wire::PartitionOrders orders) {
   auto followed = read_followed(known);
   for (const auto& left : orders.left()) {
     if (left.let_go() <= followed[left.partition()]) continue;
+    // What the other half sent before the switch may be on its way to the disk, and not in the index yet.
+    auto durable = core_.log().flush();
+    CO_RETURN_IF_ERROR(co_await durable);
     CO_RETURN_IF_ERROR(co_await drop_files(left.partition(), 0));
     followed[left.partition()] = left.let_go();
     CO_RETURN_IF_ERROR(co_await core_.set_state(std::string(kLetGo), write_followed(followed)));
