@@ -135,7 +135,10 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
     bool stale_path = error.code == Code::kNotFound && was_known && !looked_afresh;
     if (!may_pass(error.code) && !stale_path) {
       auto wording = locations_->refusal(std::move(error), path, answer.location);
-      co_return std::unexpected(co_await wording);
+      Error refusal = co_await wording;
+      if (answer.lost && answer.location.pending())  // Of any other file the refusal says so itself.
+        refusal.message += "; version " + answer.lost.to_string() + ", which you saw, was lost with a disk";
+      co_return std::unexpected(std::move(refusal));
     }
     if (stale_path) looked_afresh = true;
     locations_->doubt(path, error.code);

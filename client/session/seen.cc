@@ -24,6 +24,43 @@ bool lost_with_disk(const wire::ExplainReply& told, Version missed) {
   return told.has_lost() && from_wire(told.lost().version()) >= missed;
 }
 
+// Nothing: it does not say.
+Task<std::optional<bool>> half_lacks(Links* links, wire::Location location, bool acting, Version version) {
+  wire::ReadRequest request;
+  request.set_file_id(location.file_id());
+  request.set_epoch(acting ? location.epoch() : 0);
+  request.set_capability(location.capability());
+  *request.mutable_version() = *request.mutable_at_least() = to_wire(version);
+  const auto half = acting ? location.primary() : location.other();
+  if (half.address().empty()) co_return std::nullopt;
+  auto outcome = co_await links->call(half, wire::READ, request.SerializeAsString(), {}, kQuickly);
+  const Code refused = outcome.result ? Code{} : outcome.result.error().code;
+  if (may_pass(refused)) co_return std::nullopt;
+  co_return refused == Code::kConflict;  // An older server than that says nothing of it.
+}
+
+// The name node knows nothing of the loss of a version that was never announced. So both halves are asked,
+// once nothing is on its way between them: only the one that had a version knows that it came back.
+Task<bool> on_neither_half(Locations* locations, Links* links, std::string path, wire::ExplainReply told,
+                           Version missed) {
+  for (const wire::CopyStatus& copy : told.copies()) {
+    if (!copy.reachable() || !copy.in_sync()) co_return false;
+    for (const auto& version : copy.divergent()) {
+      if (from_wire(version) == missed) co_return false;
+    }
+  }
+  auto has_none = [](const wire::CopyStatus& copy) { return !from_wire(copy.head()); };
+  if (std::ranges::all_of(told.copies(), has_none)) co_return !told.copies().empty();
+  auto locating = locations->find(path, wire::RIGHT_READ);
+  auto location = co_await locating;
+  if (!location || location->file_id() != told.location().file_id()) co_return false;
+  for (const bool acting : {false, true}) {
+    const auto lacks = co_await half_lacks(links, *location, acting, missed);
+    if (!lacks.value_or(false)) co_return false;
+  }
+  co_return true;
+}
+
 }  // namespace
 
 Version Seen::newest(uint64_t file_id) const {
@@ -60,16 +97,7 @@ Task<std::optional<bool>> Seen::lacks(std::string path, uint64_t file_id, Versio
   auto locating = locations_->find(path, wire::RIGHT_READ);
   auto location = co_await locating;
   if (!location || location->file_id() != file_id || location->epoch() == 0) co_return std::nullopt;
-  wire::ReadRequest request;
-  request.set_file_id(file_id);
-  request.set_epoch(location->epoch());
-  request.set_capability(location->capability());
-  *request.mutable_version() = *request.mutable_at_least() = to_wire(version);
-  auto outcome =
-      co_await links_->call(location->primary(), wire::READ, request.SerializeAsString(), {}, kQuickly);
-  const Code refused = outcome.result ? Code{} : outcome.result.error().code;
-  if (may_pass(refused)) co_return std::nullopt;
-  co_return refused == Code::kConflict;  // An older server than that says nothing of it.
+  co_return co_await half_lacks(links_, *location, /*acting=*/true, version);
 }
 
 Task<void> Seen::tell(Answer answer, Version missed) {
@@ -92,15 +120,24 @@ Task<void> Seen::tell(Answer answer, Version missed) {
     coming = coming || (copy.reachable() && head.epoch == missed.epoch && head >= missed);
   }
   if (beside) co_return note_(what + "stands beside the newest one as a checkpoint; " + now);
-  if (!away && !coming) co_return;  // It came back, as a newer version.
+  if (!away && !coming) {
+    // Else it came back, as a newer version.
+    if (co_await on_neither_half(locations_, links_, answer.path, *told, missed))
+      note_(what + "is on neither half, and may have been lost with a disk (EVENTS tell); " + now);
+    co_return;
+  }
   const bool changed_since = answer.version > missed;
   note_(what + (away ? "is on a half that is away; " : "is on a half that is coming back; ") + now +
         (changed_since ? ", and the other will stand beside it as a checkpoint" : ""));
 }
 
 Task<bool> Seen::forget_lost(std::string path, uint64_t file_id) {
-  auto told = co_await locations_->explain(std::move(path), file_id);
-  if (!told || !lost_with_disk(*told, newest(file_id))) co_return false;
+  auto told = co_await locations_->explain(path, file_id);
+  if (!told) co_return false;
+  const Version missed = newest(file_id);
+  bool lost = lost_with_disk(*told, missed);
+  if (!lost) lost = co_await on_neither_half(locations_, links_, path, *told, missed);
+  if (!lost || newest(file_id) != missed) co_return false;
   files_.erase(file_id);
   co_return true;
 }
