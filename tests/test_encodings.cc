@@ -105,6 +105,22 @@ TEST_F(EncodingsTest, OtherAlphabetsInUtf16WithoutMark) {
   }
 }
 
+TEST_F(EncodingsTest, AsianScriptsInUtf16WithoutMarkAreRefused) {
+  for (const char* encoding : {"UTF-16LE", "UTF-16BE"}) {
+    for (const char* text : {"你好。", "你好，朋友", "こんにちは", "すしです。", "สวัสดี", "हिंदी"}) {
+      SCOPED_TRACE(std::string(encoding) + " " + text);
+      save(in(encoding, text));
+      EXPECT_TRUE(says(write(0, 0, "x"), "UTF-16"));
+      EXPECT_TRUE(says(append("x"), "UTF-16"));
+      EXPECT_EQ(saved(), in(encoding, text));
+    }
+  }
+  for (const char* text : {"word", "A0B0C0", "a\tb\tc\n", "caf\xE9", "one\x01two\n", "你好"}) {
+    save(text);
+    EXPECT_EQ(append("x"), "done") << text;
+  }
+}
+
 TEST_F(EncodingsTest, JapaneseMailOnlyLooksLikeAscii) {
   save("\x1B$BF|K\\8l$N!#\x1B(B");
   EXPECT_TRUE(says(write(0, 1, "x"), "ISO-2022-JP"));

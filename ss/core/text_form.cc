@@ -51,6 +51,35 @@ bool is_unmarked_utf16(Encoding encoding, BytesView text) {
   return letters > units / 2;
 }
 
+// One line in an Asian script may have no zero at all. Any two small letters of ASCII are a Chinese character
+// too, so it takes more: punctuation, or letters that are no plain text when read byte by byte. That is
+// enough to refuse a file, not to write in it.
+bool seems_asian_utf16(Encoding encoding, BytesView text) {
+  if (text.size() % 2 != 0) return false;
+  size_t kana = 0, southern = 0;
+  bool punctuation = false;
+  for (size_t at = 0; at < text.size(); at += 2) {
+    const char16_t unit = unit_at(encoding, text, at);
+    auto within = [unit](char16_t first, char16_t last) { return unit >= first && unit <= last; };
+    if (std::u16string_view(u"、。！，？").contains(unit)) {
+      punctuation = true;
+    } else if (within(0x3041, 0x30FF)) {
+      ++kana;
+    } else if (within(0x0900, 0x10FF) || within(0x1780, 0x17FF)) {  // Devanagari to Georgian; Khmer.
+      ++southern;
+    } else {
+      const bool han_or_hangul = within(0x4E00, 0x9FFF) || within(0xAC00, 0xD7A3);
+      const bool sign = within(0x2010, 0x2026) || within(0x3000, 0x301F) || within(0xFF01, 0xFFEF);
+      if (!han_or_hangul && !sign && !within(0xD800, 0xDFFF)) return false;
+    }
+  }
+  const bool controls = std::ranges::any_of(text, is_binary);
+  const size_t units = text.size() / 2;
+  return punctuation || (controls && southern > units / 2) ||
+         (kana > std::max<size_t>(1, units / 4) && (controls || !is_valid_utf8(text)));
+}
+constexpr char kAsianUtf16[] = "text that seems to be UTF-16 without a byte-order mark";
+
 // Of Japanese mail. It looks like ASCII, but a byte that is a full stop there may be half a letter here.
 constexpr char kIso2022[] = "text in ISO-2022-JP";
 
@@ -144,14 +173,16 @@ TextForm form_of(BytesView beginning) {
   if (sample.starts_with("\xEF\xBB\xBF")) return {.mark_size = 3};
   if (sample.starts_with("\xFF\xFE")) return {Encoding::kUtf16Le, 2};
   if (sample.starts_with("\xFE\xFF")) return {Encoding::kUtf16Be, 2};
-  if (std::ranges::none_of(sample, is_binary)) {
+  const bool asian =
+      seems_asian_utf16(Encoding::kUtf16Le, sample) || seems_asian_utf16(Encoding::kUtf16Be, sample);
+  if (!asian && std::ranges::none_of(sample, is_binary)) {
     const bool shifts = sample.contains("\x1B$B") || sample.contains("\x1B$@");
     return {.if_no_text = shifts ? kIso2022 : nullptr};
   }
   for (const Encoding encoding : {Encoding::kUtf16Le, Encoding::kUtf16Be}) {
     if (is_unmarked_utf16(encoding, sample)) return {encoding, 0};
   }
-  return {};
+  return {.if_no_text = asian ? kAsianUtf16 : nullptr};
 }
 
 TextStyle::TextStyle(TextForm form, const TextTraits& traits, uint64_t size_bytes)
@@ -161,7 +192,8 @@ TextStyle::TextStyle(TextForm form, const TextTraits& traits, uint64_t size_byte
   if (form_.encoding != Encoding::kUtf8) return;
   beyond_ascii_ = traits.beyond_ascii;
   eight_bit_ = traits.beyond_utf8;
-  no_text_ = traits.zeros || (traits.beyond_utf8 && traits.controls) || form.if_no_text == kIso2022;
+  no_text_ = traits.zeros || (traits.beyond_utf8 && traits.controls) || form.if_no_text == kIso2022 ||
+             form.if_no_text == kAsianUtf16;
 }
 
 std::string TextStyle::name() const {
