@@ -121,12 +121,16 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   if (!out->flush()) *status = *status == kExitDone ? 1 : *status;
 }
 
+bool is_here(const wire::MemberStatus& member) {
+  return member.state() != wire::MemberStatus::ABSENT && member.state() != wire::MemberStatus::FAILED;
+}
+
 // Of a pair: both halves are there, and neither is known to have everything, as with old copies of both folders. That
 // does not pass by itself.
 bool needs_force(const wire::PairStatus& pair) {
   return pair.members_size() == 2 && !pair.serving() &&
          std::ranges::none_of(pair.members(), [](const auto& member) {
-           return member.in_sync() || member.state() == wire::MemberStatus::ABSENT || member.state() == wire::MemberStatus::FAILED;
+           return member.in_sync() || !is_here(member);
          });
 }
 
@@ -134,8 +138,7 @@ bool needs_force(const wire::PairStatus& pair) {
 std::string missing(const wire::StatusReply& status, uint32_t pairs) {
   for (const auto& pair : status.pairs()) {
     for (const auto& member : pair.members()) {
-      bool here = member.state() != wire::MemberStatus::ABSENT && member.state() != wire::MemberStatus::FAILED;
-      if (!here) return member.server() + " is not connected";
+      if (!is_here(member)) return member.server() + " is not connected";
     }
     if (pair.members_size() < 2) return "pair " + pair.pair() + " has one server only";
     if (needs_force(pair)) {
@@ -150,7 +153,8 @@ std::string missing(const wire::StatusReply& status, uint32_t pairs) {
 }
 
 // Until every pair serves and both of its members are there.
-Task<void> wait_until_up(Env& env, ClientOptions client, uint32_t pairs, Status* status) {
+// Without `pairs`: only until the name node has accepted a storage server.
+Task<void> wait_until_up(Env& env, ClientOptions client, std::optional<uint32_t> pairs, Status* status) {
   Credentials credentials(client.data, "");
   auto entering = log_in(env, client, &credentials, &process_console());
   auto options = co_await entering;
@@ -172,7 +176,8 @@ Task<void> wait_until_up(Env& env, ClientOptions client, uint32_t pairs, Status*
       *status = std::unexpected(std::move(reply).error());
       co_return;
     }
-    const std::string lacking = missing(*reply, pairs);
+    if (!pairs && std::ranges::any_of(reply->pairs(), [](const auto& pair) { return std::ranges::any_of(pair.members(), is_here); })) co_return;
+    const std::string lacking = missing(*reply, pairs.value_or(0));
     if (lacking.empty()) co_return;
     if (std::ranges::none_of(reply->pairs(), needs_force)) hopeful_at = env.clock.now();
     if (env.clock.now() > limit || env.clock.now() > hopeful_at + 5s) {
@@ -189,26 +194,33 @@ int fail_with(Output& out, const Error& error, bool usage = false) {
   return usage ? kExitUsage : exit_status(error);
 }
 
+Status wait_for_cluster(const ClientOptions& options, const UpOptions& up, const std::vector<Address>& name_nodes, std::optional<uint32_t> pairs) {
+  UvRuntime runtime;
+  ClientNet net(runtime.env());
+  ClientOptions at_home = options;
+  at_home.name_nodes = name_nodes;
+  at_home.ca.clear();
+  if (!up.insecure.empty()) at_home.insecure = up.insecure == "--insecure" ? "yes" : "force";
+  RETURN_IF_ERROR(net.set(at_home, up.data));
+  Status status;
+  at_home.data = up.data;
+  runtime.run(wait_until_up(net.env(), at_home, pairs, &status));
+  return status;
+}
+
 int run_up(const ClientOptions& options, Output& out) {
   std::vector<std::string> arguments(options.command.begin() + 1, options.command.end());
   auto up = parse_up(arguments, options.data.empty() ? default_data_folder() : options.data);
   if (!up) return fail_with(out, up.error(), /*usage=*/true);
   if (up->insecure.empty() && !options.insecure.empty()) up->insecure = options.insecure == "force" ? "--insecure=force" : "--insecure";
-  auto cluster = start_cluster(*up);
+  auto cluster = start_cluster(*up, [&](const std::vector<Address>& name_nodes) {
+    (void)wait_for_cluster(options, *up, name_nodes, std::nullopt);  // What is still wrong in the end is told then.
+  });
   if (!cluster) return fail_with(out, cluster.error());
   if (!cluster->not_taken.empty()) {
     out.note("note: nm1 runs already; " + cluster->not_taken + " counts only when given at its start: understudy down, then up");
   }
-  UvRuntime runtime;
-  ClientNet net(runtime.env());
-  ClientOptions at_home = options;
-  at_home.name_nodes = cluster->name_nodes;
-  at_home.ca.clear();
-  if (!up->insecure.empty()) at_home.insecure = up->insecure == "--insecure" ? "yes" : "force";
-  if (auto set = net.set(at_home, up->data); !set) return fail_with(out, set.error());
-  Status status;
-  at_home.data = up->data;
-  runtime.run(wait_until_up(net.env(), at_home, cluster->pairs, &status));
+  const Status status = wait_for_cluster(options, *up, cluster->name_nodes, cluster->pairs);
   if (!status) return fail_with(out, status.error());
   std::string started;
   for (const std::string& name : cluster->started) started += (started.empty() ? "" : ", ") + name;

@@ -53,6 +53,11 @@ bool contains(const std::vector<std::string>& names, std::string_view name) {
   return std::ranges::find(names, name) != names.end();
 }
 
+bool has_file(const fs::path& folder, std::string_view name) {
+  std::error_code error;
+  return fs::exists(folder / name, error);
+}
+
 // The cluster let that server go (RETIRE): it ended with such words.
 bool has_retired(const fs::path& folder) { return read_text(folder / "stderr").contains(kRetiredWords); }
 
@@ -356,7 +361,10 @@ Status start_further_name_nodes(const fs::path& data, const UpOptions& options, 
     for (const auto& [option, value] : wanted) {
       if (option != "--listen") arguments.insert(arguments.end(), {option, value});
     }
-    arguments.insert(arguments.end(), {"--join", join_addresses(cluster->name_nodes), "--listen", known.size() >= number ? known[number - 1] : "127.0.0.1:0"});
+    // A member tells the others of a new address. An empty folder takes the place of the one that had the old address.
+    RETURN_IF_ERROR(wait_for_folder(folder));
+    const bool stays = known.size() >= number && (!has_file(folder, "catalogue.db") || can_listen_on(known[number - 1]));
+    arguments.insert(arguments.end(), {"--join", join_addresses(cluster->name_nodes), "--listen", stays ? known[number - 1] : "127.0.0.1:0"});
     if (options.insecure.empty()) {
       arguments.insert(arguments.end(), {"--join-token", newest_token(data, "name-node-token").string()});
     } else {
@@ -369,9 +377,26 @@ Status start_further_name_nodes(const fs::path& data, const UpOptions& options, 
   return {};
 }
 
+Status start_storage_servers(const fs::path& data, const UpOptions& options, const std::vector<std::string>& names, StartedCluster* cluster) {
+  const std::string name_nodes = join_addresses(cluster->name_nodes);
+  for (const std::string& name : names) {
+    if (running_server(data / name, kStorageProgram) || has_retired(data / name)) continue;
+    std::vector<std::string> arguments = {"--name", name, "--nm", name_nodes};
+    if (!options.compress.empty()) arguments.insert(arguments.end(), {"--compress", options.compress});
+    if (options.insecure.empty()) {
+      arguments.insert(arguments.end(), {"--join-token", newest_token(data, "join-token").string()});
+    } else {
+      arguments.push_back(options.insecure);
+    }
+    RETURN_IF_ERROR(start_server((data / name).string(), name, std::move(arguments)));
+    cluster->started.push_back(name);
+  }
+  return {};
+}
+
 }  // namespace
 
-Result<StartedCluster> start_cluster(const UpOptions& options) {
+Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForNames& wait_for_names) {
   fs::path data = absolute_folder(options.data);
   StartedCluster cluster;
   std::vector<std::string> names = storage_servers(options.pairs);
@@ -387,6 +412,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options) {
     return running_server(data / name, kStorageProgram).has_value();
   });
   fs::path name_node = data / "nm1";
+  const bool had_catalogue = has_file(name_node, "catalogue.db");
   auto known = read_name_nodes(data.string());
   const OptionValues kept = kept_options(data);
   OptionValues wanted = kept;
@@ -420,26 +446,27 @@ Result<StartedCluster> start_cluster(const UpOptions& options) {
     // Clients, and storage servers that still run, know it by its old address. One that is ending may still hold it.
     if (known && fs::exists(name_node)) RETURN_IF_ERROR(wait_for_folder(name_node));
     auto address = start_at(known && (some_run || can_listen_on(known->front())) ? known->front() : "127.0.0.1:0");
+    if (!address && known && some_run && !wanted.contains("--listen") && !can_listen_on(known->front())) {
+      address.error().message += "; free that address, or let all begin at a new one: understudy down, then up";
+    }
     if (!address) return std::unexpected(std::move(address).error());
     if (wanted != kept) RETURN_IF_ERROR(keep_options(data, wanted));
     cluster.name_nodes = {*address};
     cluster.started.push_back("nm1");
   }
+  // A name node on a copy of its folder lets nobody join until the storage servers of before have made it whole.
+  std::vector<std::string> of_before;
+  std::ranges::copy_if(names, std::back_inserter(of_before), [&](const std::string& name) { return has_file(data / name, "server.pem"); });
+  const bool alone = std::ranges::none_of(server_folders(data), [&](const std::string& name) {
+    return name != "nm1" && has_file(data / name, "catalogue.db");
+  });
+  if (had_catalogue && alone && !of_before.empty() && (of_before.size() < names.size() || options.name_nodes > 1)) {
+    RETURN_IF_ERROR(start_storage_servers(data, options, of_before, &cluster));
+    wait_for_names(cluster.name_nodes);
+  }
   RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, known.value_or(std::vector<Address>()), &cluster));
   RETURN_IF_ERROR(write_description(data.string(), cluster.name_nodes, names));
-  const std::string name_nodes = join_addresses(cluster.name_nodes);
-  for (const std::string& name : names) {
-    if (running_server(data / name, kStorageProgram) || has_retired(data / name)) continue;
-    std::vector<std::string> arguments = {"--name", name, "--nm", name_nodes};
-    if (!options.compress.empty()) arguments.insert(arguments.end(), {"--compress", options.compress});
-    if (options.insecure.empty()) {
-      arguments.insert(arguments.end(), {"--join-token", newest_token(data, "join-token").string()});
-    } else {
-      arguments.push_back(options.insecure);
-    }
-    RETURN_IF_ERROR(start_server((data / name).string(), name, std::move(arguments)));
-    cluster.started.push_back(name);
-  }
+  RETURN_IF_ERROR(start_storage_servers(data, options, names, &cluster));
   for (uint32_t i = 1; i <= options.pairs; ++i) cluster.pairs += !has_retired(data / ("ss" + std::to_string(i)));
   return cluster;
 }

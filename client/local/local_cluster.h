@@ -2,6 +2,7 @@
 // a client with the same --data finds it. Blocking; used before or without a loop.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <string>
@@ -39,8 +40,9 @@ struct StartedCluster {
   uint32_t pairs = 0;                // Of those that were asked for, without any that have retired.
 };
 // Starts what is not running, and writes DIR/cluster.json. A server that ends at once
-// is an error with its own last words.
-Result<StartedCluster> start_cluster(const UpOptions& options);
+// is an error with its own last words. `wait_for_names` returns when the name nodes at these addresses serve, or gives up.
+using WaitForNames = std::function<void(const std::vector<Address>&)>;
+Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForNames& wait_for_names);
 
 // Stops what is running; the names of what it stopped. A server that takes longer than `patience` is ended as it stands.
 Result<std::vector<std::string>> stop_cluster(const std::string& data, Duration patience);
