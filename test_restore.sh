@@ -160,5 +160,20 @@ check 'of a stopped one' reset ann-secret ann
 start
 check 'it holds once it runs' until_true 20 as ann WHOAMI
 
+# ---- A cluster grows in the same start in which its name node is restored.
+check 'another BACKUP' understudy BACKUP "$folder/last"
+stop
+put_back "$folder/last"
+check 'a pair and two name nodes join a name node that starts on it' understudy up --pairs 2 --name-nodes 3
+
+# ---- Somebody else has the address of a further name node.
+votes() { [ "$(understudy NAMENODES | grep -cE ' (leads|follows)')" = 3 ]; }
+check 'all three have everything' until_true 30 votes
+at=$(cat "$cluster/nm2/address")
+stop
+start_by_hand understudy-nm "$folder/stranger" --listen "$at"
+until_true 10 test -s "$folder/stranger/address"
+check 'it starts at another address' understudy up
+
 stop
 finish

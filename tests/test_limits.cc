@@ -22,6 +22,7 @@ const std::map<std::string, Constant> kLimits = {
     {"a checkpoint's tag", {"ss/calls/past_calls.cc", "kTagSizeMax"}},
     {"a user's name", {"common/base/user_name.h", "kUserNameSizeMax"}},
     {"a password", {"common/crypto/password.h", "kPasswordSizeMax"}},
+    {"the text of an APPEND", {"common/base/chunk_cutter.h", "kChunkSizeMax"}},
     {"a line of a script", {"client/files/local_io.cc", "kLineSizeMax"}},
     {"words in a line", {"client/shell/grammar.cc", "kWordsMax"}},
     {"what `PUT -` goes back after a failover", {"client/files/local_io.h", "kKeptMax"}},
