@@ -315,6 +315,34 @@ TEST_F(StoreReplicaTest, WhatDivergedIsSetAsideAndStays) {
   }
 }
 
+TEST_F(StoreReplicaTest, WhereTheCommonVersionIsDamagedTheWholeFileComesAgain) {
+  one_.put(1, "first");
+  one_.put(1, "common");
+  replicate(one_, two_, 1);
+  one_.put(1, "only here");
+  two_.epoch = 8;
+  two_.put(1, "went on");
+  const std::string log = "/data/segments/0000000000000000.log";
+  ASSERT_TRUE(one_.reopen());
+  const size_t at = one_.disk().peek(log)->find("common");
+  ASSERT_TRUE(one_.disk().flip_bit(log, at));
+  EXPECT_EQ(set_aside(one_, 1, {Epoch{3}, 2}), "f1 3.3");
+  EXPECT_EQ(one_.get(1), "NOT_FOUND");
+  ASSERT_TRUE(one_.disk().flip_bit(log, at));
+  ASSERT_TRUE(one_.reopen());
+  replicate(two_, one_, 1);
+  for (int opened = 0; opened < 3; ++opened) {
+    EXPECT_EQ(one_.get(1), "went on");
+    EXPECT_EQ(one_.get(1, {Epoch{3}, 2}), "common");
+    EXPECT_EQ(one_.get(1, {Epoch{3}, 3}), "only here");
+    EXPECT_EQ(one_->divergent(FileId{1}), (std::vector<Version>{{Epoch{3}, 3}}));
+    EXPECT_EQ(digests(one_), digests(two_));
+    const std::string before = one_.dump();
+    ASSERT_TRUE(opened == 0 ? one_.reopen() : one_.rebuild());
+    EXPECT_EQ(one_.dump(), before);
+  }
+}
+
 // The index is gone too: of what was set aside nobody knows anything, and that holds nobody up.
 TEST_F(StoreReplicaTest, WhatWasSetAsideAndIsDamagedKeepsNoStartFromComing) {
   one_.put(1, "stays");

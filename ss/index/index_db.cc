@@ -170,6 +170,15 @@ Status IndexDb::apply_version(const VersionRow& row) {
   ObjectRow object = known.value_or(ObjectRow{row.file});
   if (known) count(object, -1);
   if (row.arriving != 0 && !object.head) RETURN_IF_ERROR(note_arriving(row.file, row.arriving));
+  if (known && !row.aside && (!object.head || object.head->version < row.version)) {
+    // It was set aside, and has come again.
+    ASSIGN_OR_RETURN(const auto beside, aside(row.file));
+    if (std::ranges::binary_search(beside, row.version)) {
+      ASSIGN_OR_RETURN(const auto before, version(row.file, row.version));
+      totals_.versions -= before.has_value();
+      RETURN_IF_ERROR(forget_aside(row.file, row.version));
+    }
+  }
   RETURN_IF_ERROR(
       db_->statement("INSERT OR REPLACE INTO changes VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, "
                      "?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)")

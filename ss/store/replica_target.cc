@@ -70,7 +70,8 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     outcome.set_outcome(wire::ApplyOutcome::ALREADY);
     co_return outcome;
   }
-  if (known || head.version != parent) {
+  // What both halves had and was set aside all the same (set_aside_file) comes again.
+  if ((known && !known->rescued) || head.version != parent) {
     outcome.set_outcome(wire::ApplyOutcome::NOT_ON_HEAD);
     outcome.set_text(fmt::format("{}: {} goes onto {}, but the head is {}{}", name_of(file),
                                  wanted.to_string(), parent.to_string(), head.version.to_string(),
@@ -225,8 +226,9 @@ Task<Result<wire::SetAsideDone>> ReplicaTarget::set_aside_file(wire::SetAsideIte
   for (const auto& version : item.came()) came.insert(from_wire(version));
   std::vector<Version> rescued, others;
   for (Version version : versions) {
-    *done.add_versions() = to_wire(version);
-    (item.rescued() || came.contains(version) ? rescued : others).push_back(version);
+    const bool common = version <= from_wire(item.keep());
+    if (!common) *done.add_versions() = to_wire(version);
+    (common || item.rescued() || came.contains(version) ? rescued : others).push_back(version);
   }
   std::vector<Future<Status>> appended;
   if (!rescued.empty()) appended.push_back(core_.append_aside(file, kept, std::move(rescued), true));
