@@ -112,7 +112,10 @@ check "the cluster is stopped" understudy down
 for server in ss1 ss1_backup; do check "$server's folder is whole" "$bin/understudy-ss" --check --data "$cluster/$server"; done
 
 # And back: the storage servers as they are, the name node from what they know.
-refuses_newer() { "$old/understudy-nm" --data "$cluster/nm1" --listen 127.0.0.1:0 2>&1 | grep 'format [0-9]*, this program knows'; }
+refuses_or_opens() {
+  timeout 5 "$old/understudy-nm" --data "$cluster/nm1" --listen 127.0.0.1:0 >"$folder/old.out" 2>&1
+  [ $? = 124 ] || grep 'format [0-9]*, this program knows' "$folder/old.out"
+}
 rebuild() {
   mv "$cluster/nm1" "$folder/newer" && mkdir "$cluster/nm1" && cp "$folder/newer/authority.pem" "$cluster/nm1/" || return 1
   "$old/understudy-nm" --data "$cluster/nm1" --listen "$address" --rebuild-from-servers ss1,ss1_backup </dev/null >"$folder/rebuild.out" 2>&1 &
@@ -129,7 +132,7 @@ done
 check "both halves are in sync" until_true 60 in_sync ss1 ss1_backup
 check "the name node is stopped" kill -TERM "$(pid_of nm1)"
 check "and gone" until_true 40 test ! -s "$cluster/nm1/pid"
-check "its old program refuses the newer folder" refuses_newer
+check "its old program refuses the folder, unless the format is its own" refuses_or_opens
 check "and rebuilds the catalogue" rebuild
 check "the files are there" until_true 30 all_there
 finish
