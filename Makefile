@@ -16,7 +16,8 @@ BIN := $(if $(filter release,$(MODE)),bin,$(OUT)/bin)
 
 ifeq ($(MODE),release)
   # Programs know the names of their functions. LINES_TOO=1 adds line numbers, for a tenth more time.
-  MODE_FLAGS := -O2 $(if $(LINES_TOO),-g1)
+  # NDEBUG is for the headers of libraries; our own CHECKs stay.
+  MODE_FLAGS := -O2 -DNDEBUG $(if $(LINES_TOO),-g1)
   # Most code runs once for a request, and gains nothing by being inlined; a sixth of its compilation does.
   INLINING := -mllvm -inline-threshold=50 -mllvm -inlinehint-threshold=100
 else ifeq ($(MODE),quick)
@@ -233,8 +234,8 @@ endif
 
 # With its memory in huge pages the compiler is a tenth faster.
 COMPILER = GLIBC_TUNABLES=glibc.malloc.hugetlb=1 $(CCACHE) $(CXX)
-# Loops over every byte.
-$(OUT)/together/common-base-%.o: private INLINING =
+# What runs for every byte, or for every file of a tree.
+$(PROTO_OBJECTS) $(foreach part,common ss-store ss-index ss-calls ss-serving,$(OUT)/together/$(part)-%.o): private INLINING =
 define COMPILE
 @mkdir -p $(@D)
 @echo "  CXX $<"

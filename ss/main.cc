@@ -11,6 +11,7 @@
 #include "common/base/amounts.h"
 #include "common/base/log.h"
 #include "common/base/version.h"
+#include "common/cli/allocator.h"
 #include "common/cli/amount_options.h"
 #include "common/cli/config_file.h"
 #include "common/cli/manual_page.h"

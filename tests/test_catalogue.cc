@@ -364,6 +364,19 @@ TEST_F(CatalogueTest, ARepeatedRequestGetsItsFirstAnswer) {
   EXPECT_FALSE(done(asked(file("/f"), 5)).repeat());
 }
 
+TEST_F(CatalogueTest, AFileBesideAnotherSharesItsPartition) {
+  make_pair();
+  Command all;
+  for (const char* path : {"/a", "/no/way", "/b"})
+    *all.mutable_together()->add_commands()->mutable_create_file_beside() = file(path).create_file();
+  *all.mutable_together()->add_commands() = file("/c");
+  done(all);
+  const FileId a = catalogue_->find("/a")->id;
+  EXPECT_EQ(a, make_file_id(number(a) & kObjectCountMask));
+  EXPECT_EQ(catalogue_->find("/b")->id, FileId{number(a) + 1});
+  EXPECT_EQ(catalogue_->find("/c")->id, make_file_id((number(a) & kObjectCountMask) + 2));
+}
+
 TEST_F(CatalogueTest, WhatStandsTogetherIsDoneEachByItself) {
   make_pair();
   done(link("/taken", "/x"));

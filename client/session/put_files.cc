@@ -78,7 +78,10 @@ Task<void> PutFiles::put_all() {
 
 Task<void> PutFiles::put_at(wire::Location place, std::vector<size_t> files) {
   wire::PutFilesRequest request;
+  size_t bytes = 0;
+  for (size_t i : files) bytes += files_[i].content.size();
   Bytes body;
+  body.reserve(bytes);
   for (size_t i : files) {
     auto* one = request.add_files();
     *one->mutable_put() = files_[i].request;

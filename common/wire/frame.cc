@@ -71,6 +71,8 @@ void FrameDecoder::feed(Bytes bytes) {
 bool FrameDecoder::fill(Bytes& part, size_t size) {
   size_t count = std::min(size - part.size(), input_.size() - at_);
   if (part.empty() && count < size) part.reserve(std::min(size, kReservedMax));
+  // A long part is copied once or twice on its way, and takes no more than four times what has come of it.
+  if (!part.empty() && part.size() + count > part.capacity()) part.reserve(std::min(size, 4 * (part.size() + count)));
   part.append(input_, at_, count);
   at_ += count;
   return part.size() == size;

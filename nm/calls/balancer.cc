@@ -189,7 +189,7 @@ bool Balancer::is_wanted() const {
 Task<void> Balancer::run() {
   while (true) {
     co_await wait_until(env_, {&wake_}, env_.clock.now() + kLookEvery);
-    if (!proposer_->all_know(kCommandLevel)) continue;
+    if (!proposer_->all_know(kLevelOfMoves)) continue;
     co_await notice_joined();
     co_await step();
   }
@@ -357,7 +357,7 @@ wire::BalanceReply Balancer::reply_for(const Planned& planned) const {
 }
 
 Task<Result<wire::BalanceReply>> Balancer::balance(wire::BalanceRequest request, std::string user) {
-  if (!proposer_->all_know(kCommandLevel)) co_return std::unexpected(not_all_know());
+  if (!proposer_->all_know(kLevelOfMoves)) co_return std::unexpected(not_all_know());
   using Request = wire::BalanceRequest;
   const auto action = request.action();
   const bool pauses = action == Request::PAUSE || action == Request::RESUME;
@@ -390,7 +390,7 @@ Task<Result<wire::BalanceReply>> Balancer::balance(wire::BalanceRequest request,
 }
 
 Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, std::string user) {
-  if (!proposer_->all_know(kCommandLevel)) co_return std::unexpected(not_all_know());
+  if (!proposer_->all_know(kLevelOfMoves)) co_return std::unexpected(not_all_know());
   const Pair* pair = catalogue_->pair(request.pair());
   std::string text = request.pair() + " stays";
   if (pair != nullptr && !request.back()) {

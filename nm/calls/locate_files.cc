@@ -13,6 +13,10 @@
 namespace understudy {
 namespace {
 
+// Small files that come together share a partition, and so the pages of every table. The first files of a
+// store are spread over all partitions, so that a small one can be divided evenly too.
+constexpr int kFilesInRun = 128;
+constexpr uint64_t kFilesBeforeRuns = 4 * kPartitions;
 constexpr int kLocatedMax = 1000;
 constexpr int kLocatedATurn = 250;  // Then others have theirs.
 
@@ -37,7 +41,7 @@ Task<Result<std::vector<wire::CommandOutcome>>> NamespaceCalls::propose_together
   auto* commands = together.mutable_together()->mutable_commands();
   std::vector<wire::CommandOutcome> outcomes(static_cast<size_t>(commands->size()));
   if (outcomes.empty()) co_return outcomes;
-  if (!proposer_->all_know(kCommandLevel)) {
+  if (!proposer_->all_know(kLevelOfMoves)) {
     TaskGroup proposing(env_.executor);
     for (size_t i = 0; i < outcomes.size(); ++i) {
       wire::Command& command = (*commands)[static_cast<int>(i)];
@@ -72,8 +76,11 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
   wire::Command making;
   *making.mutable_request() = request.request();
   making.set_user(user);
+  const bool in_runs = catalogue_->files() >= kFilesBeforeRuns && proposer_->all_know(kLevelOfRuns);
   for (const std::string& path : request.paths()) {
-    auto* file = making.mutable_together()->add_commands()->mutable_create_file();
+    const bool beside = in_runs && making.together().commands_size() % kFilesInRun != 0;
+    auto* command = making.mutable_together()->add_commands();
+    auto* file = beside ? command->mutable_create_file_beside() : command->mutable_create_file();
     file->set_path(path);
     file->set_pair(new_files_.pair_for(path));
     file->set_owner(user);

@@ -237,7 +237,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::set_durability(wire::SetDurabili
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::set_place(wire::SetPlaceRequest request, std::string user) {
-  if (!proposer_->all_know(kCommandLevel)) {
+  if (!proposer_->all_know(kLevelOfMoves)) {
     co_return fail(Code::kUnavailable, "a name node runs an older program, or is away, and would not understand it; see NAMENODES");
   }
   wire::Command command;

@@ -52,7 +52,7 @@ std::string NewFiles::pair_for(std::string_view path) {
 
 std::string NewFiles::pair_for(FileId folder) {
   const auto& pairs = catalogue_->pairs();
-  if (pairs.empty() || !proposer_->all_know(kCommandLevel)) return {};
+  if (pairs.empty() || !proposer_->all_know(kLevelOfMoves)) return {};
   if (pairs.size() == 1) return pairs.begin()->second.name;
   if (catalogue_->wanted_place(folder) != kNoPair) return {};
   if (env_.clock.now() >= known_at_ + kPairsKnownFor || pairs_known_ != pairs.size()) {

@@ -155,6 +155,7 @@ void Catalogue::dispatch(const wire::Command& command, Change& change) {
     case C::kSetGroup: return set_group(command.set_group(), change);
     case C::kNoteReads: return note_reads(command.note_reads());
     case C::kCreateFile: return create_file(command.create_file(), change);
+    case C::kCreateFileBeside: return create_file(command.create_file_beside(), change);
     case C::kCreateFolder: return create_folder(command.create_folder(), change);
     case C::kCreateLink: return create_link(command.create_link(), change);
     case C::kMove: return move(command.move(), change);
@@ -204,13 +205,16 @@ void Catalogue::dispatch(const wire::Command& command, Change& change) {
 }
 
 void Catalogue::together(const wire::Together& command, Change& change) {
+  FileId made_last = kNoFile;
   for (const wire::Command& each : command.commands()) {
     Change one{.index = change.index, .now_us = change.now_us, .user = change.user};
+    if (each.has_create_file_beside()) one.beside = made_last;
     if (each.has_together()) {
       one.refuse(Code::kInvalid, "what stands together stands in no other such command");
     } else {
       dispatch(each, one);
     }
+    if (one.outcome.created() && one.outcome.kind() == wire::KIND_FILE) made_last = FileId{one.outcome.object_id()};
     if (!one.refused()) std::ranges::move(one.events, std::back_inserter(change.events));
     *change.outcome.add_each() = std::move(one.outcome);
   }

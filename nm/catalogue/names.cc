@@ -124,8 +124,10 @@ void Catalogue::create_file(const wire::CreateFile& command, Change& change) {
   const PairId wanted = wanted_place(found->folder);
   const Pair* chosen = command.pair().empty() ? nullptr : store_->pair_named(command.pair());
   const PairId pair = wanted != kNoPair ? wanted : chosen != nullptr ? chosen->id : next_in_turn();
-  pass_over_ids(pair, wanted != kNoPair);
+  const bool beside = change.beside != kNoFile && wanted == kNoPair && places().holds(pair, partition_of(change.beside));
+  if (!beside) pass_over_ids(pair, wanted != kNoPair);
   Node node = new_node(*found, NodeKind::kFile, change);
+  if (beside) node.id = FileId{(number(change.beside) & ~kObjectCountMask) | (number(node.id) & kObjectCountMask)};
   node.state = NodeState::kPending;
   node.pair = place_for(pair, node.id);
   set_attributes_of_row(node, attributes_of(command));

@@ -27,7 +27,7 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   const auto [server, pair, other, acting] = catalogue_->half(source);
   const bool acts = pair != nullptr && acting == server && number(pair->epoch) == epoch;
   if (told.items().empty() || !acts || other == nullptr || !other->in_sync) co_return Brought{};
-  if (!proposer_->all_know(kCommandLevel)) co_return Brought{};
+  if (!proposer_->all_know(kLevelOfMoves)) co_return Brought{};
   const std::string target = other->name;
   const std::shared_ptr<Peer> peer = links_->peer(target);
   if (!peer || env_.clock.now() < not_before_[target]) co_return Brought{};

@@ -96,7 +96,7 @@ Task<Status> PartitionMover::note(wire::MoveStep::Step step, std::string text) {
   wire::Command command;
   command.mutable_move_step()->set_move(id_);
   command.mutable_move_step()->set_step(step);
-  command.mutable_move_step()->set_without_given_up(proposer_->all_know(kCommandLevel));
+  command.mutable_move_step()->set_without_given_up(proposer_->all_know(kLevelOfMoves));
   if (!text.empty()) {
     auto* event = command.add_events();
     event->set_kind("move-undone");
@@ -199,7 +199,7 @@ Task<Status> PartitionMover::switch_over(PartitionMove move, std::string source,
   step->set_move(id_);
   step->set_step(wire::MoveStep::SWITCH);
   step->set_held_index(since);
-  step->set_without_given_up(proposer_->all_know(kCommandLevel));
+  step->set_without_given_up(proposer_->all_know(kLevelOfMoves));
   step->set_from_epoch(number(catalogue_->pair(move.from)->epoch));
   step->set_to_epoch(number(catalogue_->pair(move.to)->epoch));
   Status switched = co_await hold(move, source, Epoch{step->from_epoch()}, /*go_on=*/false);

@@ -61,7 +61,7 @@ void PartitionMoves::begin_due() {
   for (const auto& [id, move] : catalogue_->moves()) {
     if (move.is_begun() && !under_way_.contains(id)) begin(id);
   }
-  if (catalogue_->moves_paused() || !proposer_->all_know(kCommandLevel)) return;
+  if (catalogue_->moves_paused() || !proposer_->all_know(kLevelOfMoves)) return;
   std::vector<WantedMove> wanted;
   for (const auto& [id, move] : catalogue_->moves()) {
     const auto mover = under_way_.find(id);
@@ -118,7 +118,7 @@ Task<Result<wire::MovePartitionReply>> PartitionMoves::move_partition(wire::Move
   const Pair* to = catalogue_->pair(request.to());
   if (to == nullptr)
     co_return fail(Code::kNotFound, printable(request.to()) + ": no such pair; STATUS names them");
-  if (!proposer_->all_know(kCommandLevel))
+  if (!proposer_->all_know(kLevelOfMoves))
     co_return fail(Code::kUnavailable, "a name node runs an older program; upgrade it first");
   const PairId target = to->id;
   wire::MovePartitionReply reply;

@@ -17,6 +17,7 @@ namespace {
 constexpr Duration kHeldWait = std::chrono::milliseconds(50);
 constexpr Duration kHeldSoon = std::chrono::milliseconds(2);
 constexpr Duration kSpaceRetry = std::chrono::milliseconds(250);
+constexpr size_t kUsualRecordBytes = 400, kFramingBytes = 8;
 constexpr uint64_t kBacklogBytesMax = 8 << 20;
 constexpr Duration kBacklogWait = std::chrono::milliseconds(500);
 
@@ -123,7 +124,9 @@ size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
 // fetch it. The batch ends where no more fits.
 wire::AnnouncedContents Announcer::take_contents(AnnounceBatch& batch) const {
   wire::AnnouncedContents contents;
-  wire::ApplyRequest apply;
+  Bytes apply;  // Serialized one by one, while each is in the processor's cache.
+  size_t expected = 0;
+  for (const auto& item : batch.items) expected += item.held() ? 0 : item.bytes() + kUsualRecordBytes;
   size_t bytes = 0;
   for (size_t i = 0; i < batch.items.size(); ++i) {
     auto version = batch.items[i].held() ? std::nullopt : state_->store->recent(batch.places[i]);
@@ -136,10 +139,13 @@ wire::AnnouncedContents Announcer::take_contents(AnnounceBatch& batch) const {
       break;
     }
     contents.add_items(static_cast<uint32_t>(i));
-    *apply.add_items()->mutable_version() = *std::move(version);
+    if (apply.empty()) apply.reserve(std::min(expected, pace_.contents_max() + kItemsMax * kFramingBytes));
+    wire::ApplyRequest one;
+    *one.add_items()->mutable_version() = *std::move(version);
+    one.AppendToString(&apply);
   }
   if (contents.items().empty()) return {};
-  contents.set_apply(apply.SerializeAsString());
+  contents.set_apply(std::move(apply));
   return contents;
 }
 
