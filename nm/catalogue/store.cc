@@ -499,7 +499,7 @@ std::vector<Node> CatalogueStore::unsettled(NodeState state, int64_t created_bef
   static const std::string sql = fmt::format(
       "SELECT {} FROM nodes WHERE state = ?1 AND state != 1 AND created_us < ?2 ORDER BY created_us, id LIMIT ?3",
       kNodeColumns);
-  // Housework asks all the time, and mostly finds nothing. For that no new file is written, to be written again when it is announced.
+  // Housework asks twice a second and mostly finds nothing. Settling each time would write new files twice: now, and once announced.
   auto is_asked_for = [&](const auto& one) {
     const std::optional<Node>& node = one.second.node;
     return node && node->state == state && node->created_us < created_before_us;

@@ -14,7 +14,7 @@ using namespace std::chrono_literals;
 
 constexpr uint64_t kCacheBytes = 32 << 20;
 constexpr Duration kCommitEvery = 200ms;
-// New files go to all 1,024 partitions in turn, so a commit writes two pages for each of them up to some
+// Single new files go to all 1,024 partitions in turn, so a commit writes two pages for each up to some
 // thousands, and hardly more for many more. While many come, commits are rare.
 constexpr size_t kUncommittedBusy = 50;
 constexpr Duration kBusyCommitEvery = 3s;
