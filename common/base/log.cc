@@ -6,6 +6,7 @@
 #include <spdlog/sinks/stdout_sinks.h>
 #include <spdlog/spdlog.h>
 
+#include <algorithm>
 #include <optional>
 
 namespace understudy {
@@ -116,16 +117,37 @@ namespace {
 
 class RotatedFile final : public LineSink {
  public:
-  explicit RotatedFile(LogFile file) : file_(std::move(file)), logger_(std::make_shared<spdlog::logger>("lines", file_.sink())) {
+  RotatedFile(LogFile file, uint64_t bytes_max)
+      : file_(std::move(file)),
+        logger_(std::make_shared<spdlog::logger>("lines", file_.sink())),
+        gathered_max_(std::min<uint64_t>(bytes_max / 64, 32 << 10)) {
     logger_->set_error_handler([](const std::string&) {});
   }
-  void line(std::string_view text) override { logger_->log(spdlog::level::info, "{}", text); }
-  void flush() override { logger_->flush(); }
-  void open_anew() override { (void)file_.open(); }
+  ~RotatedFile() override { pass_on(); }
+  void line(std::string_view text) override {
+    gathered_.append(text).push_back('\n');
+    if (gathered_.size() > gathered_max_) pass_on();
+  }
+  void flush() override {
+    pass_on();
+    logger_->flush();
+  }
+  void open_anew() override {
+    pass_on();
+    (void)file_.open();
+  }
 
  private:
+  // As one message, which the logger ends.
+  void pass_on() {
+    if (!gathered_.empty()) logger_->log(spdlog::level::info, spdlog::string_view_t(gathered_.data(), gathered_.size() - 1));
+    gathered_.clear();
+  }
+
   LogFile file_;
   std::shared_ptr<spdlog::logger> logger_;
+  uint64_t gathered_max_;
+  std::string gathered_;
 };
 
 }  // namespace
@@ -133,7 +155,7 @@ class RotatedFile final : public LineSink {
 Result<std::unique_ptr<LineSink>> open_rotated_file(const std::string& file, uint64_t bytes_max, uint32_t files_max) {
   LogFile opened(file, bytes_max, files_max, "%v");
   RETURN_IF_ERROR(opened.open());
-  return std::make_unique<RotatedFile>(std::move(opened));
+  return std::make_unique<RotatedFile>(std::move(opened), bytes_max);
 }
 
 void log_flush() { sink().logger->flush(); }

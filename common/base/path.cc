@@ -1,5 +1,6 @@
 #include "common/base/path.h"
 
+#include <algorithm>
 #include <cstdint>
 
 #include "common/base/utf8.h"
@@ -8,6 +9,10 @@ namespace understudy {
 namespace {
 
 bool is_control(uint32_t character) { return character < 0x20 || (character >= 0x7f && character < 0xa0); }
+
+bool is_plain_ascii(std::string_view text) {
+  return std::ranges::all_of(text, [](char c) { return c >= 0x20 && c < 0x7f; });
+}
 
 // What would turn the order of a line's characters round, or break the line: names may have it, and lines show it as it is.
 bool turns_line(uint32_t character) {
@@ -35,6 +40,7 @@ Status check_name(std::string_view name) {
     return fail(Code::kInvalid, printable(name) + ": a name has at most 255 bytes, this one has " +
                                     std::to_string(name.size()));
   }
+  if (is_plain_ascii(name) && !name.contains('/')) return {};
   auto rest = name;
   while (!rest.empty()) {
     uint32_t character = take_character(rest);
@@ -55,6 +61,7 @@ Result<std::vector<std::string>> split_path(std::string_view absolute) {
     return fail(Code::kInvalid, printable(absolute) + ": not an absolute path");
   }
   std::vector<std::string> names;
+  names.reserve(static_cast<size_t>(std::ranges::count(absolute, '/')));
   RETURN_IF_ERROR(for_each_part(absolute, [&](std::string_view part) -> Status {
     RETURN_IF_ERROR(check_name(part));
     names.emplace_back(part);
@@ -104,6 +111,7 @@ namespace {
 
 std::string printable_up_to(std::string_view text, size_t shown_max) {
   constexpr char kDigits[] = "0123456789abcdef";
+  if (text.size() <= shown_max && is_plain_ascii(text)) return std::string(text);
   std::string shown;
   auto rest = text;
   while (!rest.empty()) {

@@ -5,7 +5,6 @@
 #include <google/protobuf/message.h>
 
 #include <algorithm>
-#include <array>
 #include <optional>
 #include <ranges>
 #include <utility>
@@ -20,20 +19,11 @@
 namespace understudy {
 namespace {
 
-using google::protobuf::FieldDescriptor;
 using google::protobuf::Message;
 
 // Longer requests are between servers: what they hold is audited where it was asked for.
 constexpr size_t kParsedBytesMax = 64 * 1024;
-constexpr size_t kShownBytesMax = 2048;
 constexpr size_t kUsualLineBytes = 320;
-
-// Texts that say what is asked for. Any other is left out, whatever is added to the messages.
-constexpr std::array<std::string_view, 16> kShownTexts = {"path", "from", "to",     "pair",       "server",    "tag",
-                                                          "user", "name", "text",   "second_holder", "durability", "owner",
-                                                          "store_id", "cluster_id", "address", "acting_primary"};
-// What is noise: how much is asked for at once, how long to wait.
-constexpr std::array<std::string_view, 6> kHidden = {"protocol_version", "limit", "wait_ms", "may_wait", "after", "mode"};
 
 bool answers_with_a_version(uint16_t type) {
   switch (type) {
@@ -48,89 +38,12 @@ bool answers_with_a_version(uint16_t type) {
   }
 }
 
-template <class Names>
-bool contains(const Names& names, std::string_view name) {
-  return std::ranges::find(names, name) != names.end();
-}
-
-void show(std::string& text, std::string_view name, std::string_view value) {
-  if (text.size() > kShownBytesMax) return;
-  text += ' ';
-  text += name;
-  text += '=';
-  text += value;
-}
-
-// One word: what could be taken for two is put in quotes.
-std::string word(std::string_view value) {
-  std::string shown = printable_whole(value.substr(0, kShownBytesMax));
-  if (!shown.empty() && shown.find_first_of(" \"=:") == std::string::npos) return shown;
-  std::string quoted = "\"";
-  for (char c : shown) {
-    if (c == '"' || c == '\\') quoted += '\\';
-    quoted += c;
+// Of an answer of our own.
+WireField field_of(BytesView message, int number) {
+  while (const auto field = take_field(message)) {
+    if (field->number == number) return *field;
   }
-  return quoted + '"';
-}
-
-template <class Wanted>
-const Wanted* message_as(const Message& message) {
-  return typeid(message) == typeid(Wanted) ? static_cast<const Wanted*>(&message) : nullptr;
-}
-
-void show_message(std::string& text, const std::string& name, const Message& message) {
-  if (auto* version = message_as<wire::VersionNumber>(message)) {
-    show(text, name, fmt::format("{}.{}", version->epoch(), version->counter()));
-  } else if (auto* request = message_as<wire::RequestNumber>(message)) {
-    show(text, name, fmt::format("{:x}.{}", request->client(), request->sequence()));
-  } else if (auto* record = message_as<wire::NameRecord>(message)) {
-    show(text, "name", word(record->name()));
-  } else if (auto* in = message_as<wire::InFolder>(message)) {
-    show(text, "folder_id", std::to_string(in->folder_id()));
-    show(text, "name", word(in->name()));
-  }
-}
-
-template <class Reply>
-uint64_t file_told(const Bytes& message) {
-  Reply reply;
-  return reply.ParseFromString(message) ? reply.file_id() : 0;
-}
-
-void show_fields(std::string& text, const Message& message) {
-  const auto* reflection = message.GetReflection();
-  thread_local std::vector<const FieldDescriptor*> fields;  // For its memory.
-  text.reserve(kUsualLineBytes);
-  reflection->ListFields(message, &fields);
-  for (const FieldDescriptor* field : fields) {
-    const std::string& name = field->name();
-    if (field->is_repeated()) {
-      show(text, name, std::to_string(reflection->FieldSize(message, field)));
-      continue;
-    }
-    switch (field->cpp_type()) {
-      case FieldDescriptor::CPPTYPE_STRING:
-        if (field->type() == FieldDescriptor::TYPE_STRING && contains(kShownTexts, name)) {
-          show(text, name, word(reflection->GetString(message, field)));
-        }
-        break;
-      case FieldDescriptor::CPPTYPE_MESSAGE: show_message(text, name, reflection->GetMessage(message, field)); break;
-      case FieldDescriptor::CPPTYPE_ENUM: show(text, name, reflection->GetEnum(message, field)->name()); break;
-      case FieldDescriptor::CPPTYPE_BOOL:
-        if (!contains(kHidden, name)) show(text, name, "yes");
-        break;
-      case FieldDescriptor::CPPTYPE_UINT64:
-        if (!contains(kHidden, name)) show(text, name, std::to_string(reflection->GetUInt64(message, field)));
-        break;
-      case FieldDescriptor::CPPTYPE_UINT32:
-        if (!contains(kHidden, name)) show(text, name, std::to_string(reflection->GetUInt32(message, field)));
-        break;
-      case FieldDescriptor::CPPTYPE_INT64:
-        if (!contains(kHidden, name)) show(text, name, std::to_string(reflection->GetInt64(message, field)));
-        break;
-      default: break;
-    }
-  }
+  return {};
 }
 
 // What came of a request, or of one of many.
@@ -139,8 +52,9 @@ struct Outcome {
   std::string answer;
 };
 
-void show_answer(std::string& text, const wire::VersionReply& reply) {
-  show_fields(text, reply);
+void show_answer(ShownFields& shown, std::string& text, BytesView reply) {
+  text.reserve(kUsualLineBytes / 2);
+  shown.append(text, wire::VersionReply::default_instance(), reply);
   if (!text.empty()) text.erase(0, 1);
 }
 
@@ -157,68 +71,91 @@ bool parse_into(Request& request, BytesView message) {
   return request.ParseFromArray(message.data(), static_cast<int>(message.size()));
 }
 
-void show_one(std::string& text, std::string_view operation, const Message& request, std::string_view more = {}) {
-  std::string fields;
-  show_fields(fields, request);
+template <class Request>
+void show_one(ShownFields& shown, std::string& text, std::string_view operation, const Request& request) {
   text += kNext;
   text += operation;
-  text += fields;
-  text += more;
+  shown.append(text, Request::default_instance(), request.SerializeAsString());
+}
+
+// False: only a parser can tell what it says.
+bool show_puts(ShownFields& shown, std::string& text, BytesView message) {
+  using File = wire::PutFilesRequest::File;
+  auto is = [](const std::optional<WireField>& field, int number, WireField::Kind kind) {
+    return field && field->number == number && field->kind == kind;
+  };
+  while (!message.empty()) {
+    auto file = take_field(message);
+    if (!is(file, wire::PutFilesRequest::kFilesFieldNumber, WireField::Kind::kBytes)) return false;
+    BytesView put;
+    uint32_t size = 0;
+    while (!file->bytes.empty()) {
+      const auto field = take_field(file->bytes);
+      if (is(field, File::kSizeFieldNumber, WireField::Kind::kNumber)) size = static_cast<uint32_t>(field->value);
+      else if (is(field, File::kPutFieldNumber, WireField::Kind::kBytes) && put.empty()) put = field->bytes;
+      else return false;
+    }
+    text += kNext;
+    text += "PUT";
+    if (!shown.append(text, wire::PutRequest::default_instance(), put)) return false;
+    text += " bytes=";
+    append_number(text, size);
+  }
+  return true;
 }
 
 // Empty: damaged.
-std::string describe_many(uint16_t type, BytesView message) {
+std::string describe_many(ShownFields& shown, uint16_t type, BytesView message) {
   std::string text;
   if (type == wire::LOCATE_FILES) {
     wire::LocateFilesRequest request;
     if (!parse_into(request, message)) return text;
     for (const std::string& path : request.paths()) {
       text += kNext;
-      text += "LOCATE";
-      show(text, "path", word(path));
+      text += "LOCATE path=";
+      append_word(text, path);
       text += " create=IF_MISSING";
     }
   } else if (type == wire::PUT_FILES) {
+    if (show_puts(shown, text, message)) return text;
+    text.clear();
     wire::PutFilesRequest request;
     if (!parse_into(request, message)) return text;
-    for (const auto& file : request.files()) show_one(text, "PUT", file.put(), fmt::format(" bytes={}", file.size()));
+    request.DiscardUnknownFields();
+    show_puts(shown, text, request.SerializeAsString());
   } else {
     wire::ChangeNamesRequest request;
     if (!parse_into(request, message)) return text;
     for (const auto& one : request.changes()) {
-      if (one.has_create_folder()) show_one(text, "CREATE_FOLDER", one.create_folder());
-      if (one.has_create_link()) show_one(text, "CREATE_LINK", one.create_link());
-      if (one.has_set_attributes()) show_one(text, "SET_ATTRIBUTES", one.set_attributes());
-      if (one.has_remove()) show_one(text, "REMOVE", one.remove());
+      if (one.has_create_folder()) show_one(shown, text, "CREATE_FOLDER", one.create_folder());
+      if (one.has_create_link()) show_one(shown, text, "CREATE_LINK", one.create_link());
+      if (one.has_set_attributes()) show_one(shown, text, "SET_ATTRIBUTES", one.set_attributes());
+      if (one.has_remove()) show_one(shown, text, "REMOVE", one.remove());
     }
   }
   return text;
 }
 
+// `list`: the field of the reply that has one `Each` for each.
 template <class Each>
-std::vector<Outcome> outcomes_of(const Each& each) {
+std::vector<Outcome> outcomes_of(ShownFields& shown, BytesView reply, int list) {
   std::vector<Outcome> outcomes;
-  for (const auto& one : each) {
+  while (const auto one = take_field(reply)) {
+    if (one->number != list) continue;
     Outcome& outcome = outcomes.emplace_back();
-    if (one.code() != 0) outcome.refusal = Error{code_from_number(one.code()), one.text()};
-    if constexpr (requires { one.version(); }) {
-      if (one.code() == 0) show_answer(outcome.answer, one.version());
+    if (const auto code = static_cast<uint32_t>(field_of(one->bytes, Each::kCodeFieldNumber).value); code != 0) {
+      outcome.refusal = Error{code_from_number(code), std::string(field_of(one->bytes, Each::kTextFieldNumber).bytes)};
+    } else if constexpr (requires { Each::kVersionFieldNumber; }) {
+      show_answer(shown, outcome.answer, field_of(one->bytes, Each::kVersionFieldNumber).bytes);
     }
   }
   return outcomes;
 }
 
-std::vector<Outcome> outcomes_of_many(uint16_t type, BytesView message) {
-  if (type == wire::LOCATE_FILES) {
-    wire::LocateFilesReply reply;
-    return parse_into(reply, message) ? outcomes_of(reply.files()) : std::vector<Outcome>();
-  }
-  if (type == wire::PUT_FILES) {
-    wire::PutFilesReply reply;
-    return parse_into(reply, message) ? outcomes_of(reply.files()) : std::vector<Outcome>();
-  }
-  wire::ChangeNamesReply reply;
-  return parse_into(reply, message) ? outcomes_of(reply.changes()) : std::vector<Outcome>();
+std::vector<Outcome> outcomes_of_many(ShownFields& shown, uint16_t type, BytesView reply) {
+  if (type == wire::LOCATE_FILES) return outcomes_of<wire::LocateFilesReply::File>(shown, reply, wire::LocateFilesReply::kFilesFieldNumber);
+  if (type == wire::PUT_FILES) return outcomes_of<wire::PutFilesReply::File>(shown, reply, wire::PutFilesReply::kFilesFieldNumber);
+  return outcomes_of<wire::ChangeNamesReply::Change>(shown, reply, wire::ChangeNamesReply::kChangesFieldNumber);
 }
 
 std::string json_text(std::string_view value) {
@@ -243,14 +180,13 @@ std::string Audit::describe(uint16_t type, BytesView message) {
   std::string text;
   if (type == wire::RAFT) return text;
   if (is_for_many(type)) {
-    text = describe_many(type, message);
+    text = describe_many(shown_, type, message);
     return text.empty() && !message.empty() ? " (damaged)" : text;
   }
   const Message* prototype = message.size() > kParsedBytesMax ? nullptr : request_prototype(type);
   if (prototype == nullptr) return text;
-  std::unique_ptr<Message> request(prototype->New());
-  if (request->ParseFromArray(message.data(), static_cast<int>(message.size()))) show_fields(text, *request);
-  else text = " (damaged)";
+  text.reserve(kUsualLineBytes / 2);
+  if (!shown_.append(text, *prototype, message)) text = " (damaged)";
   return text;
 }
 
@@ -260,7 +196,7 @@ void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, s
   Outcome outcome;
   if (!result) outcome.refusal = result.error();
   if (what.starts_with(kNext)) {
-    const auto outcomes = result ? outcomes_of_many(type, result->message) : std::vector<Outcome>();
+    const auto outcomes = result ? outcomes_of_many(shown_, type, result->message) : std::vector<Outcome>();
     size_t i = 0;
     for (const auto one : std::views::split(std::string_view(what).substr(1), kNext)) {
       const std::string_view asked(one.begin(), one.end());
@@ -272,18 +208,15 @@ void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, s
     }
     return;
   }
-  std::string asked = what.empty() ? what : what.substr(1);
-  if (body_bytes > 0) asked += fmt::format("{}bytes={}", asked.empty() ? "" : " ", body_bytes);
-  if (result && answers_with_a_version(type)) {
-    wire::VersionReply reply;
-    if (reply.ParseFromString(result->message)) show_answer(outcome.answer, reply);
-  }
+  asked_ = what;
+  if (body_bytes > 0) append_number(asked_.append(" bytes="), body_bytes);
+  if (result && answers_with_a_version(type)) show_answer(shown_, outcome.answer, result->message);
   // Who asked by name is told which file it was.
-  if (result && (type == wire::READ || type == wire::STAT) && what.find(" folder_id=") != std::string::npos) {
-    const uint64_t file = type == wire::READ ? file_told<wire::ReadReply>(result->message) : file_told<wire::StatReply>(result->message);
-    outcome.answer = "file_id=" + std::to_string(file);
+  if (result && (type == wire::READ || type == wire::STAT) && what.contains(" folder_id=")) {
+    const int file = type == wire::READ ? int{wire::ReadReply::kFileIdFieldNumber} : int{wire::StatReply::kFileIdFieldNumber};
+    append_number(outcome.answer.assign("file_id="), field_of(result->message, file).value);
   }
-  line(peer, request_name(type), asked, outcome.refusal, outcome.answer, took);
+  line(peer, request_name(type), std::string_view(asked_).substr(asked_.empty() ? 0 : 1), outcome.refusal, outcome.answer, took);
 }
 
 void Audit::line(const Peer& peer, std::string_view operation, std::string_view asked, const std::optional<Error>& refusal,
@@ -292,24 +225,31 @@ void Audit::line(const Peer& peer, std::string_view operation, std::string_view 
   if (const int64_t second = us / 1'000'000; second != std::exchange(second_, second)) {
     second_text_ = fmt::format("{:%Y-%m-%dT%H:%M:%S}", fmt::gmtime(static_cast<std::time_t>(second)));
   }
-  const std::string time = fmt::format("{}.{:06}Z", second_text_, us % 1'000'000);
+  std::string& line = line_.assign(second_text_);
+  append_number(line, static_cast<uint64_t>(1'000'000 + us % 1'000'000));
+  line[second_text_.size()] = '.';  // In the place of the 1 that kept the zeros.
+  line += 'Z';
   int64_t took_us = std::chrono::duration_cast<std::chrono::microseconds>(took).count();
   std::string_view kind = peer.identity().name.empty() ? "user" : "server";
   std::string who = printable(peer.identity().name.empty() ? peer.caller() : peer.identity().name);
-  std::string line;
   if (json_) {
-    line = fmt::format(R"({{"time":"{}","peer":"{}","{}":{},"operation":"{}","asked":{})", time, peer.address(), kind,
+    line = fmt::format(R"({{"time":"{}","peer":"{}","{}":{},"operation":"{}","asked":{})", line, peer.address(), kind,
                        json_text(who), operation, json_text(asked));
     if (refusal) line += fmt::format(R"(,"result":"{}","message":{})", code_name(refusal->code), json_text(printable_whole(refusal->message)));
     else line += fmt::format(R"(,"result":"done","answer":{})", json_text(answer));
     line += fmt::format(R"(,"took_us":{}}})", took_us);
   } else {
-    line.reserve(kUsualLineBytes);
     auto add = [&](const auto&... parts) { (line.append(parts), ...); };
-    add(time, " ", peer.address(), " ", kind, "=", who.empty() ? "-" : word(who), " ", operation);
+    add(" ", peer.address(), " ", kind, "=");
+    append_word(line, who.empty() ? "-" : who);
+    add(" ", operation);
     if (!asked.empty()) add(" ", asked);
-    if (refusal) add(": ", code_name(refusal->code), " ", word(refusal->message));
-    else add(answer.empty() ? ": done" : ": done ", answer);
+    if (refusal) {
+      add(": ", code_name(refusal->code), " ");
+      append_word(line, refusal->message);
+    } else {
+      add(answer.empty() ? ": done" : ": done ", answer);
+    }
     add(" in ", std::to_string(took_us), " us");
   }
   sink_->line(line);

@@ -14,6 +14,7 @@
 #include "common/env/env.h"
 #include "common/env/task.h"
 #include "common/wire/peer.h"
+#include "common/wire/shown_fields.h"
 
 namespace understudy {
 
@@ -35,6 +36,8 @@ class Audit final : public RequestObserver {
   bool flush_waits_ = false;
   int64_t second_ = -1;      // Of the last line,
   std::string second_text_;  // as lines have it.
+  ShownFields shown_;
+  std::string asked_, line_;  // Kept for their memory.
   Task<void> flush_soon();
   void line(const Peer& peer, std::string_view operation, std::string_view asked, const std::optional<Error>& refusal,
             std::string_view answer, Duration took);

@@ -42,9 +42,7 @@ const Message* prototype_named(const std::string& name) {
   return google::protobuf::MessageFactory::generated_factory()->GetPrototype(descriptor);
 }
 
-}  // namespace
-
-std::string request_name(uint16_t type) {
+std::string name_in_enums(uint16_t type) {
   if (wire::MessageType_IsValid(type)) return wire::MessageType_Name(static_cast<wire::MessageType>(type));
   if (wire::TreeMessageType_IsValid(type))
     return wire::TreeMessageType_Name(static_cast<wire::TreeMessageType>(type));
@@ -57,17 +55,40 @@ std::string request_name(uint16_t type) {
   return "TYPE_" + std::to_string(type);
 }
 
-// Of every type: looked up once.
-const Message* request_prototype(uint16_t type) {
-  static std::vector<const Message*> known(wire::MessageType_MAX + 1);
+struct RequestType {
+  std::string name;
+  const Message* prototype = nullptr;
+  bool is_change = false;
+};
+
+// Looked up once. Null: it is no MessageType.
+const RequestType* request_type(uint16_t type) {
+  static std::vector<RequestType> known(wire::MessageType_MAX + 1);
   if (type >= known.size()) return nullptr;
-  if (known[type] == nullptr) known[type] = prototype_named(camel_case(request_name(type)) + "Request");
-  return known[type];
+  RequestType& one = known[type];
+  if (!one.name.empty()) return &one;
+  one.name = name_in_enums(type);
+  one.prototype = prototype_named(camel_case(one.name) + "Request");
+  one.is_change =
+      one.prototype != nullptr && one.prototype->GetDescriptor()->FindFieldByName("request") != nullptr;
+  return &one;
+}
+
+}  // namespace
+
+std::string request_name(uint16_t type) {
+  const RequestType* known = request_type(type);
+  return known != nullptr ? known->name : name_in_enums(type);
+}
+
+const Message* request_prototype(uint16_t type) {
+  const RequestType* known = request_type(type);
+  return known != nullptr ? known->prototype : nullptr;
 }
 
 bool is_change(uint16_t type) {
-  const Message* request = request_prototype(type);
-  return request != nullptr && request->GetDescriptor()->FindFieldByName("request") != nullptr;
+  const RequestType* known = request_type(type);
+  return known != nullptr && known->is_change;
 }
 
 }  // namespace understudy
