@@ -3,5 +3,6 @@
 #pragma once
 
 extern "C" {
-const char* malloc_conf = "tcache_nslots_small_max:2048,lg_tcache_nslots_mul:4,tcache_gc_incr_bytes:4194304";
+const char* malloc_conf =
+    "tcache_nslots_small_max:2048,lg_tcache_nslots_mul:4,tcache_gc_incr_bytes:4194304,oversize_threshold:0";
 }

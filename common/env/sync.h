@@ -16,21 +16,17 @@ namespace understudy {
 class Notifier {
  public:
   explicit Notifier(Executor& executor) : executor_(&executor) {}
-  Future<Unit> wait() {
-    if (!next_) next_.emplace();
-    next_->emplace_back(*executor_);
-    return next_->back().future();
-  }
+  Future<Unit> wait() { return (first_ ? others_.emplace_back(*executor_) : first_.emplace(*executor_)).future(); }
   void notify_all() {
-    if (!next_) return;
-    auto waiting = std::move(*next_);
-    next_.reset();
-    for (auto& promise : waiting) promise.try_set({});
+    if (first_) wake();
   }
 
  private:
+  void wake();
+
   Executor* executor_;
-  std::optional<std::vector<Promise<Unit>>> next_;
+  std::optional<Promise<Unit>> first_;  // Mostly the only one.
+  std::vector<Promise<Unit>> others_;
 };
 
 // First in, first out; pop() waits while it is empty. Closed: pop() gives what is

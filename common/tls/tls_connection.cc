@@ -12,6 +12,7 @@ namespace understudy {
 namespace {
 
 constexpr size_t kReadSizeMax = 256 << 10;  // As Connection::read() promises.
+constexpr size_t kSliceSize = 240 << 10;
 constexpr uint8_t kHandshakeRecord = 22;
 constexpr size_t kRecordHeaderSize = 5;
 // Ours is some 300 bytes.
@@ -94,17 +95,32 @@ Future<Result<Bytes>> TlsConnection::read() {
 }
 
 Future<Status> TlsConnection::write(std::vector<Bytes> pieces) {
-  Promise<Status> promise(env_.executor);
   if (!broken_ && !(engine_ && engine_->established())) {
-    early_writes_.emplace_back(std::move(pieces), promise);
-    return promise.future();
+    return early_writes_.emplace_back(std::move(pieces), Promise<Status>(env_.executor)).second.future();
   }
   if (!broken_) {
-    if (auto status = engine_->write(std::move(pieces)); !status) break_with(status.error());
+    if (auto status = encrypt(std::move(pieces)); !status) break_with(status.error());
   }
   if (!broken_) return raw_->write(engine_->take_output());
-  promise.set(std::unexpected(*broken_));
-  return promise.future();
+  return ready_future<Status>(env_.executor, std::unexpected(*broken_));
+}
+
+// Much is sent slice by slice, each while the processor's cache still has it. The last one is left to the caller.
+Status TlsConnection::encrypt(std::vector<Bytes> pieces) {
+  size_t unsent = 0;
+  for (Bytes& taken : pieces) {
+    const Bytes piece = std::move(taken);
+    for (size_t at = 0; at < piece.size(); at += kSliceSize) {
+      if (unsent >= kSliceSize) {
+        flush();
+        unsent = 0;
+      }
+      const BytesView slice = BytesView(piece).substr(at, kSliceSize);
+      RETURN_IF_ERROR(engine_->write(slice));
+      unsent += slice.size();
+    }
+  }
+  return {};
 }
 
 Bytes TlsConnection::next_plain() {
@@ -224,7 +240,7 @@ void TlsConnection::now_established() {
   if (engine_->believe_first()) net_->credentials_->believe(engine_->authority());
   established_.try_set({});
   for (auto& [pieces, promise] : std::exchange(early_writes_, {})) {
-    auto written = engine_->write(std::move(pieces));
+    auto written = encrypt(std::move(pieces));
     flush();
     promise.try_set(std::move(written));
   }

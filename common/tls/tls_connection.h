@@ -40,6 +40,7 @@ class TlsConnection final : public Connection {
   Task<Status> greet();
   Status take(Bytes arrived);
   Bytes next_plain();
+  Status encrypt(std::vector<Bytes> pieces);
   void flush();
   void now_established();
   std::optional<Error> not_tls() const;

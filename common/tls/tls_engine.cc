@@ -8,12 +8,16 @@
 namespace understudy {
 namespace {
 
-constexpr size_t kOutputPieceMax = 1 << 20;
 constexpr size_t kRecordPlainMax = 16 << 10;
 constexpr size_t kRecordOverhead = 22;
 constexpr size_t kScratchSize = 64 << 10;
 // RFC 8446, 5.5: AES-GCM stays far on the safe side of 2^24.5 records under one key.
 constexpr uint64_t kBytesPerKey = 64ull << 30;
+
+// To look costs less than to clear.
+void forget_errors() {
+  if (ERR_peek_error() != 0) ERR_clear_error();
+}
 
 }  // namespace
 
@@ -79,7 +83,7 @@ Error TlsEngine::failed() {
 }
 
 Status TlsEngine::feed(Bytes arrived, Bytes& plain) {
-  ERR_clear_error();
+  forget_errors();
   input_ = std::move(arrived);
   input_at_ = 0;
   if (!established_) {
@@ -91,8 +95,6 @@ Status TlsEngine::feed(Bytes arrived, Bytes& plain) {
     }
     RETURN_IF_ERROR(look_at_peer());
     established_ = true;
-    // Where connections are few their buffers stay; a server's thousands of clients give them back while they are idle.
-    if (side_ == Side::kClient || identity_.role != PeerIdentity::Role::kNone) SSL_clear_mode(ssl_.get(), SSL_MODE_RELEASE_BUFFERS);
   }
   if (input_at_ == input_.size()) return {};
   int ended = 0;
@@ -150,26 +152,18 @@ void TlsEngine::reserve_output(size_t plain_bytes) {
   output_.emplace_back().reserve(sealed);
 }
 
-Status TlsEngine::write(std::vector<Bytes> pieces) {
+Status TlsEngine::write(BytesView plain) {
   CHECK(established_);
-  ERR_clear_error();
-  size_t left = 0;
-  for (const Bytes& piece : pieces) left += piece.size();
-  for (Bytes& piece : pieces) {
-    if (piece.empty()) continue;
-    if (written_under_key_ > kBytesPerKey) {
-      if (SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) != 1) return std::unexpected(failed());
-      written_under_key_ = 0;
-    }
-    // One run of memory for all that is small, one for each large piece.
-    reserve_output(std::max(piece.size(), std::min(left, kOutputPieceMax / 4)));
-    size_t written = 0;
-    if (SSL_write_ex(ssl_.get(), piece.data(), piece.size(), &written) != 1) return std::unexpected(failed());
-    CHECK(written == piece.size());  // Our BIO takes everything.
-    written_under_key_ += piece.size();
-    left -= piece.size();
-    piece = Bytes();
+  forget_errors();
+  if (written_under_key_ > kBytesPerKey) {
+    if (SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) != 1) return std::unexpected(failed());
+    written_under_key_ = 0;
   }
+  reserve_output(plain.size());
+  size_t written = 0;
+  if (SSL_write_ex(ssl_.get(), plain.data(), plain.size(), &written) != 1) return std::unexpected(failed());
+  CHECK(written == plain.size());  // Our BIO takes everything.
+  written_under_key_ += plain.size();
   return {};
 }
 

@@ -21,8 +21,8 @@ class TlsEngine {
   // What the network brought (nothing, to begin as a client); what it said is appended to `plain`. After
   // an error the connection is over, but take_output() may hold a last word for the other end.
   Status feed(Bytes arrived, Bytes& plain);
-  // Only once established.
-  Status write(std::vector<Bytes> pieces);
+  // Only once established; not empty.
+  Status write(BytesView plain);
   // For the network.
   std::vector<Bytes> take_output() { return std::exchange(output_, {}); }
 

@@ -19,7 +19,7 @@ namespace {
 
 constexpr size_t kReadSizeMax = 256 << 10;    // One read() gives at most this much.
 constexpr size_t kUnreadMax = 256 << 10;      // No more is taken from the kernel while so much waits.
-constexpr size_t kWriteAtOnceBytes = 1 << 20;  // Not worth waiting for the end of the drain.
+constexpr size_t kWriteAtOnceBytes = 128 << 10;  // Not worth waiting for the end of the drain.
 constexpr size_t kPiecesPerCall = 512;        // Below IOV_MAX.
 constexpr int kBacklog = 512;
 
@@ -75,9 +75,21 @@ Address address_text(const sockaddr_storage& from) {
   return std::string(name) + ":" + std::to_string(ntohs(v4->sin_port));
 }
 
-// One for all connections of the process: what arrives is copied out at once, in its true size.
-struct ReadBuffer {
-  std::unique_ptr<char[]> bytes{new char[kReadSizeMax]};
+// One for all connections of the process. A little is copied out, in its true size; much takes the buffer along.
+class ReadBuffer {
+ public:
+  char* room() {
+    bytes_.resize_and_overwrite(kReadSizeMax, [](char*, size_t) { return kReadSizeMax; });
+    return bytes_.data();
+  }
+  Bytes take(size_t count) {
+    if (count < kReadSizeMax / 4) return bytes_.substr(0, count);
+    bytes_.resize(count);
+    return std::exchange(bytes_, {});
+  }
+
+ private:
+  Bytes bytes_;
 };
 
 // The socket of one connection. It lives until its Connection let it go and libuv closed it.
@@ -204,7 +216,7 @@ class Stream final : public HandleOwner, public Flushable {
     reading_ = true;
     auto allocate = [](uv_handle_t* handle, size_t, uv_buf_t* buffer) {
       auto* self = static_cast<Stream*>(static_cast<HandleOwner*>(handle->data));
-      *buffer = uv_buf_init(self->buffer_.bytes.get(), kReadSizeMax);
+      *buffer = uv_buf_init(self->buffer_.room(), kReadSizeMax);
     };
     auto arrived = [](uv_stream_t* stream, ssize_t size, const uv_buf_t* buffer) {
       static_cast<Stream*>(static_cast<HandleOwner*>(stream->data))->arrived(size, buffer->base);
@@ -229,13 +241,13 @@ class Stream final : public HandleOwner, public Flushable {
     if (size < 0) return lost(static_cast<int>(size));
     auto count = static_cast<size_t>(size);
     if (reader_) {
-      std::exchange(reader_, std::nullopt)->try_set(Bytes(bytes, count));
+      std::exchange(reader_, std::nullopt)->try_set(buffer_.take(count));
       return;
     }
     if (!unread_.empty() && unread_.back().size() + count <= kReadSizeMax) {
       unread_.back().append(bytes, count);
     } else {
-      unread_.emplace_back(bytes, count);
+      unread_.push_back(buffer_.take(count));
     }
     unread_bytes_ += count;
     if (unread_bytes_ >= kUnreadMax) stop_reading();

@@ -36,6 +36,10 @@ void FrameWriter::add(Frame frame) {
   store_fixed<uint64_t>(header + kChecksumAt, frame_checksum({header, kFrameHeaderSize}, frame.message));
   size_bytes_ += kFrameHeaderSize + frame.message.size() + frame.body.size();
 
+  if (!joining_) {
+    pieces_.emplace_back().reserve(kFrameHeaderSize + std::min(frame.message.size() + frame.body.size(), kJoinedPartMax));
+    joining_ = true;
+  }
   join({header, kFrameHeaderSize});
   add_part(std::move(frame.message));
   add_part(std::move(frame.body));
