@@ -10,10 +10,15 @@ using namespace std::chrono_literals;
 
 Task<CallOutcome> ActingPrimary::call_at(std::string path, wire::Location location, uint16_t type,
                                          Bytes message, Bytes body) {
+  co_return co_await call_at(&path, &location, type, std::move(message), std::move(body));
+}
+
+Task<CallOutcome> ActingPrimary::call_at(const std::string* path, const wire::Location* location,
+                                         uint16_t type, Bytes message, Bytes body) {
   Calls calls(env_, links_, locations_);
-  calls.begin(0, location.primary(), type, std::move(message), std::move(body));
+  calls.begin(0, location->primary(), type, std::move(message), std::move(body));
   calls.watch(path, location, false);
-  const std::string server = location.primary().server();
+  const std::string& server = location->primary().server();
   const Awake::Watch watch(awake_);
   const Awake::Silence silence(awake_, server);
   const Instant give_up = awake_->now() + options_->timeout;
@@ -49,7 +54,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
     auto locating = locations_->find(call.path, call.create, create_request, wire::RIGHT_WRITE);
     auto located = co_await locating;
     if (!located) co_return std::unexpected(patience.unless_sent(std::move(located).error()));
-    wire::Location location = *std::move(located);
+    wire::Location& location = *located;
     if (sent_to != 0 && location.file_id() != sent_to) {
       co_return std::unexpected(patience.unless_sent(
           {Code::kConflict, printable(call.path) + ": another file has that name by now"}));
@@ -62,7 +67,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
     Code refused = Code::kUnavailable;
     std::string reason = "no server of " + location.pair() + " takes writes now";
     if (location.epoch() != 0 && !location.primary().address().empty()) {
-      auto outcome = co_await call_at(call.path, location, call.type, call.message(location), call.body);
+      auto outcome = co_await call_at(&call.path, &location, call.type, call.message(location), call.body);
       if (outcome.result) co_return Answer{std::move(*outcome.result), std::move(location)};
       Error& error = outcome.result.error();
       // What was known of the path may have been the mistake, or somebody deleted the file since.

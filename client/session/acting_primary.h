@@ -59,8 +59,7 @@ class ActingPrimary {
   // A request, for the file at a location.
   template <class Request>
   std::function<Bytes(const wire::Location&)> filled(Request request) {
-    return [request, this](const wire::Location& location) {
-      Request filled = request;
+    return [filled = std::move(request), this](const wire::Location& location) mutable {
       // Reads promise nothing.
       [[maybe_unused]] const wire::Durability durability = durability_for(location);
       if constexpr (requires { filled.set_durability(durability); }) filled.set_durability(durability);
@@ -72,6 +71,10 @@ class ActingPrimary {
   }
 
  private:
+  // Both pointers outlive the task.
+  Task<CallOutcome> call_at(const std::string* path, const wire::Location* location, uint16_t type,
+                            Bytes message, Bytes body);
+
   Env& env_;
   Awake* awake_;
   const SessionOptions* options_;

@@ -1,6 +1,7 @@
 #include "client/session/calls.h"
 
 #include "client/session/patience.h"
+#include "common/env/env_util.h"
 
 namespace understudy::client {
 
@@ -9,8 +10,19 @@ using namespace std::chrono_literals;
 // A call not answered for so long: is that server still the acting primary?
 static constexpr Duration kLookAgain = 200ms;
 
-Task<void> Calls::deliver(size_t slot, wire::Endpoint server, uint16_t type, Bytes message, Bytes body) {
-  auto outcome = co_await links_->call(std::move(server), type, std::move(message), std::move(body), 24h);
+void Calls::begin(size_t slot, const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body) {
+  tasks_.spawn(deliver(slot, links_->call(server, type, std::move(message), std::move(body), 24h)));
+}
+
+void Calls::watch(const std::string* path, const wire::Location* location, bool halves) {
+  first_look_ = env_.clock.schedule(env_.clock.now() + kLookAgain, [=, this] {
+    first_look_.reset();
+    tasks_.spawn(look_again(*path, *location, halves));
+  });
+}
+
+Task<void> Calls::deliver(size_t slot, Task<CallOutcome> call) {
+  auto outcome = co_await call;
   // Of what may pass, all but UNAVAILABLE say that nothing was begun there.
   const Code code = outcome.result ? Code{} : outcome.result.error().code;
   if (!outcome.result && may_pass(code) && code != Code::kUnavailable) outcome.sent = false;
@@ -19,11 +31,13 @@ Task<void> Calls::deliver(size_t slot, wire::Endpoint server, uint16_t type, Byt
 }
 
 Task<void> Calls::look_again(std::string path, wire::Location location, bool halves) {
-  while (!moved_) {
-    const Instant next = env_.clock.now() + kLookAgain;
-    while (env_.clock.now() < next) co_await wait_until(next);
+  co_await yield_now(env_);  // Out of the timer's callback.
+  while (true) {
     auto looking = locations_->has_moved(path, location, halves);
     moved_ = co_await looking;
+    if (moved_) break;
+    const Instant next = env_.clock.now() + kLookAgain;
+    while (env_.clock.now() < next) co_await wait_until(next);
   }
   changed_.notify_all();
 }

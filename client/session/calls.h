@@ -18,23 +18,23 @@ class Calls {
   // Both outlive it.
   Calls(Env& env, Links* links, Locations* locations)
       : env_(env), links_(links), locations_(locations), changed_(env.executor), tasks_(env.executor) {}
-  // The call has no end of its own: whoever waits decides that.
-  void begin(size_t slot, wire::Endpoint server, uint16_t type, Bytes message, Bytes body) {
-    tasks_.spawn(deliver(slot, std::move(server), type, std::move(message), std::move(body)));
+  ~Calls() {
+    if (first_look_) env_.clock.cancel(*first_look_);
   }
+  // The call has no end of its own: whoever waits decides that.
+  void begin(size_t slot, const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body);
   // How the call of a slot ended, once it has.
   std::optional<CallOutcome>& outcome(size_t slot) { return outcomes_[slot]; }
   // Looks from time to time whether the file is still served as `location` says, which changes then.
   // `halves`: whether the half that does not act counts too.
-  void watch(std::string path, wire::Location location, bool halves) {
-    tasks_.spawn(look_again(std::move(path), std::move(location), halves));
-  }
+  // Both pointers outlive this.
+  void watch(const std::string* path, const wire::Location* location, bool halves);
   bool moved() const { return moved_; }
   // Until one ends, or moved(), or `at`.
   Task<void> wait_until(Instant at) { return client::wait_until(env_, &changed_, at); }
 
  private:
-  Task<void> deliver(size_t slot, wire::Endpoint server, uint16_t type, Bytes message, Bytes body);
+  Task<void> deliver(size_t slot, Task<CallOutcome> call);
   Task<void> look_again(std::string path, wire::Location location, bool halves);
 
   Env& env_;
@@ -42,6 +42,7 @@ class Calls {
   Locations* locations_;
   Notifier changed_;
   std::optional<CallOutcome> outcomes_[2];
+  std::optional<TimerId> first_look_;
   bool moved_ = false;
   TaskGroup tasks_;  // Last: its tasks use the rest.
 };

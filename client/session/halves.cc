@@ -40,7 +40,7 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
     co_return CallOutcome{fail(Code::kUnavailable, "no server of " + location.pair() + " is there")};
   }
   Calls calls(env_, links_, locations_);
-  calls.watch(path, location, true);
+  calls.watch(&path, &location, true);
   size_t asked = 0;
   const Instant give_up = awake_->now() + options_->timeout;
   const Awake::Silence silence(awake_, halves[0].at.server());

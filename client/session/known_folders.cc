@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <bit>
 #include <string_view>
+#include <utility>
 
 #include "common/wire/identity.pb.h"
 
@@ -26,6 +27,13 @@ std::string_view name_in(std::string_view path) { return path.substr(path.rfind(
 
 }  // namespace
 
+wire::Location& KnownFolders::Way::to(std::string_view name) const {
+  location->set_capability(capability);
+  location->mutable_name()->set_folder_id(folder_id);
+  location->mutable_name()->mutable_name()->assign(name);
+  return *location;
+}
+
 void KnownFolders::ask_along(wire::LocateRequest* request) {
   const std::string folder(folder_in(request->path()));
   auto known = folders_.find(folder);
@@ -45,18 +53,15 @@ void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply
   if (folders_.size() > kFoldersMax) folders_.clear();
   Folder& folder = folders_[std::string(folder_in(path))];
   folder.until = env_.clock.now() + kLocationLife;
-  folder.location.reset();
+  folder.way.reset();
   if (!reply.has_folder()) return;
-  folder.location = std::make_shared<wire::Location>(reply.folder());
-  folder.location->mutable_name()->set_folder_id(reply.folder().file_id());
-  folder.location->clear_file_id();
+  const auto location = std::make_shared<wire::Location>(reply.folder());
+  location->clear_file_id();
+  folder.way = std::make_shared<Way>(location, reply.folder().file_id(), reply.folder().capability());
   const std::string_view above = folder_in(folder_in(path));
   for (const auto& told : reply.neighbours()) {
-    auto location = std::make_shared<wire::Location>(*folder.location);
-    location->mutable_name()->set_folder_id(told.folder_id());
-    location->set_capability(told.capability());
     Folder& neighbour = folders_[std::string(above) + "/" + told.name()];
-    neighbour.location = std::move(location);
+    neighbour.way = std::make_shared<Way>(location, told.folder_id(), told.capability());
     neighbour.until = folder.until;
   }
 }
@@ -64,19 +69,19 @@ void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply
 void KnownFolders::pause() { not_before_ = std::max(not_before_, env_.clock.now() + kLocationLife); }
 
 void KnownFolders::forget_all() {
-  folders_.clear();
-  found_.clear();
+  std::exchange(folders_, {});
+  std::exchange(found_, {});
 }
 
 const wire::Location* KnownFolders::place_of(const std::string& path) {
   const Instant now = env_.clock.now();
   auto known = folders_.find(std::string(folder_in(path)));
-  if (known == folders_.end() || !known->second.location || now < not_before_) return nullptr;
+  if (known == folders_.end() || !known->second.way || now < not_before_) return nullptr;
   const Folder& folder = known->second;
   if (now >= folder.until || now < folder.not_before) return nullptr;
-  folder.location->mutable_name()->set_name(std::string(name_in(path)));
-  folder.location->mutable_name()->set_meta_version(index_);
-  return folder.location.get();
+  wire::Location& location = folder.way->to(name_in(path));
+  location.mutable_name()->set_meta_version(index_);
+  return &location;
 }
 
 void KnownFolders::ended(const std::string& path, End end, uint64_t file_id) {
@@ -89,7 +94,7 @@ void KnownFolders::ended(const std::string& path, End end, uint64_t file_id) {
     folder.credit = std::min(folder.credit + 1, kCreditMax);
     folder.pause = {};
     if (found_.size() > kFoundMax) found_.clear();
-    found_[path] = {folder.location, file_id, now};
+    found_[path] = {folder.way, file_id, now};
   } else if (--folder.credit < 0) {
     folder.credit = 0;
     folder.pause = std::clamp(folder.pause * 2, kPauseMin, kPauseMax);
@@ -99,11 +104,10 @@ void KnownFolders::ended(const std::string& path, End end, uint64_t file_id) {
 
 std::optional<KnownFolders::Place> KnownFolders::last_place_of(const std::string& path) const {
   auto known = found_.find(path);
-  if (known == found_.end() || !known->second.folder) return std::nullopt;
-  Place place{*known->second.folder, known->second.at + kLocationLifeAlone};
+  if (known == found_.end() || !known->second.way) return std::nullopt;
+  Place place{known->second.way->to(name_in(path)), known->second.at + kLocationLifeAlone};
   place.location.set_file_id(known->second.file_id);
   place.location.set_right(wire::RIGHT_READ);
-  place.location.mutable_name()->set_name(std::string(name_in(path)));
   return place;
 }
 

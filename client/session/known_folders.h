@@ -53,9 +53,15 @@ class KnownFolders {
   std::optional<Place> last_place_of(const std::string& path) const;
 
  private:
-  struct Folder {
+  struct Way {
+    wire::Location& to(std::string_view name) const;
     std::shared_ptr<wire::Location>
-        location;  // Of no file in it, or of the one asked for last. Null: none is to be had.
+        location;  // Neighbours share it: it is of the file that was asked for last.
+    uint64_t folder_id = 0;
+    Bytes capability;
+  };
+  struct Folder {
+    std::shared_ptr<const Way> way;  // Null: none is to be had.
     Instant until{};
     // Each answer gives credit, each vain question takes some; without any, nobody is asked for a while.
     int credit = 1;
@@ -63,7 +69,7 @@ class KnownFolders {
     Instant not_before{};
   };
   struct Found {
-    std::shared_ptr<const wire::Location> folder;
+    std::shared_ptr<const Way> way;
     uint64_t file_id = 0;
     Instant at{};
   };

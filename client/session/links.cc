@@ -14,6 +14,17 @@ constexpr Duration kDialTimeout = std::chrono::seconds(2);
 constexpr uint32_t kProtocolVersion = 1;
 constexpr size_t kSessionsOverMax = 10'000;
 
+bool is_server(const Peer& peer, const wire::Endpoint& server) {
+  if (server.server().empty()) return true;
+  return peer.identity().may_be(PeerIdentity::Role::kStorageServer, server.server()) && peer.identity().has_one_of(server.keys());
+}
+
+Task<CallOutcome> call_peer(std::shared_ptr<Peer> peer, uint16_t type, Bytes message, Bytes body, Duration timeout) {
+  auto waiting = peer->call(type, std::move(message), std::move(body), timeout);
+  auto reply = co_await waiting;
+  co_return CallOutcome{std::move(reply), true};
+}
+
 }  // namespace
 
 struct Links::Link {
@@ -149,10 +160,9 @@ Task<Result<std::shared_ptr<Peer>>> Links::reach(wire::Endpoint server) {
   for (int turn = 0; turn < 2; ++turn) {
     auto connecting = connected(server.address());
     auto peer = co_await connecting;
-    if (!peer || server.server().empty()) co_return peer;
+    if (!peer || is_server(**peer, server)) co_return peer;
     const PeerIdentity& identity = (*peer)->identity();
     const bool named = identity.may_be(PeerIdentity::Role::kStorageServer, server.server());
-    if (named && identity.has_one_of(server.keys())) co_return peer;
     other = {Code::kUnavailable, server.address() + ": is not " + printable(server.server()) +
                                      (named ? " any more; its place was taken" : " but " + printable(identity.name) + ", by its certificate")};
     (*peer)->close();
@@ -160,13 +170,18 @@ Task<Result<std::shared_ptr<Peer>>> Links::reach(wire::Endpoint server) {
   co_return std::unexpected(std::move(other));
 }
 
-Task<CallOutcome> Links::call(wire::Endpoint server, uint16_t type, Bytes message, Bytes body, Duration timeout) {
+Task<CallOutcome> Links::call(const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body, Duration timeout) {
+  const auto link = links_.find(server.address());
+  if (link == links_.end() || !link->second->peer || link->second->peer->closed() || !is_server(*link->second->peer, server))
+    return reach_and_call(server, type, std::move(message), std::move(body), timeout);
+  return call_peer(link->second->peer, type, std::move(message), std::move(body), timeout);
+}
+
+Task<CallOutcome> Links::reach_and_call(wire::Endpoint server, uint16_t type, Bytes message, Bytes body, Duration timeout) {
   auto reaching = reach(std::move(server));
   auto peer = co_await reaching;
   if (!peer) co_return CallOutcome{std::unexpected(std::move(peer).error()), false};
-  auto waiting = (*peer)->call(type, std::move(message), std::move(body), timeout);
-  auto reply = co_await waiting;
-  co_return CallOutcome{std::move(reply), true};
+  co_return co_await call_peer(*std::move(peer), type, std::move(message), std::move(body), timeout);
 }
 
 }  // namespace understudy::client

@@ -32,7 +32,7 @@ class Links : private PeerHandler {
 
   // UNAVAILABLE: not reached, connection lost, no answer within `timeout`, or another than `server` by its
   // certificate (without a name: whoever is at that address). Everything else is the server's own answer.
-  Task<CallOutcome> call(wire::Endpoint server, uint16_t type, Bytes message, Bytes body, Duration timeout);
+  Task<CallOutcome> call(const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body, Duration timeout);
   // Until there is a connection, or why there is none.
   Task<Status> reach(Address address);
   bool connected_to(const Address& address) const;
@@ -56,6 +56,7 @@ class Links : private PeerHandler {
   Task<void> dial(std::shared_ptr<Link> link);
   Task<Result<std::shared_ptr<Peer>>> connected(Address address);
   Task<Result<std::shared_ptr<Peer>>> reach(wire::Endpoint server);
+  Task<CallOutcome> reach_and_call(wire::Endpoint server, uint16_t type, Bytes message, Bytes body, Duration timeout);
 
   Env& env_;
   std::string user_;

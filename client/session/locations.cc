@@ -30,12 +30,21 @@ struct Locations::Question {
   Notifier changed;
 };
 
-void Locations::keep(const std::string& path, const wire::Location& location) {
+wire::Location& Locations::Known::location() {
+  if (parsed) return *parsed;
+  wire::LocateReply reply;
+  CHECK(reply.ParseFromString(std::exchange(told, {})));  // It was, when it came.
+  parsed = std::make_unique<wire::Location>(std::move(*reply.mutable_location()));
+  parsed->clear_created();  // That was the first asker.
+  return *parsed;
+}
+
+void Locations::keep(const std::string& path, Bytes reply) {
   // A bound on memory; what is known is short-lived anyway.
   if (known_.size() > kKnownMax) known_.clear();
   Known& now = known_[path];
-  now.location = location;
-  now.location.clear_created();  // That was this asker.
+  now.told = std::move(reply);
+  now.parsed.reset();
   now.until = env_.clock.now() + kLocationLife;
   now.alone_until = env_.clock.now() + kLocationLifeAlone;
 }
@@ -64,7 +73,7 @@ Task<void> Locations::ask_again(std::string path, wire::Right right, std::shared
     wire::LocateReply reply;
     if (outcome.result && reply.ParseFromString(outcome.result->message)) {
       question->end = reply.location().kind() == wire::KIND_FOLDER ? End::kRefused : End::kAnswered;
-      if (known_.contains(path)) keep(path, reply.location());
+      if (known_.contains(path)) keep(path, std::move(outcome.result->message));
       if (request.with_folder()) folders_.heard(path, reply);
     } else if (outcome.result || outcome.result.error().code != Code::kUnavailable) {
       question->end = End::kRefused;
@@ -105,33 +114,34 @@ wire::Location Locations::use_alone(const std::string& path) {
   }
   known.until = std::min(now + kLocationLife, known.alone_until);
   // Whether access was taken away since, only the acting primary can know.
-  known.location.clear_other();
-  return known.location;
+  known.location().clear_other();
+  return known.location();
 }
 
 Task<Result<wire::Location>> Locations::find(std::string path, Create create, wire::RequestNumber request,
                                              wire::Right right, bool by_name) {
   if (by_name && !known_.contains(path)) {
     if (auto place = folders_.last_place_of(path)) {
-      known_[path] = {.location = std::move(place->location), .alone_until = place->until};
+      known_[path] = {.parsed = std::make_unique<wire::Location>(std::move(place->location)),
+                      .alone_until = place->until};
     }
   }
   auto usable = [&] {
     auto known = known_.find(path);
     const bool gives = create != wire::LocateRequest::EXCLUSIVE && known != known_.end() &&
-                       known->second.location.right() >= static_cast<uint32_t>(right) &&
-                       (by_name || !is_by_name(known->second.location));
+                       known->second.location().right() >= static_cast<uint32_t>(right) &&
+                       (by_name || !is_by_name(known->second.location()));
     return gives ? &known->second : nullptr;
   };
-  if (const Known* known = usable(); known && env_.clock.now() < known->until) co_return known->location;
-  if (const Known* known = usable();
-      known && env_.clock.now() < known->alone_until && known->location.epoch() != 0) {
+  if (Known* known = usable(); known && env_.clock.now() < known->until) co_return known->location();
+  if (Known* known = usable();
+      known && env_.clock.now() < known->alone_until && known->location().epoch() != 0) {
     auto asking = confirmed(path, right);
     const bool answered = co_await asking;
     known = usable();
     if (!answered && known) co_return use_alone(path);
     if (known && env_.clock.now() < known->until) {
-      wire::Location location = known->location;
+      wire::Location location = known->location();
       auto renewing = account_->renew_in_time();  // As Account::ask() does.
       co_await renewing;
       co_return location;
@@ -156,7 +166,7 @@ Task<Result<wire::Location>> Locations::find(std::string path, Create create, wi
   if (reply.location().kind() == wire::KIND_FOLDER) {
     co_return fail(Code::kIsFolder, printable(path) + " is a folder; name a file");
   }
-  keep(path, reply.location());
+  keep(path, std::move(answer->message));
   if (question.with_folder()) folders_.heard(path, reply);
   co_return std::move(*reply.mutable_location());
 }

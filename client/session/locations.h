@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 #include <unordered_map>
+#include <utility>
 
 #include "client/session/account.h"
 #include "client/session/known_folders.h"
@@ -62,7 +63,7 @@ class Locations {
   // right.
   void doubt(const std::string& path, Code refusal);
   void forget_all() {
-    known_.clear();
+    std::exchange(known_, {});  // clear() would keep its buckets, and go through them each time.
     folders_.forget_all();
   }
 
@@ -70,13 +71,15 @@ class Locations {
   // One about a file whose location is known.
   struct Question;
   struct Known {
-    wire::Location location;
+    wire::Location& location();
+    Bytes told;                              // A LocateReply: most are never looked at again.
+    std::unique_ptr<wire::Location> parsed;  // From then on.
     Instant until{};
     Instant alone_until{};               // With no name node in reach.
     Instant told_at{};                   // When the user was told that none is.
     std::shared_ptr<Question> question;  // Under way.
   };
-  void keep(const std::string& path, const wire::Location& location);
+  void keep(const std::string& path, Bytes reply);
   Task<void> ask_again(std::string path, wire::Right right, std::shared_ptr<Question> question);
   Task<bool> confirmed(std::string path, wire::Right right);
   wire::Location use_alone(const std::string& path);

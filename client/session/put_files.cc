@@ -9,6 +9,7 @@ namespace understudy::client {
 
 Task<std::vector<PutFiles::File>> PutFiles::run(std::vector<SmallFile> files) {
   uint64_t bytes = 0;
+  files_.reserve(files.size());
   for (SmallFile& small : files) {
     bytes += small.content.size();
     File& file = files_.emplace_back();

@@ -235,7 +235,7 @@ Task<Result<wire::VersionReply>> Session::put(std::string path, Bytes content, A
   *request.mutable_request() = numbers_.next();
   put_attributes(request, attributes);
   ActingPrimary::Call call{std::move(path),    wire::LocateRequest::IF_MISSING,
-                           wire::PUT,          primary_.filled(request),
+                           wire::PUT,          primary_.filled(std::move(request)),
                            std::move(content), true};
   return change_file(std::move(call));
 }
