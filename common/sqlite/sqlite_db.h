@@ -107,6 +107,8 @@ class SqliteDb {
   // An error in reading or writing the file, met by whatever statement, takes the whole transaction back without
   // asking. Then nothing is answered any more but that error: what the owner believes to be in here is not.
   Status begin();
+  // The same where the owner could not write what it has told others of.
+  void give_up(Error why) { lost_ = std::move(why); }
   // After a failed commit nothing of the transaction is left: begin again.
   Status commit();
   // No-op outside a transaction.
@@ -141,7 +143,12 @@ class SqliteDb {
   bool begun_ = false;
   sqlite3_stmt* read_lock_ = nullptr;  // Holds it for as long as it stands on a row.
   std::optional<Error> lost_;  // The transaction that was begun.
-  std::map<std::string, SqliteStatement::Cached, std::less<>> statements_;
+  // Many texts begin alike, and few are equally long.
+  struct Shorter {
+    using is_transparent = void;
+    bool operator()(std::string_view a, std::string_view b) const { return a.size() != b.size() ? a.size() < b.size() : a < b; }
+  };
+  std::map<std::string, SqliteStatement::Cached, Shorter> statements_;
 };
 
 }  // namespace understudy

@@ -11,6 +11,7 @@ namespace {
 
 constexpr std::string_view kIndexFormat = "4";
 constexpr std::string_view kStatePrefix = "state.";
+constexpr size_t kWaitingMax = 256;  // Versions: writing them holds everybody up for a millisecond or two.
 constexpr size_t kWaitForCheckpointMax = 20'000;  // Records.
 
 // lsn is the position of a record in the log. flags: index_rows.h. dead.bucket: index_space.cc. targets: index_past.cc,
@@ -86,11 +87,11 @@ Status IndexDb::remove(Env& env, const std::string& path) {
 
 Status IndexDb::load(const StoreId& store_id) {
   RETURN_IF_ERROR(db_->execute(kSchema));
-  auto get = db_->statement("SELECT value FROM meta WHERE key = 'store'");
+  auto get = statement("SELECT value FROM meta WHERE key = 'store'");
   ASSIGN_OR_RETURN(bool found, get.step());
   std::string wanted = fmt::format("format {} store {}", kIndexFormat, store_id);
   if (!found) {
-    RETURN_IF_ERROR(db_->statement("INSERT INTO meta VALUES('store', ?1)").bind_blob(wanted).run());
+    RETURN_IF_ERROR(statement("INSERT INTO meta VALUES('store', ?1)").bind_blob(wanted).run());
     return save_summary();
   }
   if (get.column_bytes(0) != wanted) {
@@ -110,12 +111,14 @@ Status IndexDb::save_summary() {
   put_fixed(value, number(epoch_seen_));
   put_fixed(value, number(epoch_served_));
   for (uint64_t digest : digests_) put_fixed(value, digest);
-  return db_->statement("INSERT OR REPLACE INTO meta VALUES('summary', ?1)").bind_blob(value).run();
+  return statement("INSERT OR REPLACE INTO meta VALUES('summary', ?1)").bind_blob(value).run();
 }
 
 Status IndexDb::restore_summary() {
   highest_ = {};
-  auto get = db_->statement("SELECT value FROM meta WHERE key = 'summary'");
+  waiting_ = {};
+  looked_up_.fill(std::nullopt);
+  auto get = statement("SELECT value FROM meta WHERE key = 'summary'");
   ASSIGN_OR_RETURN(bool found, get.step());
   BytesView value = found ? get.column_bytes(0) : BytesView();
   uint64_t covered, seen, served;
@@ -124,10 +127,10 @@ Status IndexDb::restore_summary() {
                get_fixed(value, totals_.versions) && get_fixed(value, seen) && get_fixed(value, served);
   for (uint64_t& digest : digests_) whole = whole && get_fixed(value, digest);
   if (!whole) return fail(Code::kCorrupt, db_->path() + ": the index has no summary");
-  covered_ = committed_covered_ = Lsn{covered};
+  covered_ = committed_covered_ = written_ = Lsn{covered};
   epoch_seen_ = Epoch{seen};
   epoch_served_ = Epoch{served};
-  auto any = db_->statement("SELECT 1 FROM checkpoints LIMIT 1");
+  auto any = statement("SELECT 1 FROM checkpoints LIMIT 1");
   ASSIGN_OR_RETURN(has_checkpoints_, any.step());
   RETURN_IF_ERROR(restore_arriving());
   return restore_staged();
@@ -141,7 +144,8 @@ Status IndexDb::apply(const IndexRecord& record) {
 }
 
 Status IndexDb::apply_rows(const IndexRecord& record) {
-  last_.reset();
+  // A version changes its own file only.
+  if (!std::holds_alternative<VersionRow>(record.row)) looked_up_.fill(std::nullopt);
   struct Changing {
     bool& flag;
     explicit Changing(bool& f) : flag(f) { flag = true; }
@@ -167,6 +171,7 @@ Status IndexDb::apply_rows(const IndexRecord& record) {
 
 Status IndexDb::apply_version(const VersionRow& row) {
   ASSIGN_OR_RETURN(auto known, object(row.file));
+  slot_of(row.file).reset();
   ObjectRow object = known.value_or(ObjectRow{row.file});
   if (known) count(object, -1);
   if (row.arriving != 0 && !object.head) RETURN_IF_ERROR(note_arriving(row.file, row.arriving));
@@ -179,29 +184,10 @@ Status IndexDb::apply_version(const VersionRow& row) {
       RETURN_IF_ERROR(forget_aside(row.file, row.version));
     }
   }
-  RETURN_IF_ERROR(
-      db_->statement("INSERT OR REPLACE INTO changes VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, "
-                     "?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)")
-          .bind(number(row.lsn))
-          .bind(number(row.end))
-          .bind(number(row.file))
-          .bind(number(row.version.epoch))
-          .bind(row.version.counter)
-          .bind(number(row.parent.epoch))
-          .bind(row.parent.counter)
-          .bind(row.request.client)
-          .bind(row.request.sequence)
-          .bind(row.kind)
-          .bind((row.originated ? kOriginated : 0) | (row.aside ? kAside : 0) | (row.trimmed ? kTrimmed : 0) |
-                (row.sync ? kSync : 0) | (row.more_follow ? kMoreFollow : 0))
-          .bind(row.size_bytes)
-          .bind(row.new_bytes)
-          .bind_text(row.user)
-          .bind(static_cast<uint64_t>(row.time_us))
-          .bind(row.mode_and_ns)
-          .bind(static_cast<uint64_t>(row.modified_us))
-          .bind(row.meta_version)
-          .run());
+  // Another one's number may be in the tables already.
+  const bool waits = !row.aside && (!object.head || object.head->version < row.version);
+  if (waits) waiting_.changes.push_back(as_in_table(row));
+  else RETURN_IF_ERROR(put_change(row));
   RETURN_IF_ERROR(note_target(row));
   object.kind = wire::KIND_FILE;
   totals_.versions += 1;
@@ -219,7 +205,7 @@ Status IndexDb::apply_version(const VersionRow& row) {
   } else if (row.checkpoint()) {
     has_checkpoints_ = true;
     // The tag may have been given anew meanwhile.
-    RETURN_IF_ERROR(db_->statement(is_old ? "INSERT OR IGNORE INTO checkpoints VALUES(?1, ?2, ?3)"
+    RETURN_IF_ERROR(statement(is_old ? "INSERT OR IGNORE INTO checkpoints VALUES(?1, ?2, ?3)"
                                           : "INSERT OR REPLACE INTO checkpoints VALUES(?1, ?2, ?3)")
                         .bind(number(row.file))
                         .bind_text(row.tag)
@@ -229,19 +215,21 @@ Status IndexDb::apply_version(const VersionRow& row) {
     object.versions += 1;
   }
   last_versions_ = object.versions;
-  if (!is_old) object.head = row;
+  if (!is_old) object.head = as_in_table(row);
   if (row.meta_version != 0 && row.meta_version >= object.meta_version) {
-    if (row.meta_version > object.meta_version) RETURN_IF_ERROR(put_name(row.file, row.meta_version, row.place));
+    if (row.meta_version > object.meta_version) waiting_.names.push_back({row.place, row.file, row.meta_version});
     object.meta_version = row.meta_version;
     object.name_lsn = row.lsn;
   }
   count(object, 1);
-  return put_object(object, !known);
+  if (!waits) return put_object(object, !known);
+  waiting_.objects.try_emplace(row.file, WaitingObject{.is_new = !known}).first->second.row = std::move(object);
+  return waiting_.changes.size() < kWaitingMax ? Status() : settle();
 }
 
 Status IndexDb::apply_chunk(const ChunkRow& row) {
   RETURN_IF_ERROR(note_staged(row.file));
-  return db_->statement("INSERT OR REPLACE INTO chunks VALUES(?1, ?2, ?3, ?4)")
+  return statement("INSERT OR REPLACE INTO chunks VALUES(?1, ?2, ?3, ?4)")
       .bind(number(row.file))
       .bind_blob(row.hash.view())
       .bind(number(row.lsn))
@@ -250,7 +238,7 @@ Status IndexDb::apply_chunk(const ChunkRow& row) {
 }
 
 Result<std::optional<ChunkRow>> IndexDb::chunk(FileId file, const ChunkHash& hash) {
-  auto find = db_->statement("SELECT lsn, size FROM chunks WHERE file_id = ?1 AND hash = ?2");
+  auto find = statement("SELECT lsn, size FROM chunks WHERE file_id = ?1 AND hash = ?2");
   find.bind(number(file)).bind_blob(hash.view());
   ASSIGN_OR_RETURN(bool found, find.step());
   if (!found) return std::nullopt;
@@ -285,11 +273,11 @@ Status IndexDb::apply_aside(const AsideRow& row) {
 // A tag that is set aside names nothing any more.
 Status IndexDb::set_aside(ObjectRow& object, Version version, bool rescued) {
   // It may be said again, because where it was said first is damaged.
-  auto find = db_->statement("SELECT 1 FROM aside WHERE file_id = ?1 AND epoch = ?2 AND counter = ?3");
+  auto find = statement("SELECT 1 FROM aside WHERE file_id = ?1 AND epoch = ?2 AND counter = ?3");
   find.bind(number(object.id)).bind(number(version.epoch)).bind(version.counter);
   ASSIGN_OR_RETURN(const bool already, find.step());
   RETURN_IF_ERROR(
-      db_->statement("UPDATE changes SET flags = flags | ?4 WHERE file_id = ?1 AND epoch = ?2 AND "
+      statement("UPDATE changes SET flags = flags | ?4 WHERE file_id = ?1 AND epoch = ?2 AND "
                      "counter = ?3")
           .bind(number(object.id))
           .bind(number(version.epoch))
@@ -301,7 +289,7 @@ Status IndexDb::set_aside(ObjectRow& object, Version version, bool rescued) {
   RETURN_IF_ERROR(put_aside(object.id, version));
   ASSIGN_OR_RETURN(auto row, this->version(object.id, version));
   if (row && row->checkpoint()) {
-    return db_->statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")
+    return statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")
         .bind(number(object.id))
         .bind(number(row->lsn))
         .run();
@@ -311,7 +299,7 @@ Status IndexDb::set_aside(ObjectRow& object, Version version, bool rescued) {
 }
 
 Status IndexDb::put_aside(FileId file, Version version) {
-  return db_->statement("INSERT OR REPLACE INTO aside VALUES(?1, ?2, ?3)")
+  return statement("INSERT OR REPLACE INTO aside VALUES(?1, ?2, ?3)")
       .bind(number(file))
       .bind(number(version.epoch))
       .bind(version.counter)
@@ -329,27 +317,8 @@ void IndexDb::count(const ObjectRow& object, int sign) {
   (coming ? coming->digest : digests_[partition_of(object.id)]) += sign * digest_of(object);
 }
 
-Status IndexDb::put_object(const ObjectRow& object, bool is_new) {
-  if (auto& highest = highest_[partition_of(object.id)]) highest = std::max(*highest, object.id);
-  auto put = is_new ? db_->statement("INSERT INTO objects VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)")
-                    : db_->statement(
-                          "UPDATE objects SET kind = ?2, meta_version = ?3, name_lsn = ?4, created_us = ?5, "
-                          "versions = ?6, head_lsn = ?7 WHERE id = ?1");
-  put.bind(number(object.id))
-      .bind(object.kind)
-      .bind(object.meta_version)
-      .bind(number(object.name_lsn))
-      .bind(static_cast<uint64_t>(object.created_us))
-      .bind(object.versions);
-  if (object.head)
-    put.bind(number(object.head->lsn));
-  else
-    put.bind_null();
-  return put.run();
-}
-
 Status IndexDb::put_state(std::string_view key, BytesView value) {
-  return db_->statement("INSERT OR REPLACE INTO meta VALUES(?1, ?2)").bind_text(key).bind_blob(value).run();
+  return statement("INSERT OR REPLACE INTO meta VALUES(?1, ?2)").bind_text(key).bind_blob(value).run();
 }
 
 // SQLite up to 3.51 may lose what is committed while another connection begins a checkpoint: it can take frames of a
@@ -419,7 +388,8 @@ Result<bool> IndexDb::may_have(FileId id) {
 }
 
 Result<std::optional<ObjectRow>> IndexDb::object(FileId id) {
-  if (last_ && last_->id == id) return last_;
+  if (const auto& last = slot_of(id); last && last->id == id) return last;
+  if (const ObjectRow* known = waiting(id)) return *known;
   ASSIGN_OR_RETURN(const bool may, may_have(id));
   if (!may) return std::nullopt;
   ++lookups_;
@@ -432,8 +402,8 @@ Result<std::optional<ObjectRow>> IndexDb::object(FileId id) {
 // Whoever asks for a file asks for more of it next.
 std::optional<ObjectRow> IndexDb::looked_up(ObjectRow object) {
   if (changing_) return object;
-  last_ = std::move(object);
-  return last_;
+  auto& slot = slot_of(object.id);
+  return slot = std::move(object);
 }
 
 Result<std::optional<VersionRow>> IndexDb::head(FileId file) {
@@ -442,7 +412,9 @@ Result<std::optional<VersionRow>> IndexDb::head(FileId file) {
 }
 
 Result<std::optional<VersionRow>> IndexDb::version(FileId file, Version version) {
-  if (last_ && last_->id == file && last_->head && last_->head->version == version) return last_->head;
+  if (const auto& last = slot_of(file); last && last->id == file && last->head && last->head->version == version) return last->head;
+  auto is_it = [&](const VersionRow& row) { return row.version == version; };
+  if (const VersionRow* known = waiting(file, is_it)) return *known;
   ASSIGN_OR_RETURN(const bool may, may_have(file));
   if (!may) return std::nullopt;
   ++lookups_;
@@ -457,6 +429,7 @@ Result<std::optional<VersionRow>> IndexDb::version(FileId file, Version version)
 
 Result<std::optional<VersionRow>> IndexDb::request(FileId file, RequestId request) {
   if (!request) return std::nullopt;
+  if (waiting(file, [&](const VersionRow& row) { return row.request == request; })) RETURN_IF_ERROR(settle());
   ASSIGN_OR_RETURN(const bool may, may_have(file));
   if (!may) return std::nullopt;
   auto find = db_->statement("SELECT " CHANGE_COLUMNS
@@ -491,7 +464,7 @@ Result<std::vector<Version>> IndexDb::ancestors(FileId file, Version from, size_
 Result<std::vector<Version>> IndexDb::aside(FileId file) {
   std::vector<Version> all;
   if (totals_.divergent == 0) return all;
-  auto find = db_->statement("SELECT epoch, counter FROM aside WHERE file_id = ?1 ORDER BY epoch, counter");
+  auto find = statement("SELECT epoch, counter FROM aside WHERE file_id = ?1 ORDER BY epoch, counter");
   find.bind(number(file));
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
@@ -502,7 +475,8 @@ Result<std::vector<Version>> IndexDb::aside(FileId file) {
 
 Result<std::vector<VersionRow>> IndexDb::recovered(FileId file) {
   std::vector<VersionRow> all;
-  auto find = db_->statement("SELECT " CHANGE_COLUMNS
+  if (totals_.divergent == 0) return all;
+  auto find = statement("SELECT " CHANGE_COLUMNS
                              " FROM aside a JOIN changes c ON c.file_id = a.file_id AND c.epoch = a.epoch AND "
                              "c.counter = a.counter WHERE a.file_id = ?1 AND " NOT_RESCUED " ORDER BY a.epoch, a.counter");
   find.bind(number(file));
@@ -516,7 +490,7 @@ Result<std::vector<VersionRow>> IndexDb::recovered(FileId file) {
 
 Result<std::vector<std::pair<FileId, Version>>> IndexDb::recovered_after(FileId after, size_t count_max) {
   std::vector<std::pair<FileId, Version>> all;
-  auto find = db_->statement(
+  auto find = statement(
       "SELECT a.file_id, a.epoch, a.counter FROM aside a JOIN changes c ON c.file_id = a.file_id AND c.epoch = a.epoch AND "
       "c.counter = a.counter WHERE a.file_id > ?1 AND " NOT_RESCUED " AND c.kind <> ?2 "
       "ORDER BY a.file_id, a.epoch, a.counter");
@@ -535,20 +509,25 @@ Result<std::vector<std::pair<FileId, Version>>> IndexDb::recovered_after(FileId 
 
 Result<std::vector<VersionRow>> IndexDb::originated(Lsn from, size_t count_max) {
   std::vector<VersionRow> all;
-  auto find = db_->statement("SELECT " CHANGE_COLUMNS
-                             " FROM changes c WHERE c.lsn >= ?1 AND " OWN_IN_LINE " "
-                             "ORDER BY c.lsn LIMIT ?2");
-  find.bind(number(from)).bind(count_max);
-  while (true) {
-    ASSIGN_OR_RETURN(bool found, find.step());
-    if (!found) return all;
-    all.push_back(change_of(find));
+  if (from < written_) {
+    auto find = db_->statement("SELECT " CHANGE_COLUMNS " FROM changes c WHERE c.lsn >= ?1 AND " OWN_IN_LINE " ORDER BY c.lsn LIMIT ?2");
+    find.bind(number(from)).bind(count_max);
+    while (true) {
+      ASSIGN_OR_RETURN(bool found, find.step());
+      if (!found) break;
+      all.push_back(change_of(find));
+    }
   }
+  auto row = std::ranges::lower_bound(waiting_.changes, from, {}, &VersionRow::lsn);
+  for (; row != waiting_.changes.end() && all.size() < count_max; ++row) {
+    if (row->originated) all.push_back(*row);
+  }
+  return all;
 }
 
 Result<std::vector<VersionRow>> IndexDb::sync_versions(Lsn from) {
   std::vector<VersionRow> all;
-  auto find = db_->statement("SELECT " CHANGE_COLUMNS
+  auto find = statement("SELECT " CHANGE_COLUMNS
                              " FROM changes c WHERE c.lsn >= ?1 AND c.flags & 16 AND " OWN_IN_LINE " ORDER BY c.lsn");
   find.bind(number(from));
   while (true) {
@@ -566,7 +545,7 @@ Result<std::vector<ObjectRow>> IndexDb::partition(uint32_t partition, FileId aft
   const bool inside = number(after) >= first && number(after) <= last;
   if (number(after) >= last) return std::vector<ObjectRow>{};
   std::vector<ObjectRow> all;
-  auto find = db_->statement(OBJECT_SELECT "WHERE o.id >= ?1 AND o.id <= ?2 ORDER BY o.id");
+  auto find = statement(OBJECT_SELECT "WHERE o.id >= ?1 AND o.id <= ?2 ORDER BY o.id");
   find.bind(inside ? number(after) + 1 : first).bind(last);
   while (all.size() < count_max) {
     ASSIGN_OR_RETURN(bool found, find.step());
@@ -579,7 +558,7 @@ Result<std::vector<ObjectRow>> IndexDb::partition(uint32_t partition, FileId aft
 
 Result<std::vector<ObjectRow>> IndexDb::objects(bool from_start, FileId after, size_t count_max) {
   std::vector<ObjectRow> all;
-  auto find = db_->statement(OBJECT_SELECT "WHERE o.id > ?1 ORDER BY o.id LIMIT ?2");
+  auto find = statement(OBJECT_SELECT "WHERE o.id > ?1 ORDER BY o.id LIMIT ?2");
   // As a signed number, which is how SQLite sorts them, nothing is below this one.
   find.bind(from_start ? uint64_t{1} << 63 : number(after)).bind(count_max);
   while (true) {
@@ -590,7 +569,7 @@ Result<std::vector<ObjectRow>> IndexDb::objects(bool from_start, FileId after, s
 }
 
 Result<Bytes> IndexDb::state(std::string_view key) {
-  auto find = db_->statement("SELECT value FROM meta WHERE key = ?1");
+  auto find = statement("SELECT value FROM meta WHERE key = ?1");
   ASSIGN_OR_RETURN(bool found, find.bind_text(std::string(kStatePrefix) + std::string(key)).step());
   return found ? Bytes(find.column_bytes(0)) : Bytes();
 }
@@ -609,7 +588,7 @@ Result<std::string> IndexDb::dump() {
       {"SELECT * FROM arriving ORDER BY file_id", 2},
       {"SELECT * FROM meta WHERE key <> 'summary' ORDER BY key", 2}};
   for (auto [sql, columns] : tables) {
-    auto rows = db_->statement(sql);
+    auto rows = statement(sql);
     while (true) {
       ASSIGN_OR_RETURN(bool found, rows.step());
       if (!found) break;

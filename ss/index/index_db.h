@@ -2,7 +2,7 @@
 // head of each file, who asked for what. It holds nothing that the log does not: it
 // can be deleted and is then rebuilt.
 //
-// Fed with durable records only, in the order of the log. What was fed stands in an
+// Fed with durable records only, in the order of the log. What was fed stands in memory or in an
 // open transaction, where look-ups see it, until commit() makes it permanent
 // together with the position it covers.
 #pragma once
@@ -202,6 +202,30 @@ class IndexDb {
 
  private:
   explicit IndexDb(std::unique_ptr<SqliteDb> db) : db_(std::move(db)) {}
+  // ---- What was fed, and is not in the tables yet (index_writes.cc).
+  struct WaitingObject {
+    ObjectRow row;
+    bool is_new = false;
+  };
+  struct WaitingName {
+    FolderName place;
+    FileId file;
+    uint64_t meta_version;
+  };
+  struct Waiting {
+    std::vector<VersionRow> changes;  // Each was its file's head; in log order.
+    std::map<FileId, WaitingObject> objects;
+    std::vector<WaitingName> names;
+  };
+  // It sees all that was fed. Who asks db_ instead looks at what waits too.
+  SqliteStatement statement(std::string_view sql);
+  Status settle();
+  Status write(Waiting rows);
+  const ObjectRow* waiting(FileId file) const;
+  const VersionRow* waiting(FileId file, const std::function<bool(const VersionRow&)>& fits) const;
+  Status put_change(const VersionRow& row);
+  Status put_object(const ObjectRow& object, bool is_new);
+
   Status load(const StoreId& store_id);
   Status begin_if_needed();
   Status apply_rows(const IndexRecord& record);
@@ -215,6 +239,7 @@ class IndexDb {
   Result<bool> has_chunk(FileId file);
   Result<bool> may_have(FileId id);
   std::optional<ObjectRow> looked_up(ObjectRow object);
+  std::optional<ObjectRow>& slot_of(FileId id) { return looked_up_[number(id) % looked_up_.size()]; }
   Status restore_staged();
   Status note_arriving(FileId file, uint64_t move);
   Status end_arriving(BytesView still_arriving);
@@ -229,7 +254,6 @@ class IndexDb {
   Status put_aside(FileId file, Version version);
   Status put_target(Lsn lsn, Version version, std::string_view tag);
   Status note_target(const VersionRow& row);
-  Status put_object(const ObjectRow& object, bool is_new);
   Status put_state(std::string_view key, BytesView value);
   Status save_summary();
   Status restore_summary();
@@ -240,6 +264,8 @@ class IndexDb {
   std::unique_ptr<SqliteDb> db_;
   Lsn covered_ = kNoLsn;
   Lsn committed_covered_ = kNoLsn;
+  Waiting waiting_;
+  Lsn written_ = kNoLsn;  // No version in the tables stands here or behind.
   IndexTotals totals_;
   PartitionDigests digests_{};
   Epoch epoch_seen_ = kNoEpoch;
@@ -253,8 +279,8 @@ class IndexDb {
   uint64_t records_since_checkpoint_ = 0;
   uint32_t checkpoints_under_way_ = 0;
   uint64_t lookups_ = 0;
-  std::optional<ObjectRow> last_;  // That was looked up, until anything changes.
-  std::array<std::optional<FileId>, kPartitions> highest_;  // No object of the partition has a higher id. Read when needed.
+  std::array<std::optional<ObjectRow>, 64> looked_up_;  // Lately, until they change.
+  std::array<std::optional<FileId>, kPartitions> highest_;  // Of the ids in the tables, by partition. Read when needed.
   bool changing_ = false;
   bool has_checkpoints_ = false;   // Most stores have none.
 };

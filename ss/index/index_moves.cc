@@ -17,7 +17,7 @@ std::vector<uint64_t> IndexDb::arriving_moves() const {
 Status IndexDb::note_arriving(FileId file, uint64_t move) {
   if (!arriving_files_.emplace(file, move).second) return {};
   arriving_[move].partition = partition_of(file);
-  return db_->statement("INSERT OR REPLACE INTO arriving VALUES(?1, ?2)").bind(number(file)).bind(move).run();
+  return statement("INSERT OR REPLACE INTO arriving VALUES(?1, ?2)").bind(number(file)).bind(move).run();
 }
 
 Status IndexDb::end_arriving(BytesView still_arriving) {
@@ -36,7 +36,7 @@ Status IndexDb::end_arriving(BytesView still_arriving) {
     totals_.bytes += files.bytes;
     digests_[files.partition] += files.digest;
     std::erase_if(arriving_files_, [move](const auto& one) { return one.second == move; });
-    RETURN_IF_ERROR(db_->statement("DELETE FROM arriving WHERE move = ?1").bind(move).run());
+    RETURN_IF_ERROR(statement("DELETE FROM arriving WHERE move = ?1").bind(move).run());
     at = arriving_.erase(at);
   }
   return {};
@@ -44,7 +44,7 @@ Status IndexDb::end_arriving(BytesView still_arriving) {
 
 Status IndexDb::forget_arriving(FileId file) {
   if (arriving_files_.erase(file) == 0) return {};
-  return db_->statement("DELETE FROM arriving WHERE file_id = ?1").bind(number(file)).run();
+  return statement("DELETE FROM arriving WHERE file_id = ?1").bind(number(file)).run();
 }
 
 Status IndexDb::restore_arriving() {
@@ -52,7 +52,7 @@ Status IndexDb::restore_arriving() {
   arriving_.clear();
   std::vector<std::pair<FileId, uint64_t>> all;
   {
-    auto find = db_->statement("SELECT file_id, move FROM arriving");
+    auto find = statement("SELECT file_id, move FROM arriving");
     while (true) {
       ASSIGN_OR_RETURN(bool found, find.step());
       if (!found) break;
@@ -75,7 +75,7 @@ Result<std::vector<FileId>> IndexDb::files_of_partition(uint32_t partition, uint
   const bool inside = number(after) >= first && number(after) <= last;
   std::vector<FileId> files;
   if (number(after) == last) return files;
-  auto find = db_->statement("SELECT id FROM objects WHERE id >= ?1 AND id <= ?2 AND kind = 1 ORDER BY id");
+  auto find = statement("SELECT id FROM objects WHERE id >= ?1 AND id <= ?2 AND kind = 1 ORDER BY id");
   find.bind(inside ? number(after) + 1 : first).bind(last);
   while (files.size() < count_max) {
     ASSIGN_OR_RETURN(bool found, find.step());
@@ -91,7 +91,7 @@ Result<std::vector<FileId>> IndexDb::changed_files(uint32_t partition, Lsn from,
                                                    size_t count_max) {
   std::set<FileId> changed;
   const uint64_t first = uint64_t{partition} << kPartitionShift;
-  auto find = db_->statement(
+  auto find = statement(
       "SELECT file_id FROM changes NOT INDEXED WHERE lsn >= ?1 AND file_id >= ?2 AND file_id <= ?3");
   find.bind(number(from)).bind(first).bind(first | kObjectCountMask);
   while (true) {
@@ -116,7 +116,7 @@ Status IndexDb::forget_head(FileId file) {
 
 Status IndexDb::forget_aside(FileId file, Version version) {
   totals_.divergent -= std::min<uint64_t>(totals_.divergent, 1);
-  return db_->statement("DELETE FROM aside WHERE file_id = ?1 AND epoch = ?2 AND counter = ?3")
+  return statement("DELETE FROM aside WHERE file_id = ?1 AND epoch = ?2 AND counter = ?3")
       .bind(number(file))
       .bind(number(version.epoch))
       .bind(version.counter)

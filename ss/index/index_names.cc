@@ -8,10 +8,9 @@ namespace understudy {
 // A name is given to another file only once the one before has lost it, so the later row is right.
 Status IndexDb::put_name(FileId file, uint64_t meta_version, const FolderName& place) {
   if (place.folder == kNoFile || place.name.empty()) return {};
-  return db_
-      ->statement(
-          "INSERT INTO names VALUES(?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE SET file_id = excluded.file_id, "
-          "meta_version = excluded.meta_version WHERE excluded.meta_version > meta_version")
+  return statement(
+             "INSERT INTO names VALUES(?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE SET file_id = excluded.file_id, "
+             "meta_version = excluded.meta_version WHERE excluded.meta_version > meta_version")
       .bind(number(place.folder))
       .bind_text(place.name)
       .bind(number(file))
@@ -22,9 +21,9 @@ Status IndexDb::put_name(FileId file, uint64_t meta_version, const FolderName& p
 Result<std::optional<ObjectRow>> IndexDb::file_named(FileId folder, std::string_view name) {
   ++lookups_;
   auto find =
-      db_->statement("SELECT " OBJECT_COLUMNS
-                     " FROM names n JOIN objects o ON o.id = n.file_id AND o.meta_version = n.meta_version "
-                     "LEFT JOIN changes c ON c.lsn = o.head_lsn WHERE n.folder_id = ?1 AND n.name = ?2");
+      statement("SELECT " OBJECT_COLUMNS
+                " FROM names n JOIN objects o ON o.id = n.file_id AND o.meta_version = n.meta_version "
+                "LEFT JOIN changes c ON c.lsn = o.head_lsn WHERE n.folder_id = ?1 AND n.name = ?2");
   ASSIGN_OR_RETURN(bool found, find.bind(number(folder)).bind_text(name).step());
   if (!found) return std::nullopt;
   ObjectRow object = object_of(find);

@@ -7,9 +7,9 @@
 namespace understudy {
 
 Result<std::optional<VersionRow>> IndexDb::checkpoint(FileId file, std::string_view tag) {
-  auto find = db_->statement(
-      "SELECT " CHANGE_COLUMNS
-      " FROM checkpoints k JOIN changes c ON c.lsn = k.lsn WHERE k.file_id = ?1 AND k.tag = ?2");
+  auto find =
+      statement("SELECT " CHANGE_COLUMNS
+                " FROM checkpoints k JOIN changes c ON c.lsn = k.lsn WHERE k.file_id = ?1 AND k.tag = ?2");
   ASSIGN_OR_RETURN(bool found, find.bind(number(file)).bind_text(tag).step());
   if (!found) return std::nullopt;
   VersionRow row = change_of(find);
@@ -20,10 +20,10 @@ Result<std::optional<VersionRow>> IndexDb::checkpoint(FileId file, std::string_v
 Result<std::vector<VersionRow>> IndexDb::checkpoints(FileId file, std::string_view after, size_t count_max) {
   std::vector<VersionRow> some;
   if (!has_checkpoints_) return some;
-  auto find = db_->statement(
-      "SELECT k.tag, " CHANGE_COLUMNS
-      " FROM checkpoints k JOIN changes c ON c.lsn = k.lsn WHERE k.file_id = ?1 AND k.tag > ?2 "
-      "ORDER BY k.tag LIMIT ?3");
+  auto find =
+      statement("SELECT k.tag, " CHANGE_COLUMNS
+                " FROM checkpoints k JOIN changes c ON c.lsn = k.lsn WHERE k.file_id = ?1 AND k.tag > ?2 "
+                "ORDER BY k.tag LIMIT ?3");
   find.bind(number(file)).bind_text(after).bind(count_max);
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
@@ -34,7 +34,7 @@ Result<std::vector<VersionRow>> IndexDb::checkpoints(FileId file, std::string_vi
 }
 
 Result<std::optional<IndexDb::Target>> IndexDb::target(Lsn lsn) {
-  auto find = db_->statement("SELECT epoch, counter, tag FROM targets WHERE lsn = ?1");
+  auto find = statement("SELECT epoch, counter, tag FROM targets WHERE lsn = ?1");
   ASSIGN_OR_RETURN(bool found, find.bind(number(lsn)).step());
   if (!found) return std::nullopt;
   return Target{{Epoch{find.column_uint64(0)}, find.column_uint64(1)}, std::string(find.column_bytes(2))};
@@ -42,7 +42,7 @@ Result<std::optional<IndexDb::Target>> IndexDb::target(Lsn lsn) {
 
 Status IndexDb::put_target(Lsn lsn, Version version, std::string_view tag) {
   RETURN_IF_ERROR(begin_if_needed());
-  return db_->statement("INSERT OR REPLACE INTO targets VALUES(?1, ?2, ?3, ?4)")
+  return statement("INSERT OR REPLACE INTO targets VALUES(?1, ?2, ?3, ?4)")
       .bind(number(lsn))
       .bind(number(version.epoch))
       .bind(version.counter)

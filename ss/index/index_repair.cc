@@ -7,7 +7,7 @@ namespace understudy {
 
 Result<std::vector<VersionRow>> IndexDb::versions_in(Lsn from, Lsn to, size_t count_max) {
   std::vector<VersionRow> all;
-  auto find = db_->statement("SELECT " CHANGE_COLUMNS " FROM changes c WHERE c.lsn >= ?1 AND c.lsn < ?2 ORDER BY c.lsn LIMIT ?3");
+  auto find = statement("SELECT " CHANGE_COLUMNS " FROM changes c WHERE c.lsn >= ?1 AND c.lsn < ?2 ORDER BY c.lsn LIMIT ?3");
   find.bind(number(from)).bind(number(to)).bind(std::min<uint64_t>(count_max, INT64_MAX));
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
@@ -18,7 +18,7 @@ Result<std::vector<VersionRow>> IndexDb::versions_in(Lsn from, Lsn to, size_t co
 
 Result<std::vector<ChunkRow>> IndexDb::chunks_after(const std::optional<ChunkRow>& after, size_t count_max) {
   std::vector<ChunkRow> all;
-  auto find = db_->statement(after ? "SELECT file_id, hash, lsn, size FROM chunks WHERE (file_id, hash) > (?1, ?2) "
+  auto find = statement(after ? "SELECT file_id, hash, lsn, size FROM chunks WHERE (file_id, hash) > (?1, ?2) "
                                      "ORDER BY file_id, hash LIMIT ?3"
                                    : "SELECT file_id, hash, lsn, size FROM chunks ORDER BY file_id, hash LIMIT ?1");
   if (after) find.bind(number(after->file)).bind_blob(after->hash.view());
@@ -34,7 +34,7 @@ Result<std::vector<ChunkRow>> IndexDb::chunks_after(const std::optional<ChunkRow
 
 Result<std::vector<FileId>> IndexDb::names_in(Lsn from, Lsn to) {
   std::vector<FileId> all;
-  auto find = db_->statement(
+  auto find = statement(
       "SELECT o.id FROM objects o WHERE o.name_lsn >= ?1 AND o.name_lsn < ?2 "
       "AND NOT EXISTS (SELECT 1 FROM changes c WHERE c.lsn = o.name_lsn) ORDER BY o.id");
   find.bind(number(from)).bind(number(to));
@@ -47,7 +47,7 @@ Result<std::vector<FileId>> IndexDb::names_in(Lsn from, Lsn to) {
 
 Result<std::vector<FileId>> IndexDb::files_with_aside() {
   std::vector<FileId> all;
-  auto find = db_->statement("SELECT DISTINCT file_id FROM aside ORDER BY file_id");
+  auto find = statement("SELECT DISTINCT file_id FROM aside ORDER BY file_id");
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
     if (!found) return all;
@@ -57,7 +57,7 @@ Result<std::vector<FileId>> IndexDb::files_with_aside() {
 
 Result<std::vector<std::pair<std::string, Bytes>>> IndexDb::states() {
   std::vector<std::pair<std::string, Bytes>> all;
-  auto find = db_->statement("SELECT key, value FROM meta WHERE key > 'state.' AND key < 'state/' ORDER BY key");
+  auto find = statement("SELECT key, value FROM meta WHERE key > 'state.' AND key < 'state/' ORDER BY key");
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
     if (!found) return all;
@@ -66,7 +66,7 @@ Result<std::vector<std::pair<std::string, Bytes>>> IndexDb::states() {
 }
 
 Result<std::string> IndexDb::integrity_problems() {
-  auto check = db_->statement("PRAGMA integrity_check(10)");
+  auto check = statement("PRAGMA integrity_check(10)");
   std::string problems;
   while (true) {
     ASSIGN_OR_RETURN(bool found, check.step());
@@ -90,7 +90,7 @@ Status IndexDb::compare(std::string path, const std::function<void(const std::st
       {"meta", "*"}};
   for (auto [table, columns] : tables) {
     for (bool only_here : {true, false}) {
-      auto rows = db_->statement(fmt::format("SELECT {0} FROM {1}.{3} EXCEPT SELECT {0} FROM {2}.{3}", columns,
+      auto rows = statement(fmt::format("SELECT {0} FROM {1}.{3} EXCEPT SELECT {0} FROM {2}.{3}", columns,
                                              only_here ? "main" : "other", only_here ? "other" : "main", table));
       while (true) {
         ASSIGN_OR_RETURN(bool found, rows.step());

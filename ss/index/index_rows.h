@@ -50,6 +50,16 @@ inline VersionRow change_of(const SqliteStatement& row, int at = 0) {
   return change;
 }
 
+// As change_of() will give it.
+inline VersionRow as_in_table(VersionRow row) {
+  row.rescued = false;
+  row.arriving = 0;
+  row.tag.clear();
+  row.target = {};
+  row.place = {};
+  return row;
+}
+
 inline ObjectRow object_of(const SqliteStatement& row) {
   ObjectRow object;
   object.id = FileId{row.column_uint64(0)};

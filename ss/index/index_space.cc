@@ -15,7 +15,7 @@ constexpr int kDeadShift = 16;
 
 Result<std::vector<VersionRow>> IndexDb::versions_of(FileId file, Version before, size_t count_max) {
   std::vector<VersionRow> all;
-  auto find = db_->statement("SELECT " CHANGE_COLUMNS
+  auto find = statement("SELECT " CHANGE_COLUMNS
                              " FROM changes c WHERE c.file_id = ?1 AND (c.epoch, c.counter) < (?2, ?3) "
                              "ORDER BY c.epoch DESC, c.counter DESC LIMIT ?4");
   find.bind(number(file)).bind(before ? number(before.epoch) : uint64_t{INT64_MAX}).bind(before.counter).bind(count_max);
@@ -27,7 +27,7 @@ Result<std::vector<VersionRow>> IndexDb::versions_of(FileId file, Version before
 }
 
 Result<std::optional<VersionRow>> IndexDb::older(FileId file, Version version) {
-  auto find = db_->statement("SELECT " CHANGE_COLUMNS
+  auto find = statement("SELECT " CHANGE_COLUMNS
                              " FROM changes c WHERE c.file_id = ?1 AND (c.epoch, c.counter) < (?2, ?3) "
                              "AND " IN_LINE " ORDER BY c.epoch DESC, c.counter DESC LIMIT 1");
   find.bind(number(file)).bind(number(version.epoch)).bind(version.counter);
@@ -38,7 +38,7 @@ Result<std::optional<VersionRow>> IndexDb::older(FileId file, Version version) {
 
 Result<std::vector<VersionRow>> IndexDb::newer(FileId file, Version version, Version upto, size_t count_max) {
   std::vector<VersionRow> some;
-  auto find = db_->statement("SELECT " CHANGE_COLUMNS
+  auto find = statement("SELECT " CHANGE_COLUMNS
                              " FROM changes c WHERE c.file_id = ?1 AND (c.epoch, c.counter) > (?2, ?3) "
                              "AND (c.epoch, c.counter) <= (?4, ?5) AND " IN_LINE " ORDER BY c.epoch, c.counter LIMIT ?6");
   find.bind(number(file)).bind(number(version.epoch)).bind(version.counter);
@@ -52,7 +52,7 @@ Result<std::vector<VersionRow>> IndexDb::newer(FileId file, Version version, Ver
 
 Result<std::vector<ChunkRow>> IndexDb::chunks_of(FileId file, std::optional<ChunkHash> after, size_t count_max) {
   std::vector<ChunkRow> all;
-  auto find = db_->statement("SELECT hash, lsn, size FROM chunks WHERE file_id = ?1 AND hash > ?2 ORDER BY hash LIMIT ?3");
+  auto find = statement("SELECT hash, lsn, size FROM chunks WHERE file_id = ?1 AND hash > ?2 ORDER BY hash LIMIT ?3");
   find.bind(number(file)).bind_blob(after ? after->view() : BytesView("")).bind(count_max);
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
@@ -80,7 +80,7 @@ Result<std::vector<FileId>> IndexDb::files_with_past(std::optional<FileId> after
     std::optional<int64_t> least;
     for (size_t kind = 0; kind < std::size(kKinds); ++kind) {
       if (!ended[kind] && (!next[kind] || *next[kind] <= at)) {
-        auto find = db_->statement(kKinds[kind]);
+        auto find = statement(kKinds[kind]);
         ASSIGN_OR_RETURN(const bool found, find.bind(static_cast<uint64_t>(at)).step());
         ended[kind] = !found;
         if (found) next[kind] = static_cast<int64_t>(find.column_uint64(0));
@@ -95,7 +95,7 @@ Result<std::vector<FileId>> IndexDb::files_with_past(std::optional<FileId> after
 
 Result<std::vector<IndexDb::Deletion>> IndexDb::deletions(Lsn after, size_t count_max) {
   std::vector<Deletion> some;
-  auto find = db_->statement(
+  auto find = statement(
       "SELECT c.lsn, c.end_lsn, c.file_id, c.time_us, c.flags, o.head_lsn = c.lsn AND o.versions > 1 "
       "FROM changes c LEFT JOIN objects o ON o.id = c.file_id WHERE c.kind = 5 AND c.lsn > ?1 ORDER BY c.lsn LIMIT ?2");
   find.bind(number(after)).bind(count_max);
@@ -112,12 +112,12 @@ Status IndexDb::forget_name(const NameRow& name) {
   if (!known || known->head || known->name_lsn > name.lsn) return {};
   count(*known, -1);
   RETURN_IF_ERROR(forget_arriving(name.object));
-  return db_->statement("DELETE FROM objects WHERE id = ?1").bind(number(name.object)).run();
+  return statement("DELETE FROM objects WHERE id = ?1").bind(number(name.object)).run();
 }
 
 Result<std::vector<NameRow>> IndexDb::removed_names(uint64_t upto, size_t count_max) {
   std::vector<NameRow> all;
-  auto find = db_->statement("SELECT id, name_lsn, meta_version FROM objects WHERE kind = 0 AND meta_version <= ?1 AND "
+  auto find = statement("SELECT id, name_lsn, meta_version FROM objects WHERE kind = 0 AND meta_version <= ?1 AND "
                              "meta_version > 0 AND head_lsn IS NULL LIMIT ?2");
   find.bind(upto).bind(count_max);
   while (true) {
@@ -138,7 +138,7 @@ Status IndexDb::apply_trim(const TrimRow& trim) {
     if (has_chunks) RETURN_IF_ERROR(note_staged(trim.file));
   }
   for (const auto& chunk : trim.chunks) {
-    RETURN_IF_ERROR(db_->statement("DELETE FROM chunks WHERE file_id = ?1 AND hash = ?2 AND lsn = ?3")
+    RETURN_IF_ERROR(statement("DELETE FROM chunks WHERE file_id = ?1 AND hash = ?2 AND lsn = ?3")
                         .bind(number(trim.file))
                         .bind_blob(chunk.hash.view())
                         .bind(number(chunk.lsn))
@@ -151,7 +151,7 @@ Status IndexDb::apply_trim(const TrimRow& trim) {
 }
 
 Result<bool> IndexDb::has_chunk(FileId file) {
-  auto any = db_->statement("SELECT 1 FROM chunks WHERE file_id = ?1 LIMIT 1");
+  auto any = statement("SELECT 1 FROM chunks WHERE file_id = ?1 LIMIT 1");
   return any.bind(number(file)).step();
 }
 
@@ -165,7 +165,7 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
       RETURN_IF_ERROR(put_object(*object, false));
     }
     if (row->checkpoint()) {
-      RETURN_IF_ERROR(db_->statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")
+      RETURN_IF_ERROR(statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")
                           .bind(number(file))
                           .bind(number(row->lsn))
                           .run());
@@ -174,17 +174,17 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
     if (size > row->size_bytes) RETURN_IF_ERROR(add_dead(row->lsn, row->size_bytes));
   }
   if (!trimmed.gone) {
-    return db_->statement("UPDATE changes SET flags = flags | ?2 WHERE lsn = ?1").bind(number(row->lsn)).bind(kTrimmed).run();
+    return statement("UPDATE changes SET flags = flags | ?2 WHERE lsn = ?1").bind(number(row->lsn)).bind(kTrimmed).run();
   }
   if (row->aside) RETURN_IF_ERROR(forget_aside(file, row->version));
   totals_.versions -= 1;
   RETURN_IF_ERROR(add_dead(row->lsn, std::min<uint64_t>(number(row->end) - number(row->lsn), 200)));
-  RETURN_IF_ERROR(db_->statement("DELETE FROM targets WHERE lsn = ?1").bind(number(row->lsn)).run());
-  return db_->statement("DELETE FROM changes WHERE lsn = ?1").bind(number(row->lsn)).run();
+  RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(row->lsn)).run());
+  return statement("DELETE FROM changes WHERE lsn = ?1").bind(number(row->lsn)).run();
 }
 
 Status IndexDb::add_dead(Lsn lsn, uint64_t bytes) {
-  return db_->statement(
+  return statement(
                "INSERT INTO dead VALUES(?1, ?2) ON CONFLICT(bucket) DO UPDATE SET bytes = bytes + excluded.bytes")
       .bind(number(lsn) >> kDeadShift)
       .bind(bytes)
@@ -192,7 +192,7 @@ Status IndexDb::add_dead(Lsn lsn, uint64_t bytes) {
 }
 
 Result<uint64_t> IndexDb::dead_bytes(Lsn base, Lsn end) {
-  auto find = db_->statement("SELECT total(bytes) FROM dead WHERE bucket >= ?1 AND bucket < ?2");
+  auto find = statement("SELECT total(bytes) FROM dead WHERE bucket >= ?1 AND bucket < ?2");
   find.bind(number(base) >> kDeadShift).bind(std::max((number(base) >> kDeadShift) + 1, number(end) >> kDeadShift));
   ASSIGN_OR_RETURN(bool found, find.step());
   return found ? find.column_uint64(0) : 0;
@@ -201,7 +201,7 @@ Result<uint64_t> IndexDb::dead_bytes(Lsn base, Lsn end) {
 Status IndexDb::clear_dead(Lsn base, Lsn end, uint64_t bytes) {
   RETURN_IF_ERROR(begin_if_needed());
   ASSIGN_OR_RETURN(const uint64_t dead, dead_bytes(base, end));
-  RETURN_IF_ERROR(db_->statement("DELETE FROM dead WHERE bucket >= ?1 AND bucket < ?2")
+  RETURN_IF_ERROR(statement("DELETE FROM dead WHERE bucket >= ?1 AND bucket < ?2")
                       .bind(number(base) >> kDeadShift)
                       .bind(std::max((number(base) >> kDeadShift) + 1, number(end) >> kDeadShift))
                       .run());
@@ -210,18 +210,18 @@ Status IndexDb::clear_dead(Lsn base, Lsn end, uint64_t bytes) {
 
 Status IndexDb::note_staged(FileId file) {
   if (!staged_.insert(file).second) return {};
-  return db_->statement("INSERT OR IGNORE INTO staged VALUES(?1)").bind(number(file)).run();
+  return statement("INSERT OR IGNORE INTO staged VALUES(?1)").bind(number(file)).run();
 }
 
 Status IndexDb::end_staged(FileId file) {
   RETURN_IF_ERROR(begin_if_needed());
   staged_.erase(file);
-  return db_->statement("DELETE FROM staged WHERE file_id = ?1").bind(number(file)).run();
+  return statement("DELETE FROM staged WHERE file_id = ?1").bind(number(file)).run();
 }
 
 Status IndexDb::restore_staged() {
   staged_.clear();
-  auto find = db_->statement("SELECT file_id FROM staged");
+  auto find = statement("SELECT file_id FROM staged");
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
     if (!found) return {};
