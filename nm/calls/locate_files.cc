@@ -13,10 +13,7 @@
 namespace understudy {
 namespace {
 
-// Small files that come together share a partition, and so the pages of every table. The first files of a
-// store are spread over all partitions, so that a small one can be divided evenly too.
 constexpr int kFilesInRun = 128;
-constexpr uint64_t kFilesBeforeRuns = 4 * kPartitions;
 constexpr int kLocatedMax = 1000;
 constexpr int kLocatedATurn = 250;  // Then others have theirs.
 
@@ -76,7 +73,7 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
   wire::Command making;
   *making.mutable_request() = request.request();
   making.set_user(user);
-  const bool in_runs = catalogue_->files() >= kFilesBeforeRuns && proposer_->all_know(kLevelOfRuns);
+  const bool in_runs = new_files_.many_go_in_runs();
   for (const std::string& path : request.paths()) {
     const bool beside = in_runs && making.together().commands_size() % kFilesInRun != 0;
     auto* command = making.mutable_together()->add_commands();

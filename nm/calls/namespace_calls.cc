@@ -154,7 +154,7 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
   wire::Command command;
   *command.mutable_request() = request.request();
   command.set_user(user);
-  auto* file = command.mutable_create_file();
+  auto* file = new_files_.one_goes_in_run() ? command.mutable_create_file_in_run() : command.mutable_create_file();
   file->set_path(request.path());
   file->set_exclusive(request.create() == wire::LocateRequest::EXCLUSIVE);
   file->set_owner(user);

@@ -68,6 +68,15 @@ std::string NewFiles::pair_for(FileId folder) {
   return pair->name;
 }
 
+bool NewFiles::many_go_in_runs() const {
+  return catalogue_->files() >= kFilesBeforeRuns && proposer_->all_know(kLevelOfRuns);
+}
+
+bool NewFiles::one_goes_in_run() {
+  return rush_.made(env_.clock.now()) && catalogue_->files() >= kFilesBeforeRuns &&
+         proposer_->all_know(kLevelOfSingleRuns);
+}
+
 // Each time that it has doubled, until it is huge: so a file costs two looks at files at most, however many
 // there are.
 NewFiles::Known& NewFiles::look_into(FileId folder) {

@@ -11,6 +11,7 @@
 #include "nm/catalogue/proposer.h"
 #include "nm/catalogue/types.h"
 #include "nm/core/placement.h"
+#include "nm/core/runs.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -33,6 +34,9 @@ class NewFiles {
   // does not know that field yet.
   std::string pair_for(std::string_view path);
   std::string pair_for(FileId folder);
+  // Of small files that are made by one command, and of a single one that is made now.
+  bool many_go_in_runs() const;
+  bool one_goes_in_run();
 
  private:
   struct Known {
@@ -48,6 +52,7 @@ class NewFiles {
   ServerLinks* links_;
   const FailoverDriver* failover_;
   Placement placement_;
+  FileRush rush_;
   size_t pairs_known_ = 0;
   Instant known_at_{};
   uint64_t turn_;

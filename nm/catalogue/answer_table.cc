@@ -13,24 +13,23 @@ constexpr size_t kWaitingMax = 20'000;
 // SQLite counts them with a sign.
 std::optional<int64_t> AnswerTable::greatest(uint64_t client) {
   if (auto known = greatest_.find(client); known != greatest_.end()) return known->second;
-  if (greatest_.size() >= kClientsMax) greatest_.clear();
+  if (greatest_.size() >= kClientsMax) {
+    write();
+    greatest_.clear();
+  }
   auto find = db_->statement("SELECT max(sequence) FROM requests WHERE client = ?1");
   find.bind(client);
   auto found = find.step();
   if (!found) note_(found.error());
   std::optional<int64_t> greatest;
   if (found && *found && !find.column_is_null(0)) greatest = static_cast<int64_t>(find.column_uint64(0));
-  for (auto at = waiting_.lower_bound({client, 0}); at != waiting_.end() && at->first.first == client; ++at) {
-    greatest = std::max(greatest, std::optional(static_cast<int64_t>(at->first.second)));
-  }
   return greatest_[client] = greatest;
 }
 
 std::optional<Bytes> AnswerTable::find(RequestId request) {
   const auto known = greatest(request.client);
   if (!known || static_cast<int64_t>(request.sequence) > *known) return std::nullopt;
-  if (auto at = waiting_.find({request.client, request.sequence}); at != waiting_.end())
-    return at->second.outcome;
+  write();
   auto find = db_->statement("SELECT outcome FROM requests WHERE client = ?1 AND sequence = ?2");
   find.bind(request.client).bind(request.sequence);
   auto found = find.step();
@@ -42,16 +41,16 @@ std::optional<Bytes> AnswerTable::find(RequestId request) {
 void AnswerTable::put(uint64_t index, RequestId request, int64_t time_us, BytesView outcome) {
   const auto known = greatest(request.client);
   greatest_[request.client] = std::max(known, std::optional(static_cast<int64_t>(request.sequence)));
-  waiting_[{request.client, request.sequence}] = {index, time_us, Bytes(outcome)};
+  waiting_.push_back({request, index, time_us, Bytes(outcome)});
   if (waiting_.size() >= kWaitingMax) write();
 }
 
 void AnswerTable::write() {
-  for (const auto& [request, row] : waiting_) {
+  for (const Row& row : waiting_) {
     auto put = db_->statement("INSERT INTO requests VALUES(?1,?2,?3,?4,?5)");
     put.bind(row.index)
-        .bind(request.first)
-        .bind(request.second)
+        .bind(row.request.client)
+        .bind(row.request.sequence)
         .bind(static_cast<uint64_t>(row.time_us))
         .bind_blob(row.outcome);
     if (auto done = put.run(); !done) note_(done.error());
@@ -60,7 +59,7 @@ void AnswerTable::write() {
 }
 
 void AnswerTable::prune(int64_t before_us, uint32_t limit) {
-  write();
+  if (!waiting_.empty() && waiting_.front().time_us < before_us) write();
   uint64_t last = 0;
   {
     // Time never goes back from one index to the next, so the old ones stand first.

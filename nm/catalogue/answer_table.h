@@ -3,10 +3,10 @@
 #pragma once
 
 #include <functional>
-#include <map>
 #include <optional>
 #include <unordered_map>
 #include <utility>
+#include <vector>
 
 #include "common/sqlite/sqlite_db.h"
 
@@ -29,6 +29,7 @@ class AnswerTable {
 
  private:
   struct Row {
+    RequestId request;
     uint64_t index = 0;
     int64_t time_us = 0;
     Bytes outcome;
@@ -37,7 +38,7 @@ class AnswerTable {
 
   SqliteDb* db_;
   Note note_;
-  std::map<std::pair<uint64_t, uint64_t>, Row> waiting_;  // By client and sequence.
+  std::vector<Row> waiting_;  // All their clients are in greatest_.
   std::unordered_map<uint64_t, std::optional<int64_t>>
       greatest_;  // Of each client that asked lately; never iterated.
 };

@@ -27,6 +27,7 @@ constexpr Duration kQuickSync = milliseconds(50);
 constexpr uint64_t kWriteAheadMax = 256 << 20;
 constexpr int64_t kAnswersKeptUs = int64_t{3600} * 1'000'000;
 constexpr uint64_t kPruneEvery = 512;
+constexpr uint64_t kIdsInRun = 128;  // Part of what a command means: it never changes.
 constexpr uint64_t kEventsKept = 10'000;
 
 Bytes serialized(const wire::CommandOutcome& outcome) { return outcome.SerializeAsString(); }
@@ -156,6 +157,9 @@ void Catalogue::dispatch(const wire::Command& command, Change& change) {
     case C::kNoteReads: return note_reads(command.note_reads());
     case C::kCreateFile: return create_file(command.create_file(), change);
     case C::kCreateFileBeside: return create_file(command.create_file_beside(), change);
+    case C::kCreateFileInRun:
+      change.beside = make_file_id(store_->cluster.next_object / kIdsInRun + 1);
+      return create_file(command.create_file_in_run(), change);
     case C::kCreateFolder: return create_folder(command.create_folder(), change);
     case C::kCreateLink: return create_link(command.create_link(), change);
     case C::kMove: return move(command.move(), change);

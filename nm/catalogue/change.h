@@ -15,7 +15,7 @@ struct Catalogue::Change {
   wire::CommandOutcome outcome;
   std::vector<wire::Event> events;  // Beside those that came with the command.
   bool without_given_up = false;    // MoveStep's.
-  FileId beside = kNoFile;          // create_file_beside's.
+  FileId beside = kNoFile;          // An id in the partition of a new file's run.
 
   bool refused() const { return outcome.code() != 0; }
   // Before anything was changed.

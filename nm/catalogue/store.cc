@@ -249,7 +249,7 @@ void CatalogueStore::rollback() {
 }
 
 void CatalogueStore::forget_waiting() {
-  last_folder_.reset();
+  read_ = {};
   nodes_.clear();
   names_.clear();
   deletions_.clear();
@@ -440,25 +440,35 @@ std::optional<Node> CatalogueStore::node(FileId id) {
   if (const WaitingNode* known = waiting(id)) {
     return known->node && known->node->state != NodeState::kDeleted ? known->node : std::nullopt;
   }
-  if (last_folder_ && last_folder_->id == id) return last_folder_;
+  if (auto known = read_.folders.find(id); known != read_.folders.end()) return known->second;
   static const std::string sql = fmt::format("SELECT {} FROM nodes WHERE id = ?1 AND state != 3", kNodeColumns);
   auto find = db_->statement(sql);
   find.bind(number(id));
   if (!step(find)) return std::nullopt;
   Node found = placed(node_of(find));
-  if (found.kind == NodeKind::kFolder && !nodes_.empty()) last_folder_ = found;
+  if (found.kind == NodeKind::kFolder && !nodes_.empty() && read_.folders.size() < kWaitingMax) read_.folders[id] = found;
   return found;
+}
+
+std::optional<Node> CatalogueStore::stored_child(FileId parent, std::string_view name) {
+  if (auto gap = read_.gaps.find(parent); gap != read_.gaps.end()) {
+    if (name >= gap->second.from && (!gap->second.before || name < *gap->second.before)) return std::nullopt;
+  }
+  static const std::string sql = fmt::format("SELECT {} FROM nodes WHERE parent = ?1 AND name >= ?2 ORDER BY name LIMIT 1", kNodeColumns);
+  auto find = db_->statement(sql);
+  find.bind(number(parent)).bind_text(name);
+  const bool any = step(find);
+  if (any && find.column_bytes(2) == name) return placed(node_of(find));
+  if (!nodes_.empty() && read_.gaps.size() < kWaitingMax)
+    read_.gaps[parent] = {std::string(name), any ? std::optional<std::string>(find.column_bytes(2)) : std::nullopt};
+  return std::nullopt;
 }
 
 std::optional<Node> CatalogueStore::child(FileId parent, std::string_view name) {
   if (auto known = names_.find(NameView{parent, name}); known != names_.end()) {
     return known->second == kNoFile ? std::nullopt : nodes_.at(known->second).node;
   }
-  static const std::string sql = fmt::format("SELECT {} FROM nodes WHERE parent = ?1 AND name = ?2", kNodeColumns);
-  auto find = db_->statement(sql);
-  find.bind(number(parent)).bind_text(name);
-  std::optional<Node> found;
-  if (step(find)) found = placed(node_of(find));
+  std::optional<Node> found = stored_child(parent, name);
   // One that waits has another name by now.
   if (found && !waiting(found->id)) return found;
   if (names_.size() >= kNamesMax) settle();
@@ -549,7 +559,7 @@ void CatalogueStore::change_node(const Node& old, std::optional<Node> now) {
 }
 
 void CatalogueStore::write_nodes() {
-  last_folder_.reset();
+  read_ = {};
   if (nodes_.empty()) return;
   // All names that are free by now, first.
   for (const auto& [id, waiting] : nodes_) {

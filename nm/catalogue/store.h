@@ -299,6 +299,7 @@ class CatalogueStore {
   };
   const WaitingNode* waiting(FileId id) const;
   void change_node(const Node& old, std::optional<Node> now);
+  std::optional<Node> stored_child(FileId parent, std::string_view name);
   void write_nodes();
   void write_deletions();
   void hide(const Node& node);
@@ -325,7 +326,16 @@ class CatalogueStore {
   JobTable jobs_;
   AnswerTable answers_;
   std::map<FileId, WaitingNode> nodes_;
-  std::optional<Node> last_folder_;  // That was read while those wait: until they are written the table does not change.
+  // What was read while those wait: until they are written the table does not change.
+  struct Read {
+    // Names that the table does not have. New files mostly come in the order of theirs.
+    struct Gap {
+      std::string from;
+      std::optional<std::string> before;
+    };
+    std::map<FileId, Node> folders;
+    std::map<FileId, Gap> gaps;  // By folder.
+  } read_;
   // Of each node that waits; and names under which the table has nothing that counts: kNoFile.
   std::unordered_map<NameKey, FileId, NameHash, NameSame> names_;  // Never iterated.
   std::map<FileId, std::optional<DeletedFile>> deletions_;         // Nothing: forgotten.

@@ -7,8 +7,9 @@
 namespace understudy {
 
 // Rises by one in a release that adds commands, or fields that change what a command does.
-inline constexpr uint32_t kLevelOfMoves = 1;  // Also Together, and the fields that came with them.
-inline constexpr uint32_t kLevelOfRuns = 2;   // create_file_beside.
-inline constexpr uint32_t kCommandLevel = kLevelOfRuns;
+inline constexpr uint32_t kLevelOfMoves = 1;       // Also Together, and the fields that came with them.
+inline constexpr uint32_t kLevelOfRuns = 2;        // create_file_beside.
+inline constexpr uint32_t kLevelOfSingleRuns = 3;  // create_file_in_run.
+inline constexpr uint32_t kCommandLevel = kLevelOfSingleRuns;
 
 }  // namespace understudy
