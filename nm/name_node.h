@@ -67,6 +67,7 @@ class WhoAmIRequest;
 }  // namespace wire
 
 class Announcements;
+struct ToldContents;
 class Balancer;
 class Capabilities;
 class Catalogue;
@@ -205,7 +206,8 @@ class NameNode : public Proposer {
   Task<Result<wire::RegisterReply>> register_server(wire::RegisterRequest request, Session* session);
   Task<Result<wire::HeartbeatReply>> heartbeat(wire::HeartbeatRequest request, Session* session);
   Task<Result<wire::SettledNamesReply>> settled_names(wire::SettledNamesRequest request, Session* session);
-  Task<Result<wire::AnnounceReply>> announce(wire::AnnounceRequest request, Session* session);
+  Task<Result<wire::AnnounceReply>> announce(wire::AnnounceRequest request, Session* session, ToldContents contents);
+  Task<Result<wire::Done>> pass_chunk(wire::PassChunkRequest request, Session* session, Bytes chunk);
   Task<Result<wire::ReplicateReply>> replicate(wire::ReplicateRequest request, Session* session);
   Task<Result<Reply>> partner_fetch(wire::PartnerFetchRequest request, Session* session);
   Task<Result<Reply>> report_damage(wire::ReportDamageRequest request, Session* session);

@@ -95,8 +95,13 @@ struct NameNode::Calls {
                                             node->forced_promotion_.get(), node->trust_.get(), node->group_.get(),
                                             node->moves_.get(), node->balancer_.get()));
     if (part == nullptr) return refused(without_certificates().error());
-    const std::tuple about(session, session->caller.user, std::weak_ptr<Peer>(session->peer), session->identity(), session->caller);
-    return with(part, method, std::move(message), std::get<std::decay_t<More>>(about)...);
+    return with(part, method, std::move(message), about<std::decay_t<More>>(session)...);
+  }
+  template <class Wanted>
+  static Wanted about(Session* session) {
+    if constexpr (std::is_same_v<Wanted, PeerIdentity>) return session->identity();
+    else if constexpr (std::is_same_v<Wanted, std::weak_ptr<Peer>>) return session->peer;
+    else return std::get<Wanted&>(std::tie(session, session->caller.user, session->caller));
   }
   template <auto kMethod>
   static Task<Result<Reply>> by(NameNode* node, Session* session, Bytes message) {
@@ -108,6 +113,14 @@ struct NameNode::Calls {
     auto answering = by<kMethod>(node, session, std::move(message));
     co_await node->trash_->keep_in_step();
     co_return co_await answering;
+  }
+
+  static Task<Result<Reply>> announce(NameNode* node, Session* session, Bytes message) {
+    ToldContents contents = take_contents(message, std::exchange(session->body, {}));
+    return with(node, &NameNode::announce, std::move(message), session, std::move(contents));
+  }
+  static Task<Result<Reply>> pass_chunk(NameNode* node, Session* session, Bytes message) {
+    return with(node, &NameNode::pass_chunk, std::move(message), session, std::exchange(session->body, {}));
   }
 
   // What a folder says that may be an older copy is no answer, nor what one says that may lead no more.
@@ -197,7 +210,8 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::REGISTER, Asker::kServer, by<&NameNode::register_server>},
     {wire::HEARTBEAT, Asker::kServer, by<&NameNode::heartbeat>},
     {wire::SETTLED_NAMES, Asker::kServer, by<&NameNode::settled_names>},
-    {wire::ANNOUNCE, Asker::kServer, by<&NameNode::announce>},
+    {wire::ANNOUNCE, Asker::kServer, announce},
+    {wire::PASS_CHUNK, Asker::kServer, pass_chunk},
     {wire::REPLICATE, Asker::kServer, by<&NameNode::replicate>},
     {wire::PARTNER_FETCH, Asker::kServer, by<&NameNode::partner_fetch>},
     {wire::REPORT_DAMAGE, Asker::kServer, by<&NameNode::report_damage>},
@@ -406,9 +420,8 @@ Task<Result<wire::SettledNamesReply>> NameNode::settled_names(wire::SettledNames
   co_return failover_->settled_names(request);
 }
 
-Task<Result<wire::AnnounceReply>> NameNode::announce(wire::AnnounceRequest request, Session* session) {
+Task<Result<wire::AnnounceReply>> NameNode::announce(wire::AnnounceRequest request, Session* session, ToldContents contents) {
   CO_RETURN_IF_ERROR(session->speaks_for(request.server()));
-  Bytes contents = std::exchange(session->body, {});
   for (const auto& item : request.items()) {
     const FileId file{item.file_id()};
     if (catalogue_->never_gave(file) && !catalogue_->node(file)) co_return std::unexpected(noticed_copy(request.server()));
@@ -419,6 +432,11 @@ Task<Result<wire::AnnounceReply>> NameNode::announce(wire::AnnounceRequest reque
 Task<Result<wire::ReplicateReply>> NameNode::replicate(wire::ReplicateRequest request, Session* session) {
   CO_RETURN_IF_ERROR(session->speaks_for(request.server()));
   co_return co_await sync_->replicate(std::move(request));
+}
+
+Task<Result<wire::Done>> NameNode::pass_chunk(wire::PassChunkRequest request, Session* session, Bytes chunk) {
+  CO_RETURN_IF_ERROR(session->speaks_for(request.server()));
+  co_return co_await announcements_->pass_chunk(std::move(request), std::move(chunk));
 }
 
 Task<Result<Reply>> NameNode::partner_fetch(wire::PartnerFetchRequest request, Session* session) {

@@ -21,7 +21,7 @@ class NameNode::Session : public PeerHandler {
   }
 
   Task<Result<Reply>> handle(Peer*, uint16_t type, Bytes message, Bytes came_with_it) override {
-    body = type == wire::ANNOUNCE ? std::move(came_with_it) : Bytes();
+    body = type == wire::ANNOUNCE || type == wire::PASS_CHUNK ? std::move(came_with_it) : Bytes();
     return node_->dispatch(this, type, std::move(message));
   }
 
@@ -38,7 +38,7 @@ class NameNode::Session : public PeerHandler {
   Caller caller;       // A client, once it is known.
   std::optional<Error> token_refused;  // Why not by the token that it showed.
   std::string server;  // Once registered.
-  Bytes body;          // Of the ANNOUNCE that is being dispatched.
+  Bytes body;          // Of the call that is being dispatched.
   std::string new_key;  // Of the certificate that it got over this connection; the one that it showed first is older.
 
  private:

@@ -115,6 +115,7 @@ Task<Status> StorageServer::serve() {
   pull_calls_ = std::make_unique<PullCalls>(state_.get(), direct_.get());
   second_copies_ = std::make_unique<SecondCopies>(state_.get(), direct_.get(), incarnation);
   sync_writes_ = std::make_unique<SyncWrites>(env_, store_.get(), &state_->fence, second_copies_.get());
+  state_->second_copies = second_copies_.get();
   state_->sync_writes = sync_writes_.get();
   announcer_ = std::make_unique<Announcer>(state_.get(), incarnation);
   state_->announcer = announcer_.get();

@@ -44,7 +44,9 @@ LogWriter::LogWriter(Env& env, SegmentFiles* files, LogWriterOptions options, Ls
 }
 
 Lsn LogWriter::append(LogEntry entry, Done done) {
-  uint64_t payload_size = entry.head.size() + entry.body.size();
+  if (entry.shared_body && entry.shared_body->size() > kCopyMax) entry.body = *std::exchange(entry.shared_body, nullptr);
+  const BytesView body = entry.shared_body ? *entry.shared_body : entry.body;
+  uint64_t payload_size = entry.head.size() + body.size();
   CHECK(payload_size <= kRecordPayloadMax);
   uint64_t size = record_size(payload_size);
   Pending pending;
@@ -55,11 +57,11 @@ Lsn LogWriter::append(LogEntry entry, Done done) {
     end_ = Lsn{number(end_) + kSegmentHeaderSize};
   }
   pending.header.head_size = static_cast<uint32_t>(entry.head.size());
-  pending.header.body_size = static_cast<uint32_t>(entry.body.size());
+  pending.header.body_size = static_cast<uint32_t>(body.size());
   pending.header.type = entry.type;
   pending.header.lsn = end_;
-  uint64_t body = entry.body_checksum ? *entry.body_checksum : checksum(entry.body);
-  pending.payload_checksum = payload_checksum(entry.head, body);
+  pending.payload_checksum = payload_checksum(entry.head, entry.body_checksum ? *entry.body_checksum : checksum(body));
+  pending.shared_body = std::move(entry.shared_body);
   pending.head = std::move(entry.head);
   pending.body = std::move(entry.body);
   pending.done = std::move(done);
@@ -180,7 +182,7 @@ std::vector<Bytes> LogWriter::encode(std::deque<Pending>* records, size_t from) 
     append_record_header(piece, record.header, record.payload_checksum);
     piece += record.head;
     if (record.body.size() <= kCopyMax) {
-      piece += record.body;
+      piece += record.shared_body ? *record.shared_body : record.body;
     } else {
       pieces.push_back(std::exchange(piece, {}));
       pieces.push_back(std::move(record.body));

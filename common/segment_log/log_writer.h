@@ -32,6 +32,7 @@ struct LogEntry {
   Bytes head;
   Bytes body;
   std::optional<uint64_t> body_checksum;  // checksum(body), if a worker computed it already.
+  std::shared_ptr<const Bytes> shared_body;  // In place of `body`, where the appender keeps it too.
 };
 
 struct LogWriterOptions {
@@ -97,6 +98,7 @@ class LogWriter {
     bool starts_segment = false;
     Bytes head;
     Bytes body;
+    std::shared_ptr<const Bytes> shared_body;  // Only such as are copied when they are written.
     Done done;
   };
   Task<void> run();

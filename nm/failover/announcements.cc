@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/wire/call.h"
+#include "common/wire/fields.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
@@ -19,11 +20,42 @@ constexpr Duration kManyWithin = 300ms;
 constexpr int kMany = 100;
 constexpr size_t kManyBytes = 512 << 10;
 constexpr Duration kAgainAfter = 1s;
+constexpr Duration kChunkWithin = 10s;
+
+// Divides a message whose last field has that number into what stands before it, and its bytes.
+std::optional<std::pair<BytesView, BytesView>> split_last(BytesView message, int number) {
+  for (BytesView rest = message;;) {
+    const size_t before = message.size() - rest.size();
+    const auto field = take_field(rest);
+    if (!field) return std::nullopt;
+    if (rest.empty() && field->number == number && field->kind == WireField::Kind::kBytes)
+      return std::pair(message.substr(0, before), field->bytes);
+  }
+}
+
+// What an ApplyRequest is for is said here, not by who announces.
+bool has_items_only(BytesView apply) {
+  while (const auto field = take_field(apply)) {
+    if (field->number != wire::ApplyRequest::kItemsFieldNumber) return false;
+  }
+  return apply.empty();
+}
 
 }  // namespace
 
-Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t epoch,
-                                                  wire::AnnouncedContents told) {
+ToldContents take_contents(Bytes& message, Bytes body) {
+  const auto parts =
+      body.empty() ? split_last(message, wire::AnnounceRequest::kContentsFieldNumber) : std::nullopt;
+  if (!parts) return {std::move(body)};
+  const size_t from = message.size() - parts->second.size();
+  return {std::exchange(message, Bytes(parts->first)), from};
+}
+
+Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t epoch, ToldContents contents) {
+  const auto parts =
+      split_last(BytesView(contents.bytes).substr(contents.from), wire::AnnouncedContents::kApplyFieldNumber);
+  if (!parts || !has_items_only(parts->second)) co_return Brought{};
+  const auto told = parse_message<wire::AnnouncedContents>(parts->first).value_or(wire::AnnouncedContents());
   const auto [server, pair, other, acting] = catalogue_->half(source);
   const bool acts = pair != nullptr && acting == server && number(pair->epoch) == epoch;
   if (told.items().empty() || !acts || other == nullptr || !other->in_sync) co_return Brought{};
@@ -31,14 +63,13 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   const std::string target = other->name;
   const std::shared_ptr<Peer> peer = links_->peer(target);
   if (!peer || env_.clock.now() < not_before_[target]) co_return Brought{};
-  // Of a message whose parts stand one behind the other the last one counts: what it is for is said here.
-  wire::ApplyRequest meant;
-  meant.set_epoch(epoch);
-  meant.set_pair(pair->name);
-  Bytes apply;
-  apply.reserve(told.apply().size() + meant.ByteSizeLong());
-  apply.append(told.apply()).append(meant.SerializeAsString());
-  const bool many = told.items_size() >= kMany || told.apply().size() >= kManyBytes;
+  wire::ApplyRequest before, behind;
+  before.set_epoch(epoch);
+  behind.set_pair(pair->name);
+  Bytes apply = std::move(contents.bytes);
+  apply.replace(0, apply.size() - parts->second.size(), before.SerializeAsString());
+  behind.AppendToString(&apply);
+  const bool many = told.items_size() >= kMany || apply.size() >= kManyBytes;
   auto asking = peer->call(wire::APPLY, std::move(apply), {}, many ? kManyWithin : kWithin);
   auto answer = co_await asking;
   wire::ApplyReply applied;
@@ -55,9 +86,8 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   co_return brought;
 }
 
-Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest request, Bytes contents) {
-  if (!contents.empty() && !request.mutable_contents()->ParseFromString(contents)) request.clear_contents();
-  auto bringing = bring(request.server(), request.epoch(), std::move(*request.mutable_contents()));
+Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest request, ToldContents contents) {
+  auto bringing = bring(request.server(), request.epoch(), std::move(contents));
   const Brought brought = co_await bringing;
   const Server* server = catalogue_->server(request.server());
   if (server == nullptr) co_return fail(Code::kNotFound, request.server() + " is not registered");
@@ -89,6 +119,21 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   wire::AnnounceReply reply;
   reply.set_announced_lsn(outcome.announced_lsn());
   co_return reply;
+}
+
+Task<Result<wire::Done>> Announcements::pass_chunk(wire::PassChunkRequest request, Bytes chunk) {
+  const auto [server, pair, other, acting] = catalogue_->half(request.server());
+  if (pair == nullptr || acting != server || number(pair->epoch) != request.epoch())
+    co_return fail(Code::kStaleEpoch, request.server() + " does not act in that epoch");
+  std::shared_ptr<Peer> peer = other != nullptr && other->in_sync ? links_->peer(other->name) : nullptr;
+  if (!peer) co_return fail(Code::kUnavailable, "the other half is not in sync");
+  wire::StoreChunkRequest store;
+  store.set_file_id(request.file_id());
+  store.set_hash(request.hash());
+  store.set_ahead(true);
+  auto storing = call<wire::Done>(peer.get(), wire::STORE_CHUNK, store, kChunkWithin, std::move(chunk));
+  peer.reset();
+  co_return co_await storing;
 }
 
 }  // namespace understudy

@@ -20,6 +20,14 @@ namespace understudy {
 class Catalogue;
 class FailoverDriver;
 
+// A serialized wire::AnnouncedContents, in the bytes that brought it; or nothing.
+struct ToldContents {
+  Bytes bytes;
+  size_t from = 0;
+};
+// Out of the body of an ANNOUNCE, or off the end of its message.
+ToldContents take_contents(Bytes& message, Bytes body);
+
 class Announcements {
  public:
   // All outlive it.
@@ -27,15 +35,16 @@ class Announcements {
                 FailoverDriver* failover)
       : env_(env), catalogue_(catalogue), proposer_(proposer), links_(links), failover_(failover) {}
 
-  // `contents`: a serialized wire::AnnouncedContents, or nothing.
-  Task<Result<wire::AnnounceReply>> take(wire::AnnounceRequest request, Bytes contents);
+  Task<Result<wire::AnnounceReply>> take(wire::AnnounceRequest request, ToldContents contents);
+  // Of a version that is yet to be announced. Nothing is noted: its job finds the chunk there, or not.
+  Task<Result<wire::Done>> pass_chunk(wire::PassChunkRequest request, Bytes chunk);
 
  private:
   struct Brought {
     std::vector<uint32_t> items;  // Those that the other half has by now.
     uint64_t log_end = 0;         // How far its log was durable then.
   };
-  Task<Brought> bring(std::string source, uint64_t epoch, wire::AnnouncedContents told);
+  Task<Brought> bring(std::string source, uint64_t epoch, ToldContents contents);
 
   Env& env_;
   Catalogue* catalogue_;

@@ -53,7 +53,8 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
   const Instant end = env_.clock.now() + kPatience;
   const Epoch epoch{request.epoch()};
   const std::string source = request.server();
-  std::vector<wire::VersionRecord> versions(request.versions().begin(), request.versions().end());
+  std::vector<wire::VersionRecord> versions(std::move_iterator(request.mutable_versions()->begin()),
+                                            std::move_iterator(request.mutable_versions()->end()));
   request.clear_versions();
   while (true) {
     const auto [server, pair, other, acting] = catalogue_->half(source);

@@ -1,6 +1,7 @@
 #include "ss/calls/client_calls.h"
 
 #include <algorithm>
+#include <functional>
 #include <set>
 
 #include "common/base/version.h"
@@ -9,6 +10,7 @@
 #include "ss/calls/answers.h"
 #include "ss/links/direct_link.h"
 #include "ss/links/known_names.h"
+#include "ss/links/second_copies.h"
 #include "ss/links/sync_writes.h"
 
 namespace understudy {
@@ -294,25 +296,26 @@ Status ClientCalls::may_append(const Change& change, BytesView beginning) const 
 }
 
 Task<Result<Reply>> ClientCalls::put(wire::PutRequest request, Asker asker, Bytes body) {
-  auto putting = put_content(std::move(request), std::move(asker), std::move(body));
-  co_return version_reply(*state_, co_await putting);
+  CO_ASSIGN_OR_RETURN(auto putting, put_content(request, asker, std::move(body)));
+  co_return version_reply(*state_, of_asker(co_await putting, asker.user));
 }
 
-Task<void> ClientCalls::put_one(wire::PutRequest request, Asker asker, Bytes content, std::optional<Result<VersionInfo>>* done) {
-  if (auto admitted = admit(&request, Right::kWrite, &asker); !admitted) {
+Task<void> ClientCalls::put_one(wire::PutRequest* request, Asker asker, Bytes content, std::optional<Result<VersionInfo>>* done) {
+  if (auto admitted = admit(request, Right::kWrite, &asker); !admitted) {
     *done = std::unexpected(std::move(admitted).error());
     co_return;
   }
-  auto putting = put_content(std::move(request), std::move(asker), std::move(content));
-  *done = co_await putting;
+  auto putting = put_content(*request, asker, std::move(content));
+  if (putting) *done = of_asker(co_await *putting, asker.user);
+  else *done = std::unexpected(std::move(putting).error());
 }
 
-Task<Result<VersionInfo>> ClientCalls::put_content(wire::PutRequest request, Asker asker, Bytes body) {
+Result<Task<Result<VersionInfo>>> ClientCalls::put_content(wire::PutRequest& request, Asker& asker, Bytes body) {
   // An UNDELETE that the name node finishes by itself has no request number.
   if (!asker.name_node || request.file_id() == 0) {
-    CO_RETURN_IF_ERROR(check_change_ids(request.file_id(), request.request()));
+    RETURN_IF_ERROR(check_change_ids(request.file_id(), request.request()));
   }
-  CO_RETURN_IF_ERROR(check_body(body));
+  RETURN_IF_ERROR(check_body(body));
   Change change = change_of(request, wire::CHANGE_PUT, asker);
   change.attributes = attributes_of(request);
   change.exclusive = request.exclusive();
@@ -331,8 +334,7 @@ Task<Result<VersionInfo>> ClientCalls::put_content(wire::PutRequest request, Ask
   const bool by_chunks = asker.name_node && request.brought().chunks_size() > 0;
   auto putting = by_chunks ? state_->store->rescue(std::move(change), std::move(*request.mutable_brought()))
                            : state_->store->put(std::move(change), std::move(body));
-  auto done = co_await changes_.run(asked, Writers::kNone, std::move(putting));
-  co_return of_asker(std::move(done), asker.user);
+  return changes_.run(asked, Writers::kNone, std::move(putting));
 }
 
 Task<Result<Reply>> ClientCalls::append(wire::AppendRequest request, Asker asker, Bytes body) {
@@ -377,7 +379,8 @@ Task<Result<Reply>> ClientCalls::stage(wire::StageRequest request, Asker asker, 
   uint64_t size = body.size();
   co_await state_->staging.acquire(size);
   StagingRoom room(&state_->staging, size);
-  CO_ASSIGN_OR_RETURN(auto chunk, co_await state_->store->stage(file, std::move(body)));
+  auto staging = state_->store->stage(file, std::move(body), std::bind_front(&SecondCopies::staged, state_->second_copies, file, request.index()));
+  CO_ASSIGN_OR_RETURN(auto chunk, co_await staging);
   wire::StageReply reply;
   reply.set_staged(state_->uploads.add(file, request.upload_id(), request.index(), chunk));
   co_return make_reply(reply);

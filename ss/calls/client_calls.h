@@ -93,10 +93,12 @@ class ClientCalls : public PeerHandler {
 
   Task<Result<Reply>> hello(Peer* peer, Bytes message);
   Task<Result<Reply>> put(wire::PutRequest request, Asker asker, Bytes body);
-  Task<Result<VersionInfo>> put_content(wire::PutRequest request, Asker asker, Bytes body);
+  // The task needs neither of the two any more.
+  Result<Task<Result<VersionInfo>>> put_content(wire::PutRequest& request, Asker& asker, Bytes body);
   // Many at once: put_files.cc. `done` outlives the task.
   Task<Result<Reply>> put_files(wire::PutFilesRequest request, Asker asker, Bytes body);
-  Task<void> put_one(wire::PutRequest request, Asker asker, Bytes content, std::optional<Result<VersionInfo>>* done);
+  // Both pointers outlive the task.
+  Task<void> put_one(wire::PutRequest* request, Asker asker, Bytes content, std::optional<Result<VersionInfo>>* done);
   Task<Result<Reply>> append(wire::AppendRequest request, Asker asker, Bytes body);
   Task<Result<Reply>> stage(wire::StageRequest request, Asker asker, Bytes body);
   Task<Result<Reply>> stage_known(wire::StageKnownRequest request, Asker asker);

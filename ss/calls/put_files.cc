@@ -32,8 +32,7 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
     Bytes content = body.substr(at, file->size());
     at += file->size();
     epochs.push_back(Epoch{file->put().epoch()});
-    putting.spawn(
-        put_one(std::move(*file->mutable_put()), asker, std::move(content), &done[static_cast<size_t>(i)]));
+    putting.spawn(put_one(file->mutable_put(), asker, std::move(content), &done[static_cast<size_t>(i)]));
   }
   auto ended = putting.join();
   co_await ended;

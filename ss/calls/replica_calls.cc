@@ -6,6 +6,7 @@
 #include "common/base/path.h"
 #include "ss/calls/answers.h"
 #include "ss/calls/pull_calls.h"
+#include "ss/core/ahead_window.h"
 #include "ss/core/purge.h"
 #include "ss/links/sync_writes.h"
 
@@ -286,6 +287,10 @@ Task<Result<Reply>> ReplicaCalls::store_chunk(wire::StoreChunkRequest request, B
   const bool as_primary = request.epoch() != 0 && Epoch{request.epoch()} == state_->fence.serving();
   if (!as_primary && state_->fence.lease_live(state_->env.clock.now())) {
     co_return fail(Code::kStaleEpoch, "this server is the acting primary; it takes no chunks");
+  }
+  if (request.ahead()) {
+    CO_ASSIGN_OR_RETURN(const DiskSpace space, state_->env.disk.space(state_->options.folder));
+    if (!AheadWindow::has_room(space.free_bytes, space.total_bytes)) co_return fail(Code::kNoSpace, "what is left of this disk is for what was committed");
   }
   ChunkHash hash;
   if (!parse_chunk_hash(request.hash(), hash)) co_return fail(Code::kInvalid, "a chunk's hash is 32 bytes");

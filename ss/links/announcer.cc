@@ -6,6 +6,8 @@
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
 #include "common/wire/call.h"
+#include "common/wire/fields.h"
+#include "ss/links/announced_versions.h"
 #include "ss/serving/server_state.h"
 #include "ss/links/sync_writes.h"
 #include "common/wire/convert.h"
@@ -17,7 +19,6 @@ namespace {
 constexpr Duration kHeldWait = std::chrono::milliseconds(50);
 constexpr Duration kHeldSoon = std::chrono::milliseconds(2);
 constexpr Duration kSpaceRetry = std::chrono::milliseconds(250);
-constexpr size_t kUsualRecordBytes = 400, kFramingBytes = 8;
 constexpr uint64_t kBacklogBytesMax = 8 << 20;
 constexpr Duration kBacklogWait = std::chrono::milliseconds(500);
 
@@ -60,18 +61,20 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
       continue;
     }
     batch.items.resize(announced);
-    auto contents = state_->relayed ? take_contents(batch) : wire::AnnouncedContents();
-    const size_t bytes = contents.ByteSizeLong();
-    Bytes body;
-    if (bytes <= kFrameLimits.body_size_max) body = contents.SerializeAsString();
-    else *request.mutable_contents() = std::move(contents);
+    auto contents = state_->relayed ? take_contents(batch) : AnnouncedVersions();
+    const size_t bytes = contents.size_bytes();
     // Where contents end each batch early, the rest would be looked up again and again.
     items_max = batch.items.size() < announced ? std::min(kItemsMax, batch.items.size() * 5 / 4 + 1) : kItemsMax;
     request.set_to_lsn(batch.items.back().lsn());
     for (auto& item : batch.items) request.mutable_items()->Add(std::move(item));
     const Instant left = state_->env.clock.now();
     const Instant next = pace_.next(left, batch.items.size(), bytes);
-    auto reply = co_await call<wire::AnnounceReply>(peer, wire::ANNOUNCE, request, call_timeout, std::move(body));
+    Bytes message = request.SerializeAsString(), body;
+    const bool as_body = bytes <= kFrameLimits.body_size_max;
+    if (!as_body) begin_field(message, wire::AnnounceRequest::kContentsFieldNumber, bytes);
+    contents.append_to(as_body ? body : message);
+    auto asking = peer->call(wire::ANNOUNCE, std::move(message), std::move(body), call_timeout);
+    auto reply = co_await parse_reply<wire::AnnounceReply>(asking);
     pace_.answered(bytes, state_->env.clock.now() - left);
     if (!reply && reply.error().code == Code::kNoSpace) {
       // Known by every other means; this can wait until there is room.
@@ -122,30 +125,19 @@ size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
 
 // What is small and still in memory goes along: the name node brings it to the other half at once, and need not queue and
 // fetch it. The batch ends where no more fits.
-wire::AnnouncedContents Announcer::take_contents(AnnounceBatch& batch) const {
-  wire::AnnouncedContents contents;
-  Bytes apply;  // Serialized one by one, while each is in the processor's cache.
-  size_t expected = 0;
-  for (const auto& item : batch.items) expected += item.held() ? 0 : item.bytes() + kUsualRecordBytes;
-  size_t bytes = 0;
+AnnouncedVersions Announcer::take_contents(AnnounceBatch& batch) const {
+  AnnouncedVersions contents;
   for (size_t i = 0; i < batch.items.size(); ++i) {
-    auto version = batch.items[i].held() ? std::nullopt : state_->store->recent(batch.places[i]);
-    if (!version || is_big(*version)) continue;
-    const size_t size = version->ByteSizeLong();
+    auto version = batch.items[i].held() ? nullptr : state_->store->recent(batch.places[i]);
+    if (!version || !version->is_inline()) continue;
+    const size_t size = version->record().ByteSizeLong() + version->inline_content.size();
     if (size > AnnouncePace::kContentsMin) continue;
-    bytes += size;
-    if (bytes > pace_.contents_max()) {
+    if (i > 0 && contents.size_bytes() + size > pace_.contents_max()) {
       batch.items.resize(i);
       break;
     }
-    contents.add_items(static_cast<uint32_t>(i));
-    if (apply.empty()) apply.reserve(std::min(expected, pace_.contents_max() + kItemsMax * kFramingBytes));
-    wire::ApplyRequest one;
-    *one.add_items()->mutable_version() = *std::move(version);
-    one.AppendToString(&apply);
+    contents.add(static_cast<uint32_t>(i), std::move(version));
   }
-  if (contents.items().empty()) return {};
-  contents.set_apply(std::move(apply));
   return contents;
 }
 

@@ -13,6 +13,7 @@
 
 namespace understudy {
 
+class AnnouncedVersions;
 class Peer;
 struct AnnounceBatch;
 struct ServerState;
@@ -40,7 +41,7 @@ class Announcer {
 
  private:
   size_t mark_held(std::vector<wire::AnnounceItem>& items);
-  wire::AnnouncedContents take_contents(AnnounceBatch& batch) const;
+  AnnouncedVersions take_contents(AnnounceBatch& batch) const;
 
   ServerState* state_;
   Incarnation incarnation_;

@@ -112,4 +112,30 @@ Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, std:
   co_return answer;
 }
 
+void SecondCopies::staged(FileId file, uint64_t index, const ChunkHash& hash, BytesView bytes) {
+  if (!route_.in_sync() || name_node_ == nullptr || state_->fence.serving() == kNoEpoch) return;
+  if (ahead_.begin(index, bytes.size(), state_->env.clock.now())) tasks_.spawn(send_ahead(file, hash, Bytes(bytes)));
+}
+
+Task<void> SecondCopies::send_ahead(FileId file, ChunkHash hash, Bytes bytes) {
+  const Instant began = state_->env.clock.now();
+  const uint64_t size = bytes.size();
+  Result<wire::Done> stored;
+  if (may_go_directly()) {
+    wire::StoreChunkRequest store;
+    store.set_file_id(number(file));
+    store.set_hash(Bytes(hash.view()));
+    store.set_ahead(true);
+    stored = co_await direct_->call<wire::Done>(route_.other(), wire::STORE_CHUNK, std::move(store), kChunkTimeout, std::move(bytes));
+  } else {
+    wire::PassChunkRequest pass;
+    pass.set_server(state_->options.name);
+    pass.set_epoch(number(state_->fence.serving()));
+    pass.set_file_id(number(file));
+    pass.set_hash(Bytes(hash.view()));
+    stored = co_await call<wire::Done>(name_node_, wire::PASS_CHUNK, pass, kHoldTimeout, std::move(bytes));
+  }
+  ahead_.ended(size, stored.has_value(), began, state_->env.clock.now());
+}
+
 }  // namespace understudy

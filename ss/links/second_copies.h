@@ -1,13 +1,14 @@
 // The way of a sync version to its second holder: by REPLICATE through the name node,
 // which hands it to the other half or keeps it as a hint; where the replication path
 // is direct, straight to the other half, as long as that one is known to be in sync
-// and can be reached.
+// and can be reached. The chunks of a long upload take the same way ahead of their version, whatever its durability.
 #pragma once
 
 #include <optional>
 #include <string>
 #include <vector>
 
+#include "ss/core/ahead_window.h"
 #include "ss/serving/server_state.h"
 #include "ss/links/sync_writes.h"
 
@@ -32,12 +33,15 @@ class SecondCopies : public SecondHolders {
   Status possible() const override;
   Status room_for(uint64_t new_bytes) const override;
   Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) override;
+  // A new chunk, with its index in its upload.
+  void staged(FileId file, uint64_t index, const ChunkHash& hash, BytesView bytes);
 
  private:
   bool may_go_directly() const { return route_.direct() && route_.in_sync() && !route_.other().address().empty(); }
   Task<Result<Answer>> directly(Epoch epoch, std::vector<wire::VersionRecord> versions);
   Task<Result<Answer>> by_name_node(Epoch epoch, std::vector<wire::VersionRecord> versions);
   Task<void> ask_for_room();
+  Task<void> send_ahead(FileId file, ChunkHash hash, Bytes bytes);
 
   ServerState* state_;
   DirectLink* direct_;
@@ -46,6 +50,7 @@ class SecondCopies : public SecondHolders {
   Peer* name_node_ = nullptr;
   std::optional<uint64_t> hint_room_;  // As far as the name node said since the other half is not in sync.
   bool asking_for_room_ = false;
+  AheadWindow ahead_;
   TaskGroup tasks_;
 };
 

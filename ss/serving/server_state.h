@@ -26,6 +26,7 @@ namespace understudy {
 class Announcer;
 class Enrollment;
 class KnownNames;
+class SecondCopies;
 class SyncWrites;
 
 inline constexpr uint32_t kProtocolVersion = 1;
@@ -131,7 +132,8 @@ struct ServerState {
   std::string partner;  // and its other half; empty: none yet.
   bool relayed = false;  // That one is in sync, and gets what it lacks through the name node.
 
-  SyncWrites* sync_writes = nullptr;  // These three are set before anything is served.
+  SyncWrites* sync_writes = nullptr;  // These are set before anything is served.
+  SecondCopies* second_copies = nullptr;
   Announcer* announcer = nullptr;
   KnownNames* known_names = nullptr;
 

@@ -3,6 +3,15 @@
 #include "ss/store/core.h"
 
 namespace understudy {
+namespace {
+
+LogEntry entry_of(const std::shared_ptr<StoredVersion>& version) {
+  return {.type = static_cast<uint32_t>(RecordType::kVersion),
+          .head = version_head(version->local, version->inline_content.size()),
+          .shared_body = {version, &version->inline_content}};
+}
+
+}  // namespace
 
 Result<Head> StoreCore::head_of(FileId file) {
   if (auto open = open_.find(file); open != open_.end()) {
@@ -63,11 +72,7 @@ Future<Status> StoreCore::append_epoch(Epoch epoch, bool serving) {
 void StoreCore::append_version(std::shared_ptr<StoredVersion> version) {
   const FileId file = version->file();
   const RequestId request{version->record().request().client(), version->record().request().sequence()};
-  LogEntry entry{static_cast<uint32_t>(RecordType::kVersion),
-                 version_head(version->local, version->inline_content.size()),
-                 version->inline_content,
-                 {}};
-  version->lsn = log_->append(std::move(entry),
+  version->lsn = log_->append(entry_of(version),
                               [this, version](const Status& status) { version_done(version, status); });
   version->end = log_->end();
   if (request) requests_in_flight_[{file, request}] = version;
@@ -87,7 +92,7 @@ void StoreCore::version_done(const StoredVersionRef& version, const Status& stat
     row.lsn = version->lsn;
     row.end = version->end;
     feed_index({version->end, std::move(row)});
-    cache_.add(version);
+    if (version->local.originated()) cache_.add(version);
   }
   append_ended(file);
   if (status && !open_.contains(file)) pins_.end_kept(file);
@@ -95,11 +100,7 @@ void StoreCore::version_done(const StoredVersionRef& version, const Status& stat
 
 Future<Status> StoreCore::append_beside(std::shared_ptr<StoredVersion> version) {
   Promise<Status> promise(env_.executor);
-  LogEntry entry{static_cast<uint32_t>(RecordType::kVersion),
-                 version_head(version->local, version->inline_content.size()),
-                 version->inline_content,
-                 {}};
-  version->lsn = log_->append(std::move(entry), [this, version, promise](const Status& status) {
+  version->lsn = log_->append(entry_of(version), [this, version, promise](const Status& status) {
     if (status) {
       VersionRow row = version_row(version->local);
       row.lsn = version->lsn;

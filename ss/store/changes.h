@@ -32,7 +32,7 @@ class Changes {
   Task<Result<VersionInfo>> undelete(Change change);
   Task<Result<VersionInfo>> checkpoint(Change change);
   Task<Result<VersionInfo>> revert(Change change);
-  Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content);
+  Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, FileStore::NewChunk is_new);
   void unpin(FileId file, const ChunkRefs& chunks);
   Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append);
   Task<Result<VersionInfo>> rescue(Change change, wire::Brought brought);
@@ -54,6 +54,7 @@ class Changes {
   Status check_change(const Change& change, const Head& head);
   static Status check_epoch(const Change& change, const Head& head);
   Result<StoredVersionRef> append_change(const Change& change, const Head& head, Content content);
+  Task<Result<VersionInfo>> put_in_chunks(Change change, Bytes bytes);
   Task<Result<VersionInfo>> finish(StoredVersionRef version);
   Task<Result<VersionInfo>> submit(Change change, Content content);
   Task<Status> check_room_for(Change change, StoredVersionRef content);

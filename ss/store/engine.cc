@@ -164,8 +164,9 @@ AnnounceBatch StoreEngine::announceable(Lsn from, size_t items_max) {
     return {from, {}, {}};
   }
   if (rows->size() == items_max && !rows->empty()) batch.to = rows->back().end;
+  batch.items.reserve(rows->size());
   for (const auto& row : *rows) {
-    wire::AnnounceItem item;
+    wire::AnnounceItem& item = batch.items.emplace_back();
     item.set_file_id(number(row.file));
     *item.mutable_version() = to_wire(row.version);
     *item.mutable_parent() = to_wire(row.parent);
@@ -178,16 +179,9 @@ AnnounceBatch StoreEngine::announceable(Lsn from, size_t items_max) {
       item.set_time_us(row.time_us);
       put_attributes(item, attributes_of_row(row));
     }
-    batch.items.push_back(std::move(item));
     batch.places.push_back(row.lsn);
   }
   return batch;
-}
-
-std::optional<wire::VersionRecord> StoreEngine::recent(Lsn place) {
-  StoredVersionRef version = core_.cache().find(place);
-  if (!version) return std::nullopt;
-  return version->to_wire();
 }
 
 }  // namespace understudy

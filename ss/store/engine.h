@@ -59,8 +59,8 @@ class StoreEngine final : public FileStore {
     return changes_.checkpoint(std::move(change));
   }
   Task<Result<VersionInfo>> revert(Change change) override { return changes_.revert(std::move(change)); }
-  Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content) override {
-    return changes_.stage(file, std::move(content));
+  Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, NewChunk is_new) override {
+    return changes_.stage(file, std::move(content), std::move(is_new));
   }
   void unpin(FileId file, const ChunkRefs& chunks) override { changes_.unpin(file, chunks); }
   Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append) override {
@@ -101,7 +101,7 @@ class StoreEngine final : public FileStore {
   Result<Lsn> sync_settled() override;
   Task<Status> set_sync_settled(Lsn lsn) override;
   AnnounceBatch announceable(Lsn from, size_t items_max) override;
-  std::optional<wire::VersionRecord> recent(Lsn place) override;
+  StoredVersionRef recent(Lsn place) override { return core_.cache().find(place); }
   Future<Unit> durable_changed() override { return core_.durable_changed(); }
 
   void set_retention(Retention retention) override { trimmer_.set_retention(retention); }

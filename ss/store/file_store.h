@@ -25,6 +25,8 @@
 
 namespace understudy {
 
+struct StoredVersion;
+
 // What a change says of itself.
 struct Change {
   FileId file = kNoFile;
@@ -142,7 +144,9 @@ class FileStore {
   // The content that the change's tag names, as a new version; NOT_FOUND if it names none.
   virtual Task<Result<VersionInfo>> revert(Change change) = 0;
   // A chunk of an upload: stored and pinned until unpin. Durable with the commit at the latest.
-  virtual Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content) = 0;
+  // `is_new` is shown one that the file does not have yet.
+  using NewChunk = std::function<void(const ChunkHash&, BytesView)>;
+  virtual Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, NewChunk is_new = {}) = 0;
   virtual void unpin(FileId file, const ChunkRefs& chunks) = 0;
   // A version of chunks that are pinned or belong to the file; behind the newest version if `append`.
   virtual Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append) = 0;
@@ -196,8 +200,8 @@ class FileStore {
   // ---- Announcing
   // Originated, durable versions that were not set aside, from position `from` on, in log order.
   virtual AnnounceBatch announceable(Lsn from, size_t items_max) = 0;
-  // A version as it travels between halves, if it is still in memory.
-  virtual std::optional<wire::VersionRecord> recent(Lsn place) = 0;
+  // Null unless it is still in memory.
+  virtual std::shared_ptr<const StoredVersion> recent(Lsn place) = 0;
   // Set whenever something became durable since it was asked for.
   virtual Future<Unit> durable_changed() = 0;
 

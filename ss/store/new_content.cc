@@ -15,12 +15,16 @@ constexpr uint32_t kTailChunkMin = 4 << 10;
 }  // namespace
 
 Task<Result<VersionInfo>> Changes::put(Change change, Bytes bytes) {
+  if (bytes.size() > kInlineSizeMax) return put_in_chunks(std::move(change), std::move(bytes));
+  Content content;
+  content.inline_content = std::move(bytes);
+  return submit(std::move(change), std::move(content));
+}
+
+Task<Result<VersionInfo>> Changes::put_in_chunks(Change change, Bytes bytes) {
   if (bytes.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than a chunk in one PUT");
   Content content;
-  if (bytes.size() <= kInlineSizeMax)
-    content.inline_content = std::move(bytes);
-  else
-    content.fresh = co_await contents_.hash_chunks(std::move(bytes));
+  content.fresh = co_await contents_.hash_chunks(std::move(bytes));
   co_return co_await submit(std::move(change), std::move(content));
 }
 
@@ -91,13 +95,17 @@ Task<Result<Changes::Content>> Changes::appended_content(StoredVersionRef before
   co_return content;
 }
 
-Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes) {
+Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::NewChunk is_new) {
   if (bytes.empty() || bytes.size() > kChunkSizeMax)
     co_return fail(Code::kInvalid, "a chunk has 1 byte to 1 MiB");
   CO_RETURN_IF_ERROR(core_.has_room());
   auto hashed = co_await contents_.hash_chunks(std::move(bytes), /*whole=*/true);
   co_await core_.log().room(StoreCore::kBufferedMax);
   const ChunkRefInfo info{hashed[0].hash, static_cast<uint32_t>(hashed[0].bytes.size())};
+  if (is_new) {
+    CO_ASSIGN_OR_RETURN(const auto known, contents_.place_of(file, info.hash));
+    if (!known) is_new(info.hash, hashed[0].bytes);
+  }
   // Nobody waits for its sync here: it comes before its version in the log, and is
   // durable with that at the latest. If the append is refused, the pin goes with it.
   CO_ASSIGN_OR_RETURN(ChunkPlace place,

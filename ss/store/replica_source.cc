@@ -110,6 +110,10 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_line(Version from,
       co_return parent ? wire::FetchedFile::NOT_A_DESCENDANT : wire::FetchedFile::GONE;
     }
   }
+  if (to.parent == from && fetching->bytes_used < fetching->bytes_max) {
+    CO_RETURN_IF_ERROR(co_await add_fetched(std::move(to), {}, fetched, fetching));
+    co_return wire::FetchedFile::OK;
+  }
   for (Version at = from; at != to.version;) {
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().newer(to.file, at, to.version, kLinksAtOnce));
     if (rows.empty()) co_return wire::FetchedFile::GONE;  // Set aside, or trimmed, meanwhile.
