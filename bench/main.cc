@@ -24,7 +24,7 @@ namespace understudy::bench {
 namespace {
 
 const std::set<std::string> kStoreOperations = {"put",  "get",      "stat", "delete",  "read-once", "stat-once",
-                                                "big", "failover", "idle", "writers", "overwrite"};
+                                                "big", "failover", "idle", "writers", "overwrite", "fill"};
 const std::set<std::string> kEngineOperations = {"engine", "engine-big", "engine-fill", "engine-open"};
 constexpr const char* kScale = "scale";
 const std::set<std::string> kBaselines = {"plain", "loopback", "copy"};
@@ -156,6 +156,8 @@ Task<void> run(Env& env, Program* program) {
       std::filesystem::remove(source);
     } else if (operation == "idle") {
       status = co_await idle(env, &program->options);
+    } else if (operation == "fill") {
+      status = co_await cluster->fill();
     } else if (operation == "failover") {
       status = co_await cluster->failover();
     } else if (operation == "read-once" || operation == "stat-once") {
@@ -185,7 +187,7 @@ int main(int argc, char** argv) {
   uint32_t seconds = 5;
   bool insecure = false;
   CLI::App app("Measures a cluster: one JSON line for each measurement, and for the baseline and the ratio where there is one.");
-  app.add_option("operations", program.operations, "put overwrite get stat delete read-once stat-once big failover idle writers; of the engine alone: engine engine-big engine-fill engine-open; baselines alone: plain loopback copy; scale: a simulated cluster of many pairs")->required();
+  app.add_option("operations", program.operations, "put overwrite get stat delete read-once stat-once fill big failover idle writers; of the engine alone: engine engine-big engine-fill engine-open; baselines alone: plain loopback copy; scale: a simulated cluster of many pairs")->required();
   app.add_option("--pairs", program.scale.pairs, "scale: how many")->check(CLI::Range(2, 10'000))->capture_default_str();
   app.add_option("--all-files", program.scale.files, "scale: files in all of them")->capture_default_str();
   app.add_option("--data", program.options.cluster, "a local cluster's folder, as `understudy up --data` made it");
@@ -196,6 +198,7 @@ int main(int argc, char** argv) {
   app.add_flag("--sync", program.options.sync, "writes with durability sync");
   app.add_option("--files", program.options.files, "files of each client that are there before")->check(CLI::Range(1, 1'000'000))->capture_default_str();
   app.add_option("--files-once", program.options.files_once, "read-once, stat-once: how many files, in all")->check(CLI::Range(1, 10'000'000))->capture_default_str();
+  app.add_option("--heap", program.options.heap, "the folder that fill puts so many files into; read-once and stat-once take those");
   app.add_flag("--in-order", program.options.in_order, "read-once, stat-once: in the order in which the files were made, not in a random one");
   app.add_option("--big-bytes", program.options.big_bytes, "bytes of the big file")->capture_default_str();
   app.add_option("--writers", program.options.writers, "writers: how many hold a sentence open and do nothing")->capture_default_str();

@@ -4,9 +4,11 @@
 
 #include <cstdlib>
 #include <numeric>
+#include <random>
 #include <utility>
 
 #include "bench/kernel_counts.h"
+#include "common/base/chunk_cutter.h"
 
 namespace understudy::bench {
 
@@ -39,7 +41,8 @@ double seconds_since(SteadyTime began) { return std::chrono::duration<double>(St
 Workloads::Workloads(Env& env, Options options) : env_(env), options_(std::move(options)) {
   folder_ = fmt::format("/bench-{:016x}", env_.random.next());
   content_.resize(options_.size_bytes);
-  for (auto& byte : content_) byte = static_cast<char>(env_.random.next());
+  std::mt19937 random(1);  // A later run compares what this one has written.
+  for (auto& byte : content_) byte = static_cast<char>(random());
   for (uint32_t i = 0; i < options_.clients; ++i) sessions_.push_back(new_session());
 }
 
@@ -219,11 +222,46 @@ Task<void> Workloads::take_each(Taking taking, client::Session* session, Heap* h
   }
 }
 
+Task<void> Workloads::fill_some(Heap* heap) {
+  const size_t together = kChunkSizeMax / std::max<size_t>(content_.size(), 1);
+  while (heap->next < options_.files_once && first_error_.empty()) {
+    auto file = static_cast<uint32_t>(std::exchange(heap->next, heap->next + kFilesInFolder));
+    const uint32_t end = std::min(file + kFilesInFolder, options_.files_once);
+    wire::CreateFolderRequest request;
+    request.set_path(fmt::format("{}/d{}", heap->folder, file / kFilesInFolder));
+    request.set_parents(true);
+    auto made = co_await sessions_[0]->change(wire::CREATE_FOLDER, std::move(request));
+    if (!made) first_error_ = made.error().to_string();
+    while (made && file < end) {
+      std::vector<client::SmallFile> files;
+      while (file < end && files.size() < together) files.push_back({heap->path(file++), content_, {}});
+      const auto outcomes = co_await sessions_[0]->put_files(std::move(files));
+      for (const auto& put : outcomes) {
+        if (!put) first_error_ = put.error().to_string();
+      }
+    }
+  }
+}
+
+Task<Status> Workloads::fill() {
+  if (options_.heap.empty()) co_return fail(Code::kInvalid, "name a folder with --heap");
+  Heap heap{.folder = options_.heap};
+  first_error_.clear();
+  const SteadyTime began = SteadyClock::now();
+  TaskGroup group(env_.executor);
+  for (uint32_t i = 0; i < options_.clients; ++i) group.spawn(fill_some(&heap));
+  co_await group.join();
+  if (!first_error_.empty()) co_return fail(Code::kUnavailable, first_error_);
+  CO_RETURN_IF_ERROR(co_await wait_for_both());
+  JsonLine().text("op", "fill").number("clients", options_.clients).number("ops_per_s", options_.files_once / seconds_since(began)).print();
+  co_return Status{};
+}
+
 Task<Status> Workloads::each_once(std::string operation) {
-  Heap heap{.folder = folder_ + "/once"};
+  Heap heap{.folder = options_.heap.empty() ? folder_ + "/once" : options_.heap};
   heap.order.resize(options_.files_once);
   std::iota(heap.order.begin(), heap.order.end(), 0);
-  if (once_folder_.empty()) {
+  if (once_folder_.empty() && options_.heap.empty()) {
     once_folder_ = heap.folder;
     for (uint32_t file = 0; file < options_.files_once; file += kFilesInFolder) {
       wire::CreateFolderRequest request;

@@ -23,6 +23,7 @@ struct Options {
   bool sync = false;           // Every write with durability sync.
   uint32_t files = 10;         // Each client's, for what needs files that are there.
   uint32_t files_once = 20'000;  // In all, for what takes each once.
+  std::string heap;            // Where those are, since a `fill`; empty: they are made first.
   bool in_order = false;       // Those in the order in which they were made.
   std::chrono::milliseconds time{5000};
   uint64_t big_bytes = 1ull << 30;
@@ -53,6 +54,8 @@ class Workloads {
   Task<Status> small(std::string operation);
   // read-once, stat-once: each file once, by sessions that know nothing of them, until all are through.
   Task<Status> each_once(std::string operation);
+  // Makes such files for a later run, as PUT -r would.
+  Task<Status> fill();
   // Opens a sentence each in so many sessions of their own, which then do nothing for as long as this lives.
   Task<Status> open_sentences(uint32_t count);
   // Half of the clients write and half read, at a steady rate, while `event` happens. Prints a line for each half.
@@ -85,6 +88,7 @@ class Workloads {
   };
   enum class Taking : uint8_t { kPut, kRead, kStat };
   Task<void> take_each(Taking taking, client::Session* session, Heap* heap, Recorder* recorder);
+  Task<void> fill_some(Heap* heap);
   Task<Status> prepare();
   Task<Status> wait_for_both();
 
