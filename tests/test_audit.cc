@@ -185,6 +185,29 @@ TEST(Audit, a_secret_is_never_shown) {
   EXPECT_THAT(trail(false), Not(HasSubstr("the content")));
 }
 
+TEST(Audit, shows_what_the_server_reads_however_it_is_written) {
+  UvRuntime runtime;
+  Lines lines;
+  Audit audit(runtime.env(), &lines, false);
+  wire::PutRequest first, second;
+  first.set_file_id(1);
+  first.mutable_request()->set_client(0xabc);
+  second.set_file_id(2);
+  second.mutable_request()->set_sequence(4);
+  EXPECT_EQ(audit.describe(wire::PUT, first.SerializeAsString() + second.SerializeAsString()), " file_id=2 request=abc.4");
+  wire::PutFilesRequest::File one, other;
+  *one.mutable_put() = first;
+  *other.mutable_put() = second;
+  const Bytes both = one.SerializeAsString() + other.SerializeAsString();
+  Bytes many;
+  begin_field(many, wire::PutFilesRequest::kFilesFieldNumber, both.size());
+  EXPECT_EQ(audit.describe(wire::PUT_FILES, many + both), "\nPUT file_id=2 request=abc.4 bytes=0");
+  EXPECT_EQ(audit.describe(wire::PUT_FILES, many + both.substr(1)), " (damaged)");
+  wire::StatFilesRequest packed;
+  for (uint64_t file : {1, 300, 70'000}) packed.add_file_ids(file);
+  EXPECT_EQ(audit.describe(wire::STAT_FILES, packed.SerializeAsString()), " file_ids=3");
+}
+
 // A new message whose name does not follow its type's would be audited without its fields.
 TEST(Audit, every_request_is_known_by_its_type) {
   UvRuntime runtime;

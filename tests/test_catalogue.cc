@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <set>
 
+#include "nm/calls/new_files.h"
+#include "nm/core/command_level.h"
 #include "tests/sim/catalogue_test.h"
 
 namespace understudy {
@@ -375,6 +377,33 @@ TEST_F(CatalogueTest, AFileBesideAnotherSharesItsPartition) {
   EXPECT_EQ(a, make_file_id(number(a) & kObjectCountMask));
   EXPECT_EQ(catalogue_->find("/b")->id, FileId{number(a) + 1});
   EXPECT_EQ(catalogue_->find("/c")->id, make_file_id((number(a) & kObjectCountMask) + 2));
+}
+
+TEST_F(CatalogueTest, SingleFilesGoInRunsInARushOnceAllNameNodesKnowThem) {
+  struct Group final : Proposer {
+    Task<Result<wire::CommandOutcome>> propose(Command) override { co_return wire::CommandOutcome(); }
+    bool all_know(uint32_t wanted) const override { return wanted <= level; }
+    uint32_t level = kCommandLevel;
+  } group;
+  make_pair();
+  NewFiles new_files(process_->env(), catalogue_.get(), &group, nullptr, nullptr);
+  std::set<uint32_t> partitions;
+  for (uint64_t n = 0; n < kFilesBeforeRuns; ++n) {
+    ASSERT_FALSE(new_files.one_goes_in_run());
+    Command command;
+    *command.mutable_create_file_in_run() = file("/f" + std::to_string(n)).create_file();
+    partitions.insert(partition_of(FileId{done(command).object_id()}));
+  }
+  EXPECT_EQ(partitions.size(), kFilesBeforeRuns / 128 + 1);
+  EXPECT_TRUE(new_files.one_goes_in_run());
+  group.level = kLevelOfRuns;
+  EXPECT_FALSE(new_files.one_goes_in_run());
+  EXPECT_TRUE(new_files.many_go_in_runs());
+  group.level = kLevelOfMoves;
+  EXPECT_FALSE(new_files.many_go_in_runs());
+  group.level = kCommandLevel;
+  world_.run_for(2s);
+  EXPECT_FALSE(new_files.one_goes_in_run());
 }
 
 TEST_F(CatalogueTest, WhatStandsTogetherIsDoneEachByItself) {

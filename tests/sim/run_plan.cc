@@ -96,6 +96,7 @@ class ClientPlan {
       case Work::kBig:
         // A few are enough: they take most of a run's processor time.
         if (!random_.one_in(5)) return plain(any_own());
+        if (random_.one_in(8)) return {"put", any_own(), text(7'000'000)};  // Some of its chunks go ahead.
         return {"put", any_own(), text(1'100'000 + random_.below(1'500'000))};
       case Work::kLinks: {
         // A link's name is used once, so that what is known of it is simple.

@@ -1,0 +1,79 @@
+// Rows of the index that stand in memory only are seen as if they were written.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include <filesystem>
+#include <random>
+
+#include "common/uv/uv_runtime.h"
+#include "ss/index/index_db.h"
+
+namespace understudy {
+namespace {
+
+std::string text(const std::optional<VersionRow>& row) {
+  return row ? fmt::format("{} {} {} {};", number(row->lsn), row->version.to_string(), row->aside,
+                           row->place.name)
+             : "-;";
+}
+
+// All that is answered without writing what waits.
+std::string looks(IndexDb& index, FileId file, Version version, Lsn from) {
+  const auto object = index.object(file).value();
+  std::string seen =
+      object ? fmt::format("{} {} {}", object->versions, object->meta_version, text(object->head)) : "-;";
+  seen += text(index.version(file, version).value());
+  const auto own = index.originated(from, 5).value();
+  for (const VersionRow& row : own) seen += text(row);
+  return seen;
+}
+
+TEST(IndexWritesTest, LateIsAsGoodAsAtOnce) {
+  std::string folder = testing::TempDir() + "index_writes.XXXXXX";
+  ASSERT_NE(mkdtemp(folder.data()), nullptr);
+  UvRuntime runtime;
+  auto eager = IndexDb::open(runtime.env(), folder + "/eager", "store").value();
+  auto lazy = IndexDb::open(runtime.env(), folder + "/lazy", "store").value();
+  std::mt19937 random(1);
+  std::map<FileId, Version> heads;
+  for (uint64_t n = 1; n <= 4000 && !HasFailure(); ++n) {
+    const FileId file{1 + random() % (1 + n / 20)};
+    const Version parent = std::exchange(heads[file], {Epoch{3}, n});
+    VersionRow row{
+        .lsn = Lsn{10 * n}, .end = Lsn{10 * n + 10}, .file = file, .version = heads[file], .parent = parent};
+    row.request = {7, n};
+    row.originated = random() % 2 == 0;
+    row.meta_version = n;
+    row.place = {FileId{9999}, fmt::format("f{}", n)};
+    auto feed = [&](const IndexRecord& record) {
+      EXPECT_TRUE(lazy->apply(record) && eager->apply(record));
+      // Behind such a record nothing waits, and nothing is remembered.
+      EXPECT_TRUE(eager->apply({record.end, EpochRow{}}) && eager->state("any"));
+      const Lsn from{10 * (n - random() % std::min<uint64_t>(n, 12))};
+      for (const FileId asked : {file, FileId{1 + random() % 200}})
+        EXPECT_EQ(looks(*lazy, asked, parent, from), looks(*eager, asked, parent, from)) << n;
+    };
+    feed({row.end, row});
+    switch (random() % 600) {
+      case 0: EXPECT_TRUE(lazy->commit()); break;
+      case 1:
+        EXPECT_EQ(text(lazy->request(file, row.request).value()), text(eager->head(file).value()));
+        break;
+      case 2: EXPECT_TRUE(lazy->file_named(row.place.folder, row.place.name).value()); break;
+      case 3:
+        heads[file] = parent;
+        feed({row.end, AsideRow{file, parent, {row.version}, false}});
+        break;
+      default: break;
+    }
+  }
+  EXPECT_TRUE(lazy->commit());
+  lazy.reset();
+  EXPECT_TRUE(IndexDb::open(runtime.env(), folder + "/lazy", "store").value()->dump().value() ==
+              eager->dump().value());
+  eager.reset();
+  std::filesystem::remove_all(folder);
+}
+
+}  // namespace
+}  // namespace understudy
