@@ -431,7 +431,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(keep_house());
   tasks_.spawn(trash_->run());
   tasks_.spawn(group_->run());
-  tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn ? "disk-full" : "disk-has-room")); }));
+  tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }));
   tasks_.spawn(hints_->run());
   scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, options_.folder + "/" + kCatalogueFile, catalogue_.get(), raft_.get(), hint_store_.get(), this);
   tasks_.spawn(scrub_->run());
@@ -506,15 +506,21 @@ Task<void> NameNode::watch_hint_store(bool sync) {
   fatal({Code::kInternal, "the hint store cannot be written any more"});
 }
 
-Task<void> NameNode::tell_reserve(std::string kind) {
+Task<void> NameNode::tell_reserve(bool drawn) {
   wire::Command command;
   command.mutable_add_events();
   auto* event = command.add_events();
-  event->set_kind(std::move(kind));
+  event->set_kind(drawn ? "disk-full" : "disk-has-room");
   event->set_server(me_.name());
   event->set_text(event->server() + ": " + reserve_.words());
   log_warning(event->kind() + ": " + event->text());
-  auto told = co_await propose(std::move(command));
+  auto told = co_await propose(command);
+  // The log and the catalogue may notice later than the reserve that there is room.
+  while (!told && told.error().code == Code::kNoSpace) {
+    co_await sleep_for(env_, std::chrono::seconds(1));
+    if (reserve_.drawn() != drawn) break;
+    told = co_await propose(command);
+  }
   if (!told) log_warning("an event is not noted: " + told.error().to_string());
 }
 

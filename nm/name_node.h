@@ -213,7 +213,7 @@ class NameNode : public Proposer {
   Task<Result<Reply>> report_damage(wire::ReportDamageRequest request, Session* session);
   Task<Result<wire::Done>> leave(wire::LeaveRequest request, Session* session);
   Task<void> keep_house();
-  Task<void> tell_reserve(std::string kind);
+  Task<void> tell_reserve(bool drawn);
   void begin_to_watch_events();
   void watch_events();
   Task<void> answer_the_last();
