@@ -23,10 +23,11 @@ TEST(AheadWindowTest, GrowsWithQuickAnswersAndClosesAtOthers) {
   };
   EXPECT_FALSE(window.begin(AheadWindow::kFirstChunk - 1, kChunk, now));
   for (const uint64_t sent : {1, 2, 4, 8, 8}) EXPECT_EQ(round(true, 1ms), sent);
+  for (const uint64_t sent : {8, 4, 2, 1, 1}) EXPECT_EQ(round(true, AheadWindow::kQueued), sent);
   round(true, AheadWindow::kSlow);
   EXPECT_EQ(round(true, AheadWindow::kPause), 0u);
   EXPECT_EQ(round(false, 1ms), 1u);
-  EXPECT_EQ(round(true, 1ms), 0u);
+  for (const uint64_t sent : {0, 0, 1}) EXPECT_EQ(round(true, 2 * AheadWindow::kPause), sent);
 }
 
 // By replication path.
@@ -101,6 +102,7 @@ TEST_P(ChunksAhead, ThePowerGoesOutAtThePrimary) { cut_power_amid_upload("ss1");
 TEST_P(ChunksAhead, NoUploadWaitsForThem) {
   const CommandRun& put = begin_put();
   until_some_went_ahead();
+  ASSERT_FALSE(put.ended());
   world_.pause(*world_.find_process("ss1_backup"));
   EXPECT_TRUE(world_.run_until([&] { return put.ended(); }, 1s));
   end(put);

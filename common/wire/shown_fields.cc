@@ -163,9 +163,11 @@ bool ShownFields::append_one(std::string& text, const Rule& rule, const WireFiel
     case Form::kEnum:
       if (const auto* known = rule.field->enum_type()->FindValueByNumber(static_cast<int>(value))) {
         text += known->name();
-        break;
+      } else {
+        text += "UNKNOWN_ENUM_VALUE_" + rule.field->enum_type()->name() + "_" +
+                std::to_string(static_cast<int>(value));
       }
-      [[fallthrough]];
+      break;
     default: append_number(text, value);
   }
   return true;

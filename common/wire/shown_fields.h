@@ -22,7 +22,8 @@ void append_number(std::string& text, uint64_t value, int base = 10);
 class ShownFields {
  public:
   // Appends " name=value" for the fields of `message`, a serialized `type`, with the values that its parser
-  // finds. False: it is damaged, and nothing was appended. `type` outlives this.
+  // finds. False: its fields cannot be told apart. Damage inside of one is left to the parser. `type`
+  // outlives this.
   bool append(std::string& text, const google::protobuf::Message& type, BytesView message);
 
  private:

@@ -9,7 +9,7 @@ namespace understudy {
 inline constexpr uint64_t kFilesBeforeRuns = 4 * kPartitions;
 
 // A run of big files would make a partition that takes long to move. Nobody says how big a single file will
-// be, but those that come by the hundred each second are small.
+// be, but of hundreds in a second only a few can be big.
 class FileRush {
  public:
   // One more is made now. Whether it is part of a rush.

@@ -69,7 +69,8 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   Bytes apply = std::move(contents.bytes);
   apply.replace(0, apply.size() - parts->second.size(), before.SerializeAsString());
   behind.AppendToString(&apply);
-  const bool many = told.items_size() >= kMany || apply.size() >= kManyBytes;
+  const bool many =
+      told.items_size() >= kMany || apply.size() >= kManyBytes || env_.clock.now() < busy_until_[target];
   auto asking = peer->call(wire::APPLY, std::move(apply), {}, many ? kManyWithin : kWithin);
   auto answer = co_await asking;
   wire::ApplyReply applied;
@@ -127,6 +128,7 @@ Task<Result<wire::Done>> Announcements::pass_chunk(wire::PassChunkRequest reques
     co_return fail(Code::kStaleEpoch, request.server() + " does not act in that epoch");
   std::shared_ptr<Peer> peer = other != nullptr && other->in_sync ? links_->peer(other->name) : nullptr;
   if (!peer) co_return fail(Code::kUnavailable, "the other half is not in sync");
+  busy_until_[other->name] = env_.clock.now() + kManyWithin;
   wire::StoreChunkRequest store;
   store.set_file_id(request.file_id());
   store.set_hash(request.hash());

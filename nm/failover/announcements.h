@@ -51,6 +51,7 @@ class Announcements {
   Proposer* proposer_;
   ServerLinks* links_;
   FailoverDriver* failover_;
+  std::map<std::string, Instant> busy_until_;  // With chunks that were passed to it.
   std::map<std::string, Instant>
       not_before_;  // A half that did not answer in time is left to its jobs for a while.
 };

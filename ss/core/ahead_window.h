@@ -13,9 +13,11 @@ class AheadWindow {
   // The job of a shorter file could come while its chunks are on their way, and send them again.
   static constexpr uint64_t kFirstChunk = 16;
   static constexpr uint64_t kBytesMax = 8 << 20;
-  // Heartbeats may share the line: a slow one is left alone.
+  // Other people's writes stand behind them, for about so long.
+  static constexpr Duration kQueued = std::chrono::milliseconds(50);
+  // Heartbeats may too: a slow line is tried ever more seldom, and so is whoever refuses.
   static constexpr Duration kSlow = std::chrono::milliseconds(500);
-  static constexpr Duration kPause = std::chrono::seconds(10);
+  static constexpr Duration kPause = std::chrono::seconds(10), kPauseMax = std::chrono::hours(1);
 
   // At the other half: an upload that is given up is not to be what fills its disk.
   static bool has_room(uint64_t free_bytes, uint64_t total_bytes) {
@@ -31,14 +33,22 @@ class AheadWindow {
 
   void ended(uint64_t bytes, bool stored, Instant began, Instant now) {
     under_way_ -= bytes;
-    const bool well = stored && now - began < kSlow;
-    room_ = well ? std::min(room_ + bytes, kBytesMax) : 1;
-    if (!well) not_before_ = now + kPause;
+    if (now < not_before_) return;
+    if (!stored || now - began >= kSlow) {
+      room_ = 1;
+      not_before_ = now + pause_;
+      pause_ = std::min(4 * pause_, kPauseMax);
+      return;
+    }
+    pause_ = kPause;
+    room_ =
+        now - began < kQueued ? std::min(room_ + bytes, kBytesMax) : room_ - std::min(room_ - 1, bytes / 2);
   }
 
  private:
   uint64_t room_ = 1;  // One chunk at first, and more with each quick answer.
   uint64_t under_way_ = 0;
+  Duration pause_ = kPause;
   Instant not_before_{};
 };
 
