@@ -265,6 +265,28 @@ TEST_F(SimIntegrity, WhatADamagedOnlyCopyLostIsNamed) {
   EXPECT_EQ(perform("READ /well").substr(0, 900), Bytes(900, 'Y'));
 }
 
+// A pair to which the file moves asks so, and the scrubber's next pass may be a day away.
+TEST_F(SimIntegrity, ALostChunkComesBackForWhoCopiesIt) {
+  const Bytes content(100'000, 'q');
+  disk("alice").put("/big", content);
+  for (const char* line : {"PUT /big /big", "CREATE /later", "WAIT"}) EXPECT_EQ(perform(line), "");
+  ASSERT_TRUE(world_.run_until([&] { return disk("ss1").peek("/data/scrub", /*durable=*/true).has_value(); }, 30s));
+  world_.kill(*world_.find_process("ss1"));
+  spoil_record("ss1", content);
+  forget_index("ss1");
+  SimProcess& process = cluster_.start("ss1", {"--compress", compress_, "--scrub-interval", "24h"});
+  world_.run_for(10s);
+  ASSERT_TRUE(in_sync());
+  const Node node = *const_cast<Catalogue*>(cluster_.catalogue())->find("/big");
+  wire::FetchChunkRequest request;
+  request.set_file_id(number(node.id));
+  request.set_hash(Bytes(chunk_hash(content).view()));
+  *request.mutable_version() = to_wire(node.announced);
+  const auto fetched = world_.await(process, cluster_.server("ss1")->state()->store->fetch_chunk(request));
+  ASSERT_TRUE(fetched) << fetched.error().to_string();
+  EXPECT_TRUE(*fetched == content);
+}
+
 TEST_F(SimIntegrity, ARottenPageOfTheIndexMakesItAnew) {
   (void)cluster_.stop("ss1_backup");  // It leaves all of its index in the database.
   world_.run_until([&] { return cluster_.result("ss1_backup").has_value(); }, 30s);

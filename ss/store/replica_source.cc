@@ -245,6 +245,14 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
   if (!parse_chunk_hash(request.hash(), hash)) co_return fail(Code::kInvalid, "no chunk hash");
   const Version version = from_wire(request.version());
   CO_ASSIGN_OR_RETURN(auto place, contents_.place_of(file, hash));
+  if (!place && !request.for_repair()) {
+    // Lost where the log was damaged. Another pair may be asking, while the other half has it.
+    CO_ASSIGN_OR_RETURN(const auto row, core_.index().version(file, version));
+    if (row && !row->trimmed) {
+      auto brought = co_await contents_.read_chunk(file, ChunkRefInfo{hash, 0});
+      if (brought) co_return brought;
+    }
+  }
   if (!place) {
     if (!request.for_repair()) note_unreadable(file, version, hash);
     co_return fail(Code::kNotFound, fmt::format("{}: no chunk {}", name_of(file), hash.to_hex()));
