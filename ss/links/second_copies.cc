@@ -1,5 +1,6 @@
 #include "ss/links/second_copies.h"
 
+#include "common/env/env_util.h"
 #include "common/wire/call.h"
 #include "common/wire/convert.h"
 #include "common/wire/durability.pb.h"
@@ -114,6 +115,8 @@ Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, std:
 
 void SecondCopies::staged(FileId file, uint64_t index, const ChunkHash& hash, BytesView bytes) {
   if (!route_.in_sync() || name_node_ == nullptr || state_->fence.serving() == kNoEpoch) return;
+  // On one machine the second copy would only take processors and disk from the first.
+  if (is_loopback(route_.other().address())) return;
   if (ahead_.begin(index, bytes.size(), state_->env.clock.now())) tasks_.spawn(send_ahead(file, hash, Bytes(bytes)));
 }
 
