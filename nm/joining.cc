@@ -21,12 +21,16 @@ constexpr uint32_t kTokenFileMax = 4096;
 
 Task<void> run_peer(std::shared_ptr<Peer> peer) { co_await peer->run(); }
 
+template <class Answer>
 struct Asked {
-  wire::JoinNameNodesReply reply;
+  Answer reply;
   Address leader;  // Ask that one instead.
 };
 
-Task<Result<Asked>> ask_one(Env& env, Address address, wire::JoinNameNodesRequest request) {
+// `known_outliving` gets the addresses of the group that it lacks.
+template <class Answer, class Request>
+Task<Result<Asked<Answer>>> ask_one(Env& env, Address address, uint16_t type, Request request,
+                                    std::vector<Address>* known_outliving) {
   auto connecting = env.net.connect(address, 2s);
   CO_ASSIGN_OR_RETURN(auto connection, co_await connecting);
   if (!connection->identity().may_be(PeerIdentity::Role::kNameNode)) {
@@ -42,11 +46,12 @@ Task<Result<Asked>> ask_one(Env& env, Address address, wire::JoinNameNodesReques
   CO_ASSIGN_OR_RETURN(auto greeted,
                       co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kJoinTimeout));
   const auto& leadership = greeted.leadership();
-  if (!leadership.leader().empty() && !leadership.here()) co_return Asked{{}, leadership.leader()};
-  request.set_asked(address);
-  CO_ASSIGN_OR_RETURN(auto reply, co_await call<wire::JoinNameNodesReply>(peer.get(), wire::JOIN_NAME_NODES,
-                                                                          request, kJoinTimeout));
-  co_return Asked{std::move(reply), {}};
+  for (const Address& other : leadership.name_nodes()) {
+    if (std::ranges::count(*known_outliving, other) == 0) known_outliving->push_back(other);
+  }
+  if (!leadership.leader().empty() && !leadership.here()) co_return Asked<Answer>{{}, leadership.leader()};
+  CO_ASSIGN_OR_RETURN(auto reply, co_await call<Answer>(peer.get(), type, request, kJoinTimeout));
+  co_return Asked<Answer>{std::move(reply), {}};
 }
 
 }  // namespace
@@ -77,7 +82,9 @@ Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options) {
   for (size_t turn = 0; !*options.stopped; ++turn) {
     const Address address =
         next.empty() ? options.name_nodes[turn % options.name_nodes.size()] : std::exchange(next, {});
-    auto asked = co_await ask_one(env, address, request);
+    request.set_asked(address);
+    auto asked = co_await ask_one<wire::JoinNameNodesReply>(env, address, wire::JOIN_NAME_NODES, request,
+                                                            options.heard_of);
     if (asked && asked->leader.empty()) {
       const wire::JoinNameNodesReply& reply = asked->reply;
       if (options.tls) {
@@ -101,6 +108,19 @@ Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options) {
     again = std::min(again * 2, kJoinAgainMax);
   }
   co_return fail(Code::kUnavailable, "stopped");
+}
+
+Task<bool> was_taken_out(Env& env, MemberIdentity self, std::vector<Address>* known_outliving) {
+  wire::StillMemberRequest request;
+  request.set_member(self.id);
+  request.set_group(self.group);
+  for (size_t i = 0; i < known_outliving->size(); ++i) {
+    auto asked = co_await ask_one<wire::Done>(env, (*known_outliving)[i], wire::STILL_MEMBER, request,
+                                              known_outliving);
+    if (asked && asked->leader.empty()) co_return false;
+    if (!asked && asked.error().code == Code::kNotFound) co_return true;
+  }
+  co_return false;
 }
 
 }  // namespace understudy

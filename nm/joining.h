@@ -23,9 +23,13 @@ struct JoinOptions {
   TlsNet* tls = nullptr;          // nullptr: without certificates.
   const bool* stopped = nullptr;  // Once it is true, the wait ends.
   raft::MemberId instead_of = raft::kNobody;
+  std::vector<Address>* heard_of = nullptr;  // Gets the addresses of the group that it lacks.
 };
 
 // Goes on until one of them answers. What it got stands in the folder then: member, and authority.pem.
 Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options);
+
+// Whether the one that leads says so. It is sought at the known addresses, and at those that these name.
+Task<bool> was_taken_out(Env& env, MemberIdentity self, std::vector<Address>* known_outliving);
 
 }  // namespace understudy

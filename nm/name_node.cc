@@ -157,6 +157,7 @@ Task<Status> NameNode::run() {
     auto ended = ended_.future();
     tasks_.spawn(accept());
     roles_.spawn(keep_role());
+    roles_.spawn(ask_until_member());
     if (authority_) roles_.spawn(keep_authority());
     roles_.spawn(let_go_of_hints());
     roles_.spawn(copies_->run());

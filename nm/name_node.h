@@ -223,6 +223,8 @@ class NameNode : public Proposer {
 
   // name_node_group.cc
   Task<Status> join(bool again);
+  Task<void> ask_until_member();
+  Task<void> end_as_member(std::string why);
   Status listen();
   Address shown_address() const;
   bool has_others() const;
@@ -280,6 +282,7 @@ class NameNode : public Proposer {
   Attempts fetches_;                        // Of the whole catalogue.
   static constexpr Duration kFetchAgainMin = std::chrono::milliseconds(250);
   Duration fetch_again_ = kFetchAgainMin;
+  std::vector<Address> heard_of_;           // The group, for one whose log does not name it yet.
   std::string fetch_error_;                 // The last one that was logged.
   std::function<void(const wire::Event&)> event_watcher_;
   AgeClock ages_;

@@ -202,8 +202,9 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::LIST_TOKENS, Asker::kAdministrator, by<&TrustCalls::list_tokens>},
     {wire::REVOKE_TOKEN, Asker::kAdministrator, by<&TrustCalls::revoke_token>},
     {wire::ROTATE_AUTHORITY, Asker::kAdministrator, by<&TrustCalls::rotate>},
-    // The name nodes. JOIN_NAME_NODES comes with a token of its own.
+    // The name nodes. JOIN_NAME_NODES comes with a token of its own, STILL_MEMBER with a name node's certificate.
     {wire::JOIN_NAME_NODES, Asker::kAnybody, by<&GroupCalls::join>},
+    {wire::STILL_MEMBER, Asker::kAnybody, by<&GroupCalls::still_member>},
     {wire::LIST_NAME_NODES, Asker::kUser, by<&GroupCalls::list>},
     {wire::CHANGE_NAME_NODES, Asker::kAdministrator, by<&GroupCalls::change>},
     // Storage servers.

@@ -34,6 +34,7 @@ constexpr char kRemovedNote[] = "/removed";  // Its folder is of no more use.
 constexpr Duration kFetchAgainMax = std::chrono::seconds(30);
 constexpr Duration kLookAtHintsEvery = std::chrono::seconds(5);
 constexpr Duration kLookAtAuthorityEvery = std::chrono::milliseconds(500);
+constexpr Duration kAskIfMemberEvery = std::chrono::seconds(2);
 constexpr Duration kOthersWithin = std::chrono::seconds(1);
 constexpr Duration kLeadsAtLeast = std::chrono::seconds(1);
 constexpr Duration kLeaderWithin = std::chrono::milliseconds(1500);  // Those who dial wait two seconds.
@@ -72,10 +73,35 @@ Task<Status> NameNode::join(bool again) {
                    .address = shown_address(),
                    .tls = options_.tls,
                    .stopped = &stopped_,
-                   .instead_of = again ? me_.id : raft::kNobody};
+                   .instead_of = again ? me_.id : raft::kNobody,
+                   .heard_of = &heard_of_};
   auto joining = join_name_nodes(env_, std::move(join));
   CO_ASSIGN_OR_RETURN(me_, co_await joining);
   co_return Status{};
+}
+
+// Raft tells of a removal only to one whose own log says that it is a member.
+Task<void> NameNode::ask_until_member() {
+  auto in_own_log = [this] { return raft::find(raft_->raft().membership(), me_.id) != nullptr; };
+  auto learn = [this](const Address& address) {
+    if (!address.empty() && std::ranges::count(heard_of_, address) == 0) heard_of_.push_back(address);
+  };
+  std::ranges::for_each(options_.join, learn);
+  while (!in_own_log()) {
+    auto pause = sleep_for(env_, kAskIfMemberEvery);
+    co_await pause;
+    if (in_own_log()) break;
+    std::ranges::for_each(name_node_members(raft_->raft().membership()), learn, &NameNodeMember::address);
+    auto asking = was_taken_out(env_, me_, &heard_of_);
+    if (co_await asking) co_return co_await end_as_member("it was taken out");
+  }
+}
+
+Task<void> NameNode::end_as_member(std::string why) {
+  auto noting = replace_small_file(env_, options_.folder + kRemovedNote, me_.name() + "\n");
+  (void)co_await noting;
+  fatal({Code::kConflict, me_.name() + " is no name node any more: " + why +
+                              "; to let it join again, start it with an empty --data and --join"});
 }
 
 Status NameNode::listen() {
@@ -137,14 +163,8 @@ Task<void> NameNode::keep_role() {
   std::optional<TaskGroup> following;
   while (true) {
     meet_members();
-    if (raft_->removed() || raft_->set_back()) {
-      auto noting = replace_small_file(env_, options_.folder + kRemovedNote, me_.name() + "\n");
-      (void)co_await noting;
-      const char* why = raft_->set_back() ? "its folder is an older copy" : "it was taken out";
-      fatal({Code::kConflict, me_.name() + " is no name node any more: " + why +
-                                  "; to let it join again, start it with an empty --data and --join"});
-      co_return;
-    }
+    if (raft_->set_back()) co_return co_await end_as_member("its folder is an older copy");
+    if (raft_->removed()) co_return co_await end_as_member("it was taken out");
     const uint64_t term = raft_->leads_in();
     if (term != 0) {
       following.reset();

@@ -162,6 +162,17 @@ Task<Result<wire::JoinNameNodesReply>> GroupCalls::join(wire::JoinNameNodesReque
   co_return reply;
 }
 
+Result<wire::Done> GroupCalls::still_member(const wire::StillMemberRequest& request,
+                                            const PeerIdentity& asker) {
+  if (!asker.may_be(PeerIdentity::Role::kNameNode) || request.group() != facts_.self.group)
+    return fail(Code::kDenied, "only a name node of this group may ask that");
+  // A removal that is not committed may be taken back.
+  const raft::Raft& raft = raft_->raft();
+  if (raft::find(raft.log().membership_at(raft.commit_index()).second, request.member()) == nullptr)
+    return fail(Code::kNotFound, "it was taken out");
+  return wire::Done();
+}
+
 Task<void> GroupCalls::promote_filled() {
   for (const NameNodeMember& member : members()) {
     if (member.role != raft::Role::kStandby) continue;

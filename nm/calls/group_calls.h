@@ -42,6 +42,7 @@ class GroupCalls {
   void moved(raft::MemberId member, const Address& shown, const Address& seen);
 
   Task<Result<wire::JoinNameNodesReply>> join(wire::JoinNameNodesRequest request, std::weak_ptr<Peer> peer);
+  Result<wire::Done> still_member(const wire::StillMemberRequest& request, const PeerIdentity& asker);
   wire::ListNameNodesReply list(const wire::ListNameNodesRequest& request);
   Task<Result<wire::ChangeNameNodesReply>> change(wire::ChangeNameNodesRequest request, std::string user);
   // What if the one that leads dies now, for EXPLAIN.
