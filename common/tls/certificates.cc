@@ -145,8 +145,8 @@ KeyPointer private_key_of(BytesView der) {
 Bytes certificate_bytes(const X509* certificate) { return encoded<i2d_X509>(certificate); }
 
 Bytes key_of_certificate(const X509* certificate) {
-  EVP_PKEY* key = X509_get0_pubkey(certificate);
-  return key ? key_fingerprint(key) : Bytes();
+  // As it stands there: to encode a key anew takes OpenSSL a third of a millisecond.
+  return X509_get0_pubkey(certificate) ? sha256(encoded<i2d_X509_PUBKEY>(X509_get_X509_PUBKEY(certificate))) : Bytes();
 }
 
 Result<Bytes> make_private_key() {
