@@ -104,10 +104,14 @@ TEST_F(CatalogueStoreTest, NamesAndDeletionsThatWaitAreSeen) {
       });
     } else {
       Node changed = *there;
-      changed.state = NodeState::kLive;
+      changed.state = what == 3 ? NodeState::kDeleting : NodeState::kLive;
       ++changed.announced.counter;
-      both([&](CatalogueStore& store) { store.update_node(*there, changed); });
+      both([&](CatalogueStore& store) {
+        store.update_node(*there, changed);
+        store.note_deleter(there->id, what == 3 ? "cy" : "");
+      });
     }
+    if (pick(10) == 0) stores_[1]->write_finished();
     // One that was deleted comes back, where its name is free.
     if (auto deleted = stores_[0]->deleted_at(path({.parent = folder, .name = name}));
         deleted && pick(3) == 0 && !stores_[0]->child(folder, name)) {
@@ -125,11 +129,14 @@ TEST_F(CatalogueStoreTest, NamesAndDeletionsThatWaitAreSeen) {
         store.update_node(back, live);
       });
     }
-    same([&](CatalogueStore& store) { return text(store.child(folder, name)); });
+    same([&](CatalogueStore& store) {
+      return text(store.child(folder, name)) + text(store.child(to_folder, to_name));
+    });
     same([&](CatalogueStore& store) { return text(store.node(FileId{1000 + pick(1)})); });
     const FileId some{1000 + pick(next - 1000)};
     same([&](CatalogueStore& store) {
-      return text(store.node(some)) + text(store.deleted_node(some)) + store.deleted_path(some);
+      return text(store.node(some)) + text(store.deleted_node(some)) + store.deleted_path(some) +
+             store.deleter(some);
     });
     same([&](CatalogueStore& store) {
       auto deleted = store.deleted_at(path({.parent = folder, .name = name}));

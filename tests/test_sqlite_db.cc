@@ -53,6 +53,18 @@ TEST_F(SqliteDbTest, ValuesComeBack) {
   EXPECT_EQ(get(3), "nothing");
 }
 
+TEST_F(SqliteDbTest, AnyNumberOfRowsIsInsertedInOrder) {
+  std::vector<std::string> values;
+  for (size_t rows = 0; rows < 40; ++rows) {
+    ASSERT_TRUE(db_->execute("DELETE FROM pairs"));
+    auto bind = [&](SqliteStatement& put, size_t row) { put.bind(row / 2).bind_blob(values.at(row)); };
+    ASSERT_TRUE(db_->insert_rows("INSERT OR REPLACE INTO pairs ROWS", 2, rows, bind));
+    for (size_t row = 0; row < rows; ++row) EXPECT_EQ(get(row / 2), values[std::min(row | 1, rows - 1)]);
+    EXPECT_EQ(db_->insert_rows("INSERT OR FAIL INTO pairs ROWS", 2, rows, bind).has_value(), rows == 0);
+    values.push_back("row " + std::to_string(rows));
+  }
+}
+
 TEST_F(SqliteDbTest, ErrorsBecomeCodes) {
   ASSERT_TRUE(put(1, "x"));
   auto again = put(1, "y");

@@ -1,6 +1,7 @@
 #include "common/sqlite/sqlite_db.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 #include <sqlite3.h>
 
 #include <cerrno>
@@ -12,6 +13,8 @@ namespace understudy {
 namespace {
 
 constexpr std::string_view kCheckpoint = "checkpoint";
+constexpr size_t kRowsTogether = 16;
+constexpr size_t kShownSqlMax = 200;
 
 // Before anything else of SQLite: it would count its memory under a lock, for each allocation.
 [[maybe_unused]] const int kConfigured = sqlite3_config(SQLITE_CONFIG_MEMSTATUS, 0);
@@ -61,6 +64,12 @@ std::string read_only_name(const std::string& path, const std::string& vfs) {
   return there != 0 ? name : name + "?immutable=1";
 }
 
+std::string with_values(std::string_view sql, int columns, size_t rows) {
+  constexpr std::string_view kRows = "ROWS";
+  const auto row = fmt::format("({})", fmt::join(std::vector(static_cast<size_t>(columns), '?'), ","));
+  return std::string(sql).replace(sql.find(kRows), kRows.size(), fmt::format("VALUES{}", fmt::join(std::vector(rows, row), ",")));
+}
+
 }  // namespace
 
 SqliteStatement::SqliteStatement(SqliteStatement&& other) noexcept
@@ -68,7 +77,8 @@ SqliteStatement::SqliteStatement(SqliteStatement&& other) noexcept
       cached_(std::exchange(other.cached_, nullptr)),
       own_(std::exchange(other.own_, nullptr)),
       status_(std::move(other.status_)),
-      next_parameter_(other.next_parameter_) {}
+      next_parameter_(other.next_parameter_),
+      copies_(other.copies_) {}
 
 SqliteStatement::~SqliteStatement() {
   if (handle()) {
@@ -91,13 +101,13 @@ SqliteStatement& SqliteStatement::bind(uint64_t value) {
 SqliteStatement& SqliteStatement::bind_text(std::string_view value) {
   const char* data = value.data() ? value.data() : "";
   if (handle())
-    note(sqlite3_bind_text64(handle(), next_parameter_++, data, value.size(), SQLITE_TRANSIENT, SQLITE_UTF8));
+    note(sqlite3_bind_text64(handle(), next_parameter_++, data, value.size(), copies_ ? SQLITE_TRANSIENT : SQLITE_STATIC, SQLITE_UTF8));
   return *this;
 }
 
 SqliteStatement& SqliteStatement::bind_blob(BytesView value) {
   const char* data = value.data() ? value.data() : "";  // A null pointer would bind NULL.
-  if (handle()) note(sqlite3_bind_blob64(handle(), next_parameter_++, data, value.size(), SQLITE_TRANSIENT));
+  if (handle()) note(sqlite3_bind_blob64(handle(), next_parameter_++, data, value.size(), copies_ ? SQLITE_TRANSIENT : SQLITE_STATIC));
   return *this;
 }
 
@@ -194,7 +204,7 @@ Error SqliteDb::error(int code, std::string_view doing) const {
   if (code == SQLITE_IOERR_DATA) words = "a page does not fit its checksum";
   const bool over_quota = code == SQLITE_IOERR_WRITE && is_over_quota(handle_, /*of_log=*/doing != kCheckpoint);
   if (over_quota) words = "the quota is used up";
-  return {over_quota ? Code::kNoSpace : code_of(code), fmt::format("{}: {} ({}; {})", path_, words, code, doing)};
+  return {over_quota ? Code::kNoSpace : code_of(code), fmt::format("{}: {} ({}; {})", path_, words, code, doing.substr(0, kShownSqlMax))};
 }
 
 Status SqliteDb::execute(const char* sql) {
@@ -234,6 +244,24 @@ SqliteStatement SqliteDb::statement(std::string_view sql) {
   cached.handle = handle;
   cached.lent = true;
   return SqliteStatement(this, &cached, nullptr, {});
+}
+
+Status SqliteDb::insert_rows(std::string_view sql, int columns, size_t rows, const std::function<void(SqliteStatement&, size_t)>& bind) {
+  auto texts = inserts_.find(sql);
+  if (texts == inserts_.end()) texts = inserts_.try_emplace(std::string(sql)).first;
+  size_t row = 0;
+  for (const size_t together : {kRowsTogether, size_t{1}}) {
+    if (rows - row < together) continue;
+    std::string& text = texts->second[together];
+    if (text.empty()) text = with_values(sql, columns, together);
+    auto insert = statement(text);
+    insert.copies_ = false;
+    while (rows - row >= together) {
+      for (const size_t end = row + together; row < end; ++row) bind(insert, row);
+      RETURN_IF_ERROR(insert.run());
+    }
+  }
+  return {};
 }
 
 Status SqliteDb::begin() {

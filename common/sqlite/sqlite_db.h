@@ -12,6 +12,7 @@
 #pragma once
 
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <optional>
@@ -80,6 +81,7 @@ class SqliteStatement {
   sqlite3_stmt* own_;
   Status status_;
   int next_parameter_ = 1;
+  bool copies_ = true;  // What is bound.
 };
 
 struct SqliteOptions {
@@ -103,6 +105,10 @@ class SqliteDb {
   Status execute(const char* sql);
   // Prepared once per text and kept.
   SqliteStatement statement(std::string_view sql);
+  // Many rows by few statements, each of which opens its tables once. `sql` has ROWS in the place of their values.
+  // It should say OR FAIL or OR REPLACE, or SQLite keeps a copy of each page to take half a statement back.
+  // `bind` binds the `columns` values of a row; texts and blobs have to outlive the call.
+  Status insert_rows(std::string_view sql, int columns, size_t rows, const std::function<void(SqliteStatement&, size_t row)>& bind);
 
   // An error in reading or writing the file, met by whatever statement, takes the whole transaction back without
   // asking. Then nothing is answered any more but that error: what the owner believes to be in here is not.
@@ -149,6 +155,7 @@ class SqliteDb {
     bool operator()(std::string_view a, std::string_view b) const { return a.size() != b.size() ? a.size() < b.size() : a < b; }
   };
   std::map<std::string, SqliteStatement::Cached, Shorter> statements_;
+  std::map<std::string, std::map<size_t, std::string>, Shorter> inserts_;  // Their texts, by the number of rows.
 };
 
 }  // namespace understudy

@@ -15,7 +15,7 @@ namespace {
 
 constexpr int kFilesInRun = 128;
 constexpr int kLocatedMax = 1000;
-constexpr int kLocatedATurn = 250;  // Then others have theirs.
+constexpr int kLocatedATurn = 256;  // Then others have theirs, and the client sends the rest by itself.
 
 void refuse(wire::LocateFilesReply::File* file, const Error& error) {
   file->set_code(static_cast<uint32_t>(error.code));
@@ -86,7 +86,7 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
   wire::LocateFilesReply reply;
   std::map<PairId, uint32_t> places;
   for (int i = 0; i < request.paths_size(); ++i) {
-    if (i % kLocatedATurn == kLocatedATurn - 1) {
+    if (i > 0 && i % kLocatedATurn == 0) {
       co_await yield_now(env_);
       places.clear();  // Another half may act by now.
     }

@@ -6,7 +6,7 @@ namespace understudy {
 namespace {
 
 constexpr size_t kClientsMax = 20'000;
-constexpr size_t kWaitingMax = 20'000;
+constexpr size_t kWaitingMax = 512;
 
 }  // namespace
 
@@ -46,15 +46,17 @@ void AnswerTable::put(uint64_t index, RequestId request, int64_t time_us, BytesV
 }
 
 void AnswerTable::write() {
-  for (const Row& row : waiting_) {
-    auto put = db_->statement("INSERT INTO requests VALUES(?1,?2,?3,?4,?5)");
+  if (waiting_.empty()) return;
+  auto bind = [this](SqliteStatement& put, size_t i) {
+    const Row& row = waiting_[i];
     put.bind(row.index)
         .bind(row.request.client)
         .bind(row.request.sequence)
         .bind(static_cast<uint64_t>(row.time_us))
         .bind_blob(row.outcome);
-    if (auto done = put.run(); !done) note_(done.error());
-  }
+  };
+  if (auto done = db_->insert_rows("INSERT OR FAIL INTO requests ROWS", 5, waiting_.size(), bind); !done)
+    note_(done.error());
   waiting_.clear();
 }
 

@@ -17,7 +17,8 @@ namespace {
 
 using std::chrono::milliseconds;
 
-constexpr size_t kUncommittedMax = 2000;
+constexpr size_t kUncommittedMax = 5000;
+constexpr size_t kWriteEvery = 256;  // Commands. The rows of thousands at once would hold everybody up.
 constexpr Duration kCommitEvery = milliseconds(200);
 // A commit writes a page for each file that was made or changed, up to a thousand or so: while many are, it waits.
 constexpr size_t kBusyCommandBytes = 4 << 10;
@@ -74,8 +75,12 @@ Bytes Catalogue::apply(uint64_t index, BytesView command) {
   applied_bytes_ += command.size();
   uncommitted_.emplace_back(index, Bytes(command));
   Bytes outcome = apply_to_transaction(index, command);
+  if (uncommitted_.size() % kWriteEvery == 0) {
+    store_->write_finished();
+    check_store();
+  }
   // A checkpoint lets commits wait, within limits: then the write-ahead log can start over.
-  size_t enough = checkpointing_ ? 10 * kUncommittedMax : kUncommittedMax;
+  size_t enough = checkpointing_ ? 4 * kUncommittedMax : kUncommittedMax;
   if (uncommitted_.size() >= enough && !out_of_space_) {
     (void)commit();  // Its failures are kept in broken_ and out_of_space_.
   } else {
@@ -205,7 +210,7 @@ void Catalogue::dispatch(const wire::Command& command, Change& change) {
   }
   // Guessing would make this copy differ from the others for good.
   change.refuse(Code::kInternal, "a command that this program does not know");
-  broken({Code::kInternal, fmt::format("the command at {} is of a newer program", change.index)});
+  broken({Code::kInternal, fmt::format("the command at {} is of a newer program; upgrade this name node", change.index)});
 }
 
 void Catalogue::together(const wire::Together& command, Change& change) {

@@ -4,7 +4,7 @@
 // answer.
 //
 // Commands are applied in one open SQLite transaction that is committed every
-// 200 ms or 2,000 commands, with the applied index in it. After a crash the Raft
+// 200 ms or 5,000 commands, with the applied index in it. After a crash the Raft
 // log is applied again from there; what is applied already is skipped by index. A
 // commit that meets a full disk loses nothing: the commands since the last one stand in
 // memory (and in the Raft log), are applied again, and the commit is tried until

@@ -143,6 +143,7 @@ constexpr uint64_t kFormat = 1 + std::size(kSteps);
 // So many nodes wait in memory at the most, and so many names are remembered there.
 constexpr size_t kWaitingMax = 10'000;
 constexpr size_t kNamesMax = 4 * kWaitingMax;
+constexpr size_t kFilesReadMax = 512;
 
 constexpr const char* kNodeColumns =
     "id, parent, name, kind, state, owner, pair, access_generation, created_us, modified_us, mode, link_target, "
@@ -361,9 +362,14 @@ Status CatalogueStore::load() {
   return {};
 }
 
+void CatalogueStore::write_finished() {
+  write_nodes(Which::kFinished);
+  write_deletions(Which::kFinished);
+}
+
 void CatalogueStore::settle() {
-  write_nodes();
-  write_deletions();
+  write_nodes(Which::kAll);
+  write_deletions(Which::kAll);
   jobs_.write();
   answers_.write();
 }
@@ -454,11 +460,16 @@ std::optional<Node> CatalogueStore::stored_child(FileId parent, std::string_view
   if (auto gap = read_.gaps.find(parent); gap != read_.gaps.end()) {
     if (name >= gap->second.from && (!gap->second.before || name < *gap->second.before)) return std::nullopt;
   }
+  if (auto known = read_.files.find(NameView{parent, name}); known != read_.files.end()) return placed(known->second);
   static const std::string sql = fmt::format("SELECT {} FROM nodes WHERE parent = ?1 AND name >= ?2 ORDER BY name LIMIT 1", kNodeColumns);
   auto find = db_->statement(sql);
   find.bind(number(parent)).bind_text(name);
   const bool any = step(find);
-  if (any && find.column_bytes(2) == name) return placed(node_of(find));
+  if (any && find.column_bytes(2) == name) {
+    Node found = node_of(find);
+    if (!nodes_.empty() && read_.files.size() < kFilesReadMax) read_.files.emplace(NameKey{parent, found.name}, found);
+    return placed(std::move(found));
+  }
   if (!nodes_.empty() && read_.gaps.size() < kWaitingMax)
     read_.gaps[parent] = {std::string(name), any ? std::optional<std::string>(find.column_bytes(2)) : std::nullopt};
   return std::nullopt;
@@ -558,31 +569,41 @@ void CatalogueStore::change_node(const Node& old, std::optional<Node> now) {
   if (nodes_.size() >= kWaitingMax) settle();
 }
 
-void CatalogueStore::write_nodes() {
+void CatalogueStore::write_nodes(Which which) {
   read_ = {};
   if (nodes_.empty()) return;
   // All names that are free by now, first.
-  for (const auto& [id, waiting] : nodes_) {
+  for (auto& [id, waiting] : nodes_) {
     if (!waiting.stored || !waiting.renamed) continue;
     auto erase = db_->statement("DELETE FROM nodes WHERE id = ?1");
     erase.bind(number(id));
     run(erase);
+    waiting.stored = false;
   }
-  static const std::string insert_sql = fmt::format(
-      "INSERT INTO nodes({}) VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16,?17,?18,?19,?20)", kNodeColumns);
-  for (const auto& [id, waiting] : nodes_) {
-    if (!waiting.node) continue;
-    auto put = waiting.stored && !waiting.renamed
-                   ? db_->statement("UPDATE nodes SET kind = ?4, state = ?5, owner = ?6, pair = ?7, access_generation = ?8, "
-                                    "created_us = ?9, modified_us = ?10, mode = ?11, link_target = ?12, meta_version = ?13, "
-                                    "epoch = ?14, counter = ?15, size_bytes = ?16, announced_by = ?17, announced_lsn = ?18, "
-                                    "returned_index = ?19, placed_us = ?20 WHERE id = ?1")
-                   : db_->statement(insert_sql);
-    bind_node(put, *waiting.node, home_of(*waiting.node));
-    run(put);
+  auto is_written = [which](const auto& one) {
+    const std::optional<Node>& node = one.second.node;
+    return which == Which::kAll || !node || (node->state != NodeState::kPending && node->state != NodeState::kDeleting);
+  };
+  std::vector<const Node*> fresh;
+  for (const auto& one : nodes_) {
+    const WaitingNode& waiting = one.second;
+    if (!waiting.node || !is_written(one)) continue;
+    if (!waiting.stored) {
+      fresh.push_back(&*waiting.node);
+      continue;
+    }
+    auto update = db_->statement(
+        "UPDATE nodes SET kind = ?4, state = ?5, owner = ?6, pair = ?7, access_generation = ?8, created_us = ?9, modified_us = ?10, "
+        "mode = ?11, link_target = ?12, meta_version = ?13, epoch = ?14, counter = ?15, size_bytes = ?16, announced_by = ?17, "
+        "announced_lsn = ?18, returned_index = ?19, placed_us = ?20 WHERE id = ?1");
+    bind_node(update, *waiting.node, home_of(*waiting.node));
+    run(update);
   }
-  nodes_.clear();
-  names_.clear();
+  static const std::string sql = fmt::format("INSERT OR FAIL INTO nodes({}) ROWS", kNodeColumns);
+  auto bind = [&](SqliteStatement& put, size_t i) { bind_node(put, *fresh[i], home_of(*fresh[i])); };
+  if (!error_) note(db_->insert_rows(sql, 20, fresh.size(), bind));
+  std::erase_if(nodes_, is_written);
+  std::erase_if(names_, [this](const auto& name) { return !nodes_.contains(name.second); });
 }
 
 void CatalogueStore::insert_node(const Node& node) {
@@ -634,87 +655,6 @@ void CatalogueStore::erase_lost(FileId file) {
   run(erase);
 }
 
-namespace {
-
-// While it returns, its row stays for the case that it cannot.
-#define BURIED "EXISTS (SELECT 1 FROM nodes WHERE nodes.id = deleted.id AND state = 3) "
-
-DeletedFile deleted_of(const SqliteStatement& row) {
-  DeletedFile deleted;
-  deleted.id = FileId{row.column_uint64(0)};
-  deleted.path = row.column_bytes(1);
-  deleted.deleted_us = static_cast<int64_t>(row.column_uint64(2));
-  deleted.deleted_by = row.column_bytes(3);
-  deleted.owner = row.column_bytes(4);
-  deleted.size_bytes = row.column_uint64(5);
-  return deleted;
-}
-
-}  // namespace
-
-std::optional<DeletedFile> CatalogueStore::deletion(FileId id) {
-  if (auto known = deletions_.find(id); known != deletions_.end()) return known->second;
-  auto find = db_->statement("SELECT id, path, deleted_us, deleted_by, owner, size_bytes FROM deleted WHERE id = ?1");
-  find.bind(number(id));
-  if (!step(find)) return std::nullopt;
-  return deleted_of(find);
-}
-
-// A row without a path; what lists deleted files passes over it.
-void CatalogueStore::note_deleter(FileId id, std::string_view user) {
-  if (!user.empty()) {
-    deletions_[id] = DeletedFile{.id = id, .path = "", .deleted_us = INT64_MAX, .deleted_by = std::string(user), .owner = ""};
-  } else if (auto noted = deletion(id); noted && noted->path.empty()) {
-    forget_deletion(id);
-  }
-}
-
-std::string CatalogueStore::deleter(FileId id) {
-  auto noted = deletion(id);
-  return noted && noted->path.empty() ? noted->deleted_by : std::string();
-}
-
-std::string CatalogueStore::deleted_path(FileId id) {
-  auto noted = deletion(id);
-  return noted ? noted->path : std::string();
-}
-
-void CatalogueStore::write_deletions() {
-  for (const auto& [id, deletion] : deletions_) {
-    auto write = deletion ? db_->statement("INSERT OR REPLACE INTO deleted VALUES(?1, ?2, ?3, ?4, ?5, ?6)")
-                          : db_->statement("DELETE FROM deleted WHERE id = ?1");
-    write.bind(number(id));
-    if (deletion) {
-      write.bind_text(deletion->path).bind(static_cast<uint64_t>(deletion->deleted_us)).bind_text(deletion->deleted_by);
-      write.bind_text(deletion->owner).bind(deletion->size_bytes);
-    }
-    run(write);
-  }
-  deletions_.clear();
-  deleted_paths_.clear();
-}
-
-void CatalogueStore::hide(const Node& node) {
-  erase_lost(node.id);
-  Node hidden = node;
-  hidden.parent = kDeletedFolder;
-  hidden.name = fmt::format("{:016x}", number(node.id));
-  hidden.state = NodeState::kDeleted;
-  change_node(node, std::move(hidden));
-  count_node(node, -1);
-}
-
-void CatalogueStore::hide_node(const Node& node) {
-  hide(node);
-  settle();  // What was noted when it was deleted counts again.
-}
-
-void CatalogueStore::bury_node(const Node& node, const DeletedFile& deleted) {
-  hide(node);
-  deletions_[node.id] = deleted;
-  deleted_paths_.insert(deleted.path);
-}
-
 std::optional<Node> CatalogueStore::deleted_node(FileId id) {
   if (const WaitingNode* known = waiting(id)) {
     return known->node && known->node->state == NodeState::kDeleted ? known->node : std::nullopt;
@@ -724,74 +664,6 @@ std::optional<Node> CatalogueStore::deleted_node(FileId id) {
   find.bind(number(id));
   if (!step(find)) return std::nullopt;
   return placed(node_of(find));
-}
-
-std::optional<Node> CatalogueStore::dig_up_node(FileId id) {
-  std::optional<Node> node = deleted_node(id);
-  if (node) count_node(*node, 1);
-  return node;
-}
-
-std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path) {
-  if (deleted_paths_.contains(path)) settle();
-  while (true) {
-    auto find = db_->statement(
-        "SELECT id, path, deleted_us, deleted_by, owner, size_bytes FROM deleted WHERE path = ?1 AND " BURIED
-        "ORDER BY deleted_us DESC, id DESC LIMIT 1");
-    find.bind_text(path);
-    if (!step(find)) return std::nullopt;
-    auto found = deleted_of(find);
-    if (!waiting(found.id) && !deletions_.contains(found.id)) return found;
-    settle();
-  }
-}
-
-std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_id, std::string_view owner, uint32_t limit) {
-  auto find = settled(
-      "SELECT id, path, deleted_us, deleted_by, owner, size_bytes, 1, 1 FROM deleted WHERE path <> '' AND " BURIED
-      "  AND (deleted_us, id) < (?1, ?2) AND (?3 = '' OR owner = ?3) "
-      "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 2, files FROM trashed WHERE fate = 1"
-      "  AND (removed_us, folder) < (?1, ?2) AND (?3 = '' OR owner = ?3) "
-      "ORDER BY 3 DESC, 1 DESC LIMIT ?4");
-  const bool first = after_us == 0;
-  find.bind(static_cast<uint64_t>(first ? INT64_MAX : after_us)).bind(first ? uint64_t{INT64_MAX} : number(after_id));
-  find.bind_text(owner).bind(uint64_t{limit});
-  std::vector<DeletedFile> found;
-  while (step(find)) {
-    found.push_back(deleted_of(find));
-    found.back().kind = static_cast<NodeKind>(find.column_uint64(6));
-    found.back().files = find.column_uint64(7);
-  }
-  return found;
-}
-
-std::optional<int64_t> CatalogueStore::oldest_deleted_us() {
-  if (!deletions_.empty()) settle();
-  auto find = db_->statement("SELECT deleted_us FROM deleted WHERE " BURIED "ORDER BY deleted_us LIMIT 1");
-  if (!step(find)) return std::nullopt;
-  return static_cast<int64_t>(find.column_uint64(0));
-}
-
-std::vector<FileId> CatalogueStore::forget_deleted(int64_t before_us, uint32_t limit) {
-  std::vector<FileId> ids;
-  {
-    auto find = settled("SELECT id FROM deleted WHERE deleted_us < ?1 AND " BURIED "ORDER BY deleted_us, id LIMIT ?2");
-    find.bind(static_cast<uint64_t>(before_us)).bind(uint64_t{limit});
-    while (step(find)) ids.push_back(FileId{find.column_uint64(0)});
-  }
-  for (FileId id : ids) erase_deleted(id);
-  return ids;
-}
-
-bool CatalogueStore::erase_deleted(FileId id) {
-  if (!deleted_node(id)) return false;
-  for (const char* sql : {"DELETE FROM deleted WHERE id = ?1", "DELETE FROM nodes WHERE id = ?1 AND state = 3"}) {
-    auto erase = settled(sql);
-    erase.bind(number(id));
-    run(erase);
-  }
-  people_.forget(id);
-  return true;
 }
 
 std::vector<Job> CatalogueStore::jobs_of(FileId object) {

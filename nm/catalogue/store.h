@@ -107,6 +107,8 @@ class CatalogueStore {
   // Memory again as the database has it: after opening, and after a rollback.
   Status reload();
   void write_back();
+  // Writes the nodes that wait, but for those that are about to change again: files that are being made or deleted.
+  void write_finished();
   // All rows are in the transaction.
   void settle();
 
@@ -300,8 +302,9 @@ class CatalogueStore {
   const WaitingNode* waiting(FileId id) const;
   void change_node(const Node& old, std::optional<Node> now);
   std::optional<Node> stored_child(FileId parent, std::string_view name);
-  void write_nodes();
-  void write_deletions();
+  enum class Which : uint8_t { kFinished, kAll };
+  void write_nodes(Which which);
+  void write_deletions(Which which);
   void hide(const Node& node);
   std::optional<DeletedFile> deletion(FileId id);
   void forget_deletion(FileId id) { deletions_[id].reset(); }
@@ -335,9 +338,10 @@ class CatalogueStore {
     };
     std::map<FileId, Node> folders;
     std::map<FileId, Gap> gaps;  // By folder.
+    std::unordered_map<NameKey, Node, NameHash, NameSame> files;  // A call looks, then its command does.
   } read_;
   // Of each node that waits; and names under which the table has nothing that counts: kNoFile.
-  std::unordered_map<NameKey, FileId, NameHash, NameSame> names_;  // Never iterated.
+  std::unordered_map<NameKey, FileId, NameHash, NameSame> names_;  // Its order decides nothing.
   std::map<FileId, std::optional<DeletedFile>> deletions_;         // Nothing: forgotten.
   std::set<std::string, std::less<>> deleted_paths_;               // Of these.
   std::string database_id_;

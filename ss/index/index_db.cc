@@ -186,8 +186,9 @@ Status IndexDb::apply_version(const VersionRow& row) {
   }
   // Another one's number may be in the tables already.
   const bool waits = !row.aside && (!object.head || object.head->version < row.version);
+  if (waits) waiting_.changes.reserve(kWaitingMax);
   if (waits) waiting_.changes.push_back(as_in_table(row));
-  else RETURN_IF_ERROR(put_change(row));
+  else RETURN_IF_ERROR(put_changes({&row, 1}));
   RETURN_IF_ERROR(note_target(row));
   object.kind = wire::KIND_FILE;
   totals_.versions += 1;
@@ -195,7 +196,7 @@ Status IndexDb::apply_version(const VersionRow& row) {
     totals_.divergent += 1;
     RETURN_IF_ERROR(put_aside(row.file, row.version));
     count(object, 1);
-    return put_object(object, !known);
+    return put_objects({&object});
   }
   // Lost here once, and brought back behind what goes onto it (ss/store/past_repair.cc).
   const bool is_old = object.head && row.version < object.head->version;
@@ -222,8 +223,8 @@ Status IndexDb::apply_version(const VersionRow& row) {
     object.name_lsn = row.lsn;
   }
   count(object, 1);
-  if (!waits) return put_object(object, !known);
-  waiting_.objects.try_emplace(row.file, WaitingObject{.is_new = !known}).first->second.row = std::move(object);
+  if (!waits) return put_objects({&object});
+  waiting_.objects.insert_or_assign(row.file, std::move(object));
   return waiting_.changes.size() < kWaitingMax ? Status() : settle();
 }
 
@@ -251,12 +252,12 @@ Status IndexDb::apply_name(const NameRow& row) {
   // The same one again: it was damaged where it stood before.
   if (row.meta_version < object.meta_version) return {};
   if (known) count(object, -1);
-  if (row.kind == wire::KIND_FILE) RETURN_IF_ERROR(put_name(row.object, row.meta_version, row.place));
+  if (row.kind == wire::KIND_FILE) RETURN_IF_ERROR(put_names({{row.place, row.object, row.meta_version}}));
   object.kind = row.kind;
   object.meta_version = row.meta_version;
   object.name_lsn = row.lsn;
   count(object, 1);
-  return put_object(object, !known);
+  return put_objects({&object});
 }
 
 Status IndexDb::apply_aside(const AsideRow& row) {
@@ -267,7 +268,7 @@ Status IndexDb::apply_aside(const AsideRow& row) {
   for (Version version : row.versions) RETURN_IF_ERROR(set_aside(object, version, row.rescued));
   ASSIGN_OR_RETURN(object.head, version(row.file, row.keep));
   count(object, 1);
-  return put_object(object, false);
+  return put_objects({&object});
 }
 
 // A tag that is set aside names nothing any more.
@@ -432,6 +433,9 @@ Result<std::optional<VersionRow>> IndexDb::request(FileId file, RequestId reques
   if (waiting(file, [&](const VersionRow& row) { return row.request == request; })) RETURN_IF_ERROR(settle());
   ASSIGN_OR_RETURN(const bool may, may_have(file));
   if (!may) return std::nullopt;
+  // Whoever changes the file asks for its head next, and most files have no other version.
+  ASSIGN_OR_RETURN(const auto newest, head(file));
+  if (newest && !newest->parent && newest->request != request) return std::nullopt;
   auto find = db_->statement("SELECT " CHANGE_COLUMNS
                              " FROM changes c WHERE c.client = ?1 AND c.sequence = ?2 AND "
                              "c.client <> 0 AND c.file_id = ?3 AND " IN_LINE);

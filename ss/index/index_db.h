@@ -13,6 +13,7 @@
 #include <memory>
 #include <optional>
 #include <set>
+#include <span>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -203,10 +204,6 @@ class IndexDb {
  private:
   explicit IndexDb(std::unique_ptr<SqliteDb> db) : db_(std::move(db)) {}
   // ---- What was fed, and is not in the tables yet (index_writes.cc).
-  struct WaitingObject {
-    ObjectRow row;
-    bool is_new = false;
-  };
   struct WaitingName {
     FolderName place;
     FileId file;
@@ -214,7 +211,7 @@ class IndexDb {
   };
   struct Waiting {
     std::vector<VersionRow> changes;  // Each was its file's head; in log order.
-    std::map<FileId, WaitingObject> objects;
+    std::map<FileId, ObjectRow> objects;
     std::vector<WaitingName> names;
   };
   // It sees all that was fed. Who asks db_ instead looks at what waits too.
@@ -223,8 +220,9 @@ class IndexDb {
   Status write(Waiting rows);
   const ObjectRow* waiting(FileId file) const;
   const VersionRow* waiting(FileId file, const std::function<bool(const VersionRow&)>& fits) const;
-  Status put_change(const VersionRow& row);
-  Status put_object(const ObjectRow& object, bool is_new);
+  Status put_changes(std::span<const VersionRow> rows);
+  Status put_objects(const std::vector<const ObjectRow*>& objects);
+  Status put_names(std::vector<WaitingName> names);
 
   Status load(const StoreId& store_id);
   Status begin_if_needed();
@@ -248,7 +246,6 @@ class IndexDb {
   Status forget_head(FileId file);
   Status forget_aside(FileId file, Version version);
   Status apply_name(const NameRow& row);
-  Status put_name(FileId file, uint64_t meta_version, const FolderName& place);
   Status apply_aside(const AsideRow& row);
   Status set_aside(ObjectRow& object, Version version, bool rescued);
   Status put_aside(FileId file, Version version);

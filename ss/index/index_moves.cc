@@ -111,7 +111,7 @@ Status IndexDb::forget_head(FileId file) {
   count(*object, -1);
   object->head.reset();
   count(*object, 1);
-  return put_object(*object, false);
+  return put_objects({&*object});
 }
 
 Status IndexDb::forget_aside(FileId file, Version version) {

@@ -6,16 +6,19 @@
 namespace understudy {
 
 // A name is given to another file only once the one before has lost it, so the later row is right.
-Status IndexDb::put_name(FileId file, uint64_t meta_version, const FolderName& place) {
-  if (place.folder == kNoFile || place.name.empty()) return {};
-  return statement(
-             "INSERT INTO names VALUES(?1, ?2, ?3, ?4) ON CONFLICT DO UPDATE SET file_id = excluded.file_id, "
-             "meta_version = excluded.meta_version WHERE excluded.meta_version > meta_version")
-      .bind(number(place.folder))
-      .bind_text(place.name)
-      .bind(number(file))
-      .bind(meta_version)
-      .run();
+Status IndexDb::put_names(std::vector<WaitingName> names) {
+  std::erase_if(
+      names, [](const WaitingName& name) { return name.place.folder == kNoFile || name.place.name.empty(); });
+  if (names.empty()) return {};
+  RETURN_IF_ERROR(settle());
+  auto bind = [&](SqliteStatement& put, size_t i) {
+    const auto& [place, file, meta_version] = names[i];
+    put.bind(number(place.folder)).bind_text(place.name).bind(number(file)).bind(meta_version);
+  };
+  return db_->insert_rows(
+      "INSERT OR FAIL INTO names ROWS ON CONFLICT DO UPDATE SET file_id = excluded.file_id, "
+      "meta_version = excluded.meta_version WHERE excluded.meta_version > meta_version",
+      4, names.size(), bind);
 }
 
 Result<std::optional<ObjectRow>> IndexDb::file_named(FileId folder, std::string_view name) {
@@ -39,7 +42,7 @@ Result<bool> IndexDb::learn_name(FileId file, uint64_t meta_version, const Folde
   ASSIGN_OR_RETURN(auto object, this->object(file));
   if (!object || object->kind != wire::KIND_FILE || object->meta_version != meta_version) return false;
   RETURN_IF_ERROR(begin_if_needed());
-  RETURN_IF_ERROR(put_name(file, meta_version, place));
+  RETURN_IF_ERROR(put_names({{place, file, meta_version}}));
   return true;
 }
 

@@ -162,7 +162,7 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
     ASSIGN_OR_RETURN(auto object, this->object(file));
     if (object && !row->checkpoint()) {
       object->versions -= std::min<uint64_t>(object->versions, 1);
-      RETURN_IF_ERROR(put_object(*object, false));
+      RETURN_IF_ERROR(put_objects({&*object}));
     }
     if (row->checkpoint()) {
       RETURN_IF_ERROR(statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")

@@ -23,16 +23,17 @@ Status IndexDb::settle() {
 }
 
 Status IndexDb::write(Waiting rows) {
-  for (const VersionRow& row : rows.changes) RETURN_IF_ERROR(put_change(row));
-  for (const auto& [id, object] : rows.objects) RETURN_IF_ERROR(put_object(object.row, object.is_new));
-  for (const WaitingName& name : rows.names)
-    RETURN_IF_ERROR(put_name(name.file, name.meta_version, name.place));
-  return {};
+  RETURN_IF_ERROR(put_changes(rows.changes));
+  std::vector<const ObjectRow*> objects;
+  objects.reserve(rows.objects.size());
+  for (const auto& [id, object] : rows.objects) objects.push_back(&object);
+  RETURN_IF_ERROR(put_objects(objects));
+  return put_names(std::move(rows.names));
 }
 
 const ObjectRow* IndexDb::waiting(FileId file) const {
   const auto found = waiting_.objects.find(file);
-  return found == waiting_.objects.end() ? nullptr : &found->second.row;
+  return found == waiting_.objects.end() ? nullptr : &found->second;
 }
 
 const VersionRow* IndexDb::waiting(FileId file, const std::function<bool(const VersionRow&)>& fits) const {
@@ -42,51 +43,52 @@ const VersionRow* IndexDb::waiting(FileId file, const std::function<bool(const V
   return found == waiting_.changes.rend() ? nullptr : &*found;
 }
 
-Status IndexDb::put_change(const VersionRow& row) {
-  written_ = std::max(written_, row.end);
-  if (auto& highest = highest_[partition_of(row.file)]) highest = std::max(*highest, row.file);
-  return statement(
-             "INSERT OR REPLACE INTO changes VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7, ?8, ?9, ?10, "
-             "?11, ?12, ?13, ?14, ?15, ?16, ?17, ?18)")
-      .bind(number(row.lsn))
-      .bind(number(row.end))
-      .bind(number(row.file))
-      .bind(number(row.version.epoch))
-      .bind(row.version.counter)
-      .bind(number(row.parent.epoch))
-      .bind(row.parent.counter)
-      .bind(row.request.client)
-      .bind(row.request.sequence)
-      .bind(row.kind)
-      .bind((row.originated ? kOriginated : 0) | (row.aside ? kAside : 0) | (row.trimmed ? kTrimmed : 0) |
-            (row.sync ? kSync : 0) | (row.more_follow ? kMoreFollow : 0))
-      .bind(row.size_bytes)
-      .bind(row.new_bytes)
-      .bind_text(row.user)
-      .bind(static_cast<uint64_t>(row.time_us))
-      .bind(row.mode_and_ns)
-      .bind(static_cast<uint64_t>(row.modified_us))
-      .bind(row.meta_version)
-      .run();
+Status IndexDb::put_changes(std::span<const VersionRow> rows) {
+  RETURN_IF_ERROR(settle());
+  auto bind = [&](SqliteStatement& put, size_t i) {
+    const VersionRow& row = rows[i];
+    written_ = std::max(written_, row.end);
+    if (auto& highest = highest_[partition_of(row.file)]) highest = std::max(*highest, row.file);
+    put.bind(number(row.lsn))
+        .bind(number(row.end))
+        .bind(number(row.file))
+        .bind(number(row.version.epoch))
+        .bind(row.version.counter)
+        .bind(number(row.parent.epoch))
+        .bind(row.parent.counter)
+        .bind(row.request.client)
+        .bind(row.request.sequence)
+        .bind(row.kind)
+        .bind((row.originated ? kOriginated : 0) | (row.aside ? kAside : 0) | (row.trimmed ? kTrimmed : 0) |
+              (row.sync ? kSync : 0) | (row.more_follow ? kMoreFollow : 0))
+        .bind(row.size_bytes)
+        .bind(row.new_bytes)
+        .bind_text(row.user)
+        .bind(static_cast<uint64_t>(row.time_us))
+        .bind(row.mode_and_ns)
+        .bind(static_cast<uint64_t>(row.modified_us))
+        .bind(row.meta_version);
+  };
+  return db_->insert_rows("INSERT OR REPLACE INTO changes ROWS", kChangeColumns, rows.size(), bind);
 }
 
-Status IndexDb::put_object(const ObjectRow& object, bool is_new) {
-  if (auto& highest = highest_[partition_of(object.id)]) highest = std::max(*highest, object.id);
-  auto put = is_new ? statement("INSERT INTO objects VALUES(?1, ?2, ?3, ?4, ?5, ?6, ?7)")
-                    : statement(
-                          "UPDATE objects SET kind = ?2, meta_version = ?3, name_lsn = ?4, created_us = ?5, "
-                          "versions = ?6, head_lsn = ?7 WHERE id = ?1");
-  put.bind(number(object.id))
-      .bind(object.kind)
-      .bind(object.meta_version)
-      .bind(number(object.name_lsn))
-      .bind(static_cast<uint64_t>(object.created_us))
-      .bind(object.versions);
-  if (object.head)
-    put.bind(number(object.head->lsn));
-  else
-    put.bind_null();
-  return put.run();
+Status IndexDb::put_objects(const std::vector<const ObjectRow*>& objects) {
+  RETURN_IF_ERROR(settle());
+  auto bind = [&](SqliteStatement& put, size_t i) {
+    const ObjectRow& object = *objects[i];
+    if (auto& highest = highest_[partition_of(object.id)]) highest = std::max(*highest, object.id);
+    put.bind(number(object.id))
+        .bind(object.kind)
+        .bind(object.meta_version)
+        .bind(number(object.name_lsn))
+        .bind(static_cast<uint64_t>(object.created_us))
+        .bind(object.versions);
+    if (object.head)
+      put.bind(number(object.head->lsn));
+    else
+      put.bind_null();
+  };
+  return db_->insert_rows("INSERT OR REPLACE INTO objects ROWS", 7, objects.size(), bind);
 }
 
 }  // namespace understudy

@@ -1,0 +1,175 @@
+// The rows of deleted files: where each was, who deleted it and when.
+#include <fmt/format.h>
+
+#include "nm/catalogue/store.h"
+
+namespace understudy {
+namespace {
+
+// While it returns, its row stays for the case that it cannot.
+#define BURIED "EXISTS (SELECT 1 FROM nodes WHERE nodes.id = deleted.id AND state = 3) "
+
+DeletedFile deleted_of(const SqliteStatement& row) {
+  DeletedFile deleted;
+  deleted.id = FileId{row.column_uint64(0)};
+  deleted.path = row.column_bytes(1);
+  deleted.deleted_us = static_cast<int64_t>(row.column_uint64(2));
+  deleted.deleted_by = row.column_bytes(3);
+  deleted.owner = row.column_bytes(4);
+  deleted.size_bytes = row.column_uint64(5);
+  return deleted;
+}
+
+}  // namespace
+
+std::optional<DeletedFile> CatalogueStore::deletion(FileId id) {
+  if (auto known = deletions_.find(id); known != deletions_.end()) return known->second;
+  auto find =
+      db_->statement("SELECT id, path, deleted_us, deleted_by, owner, size_bytes FROM deleted WHERE id = ?1");
+  find.bind(number(id));
+  if (!step(find)) return std::nullopt;
+  return deleted_of(find);
+}
+
+// A row without a path; what lists deleted files passes over it.
+void CatalogueStore::note_deleter(FileId id, std::string_view user) {
+  if (!user.empty()) {
+    deletions_[id] = DeletedFile{
+        .id = id, .path = "", .deleted_us = INT64_MAX, .deleted_by = std::string(user), .owner = ""};
+  } else if (auto noted = deletion(id); noted && noted->path.empty()) {
+    forget_deletion(id);
+  }
+}
+
+std::string CatalogueStore::deleter(FileId id) {
+  auto noted = deletion(id);
+  return noted && noted->path.empty() ? noted->deleted_by : std::string();
+}
+
+std::string CatalogueStore::deleted_path(FileId id) {
+  auto noted = deletion(id);
+  return noted ? noted->path : std::string();
+}
+
+void CatalogueStore::write_deletions(Which which) {
+  auto is_written = [which](const auto& one) {
+    return which == Which::kAll || !one.second || !one.second->path.empty();
+  };
+  std::vector<const DeletedFile*> noted;
+  for (const auto& one : deletions_) {
+    if (one.second && is_written(one)) noted.push_back(&*one.second);
+    if (one.second) continue;
+    auto erase = db_->statement("DELETE FROM deleted WHERE id = ?1");
+    erase.bind(number(one.first));
+    run(erase);
+  }
+  auto bind = [&](SqliteStatement& put, size_t i) {
+    const DeletedFile& file = *noted[i];
+    put.bind(number(file.id))
+        .bind_text(file.path)
+        .bind(static_cast<uint64_t>(file.deleted_us))
+        .bind_text(file.deleted_by);
+    put.bind_text(file.owner).bind(file.size_bytes);
+  };
+  if (!error_ && !noted.empty())
+    note(db_->insert_rows("INSERT OR REPLACE INTO deleted ROWS", 6, noted.size(), bind));
+  std::erase_if(deletions_, is_written);
+  deleted_paths_.clear();
+}
+
+void CatalogueStore::hide(const Node& node) {
+  erase_lost(node.id);
+  Node hidden = node;
+  hidden.parent = kDeletedFolder;
+  hidden.name = fmt::format("{:016x}", number(node.id));
+  hidden.state = NodeState::kDeleted;
+  change_node(node, std::move(hidden));
+  count_node(node, -1);
+}
+
+void CatalogueStore::hide_node(const Node& node) {
+  hide(node);
+  settle();  // What was noted when it was deleted counts again.
+}
+
+void CatalogueStore::bury_node(const Node& node, const DeletedFile& deleted) {
+  hide(node);
+  deletions_[node.id] = deleted;
+  deleted_paths_.insert(deleted.path);
+}
+
+std::optional<Node> CatalogueStore::dig_up_node(FileId id) {
+  std::optional<Node> node = deleted_node(id);
+  if (node) count_node(*node, 1);
+  return node;
+}
+
+std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path) {
+  if (deleted_paths_.contains(path)) settle();
+  while (true) {
+    auto find = db_->statement(
+        "SELECT id, path, deleted_us, deleted_by, owner, size_bytes FROM deleted WHERE path = ?1 AND " BURIED
+        "ORDER BY deleted_us DESC, id DESC LIMIT 1");
+    find.bind_text(path);
+    if (!step(find)) return std::nullopt;
+    auto found = deleted_of(find);
+    if (!waiting(found.id) && !deletions_.contains(found.id)) return found;
+    settle();
+  }
+}
+
+std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_id, std::string_view owner,
+                                                 uint32_t limit) {
+  auto find = settled(
+      "SELECT id, path, deleted_us, deleted_by, owner, size_bytes, 1, 1 FROM deleted WHERE path <> '' "
+      "AND " BURIED
+      "  AND (deleted_us, id) < (?1, ?2) AND (?3 = '' OR owner = ?3) "
+      "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 2, files FROM trashed WHERE fate "
+      "= 1"
+      "  AND (removed_us, folder) < (?1, ?2) AND (?3 = '' OR owner = ?3) "
+      "ORDER BY 3 DESC, 1 DESC LIMIT ?4");
+  const bool first = after_us == 0;
+  find.bind(static_cast<uint64_t>(first ? INT64_MAX : after_us))
+      .bind(first ? uint64_t{INT64_MAX} : number(after_id));
+  find.bind_text(owner).bind(uint64_t{limit});
+  std::vector<DeletedFile> found;
+  while (step(find)) {
+    found.push_back(deleted_of(find));
+    found.back().kind = static_cast<NodeKind>(find.column_uint64(6));
+    found.back().files = find.column_uint64(7);
+  }
+  return found;
+}
+
+std::optional<int64_t> CatalogueStore::oldest_deleted_us() {
+  if (!deletions_.empty()) settle();
+  auto find = db_->statement("SELECT deleted_us FROM deleted WHERE " BURIED "ORDER BY deleted_us LIMIT 1");
+  if (!step(find)) return std::nullopt;
+  return static_cast<int64_t>(find.column_uint64(0));
+}
+
+std::vector<FileId> CatalogueStore::forget_deleted(int64_t before_us, uint32_t limit) {
+  std::vector<FileId> ids;
+  {
+    auto find = settled("SELECT id FROM deleted WHERE deleted_us < ?1 AND " BURIED
+                        "ORDER BY deleted_us, id LIMIT ?2");
+    find.bind(static_cast<uint64_t>(before_us)).bind(uint64_t{limit});
+    while (step(find)) ids.push_back(FileId{find.column_uint64(0)});
+  }
+  for (FileId id : ids) erase_deleted(id);
+  return ids;
+}
+
+bool CatalogueStore::erase_deleted(FileId id) {
+  if (!deleted_node(id)) return false;
+  for (const char* sql :
+       {"DELETE FROM deleted WHERE id = ?1", "DELETE FROM nodes WHERE id = ?1 AND state = 3"}) {
+    auto erase = settled(sql);
+    erase.bind(number(id));
+    run(erase);
+  }
+  people_.forget(id);
+  return true;
+}
+
+}  // namespace understudy
