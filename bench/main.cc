@@ -58,12 +58,16 @@ double loopback(const Program& program) {
 struct CopySeconds {
   double copy_twice;
   double cat;
+  double cat_from_disk = 0;
 };
 CopySeconds copy(const Program& program, const std::string& source) {
   double mib = static_cast<double>(program.options.big_bytes) / (1 << 20);
   CopySeconds seconds{copy_twice_seconds(source), cat_seconds(source)};
   JsonLine().text("op", "baseline-copy-twice").number("bytes", static_cast<double>(program.options.big_bytes)).number("seconds", seconds.copy_twice, 3).number("mib_per_s", mib / seconds.copy_twice).print();
   JsonLine().text("op", "baseline-cat").number("bytes", static_cast<double>(program.options.big_bytes)).number("seconds", seconds.cat, 3).number("mib_per_s", mib / seconds.cat).print();
+  drop_cached(source);
+  seconds.cat_from_disk = cat_seconds(source);
+  JsonLine().text("op", "baseline-cat-from-disk").number("bytes", static_cast<double>(program.options.big_bytes)).number("seconds", seconds.cat_from_disk, 3).number("mib_per_s", mib / seconds.cat_from_disk).print();
   return seconds;
 }
 
@@ -151,6 +155,7 @@ Task<void> run(Env& env, Program* program) {
         if (status) {
           print_ratio("big-put-on-both", "copy-twice", baseline.copy_twice / cluster->big_seconds().on_both);
           print_ratio("big-get", "cat", baseline.cat / cluster->big_seconds().out);
+          print_ratio("big-get-from-disk", "cat-from-disk", baseline.cat_from_disk / cluster->big_seconds().out);
         }
       }
       std::filesystem::remove(source);

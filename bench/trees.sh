@@ -5,6 +5,7 @@
 # done ROUNDS times (default 3), by turns with rsync; the median counts.
 # BIN: where the programs are.  FILES (default 67000), SIZE of a file (default 4096).  TREE: a folder to take instead of a made one.
 set -euo pipefail
+. "$(dirname "${BASH_SOURCE[0]}")/files.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/../scripts/drill.sh"
 cluster=$folder/cluster
 files=${FILES:-67000}
@@ -13,21 +14,6 @@ rounds=${ROUNDS:-3}
 trap 'understudy down >&2 || true; stop_all; rm -rf "$folder"' EXIT
 command -v rsync >/dev/null || { echo 'bench/trees.sh needs rsync' >&2; exit 1; }
 
-# make_tree FOLDER FILES: 50 in a folder, ten folders in one.
-make_tree() {
-  local i to
-  for ((i = 0; i * 50 < $2; i++)); do
-    to=$1/d$((i / 10))/e$i
-    mkdir -p "$to"
-    head -c $((50 * size)) /dev/urandom | split -a 2 -d -b "$size" - "$to/f"
-  done
-}
-milliseconds() { # COMMAND…
-  local began=${EPOCHREALTIME/./}
-  "$@" >&2
-  echo $(((${EPOCHREALTIME/./} - began) / 1000))
-}
-median() { sort -n | sed -n "$(((rounds + 1) / 2))p"; }
 theirs() { rsync -a "$1/" "$2/"; }
 theirs_synced() { theirs "$1" "$2" && sync -f "$2"; }
 ours() { understudy -q PUT -r "$1" "$2" && understudy -q WAIT; }
@@ -38,7 +24,7 @@ step() { # NAME FILES OURS THEIRS
 
 understudy up >&2
 tree=${TREE:-$folder/tree}
-[ -n "${TREE:-}" ] || make_tree "$tree" "$files"
+[ -n "${TREE:-}" ] || make_tree "$tree" "$files" "$size"
 count=$(find "$tree" -type f | wc -l)
 for ((n = 0; n < rounds; n++)); do
   [ "$n" = 0 ] || { understudy down && rm -rf "$cluster" && understudy up; } >&2
@@ -56,7 +42,7 @@ step same "$count" "$(median <"$folder/same")" "$(median <"$folder/same-rsync")"
 step second "$count" "$(milliseconds ours "$tree" /t1)" "$(median <"$folder/first-rsync")"
 
 small=$folder/small
-make_tree "$small" $((files < 5700 ? files : 5700))
+make_tree "$small" $((files < 5700 ? files : 5700)) "$size"
 ours "$small" /small && theirs "$small" "$folder/rsmall"
 for ((n = 0; n < rounds; n++)); do
   find "$small" -type f | sed -n '7p;700p;2000p' | while read -r file; do head -c "$size" /dev/urandom >"$file"; done
