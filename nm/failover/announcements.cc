@@ -18,7 +18,7 @@ constexpr Duration kWithin = 50ms;
 // Whole trees keep both halves busy, and what is given up on is brought a second time.
 constexpr Duration kManyWithin = 300ms;
 constexpr int kMany = 100;
-constexpr size_t kManyBytes = 512 << 10;
+constexpr size_t kManyBytes = 128 << 10;
 constexpr Duration kAgainAfter = 1s;
 constexpr Duration kChunkWithin = 10s;
 
@@ -43,6 +43,19 @@ bool has_items_only(BytesView apply) {
 
 }  // namespace
 
+// Ends with its announcement at the latest, wherever that does.
+class Announcements::Turn {
+ public:
+  explicit Turn(Executor& executor) : over_(executor) {}
+  Turn(const Turn&) = delete;
+  ~Turn() { end(); }
+  void end() { over_.try_set({}); }
+  Future<Unit> over() const { return over_.future(); }
+
+ private:
+  Promise<Unit> over_;
+};
+
 ToldContents take_contents(Bytes& message, Bytes body) {
   const auto parts =
       body.empty() ? split_last(message, wire::AnnounceRequest::kContentsFieldNumber) : std::nullopt;
@@ -51,7 +64,8 @@ ToldContents take_contents(Bytes& message, Bytes body) {
   return {std::exchange(message, Bytes(parts->first)), from};
 }
 
-Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t epoch, ToldContents contents) {
+Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t epoch, ToldContents contents,
+                                                  bool behind_others) {
   const auto parts =
       split_last(BytesView(contents.bytes).substr(contents.from), wire::AnnouncedContents::kApplyFieldNumber);
   if (!parts || !has_items_only(parts->second)) co_return Brought{};
@@ -69,8 +83,8 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   Bytes apply = std::move(contents.bytes);
   apply.replace(0, apply.size() - parts->second.size(), before.SerializeAsString());
   behind.AppendToString(&apply);
-  const bool many =
-      told.items_size() >= kMany || apply.size() >= kManyBytes || env_.clock.now() < busy_until_[target];
+  const bool many = behind_others || told.items_size() >= kMany || apply.size() >= kManyBytes ||
+                    env_.clock.now() < busy_until_[target];
   auto asking = peer->call(wire::APPLY, std::move(apply), {}, many ? kManyWithin : kWithin);
   auto answer = co_await asking;
   wire::ApplyReply applied;
@@ -88,8 +102,13 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
 }
 
 Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest request, ToldContents contents) {
-  auto bringing = bring(request.server(), request.epoch(), std::move(contents));
+  Turn turn(env_.executor);
+  auto last = last_turns_.try_emplace(request.server(), ready_future(env_.executor, Unit{})).first;
+  const Future<Unit> before = std::exchange(last->second, turn.over());
+  auto bringing = bring(request.server(), request.epoch(), std::move(contents), !before.ready());
   const Brought brought = co_await bringing;
+  co_await before;
+  turn.end();  // The next one goes on once this one waits for the log.
   const Server* server = catalogue_->server(request.server());
   if (server == nullptr) co_return fail(Code::kNotFound, request.server() + " is not registered");
   const auto count = static_cast<uint32_t>(request.items_size());
@@ -119,6 +138,7 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   if (!all_held || std::ranges::any_of(deleted, has_job)) failover_->wake_workers();
   wire::AnnounceReply reply;
   reply.set_announced_lsn(outcome.announced_lsn());
+  reply.set_keeps_order(true);
   co_return reply;
 }
 

@@ -2,7 +2,7 @@
 //
 // Small ones come with their contents. Those go to the other half at once, before the log has them: what that
 // one confirms in time needs no job, so nothing is queued, fetched and ended. Whatever else becomes of them,
-// the job brings them.
+// the job brings them. Several announcements of a server may be on their way; the log gets them as they came.
 #pragma once
 
 #include <map>
@@ -40,18 +40,20 @@ class Announcements {
   Task<Result<wire::Done>> pass_chunk(wire::PassChunkRequest request, Bytes chunk);
 
  private:
+  class Turn;
   struct Brought {
     std::vector<uint32_t> items;  // Those that the other half has by now.
     uint64_t log_end = 0;         // How far its log was durable then.
   };
-  Task<Brought> bring(std::string source, uint64_t epoch, ToldContents contents);
+  Task<Brought> bring(std::string source, uint64_t epoch, ToldContents contents, bool behind_others);
 
   Env& env_;
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;
   FailoverDriver* failover_;
-  std::map<std::string, Instant> busy_until_;  // With chunks that were passed to it.
+  std::map<std::string, Future<Unit>> last_turns_;  // By who announces.
+  std::map<std::string, Instant> busy_until_;       // With chunks that were passed to it.
   std::map<std::string, Instant>
       not_before_;  // A half that did not answer in time is left to its jobs for a while.
 };

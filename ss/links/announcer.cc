@@ -1,12 +1,12 @@
 #include "ss/links/announcer.h"
 
 #include <algorithm>
+#include <deque>
 #include <utility>
 
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
 #include "common/wire/call.h"
-#include "common/wire/fields.h"
 #include "ss/links/announced_versions.h"
 #include "ss/serving/server_state.h"
 #include "ss/links/sync_writes.h"
@@ -17,10 +17,13 @@ namespace {
 
 // A version that a second holder is to confirm is announced so much later, or with the confirmation.
 constexpr Duration kHeldWait = std::chrono::milliseconds(50);
+// A tree would travel twice, on a line that is full of it.
+constexpr Duration kBacklogHeldWait = std::chrono::milliseconds(500);
 constexpr Duration kHeldSoon = std::chrono::milliseconds(2);
 constexpr Duration kSpaceRetry = std::chrono::milliseconds(250);
 constexpr uint64_t kBacklogBytesMax = 8 << 20;
 constexpr Duration kBacklogWait = std::chrono::milliseconds(500);
+static_assert(AnnouncePace::kContentsMax + (1 << 10) <= kFrameLimits.body_size_max);
 
 }  // namespace
 
@@ -32,74 +35,104 @@ void Announcer::go_on_after(Lsn confirmed) {
   looked_through_ = kNoLsn;
 }
 
+struct Announcer::Sent {
+  wire::AnnounceRequest request;
+  Future<Result<Reply>> answer;
+  size_t bytes;  // Of contents,
+  bool full;     // and no more fitted.
+  Instant left;
+  Instant next;
+};
+
+Announcer::Sent Announcer::send(Peer* peer, Lsn from, AnnounceBatch batch, Duration call_timeout) {
+  const size_t ready = batch.items.size();
+  const auto contents = state_->relayed ? take_contents(batch) : AnnouncedVersions();
+  const size_t count = batch.items.size(), bytes = contents.size_bytes();
+  // Where contents end each batch early, the rest would be looked up again and again.
+  const bool full = count < ready || (count == items_max_ && bytes > 0);
+  items_max_ = full ? std::min(kItemsMax, count < ready ? count * 5 / 4 + 1 : 2 * count) : kItemsMax;
+  wire::AnnounceRequest request;
+  request.set_server(state_->options.name);
+  request.set_incarnation(incarnation_);
+  request.set_epoch(number(state_->fence.serving()));
+  request.set_from_lsn(number(from));
+  request.set_to_lsn(batch.items.back().lsn());
+  for (auto& item : batch.items) request.mutable_items()->Add(std::move(item));
+  Bytes body;
+  contents.append_to(body);
+  const Instant now = state_->env.clock.now();
+  const Instant next = pace_.next(now, count, bytes);
+  auto answer = peer->call(wire::ANNOUNCE, request.SerializeAsString(), std::move(body), call_timeout);
+  return {std::move(request), answer, bytes, full, now, full ? now : next};
+}
+
+Status Announcer::take_answer(const Sent& sent, const Result<wire::AnnounceReply>& reply) {
+  const Instant now = state_->env.clock.now();
+  pace_.answered(sent.bytes, now - sent.left);
+  if (!reply) return std::unexpected(reply.error());
+  if (Lsn{reply->announced_lsn()} <= confirmed_) return fail(Code::kConflict, "the name node confirmed nothing of it");
+  waits_for_space_ = false;
+  confirmed_ = Lsn{reply->announced_lsn()};
+  confirmed_at_ = now;
+  for (const auto& item : sent.request.items()) {
+    if (item.held()) state_->sync_writes->announced(FileId{item.file_id()}, from_wire(item.version()));
+  }
+  progress_.notify_all();
+  return {};
+}
+
 Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
-  size_t items_max = kItemsMax;
+  std::deque<Sent> under_way;
+  size_t under_way_max = 1;
+  auto sent_upto = [&] { return under_way.empty() ? confirmed_ : Lsn{under_way.back().request.to_lsn()}; };
+  auto another_goes = [&] {
+    const bool enough = number(state_->store->durable_lsn()) >= number(sent_upto()) + pace_.contents_max();
+    const Sent& last = under_way.back();
+    return under_way.size() < under_way_max && Epoch{last.request.epoch()} == state_->fence.serving() && last.bytes > 0 &&
+           (last.full || enough);
+  };
   for (;;) {
-    if (state_->fence.serving() == kNoEpoch) {
+    if (under_way.empty() && state_->fence.serving() == kNoEpoch) {
       progress_.notify_all();
       auto changed = state_->serving_changed.wait();
       co_await changed;
       continue;
     }
-    auto changed = state_->store->durable_changed();
-    Lsn durable = state_->store->durable_lsn();
-    auto batch = state_->store->announceable(confirmed_, items_max);
-    if (batch.items.empty()) {
-      looked_through_ = durable;
-      progress_.notify_all();
-      co_await changed;
-      continue;
+    if (under_way.empty() || another_goes()) {
+      auto batch = state_->store->announceable(sent_upto(), items_max_);
+      if (batch.items.empty() && under_way.empty()) {
+        looked_through_ = state_->store->durable_lsn();
+        progress_.notify_all();
+        auto changed = state_->store->durable_changed();
+        co_await changed;
+        continue;
+      }
+      batch.items.resize(mark_held(batch.items));
+      if (!batch.items.empty()) {
+        under_way.push_back(send(peer, sent_upto(), std::move(batch), call_timeout));
+        continue;
+      }
+      if (under_way.empty()) {
+        co_await sleep_for(state_->env, kHeldSoon);
+        continue;
+      }
     }
-    wire::AnnounceRequest request;
-    request.set_server(state_->options.name);
-    request.set_incarnation(incarnation_);
-    request.set_epoch(number(state_->fence.serving()));
-    request.set_from_lsn(number(confirmed_));
-    const size_t announced = mark_held(batch.items);
-    if (announced == 0) {
-      co_await sleep_for(state_->env, kHeldSoon);
-      continue;
+    const Sent sent = std::move(under_way.front());
+    under_way.pop_front();
+    const auto reply = co_await parse_reply<wire::AnnounceReply>(sent.answer);
+    const Status taken = take_answer(sent, reply);
+    under_way_max = reply && reply->keeps_order() ? AnnouncePace::kUnderWayMax : 1;
+    if (!taken && taken.error().code != Code::kNoSpace) {
+      log_info("announcing failed, registering again: " + taken.error().to_string());
+      co_return;
     }
-    batch.items.resize(announced);
-    auto contents = state_->relayed ? take_contents(batch) : AnnouncedVersions();
-    const size_t bytes = contents.size_bytes();
-    // Where contents end each batch early, the rest would be looked up again and again.
-    items_max = batch.items.size() < announced ? std::min(kItemsMax, batch.items.size() * 5 / 4 + 1) : kItemsMax;
-    request.set_to_lsn(batch.items.back().lsn());
-    for (auto& item : batch.items) request.mutable_items()->Add(std::move(item));
-    const Instant left = state_->env.clock.now();
-    const Instant next = pace_.next(left, batch.items.size(), bytes);
-    Bytes message = request.SerializeAsString(), body;
-    const bool as_body = bytes <= kFrameLimits.body_size_max;
-    if (!as_body) begin_field(message, wire::AnnounceRequest::kContentsFieldNumber, bytes);
-    contents.append_to(as_body ? body : message);
-    auto asking = peer->call(wire::ANNOUNCE, std::move(message), std::move(body), call_timeout);
-    auto reply = co_await parse_reply<wire::AnnounceReply>(asking);
-    pace_.answered(bytes, state_->env.clock.now() - left);
-    if (!reply && reply.error().code == Code::kNoSpace) {
-      // Known by every other means; this can wait until there is room.
-      if (!std::exchange(waits_for_space_, true)) log_warning("announcing waits: " + reply.error().message);
+    if (!taken) {
+      // Known by every other means; this can wait until there is room. Those behind it go onto nothing.
+      if (!std::exchange(waits_for_space_, true)) log_warning("announcing waits: " + taken.error().message);
+      under_way.clear();
       co_await sleep_for(state_->env, kSpaceRetry);
-      continue;
-    }
-    waits_for_space_ = false;
-    if (!reply) {
-      log_info("announcing failed, registering again: " + reply.error().to_string());
-      co_return;
-    }
-    Lsn confirmed{reply->announced_lsn()};
-    if (confirmed <= confirmed_) {
-      log_warning("the name node confirmed nothing of what was announced; registering again");
-      co_return;
-    }
-    confirmed_ = confirmed;
-    confirmed_at_ = state_->env.clock.now();
-    for (const auto& item : request.items()) {
-      if (item.held()) state_->sync_writes->announced(FileId{item.file_id()}, from_wire(item.version()));
-    }
-    progress_.notify_all();
-    if (state_->env.clock.now() < next && std::max(looked_through_, confirmed_) >= awaited_) {
-      auto gathering = wait_until(state_->env, {&hurried_}, next);
+    } else if (under_way.empty() && state_->env.clock.now() < sent.next && std::max(looked_through_, confirmed_) >= awaited_) {
+      auto gathering = wait_until(state_->env, {&hurried_}, sent.next);
       co_await gathering;
       hurried_.notify_all();  // It forgets who waited.
     }
@@ -116,9 +149,9 @@ size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
     if (held != SyncWrites::Held::kNotYet) continue;
     if (Lsn{items[i].lsn()} > waits_upto_) {
       waits_upto_ = Lsn{items.back().lsn()};
-      waits_until_ = now + kHeldWait;
+      waits_since_ = now;
     }
-    if (now < waits_until_) return i;
+    if (now < waits_since_ + (state_->sync_writes->has_backlog() ? kBacklogHeldWait : kHeldWait)) return i;
   }
   return items.size();
 }
@@ -131,7 +164,7 @@ AnnouncedVersions Announcer::take_contents(AnnounceBatch& batch) const {
     auto version = batch.items[i].held() ? nullptr : state_->store->recent(batch.places[i]);
     if (!version || !version->is_inline()) continue;
     const size_t size = version->record().ByteSizeLong() + version->inline_content.size();
-    if (size > AnnouncePace::kContentsMin) continue;
+    if (size > AnnouncePace::kContentsMax) continue;
     if (i > 0 && contents.size_bytes() + size > pace_.contents_max()) {
       batch.items.resize(i);
       break;

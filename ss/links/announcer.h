@@ -1,7 +1,7 @@
 // Tells the name node of every version that was made here (ANNOUNCE), in log
 // order, from what it confirmed last: one call in flight, the next behind it
-// (ss/core/announce_pace.h) with all that became durable meanwhile. A lost answer is harmless: the name
-// node says at the next registration where to go on.
+// (ss/core/announce_pace.h) with all that became durable meanwhile; of a backlog several at once. A lost
+// answer is harmless: the name node says at the next registration where to go on.
 #pragma once
 
 #include "common/base/result.h"
@@ -40,6 +40,9 @@ class Announcer {
   Task<void> keeps_up();
 
  private:
+  struct Sent;
+  Sent send(Peer* peer, Lsn from, AnnounceBatch batch, Duration call_timeout);
+  Status take_answer(const Sent& sent, const Result<wire::AnnounceReply>& reply);
   size_t mark_held(std::vector<wire::AnnounceItem>& items);
   AnnouncedVersions take_contents(AnnounceBatch& batch) const;
 
@@ -49,7 +52,8 @@ class Announcer {
   Lsn looked_through_ = kNoLsn;  // All below is announced, or was not to be.
   bool waits_for_space_ = false;
   Lsn waits_upto_ = kNoLsn;  // The confirmation of versions up to here is waited for,
-  Instant waits_until_{};    // and how long.
+  Instant waits_since_{};    // and since when.
+  size_t items_max_ = kItemsMax;
   AnnouncePace pace_;
   Instant confirmed_at_{};
   Lsn awaited_ = kNoLsn;  // Somebody waits for all up to here: nothing gathers before that has gone.

@@ -1,6 +1,8 @@
 #include "ss/links/sync_writes.h"
 
 #include <algorithm>
+#include <span>
+#include <tuple>
 #include <utility>
 
 #include "common/base/log.h"
@@ -19,6 +21,8 @@ using namespace std::chrono_literals;
 
 constexpr size_t kFilesInPush = 256;
 constexpr uint64_t kPushBytes = 4 << 20;
+constexpr uint64_t kFullPushBytes = 512 << 10;
+constexpr size_t kSmallPushesAtOnce = kPushBytes / kFullPushBytes;
 constexpr size_t kBigPushesAtOnce = 4;
 constexpr Duration kRetryMin = 10ms;
 constexpr Duration kRetryMax = 200ms;
@@ -75,7 +79,9 @@ void SyncWrites::want(FileId file) {
   if (at == files_.end()) return;
   File& open = at->second;
   if (auto newest = store_->info(file, {})) {
+    if (open.wanted <= open.held) open.wanted_at = newest->lsn;
     open.wanted = std::max(open.wanted, newest->head);
+    open.push_bytes = std::min(newest->size_bytes, kInlineSizeMax);
   } else if (newest.error().code == Code::kNotFound) {
     open.wanted = open.held;  // Removed: that is the name node's to know.
   }
@@ -234,10 +240,11 @@ Task<void> SyncWrites::run() {
     Epoch epoch = fence_->serving();
     bool took = false;
     if (epoch != kNoEpoch) {
-      if (!small_push_) {
+      if (small_pushes_ == 0 || (small_pushes_ < kSmallPushesAtOnce && pushed_in_ == epoch)) {
         std::vector<FileId> batch = take_small();
         took = !batch.empty();
-        small_push_ = took;
+        small_pushes_ += took;
+        pushed_in_ = epoch;
         if (took) tasks_.spawn(push(epoch, std::move(batch), /*alone=*/false));
       }
       while (auto file = take_big()) {
@@ -251,14 +258,24 @@ Task<void> SyncWrites::run() {
 
 bool SyncWrites::File::is_due(Instant now) const { return !pushing && wanted > held && now >= not_before; }
 
+// Those that have waited longest first: announcements go in the order of the log, and wait for them.
 std::vector<FileId> SyncWrites::take_small() {
-  std::vector<FileId> batch;
-  Instant now = env_.clock.now();
+  std::vector<std::tuple<Lsn, FileId, File*>> due;
+  const Instant now = env_.clock.now();
   for (auto& [id, file] : files_) {
-    if (file.big || !file.is_due(now)) continue;
-    file.pushing = true;
+    if (!file.big && file.is_due(now)) due.emplace_back(file.wanted_at, id, &file);
+  }
+  std::ranges::sort(due);
+  size_t count = 0;
+  uint64_t bytes = 0;
+  auto is_full = [&] { return count == kFilesInPush || bytes >= kFullPushBytes; };
+  while (count < due.size() && !is_full()) bytes += std::get<File*>(due[count++])->push_bytes;
+  backlog_ = is_full() || (backlog_ && small_pushes_ > 0);
+  std::vector<FileId> batch;
+  if (small_pushes_ > 0 && !is_full()) return batch;
+  for (const auto& [at, id, file] : std::span(due).first(count)) {
+    file->pushing = true;
     batch.push_back(id);
-    if (batch.size() == kFilesInPush) break;
   }
   return batch;
 }
@@ -286,7 +303,7 @@ Task<void> SyncWrites::push(Epoch epoch, std::vector<FileId> files, bool alone) 
   if (alone) {
     --big_pushes_;
   } else {
-    small_push_ = false;
+    --small_pushes_;
   }
   work_.notify_all();
 }
@@ -393,6 +410,7 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
   }
   file.retry = kRetryMin;
   file.big = false;
+  file.wanted_at = store_->durable_lsn();
 }
 
 SyncWrites::Held SyncWrites::held(FileId file, Version version) const {

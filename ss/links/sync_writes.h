@@ -9,7 +9,9 @@
 // the file waits for it too, whatever its own durability is.
 //
 // One push of small versions is under way at a time and takes all that wait, parents
-// first; big ones go beside it. A push that fails is tried again until the epoch ends.
+// first. Big ones go beside it, and so do further pushes that are full: those of a tree keep both
+// lines and the second holder's disk busy at once. A file is in one push at most. A push that fails
+// is tried again until the epoch ends.
 // Nothing here survives a restart but the flag in the version records: resume() finds
 // what may not be held twice.
 #pragma once
@@ -86,6 +88,8 @@ class SyncWrites {
   void announced(FileId file, Version version);
 
   size_t waiting() const { return files_.size(); }
+  // More has come than one push takes, and not all of it is held yet.
+  bool has_backlog() const { return backlog_; }
 
  private:
   struct File {
@@ -96,6 +100,8 @@ class SyncWrites {
     Version wanted;         // The newest durable record here. A push sends (from, wanted].
     Version from;           // The newest record that the second holder is believed to have.
     Version doubted;        // Of an earlier epoch: up to here it may have been acknowledged.
+    Lsn wanted_at = kNoLsn;   // Since this place of the log it waits for a push.
+    uint64_t push_bytes = 0;  // About what it adds to a push of small ones.
     uint32_t changes = 0;   // Under way.
     Lsn settled = kNoLsn;   // What is sync and below is held twice,
     Version settled_with;   // as was seen when this was held.
@@ -137,7 +143,9 @@ class SyncWrites {
   // Up to which version the other half holds a file in this epoch, until that is announced.
   std::unordered_map<FileId, Version> held_by_other_;  // Never iterated.
   std::string why_;           // The last push that failed.
-  bool small_push_ = false;   // One is under way.
+  size_t small_pushes_ = 0;   // Under way,
+  Epoch pushed_in_ = kNoEpoch;  // all in this epoch.
+  bool backlog_ = false;
   size_t big_pushes_ = 0;
   Lsn remembered_ = kNoLsn;   // Up to here the store says that all is held twice.
   bool unremembered_ = false;  // There may be more to say,
