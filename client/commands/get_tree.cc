@@ -172,7 +172,8 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::sha
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
         auto spawning = tree->spawn(
-            local, ask ? get_if_other(tree, options, place, entry) : get_file(tree, options, place, entry));
+            local, ask ? get_if_other(tree, options, place, entry) : get_file(tree, options, place, entry),
+            Tree::weight(entry.size_bytes()));
         co_await spawning;
       }
     }

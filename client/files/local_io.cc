@@ -166,6 +166,7 @@ std::deque<FileSink*>& unfinished() {
 
 // Of zeros, this much at a time needs no place on the disk.
 constexpr size_t kHoleBlock = 4096;
+constexpr uint64_t kWrittenHereMax = 64 << 10;
 
 bool is_zeros(BytesView bytes) { return bytes[0] == '\0' && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0; }
 
@@ -246,7 +247,8 @@ Task<Status> FileSink::write(Bytes bytes) {
       if (!zeros) {
         std::vector<Bytes> pieces;
         pieces.push_back(from == 0 && is_end ? std::move(bytes) : bytes.substr(from, at - from));
-        auto writing = file_->write(begin + from, std::move(pieces), Sync::kNo);
+        auto writing = size_ <= kWrittenHereMax ? file_->write_here(begin + from, std::move(pieces))
+                                                : file_->write(begin + from, std::move(pieces), Sync::kNo);
         CO_RETURN_IF_ERROR(co_await writing);
       }
       from = at;

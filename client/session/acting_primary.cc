@@ -23,7 +23,8 @@ Task<CallOutcome> ActingPrimary::call_at(const std::string* path, const wire::Lo
   const Awake::Silence silence(awake_, server);
   const Instant give_up = awake_->now() + options_->timeout;
   while (!calls.outcome(0) && !calls.moved()) {
-    const Duration left = give_up - awake_->now();
+    const Duration left =
+        std::max(give_up - awake_->now(), calls.overdue_at(options_->timeout) - env_.clock.now());
     if (left <= 0s) co_return CallOutcome{fail(Code::kUnavailable, server + " does not answer"), true};
     co_await calls.wait_until(env_.clock.now() + left);
   }

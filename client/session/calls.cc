@@ -11,7 +11,18 @@ using namespace std::chrono_literals;
 static constexpr Duration kLookAgain = 200ms;
 
 void Calls::begin(size_t slot, const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body) {
+  servers_[slot] = &server;
+  if (slot == 0) began_ = env_.clock.now();
   tasks_.spawn(deliver(slot, links_->call(server, type, std::move(message), std::move(body), 24h)));
+}
+
+Instant Calls::overdue_at(Duration patience) const {
+  Instant at = began_ + patience;
+  for (size_t slot = 0; slot < std::size(servers_); ++slot) {
+    if (servers_[slot] != nullptr && !outcomes_[slot])
+      at = std::max(at, links_->overdue_at(servers_[slot]->address(), began_, patience));
+  }
+  return at;
 }
 
 void Calls::watch(const std::string* path, const wire::Location* location, bool halves) {
@@ -33,6 +44,8 @@ Task<void> Calls::deliver(size_t slot, Task<CallOutcome> call) {
 Task<void> Calls::look_again(std::string path, wire::Location location, bool halves) {
   co_await yield_now(env_);  // Out of the timer's callback.
   while (true) {
+    while (env_.clock.now() < overdue_at(kLookAgain))
+      co_await sleep_for(env_, overdue_at(kLookAgain) - env_.clock.now());
     auto looking = locations_->has_moved(path, location, halves);
     moved_ = co_await looking;
     if (moved_) break;

@@ -21,10 +21,13 @@ class Calls {
   ~Calls() {
     if (first_look_) env_.clock.cancel(*first_look_);
   }
-  // The call has no end of its own: whoever waits decides that.
+  // The call has no end of its own: whoever waits decides that. `server` outlives this.
   void begin(size_t slot, const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body);
   // How the call of a slot ended, once it has.
   std::optional<CallOutcome>& outcome(size_t slot) { return outcomes_[slot]; }
+  // When all calls under way have waited so long for their servers; what they wait for the line does not
+  // count.
+  Instant overdue_at(Duration patience) const;
   // Looks from time to time whether the file is still served as `location` says, which changes then.
   // `halves`: whether the half that does not act counts too.
   // Both pointers outlive this.
@@ -42,6 +45,8 @@ class Calls {
   Locations* locations_;
   Notifier changed_;
   std::optional<CallOutcome> outcomes_[2];
+  const wire::Endpoint* servers_[2] = {};
+  Instant began_{};  // The first call.
   std::optional<TimerId> first_look_;
   bool moved_ = false;
   TaskGroup tasks_;  // Last: its tasks use the rest.

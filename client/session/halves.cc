@@ -44,22 +44,25 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
   size_t asked = 0;
   const Instant give_up = awake_->now() + options_->timeout;
   const Awake::Silence silence(awake_, halves[0].at.server());
-  Instant wake = env_.clock.now();
+  auto time_left = [&] {
+    return std::max(give_up - awake_->now(), calls.overdue_at(options_->timeout) - env_.clock.now());
+  };
   std::optional<CallOutcome> refusal;
   bool done[2] = {false, false};
+  auto has_news = [&](size_t i) { return !done[i] && calls.outcome(i); };
   bool other_half_answered = false;  // Whether the half that does not act has answered.
   for (;;) {
     Instant now = env_.clock.now();
-    if (asked < halves.size() && (now >= wake || refusal)) {
+    if (asked < halves.size() &&
+        (asked == 0 || refusal || (!calls.outcome(0) && now >= calls.overdue_at(question.patience)))) {
       Bytes message = question.message(location, halves[asked].epoch);
       calls.begin(asked, halves[asked].at, question.type, std::move(message), {});
       ++asked;
-      wake = now + question.patience;
-    } else if (awake_->now() >= give_up) {
+    } else if (!has_news(0) && !has_news(1) && time_left() <= Duration{}) {
       co_return CallOutcome{fail(Code::kUnavailable, halves[0].at.server() + " does not answer"), true};
     }
     for (size_t i = 0; i < asked; ++i) {
-      if (done[i] || !calls.outcome(i)) continue;
+      if (!has_news(i)) continue;
       done[i] = true;
       CallOutcome outcome = std::move(*calls.outcome(i));
       // Only the acting primary's refusal counts: what another half lacks may be
@@ -102,8 +105,9 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
     if (asked < halves.size() && refusal) continue;
     // What hangs is waited for only while nobody else has taken over.
     if (calls.moved()) co_return CallOutcome{fail(Code::kMoved, halves[0].at.server() + " does not answer")};
-    const Instant end = now + (give_up - awake_->now());
-    co_await calls.wait_until(asked < halves.size() ? std::min(wake, end) : end);
+    const Instant end = now + time_left();
+    co_await calls.wait_until(asked < halves.size() ? std::min(calls.overdue_at(question.patience), end)
+                                                    : end);
   }
 }
 

@@ -92,7 +92,8 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
     link->refused = {name_node ? Code::kInvalid : Code::kUnavailable, link->address + ": is no " + (name_node ? "name node" : "storage server") +
                                              " of this cluster, by its certificate"};
   } else {
-    auto peer = std::make_shared<Peer>(env_, *std::move(connection), static_cast<PeerHandler*>(this), PeerOptions{.compresses = true});
+    auto peer = std::make_shared<Peer>(env_, *std::move(connection), static_cast<PeerHandler*>(this),
+                                       PeerOptions{.compresses = true, .allows_for_line = !name_node});
     link->sessions_over.clear();
     tasks_.spawn(run_peer(link, peer));
     wire::HelloRequest hello;
@@ -147,6 +148,11 @@ Task<Status> Links::reach(Address address) {
 bool Links::connected_to(const Address& address) const {
   auto link = links_.find(address);
   return link != links_.end() && link->second->peer && !link->second->peer->closed();
+}
+
+Instant Links::overdue_at(const Address& address, Instant asked, Duration patience) const {
+  auto link = links_.find(address);
+  return link != links_.end() && link->second->peer ? link->second->peer->flow().overdue_at(asked, patience) : asked + patience;
 }
 
 void Links::hang_up(const Address& address) {

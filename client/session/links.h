@@ -36,6 +36,8 @@ class Links : private PeerHandler {
   // Until there is a connection, or why there is none.
   Task<Status> reach(Address address);
   bool connected_to(const Address& address) const;
+  // Of a call to a storage server: common/wire/answer_flow.h. The timeout of call() counts so too.
+  Instant overdue_at(const Address& address, Instant asked, Duration patience) const;
   // Shown to name nodes, from the next connection on.
   void set_token(Bytes token) { token_ = std::move(token); }
   // A name node said which one leads.

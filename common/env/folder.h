@@ -16,6 +16,11 @@ namespace understudy {
 class LocalFile : public File {
  public:
   virtual Status set_attributes(const Attributes& attributes) = 0;
+  // For a few bytes, which cost less than the way to another thread. It may hold the process up, as opening
+  // does.
+  virtual Future<Status> write_here(uint64_t offset, std::vector<Bytes> pieces) {
+    return write(offset, std::move(pieces), Sync::kNo);
+  }
   // When anything of it changed last, which no program can set back. Not every disk knows.
   virtual std::optional<FileTime> changed_at() const { return std::nullopt; }
 };

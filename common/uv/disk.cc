@@ -221,6 +221,14 @@ class UvFile final : public LocalFile, public DirectIo {
     return submit_write(offset, std::move(pieces), sync, /*direct=*/true);
   }
 
+  Future<Status> write_here(uint64_t offset, std::vector<Bytes> pieces) override {
+    Promise<Status> promise(loop_);
+    WriteItem item(loop_, disk_, file_, offset, std::move(pieces), Sync::kNo, /*direct=*/false, promise);
+    item.work();
+    item.done();
+    return promise.future();
+  }
+
   Future<Status> sync() override { return write(0, {}, Sync::kYes); }
 
   Result<uint64_t> size() const override {

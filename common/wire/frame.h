@@ -83,6 +83,7 @@ class FrameDecoder {
   uint64_t expected_bytes() const {
     return state_ == State::kMessage || state_ == State::kBody ? uint64_t{message_size_} + body_size_ : 0;
   }
+  bool amid_answer() const { return expected_bytes() > 0 && frame_.kind == FrameKind::kResponse; }
   // True between frames: the stream may end here.
   bool idle() const { return state_ == State::kHeader && header_.empty() && at_ == input_.size(); }
 

@@ -112,17 +112,26 @@ Future<Result<Reply>> Peer::call(uint16_t type, Bytes message, Bytes body, Durat
     promise.set(std::unexpected(*lost_));
   } else {
     uint64_t id = next_request_++;
-    TimerId timer = env_.clock.schedule(env_.clock.now() + timeout, [this, id] {
-      auto node = calls_.extract(id);
-      if (!node) return;
-      if (auto& attempt = node.mapped().attempt) attempt->set_end(Attempts::End::kTimedOut);
-      node.mapped().promise.try_set(fail(Code::kUnavailable, "no answer in time from " + address_));
-    });
-    Call& call = calls_.try_emplace(id, promise, timer).first->second;
+    const Instant now = env_.clock.now();
+    TimerId timer = env_.clock.schedule(now + timeout, [this, id] { time_is_over(id); });
+    Call& call = calls_.try_emplace(id, promise, timer, flow_.ask(now), timeout).first->second;
     if (Attempts* counts = options_.observer ? options_.observer->calls(type) : nullptr) call.attempt.emplace(env_, counts);
     send({FrameKind::kRequest, type, id, std::move(message), std::move(body)});
   }
   return promise.future();
+}
+
+void Peer::time_is_over(uint64_t id) {
+  auto found = calls_.find(id);
+  if (found == calls_.end()) return;
+  Call& call = found->second;
+  if (const Instant end = flow_.overdue_at(call.asked.at, call.timeout); options_.allows_for_line && end > env_.clock.now()) {
+    call.timer = env_.clock.schedule(end, [this, id] { time_is_over(id); });
+    return;
+  }
+  if (call.attempt) call.attempt->set_end(Attempts::End::kTimedOut);
+  call.promise.try_set(fail(Code::kUnavailable, "no answer in time from " + address_));
+  calls_.erase(found);
 }
 
 void Peer::notify(uint16_t type, Bytes message, Bytes body) {
@@ -204,6 +213,7 @@ Task<Status> Peer::take_frames() {
   while (!closed_) {
     CO_ASSIGN_OR_RETURN(auto frame, decoder_.next());
     if (!frame) {
+      if (options_.allows_for_line && decoder_.amid_answer()) flow_.part_came(env_.clock.now());
       if (options_.crowd && expected_bytes_ == 0 && decoder_.expected_bytes() > kLongFrame) co_await expect_long_frame();
       // Half a frame holds memory and a place: whoever sends one a byte at a time has to make room. Its timer is the
       // Hello's, which is over.
@@ -284,6 +294,7 @@ Task<Status> Peer::greet(Frame frame) {
 
 void Peer::answered(Frame frame) {
   auto node = calls_.extract(frame.request_id);
+  if (options_.allows_for_line) flow_.answered(node ? node.mapped().asked : AnswerFlow::Asked{}, env_.clock.now());
   if (!node) return;  // Late: nobody waits any more.
   Call& call = node.mapped();
   env_.clock.cancel(call.timer);

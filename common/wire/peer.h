@@ -19,6 +19,7 @@
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
+#include "common/wire/answer_flow.h"
 #include "common/wire/frame.h"
 
 namespace understudy {
@@ -64,6 +65,7 @@ struct PeerOptions {
   PeerCrowd* crowd = nullptr;  // Of a connection that a server accepted.
   RequestObserver* observer = nullptr;  // Outlives it.
   bool compresses = false;  // Contents, if the other end does too and is not reached over loopback.
+  bool allows_for_line = false;  // A call's time is over only when flow() says so.
 };
 
 class Peer {
@@ -95,6 +97,8 @@ class Peer {
 
   bool closed() const { return closed_; }
   const Address& address() const { return address_; }
+  // Hears nothing without `allows_for_line`.
+  const AnswerFlow& flow() const { return flow_; }
   // Who the other end has proven to be.
   const PeerIdentity& identity() const { return connection_->identity(); }
   // The user who asks, as the handler found out; empty: not known.
@@ -112,9 +116,12 @@ class Peer {
   struct Call {
     Promise<Result<Reply>> promise;
     TimerId timer;
+    AnswerFlow::Asked asked;
+    Duration timeout;
     std::optional<Attempt> attempt = std::nullopt;
   };
 
+  void time_is_over(uint64_t id);
   Task<void> write_loop();
   Task<Status> take_frames();
   Task<Status> greet(Frame frame);
@@ -151,6 +158,7 @@ class Peer {
   uint32_t handled_requests_ = 0;
   uint64_t expected_bytes_ = 0;  // Of a long frame that is coming.
   Instant moved_at_{};
+  AnswerFlow flow_;
   std::optional<TimerId> frame_timer_;  // Until the Hello is there; later, until a frame that has begun is whole.
   Notifier to_write_;
   Notifier written_;

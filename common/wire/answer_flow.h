@@ -1,0 +1,53 @@
+// Tells a server that is slow with a call from a line that is long, or full of the answers to earlier calls.
+// Asking again, or elsewhere, only helps against the first. Pure.
+#pragma once
+
+#include <algorithm>
+
+#include "common/base/types.h"
+
+namespace understudy {
+
+class AnswerFlow {
+ public:
+  // A stream pauses for so long when a packet is lost.
+  static constexpr Duration kPause = std::chrono::milliseconds(250);
+  static constexpr Duration kRoundTripMax = std::chrono::milliseconds(300);
+
+  struct Asked {
+    Instant at{};
+    Instant taken{};  // The server was known then to have taken the calls that were made up to here.
+  };
+  Asked ask(Instant now) const { return {now, taken_}; }
+
+  void part_came(Instant now) {
+    heard_at_ = now;
+    amid_answer_ = true;
+  }
+  void answered(Asked asked, Instant now) {
+    heard_at_ = now;
+    amid_answer_ = false;
+    taken_ = std::max(taken_, asked.at);
+    passed_ = std::max(passed_, asked.taken);
+    round_trip_ = std::min(round_trip_, now - asked.at);
+  }
+
+  // When the server has had a call for `patience` without answering it, unless more comes until then.
+  Instant overdue_at(Instant asked, Duration patience) const {
+    const Instant plain = asked + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_);
+    // Calls that it takes together it answers in any order, however far apart they were made.
+    const bool overtaken = passed_ >= asked + patience;
+    const bool flows = amid_answer_ || heard_at_ > asked;
+    return flows && !overtaken ? std::max(plain, heard_at_ + round_trip_ + std::max(patience, kPause))
+                               : plain;
+  }
+
+ private:
+  Instant heard_at_ = Instant::min();
+  Instant taken_{};
+  Instant passed_{};                     // It had those before another was made, which it has answered.
+  Duration round_trip_ = kRoundTripMax;  // The shortest.
+  bool amid_answer_ = false;
+};
+
+}  // namespace understudy

@@ -1,0 +1,180 @@
+// Where lines are narrow or long, every byte travels once, the lines are kept full, and nothing that
+// moves is given up. Times are the simulator's.
+#include <fmt/format.h>
+#include <gtest/gtest.h>
+
+#include "common/wire/answer_flow.h"
+#include "tests/sim/cluster.h"
+#include "tests/sim/some_bytes.h"
+
+namespace understudy::sim {
+namespace {
+
+using namespace std::chrono_literals;
+
+TEST(AnswerFlowTest, AnswersExcuseAServerUntilItPassesACallOver) {
+  const Instant asked{1h};
+  AnswerFlow flow;
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 30ms);
+  flow.answered(flow.ask(asked - 1s), asked - 999ms);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 31ms);
+  flow.answered(flow.ask(asked - 1ms), asked + 20ms);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 21ms + AnswerFlow::kPause);
+  flow.part_came(asked + 5s);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 5001ms + AnswerFlow::kPause);
+  flow.answered(flow.ask(asked + 4s), asked + 6s);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 6001ms + AnswerFlow::kPause);
+  flow.answered(flow.ask(asked + 6s), asked + 7s);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 31ms);
+}
+
+class SlowLines : public testing::Test {
+ protected:
+  SlowLines() {
+    cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply& reply) {
+      ++answers_[type];
+      if (type == wire::READ) read_bytes_ += reply.body.size();
+    });
+    for (const char* server : {"nm", "ss1", "ss1_backup"}) cluster_.start(server);
+    world_.run_for(5s);
+  }
+  void set_lines_of(const std::string& host, LinkOptions line) {
+    for (const char* server : {"ss1", "ss1_backup"}) world_.net().set_link(host, server, line);
+  }
+  void make_tree(int files, size_t size) {
+    for (int n = 0; n < files; ++n) {
+      tree_[fmt::format("/f{}", n)] = some_bytes(n, size);
+      world_.host("alice").disk.put(fmt::format("/tree/f{}", n), some_bytes(n, size));
+    }
+    world_.run_for(5s);  // What was written a moment ago goes file by file.
+  }
+  CommandRun& begin(const std::string& line) { return cluster_.client("alice").begin(line); }
+  Duration end(const CommandRun& run) {
+    const Instant began = world_.now();
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 10min)) << run.line();
+    EXPECT_EQ(run.status(), 0) << run.output();
+    return world_.now() - began;
+  }
+  Duration put_tree() {
+    const Duration putting = end(begin("PUT -r /tree /t"));
+    return putting + end(begin("WAIT"));
+  }
+  void get_tree() {
+    end(begin("GET -r /t /back"));
+    for (const auto& [name, content] : tree_)
+      EXPECT_TRUE(world_.host("alice").disk.peek("/back" + name) == content) << name;
+  }
+  // It takes each of the name node's lines a second.
+  void make_relayed_tree() {
+    make_tree(1000, 10'000);
+    set_lines_of("nm", {.bytes_per_second = 10'000'000});
+  }
+  const CommandRun& amid_relayed_tree() {
+    make_relayed_tree();
+    const CommandRun& put = begin("PUT -r /tree /t");
+    EXPECT_TRUE(world_.run_until([&] { return answers_[wire::APPLY] >= 10; }, 10s));
+    EXPECT_LT(cluster_.digest("ss1_backup")->files(), 900u);
+    return put;
+  }
+  void expect_whole_on_backup() {
+    world_.kill(*world_.find_process("ss1"));
+    world_.run_for(10s);
+    get_tree();
+  }
+
+  std::map<std::string, Bytes> tree_;
+  std::map<uint16_t, uint64_t> answers_;  // Of storage servers.
+  uint64_t read_bytes_ = 0;
+  SimWorld world_{1};
+  Cluster cluster_{world_};
+};
+
+TEST_F(SlowLines, WhatWaitsForANarrowLineForAMinuteTravelsOnce) {
+  make_tree(8, 3'000'000);
+  set_lines_of("alice", {.bytes_per_second = 400'000});
+  EXPECT_LT(put_tree(), 65s);
+  get_tree();
+  EXPECT_EQ(read_bytes_, 24'000'000u);
+}
+
+TEST_F(SlowLines, ALongLineIsNoReasonToAskTwice) {
+  make_tree(10, 1000);
+  set_lines_of("alice", {.latency_min = 40ms, .latency_max = 45ms});
+  put_tree();
+  for (const auto& [name, content] : tree_) end(begin("GET /t" + name + " /back"));
+  EXPECT_EQ(read_bytes_, 10'000u);
+}
+
+TEST_F(SlowLines, AHalfThatFallsSilentAmidAnAnswerIsLeft) {
+  make_tree(1, 1'000'000);
+  put_tree();
+  set_lines_of("alice", {.bytes_per_second = 2'000'000});
+  const CommandRun& get = begin("GET /t/f0 /back");
+  world_.run_for(200ms);
+  ASSERT_EQ(answers_[wire::READ], 1u);
+  world_.power_cut(world_.host("ss1"));
+  EXPECT_LT(end(get), 1500ms);
+  EXPECT_EQ(answers_[wire::READ], 2u);
+}
+
+TEST_F(SlowLines, ATreeFillsBothLinesOfTheRelay) {
+  make_relayed_tree();
+  EXPECT_LT(put_tree(), 1400ms);
+  EXPECT_EQ(answers_[wire::FETCH], 0u);
+  expect_whole_on_backup();
+}
+
+TEST_F(SlowLines, ASyncTreeToo) {
+  cluster_.ask_for_sync("alice");
+  make_relayed_tree();
+  EXPECT_LT(end(begin("PUT -r /tree /t")), 1400ms);
+  expect_whole_on_backup();
+}
+
+// Once the other half has not answered in time, later announcements do not wait for it, and earlier ones do.
+TEST_F(SlowLines, NoAnnouncementOvertakesAnother) {
+  const CommandRun& put = amid_relayed_tree();
+  const uint64_t grants = answers_[wire::SERVE];
+  world_.pause(*world_.find_process("ss1_backup"));
+  world_.net().set_link("nm", "ss1", {});
+  world_.run_for(1s);
+  world_.resume(*world_.find_process("ss1_backup"));
+  end(put);
+  end(begin("WAIT"));
+  EXPECT_EQ(answers_[wire::SERVE], grants) << "it had to register again";
+  expect_whole_on_backup();
+}
+
+TEST_F(SlowLines, TheNameNodesDiskIsFullAmidATree) {
+  const CommandRun& put = amid_relayed_tree();
+  world_.host("nm").disk.leave_free(0);
+  world_.run_for(3s);
+  world_.host("nm").disk.leave_free(1 << 30);
+  world_.run_for(5s);
+  end(put);
+  end(begin("WAIT"));
+  expect_whole_on_backup();
+}
+
+class PowerCutAmidATree : public SlowLines,
+                          public testing::WithParamInterface<std::tuple<std::string, bool>> {};
+
+TEST_P(PowerCutAmidATree, LosesNothing) {
+  const auto& [server, sync] = GetParam();
+  if (sync) cluster_.ask_for_sync("alice");
+  const CommandRun& put = amid_relayed_tree();
+  world_.power_cut(world_.host(server));
+  world_.run_for(5s);
+  world_.power_on(world_.host(server));
+  cluster_.start(server);
+  end(put);
+  world_.run_for(30s);
+  end(begin("WAIT"));
+  expect_whole_on_backup();
+}
+
+INSTANTIATE_TEST_SUITE_P(At, PowerCutAmidATree,
+                         testing::Combine(testing::Values("nm", "ss1", "ss1_backup"), testing::Bool()));
+
+}  // namespace
+}  // namespace understudy::sim
