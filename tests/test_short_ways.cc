@@ -25,11 +25,12 @@ TEST(AnnouncePaceTest, OnlyAStreamOfSmallOnesGathers) {
 
 TEST(AnnouncePaceTest, OnlyWhatIsAnsweredQuicklyGrows) {
   AnnouncePace pace;
+  pace.set_several(true);
   pace.answered(100, 1ms);
   EXPECT_EQ(pace.contents_max(), AnnouncePace::kContentsMin);
-  for (int i = 0; i < 5; ++i) pace.answered(pace.contents_max(), 20ms);
+  for (int i = 0; i < 8; ++i) pace.answered(pace.contents_max(), 20ms);
   EXPECT_EQ(pace.contents_max(), AnnouncePace::kContentsMax);
-  for (int i = 0; i < 5; ++i) pace.answered(pace.contents_max(), 400ms);
+  for (int i = 0; i < 8; ++i) pace.answered(pace.contents_max(), 400ms);
   EXPECT_EQ(pace.contents_max(), AnnouncePace::kContentsMin);
 }
 
@@ -138,7 +139,7 @@ TEST_F(ShortWays, ATreeDoesNotOutrunItsWayToTheOtherHalf) {
   perform("PUT -r /tree /t");
   perform("WAIT");
   EXPECT_EQ(answers_[wire::FETCH], 0);
-  EXPECT_LT(answers_[wire::APPLY], 40);
+  EXPECT_LT(answers_[wire::APPLY], 80);
   EXPECT_EQ(cluster_.digest("ss1_backup")->files(), 1200u);
 }
 

@@ -83,9 +83,10 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   Bytes apply = std::move(contents.bytes);
   apply.replace(0, apply.size() - parts->second.size(), before.SerializeAsString());
   behind.AppendToString(&apply);
-  const bool many = behind_others || told.items_size() >= kMany || apply.size() >= kManyBytes ||
-                    env_.clock.now() < busy_until_[target];
-  auto asking = peer->call(wire::APPLY, std::move(apply), {}, many ? kManyWithin : kWithin);
+  const bool many =
+      told.items_size() >= kMany || apply.size() >= kManyBytes || env_.clock.now() < busy_until_[target];
+  const Duration within = (many ? kManyWithin : kWithin) + (behind_others ? kManyWithin : 0ms);
+  auto asking = peer->call(wire::APPLY, std::move(apply), {}, within);
   auto answer = co_await asking;
   wire::ApplyReply applied;
   if (!answer || !applied.ParseFromString(answer->message) || applied.outcomes_size() != told.items_size()) {

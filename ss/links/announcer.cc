@@ -9,7 +9,6 @@
 #include "common/wire/call.h"
 #include "ss/links/announced_versions.h"
 #include "ss/serving/server_state.h"
-#include "ss/links/sync_writes.h"
 #include "common/wire/convert.h"
 
 namespace understudy {
@@ -83,12 +82,12 @@ Status Announcer::take_answer(const Sent& sent, const Result<wire::AnnounceReply
 
 Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
   std::deque<Sent> under_way;
-  size_t under_way_max = 1;
+  pace_.set_several(false);
   auto sent_upto = [&] { return under_way.empty() ? confirmed_ : Lsn{under_way.back().request.to_lsn()}; };
   auto another_goes = [&] {
     const bool enough = number(state_->store->durable_lsn()) >= number(sent_upto()) + pace_.contents_max();
     const Sent& last = under_way.back();
-    return under_way.size() < under_way_max && Epoch{last.request.epoch()} == state_->fence.serving() && last.bytes > 0 &&
+    return under_way.size() < pace_.under_way_max() && Epoch{last.request.epoch()} == state_->fence.serving() && last.bytes > 0 &&
            (last.full || enough);
   };
   for (;;) {
@@ -107,13 +106,14 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
         co_await changed;
         continue;
       }
-      batch.items.resize(mark_held(batch.items));
-      if (!batch.items.empty()) {
+      if (const size_t ready = mark_held(batch.items); ready > 0) {
+        batch.items.resize(ready);
         under_way.push_back(send(peer, sent_upto(), std::move(batch), call_timeout));
         continue;
       }
       if (under_way.empty()) {
-        co_await sleep_for(state_->env, kHeldSoon);
+        const Instant end = state_->env.clock.now() + kHeldWait / 2;
+        while (held(batch.items.front()) == SyncWrites::Held::kNotYet && state_->env.clock.now() < end) co_await sleep_for(state_->env, kHeldSoon);
         continue;
       }
     }
@@ -121,7 +121,7 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
     under_way.pop_front();
     const auto reply = co_await parse_reply<wire::AnnounceReply>(sent.answer);
     const Status taken = take_answer(sent, reply);
-    under_way_max = reply && reply->keeps_order() ? AnnouncePace::kUnderWayMax : 1;
+    pace_.set_several(reply && reply->keeps_order());
     if (!taken && taken.error().code != Code::kNoSpace) {
       log_info("announcing failed, registering again: " + taken.error().to_string());
       co_return;
@@ -139,19 +139,26 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
   }
 }
 
+SyncWrites::Held Announcer::held(const wire::AnnounceItem& item) const {
+  return state_->sync_writes->held(FileId{item.file_id()}, from_wire(item.version()));
+}
+
 // Marks what the other half holds already. What is on its way there is worth a short wait:
 // the name node then has no job to queue and to end. How many of the items may go now.
 size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
   Instant now = state_->env.clock.now();
+  auto is_async = [this](const auto& item) { return held(item) == SyncWrites::Held::kNo; };
+  const bool patient = state_->sync_writes->has_backlog() && std::ranges::none_of(items, is_async);
+  const Duration wait = patient ? kBacklogHeldWait : kHeldWait;
   for (size_t i = 0; i < items.size(); ++i) {
-    auto held = state_->sync_writes->held(FileId{items[i].file_id()}, from_wire(items[i].version()));
-    items[i].set_held(held == SyncWrites::Held::kByOtherHalf);
-    if (held != SyncWrites::Held::kNotYet) continue;
+    const auto how = held(items[i]);
+    items[i].set_held(how == SyncWrites::Held::kByOtherHalf);
+    if (how != SyncWrites::Held::kNotYet) continue;
     if (Lsn{items[i].lsn()} > waits_upto_) {
       waits_upto_ = Lsn{items.back().lsn()};
       waits_since_ = now;
     }
-    if (now < waits_since_ + (state_->sync_writes->has_backlog() ? kBacklogHeldWait : kHeldWait)) return i;
+    if (now < waits_since_ + wait) return i;
   }
   return items.size();
 }

@@ -10,6 +10,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "ss/core/announce_pace.h"
+#include "ss/links/sync_writes.h"
 
 namespace understudy {
 
@@ -43,6 +44,7 @@ class Announcer {
   struct Sent;
   Sent send(Peer* peer, Lsn from, AnnounceBatch batch, Duration call_timeout);
   Status take_answer(const Sent& sent, const Result<wire::AnnounceReply>& reply);
+  SyncWrites::Held held(const wire::AnnounceItem& item) const;
   size_t mark_held(std::vector<wire::AnnounceItem>& items);
   AnnouncedVersions take_contents(AnnounceBatch& batch) const;
 

@@ -218,6 +218,7 @@ Status SyncWrites::resume() {
     file.readable = *before;
     file.held = file.from = version.parent;
     file.wanted = file.doubted = newest->head;
+    file.push_bytes = std::min(newest->size_bytes, kInlineSizeMax);
     file.settled = remembered_;
   }
   if (!files_.empty()) log_info(std::to_string(files_.size()) + " files may have sync versions that one machine holds");
@@ -235,13 +236,13 @@ void SyncWrites::wake() { work_.notify_all(); }
 
 Task<void> SyncWrites::run() {
   tasks_.spawn(look_at_limits());
-  while (true) {
+  for (bool took = false;;) {
     auto work = work_.wait();
     Epoch epoch = fence_->serving();
-    bool took = false;
+    const bool rest = std::exchange(took, false);
     if (epoch != kNoEpoch) {
       if (small_pushes_ == 0 || (small_pushes_ < kSmallPushesAtOnce && pushed_in_ == epoch)) {
-        std::vector<FileId> batch = take_small();
+        std::vector<FileId> batch = take_small(rest);
         took = !batch.empty();
         small_pushes_ += took;
         pushed_in_ = epoch;
@@ -259,7 +260,8 @@ Task<void> SyncWrites::run() {
 bool SyncWrites::File::is_due(Instant now) const { return !pushing && wanted > held && now >= not_before; }
 
 // Those that have waited longest first: announcements go in the order of the log, and wait for them.
-std::vector<FileId> SyncWrites::take_small() {
+// `rest`: of what a push has just been taken from.
+std::vector<FileId> SyncWrites::take_small(bool rest) {
   std::vector<std::tuple<Lsn, FileId, File*>> due;
   const Instant now = env_.clock.now();
   for (auto& [id, file] : files_) {
@@ -272,7 +274,7 @@ std::vector<FileId> SyncWrites::take_small() {
   while (count < due.size() && !is_full()) bytes += std::get<File*>(due[count++])->push_bytes;
   backlog_ = is_full() || (backlog_ && small_pushes_ > 0);
   std::vector<FileId> batch;
-  if (small_pushes_ > 0 && !is_full()) return batch;
+  if (small_pushes_ > 0 && !is_full() && !rest) return batch;
   for (const auto& [at, id, file] : std::span(due).first(count)) {
     file->pushing = true;
     batch.push_back(id);
@@ -328,7 +330,8 @@ Task<void> SyncWrites::wake_after(Duration delay) {
 
 Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool alone) {
   wire::FetchRequest fetch;
-  fetch.set_bytes_max(kPushBytes);
+  // Files of which the second holder lacks many versions add more than was thought.
+  fetch.set_bytes_max(alone || !backlog_ ? kPushBytes : kFullPushBytes * 3 / 2);
   for (FileId id : files) {
     auto at = files_.find(id);
     if (at == files_.end()) co_return;  // The epoch ended.

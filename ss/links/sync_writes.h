@@ -125,7 +125,7 @@ class SyncWrites {
   void want(FileId file);
   void close_if_settled(FileId file);
   Task<Status> until_held(FileId file, Version version, Epoch epoch, Duration limit);
-  std::vector<FileId> take_small();
+  std::vector<FileId> take_small(bool rest);
   std::optional<FileId> take_big();
   Task<void> push(Epoch epoch, std::vector<FileId> files, bool alone);
   Task<void> push_once(Epoch epoch, std::vector<FileId> files, bool alone);
