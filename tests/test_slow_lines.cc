@@ -89,12 +89,15 @@ class SlowLines : public testing::Test {
   Cluster cluster_{world_};
 };
 
-TEST_F(SlowLines, WhatWaitsForANarrowLineForAMinuteTravelsOnce) {
-  make_tree(8, 3'000'000);
+TEST_F(SlowLines, WhatWaitsForANarrowLineForMinutesTravelsOnce) {
+  make_tree(12, 4'000'000);
   set_lines_of("alice", {.bytes_per_second = 400'000});
-  EXPECT_LT(put_tree(), 65s);
+  EXPECT_LT(put_tree(), 125s);
+  // As a new command does. On a connection that is quiet, the first 64 KiB would be late.
+  world_.net().cut("alice", "ss1");
+  world_.run_for(1s);
   get_tree();
-  EXPECT_EQ(read_bytes_, 24'000'000u);
+  EXPECT_EQ(read_bytes_, 48'000'000u);
 }
 
 TEST_F(SlowLines, ALongLineIsNoReasonToAskTwice) {
@@ -108,9 +111,9 @@ TEST_F(SlowLines, ALongLineIsNoReasonToAskTwice) {
 TEST_F(SlowLines, AHalfThatFallsSilentAmidAnAnswerIsLeft) {
   make_tree(1, 1'000'000);
   put_tree();
-  set_lines_of("alice", {.bytes_per_second = 2'000'000});
+  set_lines_of("alice", {.bytes_per_second = 5'000'000});
   const CommandRun& get = begin("GET /t/f0 /back");
-  world_.run_for(200ms);
+  world_.run_for(100ms);
   ASSERT_EQ(answers_[wire::READ], 1u);
   world_.power_cut(world_.host("ss1"));
   EXPECT_LT(end(get), 1500ms);

@@ -354,18 +354,18 @@ TEST_F(SyncTest, WhatVanishesMeanwhileIsNoFailure) {
 }
 
 TEST_F(SyncTest, WhatVanishesFromTheStoreMeanwhileIsNoFailure) {
-  for (int i = 10; i < 70; ++i) file("/in/many/" + std::to_string(i), std::string(100'000, 'm'));
+  for (int i = 100; i < 370; ++i) file("/in/many/" + std::to_string(i), std::string(100'000, 'm'));
   world_.run_for(1s);
   does("PUT -r /in/many /t");
   for (const char* server : {"ss1", "ss1_backup"})
     world_.net().set_link("alice", server, {.latency_min = 50ms, .latency_max = 60ms});
   auto& getting = cluster_.client("alice").begin("GET -r /t /out");
-  ASSERT_TRUE(world_.run_until([&] { return disk().info("/out/10").has_value(); }, 10s));
-  EXPECT_EQ(run("DELETE /t/69", "bob").status(), 0);
+  ASSERT_TRUE(world_.run_until([&] { return disk().info("/out/100").has_value(); }, 10s));
+  EXPECT_EQ(run("DELETE /t/369", "bob").status(), 0);
   ASSERT_TRUE(world_.run_until([&] { return getting.ended(); }, 60s));
   EXPECT_EQ(getting.status(), 0) << getting.output();
-  EXPECT_THAT(getting.output(), HasSubstr("note: /t/69 vanished meanwhile"));
-  EXPECT_TRUE(disk().info("/out/68"));
+  EXPECT_THAT(getting.output(), HasSubstr("note: /t/369 vanished meanwhile"));
+  EXPECT_TRUE(disk().info("/out/368"));
 }
 
 TEST_F(SyncTest, OfAChangedFileOnlyNewChunksTravel) {

@@ -11,6 +11,11 @@ namespace {
 
 constexpr uint32_t kPage = 1000;
 
+// Each holds a file open, and its first MiB is asked for at once.
+uint64_t weight_of_download(uint64_t size_bytes) {
+  return std::clamp<uint64_t>(size_bytes >> 16, 4, Tree::kLarge);
+}
+
 // A local folder that is being filled. Whatever works in it holds it, its subfolders too; when all have let
 // go it gets its mode and time, which making something in it would touch, or be forbidden by.
 struct Place {
@@ -173,7 +178,7 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::sha
         const bool ask = options.checksum || !entry.has_mode();
         auto spawning = tree->spawn(
             local, ask ? get_if_other(tree, options, place, entry) : get_file(tree, options, place, entry),
-            Tree::weight(entry.size_bytes()));
+            weight_of_download(entry.size_bytes()));
         co_await spawning;
       }
     }

@@ -26,7 +26,8 @@ Task<CallOutcome> ActingPrimary::call_at(const std::string* path, const wire::Lo
     const Duration left =
         std::max(give_up - awake_->now(), calls.overdue_at(options_->timeout) - env_.clock.now());
     if (left <= 0s) co_return CallOutcome{fail(Code::kUnavailable, server + " does not answer"), true};
-    co_await calls.wait_until(env_.clock.now() + left);
+    co_await calls.wait_until(
+        AnswerFlow::next_look(env_.clock.now() + left, env_.clock.now(), options_->timeout));
   }
   if (calls.outcome(0)) co_return std::move(*calls.outcome(0));
   co_return CallOutcome{fail(Code::kMoved, server + " is not acting primary any more"), true};

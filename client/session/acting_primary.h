@@ -52,6 +52,8 @@ class ActingPrimary {
   // gave it one meanwhile. It would go by itself, but late.
   Task<void> remove_unborn(uint64_t file_id);
 
+  LineWindow* line_to(const wire::Location& location) { return links_->line_to(location.primary().server()); }
+
   // A writer may ask for more than the folder says, never for less.
   wire::Durability durability_for(const wire::Location& location) const {
     return options_->sync ? wire::DURABILITY_SYNC : location.durability();

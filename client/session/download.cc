@@ -23,15 +23,17 @@ struct Fetching {
   TaskGroup tasks;                                       // Last: its tasks use the rest.
 };
 
-Task<void> fetch_chunk(std::string path, uint64_t index, ReadWant want, Fetching* fetching) {
+Task<void> fetch_chunk(std::string path, uint64_t index, ReadWant want, LineWindow* line,
+                       Fetching* fetching) {
+  const auto share = co_await line->take(want.length);
   auto reading = fetching->session->read(std::move(path), want);
   auto answer = co_await reading;
   fetching->window[index - fetching->first].emplace(std::move(answer));
   fetching->changed.notify_all();
 }
 
-Task<Status> fetch_rest(Session* session, std::string path, FileId file, Version version, uint64_t from,
-                        uint64_t to, Sink* sink, DownloadOptions options) {
+Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, FileId file, Version version,
+                        uint64_t from, uint64_t to, Sink* sink, DownloadOptions options) {
   Fetching fetching(session);
   uint64_t asked = from;
   uint64_t written = from;
@@ -40,7 +42,7 @@ Task<Status> fetch_rest(Session* session, std::string path, FileId file, Version
       uint32_t length = static_cast<uint32_t>(std::min<uint64_t>(kChunkSizeMax, to - asked));
       uint64_t index = fetching.first + fetching.window.size();
       fetching.window.emplace_back();
-      fetching.tasks.spawn(fetch_chunk(path, index, {asked, length, version, file}, &fetching));
+      fetching.tasks.spawn(fetch_chunk(path, index, {asked, length, version, file}, line, &fetching));
       asked += length;
     }
     while (!fetching.window.front()) {
@@ -87,7 +89,8 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
       if (options.progress) options.progress(got);
     }
     if (status && got < to - from) {
-      auto fetching = fetch_rest(this, path, start->file, start->version, from + got, to, sink, options);
+      auto fetching = fetch_rest(this, links_.line_from(start->server), path, start->file, start->version,
+                                 from + got, to, sink, options);
       status = co_await fetching;
     }
     start->bytes.clear();

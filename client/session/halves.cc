@@ -105,9 +105,11 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
     if (asked < halves.size() && refusal) continue;
     // What hangs is waited for only while nobody else has taken over.
     if (calls.moved()) co_return CallOutcome{fail(Code::kMoved, halves[0].at.server() + " does not answer")};
-    const Instant end = now + time_left();
-    co_await calls.wait_until(asked < halves.size() ? std::min(calls.overdue_at(question.patience), end)
-                                                    : end);
+    Instant look = AnswerFlow::next_look(now + time_left(), now, options_->timeout);
+    if (asked < halves.size())
+      look =
+          std::min(look, AnswerFlow::next_look(calls.overdue_at(question.patience), now, question.patience));
+    co_await calls.wait_until(look);
   }
 }
 

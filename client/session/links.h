@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "client/session/line_window.h"
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
@@ -38,6 +39,8 @@ class Links : private PeerHandler {
   bool connected_to(const Address& address) const;
   // Of a call to a storage server: common/wire/answer_flow.h. The timeout of call() counts so too.
   Instant overdue_at(const Address& address, Instant asked, Duration patience) const;
+  LineWindow* line_to(const std::string& server) { return &lines_to_.try_emplace(server, env_).first->second; }
+  LineWindow* line_from(const std::string& server) { return &lines_from_.try_emplace(server, env_).first->second; }
   // Shown to name nodes, from the next connection on.
   void set_token(Bytes token) { token_ = std::move(token); }
   // A name node said which one leads.
@@ -69,6 +72,7 @@ class Links : private PeerHandler {
   std::function<void(std::vector<Bytes>)> on_authorities_;
   std::function<void(const Address&, const wire::Leadership&)> on_leadership_;
   std::map<Address, std::shared_ptr<Link>> links_;
+  std::map<std::string, LineWindow> lines_to_, lines_from_;
   TaskGroup tasks_;
 };
 

@@ -79,7 +79,7 @@ Task<bool> Upload::is_known(std::string path, wire::Location location, const wir
 }
 
 Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
-                               Staging* staging) {
+                               std::unique_ptr<LineWindow::Share> share, Staging* staging) {
   wire::StageRequest request;
   request.set_file_id(location.file_id());
   request.set_upload_id(upload_id_);
@@ -102,7 +102,10 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     request.set_capability(location.capability());
     if (staging->known_first) {
       auto asking = is_known(path, location, &request, &chunk, staging);
-      if (co_await asking) break;
+      if (co_await asking) {
+        share->went_unused();
+        break;
+      }
     }
     const uint64_t staged_before = staging->staged_chunks;
     auto outcome =
@@ -163,9 +166,10 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
     for (Bytes& chunk : *chunks) {
       auto room = staging->window.acquire(1);
       co_await room;
+      auto share = co_await primary_->line_to(location)->take(chunk.size());
       if (staging->failed) break;
       size += chunk.size();
-      staging->tasks.spawn(stage_chunk(path, location, index++, std::move(chunk), staging));
+      staging->tasks.spawn(stage_chunk(path, location, index++, std::move(chunk), std::move(share), staging));
     }
   }
   auto ended = staging->tasks.join();

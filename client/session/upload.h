@@ -27,7 +27,7 @@ class Upload {
   struct Staging;
   Task<Status> stage_all(std::string path, wire::Location location, Staging* staging);
   Task<void> stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
-                         Staging* staging);
+                         std::unique_ptr<LineWindow::Share> share, Staging* staging);
   Task<bool> is_known(std::string path, wire::Location location, const wire::StageRequest* stage,
                       const Bytes* chunk, Staging* staging);
 

@@ -41,6 +41,10 @@ class AnswerFlow {
     return flows && !overtaken ? std::max(plain, heard_at_ + round_trip_ + std::max(patience, kPause))
                                : plain;
   }
+  // That time may come nearer again.
+  static Instant next_look(Instant overdue_at, Instant now, Duration patience) {
+    return std::min(overdue_at, now + std::clamp<Duration>(patience, kPause / 10, kPause));
+  }
 
  private:
   Instant heard_at_ = Instant::min();

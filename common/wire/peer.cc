@@ -126,7 +126,7 @@ void Peer::time_is_over(uint64_t id) {
   if (found == calls_.end()) return;
   Call& call = found->second;
   if (const Instant end = flow_.overdue_at(call.asked.at, call.timeout); options_.allows_for_line && end > env_.clock.now()) {
-    call.timer = env_.clock.schedule(end, [this, id] { time_is_over(id); });
+    call.timer = env_.clock.schedule(AnswerFlow::next_look(end, env_.clock.now(), call.timeout), [this, id] { time_is_over(id); });
     return;
   }
   if (call.attempt) call.attempt->set_end(Attempts::End::kTimedOut);
