@@ -137,14 +137,16 @@ TEST_F(SlowLines, ASyncTreeToo) {
 // Once the other half has not answered in time, later announcements do not wait for it, and earlier ones do.
 TEST_F(SlowLines, NoAnnouncementOvertakesAnother) {
   const CommandRun& put = amid_relayed_tree();
-  const uint64_t grants = answers_[wire::SERVE];
+  // Until the world ends.
+  log_set_hook([](void*, LogLevel,
+                  std::string_view line) { EXPECT_FALSE(line.contains("registering again")) << line; },
+               nullptr);
   world_.pause(*world_.find_process("ss1_backup"));
   world_.net().set_link("nm", "ss1", {});
   world_.run_for(1s);
   world_.resume(*world_.find_process("ss1_backup"));
   end(put);
   end(begin("WAIT"));
-  EXPECT_EQ(answers_[wire::SERVE], grants) << "it had to register again";
   expect_whole_on_backup();
 }
 
