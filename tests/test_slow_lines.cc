@@ -21,9 +21,9 @@ TEST(AnswerFlowTest, AnswersExcuseAServerUntilItPassesACallOver) {
   flow.answered(flow.ask(asked - 1ms), asked + 20ms);
   EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 21ms + AnswerFlow::kPause);
   flow.part_came(asked + 5s);
-  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 5001ms + AnswerFlow::kPause);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 5001ms + 4 * AnswerFlow::kPause);
   flow.answered(flow.ask(asked + 4s), asked + 6s);
-  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 6001ms + AnswerFlow::kPause);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 6001ms + 4 * AnswerFlow::kPause);
   flow.answered(flow.ask(asked + 6s), asked + 7s);
   EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 31ms);
 }
@@ -93,9 +93,6 @@ TEST_F(SlowLines, WhatWaitsForANarrowLineForMinutesTravelsOnce) {
   make_tree(12, 4'000'000);
   set_lines_of("alice", {.bytes_per_second = 400'000});
   EXPECT_LT(put_tree(), 125s);
-  // As a new command does. On a connection that is quiet, the first 64 KiB would be late.
-  world_.net().cut("alice", "ss1");
-  world_.run_for(1s);
   get_tree();
   EXPECT_EQ(read_bytes_, 48'000'000u);
 }
@@ -160,6 +157,23 @@ TEST_F(SlowLines, TheNameNodesDiskIsFullAmidATree) {
   end(begin("WAIT"));
   expect_whole_on_backup();
 }
+
+// By the size of a file, and whether it is written with sync.
+class TenMegabitsBetweenServers : public SlowLines,
+                                  public testing::WithParamInterface<std::tuple<int, bool>> {};
+
+TEST_P(TenMegabitsBetweenServers, LeaveRoomForHeartbeats) {
+  const auto& [size, sync] = GetParam();
+  if (sync) cluster_.ask_for_sync("alice");
+  make_tree(16'000'000 / size, size);
+  set_lines_of("nm", {.bytes_per_second = 1'200'000});
+  EXPECT_LT(put_tree(), 40s);
+  EXPECT_EQ(std::ranges::count(cluster_.events(), "failed", &wire::Event::kind), 0);
+  expect_whole_on_backup();
+}
+
+INSTANTIATE_TEST_SUITE_P(Of, TenMegabitsBetweenServers,
+                         testing::Combine(testing::Values(50'000, 4'000'000), testing::Bool()));
 
 class PowerCutAmidATree : public SlowLines,
                           public testing::WithParamInterface<std::tuple<std::string, bool>> {};

@@ -224,7 +224,7 @@ TEST_F(SyncTest, AHalfThatIsBehindAndAnswersFirstGivesNoOldFile) {
   does("CHECKPOINT /t/sub/c tag");
   does("WAIT");
   world_.host("ss1_backup").disk.set_latency({60s, 60s}, {60s, 60s}, {});
-  world_.net().set_link("alice", "ss1", {.latency_min = 50ms, .latency_max = 50ms});
+  world_.net().set_link("alice", "ss1", {.latency_min = 400ms, .latency_max = 400ms});
   EXPECT_EQ(run("APPEND /t/a more", "bob").status(), 0);
   does("GET -r /t /out");
   EXPECT_EQ(world_.host("alice").disk.peek("/out/a"), "/in/amore");

@@ -69,7 +69,7 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
 Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions options, Sink* sink) {
   for (int restarts = 0;; ++restarts) {
     uint64_t from = options.first.value_or(0);
-    auto reading = read(path, {from, kChunkSizeMax, options.version});
+    auto reading = read(path, {from, kChunkSizeMax, options.version, kNoFile, options.among_many});
     auto start = co_await reading;
     if (!start) co_return start;
     bool ranged = options.first || options.last;

@@ -8,8 +8,8 @@
 #include <string>
 #include <vector>
 
-#include "client/session/line_window.h"
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/peer.h"
@@ -39,8 +39,10 @@ class Links : private PeerHandler {
   bool connected_to(const Address& address) const;
   // Of a call to a storage server: common/wire/answer_flow.h. The timeout of call() counts so too.
   Instant overdue_at(const Address& address, Instant asked, Duration patience) const;
-  LineWindow* line_to(const std::string& server) { return &lines_to_.try_emplace(server, env_).first->second; }
-  LineWindow* line_from(const std::string& server) { return &lines_from_.try_emplace(server, env_).first->second; }
+  // For big contents. More would only queue on the line, until the capabilities in the queue have expired.
+  static constexpr LineBudget kLine{8 << 20, 2 << 20, UINT64_MAX, std::chrono::seconds(1)};
+  LineWindow* line_to(const std::string& server) { return &lines_to_.try_emplace(server, env_, kLine).first->second; }
+  LineWindow* line_from(const std::string& server) { return &lines_from_.try_emplace(server, env_, kLine).first->second; }
   // Shown to name nodes, from the next connection on.
   void set_token(Bytes token) { token_ = std::move(token); }
   // A name node said which one leads.

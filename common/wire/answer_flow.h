@@ -29,6 +29,7 @@ class AnswerFlow {
     amid_answer_ = false;
     taken_ = std::max(taken_, asked.at);
     passed_ = std::max(passed_, asked.taken);
+    if (asked.at != Instant{}) queued_ = now - asked.at;
     round_trip_ = std::min(round_trip_, now - asked.at);
   }
 
@@ -38,8 +39,10 @@ class AnswerFlow {
     // Calls that it takes together it answers in any order, however far apart they were made.
     const bool overtaken = passed_ >= asked + patience;
     const bool flows = amid_answer_ || heard_at_ > asked;
-    return flows && !overtaken ? std::max(plain, heard_at_ + round_trip_ + std::max(patience, kPause))
-                               : plain;
+    // The longer the queue, the longer its pauses, and the less is gained by asking elsewhere.
+    const Duration pause =
+        flows ? std::clamp(std::max(queued_, heard_at_ - asked) / 4, kPause, 4 * kPause) : kPause;
+    return flows && !overtaken ? std::max(plain, heard_at_ + round_trip_ + std::max(patience, pause)) : plain;
   }
   // That time may come nearer again.
   static Instant next_look(Instant overdue_at, Instant now, Duration patience) {
@@ -51,6 +54,7 @@ class AnswerFlow {
   Instant taken_{};
   Instant passed_{};                     // It had those before another was made, which it has answered.
   Duration round_trip_ = kRoundTripMax;  // The shortest.
+  Duration queued_{};                    // How long the last answer took.
   bool amid_answer_ = false;
 };
 

@@ -25,7 +25,7 @@ class Carrier {
         if (index >= some.size()) co_return fail(Code::kInternal, "chunk index");
         co_await window.slots.acquire(1);
         if (!window.status) break;
-        window.tasks.spawn(Window::one(&window, chunk(some[index], level)));
+        window.tasks.spawn(Window::one(&window, chunk(some[index], level, &window.status)));
       }
       co_await window.tasks.join();
       if (!window.status) co_return window.status;
@@ -47,7 +47,13 @@ class Carrier {
     }
   };
 
-  Task<Status> chunk(ChunkRefInfo ref, uint32_t level) {
+  Task<Status> chunk(ChunkRefInfo ref, uint32_t level, const Status* so_far) {
+    std::unique_ptr<LineWindow::Share> share;
+    if (level == 0 && at_once_.line != nullptr) share = co_await at_once_.line->take(ref.size);
+    if (share && !*so_far) {
+      share->went_unused();
+      co_return *so_far;
+    }
     CO_ASSIGN_OR_RETURN(Bytes bytes, co_await source_->chunk(ref, level));
     if (level > 0) {
       CO_ASSIGN_OR_RETURN(ChunkRefs below, parse_list(bytes, level - 1));

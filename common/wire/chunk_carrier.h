@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "common/base/chunk_list.h"
+#include "common/env/line_window.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/frame.h"
@@ -57,6 +58,7 @@ Result<ChunkRefs> chunks_of(const wire::VersionRecord& version);
 struct ChunksAtOnce {
   size_t chunks = 16;
   size_t lists = 2;  // Each has a window of chunks of its own, and all that is on its way is in memory here.
+  LineWindow* line = nullptr;  // Shared with others; outlives it.
 };
 
 // Both outlive it.

@@ -37,6 +37,8 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       changed_(env.executor),
       finished_(env.executor),
       resync_rate_(env),
+      chunks_(env, LineBudget::among_servers(UINT64_MAX)),
+      batch_(LineBudget::among_servers(kBatchBytes)),
       tasks_(env.executor) {}
 
 void ReplicationWorker::wake() {
@@ -328,14 +330,17 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
     epoch = number(now->epoch);
   }
   wire::FetchRequest fetch;
-  fetch.set_bytes_max(kBatchBytes);
+  fetch.set_bytes_max(batch_.bytes);
   for (const Job& job : jobs) {
     auto* item = fetch.add_items();
     item->set_file_id(number(job.object));
     *item->mutable_from() = to_wire(job.from);
     *item->mutable_to() = to_wire(job.to);
   }
+  const Instant asked = env_.clock.now();
   auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch);
+  const Duration fetching = env_.clock.now() - asked;
+  if (!fetched) batch_.carried(batch_.bytes, fetching, false);
   if (!fetched) co_return false;
   if (fetched->files_size() != static_cast<int>(jobs.size())) co_return false;
 
@@ -380,8 +385,11 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
     }
   }
   if (apply.items_size() > 0) {
-    co_await pace(apply.ByteSizeLong());
+    const uint64_t size = apply.ByteSizeLong();
+    co_await pace(size);
+    const Instant sent = env_.clock.now();
     auto applied = co_await call_server<wire::ApplyReply>(links_, target_, wire::APPLY, apply);
+    batch_.carried(size, std::max(fetching, env_.clock.now() - sent), applied && size > batch_.bytes / 2);
     if (!applied && applied.error().code == Code::kNoSpace) {
       for (const Job& job : jobs) refuse(job, applied.error().message, began);
       co_return true;
@@ -486,7 +494,7 @@ class ReplicationWorker::Receiving final : public ServerChunks {
 Task<Status> ReplicationWorker::carry_big(std::string source, wire::VersionRecord version) {
   ServerChunks from(links_, std::move(source), version);
   Receiving to(this, version);
-  co_return co_await carry_chunks(&env_.executor, &from, &to, std::move(version));
+  co_return co_await carry_chunks(&env_.executor, &from, &to, std::move(version), {.line = &chunks_});
 }
 
 // A job that does not fit what its halves hold: look at both, and queue what is

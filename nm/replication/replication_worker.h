@@ -13,6 +13,7 @@
 
 #include "common/env/byte_rate.h"
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "nm/catalogue/proposer.h"
@@ -101,6 +102,8 @@ class ReplicationWorker {
   std::vector<wire::JobDone> done_;
   uint64_t confirmed_lsn_ = 0;  // How far the target's log was durable at its last answer.
   RefusedJobs refused_;
+  LineWindow chunks_;
+  LineBudget batch_;
   TaskGroup tasks_;
 };
 

@@ -22,7 +22,6 @@ using namespace std::chrono_literals;
 constexpr size_t kFilesInPush = 256;
 constexpr uint64_t kPushBytes = 4 << 20;
 constexpr uint64_t kFullPushBytes = 512 << 10;
-constexpr size_t kSmallPushesAtOnce = kPushBytes / kFullPushBytes;
 constexpr size_t kBigPushesAtOnce = 4;
 constexpr Duration kRetryMin = 10ms;
 constexpr Duration kRetryMax = 200ms;
@@ -57,7 +56,8 @@ class SyncWrites::ChangeUnderWay {
 };
 
 SyncWrites::SyncWrites(Env& env, FileStore* store, EpochFence* fence, SecondHolders* holders)
-    : env_(env), store_(store), fence_(fence), holders_(holders), work_(env.executor), tasks_(env.executor) {}
+    : env_(env), store_(store), fence_(fence), holders_(holders), budget_(LineBudget::among_servers(kPushBytes)),
+      work_(env.executor), tasks_(env.executor) {}
 
 // What is durable now is what readers go on with.
 SyncWrites::File& SyncWrites::open(FileId file) {
@@ -241,7 +241,7 @@ Task<void> SyncWrites::run() {
     Epoch epoch = fence_->serving();
     const bool rest = std::exchange(took, false);
     if (epoch != kNoEpoch) {
-      if (small_pushes_ == 0 || (small_pushes_ < kSmallPushesAtOnce && pushed_in_ == epoch)) {
+      if (small_pushes_ == 0 || (small_pushes_ < budget_.bytes / kFullPushBytes && pushed_in_ == epoch)) {
         std::vector<FileId> batch = take_small(rest);
         took = !batch.empty();
         small_pushes_ += took;
@@ -370,7 +370,11 @@ Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool al
   }
   if (versions.empty()) co_return;
   const size_t count = versions.size();
+  uint64_t bytes = 0;
+  for (const auto& version : versions) bytes += version.ByteSizeLong();
+  const Instant sent = env_.clock.now();
   auto answer = co_await holders_->hold(epoch, std::move(versions));
+  if (!alone) budget_.carried(bytes, env_.clock.now() - sent, answer && backlog_);
   if (fence_->serving() != epoch) co_return;
   if (answer && answer->outcomes.size() != count) answer = fail(Code::kInternal, "an answer with other versions");
   for (const Pushed& one : pushed) {

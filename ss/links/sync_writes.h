@@ -22,6 +22,7 @@
 #include <unordered_map>
 #include <vector>
 
+#include "common/base/line_budget.h"
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
@@ -146,6 +147,7 @@ class SyncWrites {
   size_t small_pushes_ = 0;   // Under way,
   Epoch pushed_in_ = kNoEpoch;  // all in this epoch.
   bool backlog_ = false;
+  LineBudget budget_;         // Of all of them.
   size_t big_pushes_ = 0;
   Lsn remembered_ = kNoLsn;   // Up to here the store says that all is held twice.
   bool unremembered_ = false;  // There may be more to say,

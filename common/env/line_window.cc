@@ -1,15 +1,6 @@
-#include "client/session/line_window.h"
+#include "common/env/line_window.h"
 
-#include <algorithm>
-
-namespace understudy::client {
-namespace {
-
-constexpr uint64_t kLineBytesMin = 2 << 20;
-constexpr Duration kLineHasRoom = std::chrono::seconds(1);
-constexpr Duration kLineIsFull = std::chrono::seconds(2);
-
-}  // namespace
+namespace understudy {
 
 LineWindow::Share::Share(LineWindow* window, uint64_t bytes)
     : window_(window), bytes_(bytes), given_(window->env_.executor) {
@@ -21,8 +12,7 @@ LineWindow::Share::~Share() {
   if (since_) {
     const Duration took = window.env_.clock.now() - *since_;
     window.used_ -= bytes_;
-    if (took < kLineHasRoom && !unused_ && !window.waiting_.empty()) window.limit_ += bytes_;
-    if (took > kLineIsFull) window.limit_ -= std::min(bytes_ / 2, window.limit_ - kLineBytesMin);
+    if (!unused_) window.budget_.carried(bytes_, took, !window.waiting_.empty());
   } else {
     window.waiting_.remove(this);
   }
@@ -30,7 +20,7 @@ LineWindow::Share::~Share() {
 }
 
 void LineWindow::let_in() {
-  while (!waiting_.empty() && used_ < limit_) {
+  while (!waiting_.empty() && used_ < budget_.bytes) {
     Share* next = waiting_.front();
     waiting_.pop_front();
     used_ += next->bytes_;
@@ -47,4 +37,4 @@ Task<std::unique_ptr<LineWindow::Share>> LineWindow::take(uint64_t bytes) {
   co_return share;
 }
 
-}  // namespace understudy::client
+}  // namespace understudy

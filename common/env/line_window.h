@@ -1,16 +1,16 @@
-// How much of a session's big contents is on its way to one server, or from it: what the line carries in a
-// second or two. More would only queue there, until the capabilities in the queue have expired.
-// Who asks first goes first.
+// Keeps what several transfers have on their way over one line within a LineBudget. Who asks first goes
+// first.
 #pragma once
 
 #include <list>
 #include <memory>
 
+#include "common/base/line_budget.h"
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
 
-namespace understudy::client {
+namespace understudy {
 
 class LineWindow {
  public:
@@ -32,16 +32,16 @@ class LineWindow {
     std::optional<Instant> since_;  // Nothing: it waits.
   };
 
-  explicit LineWindow(Env& env) : env_(env) {}
+  LineWindow(Env& env, LineBudget budget) : env_(env), budget_(budget) {}
   Task<std::unique_ptr<Share>> take(uint64_t bytes);
 
  private:
   void let_in();
 
   Env& env_;
-  uint64_t limit_ = 8 << 20;
+  LineBudget budget_;
   uint64_t used_ = 0;
   std::list<Share*> waiting_;
 };
 
-}  // namespace understudy::client
+}  // namespace understudy
