@@ -124,7 +124,13 @@ TEST_F(SlowLines, ATreeFillsBothLinesOfTheRelay) {
   expect_whole_on_backup();
 }
 
-TEST_F(SlowLines, ASyncTreeToo) {
+TEST_F(SlowLines, OnePhotoIsCopiedWhileTheNextComes) {
+  make_tree(16, 3'000'000);
+  for (const char* host : {"alice", "nm"}) set_lines_of(host, {.bytes_per_second = 2'000'000});
+  EXPECT_LT(put_tree(), 32s) << "each line takes 24 s";
+}
+
+TEST_F(SlowLines, ASyncTreeFillsBothLinesOfTheRelay) {
   cluster_.ask_for_sync("alice");
   make_relayed_tree();
   EXPECT_LT(end(begin("PUT -r /tree /t")), 1400ms);

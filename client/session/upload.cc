@@ -14,6 +14,8 @@ namespace {
 constexpr Duration kCapabilityGood = std::chrono::seconds(20);
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
+// Photos arrive one after the other, so that the second copy of one is made while the next comes.
+constexpr uint64_t kChunksInTurn = 24;
 
 bool is_same_place(const wire::Location& now, const wire::Location& before) {
   return now.file_id() == before.file_id() && now.epoch() != 0 &&
@@ -157,6 +159,8 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
   ChunkedSource source(env_, source_);
   uint64_t index = 0;
   uint64_t size = 0;
+  LineWindow* line = primary_->line_to(location);
+  uint64_t turn = line->next_turn();
   bool more = true;
   while (more && !staging->failed) {
     auto cutting = source.next();
@@ -166,7 +170,8 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
     for (Bytes& chunk : *chunks) {
       auto room = staging->window.acquire(1);
       co_await room;
-      auto share = co_await primary_->line_to(location)->take(chunk.size());
+      if (index % kChunksInTurn == kChunksInTurn - 1) turn = line->next_turn();
+      auto share = co_await line->take(chunk.size(), turn);
       if (staging->failed) break;
       size += chunk.size();
       staging->tasks.spawn(stage_chunk(path, location, index++, std::move(chunk), std::move(share), staging));

@@ -1,10 +1,12 @@
 #include "common/env/line_window.h"
 
+#include <algorithm>
+
 namespace understudy {
 
-LineWindow::Share::Share(LineWindow* window, uint64_t bytes)
-    : window_(window), bytes_(bytes), given_(window->env_.executor) {
-  window_->waiting_.push_back(this);
+LineWindow::Share::Share(LineWindow* window, uint64_t bytes, uint64_t turn)
+    : window_(window), bytes_(bytes), turn_(turn), given_(window->env_.executor) {
+  window_->waiting_.insert(std::ranges::upper_bound(window_->waiting_, turn, {}, &Share::turn_), this);
 }
 
 LineWindow::Share::~Share() {
@@ -29,8 +31,8 @@ void LineWindow::let_in() {
   }
 }
 
-Task<std::unique_ptr<LineWindow::Share>> LineWindow::take(uint64_t bytes) {
-  auto share = std::make_unique<Share>(this, bytes);
+Task<std::unique_ptr<LineWindow::Share>> LineWindow::take(uint64_t bytes, uint64_t turn) {
+  auto share = std::make_unique<Share>(this, bytes, turn);
   let_in();
   auto given = share->given_.future();
   co_await given;

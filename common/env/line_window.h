@@ -17,7 +17,7 @@ class LineWindow {
   // Held until the answer has come. The window outlives it.
   class Share {
    public:
-    Share(LineWindow* window, uint64_t bytes);
+    Share(LineWindow* window, uint64_t bytes, uint64_t turn);
     Share(const Share&) = delete;
     ~Share();
     // The bytes did not have to travel, so the time says nothing of the line.
@@ -27,19 +27,24 @@ class LineWindow {
     friend class LineWindow;
     LineWindow* window_;
     uint64_t bytes_;
+    uint64_t turn_;
     bool unused_ = false;
     Promise<Unit> given_;
     std::optional<Instant> since_;  // Nothing: it waits.
   };
 
   LineWindow(Env& env, LineBudget budget) : env_(env), budget_(budget) {}
-  Task<std::unique_ptr<Share>> take(uint64_t bytes);
+  Task<std::unique_ptr<Share>> take(uint64_t bytes) { return take(bytes, next_turn()); }
+  // Several can be taken in one turn: they go before those of later turns.
+  uint64_t next_turn() { return ++turns_; }
+  Task<std::unique_ptr<Share>> take(uint64_t bytes, uint64_t turn);
 
  private:
   void let_in();
 
   Env& env_;
   LineBudget budget_;
+  uint64_t turns_ = 0;
   uint64_t used_ = 0;
   std::list<Share*> waiting_;
 };

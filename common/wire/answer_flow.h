@@ -41,7 +41,9 @@ class AnswerFlow {
     const bool flows = amid_answer_ || heard_at_ > asked;
     // The longer the queue, the longer its pauses, and the less is gained by asking elsewhere.
     const Duration pause =
-        flows ? std::clamp(std::max(queued_, heard_at_ - asked) / 4, kPause, 4 * kPause) : kPause;
+        flows ? std::clamp(std::max({queued_ / 4, (heard_at_ - asked) / 4, 4 * std::min(patience, kPause)}),
+                           kPause, 4 * kPause)
+              : kPause;
     return flows && !overtaken ? std::max(plain, heard_at_ + round_trip_ + std::max(patience, pause)) : plain;
   }
   // That time may come nearer again.

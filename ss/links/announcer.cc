@@ -17,7 +17,7 @@ namespace {
 // A version that a second holder is to confirm is announced so much later, or with the confirmation.
 constexpr Duration kHeldWait = std::chrono::milliseconds(50);
 // A tree would travel twice, on a line that is full of it.
-constexpr Duration kBacklogHeldWait = std::chrono::milliseconds(500);
+constexpr Duration kBacklogHeldWait = std::chrono::seconds(5);
 constexpr Duration kHeldSoon = std::chrono::milliseconds(2);
 constexpr Duration kSpaceRetry = std::chrono::milliseconds(250);
 constexpr uint64_t kBacklogBytesMax = 8 << 20;
@@ -148,7 +148,8 @@ SyncWrites::Held Announcer::held(const wire::AnnounceItem& item) const {
 size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
   Instant now = state_->env.clock.now();
   auto is_async = [this](const auto& item) { return held(item) == SyncWrites::Held::kNo; };
-  const bool patient = state_->sync_writes->has_backlog() && std::ranges::none_of(items, is_async);
+  const bool patient = state_->sync_writes->has_backlog() && awaited_ <= std::max(looked_through_, confirmed_) &&
+                       std::ranges::none_of(items, is_async);
   const Duration wait = patient ? kBacklogHeldWait : kHeldWait;
   for (size_t i = 0; i < items.size(); ++i) {
     const auto how = held(items[i]);
