@@ -492,6 +492,12 @@ class ReplicationWorker::Receiving final : public ServerChunks {
 };
 
 Task<Status> ReplicationWorker::carry_big(std::string source, wire::VersionRecord version) {
+  // A sync write and its job want the same chunks: who comes second finds them there.
+  std::erase_if(big_files_, [](const auto& one) { return one.second.expired(); });
+  auto file = big_files_[version.file_id()].lock();
+  if (!file) big_files_[version.file_id()] = file = std::make_shared<Semaphore>(env_.executor, 1);
+  co_await file->acquire(1);
+  const SemaphoreTurn turn(file.get());
   ServerChunks from(links_, std::move(source), version);
   Receiving to(this, version);
   co_return co_await carry_chunks(&env_.executor, &from, &to, std::move(version), {.line = &chunks_});

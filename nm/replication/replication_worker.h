@@ -7,6 +7,8 @@
 // failure, which its target answers with "already".
 #pragma once
 
+#include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -104,6 +106,7 @@ class ReplicationWorker {
   RefusedJobs refused_;
   LineWindow chunks_;
   LineBudget batch_;
+  std::map<uint64_t, std::weak_ptr<Semaphore>> big_files_;  // Those whose chunks are being carried.
   TaskGroup tasks_;
 };
 

@@ -285,12 +285,12 @@ std::vector<FileId> SyncWrites::take_small(bool rest) {
 std::optional<FileId> SyncWrites::take_big() {
   if (big_pushes_ >= kBigPushesAtOnce) return std::nullopt;
   Instant now = env_.clock.now();
-  for (auto& [id, file] : files_) {
-    if (!file.big || !file.is_due(now)) continue;
-    file.pushing = true;
-    return id;
+  std::optional<FileId> oldest;
+  for (const auto& [id, file] : files_) {
+    if (file.big && file.is_due(now) && (!oldest || file.wanted_at < files_.at(*oldest).wanted_at)) oldest = id;
   }
-  return std::nullopt;
+  if (oldest) files_.at(*oldest).pushing = true;
+  return oldest;
 }
 
 Task<void> SyncWrites::push(Epoch epoch, std::vector<FileId> files, bool alone) {
