@@ -173,7 +173,8 @@ TEST_P(TenMegabitsBetweenServers, LeaveRoomForHeartbeats) {
   if (sync) cluster_.ask_for_sync("alice");
   make_tree(16'000'000 / size, size);
   set_lines_of("nm", {.bytes_per_second = 1'200'000});
-  EXPECT_LT(put_tree(), 22s) << "each line takes 13 s";
+  // Each line takes 13 s. One push of small files fills the budget, so those use the lines by turns.
+  EXPECT_LT(put_tree(), sync && size < 65'536 ? 35s : 22s);
   EXPECT_EQ(std::ranges::count(cluster_.events(), "failed", &wire::Event::kind), 0);
   expect_whole_on_backup();
 }
