@@ -427,7 +427,11 @@ Task<Result<wire::AnnounceReply>> NameNode::announce(wire::AnnounceRequest reque
     const FileId file{item.file_id()};
     if (catalogue_->never_gave(file) && !catalogue_->node(file)) co_return std::unexpected(noticed_copy(request.server()));
   }
-  co_return co_await announcements_->take(std::move(request), std::move(contents));
+  const std::string server = request.server();
+  CO_ASSIGN_OR_RETURN(auto reply, co_await announcements_->take(std::move(request), std::move(contents)));
+  const wire::SecondCopy route = sync_->second_copy(server);
+  reply.set_relays(route.in_sync() && !route.direct());
+  co_return reply;
 }
 
 Task<Result<wire::ReplicateReply>> NameNode::replicate(wire::ReplicateRequest request, Session* session) {

@@ -175,6 +175,8 @@ TEST_P(TenMegabitsBetweenServers, LeaveRoomForHeartbeats) {
   set_lines_of("nm", {.bytes_per_second = 1'200'000});
   // Each line takes 13 s. One push of small files fills the budget, so those use the lines by turns.
   EXPECT_LT(put_tree(), sync && size < 65'536 ? 35s : 22s);
+  EXPECT_LE(answers_[wire::FETCH_CHUNK], answers_[wire::STAGE] + 4)
+      << "each chunk once, and a list for each file";
   EXPECT_EQ(std::ranges::count(cluster_.events(), "failed", &wire::Event::kind), 0);
   expect_whole_on_backup();
 }

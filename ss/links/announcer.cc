@@ -71,6 +71,7 @@ Status Announcer::take_answer(const Sent& sent, const Result<wire::AnnounceReply
   if (!reply) return std::unexpected(reply.error());
   if (Lsn{reply->announced_lsn()} <= confirmed_) return fail(Code::kConflict, "the name node confirmed nothing of it");
   waits_for_space_ = false;
+  if (reply->relays()) state_->relayed = true;
   confirmed_ = Lsn{reply->announced_lsn()};
   confirmed_at_ = now;
   for (const auto& item : sent.request.items()) {
