@@ -58,7 +58,6 @@ const std::vector<std::pair<std::string, std::string>> kOwners = {
     {"uv.h", "common/uv/.*"},
     {"openssl/", "common/base/chunk_hash\\.cc|common/crypto/.*|common/tls/[a-z_]*\\.(cc|h)"},
     {"xxhash.h", "common/base/checksum\\.cc"},
-    {"xxh_x86dispatch.h", "common/base/checksum\\.cc"},
     {"zstd.h", "common/base/compression\\.cc"},
     {"llhttp.h", "common/http/http_parser\\.cc"},
     {"iconv.h", "common/base/charset\\.cc"},

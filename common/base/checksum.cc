@@ -1,9 +1,7 @@
 #include "common/base/checksum.h"
 
+#define XXH_INLINE_ALL
 #include <xxhash.h>
-#if defined(__x86_64__) && __has_include(<xxh_x86dispatch.h>)
-#include <xxh_x86dispatch.h>  // The same functions, with the widest vectors that the processor has.
-#endif
 
 namespace understudy {
 
