@@ -23,7 +23,7 @@ TEST(AnswerFlowTest, AnswersExcuseAServerUntilItPassesACallOver) {
   flow.part_came(asked + 5s);
   EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 5001ms + 4 * AnswerFlow::kPause);
   flow.answered(flow.ask(asked + 4s), asked + 6s);
-  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 6001ms + 4 * AnswerFlow::kPause);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 6001ms + 2 * AnswerFlow::kPause);
   flow.answered(flow.ask(asked + 6s), asked + 7s);
   EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 31ms);
 }
@@ -93,8 +93,21 @@ TEST_F(SlowLines, WhatWaitsForANarrowLineForMinutesTravelsOnce) {
   make_tree(12, 4'000'000);
   set_lines_of("alice", {.bytes_per_second = 400'000});
   EXPECT_LT(put_tree(), 125s);
+  // As a new command does. On a connection that is quiet, the first 64 KiB would be late.
+  world_.net().cut("alice", "ss1");
+  world_.run_for(1s);
   get_tree();
   EXPECT_EQ(read_bytes_, 48'000'000u);
+}
+
+TEST_F(SlowLines, FilesDoNotTimeOutOneAfterTheOther) {
+  make_tree(8, 8'000'000);
+  set_lines_of("alice", {.bytes_per_second = 1'000'000});
+  const CommandRun& put = begin("PUT -r /tree /t");
+  world_.run_for(3s);
+  world_.net().partition("alice", "ss1");
+  ASSERT_TRUE(world_.run_until([&] { return put.ended(); }, 70s));
+  EXPECT_EQ(put.status(), 3) << put.output();
 }
 
 TEST_F(SlowLines, ALongLineIsNoReasonToAskTwice) {

@@ -33,7 +33,7 @@ class ComparingSink : public Sink {
 
 Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, Version listed, Sink* sink) {
   Session& session = shell->session;
-  auto reading = session.download(path, {.among_many = true}, sink);
+  auto reading = session.download(path, {}, sink);
   auto read = co_await reading;
   if (!read || read->linearizable || read->version >= listed) co_return read;
   auto looking = session.look_up(path, true);

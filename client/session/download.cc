@@ -28,6 +28,7 @@ Task<void> fetch_chunk(std::string path, uint64_t index, ReadWant want, LineWind
   const auto share = co_await line->take(want.length);
   auto reading = fetching->session->read(std::move(path), want);
   auto answer = co_await reading;
+  if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
   fetching->window[index - fetching->first].emplace(std::move(answer));
   fetching->changed.notify_all();
 }
@@ -69,7 +70,7 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
 Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions options, Sink* sink) {
   for (int restarts = 0;; ++restarts) {
     uint64_t from = options.first.value_or(0);
-    auto reading = read(path, {from, kChunkSizeMax, options.version, kNoFile, options.among_many});
+    auto reading = read(path, {from, kChunkSizeMax, options.version});
     auto start = co_await reading;
     if (!start) co_return start;
     bool ranged = options.first || options.last;

@@ -326,7 +326,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
                             .by_name = true,
                             .patience = options_.hedge_after};
   // A read inside a download only fills a window: asking twice early would only double the load.
-  if (want.version || want.among_many) question.patience *= 8;
+  if (want.version) question.patience *= 8;
   wire::ReadRequest range;
   range.set_offset(want.offset);
   range.set_length(want.length);

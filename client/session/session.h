@@ -43,7 +43,6 @@ struct ReadWant {
   uint32_t length = 0;  // At most one chunk.
   Version version{};    // {0,0}: the newest.
   FileId file = kNoFile;  // If set: NOT_FOUND when another one has the name.
-  bool among_many = false;  // Nobody waits for this one alone, so the other half is asked later.
 };
 
 struct ReadAnswer {

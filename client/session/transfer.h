@@ -51,7 +51,6 @@ struct DownloadOptions {
   std::optional<uint64_t> last;
   std::function<void(uint64_t size_bytes)> size;  // Told before the first byte.
   Progress progress;
-  bool among_many = false;  // As in ReadWant.
 };
 
 }  // namespace understudy::client

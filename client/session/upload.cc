@@ -147,6 +147,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
         auto going_on = patience.again(error.message);
         if (co_await going_on) continue;
         error = patience.error();
+        share->gave_up();
       }
     }
     if (!staging->failed) staging->failed = std::move(error);

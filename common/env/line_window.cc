@@ -18,11 +18,11 @@ LineWindow::Share::~Share() {
   } else {
     window.waiting_.remove(this);
   }
-  window.let_in();
+  window.let_in(window.budget_.bytes);
 }
 
-void LineWindow::let_in() {
-  while (!waiting_.empty() && used_ < budget_.bytes) {
+void LineWindow::let_in(uint64_t bytes_max) {
+  while (!waiting_.empty() && used_ < bytes_max) {
     Share* next = waiting_.front();
     waiting_.pop_front();
     used_ += next->bytes_;
@@ -33,7 +33,7 @@ void LineWindow::let_in() {
 
 Task<std::unique_ptr<LineWindow::Share>> LineWindow::take(uint64_t bytes, uint64_t turn) {
   auto share = std::make_unique<Share>(this, bytes, turn);
-  let_in();
+  let_in(budget_.bytes);
   auto given = share->given_.future();
   co_await given;
   co_return share;

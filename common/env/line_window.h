@@ -22,6 +22,8 @@ class LineWindow {
     ~Share();
     // The bytes did not have to travel, so the time says nothing of the line.
     void went_unused() { unused_ = true; }
+    // Nobody answers there. All who wait find that out at once, and not one after the other.
+    void gave_up() { window_->let_in(UINT64_MAX); }
 
    private:
     friend class LineWindow;
@@ -40,7 +42,7 @@ class LineWindow {
   Task<std::unique_ptr<Share>> take(uint64_t bytes, uint64_t turn);
 
  private:
-  void let_in();
+  void let_in(uint64_t bytes_max);
 
   Env& env_;
   LineBudget budget_;

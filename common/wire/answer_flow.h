@@ -39,11 +39,8 @@ class AnswerFlow {
     // Calls that it takes together it answers in any order, however far apart they were made.
     const bool overtaken = passed_ >= asked + patience;
     const bool flows = amid_answer_ || heard_at_ > asked;
-    // The longer the queue, the longer its pauses, and the less is gained by asking elsewhere.
-    const Duration pause =
-        flows ? std::clamp(std::max({queued_ / 4, (heard_at_ - asked) / 4, 4 * std::min(patience, kPause)}),
-                           kPause, 4 * kPause)
-              : kPause;
+    // Long answers and long queues have longer pauses, and cost more if they come twice.
+    const Duration pause = amid_answer_ ? 4 * kPause : std::clamp(queued_ / 4, kPause, 4 * kPause);
     return flows && !overtaken ? std::max(plain, heard_at_ + round_trip_ + std::max(patience, pause)) : plain;
   }
   // That time may come nearer again.
