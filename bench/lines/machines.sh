@@ -1,0 +1,51 @@
+# Four machines with a cluster and rsync's daemon on them. Sourced; the script's arguments go to the name node.
+# Each machine is a network namespace with a line to one switch (unshare, ip, tc); they share processors and disk.
+# ss1 runs on machine 1, ss1_backup on 2.  NAME_NODE_ON (default 3), CLIENT_ON (default 4): a machine from 1 to 4.
+# BIN: where the programs are.  RATE of a line (default 1gbit).  FAR: machines whose line takes DELAY_MS (default 20) each way.
+for needed in rsync ip tc; do command -v $needed >/dev/null || { echo "$0 needs $needed" >&2; exit 1; }; done
+[ -n "${IN_NAMESPACE:-}" ] || IN_NAMESPACE=1 exec unshare --map-root-user --net --mount bash "$0" "$@"
+here=$(dirname "${BASH_SOURCE[0]}")
+. "$here/../files.sh"
+. "$here/../../scripts/drill.sh"
+cluster=$folder/cluster
+long_lines=()
+trap 'stop_all; [ ${#long_lines[@]} = 0 ] || kill "${long_lines[@]}"; [ ! -s "$folder/rsyncd.pid" ] || kill "$(<"$folder/rsyncd.pid")"; rm -rf "$folder"' EXIT
+rate=${RATE:-1gbit} names=${NAME_NODE_ON:-3} client=${CLIENT_ON:-4}
+
+on() { nsenter --net="/run/netns/m$1" "${@:2}"; }
+mount -t tmpfs none /run
+ip link add name switch up type bridge
+for m in 1 2 3 4; do
+  ip netns add m$m
+  if [[ " ${FAR:-} " == *" $m "* ]]; then
+    [ -x "$folder/long_line" ] || clang++-19 -std=c++23 -O2 -o "$folder/long_line" "$here/long_line.cc"
+    "$folder/long_line" "${DELAY_MS:-20}" port$m end$m &
+    long_lines+=($!)
+    until_true 20 ip link set dev end$m netns m$m name line
+    ip link set dev port$m up master switch
+  else
+    ip link add name port$m up master switch type veth peer name line netns m$m
+  fi
+  on $m sh -c "ip link set lo up && ip link set dev line up && ip address add 10.77.0.$m/24 dev line"
+  tc qdisc add dev port$m root tbf rate "$rate" burst 256kb latency 20ms
+  on $m tc qdisc add dev line root tbf rate "$rate" burst 256kb latency 20ms
+done
+
+mkdir "$cluster" "$folder/theirs"
+understudy() { on "$client" "$bin/understudy" --data "$cluster" --nm "$(<"$cluster/nm1/address")" "$@"; }
+on "$names" "$bin/understudy-nm" --data "$cluster/nm1" --listen "10.77.0.$names:0" "$@" &>/dev/null &
+until_true 20 test -s "$cluster/nm1/address"
+m=0
+for server in ss1 ss1_backup; do
+  m=$((m + 1))
+  on $m "$bin/understudy-ss" --name $server --data "$cluster/$server" --listen 10.77.0.$m:0 --nm "$(<"$cluster/nm1/address")" \
+    --join-token "$cluster/nm1/join-token" &>/dev/null &
+  until_true 20 in_sync $server
+done
+theirs=$((client == 1 ? 2 : 1))
+printf '%s\n' "pid file = $folder/rsyncd.pid" 'use chroot = no' 'reverse lookup = no' '[all]' "path = $folder/theirs" 'read only = no' >"$folder/rsyncd.conf"
+# As root it would change to a user whom this namespace does not have.
+on $theirs unshare --map-user=1 --map-group=1 rsync --daemon --port 8730 --config "$folder/rsyncd.conf" </dev/null
+there=rsync://10.77.0.$theirs:8730/all
+until_true 20 on "$client" rsync "$there"
+disown -a

@@ -1,0 +1,42 @@
+#!/usr/bin/env bash
+# Commands of a client that is far from its cluster. One JSON line each: its time in round trips, and as a ratio to rsync's
+# daemon where that does the same. TREE: a folder to carry (default: 5,700 files are made). bench/lines/machines.sh has more settings.
+set -euo pipefail
+export FAR=${FAR:-4} DELAY_MS=${DELAY_MS:-20}
+. "$(dirname "${BASH_SOURCE[0]}")/lines/machines.sh"
+
+if [ -n "${TREE:-}" ]; then cp -RP --preserve=timestamps "$TREE" "$folder/tree"; else make_tree "$folder/tree" 5700 4096; fi
+cd "$folder"
+echo 'One sentence. And another.' >letter
+head -c 3M /dev/urandom >photo
+quietly() { "$@" >/dev/null; }
+# step WHAT COMMAND [RSYNC'S ARGUMENTS]
+step() {
+  local ours theirs=0
+  ours=$(milliseconds quietly understudy -q $2)
+  [ -z "${3:-}" ] || theirs=$(milliseconds quietly on "$client" rsync -lpt $3)
+  awk -v what="$1" -v ours="$ours" -v theirs="$theirs" -v trip=$((2 * DELAY_MS)) 'BEGIN {
+    printf "{\"op\":\"round-trips\",\"what\":\"%s\",\"ours_ms\":%d,\"trips\":%.1f", what, ours, ours / trip
+    if (theirs) printf ",\"rsync_ms\":%d,\"ratio\":%.2f", theirs, ours / theirs
+    print "}" }'
+}
+step status STATUS
+step 'letter in' 'PUT letter /letter' "letter $there/"
+step 'letter out' 'GET /letter our-letter' "$there/letter their-letter"
+step append 'APPEND /letter More.'
+step info 'INFO /letter'
+step delete 'DELETE /letter'
+step 'photo in' 'PUT photo /photo' "photo $there/"
+step 'photo out' 'GET /photo our-photo' "$there/photo their-photo"
+step 'tree in' 'PUT -r tree /tree' "-r tree $there/"
+step 'tree in, unchanged' 'SYNC --delete tree /tree' "-r --delete tree $there/"
+step 'tree in, by contents' 'SYNC --checksum tree /tree' "-r --checksum tree $there/"
+step 'tree out' 'GET -r /tree our-tree' "-r $there/tree/ their-tree"
+diff -r --no-dereference tree our-tree
+step 'tree out, unchanged' 'SYNC --back --delete /tree our-tree' "-r --delete $there/tree/ their-tree"
+step 'tree out, by contents' 'SYNC --back --checksum /tree our-tree' "-r --checksum $there/tree/ their-tree"
+step 'all names' VIEW "-r $there/"
+step 'all names, with words' 'VIEW -l'
+step search 'SEARCH f'
+step 'tree deleted' 'DELETEFOLDER -r /tree'
+step 'tree undeleted' 'UNDELETE /tree'
