@@ -51,8 +51,6 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
 // The newest version of a file in a tree. Where the half that answered first has not got the `listed` one yet, that one is
 // fetched; if it cannot be, a note says so.
 Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, Version listed, Sink* sink);
-// By every byte, and those bits of the mode.
-Task<Result<bool>> same_content(Shell* shell, std::string local, std::string path, Version listed, uint32_t mode_bits);
 // By size, time and those bits of the mode, as the file's server knows them.
 Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path, uint32_t mode_bits);
 // documents.cc

@@ -2,19 +2,20 @@
 //
 // Others may write to the folder that it goes to, and may have prepared it. So every step starts from an open
 // folder, takes a single name and follows no link: what stands in the way is replaced, at every level.
-#include "client/commands/listing.h"
+#include "client/commands/folders_ahead.h"
 #include "client/commands/local_tree.h"
 #include "client/files/quick_check.h"
 
 namespace understudy::client {
 namespace {
 
-constexpr uint32_t kPage = 1000;
+// So many may be open beside those above the one at work.
+constexpr size_t kPlacesMax = 160;
 
-// Each holds a file open, and its first MiB is asked for at once.
-uint64_t weight_of_download(uint64_t size_bytes) {
-  return std::clamp<uint64_t>(size_bytes >> 16, 4, Tree::kLarge);
-}
+struct OpenPlaces {
+  size_t count = 0;
+  Notifier closed;
+};
 
 // A local folder that is being filled. Whatever works in it holds it, its subfolders too; when all have let
 // go it gets its mode and time, which making something in it would touch, or be forbidden by.
@@ -22,12 +23,14 @@ struct Place {
   Place(Tree* tree, std::shared_ptr<Place> above, std::shared_ptr<Folder> opened, std::string local,
         std::string remote, Attributes wanted)
       : tree(tree),
-        is_top(!above),
+        depth(above ? above->depth + 1 : 0),
+        open(above ? above->open : std::make_shared<OpenPlaces>(0, Notifier(tree->shell->env.executor))),
         above(std::move(above)),
         folder(std::move(opened)),
         local(std::move(local)),
         remote(std::move(remote)),
         attributes(std::move(wanted)) {
+    ++open->count;
     if (attributes.mode) *attributes.mode &= kFolderModeTaken;
     auto before = folder->info(".");
     if (!before) return;
@@ -40,15 +43,18 @@ struct Place {
   }
   Place(const Place&) = delete;
   ~Place() {
+    --open->count;
+    open->closed.notify_all();
     auto set = folder->set_attributes(attributes);
     // Of a folder that was there for all, a disk's own say, the time is not the user's to set.
-    if (!is_top || set || set.error().code != Code::kDenied) tree->check(local, set);
+    if (depth > 0 || set || set.error().code != Code::kDenied) tree->check(local, set);
     // One by one: a tree may be deeper than destructors can call each other.
     for (auto next = std::move(above); next && next.use_count() == 1;) next = std::move(next->above);
   }
 
   Tree* tree;
-  const bool is_top;
+  const size_t depth;
+  std::shared_ptr<OpenPlaces> open;
   std::shared_ptr<Place> above;
   std::shared_ptr<Folder> folder;
   std::string local;
@@ -61,6 +67,31 @@ struct Deeper {
   std::shared_ptr<Place> above;
   std::string name;
   Attributes attributes;
+};
+
+// Makes its file when the first bytes are here: far more are asked for than may be open.
+class LateSink : public Sink {
+ public:
+  LateSink(Place* place, std::string name) : place_(place), name_(std::move(name)) {}
+  Task<Result<FileSink*>> file() {
+    if (file_) co_return file_.get();
+    turn_.reset();
+    co_await place_->tree->open_files.acquire(1);
+    turn_.emplace(&place_->tree->open_files);
+    CO_ASSIGN_OR_RETURN(file_, FileSink::create(place_->tree->shell->env, place_->folder, name_));
+    co_return file_.get();
+  }
+  Task<Status> write(Bytes bytes) override {
+    CO_ASSIGN_OR_RETURN(auto* to, co_await file());
+    co_return co_await to->write(std::move(bytes));
+  }
+  Status restart() override { return file_ ? file_->restart() : Status{}; }
+
+ private:
+  Place* place_;
+  std::string name_;
+  std::optional<SemaphoreTurn> turn_;
+  std::unique_ptr<FileSink> file_;
 };
 
 // OK if the error is that its name is gone from the store since it was listed. What was lost with a disk has
@@ -84,9 +115,9 @@ void remove_folder_in_the_way(Tree* tree, const Place& place, const std::string&
 Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
   const std::string& name = entry.name();
   if (!options.remove) CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
-  CO_ASSIGN_OR_RETURN(auto sink, FileSink::create(tree->shell->env, place->folder, name));
+  LateSink sink(place.get(), name);
   const std::string remote = join_remote(place->remote, name);
-  auto downloading = download_listed(tree->shell, remote, from_wire(entry.announced()), sink.get());
+  auto downloading = download_listed(tree->shell, remote, from_wire(entry.announced()), &sink);
   auto downloaded = co_await downloading;
   // As far as the name node knows it has no content yet; its server knows better.
   if (!downloaded && entry.pending() && downloaded.error().code == Code::kNotFound) co_return Status{};
@@ -99,8 +130,9 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   if (downloaded->version == from_wire(entry.announced()) && entry.has_mode() && modified &&
       modified->us != entry.modified_us())
     modified = attributes_of(entry).modified;
+  CO_ASSIGN_OR_RETURN(auto* file, co_await sink.file());
   if (options.remove) remove_folder_in_the_way(tree, *place, name);
-  CO_RETURN_IF_ERROR(sink->finish(downloaded->attributes));
+  CO_RETURN_IF_ERROR(file->finish(downloaded->attributes));
   tree->moved(downloaded->size_bytes);
   co_return Status{};
 }
@@ -121,7 +153,7 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
   auto here = place->folder->info(name);
   if (here && here->kind == FileInfo::Kind::kFile) {
     std::string remote = join_remote(place->remote, name);
-    auto comparing = options.checksum ? same_content(tree->shell, join_local(place->local, name), remote,
+    auto comparing = options.checksum ? same_content(tree, join_local(place->local, name), remote,
                                                      from_wire(entry.announced()), kModeTaken)
                                       : same_on_server(tree->shell, *here, remote, kModeTaken);
     auto same = co_await comparing;
@@ -151,16 +183,13 @@ Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
 
 // `settled`: what the name node says of files is of their newest versions.
 Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::shared_ptr<Place> place,
-                         std::vector<Deeper>* deeper) {
-  wire::ListFolderRequest request;
-  request.set_path(place->remote);
-  request.set_limit(kPage);
-  for (bool more = true; more && !tree->stopped;) {
-    auto asking =
-        tree->shell->session.ask<wire::EntriesReply>(wire::LIST_FOLDER, request.SerializeAsString());
-    CO_ASSIGN_OR_RETURN(wire::EntriesReply page, co_await asking);
-    if (request.after().empty()) ++tree->folders;
+                         FoldersAhead* ahead, std::vector<Deeper>* deeper) {
+  for (bool more = true, first = true; more && !tree->stopped; first = false) {
+    CO_ASSIGN_OR_RETURN(const FolderPage page, co_await ahead->next_page(place->remote));
+    if (page.gone()) tree->vanished(place->remote);
+    if (first && !page.gone()) ++tree->folders;
     for (const wire::Entry& entry : page.entries()) {
+      if (tree->stopped) break;
       const std::string& name = entry.name();
       const std::string local = join_local(place->local, name);
       // Nobody's name leads out of the folder, whatever the name node says.
@@ -176,14 +205,13 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::sha
       } else {
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
-        auto spawning = tree->spawn(
+        auto spawning = tree->spawn_read(
             local, ask ? get_if_other(tree, options, place, entry) : get_file(tree, options, place, entry),
-            weight_of_download(entry.size_bytes()));
+            entry.size_bytes());
         co_await spawning;
       }
     }
     more = page.more();
-    request.set_after(page.next_after());
   }
   co_return Status{};
 }
@@ -215,13 +243,14 @@ std::shared_ptr<Place> next_place(Tree* tree, std::vector<Deeper>* deeper) {
   return nullptr;
 }
 
-Task<void> get_folders(Tree* tree, SyncOptions options, bool settled, std::shared_ptr<Place> place) {
+Task<void> get_folders(Tree* tree, SyncOptions options, bool settled, std::shared_ptr<Place> place, uint64_t id) {
+  FoldersAhead ahead(&tree->shell->session, place->remote, id);
   std::vector<Deeper> deeper;
   while (place && !tree->stopped) {
-    auto getting = get_entries(tree, options, settled, place, &deeper);
-    Status got = co_await getting;
-    auto looking = unless_vanished_there(tree, place->remote, std::move(got));
-    tree->check(place->remote, co_await looking);
+    tree->check(place->remote, co_await get_entries(tree, options, settled, place, &ahead, &deeper));
+    // What is asked for meanwhile leaves, and what has come is taken.
+    co_await yield_now(tree->shell->env);
+    while (place->open->count > place->depth + kPlacesMax) co_await place->open->closed.wait();
     place = next_place(tree, &deeper);
   }
 }
@@ -234,7 +263,7 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   if (top.remote == "/") top.attributes = {};  // The root has none.
   auto getting = get_folders(
       tree, options, settled && *settled,
-      std::make_shared<Place>(tree, nullptr, std::move(target), top.local, top.remote, top.attributes));
+      std::make_shared<Place>(tree, nullptr, std::move(target), top.local, top.remote, top.attributes), top.id);
   co_await getting;
   auto finishing = tree->finish();
   co_await finishing;
@@ -251,7 +280,7 @@ Task<Status> get_tree(Shell* shell, std::string path, std::string local, SyncOpt
   }
   CO_ASSIGN_OR_RETURN(auto target, open_target(shell->env, local, /*make=*/true));
   Tree tree(shell, "GET -r " + printable(path));
-  auto getting = get_into(&tree, options, {local, path, attributes_of(location.name())}, std::move(target));
+  auto getting = get_into(&tree, options, {local, path, attributes_of(location.name()), location.file_id()}, std::move(target));
   co_await getting;
   co_return tree.report("got", path);
 }

@@ -1,6 +1,6 @@
 #include "client/commands/listing.h"
 
-#include "common/wire/trees.pb.h"
+#include <span>
 
 namespace understudy::client {
 namespace {
@@ -27,53 +27,61 @@ StoredEntry stored_entry(wire::Entry& entry) {
   return stored;
 }
 
-Task<Status> list_one(Session* session, ListedFolder folder) {
+Task<Result<wire::ListFoldersReply>> list_by_path(Session* session, PageWanted wanted) {
   wire::ListFolderRequest request;
-  request.set_path(folder.path);
+  request.set_path(wanted.path);
+  request.set_after(wanted.after);
   request.set_limit(kListedAtOnce);
-  for (bool more = true; more;) {
-    auto asking = session->ask<wire::EntriesReply>(wire::LIST_FOLDER, request.SerializeAsString());
-    CO_ASSIGN_OR_RETURN(wire::EntriesReply page, co_await asking);
-    for (wire::Entry& entry : *page.mutable_entries()) folder.into->push_back(stored_entry(entry));
-    more = page.more();
-    request.set_after(page.next_after());
-  }
-  co_return Status{};
+  auto listed = co_await session->ask<wire::EntriesReply>(wire::LIST_FOLDER, request.SerializeAsString());
+  if (!listed && listed.error().code != Code::kNotFound) co_return std::unexpected(std::move(listed).error());
+  wire::ListFoldersReply reply;
+  FolderPage* page = reply.add_folders();
+  page->set_gone(!listed);
+  page->set_more(listed && listed->more());
+  if (listed) page->mutable_entries()->Swap(listed->mutable_entries());
+  co_return reply;
 }
 
 }  // namespace
 
+Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<PageWanted> wanted) {
+  wire::ListFoldersRequest request;
+  for (const PageWanted& one : wanted) {
+    auto* part = request.add_folders();
+    part->set_folder_id(one.id);
+    part->set_after(one.after);
+  }
+  auto reply = co_await session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
+  if (!reply && is_unknown(reply.error())) reply = co_await list_by_path(session, wanted[0]);
+  if (!reply) co_return std::unexpected(std::move(reply).error());
+  std::vector<FolderPage> pages;
+  for (FolderPage& page : *reply->mutable_folders()) {
+    if (pages.size() == wanted.size() || (page.more() && page.entries().empty())) break;
+    if (pages.emplace_back(std::move(page)).more()) break;
+  }
+  if (pages.empty()) co_return fail(Code::kInternal, "the name node lists none of the folders it was asked for");
+  co_return pages;
+}
+
+void append_page(FolderPage page, StoredFolder* into) {
+  const size_t before = into->size();
+  for (wire::Entry& entry : *page.mutable_entries()) into->push_back(stored_entry(entry));
+  // With its content gone no file is like it.
+  for (uint32_t lost : page.lost()) {
+    if (before + lost < into->size()) (*into)[before + lost].info.size_bytes = UINT64_MAX;
+  }
+}
+
 Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders) {
   for (size_t done = 0; done < folders.size();) {
-    wire::ListFoldersRequest request;
-    for (size_t i = done; i < folders.size(); ++i) {
-      auto* part = request.add_folders();
-      part->set_folder_id(folders[i].id);
-      if (i == done && !folders[i].into->empty()) part->set_after(folders[i].into->back().name);
-    }
-    auto asking = session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
-    auto reply = co_await asking;
-    if (!reply && is_unknown(reply.error())) {
-      for (; done < folders.size(); ++done) {
-        folders[done].into->clear();
-        auto listing = list_one(session, folders[done]);
-        CO_RETURN_IF_ERROR(co_await listing);
-      }
-      break;
-    }
-    if (!reply) co_return std::unexpected(std::move(reply).error());
-    if (reply->folders_size() == 0)
-      co_return fail(Code::kInternal, "the name node lists none of the folders it was asked for");
-    for (auto& folder : *reply->mutable_folders()) {
-      if (done == folders.size()) break;
+    std::vector<PageWanted> wanted;
+    for (const ListedFolder& folder : std::span(folders).subspan(done))
+      wanted.push_back({folder.id, folder.path, folder.into->empty() ? "" : folder.into->back().name});
+    CO_ASSIGN_OR_RETURN(auto pages, co_await list_pages(session, std::move(wanted)));
+    for (FolderPage& page : pages) {
       StoredFolder* into = folders[done].into;
-      const size_t before = into->size();
-      for (wire::Entry& entry : *folder.mutable_entries()) into->push_back(stored_entry(entry));
-      // With its content gone no file is like it.
-      for (uint32_t lost : folder.lost()) {
-        if (before + lost < into->size()) (*into)[before + lost].info.size_bytes = UINT64_MAX;
-      }
-      if (!folder.more()) ++done;
+      if (!page.more()) ++done;
+      append_page(std::move(page), into);
     }
   }
   co_return Status{};

@@ -6,6 +6,7 @@
 
 #include "client/files/quick_check.h"
 #include "client/session/session.h"
+#include "common/wire/trees.pb.h"
 
 namespace understudy::client {
 
@@ -20,6 +21,16 @@ struct StoredEntry {
 };
 // Sorted by name.
 using StoredFolder = std::vector<StoredEntry>;
+
+using FolderPage = wire::ListFoldersReply::Folder;
+struct PageWanted {
+  uint64_t id = 0;
+  std::string path;
+  std::string after;  // The last name of the page before.
+};
+// In order, as many as one answer has room for, and one at least. A page that has `more` is not empty.
+Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<PageWanted> wanted);
+void append_page(FolderPage page, StoredFolder* into);
 
 // `into` outlives the call. A folder that is gone stays empty.
 struct ListedFolder {

@@ -185,7 +185,7 @@ void PutTree::would_put(const std::string& local, const std::string& remote) {
 
 // The name node does not know enough of it: its server does, or the content has to be compared.
 Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string remote, Version listed) {
-  auto comparing = options_.checksum ? same_content(shell_, local, remote, listed, kModeBits)
+  auto comparing = options_.checksum ? same_content(&tree_, local, remote, listed, kModeBits)
                                      : same_on_server(shell_, info, remote, kModeBits);
   auto same = co_await comparing;
   if (!same) co_return tree_.unless_vanished_here(local, std::unexpected(std::move(same).error()));
@@ -197,6 +197,8 @@ Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string
     would_put(local, remote);
     co_return Status{};
   }
+  co_await tree_.open_files.acquire(1);
+  const SemaphoreTurn turn(&tree_.open_files);
   auto putting = put_whole_file(shell_, &tree_, std::move(local), std::move(remote));
   co_return co_await putting;
 }
@@ -260,9 +262,8 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     if (!is_file) ++tree_.links;
     co_return;
   }
-  const uint64_t weight = is_file ? Tree::weight(info.size_bytes) : Tree::kSmall;
   if (look) {
-    auto spawning = tree_.spawn(local, put_if_other(info, local, remote, there->version), weight);
+    auto spawning = tree_.spawn_read(local, put_if_other(info, local, remote, there->version), info.size_bytes);
     co_await spawning;
     co_return;
   }
@@ -287,7 +288,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_await linking;
     co_return;
   }
-  auto spawning = tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote), weight);
+  auto spawning = tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote), Tree::weight(info.size_bytes));
   co_await spawning;
 }
 

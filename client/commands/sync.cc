@@ -1,21 +1,33 @@
 // SYNC: two trees made the same, whichever way.
 #include "client/commands/tree.h"
 #include "client/files/quick_check.h"
+#include "common/env/aside.h"
 
 namespace understudy::client {
 namespace {
 
-// Compares what it is given with a local file, and takes no more behind the first difference.
+// Compares what it is given with a local file, and takes no more behind the first difference. The file is
+// opened when the first answer is here: far more are asked for than may be open.
 class ComparingSink : public Sink {
  public:
-  explicit ComparingSink(Source* local) : local_(local) {}
+  ComparingSink(Tree* tree, std::string local) : tree_(tree), local_(std::move(local)) {}
+  Task<Result<FileSource*>> source() {
+    if (!turn_) {
+      co_await tree_->open_files.acquire(1);
+      turn_.emplace(&tree_->open_files);
+      source_ = FileSource::open(tree_->shell->env, local_);
+    }
+    if (!source_) co_return std::unexpected(source_.error());
+    co_return source_->get();
+  }
+  bool takes_hashes() const override { return true; }
+  Task<Status> write_hashed(HashedRange range) override {
+    CO_ASSIGN_OR_RETURN(Bytes here, co_await next(range.size));
+    co_return compared(co_await hash_aside(tree_->shell->env, std::move(here)) == range.hash);
+  }
   Task<Status> write(Bytes bytes) override {
-    auto reading = local_->read(at_, static_cast<uint32_t>(bytes.size()));
-    CO_ASSIGN_OR_RETURN(Bytes here, co_await reading);
-    at_ += bytes.size();
-    differs_ = here != bytes;
-    if (differs_) co_return fail(Code::kConflict, "the contents differ");
-    co_return Status{};
+    CO_ASSIGN_OR_RETURN(const Bytes here, co_await next(static_cast<uint32_t>(bytes.size())));
+    co_return compared(here == bytes);
   }
   Status restart() override {
     at_ = 0;
@@ -24,7 +36,19 @@ class ComparingSink : public Sink {
   bool differs() const { return differs_; }
 
  private:
-  Source* local_;
+  Task<Result<Bytes>> next(uint32_t size) {
+    CO_ASSIGN_OR_RETURN(auto* from, co_await source());
+    co_return co_await from->read(std::exchange(at_, at_ + size), size);
+  }
+  Status compared(bool same) {
+    differs_ = !same;
+    return same ? Status{} : fail(Code::kConflict, "the contents differ");
+  }
+
+  Tree* tree_;
+  std::string local_;
+  std::optional<SemaphoreTurn> turn_;
+  Result<std::unique_ptr<FileSource>> source_;
   uint64_t at_ = 0;
   bool differs_ = false;
 };
@@ -55,14 +79,14 @@ Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, Version
   co_return read;
 }
 
-Task<Result<bool>> same_content(Shell* shell, std::string local, std::string path, Version listed,
+Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path, Version listed,
                                 uint32_t mode_bits) {
-  CO_ASSIGN_OR_RETURN(auto source, FileSource::open(shell->env, local));
-  ComparingSink sink(source.get());
-  auto reading = download_listed(shell, path, listed, &sink);
+  ComparingSink sink(tree, std::move(local));
+  auto reading = download_listed(tree->shell, path, listed, &sink);
   auto read = co_await reading;
   if (sink.differs()) co_return false;
   if (!read) co_return std::unexpected(std::move(read).error());
+  CO_ASSIGN_OR_RETURN(const auto* source, co_await sink.source());
   const auto& mode = read->attributes.mode;
   if (mode && ((*mode ^ source->info().mode) & mode_bits) != 0) co_return false;
   co_return read->size_bytes == source->info().size_bytes;

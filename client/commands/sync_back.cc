@@ -2,7 +2,7 @@
 // say what that would be (--dry-run), and to delete what the store does not have (--delete).
 //
 // As in GET -r every step starts from an open folder and follows no link: others may write there too.
-#include "client/commands/listing.h"
+#include "client/commands/folders_ahead.h"
 #include "client/commands/local_tree.h"
 #include "client/files/data_folder.h"
 #include "client/files/quick_check.h"
@@ -59,7 +59,7 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::stri
   const bool look = stored->kind == wire::KIND_FILE && here.kind == FileInfo::Kind::kFile &&
                     (stored->unsure || wanted.size_bytes == here.size_bytes);
   if ((!options_.checksum && !stored->unsure) || !look) co_return !alike;
-  auto comparing = options_.checksum ? same_content(shell_, std::move(local), std::move(remote),
+  auto comparing = options_.checksum ? same_content(tree_, std::move(local), std::move(remote),
                                                     stored->version, kModeTaken)
                                      : same_on_server(shell_, here, std::move(remote), kModeTaken);
   auto same = co_await comparing;
@@ -123,6 +123,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
 }
 
 Task<void> SyncBack::run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target) {
+  FoldersAhead ahead(&shell_->session, path, id);
   deeper_.push_back({nullptr, "", std::move(local), std::move(path), id});
   while (!deeper_.empty() && !tree_->stopped) {
     Deeper at = std::move(deeper_.back());
@@ -142,12 +143,16 @@ Task<void> SyncBack::run(std::string path, uint64_t id, std::string local, std::
                        " is the data folder of a server or cluster; what is in it stays");
       at.spared = true;
     }
+    co_await yield_now(shell_->env);
     StoredFolder there;
-    std::vector<ListedFolder> wanted = {{at.id, at.remote, &there}};
-    auto listing = list_folders(&shell_->session, std::move(wanted));
-    if (Status listed = co_await listing; !listed) {
-      tree_->stopped = std::move(listed).error();
-      co_return;
+    for (bool more = true; more;) {
+      auto page = co_await ahead.next_page(at.remote);
+      if (!page) {
+        tree_->stopped = std::move(page).error();
+        co_return;
+      }
+      more = page->more();
+      append_page(*std::move(page), &there);
     }
     auto comparing = compare(std::move(folder), std::move(at), std::move(there));
     co_await comparing;
@@ -180,7 +185,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   tree.dry_run = options.dry_run;
   // First, so that nothing is deleted where nothing can be brought.
   if (!options.dry_run) {
-    auto getting = get_into(&tree, options, {local, path, attributes_of(location.name())}, target);
+    auto getting = get_into(&tree, options, {local, path, attributes_of(location.name()), location.file_id()}, target);
     co_await getting;
   }
   if (options.dry_run || options.remove) {

@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "client/commands/commands.h"
+#include "common/env/line_window.h"
 #include "common/env/sync.h"
 
 namespace understudy::client {
@@ -16,14 +17,18 @@ inline std::string join_remote(const std::string& folder, const std::string& nam
 // left out is listed at the end.
 struct Tree {
   // What a task takes of the room for those at once: what it may hold in memory, about.
-  static constexpr uint64_t kSmall = 1, kLarge = 16, kRoom = 256;
-  static uint64_t weight(uint64_t size_bytes) {
-    return size_bytes < (64 << 10) ? kSmall : size_bytes < (1 << 20) ? 4 : kLarge;
-  }
+  static constexpr uint64_t kSmall = 4, kLarge = 64, kRoom = 1024;
+  static uint64_t weight(uint64_t size_bytes) { return size_bytes < (1 << 20) ? 16 : kLarge; }
+  // Each read counts alike. A long line needs many under way, and a narrow one or a slow disk few.
+  static constexpr uint64_t kRead = 4096;
+  static constexpr LineBudget kReads{256 * kRead, 64 * kRead, kRoom * kRead, std::chrono::milliseconds(400)};
+  static constexpr uint64_t kOpenMax = 64;
 
   Tree(Shell* shell, std::string what)
       : shell(shell),
         slots(shell->env.executor, kRoom),
+        open_files(shell->env.executor, kOpenMax),
+        reads(shell->env, kReads),
         bar(shell->out, std::move(what), 0),
         tasks(shell->env.executor) {}
 
@@ -32,6 +37,14 @@ struct Tree {
     auto slot = slots.acquire(weight);
     co_await slot;
     tasks.spawn(run(std::move(path), std::move(work), weight));
+  }
+  // The same of work that reads a file of the store, whose first MiB is asked for at once.
+  Task<void> spawn_read(std::string path, Task<Status> work, uint64_t size_bytes) {
+    const uint64_t weight = std::min(1 + (size_bytes >> 14), kLarge);
+    co_await slots.acquire(weight);
+    auto share = co_await reads.take(kRead);
+    if (weight == kLarge) share->went_unused();  // Its time says how large it is.
+    tasks.spawn(run(std::move(path), std::move(work), weight, std::move(share)));
   }
   // Until what was spawned has ended.
   Task<void> finish() {
@@ -122,6 +135,8 @@ struct Tree {
 
   Shell* shell;
   Semaphore slots;
+  Semaphore open_files;  // Local ones.
+  LineWindow reads;
   ProgressBar bar;
   std::vector<Error> failures;   // Of single entries.
   std::optional<Error> stopped;  // What ends it all.
@@ -132,9 +147,10 @@ struct Tree {
   TaskGroup tasks;  // Last: its tasks use the rest.
 
  private:
-  Task<void> run(std::string path, Task<Status> work, uint64_t weight) {
+  Task<void> run(std::string path, Task<Status> work, uint64_t weight, std::unique_ptr<LineWindow::Share> share = nullptr) {
     Status status = co_await work;
     check(path, status);
+    share.reset();
     slots.release(weight);
   }
 };
@@ -143,6 +159,10 @@ struct FolderPair {
   std::string local;
   std::string remote;
   Attributes attributes;
+  uint64_t id = 0;  // In the store.
 };
+
+// By every byte, and those bits of the mode (sync.cc).
+Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path, Version listed, uint32_t mode_bits);
 
 }  // namespace understudy::client

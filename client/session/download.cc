@@ -23,12 +23,19 @@ struct Fetching {
   TaskGroup tasks;                                       // Last: its tasks use the rest.
 };
 
+uint64_t range_size(const ReadAnswer& answer) { return answer.hashed ? answer.hashed->size : answer.bytes.size(); }
+
+Task<Status> write_range(ReadAnswer* answer, Sink* sink) {
+  return answer->hashed ? sink->write_hashed(*answer->hashed) : sink->write(std::move(answer->bytes));
+}
+
 Task<void> fetch_chunk(std::string path, uint64_t index, ReadWant want, LineWindow* line,
                        Fetching* fetching) {
   const auto share = co_await line->take(want.length);
   auto reading = fetching->session->read(std::move(path), want);
   auto answer = co_await reading;
   if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
+  if (answer && answer->hashed) share->went_unused();
   fetching->window[index - fetching->first].emplace(std::move(answer));
   fetching->changed.notify_all();
 }
@@ -43,7 +50,7 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
       uint32_t length = static_cast<uint32_t>(std::min<uint64_t>(kChunkSizeMax, to - asked));
       uint64_t index = fetching.first + fetching.window.size();
       fetching.window.emplace_back();
-      fetching.tasks.spawn(fetch_chunk(path, index, {asked, length, version, file}, line, &fetching));
+      fetching.tasks.spawn(fetch_chunk(path, index, {asked, length, version, file, sink->takes_hashes()}, line, &fetching));
       asked += length;
     }
     while (!fetching.window.front()) {
@@ -55,10 +62,10 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
     ++fetching.first;
     if (!answer) co_return std::unexpected(std::move(answer).error());
     uint64_t wanted = std::min<uint64_t>(kChunkSizeMax, to - written);
-    if (answer->bytes.size() != wanted)
+    if (range_size(*answer) != wanted)
       co_return fail(Code::kInternal, "a server answered with a short read");
-    written += answer->bytes.size();
-    auto writing = sink->write(std::move(answer->bytes));
+    written += wanted;
+    auto writing = write_range(&*answer, sink);
     CO_RETURN_IF_ERROR(co_await writing);
     if (options.progress) options.progress(written - options.first.value_or(0));
   }
@@ -70,7 +77,7 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
 Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions options, Sink* sink) {
   for (int restarts = 0;; ++restarts) {
     uint64_t from = options.first.value_or(0);
-    auto reading = read(path, {from, kChunkSizeMax, options.version});
+    auto reading = read(path, {from, kChunkSizeMax, options.version, kNoFile, sink->takes_hashes() && !options.last});
     auto start = co_await reading;
     if (!start) co_return start;
     bool ranged = options.first || options.last;
@@ -82,10 +89,10 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     uint64_t to = start->size_bytes == 0 ? 0 : last + 1;
     if (start->bytes.size() > to - from) start->bytes.resize(to - from);
     if (options.size) options.size(to - from);
-    uint64_t got = start->bytes.size();
+    uint64_t got = range_size(*start);
     Status status;
     if (got > 0) {
-      auto writing = sink->write(std::move(start->bytes));
+      auto writing = write_range(&*start, sink);
       status = co_await writing;
       if (options.progress) options.progress(got);
     }

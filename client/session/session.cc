@@ -22,6 +22,7 @@ ReadAnswer read_answer(const wire::ReadReply& reply) {
   answer.attributes = attributes_of(reply);
   answer.linearizable = reply.linearizable();
   answer.newer_waits = reply.newer_waits();
+  if (ChunkHash hash; reply.hashed_bytes() <= kChunkSizeMax && parse_chunk_hash(reply.hash(), hash)) answer.hashed = {reply.hashed_bytes(), hash};
   return answer;
 }
 
@@ -330,6 +331,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   wire::ReadRequest range;
   range.set_offset(want.offset);
   range.set_length(want.length);
+  range.set_hashed(want.hashed);
   if (!want.version) {
     auto asking = ask_by_name<wire::ReadReply>(path, wire::READ, range, question.patience);
     if (auto found = co_await asking) {

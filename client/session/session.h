@@ -43,6 +43,7 @@ struct ReadWant {
   uint32_t length = 0;  // At most one chunk.
   Version version{};    // {0,0}: the newest.
   FileId file = kNoFile;  // If set: NOT_FOUND when another one has the name.
+  bool hashed = false;  // A hash will do.
 };
 
 struct ReadAnswer {
@@ -56,6 +57,7 @@ struct ReadAnswer {
   bool newer_waits = false;  // A newer version is not on two machines yet, as it is to be.
   Version
       lost{};  // Not none: this session saw it, and it went with a disk that was given up; this one is older.
+  std::optional<HashedRange> hashed;  // In place of the bytes.
 };
 
 class Session {

@@ -6,6 +6,7 @@
 #include <functional>
 #include <optional>
 
+#include "common/base/chunk_hash.h"
 #include "common/base/attributes.h"
 #include "common/base/result.h"
 #include "common/base/types.h"
@@ -28,6 +29,11 @@ class Source {
   virtual Task<Result<Bytes>> read(uint64_t offset, uint32_t size) = 0;
 };
 
+struct HashedRange {
+  uint32_t size = 0;
+  ChunkHash hash;
+};
+
 class Sink {
  public:
   virtual ~Sink() = default;
@@ -35,6 +41,9 @@ class Sink {
   virtual Task<Status> write(Bytes bytes) = 0;
   // All from the start again; UNAVAILABLE if what was written cannot be taken back.
   virtual Status restart() = 0;
+  // One that only compares needs no bytes. It gets them all the same from an older server.
+  virtual bool takes_hashes() const { return false; }
+  virtual Task<Status> write_hashed(HashedRange) { co_return fail(Code::kInternal, "a hash in place of bytes"); }
 };
 
 using Progress = std::function<void(uint64_t done_bytes)>;

@@ -4,6 +4,7 @@
 #include "client/session/patience.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/path.h"
+#include "common/env/aside.h"
 #include "common/wire/convert.h"
 #include "common/wire/trees.pb.h"
 
@@ -55,20 +56,14 @@ struct Upload::Staging {
 // Whether the file has that chunk already, and it is staged with that. `stage` and `chunk` outlive the call.
 Task<bool> Upload::is_known(std::string path, wire::Location location, const wire::StageRequest* stage,
                             const Bytes* chunk, Staging* staging) {
-  struct Hashing {
-    Bytes bytes;
-    ChunkHash hash;
-  };
-  auto hashing = std::make_shared<Hashing>(Hashing{*chunk, {}});
-  auto hashed = env_.workers.run([hashing] { hashing->hash = chunk_hash(hashing->bytes); });
-  co_await hashed;
+  const ChunkHash hash = co_await hash_aside(env_, *chunk);
   wire::StageKnownRequest request;
   request.set_file_id(stage->file_id());
   request.set_epoch(stage->epoch());
   request.set_upload_id(stage->upload_id());
   request.set_index(stage->index());
   request.set_capability(stage->capability());
-  request.set_hash(Bytes(hashing->hash.view()));
+  request.set_hash(Bytes(hash.view()));
   request.set_size(static_cast<uint32_t>(chunk->size()));
   auto outcome =
       co_await primary_->call_at(path, location, wire::STAGE_KNOWN, request.SerializeAsString(), {});

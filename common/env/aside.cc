@@ -28,4 +28,13 @@ Task<Status> allocate_aside(Env& env, std::string path, uint64_t size) {
   return aside(env, [disk = &env.disk, path = std::move(path), size] { return disk->allocate(path, size); });
 }
 
+Task<ChunkHash> hash_aside(Env& env, Bytes bytes) {
+  constexpr size_t kHashedHereMax = 16 << 10;  // The way to a thread and back costs as much.
+  if (bytes.size() <= kHashedHereMax) co_return chunk_hash(bytes);
+  auto hash = std::make_shared<ChunkHash>();
+  auto done = env.workers.run([hash, bytes = std::move(bytes)] { *hash = chunk_hash(bytes); });
+  co_await done;
+  co_return *hash;
+}
+
 }  // namespace understudy

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "common/base/chunk_hash.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
 
@@ -12,6 +13,7 @@ namespace understudy {
 Task<Status> sync_folder_aside(Env& env, std::string folder);
 Task<Status> remove_aside(Env& env, std::string path);
 Task<Status> allocate_aside(Env& env, std::string path, uint64_t size);
+Task<ChunkHash> hash_aside(Env& env, Bytes bytes);
 
 // For whatever goes through many things in one go: counts steps, and says when it is the others' turn, for whom
 // `auto turn = turns.others(); co_await turn;` waits. What is read may all be in memory, so that nothing else

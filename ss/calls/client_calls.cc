@@ -5,6 +5,7 @@
 #include <set>
 
 #include "common/base/version.h"
+#include "common/env/aside.h"
 #include "common/wire/moves.pb.h"
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
@@ -532,6 +533,12 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
     CO_ASSIGN_OR_RETURN(reply.body, co_await state_->store->read(file, version.version, request.offset(),
                                                                  static_cast<uint32_t>(size)));
   }
+  wire::ReadReply message;
+  if (request.hashed()) {
+    message.set_hashed_bytes(static_cast<uint32_t>(reply.body.size()));
+    const ChunkHash hash = co_await hash_aside(state_->env, std::exchange(reply.body, {}));
+    message.set_hash(Bytes(hash.view()));
+  }
   // The answer must be true when it leaves, not when it was begun.
   CO_ASSIGN_OR_RETURN(bool still, state_->fence.check_read(epoch, state_->env.clock.now()));
   if (std::string& user = asker.user; !user.empty()) {
@@ -540,7 +547,6 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
     if (state_->reads.size() < ServerState::kReadsToldMax) state_->reads[{file, user}] = now_us;
     state_->accesses[file] = {now_us, std::move(user)};
   }
-  wire::ReadReply message;
   if (request.has_in_folder()) message.set_file_id(number(file));
   *message.mutable_version() = to_wire(version.version);
   message.set_size_bytes(version.size_bytes);
