@@ -1,20 +1,22 @@
 #!/usr/bin/env bash
-# A big file, as many bytes in photos, and a tree of small files over lines of limited speed, by turns with one copy
+# A big file, as many bytes in photos and in documents, and a tree of small files over lines of limited speed, by turns with one copy
 # by rsync's daemon over the same lines. One JSON line a step, with the ratio of the median times.
-# BIG_MIB (default 256).  FILES (default 5700).  ROUNDS (default 3).  bench/lines/machines.sh has the settings of the lines.
+# BIG_MIB (default 256).  FILES (default 5700).  ROUNDS (default 3).  WHAT: some of the four.
+# bench/lines/machines.sh has the settings of the lines.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/lines/machines.sh"
 
-mkdir "$folder/big" "$folder/photos"
+mkdir "$folder/big" "$folder/photos" "$folder/documents"
 head -c "${BIG_MIB:-256}M" /dev/urandom >"$folder/big/file"
 split -b 2M -a 4 "$folder/big/file" "$folder/photos/"
+split -b 200K -a 4 "$folder/big/file" "$folder/documents/"
 make_tree "$folder/tree" "${FILES:-5700}" 4096
 timed() { sync -f "$folder" && milliseconds "${@:2}" >>"$folder/$what-$1.ms"; }
 ours_in() { milliseconds understudy -q PUT -r "$folder/$what" "/$what$n" >>"$folder/$what-acknowledged.ms" && understudy -q WAIT; }
 theirs_in() { on "$client" rsync -rpt "$folder/$what/" "$there/$what$n/" && sync -f "$folder"; }
 ours_out() { understudy -q GET -r "/$what$n" "$folder/back$what$n" && sync -f "$folder"; }
 theirs_out() { on "$client" rsync -rpt "$there/$what$n/" "$folder/their$what$n" && sync -f "$folder"; }
-for what in big photos tree; do
+for what in ${WHAT:-big photos documents tree}; do
   for ((n = 0; n < ${ROUNDS:-3}; n++)); do
     timed theirs-in theirs_in
     timed on-both ours_in

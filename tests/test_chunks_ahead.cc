@@ -23,7 +23,7 @@ TEST(AheadWindowTest, GrowsWithQuickAnswersAndClosesAtOthers) {
   };
   EXPECT_FALSE(window.begin(AheadWindow::kFirstChunk - 1, kChunk, now));
   for (const uint64_t sent : {1, 2, 4, 8, 8}) EXPECT_EQ(round(true, 1ms), sent);
-  for (const uint64_t sent : {8, 4, 2, 1, 1}) EXPECT_EQ(round(true, AheadWindow::kQueued), sent);
+  for (const uint64_t sent : {8, 4, 2, 1, 1}) EXPECT_EQ(round(true, 1ms + AheadWindow::kQueued), sent);
   round(true, AheadWindow::kSlow);
   EXPECT_EQ(round(true, AheadWindow::kPause), 0u);
   EXPECT_EQ(round(false, 1ms), 1u);

@@ -1,11 +1,9 @@
 // Where lines are narrow or long, every byte travels once, the lines are kept full, and nothing that
 // moves is given up. Times are the simulator's.
-#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include "common/wire/answer_flow.h"
-#include "tests/sim/cluster.h"
-#include "tests/sim/some_bytes.h"
+#include "tests/slow_lines.h"
 
 namespace understudy::sim {
 namespace {
@@ -27,67 +25,6 @@ TEST(AnswerFlowTest, AnswersExcuseAServerUntilItPassesACallOver) {
   flow.answered(flow.ask(asked + 6s), asked + 7s);
   EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 31ms);
 }
-
-class SlowLines : public testing::Test {
- protected:
-  SlowLines() {
-    cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply& reply) {
-      ++answers_[type];
-      if (type == wire::READ) read_bytes_ += reply.body.size();
-    });
-    for (const char* server : {"nm", "ss1", "ss1_backup"}) cluster_.start(server);
-    world_.run_for(5s);
-  }
-  void set_lines_of(const std::string& host, LinkOptions line) {
-    for (const char* server : {"ss1", "ss1_backup"}) world_.net().set_link(host, server, line);
-  }
-  void make_tree(int files, size_t size) {
-    for (int n = 0; n < files; ++n) {
-      tree_[fmt::format("/f{}", n)] = some_bytes(n, size);
-      world_.host("alice").disk.put(fmt::format("/tree/f{}", n), some_bytes(n, size));
-    }
-    world_.run_for(5s);  // What was written a moment ago goes file by file.
-  }
-  CommandRun& begin(const std::string& line) { return cluster_.client("alice").begin(line); }
-  Duration end(const CommandRun& run) {
-    const Instant began = world_.now();
-    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 10min)) << run.line();
-    EXPECT_EQ(run.status(), 0) << run.output();
-    return world_.now() - began;
-  }
-  Duration put_tree() {
-    const Duration putting = end(begin("PUT -r /tree /t"));
-    return putting + end(begin("WAIT"));
-  }
-  void get_tree() {
-    end(begin("GET -r /t /back"));
-    for (const auto& [name, content] : tree_)
-      EXPECT_TRUE(world_.host("alice").disk.peek("/back" + name) == content) << name;
-  }
-  // It takes each of the name node's lines a second.
-  void make_relayed_tree() {
-    make_tree(1000, 10'000);
-    set_lines_of("nm", {.bytes_per_second = 10'000'000});
-  }
-  const CommandRun& amid_relayed_tree() {
-    make_relayed_tree();
-    const CommandRun& put = begin("PUT -r /tree /t");
-    EXPECT_TRUE(world_.run_until([&] { return answers_[wire::APPLY] >= 10; }, 10s));
-    EXPECT_LT(cluster_.digest("ss1_backup")->files(), 900u);
-    return put;
-  }
-  void expect_whole_on_backup() {
-    world_.kill(*world_.find_process("ss1"));
-    world_.run_for(10s);
-    get_tree();
-  }
-
-  std::map<std::string, Bytes> tree_;
-  std::map<uint16_t, uint64_t> answers_;  // Of storage servers.
-  uint64_t read_bytes_ = 0;
-  SimWorld world_{1};
-  Cluster cluster_{world_};
-};
 
 TEST_F(SlowLines, WhatWaitsForANarrowLineForMinutesTravelsOnce) {
   make_tree(12, 4'000'000);

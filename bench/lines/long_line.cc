@@ -50,7 +50,8 @@ void carry(int from, int to, Clock::duration delay) {
       std::ignore = write(to, under_way.front().bytes.data(), under_way.front().bytes.size());
     }
     if (size > 0) continue;
-    const std::chrono::nanoseconds rest = under_way.empty() ? std::chrono::seconds(1) : under_way.front().due - now;
+    const std::chrono::nanoseconds rest =
+        under_way.empty() ? std::chrono::seconds(1) : under_way.front().due - now;
     const timespec until{rest.count() / std::nano::den, rest.count() % std::nano::den};
     ppoll(&readable, 1, &until, nullptr);
   }

@@ -41,7 +41,8 @@ void FoldersAhead::look_ahead() {
 std::vector<FoldersAhead::At> FoldersAhead::due() {
   std::vector<At> parts;
   size_t ahead = walked_ = 0;
-  for (auto at = parts_.begin(); at != parts_.end() && ahead < kEntriesAhead && parts.size() < kFoldersInCall; ++at) {
+  for (auto at = parts_.begin(); at != parts_.end() && ahead < kEntriesAhead && parts.size() < kFoldersInCall;
+       ++at) {
     if (!at->page) parts.push_back(at);
     ahead += at->weight();
   }
@@ -71,9 +72,11 @@ void FoldersAhead::take(At part, Result<FolderPage> page) {
     const PageWanted& folder = part->wanted;
     for (const wire::Entry& entry : page->entries()) {
       if (entry.kind() != wire::KIND_FOLDER) continue;
-      parts_.insert(std::next(part), {.wanted = {.id = entry.object_id(), .path = join_remote(folder.path, entry.name())}});
+      parts_.insert(std::next(part),
+                    {.wanted = {.id = entry.object_id(), .path = join_remote(folder.path, entry.name())}});
     }
-    if (page->more()) parts_.insert(std::next(part), {.wanted = {folder.id, folder.path, page->entries().rbegin()->name()}});
+    if (page->more())
+      parts_.insert(std::next(part), {.wanted = {folder.id, folder.path, page->entries().rbegin()->name()}});
   }
   part->page = std::move(page);
 }

@@ -243,7 +243,8 @@ std::shared_ptr<Place> next_place(Tree* tree, std::vector<Deeper>* deeper) {
   return nullptr;
 }
 
-Task<void> get_folders(Tree* tree, SyncOptions options, bool settled, std::shared_ptr<Place> place, uint64_t id) {
+Task<void> get_folders(Tree* tree, SyncOptions options, bool settled, std::shared_ptr<Place> place,
+                       uint64_t id) {
   FoldersAhead ahead(&tree->shell->session, place->remote, id);
   std::vector<Deeper> deeper;
   while (place && !tree->stopped) {
@@ -263,7 +264,8 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   if (top.remote == "/") top.attributes = {};  // The root has none.
   auto getting = get_folders(
       tree, options, settled && *settled,
-      std::make_shared<Place>(tree, nullptr, std::move(target), top.local, top.remote, top.attributes), top.id);
+      std::make_shared<Place>(tree, nullptr, std::move(target), top.local, top.remote, top.attributes),
+      top.id);
   co_await getting;
   auto finishing = tree->finish();
   co_await finishing;
@@ -280,7 +282,8 @@ Task<Status> get_tree(Shell* shell, std::string path, std::string local, SyncOpt
   }
   CO_ASSIGN_OR_RETURN(auto target, open_target(shell->env, local, /*make=*/true));
   Tree tree(shell, "GET -r " + printable(path));
-  auto getting = get_into(&tree, options, {local, path, attributes_of(location.name()), location.file_id()}, std::move(target));
+  auto getting = get_into(&tree, options, {local, path, attributes_of(location.name()), location.file_id()},
+                          std::move(target));
   co_await getting;
   co_return tree.report("got", path);
 }

@@ -59,7 +59,8 @@ Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<P
     if (pages.size() == wanted.size() || (page.more() && page.entries().empty())) break;
     if (pages.emplace_back(std::move(page)).more()) break;
   }
-  if (pages.empty()) co_return fail(Code::kInternal, "the name node lists none of the folders it was asked for");
+  if (pages.empty())
+    co_return fail(Code::kInternal, "the name node lists none of the folders it was asked for");
   co_return pages;
 }
 

@@ -263,7 +263,8 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_return;
   }
   if (look) {
-    auto spawning = tree_.spawn_read(local, put_if_other(info, local, remote, there->version), info.size_bytes);
+    auto spawning =
+        tree_.spawn_read(local, put_if_other(info, local, remote, there->version), info.size_bytes);
     co_await spawning;
     co_return;
   }
@@ -288,7 +289,8 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_await linking;
     co_return;
   }
-  auto spawning = tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote), Tree::weight(info.size_bytes));
+  auto spawning =
+      tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote), Tree::weight(info.size_bytes));
   co_await spawning;
 }
 

@@ -59,9 +59,9 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::stri
   const bool look = stored->kind == wire::KIND_FILE && here.kind == FileInfo::Kind::kFile &&
                     (stored->unsure || wanted.size_bytes == here.size_bytes);
   if ((!options_.checksum && !stored->unsure) || !look) co_return !alike;
-  auto comparing = options_.checksum ? same_content(tree_, std::move(local), std::move(remote),
-                                                    stored->version, kModeTaken)
-                                     : same_on_server(shell_, here, std::move(remote), kModeTaken);
+  auto comparing = options_.checksum
+                       ? same_content(tree_, std::move(local), std::move(remote), stored->version, kModeTaken)
+                       : same_on_server(shell_, here, std::move(remote), kModeTaken);
   auto same = co_await comparing;
   co_return !same || !*same;
 }
@@ -185,7 +185,8 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   tree.dry_run = options.dry_run;
   // First, so that nothing is deleted where nothing can be brought.
   if (!options.dry_run) {
-    auto getting = get_into(&tree, options, {local, path, attributes_of(location.name()), location.file_id()}, target);
+    auto getting =
+        get_into(&tree, options, {local, path, attributes_of(location.name()), location.file_id()}, target);
     co_await getting;
   }
   if (options.dry_run || options.remove) {

@@ -21,7 +21,7 @@ struct Tree {
   static uint64_t weight(uint64_t size_bytes) { return size_bytes < (1 << 20) ? 16 : kLarge; }
   // Each read counts alike. A long line needs many under way, and a narrow one or a slow disk few.
   static constexpr uint64_t kRead = 4096;
-  static constexpr LineBudget kReads{256 * kRead, 64 * kRead, kRoom * kRead, std::chrono::milliseconds(400)};
+  static constexpr LineBudget kReads{256 * kRead, 64 * kRead, kRoom* kRead, std::chrono::milliseconds(400)};
   static constexpr uint64_t kOpenMax = 64;
 
   Tree(Shell* shell, std::string what)
@@ -147,7 +147,8 @@ struct Tree {
   TaskGroup tasks;  // Last: its tasks use the rest.
 
  private:
-  Task<void> run(std::string path, Task<Status> work, uint64_t weight, std::unique_ptr<LineWindow::Share> share = nullptr) {
+  Task<void> run(std::string path, Task<Status> work, uint64_t weight,
+                 std::unique_ptr<LineWindow::Share> share = nullptr) {
     Status status = co_await work;
     check(path, status);
     share.reset();
@@ -163,6 +164,7 @@ struct FolderPair {
 };
 
 // By every byte, and those bits of the mode (sync.cc).
-Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path, Version listed, uint32_t mode_bits);
+Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path, Version listed,
+                                uint32_t mode_bits);
 
 }  // namespace understudy::client

@@ -23,7 +23,9 @@ struct Fetching {
   TaskGroup tasks;                                       // Last: its tasks use the rest.
 };
 
-uint64_t range_size(const ReadAnswer& answer) { return answer.hashed ? answer.hashed->size : answer.bytes.size(); }
+uint64_t range_size(const ReadAnswer& answer) {
+  return answer.hashed ? answer.hashed->size : answer.bytes.size();
+}
 
 Task<Status> write_range(ReadAnswer* answer, Sink* sink) {
   return answer->hashed ? sink->write_hashed(*answer->hashed) : sink->write(std::move(answer->bytes));
@@ -50,7 +52,8 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
       uint32_t length = static_cast<uint32_t>(std::min<uint64_t>(kChunkSizeMax, to - asked));
       uint64_t index = fetching.first + fetching.window.size();
       fetching.window.emplace_back();
-      fetching.tasks.spawn(fetch_chunk(path, index, {asked, length, version, file, sink->takes_hashes()}, line, &fetching));
+      fetching.tasks.spawn(
+          fetch_chunk(path, index, {asked, length, version, file, sink->takes_hashes()}, line, &fetching));
       asked += length;
     }
     while (!fetching.window.front()) {
@@ -62,8 +65,7 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
     ++fetching.first;
     if (!answer) co_return std::unexpected(std::move(answer).error());
     uint64_t wanted = std::min<uint64_t>(kChunkSizeMax, to - written);
-    if (range_size(*answer) != wanted)
-      co_return fail(Code::kInternal, "a server answered with a short read");
+    if (range_size(*answer) != wanted) co_return fail(Code::kInternal, "a server answered with a short read");
     written += wanted;
     auto writing = write_range(&*answer, sink);
     CO_RETURN_IF_ERROR(co_await writing);
@@ -77,7 +79,8 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
 Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions options, Sink* sink) {
   for (int restarts = 0;; ++restarts) {
     uint64_t from = options.first.value_or(0);
-    auto reading = read(path, {from, kChunkSizeMax, options.version, kNoFile, sink->takes_hashes() && !options.last});
+    auto reading =
+        read(path, {from, kChunkSizeMax, options.version, kNoFile, sink->takes_hashes() && !options.last});
     auto start = co_await reading;
     if (!start) co_return start;
     bool ranged = options.first || options.last;

@@ -1,6 +1,7 @@
 #include "client/session/patience.h"
 
 #include "common/base/path.h"
+#include "common/wire/convert.h"
 
 namespace understudy::client {
 namespace {
@@ -12,6 +13,10 @@ constexpr std::string_view kUnknown = "outcome unknown: ";
 
 Task<bool> Patience::again(std::string reason) {
   reason_ = std::move(reason);
+  if (reason_ == kSecondCopyOnItsWay) {
+    progressed();
+    reason_.erase(0, kUnknown.size());
+  }
   if (!told_ && awake_->now() - begun_ > kSilence) {
     told_ = true;
     awake_->waits_for((what_.empty() ? "" : printable(what_) + ": ") + reason_);

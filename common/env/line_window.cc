@@ -14,7 +14,8 @@ LineWindow::Share::~Share() {
   if (since_) {
     const Duration took = window.env_.clock.now() - *since_;
     window.used_ -= bytes_;
-    if (!unused_) window.budget_.carried(bytes_, took, !window.waiting_.empty());
+    window.used_at_ = *since_ + took;
+    if (!unused_) window.budget_.carried(bytes_, took, !failed_ && !window.waiting_.empty());
   } else {
     window.waiting_.remove(this);
   }
@@ -32,6 +33,8 @@ void LineWindow::let_in(uint64_t bytes_max) {
 }
 
 Task<std::unique_ptr<LineWindow::Share>> LineWindow::take(uint64_t bytes, uint64_t turn) {
+  if (used_ == 0 && env_.clock.now() > used_at_ + 5 * budget_.quick)
+    budget_.bytes = std::min(budget_.bytes, first_bytes_);
   auto share = std::make_unique<Share>(this, bytes, turn);
   let_in(budget_.bytes);
   auto given = share->given_.future();

@@ -1,5 +1,5 @@
 // Keeps what several transfers have on their way over one line within a LineBudget. Who asks first goes
-// first.
+// first. After a rest it begins small again: the line may be another one by now.
 #pragma once
 
 #include <list>
@@ -22,6 +22,8 @@ class LineWindow {
     ~Share();
     // The bytes did not have to travel, so the time says nothing of the line.
     void went_unused() { unused_ = true; }
+    // A quick refusal is no reason to send more.
+    void failed() { failed_ = true; }
     // Nobody answers there. All who wait find that out at once, and not one after the other.
     void gave_up() { window_->let_in(UINT64_MAX); }
 
@@ -31,11 +33,12 @@ class LineWindow {
     uint64_t bytes_;
     uint64_t turn_;
     bool unused_ = false;
+    bool failed_ = false;
     Promise<Unit> given_;
     std::optional<Instant> since_;  // Nothing: it waits.
   };
 
-  LineWindow(Env& env, LineBudget budget) : env_(env), budget_(budget) {}
+  LineWindow(Env& env, LineBudget budget) : env_(env), budget_(budget), first_bytes_(budget.bytes) {}
   Task<std::unique_ptr<Share>> take(uint64_t bytes) { return take(bytes, next_turn()); }
   // Several can be taken in one turn: they go before those of later turns.
   uint64_t next_turn() { return ++turns_; }
@@ -46,6 +49,8 @@ class LineWindow {
 
   Env& env_;
   LineBudget budget_;
+  uint64_t first_bytes_;
+  Instant used_at_{};
   uint64_t turns_ = 0;
   uint64_t used_ = 0;
   std::list<Share*> waiting_;

@@ -1,8 +1,10 @@
 #include "common/wire/chunk_carrier.h"
 
 #include <algorithm>
+#include <span>
 
 #include "common/wire/call.h"
+#include "common/wire/convert.h"
 
 namespace understudy {
 namespace {
@@ -48,12 +50,19 @@ class Carrier {
   };
 
   Task<Status> chunk(ChunkRefInfo ref, uint32_t level, const Status* so_far) {
+    co_await target_->ready_for(ref.size);
     std::unique_ptr<LineWindow::Share> share;
     if (level == 0 && at_once_.line != nullptr) share = co_await at_once_.line->take(ref.size);
     if (share && !*so_far) {
       share->went_unused();
       co_return *so_far;
     }
+    Status carried = co_await fetch_and_store(ref, level);
+    if (share && !carried) share->failed();
+    co_return carried;
+  }
+
+  Task<Status> fetch_and_store(ChunkRefInfo ref, uint32_t level) {
     CO_ASSIGN_OR_RETURN(Bytes bytes, co_await source_->chunk(ref, level));
     if (level > 0) {
       CO_ASSIGN_OR_RETURN(ChunkRefs below, parse_list(bytes, level - 1));
@@ -68,7 +77,52 @@ class Carrier {
   ChunksAtOnce at_once_;
 };
 
+struct CarriedFiles {
+  static constexpr uint64_t kBytesAtOnce = 16 << 20, kFileBytesMin = 256 << 10;
+
+  Task<void> file(std::span<const wire::VersionRecord*> versions, uint64_t weight) {
+    for (const wire::VersionRecord* version : versions) {
+      Status carried = reached;
+      if (carried) carried = co_await carry(*version);
+      if (carried) continue;
+      if (carried.error().code == Code::kUnavailable) reached = carried;
+      failed.emplace(version, std::move(carried).error());
+      break;
+    }
+    room.release(weight);
+  }
+
+  CarryVersion carry;
+  Semaphore room;
+  Status reached;
+  NotCarried failed;
+};
+
 }  // namespace
+
+Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
+                             CarryVersion carry) {
+  std::erase_if(versions, [](const auto* version) { return !is_big(*version); });
+  CarriedFiles files{.carry = std::move(carry), .room = Semaphore(*executor, CarriedFiles::kBytesAtOnce)};
+  TaskGroup tasks(*executor);
+  for (auto first = versions.begin(), end = first; first != versions.end(); first = end) {
+    uint64_t weight = CarriedFiles::kFileBytesMin;
+    for (; end != versions.end() && (*end)->file_id() == (*first)->file_id(); ++end)
+      weight = std::max(weight, (*end)->size_bytes());
+    co_await files.room.acquire(weight);
+    tasks.spawn(files.file({first, end}, weight));
+  }
+  co_await tasks.join();
+  co_return std::move(files.failed);
+}
+
+std::vector<const wire::VersionRecord*> versions_in(const wire::FetchReply& fetched) {
+  std::vector<const wire::VersionRecord*> versions;
+  for (const auto& file : fetched.files()) {
+    for (const auto& version : file.versions()) versions.push_back(&version);
+  }
+  return versions;
+}
 
 Result<ChunkRefs> chunks_of(const wire::VersionRecord& version) {
   ChunkRefs refs;

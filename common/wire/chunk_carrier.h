@@ -4,6 +4,8 @@
 // behind all that it names, so what hangs under one that the target has is there, and is not looked at.
 #pragma once
 
+#include <functional>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -29,6 +31,8 @@ class ChunkTarget {
   virtual ~ChunkTarget() = default;
   // Which of the list it lacks, as indexes.
   virtual Task<Result<std::vector<uint32_t>>> missing(ChunkRefs list, uint32_t level) = 0;
+  // Until it wants so many bytes more. That time is not the line's.
+  virtual Task<void> ready_for(uint64_t) { co_return; }
   virtual Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) = 0;
 };
 
@@ -64,5 +68,14 @@ struct ChunksAtOnce {
 // Both outlive it.
 Task<Status> carry_chunks(Executor* executor, ChunkSource* source, ChunkTarget* target,
                           wire::VersionRecord version, ChunksAtOnce at_once = {});
+
+using CarryVersion = std::function<Task<Status>(const wire::VersionRecord&)>;
+using NotCarried = std::map<const wire::VersionRecord*, Error>;  // Never iterated.
+// Calls `carry` for the big ones among the versions, which outlive it. Several files go at once, and the
+// versions of one in their order, up to the first that fails. An UNAVAILABLE is also that of all not yet
+// begun.
+Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
+                             CarryVersion carry);
+std::vector<const wire::VersionRecord*> versions_in(const wire::FetchReply& fetched);
 
 }  // namespace understudy

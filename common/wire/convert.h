@@ -47,4 +47,7 @@ void put_attributes(Message& message, const Attributes& attributes) {
 // Whether its content is in chunks that travel on their own, before the record.
 inline bool is_big(const wire::VersionRecord& record) { return record.chunks_size() > 0 && record.inline_content().empty(); }
 
+// The text of an UNAVAILABLE that counts as progress: the writer asks again, however long it has waited.
+inline constexpr std::string_view kSecondCopyOnItsWay = "outcome unknown: no second machine holds it yet (it is on its way there)";
+
 }  // namespace understudy

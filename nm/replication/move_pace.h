@@ -2,8 +2,12 @@
 // what users have written.
 #pragma once
 
+#include <map>
+#include <tuple>
+
 #include "common/env/byte_rate.h"
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/task.h"
 #include "nm/catalogue/types.h"
 
@@ -20,6 +24,10 @@ class MovePace {
 
   // Waits until so many bytes more may go from the one pair to the other.
   Task<void> take(uint64_t bytes, PairId from, PairId to);
+  // For what the name node relays. hurry: users wait for it, so it stands behind no other move.
+  LineWindow* line(PairId from, PairId to, bool hurry) {
+    return &lines_.try_emplace({from, to, hurry}, env_, LineBudget::among_servers(UINT64_MAX)).first->second;
+  }
 
  private:
   bool users_wait(PairId pair) const;
@@ -27,6 +35,7 @@ class MovePace {
   Env& env_;
   Catalogue* catalogue_;
   ByteRate rate_;
+  std::map<std::tuple<PairId, PairId, bool>, LineWindow> lines_;
 };
 
 }  // namespace understudy

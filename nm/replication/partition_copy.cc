@@ -16,8 +16,7 @@ namespace {
 
 constexpr uint32_t kFilesInListing = 2000;
 constexpr size_t kFilesCopiedAtOnce = 256;
-constexpr uint64_t kCopiedBytes = 4 << 20;  // At once.
-constexpr int kAttemptsToCopy = 8;          // Of files that change all the time.
+constexpr int kAttemptsToCopy = 8;  // Of files that change all the time.
 constexpr uint32_t kAsideInListing = 1000;
 
 }  // namespace
@@ -28,9 +27,12 @@ class PartitionCopy::Receiving final : public ServerChunks {
   Receiving(PartitionCopy* copy, std::string target, const wire::VersionRecord& version)
       : ServerChunks(copy->links_, target, version), copy_(copy), target_(std::move(target)) {}
 
+  Task<void> ready_for(uint64_t bytes) override {
+    if (!copy_->hurry_ && copy_->may_go_on())
+      co_await copy_->pace_->take(bytes, copy_->move_.from, copy_->move_.to);
+  }
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
     CO_RETURN_IF_ERROR(copy_->may_go_on());
-    if (!copy_->hurry_) co_await copy_->pace_->take(bytes.size(), copy_->move_.from, copy_->move_.to);
     CO_RETURN_IF_ERROR(copy_->check_room());
     auto storing = ServerChunks::store(ref, level, std::move(bytes));
     CO_RETURN_IF_ERROR(co_await storing);
@@ -212,14 +214,20 @@ Task<Status> PartitionCopy::pull(std::vector<Wanted>* wanted) {
 // By way of here.
 Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
   wire::FetchRequest fetch;
-  fetch.set_bytes_max(kCopiedBytes);
+  fetch.set_bytes_max(fetch_.bytes);
   for (const Wanted& file : *wanted) {
     auto* item = fetch.add_items();
     item->set_file_id(number(file.file));
     *item->mutable_from() = to_wire(file.from);  // Up to the newest.
   }
+  auto share = co_await line()->take(fetch_.bytes);
+  const Instant asked = env_.clock.now();
   CO_ASSIGN_OR_RETURN(auto fetched,
                       co_await call_server<wire::FetchReply>(links_, source_, wire::FETCH, fetch));
+  slowest_ = env_.clock.now() - asked;
+  const uint64_t size = fetched.ByteSizeLong();
+  share->went_unused();  // The targets' lines may be narrower.
+  share.reset();
   if (fetched.files_size() != static_cast<int>(wanted->size()))
     co_return fail(Code::kInternal, source_ + " answered for other files");
   wire::ApplyRequest apply;
@@ -256,8 +264,10 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
   }
   std::set<uint64_t> misfits;
   CO_RETURN_IF_ERROR(co_await this->apply(std::move(apply), &misfits));
+  fetch_.carried(size, slowest_, size > fetch_.bytes / 2);
   for (const auto& [id, file] : came) {
     if (!misfits.contains(id)) {
+      comes_in_parts_ |= file.from > have_[id];
       have_[id] = file.from;
       continue;
     }
@@ -279,7 +289,7 @@ void PartitionCopy::add_name(FileId file, uint64_t known, wire::ApplyRequest* re
 Task<Status> PartitionCopy::carry_chunks_to(std::string target, wire::VersionRecord version) {
   ServerChunks from(links_, source_, version);
   Receiving to(this, std::move(target), version);
-  auto carrying = carry_chunks(&env_.executor, &from, &to, version);
+  auto carrying = carry_chunks(&env_.executor, &from, &to, version, {.line = line()});
   co_return co_await carrying;
 }
 
@@ -295,12 +305,21 @@ Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target,
       if (is_big(item.version())) {
         if (bytes > 0 && bytes + item.version().size_bytes() > kCopiedBytes) break;
         bytes += item.version().size_bytes();
-        CO_RETURN_IF_ERROR(co_await carry_chunks_to(target, item.version()));
       }
       *part.add_items() = std::move(item);
     }
+    std::vector<const wire::VersionRecord*> versions;
+    for (const auto& item : part.items()) versions.push_back(&item.version());
+    const NotCarried failed = co_await carry_files(
+        &env_.executor, versions, std::bind_front(&PartitionCopy::carry_chunks_to, this, target));
+    for (const auto* version : versions) {
+      if (failed.contains(version)) co_return std::unexpected(failed.at(version));
+    }
+    const auto share = co_await line()->take(part.ByteSizeLong());
+    const Instant sent = env_.clock.now();
     CO_ASSIGN_OR_RETURN(auto reply,
                         co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, part));
+    slowest_ = std::max(slowest_, env_.clock.now() - sent);
     all.MergeFrom(reply);
   }
   co_return all;

@@ -51,6 +51,7 @@ class PartitionCopy {
   const CopyProgress& progress() const { return progress_; }
 
  private:
+  static constexpr uint64_t kCopiedBytes = 4 << 20;  // At once.
   struct Wanted {
     FileId file = kNoFile;
     Version from;       // All targets have that one; none: nothing.
@@ -62,6 +63,7 @@ class PartitionCopy {
     uint64_t lsn = 0;
   };
   class Receiving;
+  LineWindow* line() { return pace_->line(move_.from, move_.to, hurry_); }
   // UNAVAILABLE: the move was given up.
   Status may_go_on() const;
   // NO_SPACE: a half of the target needs what room it has for its own files.
@@ -89,6 +91,8 @@ class PartitionCopy {
   MovePace* pace_;
   bool direct_;
   PartitionPull pull_;
+  LineBudget fetch_ = LineBudget::among_servers(kCopiedBytes);
+  Duration slowest_{};           // Of the last FETCH, and the calls that passed its answer on.
   bool comes_in_parts_ = false;  // A file is so big that one call does not bring it.
   bool hurry_ = false;
   bool aside_due_ = false;    // A file came anew, and what was set aside of it went with its first copy.

@@ -19,6 +19,8 @@ namespace {
 
 constexpr uint32_t kJobsInBatch = 256;
 constexpr uint64_t kBatchBytes = 4 << 20;
+// With their chunks. Each batch leaves a long line idle for some round trips.
+constexpr LineBudget kJobBytes{kBatchBytes, kBatchBytes, 16 << 20, std::chrono::seconds(1)};
 constexpr size_t kBatchesAtOnce = 2;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
@@ -39,6 +41,7 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       resync_rate_(env),
       chunks_(env, LineBudget::among_servers(UINT64_MAX)),
       batch_(LineBudget::among_servers(kBatchBytes)),
+      job_bytes_(kJobBytes),
       tasks_(env.executor) {}
 
 void ReplicationWorker::wake() {
@@ -98,7 +101,7 @@ std::vector<Job> ReplicationWorker::take_batch() {
         if (job.meta_version == 0) continue;
         job.to = Version{};
       }
-      if (!batch.empty() && bytes + job.bytes > kBatchBytes) return batch;
+      if (!batch.empty() && bytes + job.bytes > job_bytes_.bytes) return batch;
       bytes += job.bytes;
       batch.push_back(std::move(job));
       if (batch.size() == kJobsInBatch) return batch;
@@ -115,7 +118,10 @@ Task<void> ReplicationWorker::carry(std::vector<Job> jobs) {
   std::string source = acting_half();
   std::vector<Job> names, versions;
   std::vector<FileId> old_copies;
+  const Instant began = env_.clock.now();
+  uint64_t bytes = 0;
   for (const Job& job : jobs) {
+    bytes += job.bytes;
     if (is_old_copy(job)) old_copies.push_back(job.object);
     if (job.meta_version != 0 && (!is_old_copy(job) || catalogue_->node(job.object))) names.push_back(job);
     if (job.to) versions.push_back(job);
@@ -138,6 +144,7 @@ Task<void> ReplicationWorker::carry(std::vector<Job> jobs) {
       if (!job.to) done(job);
     }
   }
+  job_bytes_.carried(bytes, env_.clock.now() - began, ok && bytes > job_bytes_.bytes / 4);
   co_await commit_done();
   for (const Job& job : jobs) under_way_.erase(job.object);
   if (!ok) {
@@ -353,6 +360,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   std::vector<std::string> why(jobs.size());
   const RefusedJobs::Attempt began = attempt();
   std::vector<Carried> carried(jobs.size(), Carried::kNotYet);
+  const NotCarried failed = co_await carry_files(&env_.executor, versions_in(*fetched), std::bind_front(&ReplicationWorker::carry_big, this, source));
   for (size_t i = 0; i < jobs.size(); ++i) {
     wire::FetchedFile& file = *fetched->mutable_files(static_cast<int>(i));
     if (file.outcome() == wire::FetchedFile::NOT_YET) {
@@ -369,16 +377,11 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
       carried[i] = Carried::kWhole;
     }
     for (auto& version : *file.mutable_versions()) {
-      if (is_big(version)) {
-        // The record itself then travels with the others.
-        Status status = co_await carry_big(source, version);
-        if (!status && status.error().code == Code::kUnavailable) co_return false;
-        if (!status) {
-          const bool full = status.error().code == Code::kNoSpace;
-          carried[i] = full ? Carried::kRefused : Carried::kMisfit;
-          why[i] = status.error().message;
-          break;
-        }
+      if (const auto at = failed.find(&version); at != failed.end()) {
+        if (at->second.code == Code::kUnavailable) co_return false;
+        carried[i] = at->second.code == Code::kNoSpace ? Carried::kRefused : Carried::kMisfit;
+        why[i] = at->second.message;
+        break;
       }
       *apply.add_items()->mutable_version() = std::move(version);
       job_of_item.push_back(i);
@@ -471,9 +474,9 @@ class ReplicationWorker::Receiving final : public ServerChunks {
   Receiving(ReplicationWorker* worker, const wire::VersionRecord& version)
       : ServerChunks(worker->links_, worker->target_, version), worker_(worker) {}
 
+  Task<void> ready_for(uint64_t bytes) override { return worker_->pace(bytes); }
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
     const uint64_t size = bytes.size();
-    co_await worker_->pace(size);
     auto storing = ServerChunks::store(ref, level, std::move(bytes));
     CO_RETURN_IF_ERROR(co_await storing);
     worker_->carried_bytes_ += size;

@@ -105,7 +105,8 @@ class ReplicationWorker {
   uint64_t confirmed_lsn_ = 0;  // How far the target's log was durable at its last answer.
   RefusedJobs refused_;
   LineWindow chunks_;
-  LineBudget batch_;
+  LineBudget batch_;      // Of one FETCH.
+  LineBudget job_bytes_;  // Of the jobs of one batch.
   std::map<uint64_t, std::weak_ptr<Semaphore>> big_files_;  // Those whose chunks are being carried.
   TaskGroup tasks_;
 };

@@ -13,6 +13,7 @@ using namespace std::chrono_literals;
 constexpr Duration kFetchTimeout = 30s;
 // Then the name node is told how far it came, and asks for the rest: it waits no longer than for any other call.
 constexpr Duration kPullFor = 10s;
+constexpr Duration kPushedYet = 50ms;
 // A connection to another pair that nobody has used for so long is closed.
 constexpr Duration kSourceKept = 60s;
 
@@ -56,13 +57,29 @@ Task<Result<wire::PullPartitionReply>> PullCalls::pull_partition(wire::PullParti
   co_return reply;
 }
 
+Task<Status> PullCalls::pull_chunks(DirectLink* link, wire::Endpoint source, Instant until, wire::VersionRecord version) {
+  OtherHalfChunks from(state_->env, link, std::move(source), version, kFetchTimeout, until);
+  OwnChunks here(state_, version);
+  co_return co_await carry_chunks(&state_->env.executor, &from, &here, std::move(version), {.line = link->chunks()});
+}
+
 Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullRequest request, wire::ApplyRequest apply,
                                                std::vector<uint64_t>* named) {
   const Instant until = state_->env.clock.now() + kPullFor;
   wire::FetchRequest fetch;
   *fetch.mutable_items() = std::move(*request.mutable_items());
   fetch.set_bytes_max(request.bytes_max());
-  CO_ASSIGN_OR_RETURN(auto fetched, co_await link->call<wire::FetchReply>(request.source(), wire::FETCH, fetch, kFetchTimeout));
+  fetch.set_unless_pushed(apply.arriving() == 0);
+  CO_ASSIGN_OR_RETURN(auto fetched, co_await link->fetch(request.source(), fetch, kFetchTimeout));
+  // Answered at once, the name node would come with the same jobs again, and with no others.
+  while (!fetched.files().empty() && std::ranges::all_of(fetched.files(), &wire::FetchedFile::pushed) && state_->env.clock.now() < until) {
+    const uint64_t hang_ups = link->hang_ups();
+    co_await sleep_for(state_->env, kPushedYet);
+    if (hang_ups != link->hang_ups()) break;
+    CO_ASSIGN_OR_RETURN(fetched, co_await link->fetch(request.source(), fetch, kFetchTimeout));
+  }
+  const NotCarried failed = co_await carry_files(&state_->env.executor, versions_in(fetched),
+                                                 std::bind_front(&PullCalls::pull_chunks, this, link, request.source(), until));
   wire::PullReply reply;
   std::vector<int> file_of_item;
   for (auto& file : *fetched.mutable_files()) {
@@ -71,15 +88,10 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     pulled->set_fetched(file.outcome());
     if (named != nullptr) named->push_back(0);
     for (auto& version : *file.mutable_versions()) {
-      if (is_big(version)) {
-        OtherHalfChunks from(state_->env, link, request.source(), version, kFetchTimeout, until);
-        OwnChunks here(state_->store, version);
-        Status chunks = co_await carry_chunks(&state_->env.executor, &from, &here, version);
-        if (!chunks && state_->env.clock.now() >= until) {
-          pulled->set_fetched(wire::FetchedFile::NOT_YET);
-          break;
-        }
-        CO_RETURN_IF_ERROR(chunks);
+      if (const auto at = failed.find(&version); at != failed.end()) {
+        if (at->second.code != Code::kUnavailable || state_->env.clock.now() < until) co_return std::unexpected(at->second);
+        pulled->set_fetched(wire::FetchedFile::NOT_YET);
+        break;
       }
       if (named != nullptr) named->back() = version.name().meta_version();
       *apply.add_items()->mutable_version() = std::move(version);

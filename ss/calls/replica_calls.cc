@@ -39,7 +39,7 @@ Task<Result<Reply>> ReplicaCalls::handle(Peer* peer, uint16_t type, Bytes messag
     case wire::SERVE: return with<wire::ServeRequest>(this, &ReplicaCalls::serve, message);
     case wire::DRAIN: return with<wire::DrainRequest>(this, &ReplicaCalls::drain_call, message);
     case wire::FLUSH: return flush();
-    case wire::FETCH: return answered<wire::FetchRequest>(store, &FileStore::fetch, std::move(message));
+    case wire::FETCH: return with<wire::FetchRequest>(this, &ReplicaCalls::fetch, message);
     case wire::FETCH_CHUNK: return with<wire::FetchChunkRequest>(this, &ReplicaCalls::fetch_chunk, message);
     case wire::MISSING_CHUNKS:
       return answered<wire::MissingChunksRequest>(store, &FileStore::missing_chunks, std::move(message));
@@ -298,8 +298,23 @@ Task<Result<Reply>> ReplicaCalls::store_chunk(wire::StoreChunkRequest request, B
   co_return make_reply(wire::Done());
 }
 
+Task<Result<Reply>> ReplicaCalls::fetch(wire::FetchRequest request) {
+  const bool unless_pushed = request.unless_pushed();
+  CO_ASSIGN_OR_RETURN(wire::FetchReply reply, co_await state_->store->fetch(std::move(request)));
+  for (auto& file : *reply.mutable_files()) {
+    if (!unless_pushed || std::ranges::none_of(file.versions(), is_big)) continue;
+    if (!state_->sync_writes->brings(FileId{file.file_id()}, from_wire(file.versions().rbegin()->version()))) continue;
+    file.clear_versions();
+    file.set_outcome(wire::FetchedFile::NOT_YET);
+    file.set_pushed(true);
+  }
+  co_return make_reply(reply);
+}
+
 Task<Result<Reply>> ReplicaCalls::fetch_chunk(wire::FetchChunkRequest request) {
+  const FileId file{request.file_id()};
   CO_ASSIGN_OR_RETURN(Bytes chunk, co_await state_->store->fetch_chunk(std::move(request)));
+  state_->sync_writes->chunk_leaves(file, chunk.size());
   Reply reply = make_reply(wire::FetchChunkReply());
   reply.body = std::move(chunk);
   co_return reply;

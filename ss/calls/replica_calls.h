@@ -47,6 +47,7 @@ class ReplicaCalls : public PeerHandler {
   Task<Result<Reply>> pull(wire::PullRequest request);
   Task<Result<Reply>> set_aside(wire::SetAsideRequest request);
   Task<Result<Reply>> store_chunk(wire::StoreChunkRequest request, Bytes body);
+  Task<Result<Reply>> fetch(wire::FetchRequest request);
   Task<Result<Reply>> fetch_chunk(wire::FetchChunkRequest request);
   Task<Result<Reply>> break_lock(wire::BreakLockRequest request);
   Task<Result<Reply>> raise_access(wire::RaiseAccessRequest request);

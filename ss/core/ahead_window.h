@@ -13,7 +13,7 @@ class AheadWindow {
   // The job of a shorter file could come while its chunks are on their way, and send them again.
   static constexpr uint64_t kFirstChunk = 16;
   static constexpr uint64_t kBytesMax = 8 << 20;
-  // Other people's writes stand behind them, for about so long.
+  // Other people's writes stand behind them, for about so long. The way of the quickest does not count.
   static constexpr Duration kQueued = std::chrono::milliseconds(50);
   // Heartbeats may too: a slow line is tried ever more seldom, and so is whoever refuses.
   static constexpr Duration kSlow = std::chrono::milliseconds(500);
@@ -41,13 +41,15 @@ class AheadWindow {
       return;
     }
     pause_ = kPause;
-    room_ =
-        now - began < kQueued ? std::min(room_ + bytes, kBytesMax) : room_ - std::min(room_ - 1, bytes / 2);
+    quickest_ = std::min(quickest_, now - began);
+    room_ = now - began < quickest_ + kQueued ? std::min(room_ + bytes, kBytesMax)
+                                              : room_ - std::min(room_ - 1, bytes / 2);
   }
 
  private:
   uint64_t room_ = 1;  // One chunk at first, and more with each quick answer.
   uint64_t under_way_ = 0;
+  Duration quickest_ = kSlow / 4;
   Duration pause_ = kPause;
   Instant not_before_{};
 };

@@ -59,7 +59,17 @@ Task<Result<Reply>> DirectLink::ask(wire::Endpoint other, wire::MessageType type
   co_return reply;
 }
 
+Task<Result<wire::FetchReply>> DirectLink::fetch(wire::Endpoint other, wire::FetchRequest request, Duration timeout) {
+  if (request.bytes_max() == 0 || request.bytes_max() > fetch_.bytes) request.set_bytes_max(fetch_.bytes);
+  const Instant asked = state_->env.clock.now();
+  auto fetched = co_await call<wire::FetchReply>(std::move(other), wire::FETCH, std::move(request), timeout);
+  const uint64_t size = fetched ? fetched->ByteSizeLong() : fetch_.bytes;
+  fetch_.carried(size, state_->env.clock.now() - asked, fetched && size > fetch_.bytes / 2);
+  co_return fetched;
+}
+
 void DirectLink::hang_up() {
+  ++hang_ups_;
   if (peer_) peer_->close();
 }
 

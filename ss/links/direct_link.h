@@ -10,6 +10,7 @@
 #include <optional>
 #include <string>
 
+#include "common/env/line_window.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/call.h"
@@ -45,8 +46,14 @@ class DirectLink {
     co_return parse_message<R>(reply.message);
   }
 
+  // Of no more than the line brings soon: a long answer would count as a silence.
+  Task<Result<wire::FetchReply>> fetch(wire::Endpoint other, wire::FetchRequest request, Duration timeout);
+  LineWindow* chunks() { return &chunks_; }
+
   // Whoever waits for an answer waits no longer.
   void hang_up();
+  // How often: who was about to ask is not to dial again.
+  uint64_t hang_ups() const { return hang_ups_; }
   const std::optional<Lent>& lent() const { return lent_; }
 
  private:
@@ -65,6 +72,9 @@ class DirectLink {
   size_t asked_ = 0;      // Calls that wait for their answers,
   Instant heard_{};       // and when the last one came, or the first was made.
   std::string why_;       // The last attempt that failed.
+  uint64_t hang_ups_ = 0;
+  LineBudget fetch_ = LineBudget::among_servers(4 << 20);
+  LineWindow chunks_{state_->env, LineBudget::among_servers(UINT64_MAX)};
   Semaphore connecting_;
   TaskGroup tasks_;
 };

@@ -1,9 +1,13 @@
 #include "ss/links/half_chunks.h"
 
+#include "ss/links/sync_writes.h"
+
 namespace understudy {
 
 Task<Result<Reply>> OtherHalfChunks::ask(wire::MessageType type, Bytes message, Bytes body) {
   if (env_.clock.now() >= until_) co_return fail(Code::kUnavailable, "the rest comes later");
+  if (hang_ups_ != link_->hang_ups())
+    co_return fail(Code::kUnavailable, "connection lost: " + other_.address());
   co_return co_await link_->ask(other_, type, std::move(message), timeout_, std::move(body));
 }
 
@@ -12,19 +16,20 @@ Task<Result<Bytes>> OwnChunks::chunk(ChunkRefInfo ref, uint32_t) {
   request.set_file_id(file_id_);
   request.set_hash(Bytes(ref.hash.view()));
   *request.mutable_version() = version_;
-  return store_->fetch_chunk(std::move(request));
+  state_->sync_writes->chunk_leaves(FileId{file_id_}, ref.size);
+  return state_->store->fetch_chunk(std::move(request));
 }
 
 Task<Result<std::vector<uint32_t>>> OwnChunks::missing(ChunkRefs list, uint32_t) {
   wire::MissingChunksRequest request;
   request.set_file_id(file_id_);
   for (const ChunkRefInfo& ref : list) request.add_hashes(Bytes(ref.hash.view()));
-  CO_ASSIGN_OR_RETURN(auto missing, co_await store_->missing_chunks(std::move(request)));
+  CO_ASSIGN_OR_RETURN(auto missing, co_await state_->store->missing_chunks(std::move(request)));
   co_return std::vector<uint32_t>(missing.missing().begin(), missing.missing().end());
 }
 
 Task<Status> OwnChunks::store(ChunkRefInfo ref, uint32_t, Bytes bytes) {
-  return store_->store_chunk(FileId{file_id_}, ref.hash, std::move(bytes));
+  return state_->store->store_chunk(FileId{file_id_}, ref.hash, std::move(bytes));
 }
 
 }  // namespace understudy

@@ -30,20 +30,21 @@ class OtherHalfChunks final : public RemoteChunks {
   wire::Endpoint other_;
   Duration timeout_;
   Instant until_;
+  uint64_t hang_ups_ = link_->hang_ups();
 };
 
 // This half's own store.
 class OwnChunks final : public ChunkSource, public ChunkTarget {
  public:
-  // `store` outlives it.
-  OwnChunks(FileStore* store, const wire::VersionRecord& version)
-      : store_(store), file_id_(version.file_id()), version_(version.version()) {}
+  // `state` outlives it.
+  OwnChunks(ServerState* state, const wire::VersionRecord& version)
+      : state_(state), file_id_(version.file_id()), version_(version.version()) {}
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override;
   Task<Result<std::vector<uint32_t>>> missing(ChunkRefs list, uint32_t level) override;
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override;
 
  private:
-  FileStore* store_;
+  ServerState* state_;
   uint64_t file_id_;
   wire::VersionNumber version_;
 };

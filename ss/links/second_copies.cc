@@ -78,9 +78,9 @@ Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, std::vec
   apply.set_pair(state_->pair);
   for (auto& version : versions) {
     if (is_big(version)) {
-      OwnChunks from(state_->store, version);
+      OwnChunks from(state_, version);
       OtherHalfChunks to(state_->env, direct_, other, version, kChunkTimeout);
-      CO_RETURN_IF_ERROR(co_await carry_chunks(&state_->env.executor, &from, &to, version));
+      CO_RETURN_IF_ERROR(co_await carry_chunks(&state_->env.executor, &from, &to, version, {.line = direct_->chunks()}));
     }
     *apply.add_items()->mutable_version() = std::move(version);
   }

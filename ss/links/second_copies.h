@@ -31,6 +31,7 @@ class SecondCopies : public SecondHolders {
   void set_name_node(Peer* peer) { name_node_ = peer; }
 
   Status possible() const override;
+  bool is_other_half() const override { return route_.in_sync(); }
   Status room_for(uint64_t new_bytes) const override;
   Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) override;
   // A new chunk, with its index in its upload.

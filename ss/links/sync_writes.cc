@@ -22,7 +22,7 @@ using namespace std::chrono_literals;
 constexpr size_t kFilesInPush = 256;
 constexpr uint64_t kPushBytes = 4 << 20;
 constexpr uint64_t kFullPushBytes = 512 << 10;
-constexpr size_t kBigPushesAtOnce = 4;
+constexpr size_t kBigPushesAtOnce = 4;  // Whatever their sizes.
 constexpr Duration kRetryMin = 10ms;
 constexpr Duration kRetryMax = 200ms;
 // Then the asker hears that the outcome is unknown, and may ask again.
@@ -80,8 +80,9 @@ void SyncWrites::want(FileId file) {
   File& open = at->second;
   if (auto newest = store_->info(file, {})) {
     if (open.wanted <= open.held) open.wanted_at = newest->lsn;
+    if (newest->head > open.wanted) open.bytes_sent = 0;
     open.wanted = std::max(open.wanted, newest->head);
-    open.push_bytes = std::min(newest->size_bytes, kInlineSizeMax);
+    open.size_bytes = newest->size_bytes;
   } else if (newest.error().code == Code::kNotFound) {
     open.wanted = open.held;  // Removed: that is the name node's to know.
   }
@@ -149,6 +150,9 @@ Task<Status> SyncWrites::until_held(FileId file, Version version, Epoch epoch, D
     auto at = files_.find(file);
     if (at == files_.end() || at->second.held >= version) co_return Status{};
     if (env_.clock.now() >= end) {
+      const File& open = at->second;
+      const bool queues = open.big && !open.has_failed();
+      if ((queues ? sent_at_ : open.sent_at) > end - limit / 2) co_return fail(Code::kUnavailable, std::string(kSecondCopyOnItsWay));
       co_return fail(Code::kUnavailable, "outcome unknown: no second machine holds it yet" + (why_.empty() ? "" : " (" + why_ + ")"));
     }
     auto changed = at->second.changed.wait();
@@ -218,7 +222,7 @@ Status SyncWrites::resume() {
     file.readable = *before;
     file.held = file.from = version.parent;
     file.wanted = file.doubted = newest->head;
-    file.push_bytes = std::min(newest->size_bytes, kInlineSizeMax);
+    file.size_bytes = newest->size_bytes;
     file.settled = remembered_;
   }
   if (!files_.empty()) log_info(std::to_string(files_.size()) + " files may have sync versions that one machine holds");
@@ -248,16 +252,14 @@ Task<void> SyncWrites::run() {
         pushed_in_ = epoch;
         if (took) tasks_.spawn(push(epoch, std::move(batch), /*alone=*/false));
       }
-      while (auto file = take_big()) {
-        ++big_pushes_;
-        tasks_.spawn(push(epoch, {*file}, /*alone=*/true));
-      }
+      while (auto file = take_big()) tasks_.spawn(push_big(epoch, *file));
     }
     if (!took) co_await work;
   }
 }
 
 bool SyncWrites::File::is_due(Instant now) const { return !pushing && wanted > held && now >= not_before; }
+bool SyncWrites::File::has_failed() const { return retry > kRetryMin; }
 
 // Those that have waited longest first: announcements go in the order of the log, and wait for them.
 // `rest`: of what a push has just been taken from.
@@ -271,7 +273,7 @@ std::vector<FileId> SyncWrites::take_small(bool rest) {
   size_t count = 0;
   uint64_t bytes = 0;
   auto is_full = [&] { return count == kFilesInPush || bytes >= kFullPushBytes; };
-  while (count < due.size() && !is_full()) bytes += std::get<File*>(due[count++])->push_bytes;
+  while (count < due.size() && !is_full()) bytes += std::min(std::get<File*>(due[count++])->size_bytes, kInlineSizeMax);
   backlog_ = is_full() || (backlog_ && small_pushes_ > 0);
   std::vector<FileId> batch;
   if (small_pushes_ > 0 && !is_full() && !rest) return batch;
@@ -283,7 +285,7 @@ std::vector<FileId> SyncWrites::take_small(bool rest) {
 }
 
 std::optional<FileId> SyncWrites::take_big() {
-  if (big_pushes_ >= kBigPushesAtOnce) return std::nullopt;
+  if (big_pushes_ >= kBigPushesAtOnce && (big_bytes_ >= big_budget_.bytes || !holders_->is_other_half())) return std::nullopt;
   Instant now = env_.clock.now();
   std::optional<FileId> oldest;
   for (const auto& [id, file] : files_) {
@@ -302,12 +304,33 @@ Task<void> SyncWrites::push(Epoch epoch, std::vector<FileId> files, bool alone) 
     at->second.changed.notify_all();
     close_if_settled(id);
   }
-  if (alone) {
-    --big_pushes_;
-  } else {
-    --small_pushes_;
-  }
+  if (!alone) --small_pushes_;
   work_.notify_all();
+}
+
+Task<void> SyncWrites::push_big(Epoch epoch, FileId file) {
+  const uint64_t size = std::max(files_.at(file).size_bytes, kInlineSizeMax);
+  const Instant began = env_.clock.now();
+  ++big_pushes_;
+  big_bytes_ += size;
+  co_await push(epoch, {file}, /*alone=*/true);
+  const bool failed = files_.contains(file) && files_.at(file).has_failed();
+  big_budget_.carried(size, env_.clock.now() - began, !failed && big_bytes_ >= big_budget_.bytes / 2);
+  --big_pushes_;
+  big_bytes_ -= size;
+  work_.notify_all();
+}
+
+bool SyncWrites::brings(FileId file, Version version) const {
+  return holders_->is_other_half() && held(file, version) == Held::kNotYet && !files_.at(file).has_failed();
+}
+
+void SyncWrites::chunk_leaves(FileId file, uint64_t bytes) {
+  auto at = files_.find(file);
+  if (at == files_.end()) return;
+  // What is refused and sent again and again is no progress.
+  at->second.bytes_sent += bytes;
+  if (at->second.bytes_sent <= 2 * at->second.size_bytes) sent_at_ = at->second.sent_at = env_.clock.now();
 }
 
 // Tried again, a little later each time.

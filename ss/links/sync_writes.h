@@ -44,6 +44,8 @@ class SecondHolders {
   virtual ~SecondHolders() = default;
   // Why no second holder can be had now; ok: one may.
   virtual Status possible() const = 0;
+  // Who is to hold them, as far as is known; else hints do.
+  virtual bool is_other_half() const { return false; }
   // Whether there is room for a version that adds so much to the one before it, as far as is known.
   virtual Status room_for(uint64_t) const { return {}; }
   // Parents first. UNAVAILABLE, or a refusal of all of it.
@@ -87,6 +89,10 @@ class SyncWrites {
   enum class Held : uint8_t { kNo, kNotYet, kByOtherHalf };
   Held held(FileId file, Version version) const;
   void announced(FileId file, Version version);
+  // Whether a push is bringing it to the other half, or is about to, and none has failed.
+  bool brings(FileId file, Version version) const;
+  // For another server. Writers wait for as long as that goes on.
+  void chunk_leaves(FileId file, uint64_t bytes);
 
   size_t waiting() const { return files_.size(); }
   // More has come than one push takes, and not all of it is held yet.
@@ -96,13 +102,16 @@ class SyncWrites {
   struct File {
     explicit File(Executor& executor) : changed(executor) {}
     bool is_due(Instant now) const;
+    bool has_failed() const;
     Version readable;       // The newest confirmed content: what readers get. {}: none yet.
     Version held;           // The newest confirmed record; checkpoints count here.
     Version wanted;         // The newest durable record here. A push sends (from, wanted].
     Version from;           // The newest record that the second holder is believed to have.
     Version doubted;        // Of an earlier epoch: up to here it may have been acknowledged.
     Lsn wanted_at = kNoLsn;   // Since this place of the log it waits for a push.
-    uint64_t push_bytes = 0;  // About what it adds to a push of small ones.
+    uint64_t size_bytes = 0;  // Of `wanted`.
+    uint64_t bytes_sent = 0;  // In chunks since then,
+    Instant sent_at = Instant::min();  // and when the last that counts as progress.
     uint32_t changes = 0;   // Under way.
     Lsn settled = kNoLsn;   // What is sync and below is held twice,
     Version settled_with;   // as was seen when this was held.
@@ -129,6 +138,7 @@ class SyncWrites {
   std::vector<FileId> take_small(bool rest);
   std::optional<FileId> take_big();
   Task<void> push(Epoch epoch, std::vector<FileId> files, bool alone);
+  Task<void> push_big(Epoch epoch, FileId file);
   Task<void> push_once(Epoch epoch, std::vector<FileId> files, bool alone);
   void take_answer(const Pushed& pushed, const SecondHolders::Answer& answer);
   void put_off(FileId file, const std::string& why);
@@ -149,6 +159,9 @@ class SyncWrites {
   bool backlog_ = false;
   LineBudget budget_;         // Of all of them.
   size_t big_pushes_ = 0;
+  uint64_t big_bytes_ = 0;
+  LineBudget big_budget_ = LineBudget::among_servers(16 << 20);
+  Instant sent_at_ = Instant::min();  // Of any file.
   Lsn remembered_ = kNoLsn;   // Up to here the store says that all is held twice.
   bool unremembered_ = false;  // There may be more to say,
   bool not_remembered_ = false;  // and it could not be said.

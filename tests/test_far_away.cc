@@ -1,0 +1,151 @@
+// A client or an understudy in another town: what is many does not take a round trip each. Times are the
+// simulator's.
+#include <gmock/gmock.h>
+
+#include "tests/slow_lines.h"
+
+namespace understudy::sim {
+namespace {
+
+using testing::HasSubstr;
+
+constexpr Duration kTrip = 60ms;
+constexpr LinkOptions kLong{.latency_min = kTrip / 2, .latency_max = kTrip / 2};
+constexpr LinkOptions kNarrow{.bytes_per_second = 1'200'000};
+
+class FarClient : public SlowLines {
+ protected:
+  FarClient() {
+    set_lines_of("alice", kLong);
+    world_.net().set_link("alice", "nm", kLong);
+  }
+  std::string run(const std::string& line) {
+    const CommandRun& command = begin(line);
+    end(command);
+    return command.output();
+  }
+  SimDisk& disk() { return world_.host("alice").disk; }
+};
+
+TEST_F(FarClient, ATreeComesInFewRoundTrips) {
+  make_tree(1500, 100, 300);
+  put_tree();
+  EXPECT_LT(get_tree() / kTrip, 20);
+  disk().put("/back/d7/e71/extra", "x");
+  EXPECT_LT(end(begin("SYNC --back --delete /t /back")) / kTrip, 16);
+  EXPECT_FALSE(disk().peek("/back/d7/e71/extra"));
+  EXPECT_LT(end(begin("SYNC --checksum /tree /t")) / kTrip, 24);
+}
+
+TEST_F(FarClient, SubfoldersOfEveryPageAreEntered) {
+  make_tree(10'100, 1);
+  for (const std::string name : {"/a/b/first", "/z/y/last"}) disk().put("/tree" + name, tree_[name] = name);
+  put_tree();
+  get_tree();
+  EXPECT_THAT(run("SYNC --back --delete --dry-run /t /back"), HasSubstr(" 0 changes"));
+}
+
+TEST_F(FarClient, ContentsAreComparedWithoutBeingFetched) {
+  make_tree(4, 2'500'000);
+  disk().put("/tree/empty", "");
+  put_tree();
+  for (const auto& [name, at] :
+       std::map<std::string, size_t>{{"/f0", 0}, {"/f1", 1 << 20}, {"/f2", 2'499'999}}) {
+    ++tree_[name][at];
+    disk().put("/tree" + name, tree_[name]);
+  }
+  EXPECT_THAT(run("SYNC --checksum /tree /t"), HasSubstr("; 2 files unchanged"));
+  EXPECT_EQ(read_bytes_, 0u);
+  get_tree();
+}
+
+// By replication path.
+class FarUnderstudy : public SlowLines, public testing::WithParamInterface<std::string> {
+ protected:
+  FarUnderstudy() : SlowLines(GetParam()) {}
+  void set_line(LinkOptions line) {
+    for (const char* host : {"nm", "ss1"}) world_.net().set_link(host, "ss1_backup", line);
+  }
+  void expect_no_failure() {
+    EXPECT_EQ(std::ranges::count(cluster_.events(), "failed", &wire::Event::kind), 0);
+  }
+  void retire_over_narrow_lines() {
+    end(begin("SETPLACE / ss1"));
+    put_tree();
+    for (const char* server : {"ss2", "ss2_backup"}) cluster_.start(server);
+    world_.run_for(5s);
+    for (const char* host : {"nm", "ss2", "ss2_backup"}) set_lines_of(host, kNarrow);
+    end(begin("SETPLACE / any"));
+    end(begin("RETIRE ss1"));
+    world_.run_for(40s);
+    expect_no_failure();
+    EXPECT_EQ(cluster_.digest("ss2_backup")->files(), tree_.size());
+    get_tree();
+  }
+};
+
+TEST_P(FarUnderstudy, GetsDocumentsManyAtOnce) {
+  make_tree(200, 100'000);
+  set_line(kLong);
+  EXPECT_LT(put_tree() / kTrip, 55) << "a simulated connection carries 512 KiB in one";
+  expect_whole_on_backup();
+}
+
+TEST_P(FarUnderstudy, GetsSyncDocumentsManyAtOnce) {
+  cluster_.ask_for_sync("alice");
+  make_tree(200, 100'000);
+  set_line(kLong);
+  EXPECT_LT(put_tree() / kTrip, 55);
+  expect_whole_on_backup();
+}
+
+TEST_P(FarUnderstudy, GetsABigFileWhileItComes) {
+  make_tree(1, 40'000'000);
+  set_lines_of("alice", {.bytes_per_second = 7'000'000});
+  set_line(kLong);
+  end(begin("PUT /tree/f0 /f0"));
+  EXPECT_GT(answers_[wire::STORE_CHUNK], answers_[wire::STAGE] * 2 / 3);
+}
+
+TEST_P(FarUnderstudy, SyncWritesWaitWhileTheirChunksTravelOnce) {
+  cluster_.ask_for_sync("alice");
+  make_tree(14, 4'000'000);
+  set_line(kNarrow);
+  EXPECT_LT(put_tree(), 55s) << "the line takes 47 s, and --timeout is 30";
+  expect_no_failure();
+  expect_whole_on_backup();
+}
+
+TEST_P(FarUnderstudy, ASyncWriteThatIsRefusedAgainAndAgainEnds) {
+  cluster_.ask_for_sync("alice");
+  make_tree(1, 4'000'000);
+  set_line(kNarrow);
+  world_.host("ss1_backup").disk.leave_free(0);
+  const CommandRun& put = begin("PUT /tree/f0 /f0");
+  EXPECT_TRUE(world_.run_until([&] { return put.ended(); }, 70s));
+}
+
+TEST_P(FarUnderstudy, ALineThatWasWideAWhileAgoIsNotFlooded) {
+  make_tree(4, 4'000'000);
+  put_tree();
+  set_line(kNarrow);
+  world_.run_for(5s);
+  end(begin("PUT -r /tree /again"));
+  EXPECT_LT(end(begin("WAIT")), 16s);
+  expect_no_failure();
+}
+
+TEST_P(FarUnderstudy, MovingSmallFilesLeavesRoomForHeartbeats) {
+  make_tree(200, 60'000);
+  retire_over_narrow_lines();
+}
+
+TEST_P(FarUnderstudy, MovingBigFilesLeavesRoomForHeartbeats) {
+  make_tree(2, 6'000'000);
+  retire_over_narrow_lines();
+}
+
+INSTANTIATE_TEST_SUITE_P(By, FarUnderstudy, testing::Values("relay", "direct"));
+
+}  // namespace
+}  // namespace understudy::sim
