@@ -45,6 +45,34 @@ TEST_F(FarClient, SubfoldersOfEveryPageAreEntered) {
   EXPECT_THAT(run("SYNC --back --delete --dry-run /t /back"), HasSubstr(" 0 changes"));
 }
 
+TEST_F(FarClient, AFolderThatIsReplacedLongBeforeItsTurnComesAsItIsThen) {
+  make_tree(40, 1'000'000);
+  disk().put("/tree/d/e/old", "old");
+  put_tree();
+  set_lines_of("alice", kNarrow);
+  const CommandRun& get = begin("GET -r /t /back");
+  world_.run_for(2s);
+  for (const char* line : {"MOVE /t/d /old", "CREATEFOLDER -p /t/d/f", "CREATE /t/d/f/new"})
+    end(cluster_.client("admin").begin(line));
+  end(get);
+  EXPECT_TRUE(disk().peek("/back/d/f/new"));
+  EXPECT_FALSE(get.output().contains("vanished")) << get.output();
+}
+
+TEST_F(FarClient, WhatIsStoredBehindTheListingIsNotDeletedHere) {
+  make_tree(10, 10, 10);
+  put_tree();
+  get_tree();
+  for (const auto& [name, content] : tree_) disk().put("/back" + name + ".extra", "x");
+  const CommandRun& sync = begin("SYNC --back --delete /t /back");
+  ASSERT_TRUE(world_.run_until([&] { return !disk().peek("/back/d0/e9/f9.extra"); }, 10s));
+  disk().put("/back/d0/e0/new", "");
+  end(cluster_.client("admin").begin("CREATE /t/d0/e0/new"));
+  end(sync);
+  EXPECT_FALSE(disk().peek("/back/d0/e0/f0.extra"));
+  EXPECT_TRUE(disk().peek("/back/d0/e0/new"));
+}
+
 TEST_F(FarClient, ContentsAreComparedWithoutBeingFetched) {
   make_tree(4, 2'500'000);
   disk().put("/tree/empty", "");

@@ -11,6 +11,7 @@
 #include "common/wire/identity.pb.h"
 #include "nm/catalogue/catalogue.h"
 #include "ss/storage_server.h"
+#include "common/wire/trees.pb.h"
 #include "tests/sim/cluster.h"
 
 namespace understudy::sim {
@@ -469,9 +470,9 @@ class EvilNameNode : public PeerHandler {
       reply.mutable_location()->set_kind(wire::KIND_FOLDER);
       co_return make_reply(reply);
     }
-    if (type != wire::LIST_FOLDER) co_return make_reply(wire::LoginReply());
-    wire::EntriesReply reply;
-    auto* entry = reply.add_entries();
+    if (type != wire::LIST_FOLDERS) co_return make_reply(wire::LoginReply());
+    wire::ListFoldersReply reply;
+    auto* entry = reply.add_folders()->add_entries();
     entry->set_kind(wire::KIND_LINK);
     entry->set_name(name_);
     entry->set_link_target("/etc/shadow");

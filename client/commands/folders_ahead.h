@@ -1,6 +1,7 @@
 // The folders of a tree in the store, listed many at once and before their turn. It serves a walk that goes
 // through a folder's pages, and then into its subfolders, the last one first. Memory grows with the tree's
-// depth and with the subfolders that wait, not with its files.
+// depth and with the subfolders that wait, not with its files. A page says what was at its path some seconds
+// ago at most.
 #pragma once
 
 #include <list>
@@ -24,10 +25,14 @@ class FoldersAhead {
   struct Part {
     PageWanted wanted;
     std::optional<Result<FolderPage>> page;
+    Instant listed_at{};
+    uint64_t number = 0;
+    uint64_t named_by = 0;  // The part whose page told of it.
     size_t weight() const { return page && *page ? 1 + static_cast<size_t>((*page)->entries_size()) : 1; }
   };
   using At = std::list<Part>::iterator;
 
+  void forget_pages();
   void look_ahead();
   Task<void> list();
   std::vector<At> due();
@@ -35,8 +40,11 @@ class FoldersAhead {
 
   Session* session_;
   std::list<Part> parts_;  // In the order of the walk.
-  size_t walked_ = 0;      // Since due().
-  bool listing_ = false;   // Meanwhile the parts without a page stay.
+  uint64_t numbers_ = 0;
+  size_t reach_;       // So many entries are listed ahead: fewer for a slow walk.
+  size_t walked_ = 0;  // Since due().
+  bool listing_ = false;
+  bool due_is_gone_ = false;  // Some of what is being listed may be.
   Notifier listed_;
   TaskGroup tasks_;  // Last: its tasks use the rest.
 };

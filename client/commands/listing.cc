@@ -33,7 +33,8 @@ Task<Result<wire::ListFoldersReply>> list_by_path(Session* session, PageWanted w
   request.set_after(wanted.after);
   request.set_limit(kListedAtOnce);
   auto listed = co_await session->ask<wire::EntriesReply>(wire::LIST_FOLDER, request.SerializeAsString());
-  if (!listed && listed.error().code != Code::kNotFound) co_return std::unexpected(std::move(listed).error());
+  if (!listed && (listed.error().code != Code::kNotFound || !wanted.by_path))
+    co_return std::unexpected(std::move(listed).error());
   wire::ListFoldersReply reply;
   FolderPage* page = reply.add_folders();
   page->set_gone(!listed);
@@ -44,12 +45,15 @@ Task<Result<wire::ListFoldersReply>> list_by_path(Session* session, PageWanted w
 
 }  // namespace
 
-Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<PageWanted> wanted) {
+Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<PageWanted> wanted,
+                                                 uint32_t entries_max) {
   wire::ListFoldersRequest request;
+  request.set_limit(entries_max);
   for (const PageWanted& one : wanted) {
     auto* part = request.add_folders();
     part->set_folder_id(one.id);
     part->set_after(one.after);
+    if (one.by_path) part->set_path(one.path);
   }
   auto reply = co_await session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
   if (!reply && is_unknown(reply.error())) reply = co_await list_by_path(session, wanted[0]);
@@ -77,7 +81,8 @@ Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders) {
   for (size_t done = 0; done < folders.size();) {
     std::vector<PageWanted> wanted;
     for (const ListedFolder& folder : std::span(folders).subspan(done))
-      wanted.push_back({folder.id, folder.path, folder.into->empty() ? "" : folder.into->back().name});
+      wanted.push_back(
+          {folder.id, folder.path, folder.into->empty() ? "" : folder.into->back().name, /*by_path=*/false});
     CO_ASSIGN_OR_RETURN(auto pages, co_await list_pages(session, std::move(wanted)));
     for (FolderPage& page : pages) {
       StoredFolder* into = folders[done].into;

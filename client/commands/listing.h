@@ -26,10 +26,12 @@ using FolderPage = wire::ListFoldersReply::Folder;
 struct PageWanted {
   uint64_t id = 0;
   std::string path;
-  std::string after;  // The last name of the page before.
+  std::string after;    // The last name of the page before.
+  bool by_path = true;  // Else that folder, wherever it is by now.
 };
 // In order, as many as one answer has room for, and one at least. A page that has `more` is not empty.
-Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<PageWanted> wanted);
+Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<PageWanted> wanted,
+                                                 uint32_t entries_max = 0);
 void append_page(FolderPage page, StoredFolder* into);
 
 // `into` outlives the call. A folder that is gone stays empty.

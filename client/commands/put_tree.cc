@@ -199,6 +199,7 @@ Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string
   }
   co_await tree_.open_files.acquire(1);
   const SemaphoreTurn turn(&tree_.open_files);
+  if (tree_.stopped) co_return Status{};
   auto putting = put_whole_file(shell_, &tree_, std::move(local), std::move(remote));
   co_return co_await putting;
 }

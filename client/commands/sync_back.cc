@@ -38,6 +38,16 @@ class SyncBack {
 
 Task<void> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names) {
   if (names.empty()) co_return;
+  // It was listed before the local one: what was made here and stored in between is no extra.
+  StoredFolder there;
+  std::vector<ListedFolder> wanted = {{at.id, at.remote, &there}};
+  if (Status listed = co_await list_folders(&shell_->session, std::move(wanted)); !listed) {
+    tree_->stopped = std::move(listed).error();
+    co_return;
+  }
+  std::erase_if(names, [&](const std::string& name) {
+    return std::ranges::binary_search(there, name, {}, &StoredEntry::name);
+  });
   // A folder that went away in the store meanwhile was listed as an empty one, or in part.
   auto looking = shell_->session.look_up(at.remote, true);
   auto now = co_await looking;

@@ -15,11 +15,18 @@ LineWindow::Share::~Share() {
     const Duration took = window.env_.clock.now() - *since_;
     window.used_ -= bytes_;
     window.used_at_ = *since_ + took;
-    if (!unused_) window.budget_.carried(bytes_, took, !failed_ && !window.waiting_.empty());
+    if (!unused_) window.carried(bytes_, took, failed_);
   } else {
     window.waiting_.remove(this);
   }
   window.let_in(window.budget_.bytes);
+}
+
+void LineWindow::carried(uint64_t bytes, Duration took, bool failed) {
+  if (!failed) quickest_ = std::min(quickest_, took);
+  // On a very long line nothing is quick. What took little more than the quickest stood in no queue.
+  const bool unqueued = took < quickest_ * 5 / 4 && took < 2 * budget_.quick;
+  budget_.carried(bytes, unqueued ? Duration{} : took, !failed && !waiting_.empty());
 }
 
 void LineWindow::let_in(uint64_t bytes_max) {

@@ -45,12 +45,14 @@ class LineWindow {
   Task<std::unique_ptr<Share>> take(uint64_t bytes, uint64_t turn);
 
  private:
+  void carried(uint64_t bytes, Duration took, bool failed);
   void let_in(uint64_t bytes_max);
 
   Env& env_;
   LineBudget budget_;
   uint64_t first_bytes_;
   Instant used_at_{};
+  Duration quickest_ = 2 * budget_.quick;
   uint64_t turns_ = 0;
   uint64_t used_ = 0;
   std::list<Share*> waiting_;

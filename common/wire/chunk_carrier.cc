@@ -27,6 +27,7 @@ class Carrier {
         if (index >= some.size()) co_return fail(Code::kInternal, "chunk index");
         co_await window.slots.acquire(1);
         if (!window.status) break;
+        co_await target_->ready_for(some[index].size);
         window.tasks.spawn(Window::one(&window, chunk(some[index], level, &window.status)));
       }
       co_await window.tasks.join();
@@ -50,7 +51,6 @@ class Carrier {
   };
 
   Task<Status> chunk(ChunkRefInfo ref, uint32_t level, const Status* so_far) {
-    co_await target_->ready_for(ref.size);
     std::unique_ptr<LineWindow::Share> share;
     if (level == 0 && at_once_.line != nullptr) share = co_await at_once_.line->take(ref.size);
     if (share && !*so_far) {

@@ -47,8 +47,13 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
   for (const auto& wanted : request.folders()) {
     if (listed >= limit || bytes >= kReplyBytesMax) break;
     auto* folder = reply.add_folders();
-    const FileId id{wanted.folder_id()};
-    const auto node = catalogue_->node(id);
+    std::optional<Node> node;
+    if (wanted.path().empty()) {
+      node = catalogue_->node(FileId{wanted.folder_id()});
+    } else if (auto found = catalogue_->find(wanted.path(), /*follow_link=*/true)) {
+      node = *std::move(found);
+    }
+    const FileId id = node ? node->id : kNoFile;
     folder->set_gone(!node || node->kind != NodeKind::kFolder || id == kTrashFolder);
     ++turn;
     std::string after = wanted.after();

@@ -23,6 +23,12 @@ bool MovePace::users_wait(PairId id) const {
   });
 }
 
+LineWindow* MovePace::line(PairId from, PairId to, bool hurry) {
+  LineBudget budget = LineBudget::among_servers(UINT64_MAX);
+  if (hurry) budget.bytes = budget.bytes_min = 16 << 20;
+  return &lines_.try_emplace({from, to, hurry}, env_, budget).first->second;
+}
+
 Task<void> MovePace::take(uint64_t bytes, PairId from, PairId to) {
   const Instant end = env_.clock.now() + kGivesWayFor;
   while (env_.clock.now() < end && (users_wait(from) || users_wait(to))) {

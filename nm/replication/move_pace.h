@@ -24,10 +24,9 @@ class MovePace {
 
   // Waits until so many bytes more may go from the one pair to the other.
   Task<void> take(uint64_t bytes, PairId from, PairId to);
-  // For what the name node relays. hurry: users wait for it, so it stands behind no other move.
-  LineWindow* line(PairId from, PairId to, bool hurry) {
-    return &lines_.try_emplace({from, to, hurry}, env_, LineBudget::among_servers(UINT64_MAX)).first->second;
-  }
+  // For what the name node relays. hurry: it is little and users wait, so it begins wide and stands behind no
+  // other.
+  LineWindow* line(PairId from, PairId to, bool hurry);
 
  private:
   bool users_wait(PairId pair) const;

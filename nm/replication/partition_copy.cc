@@ -214,7 +214,7 @@ Task<Status> PartitionCopy::pull(std::vector<Wanted>* wanted) {
 // By way of here.
 Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
   wire::FetchRequest fetch;
-  fetch.set_bytes_max(fetch_.bytes);
+  fetch.set_bytes_max(hurry_ ? kCopiedBytes : fetch_.bytes);
   for (const Wanted& file : *wanted) {
     auto* item = fetch.add_items();
     item->set_file_id(number(file.file));

@@ -80,7 +80,8 @@ void SyncWrites::want(FileId file) {
   File& open = at->second;
   if (auto newest = store_->info(file, {})) {
     if (open.wanted <= open.held) open.wanted_at = newest->lsn;
-    if (newest->head > open.wanted) open.bytes_sent = 0;
+    // What is refused and sent again and again is no progress.
+    if (newest->head > open.wanted) open.bytes_to_send = std::max(open.bytes_to_send, 2 * newest->size_bytes);
     open.wanted = std::max(open.wanted, newest->head);
     open.size_bytes = newest->size_bytes;
   } else if (newest.error().code == Code::kNotFound) {
@@ -223,6 +224,7 @@ Status SyncWrites::resume() {
     file.held = file.from = version.parent;
     file.wanted = file.doubted = newest->head;
     file.size_bytes = newest->size_bytes;
+    file.bytes_to_send = 2 * newest->size_bytes;
     file.settled = remembered_;
   }
   if (!files_.empty()) log_info(std::to_string(files_.size()) + " files may have sync versions that one machine holds");
@@ -327,10 +329,9 @@ bool SyncWrites::brings(FileId file, Version version) const {
 
 void SyncWrites::chunk_leaves(FileId file, uint64_t bytes) {
   auto at = files_.find(file);
-  if (at == files_.end()) return;
-  // What is refused and sent again and again is no progress.
-  at->second.bytes_sent += bytes;
-  if (at->second.bytes_sent <= 2 * at->second.size_bytes) sent_at_ = at->second.sent_at = env_.clock.now();
+  if (at == files_.end() || at->second.bytes_to_send < bytes) return;
+  at->second.bytes_to_send -= bytes;
+  sent_at_ = at->second.sent_at = env_.clock.now();
 }
 
 // Tried again, a little later each time.

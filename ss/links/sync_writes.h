@@ -110,8 +110,8 @@ class SyncWrites {
     Version doubted;        // Of an earlier epoch: up to here it may have been acknowledged.
     Lsn wanted_at = kNoLsn;   // Since this place of the log it waits for a push.
     uint64_t size_bytes = 0;  // Of `wanted`.
-    uint64_t bytes_sent = 0;  // In chunks since then,
-    Instant sent_at = Instant::min();  // and when the last that counts as progress.
+    uint64_t bytes_to_send = 0;  // So many more in chunks count as progress,
+    Instant sent_at = Instant::min();  // and then the last did.
     uint32_t changes = 0;   // Under way.
     Lsn settled = kNoLsn;   // What is sync and below is held twice,
     Version settled_with;   // as was seen when this was held.
