@@ -97,6 +97,28 @@ class FarUnderstudy : public SlowLines, public testing::WithParamInterface<std::
   void expect_no_failure() {
     EXPECT_EQ(std::ranges::count(cluster_.events(), "failed", &wire::Event::kind), 0);
   }
+  void kill(const std::string& server) {
+    world_.kill(*world_.find_process(server));
+    world_.run_for(10s);
+  }
+  Duration bring_back(const std::string& server) {
+    const Instant began = world_.now();
+    cluster_.start(server);
+    auto in_sync = [&] {
+      return std::ranges::all_of(cluster_.status()->pairs(0).members(),
+                                 [](const auto& half) { return half.in_sync(); });
+    };
+    while (!in_sync() && world_.now() < began + 2min) world_.run_for(kTrip);
+    return world_.now() - began;
+  }
+  void fail_with_a_backlog() {
+    make_tree(500, 10'000);
+    set_line(kNarrow);
+    end(begin("PUT -r /tree /t"));
+    kill("ss1");
+    EXPECT_LT(cluster_.digest("ss1_backup")->files(), 200u);
+    set_line(kLong);
+  }
   void retire_over_narrow_lines() {
     end(begin("SETPLACE / ss1"));
     put_tree();
@@ -151,6 +173,44 @@ TEST_P(FarUnderstudy, ASyncWriteThatIsRefusedAgainAndAgainEnds) {
   world_.host("ss1_backup").disk.leave_free(0);
   const CommandRun& put = begin("PUT /tree/f0 /f0");
   EXPECT_TRUE(world_.run_until([&] { return put.ended(); }, 70s));
+}
+
+TEST_P(FarUnderstudy, GetsItsHintsManyAtOnce) {
+  cluster_.ask_for_sync("alice");
+  make_tree(120, 100'000);
+  kill("ss1_backup");
+  end(begin("PUT -r /tree /t"));
+  set_line(kLong);
+  EXPECT_LT(bring_back("ss1_backup") / kTrip, 60);
+  EXPECT_EQ(answers_[wire::FETCH_CHUNK], 120u) << "into the hints, and from there";
+  expect_whole_on_backup();
+}
+
+TEST_P(FarUnderstudy, GetsWhatOnlyTheFailedHalfHadManyAtOnce) {
+  fail_with_a_backlog();
+  EXPECT_LT(bring_back("ss1") / kTrip, 60);
+  expect_whole_on_backup();
+}
+
+TEST_P(FarUnderstudy, PowerCutsAmidARescueLoseNothingAndBringNothingTwice) {
+  fail_with_a_backlog();
+  cluster_.start("ss1");
+  for (const char* server : {"nm", "ss1", "ss1_backup"}) {
+    const uint64_t before = answers_[wire::PUT];
+    ASSERT_TRUE(world_.run_until([&] { return answers_[wire::PUT] > before + 20; }, 60s)) << server;
+    world_.power_cut(world_.host(server));
+    world_.run_for(5s);
+    world_.power_on(world_.host(server));
+    cluster_.start(server);
+  }
+  world_.run_for(30s);
+  expect_whole_on_backup();
+  for (const auto& [name, content] : tree_) {
+    SimClient& alice = cluster_.client("alice");
+    const auto history = alice.await(alice.session().history("/t" + name, {}), 10s);
+    ASSERT_TRUE(history && *history) << name;
+    EXPECT_EQ((*history)->entries_size(), 1) << name;
+  }
 }
 
 TEST_P(FarUnderstudy, ALineThatWasWideAWhileAgoIsNotFlooded) {

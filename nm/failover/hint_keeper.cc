@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/line_budget.h"
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
@@ -196,6 +197,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
   if (server == nullptr) co_return;
   const ServerId id = server->id;
   uint64_t after = 0;
+  LineBudget line = LineBudget::among_servers(kFetchBytes);
   while (true) {
     std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
     if (page.empty()) co_return;
@@ -217,7 +219,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       *item->mutable_to() = to_wire(job.to);
       lsn_of_item.push_back(job.newest_lsn);
       bytes += job.bytes;
-      if (bytes >= kFetchBytes) break;
+      if (bytes >= line.bytes) break;
     }
     if (fetch.items_size() == 0) continue;
     if (catalogue_->hint_bytes() + bytes > settings_.hint_bytes_max) {
@@ -227,8 +229,10 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       co_return;
     }
     budget_told_ = false;
+    const Instant asked = env_.clock.now();
     auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch);
     if (!fetched || fetched->files_size() != fetch.items_size()) co_return;
+    line.carried(fetched->ByteSizeLong(), env_.clock.now() - asked, fetched->ByteSizeLong() >= line.bytes);
     std::vector<wire::VersionRecord> versions;
     std::vector<Lsn> lsns;
     for (int i = 0; i < fetched->files_size(); ++i) {

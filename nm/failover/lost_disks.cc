@@ -20,7 +20,7 @@ Task<void> LostDisks::name(std::string acting, std::string replaced) {
   // It may have got its new disk, and more, since.
   const auto [gone, pair, partner, acts] = catalogue_->half(replaced);
   if (acts == nullptr || acts->name != acting || !gone->replaced) co_return;
-  Status settled = co_await settle_lost(catalogue_, proposer_, links_, acting, replaced, /*gone=*/true);
+  Status settled = co_await settle_lost(env_, catalogue_, proposer_, links_, acting, replaced, /*gone=*/true);
   if (!settled) {
     log_info("what is lost with the disk of " + replaced + " is told later: " + settled.error().to_string());
   }

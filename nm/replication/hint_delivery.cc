@@ -19,6 +19,8 @@ bool taken(const wire::ApplyOutcome& outcome) {
   return outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY;
 }
 
+Error keeper_is_away(const std::string& target) { return {Code::kUnavailable, "the name node that keeps hints for " + target + " is away"}; }
+
 }  // namespace
 
 // The hints of a job from what the target has on, without a gap.
@@ -34,6 +36,14 @@ std::vector<Hint> HintDelivery::chain(ServerId target, const Job& job) {
   return usable;
 }
 
+Task<Status> HintDelivery::carry_hint(std::string target, const Read* hint) {
+  HintReader* keeper = places_->reader(hint->wanted.hint.name_node);
+  if (keeper == nullptr) co_return std::unexpected(keeper_is_away(target));
+  HintedChunks from(keeper, hint->wanted.hint.sync, hint->record);
+  ServerChunks to(links_, target, hint->record.version());
+  co_return co_await carry_chunks(&env_.executor, &from, &to, hint->record.version(), {.lists = 1, .line = &lines_.at(target).chunks});
+}
+
 Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string target, std::vector<Job> jobs) {
   const auto [server, pair, partner, acting] = catalogue_->half(target);
   if (pair == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
@@ -45,37 +55,54 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   }
   const std::string pair_name = pair->name;
   const uint64_t epoch = number(pair->epoch);
+  LineBudget* budget = &lines_.try_emplace(target, env_).first->second.apply;
+  auto is_of_no_use = [&](const Wanted& one, const Error& why) {
+    log_warning("a hint for " + target + " is of no use: " + why.to_string());
+    done[one.job].diverged = true;  // Nothing behind it fits either.
+  };
   for (size_t at = 0; at < wanted.size();) {
     wire::ApplyRequest apply;
     apply.set_epoch(epoch);
     apply.set_pair(pair_name);
-    std::vector<Wanted> sent;
-    uint64_t bytes = 0;
-    for (; at < wanted.size() && bytes < kBytesAtOnce; ++at) {
+    std::vector<Read> read;
+    uint64_t bytes = 0, in_call = 0;
+    for (; at < wanted.size() && bytes < kBytesAtOnce && in_call < budget->bytes; ++at) {
       const Wanted one = wanted[at];
       if (done[one.job].diverged) continue;
       HintReader* keeper = places_->reader(one.hint.name_node);
-      if (keeper == nullptr) co_return fail(Code::kUnavailable, "the name node that keeps hints for " + target + " is away");
+      if (keeper == nullptr) co_return std::unexpected(keeper_is_away(target));
       auto hint = co_await keeper->version(one.hint.sync, one.hint.lsn);
       if (!hint && hint.error().code == Code::kUnavailable) co_return std::unexpected(hint.error());
-      if (hint && is_big(hint->version())) {
-        HintedChunks from(keeper, one.hint.sync, *hint);
-        ServerChunks to(links_, target, hint->version());
-        Status chunks = co_await carry_chunks(&env_.executor, &from, &to, hint->version(), {.chunks = 1, .lists = 1});
-        if (!chunks && chunks.error().code == Code::kUnavailable) co_return std::unexpected(chunks.error());
-        if (!chunks) hint = std::unexpected(chunks.error());
-      }
       if (!hint) {
-        log_warning("a hint for " + target + " is of no use: " + hint.error().to_string());
-        done[one.job].diverged = true;  // Nothing behind it fits either.
+        is_of_no_use(one, hint.error());
         continue;
       }
       bytes += one.hint.bytes;
-      *apply.add_items()->mutable_version() = std::move(*hint->mutable_version());
+      in_call += hint->version().ByteSizeLong();
+      read.push_back({one, *std::move(hint)});
+    }
+    std::vector<const wire::VersionRecord*> versions;
+    for (const Read& hint : read) versions.push_back(&hint.record.version());
+    auto carry = [&](const wire::VersionRecord& version) {
+      return carry_hint(target, read.data() + (std::ranges::find(versions, &version) - versions.begin()));
+    };
+    const NotCarried failed = co_await carry_files(&env_.executor, versions, carry);
+    std::vector<Wanted> sent;
+    std::optional<size_t> cut_short;  // A job.
+    for (auto& [one, record] : read) {
+      if (const auto why = failed.find(&record.version()); why != failed.end()) {
+        if (why->second.code == Code::kUnavailable) co_return std::unexpected(why->second);
+        is_of_no_use(one, why->second);
+        cut_short = one.job;
+      }
+      if (cut_short == one.job) continue;
+      *apply.add_items()->mutable_version() = std::move(*record.mutable_version());
       sent.push_back(one);
     }
     if (sent.empty()) continue;
+    const Instant left = env_.clock.now();
     auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, apply);
+    budget->carried(in_call, env_.clock.now() - left, applied && in_call >= budget->bytes);
     if (!applied) co_return std::unexpected(applied.error());
     if (applied->outcomes_size() != apply.items_size()) co_return fail(Code::kInternal, "an answer with other versions");
     for (int i = 0; i < applied->outcomes_size(); ++i) {

@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/task.h"
 #include "common/wire/durability.pb.h"
 #include "nm/catalogue/types.h"
@@ -58,6 +59,16 @@ class HintDelivery {
     size_t job = 0;
     Hint hint;
   };
+  struct Line {
+    explicit Line(Env& env) : chunks(env, LineBudget::among_servers(UINT64_MAX)) {}
+    LineWindow chunks;
+    LineBudget apply = LineBudget::among_servers(4 << 20);
+  };
+  struct Read {
+    Wanted wanted;
+    wire::HintRecord record;
+  };
+  Task<Status> carry_hint(std::string target, const Read* hint);
   std::vector<Hint> chain(ServerId target, const Job& job);
   Task<Status> set_aside(std::string target, std::vector<std::pair<Job, Version>> jobs);
   Task<Status> end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done);
@@ -68,6 +79,7 @@ class HintDelivery {
   ServerLinks* links_;
   HintPlaces* places_;
   std::map<std::string, Delivered> delivered_;
+  std::map<std::string, Line> lines_;  // By target.
 };
 
 }  // namespace understudy

@@ -52,9 +52,24 @@ void tell_lost(Catalogue* catalogue, const Job& job, const std::string& target, 
                   (something ? "the newest is version " + from_wire(left.head()).to_string() + " now" : "nothing is left of it"));
 }
 
+struct LookedFor {
+  Result<wire::MemberStatReply> here;
+  bool is_lost = false;
+};
+
+// At the source, and then at the other half, if one is named.
+Task<void> look_for(ServerLinks* links, std::string source, std::string other, Job job, LookedFor* found) {
+  found->here = co_await stat_of(links, std::move(source), job.object);
+  found->is_lost = found->here && !holds(*found->here, job.to);
+  if (!found->is_lost || other.empty()) co_return;
+  auto there = co_await stat_of(links, std::move(other), job.object);
+  if (!there) found->here = std::unexpected(there.error());
+  found->is_lost = there && !holds(*there, job.to);
+}
+
 }  // namespace
 
-Task<Status> settle_lost(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
+Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
                          bool gone) {
   const Server* acting = catalogue->server(source);
   if (acting == nullptr) co_return fail(Code::kInternal, source + " is unknown");
@@ -67,14 +82,15 @@ Task<Status> settle_lost(Catalogue* catalogue, Proposer* proposer, ServerLinks* 
     wire::Command ended;
     ended.mutable_jobs_done()->set_target(source);
     ended.mutable_jobs_done()->set_lost_disk(target);
-    for (const Job& job : page) {
-      if (!job.to || job.kind == JobKind::kDelete) continue;
-      CO_ASSIGN_OR_RETURN(auto here, co_await stat_of(links, source, job.object));
-      bool is_lost = !holds(here, job.to);
-      if (is_lost && !gone) {
-        CO_ASSIGN_OR_RETURN(auto there, co_await stat_of(links, target, job.object));
-        is_lost = !holds(there, job.to);
-      }
+    std::erase_if(page, [](const Job& job) { return !job.to || job.kind == JobKind::kDelete; });
+    std::vector<LookedFor> found(page.size());
+    TaskGroup looking(env.executor);
+    for (size_t i = 0; i < page.size(); ++i) looking.spawn(look_for(links, source, gone ? "" : target, page[i], &found[i]));
+    co_await looking.join();
+    for (size_t i = 0; i < page.size(); ++i) {
+      const Job& job = page[i];
+      const bool is_lost = found[i].is_lost;
+      CO_ASSIGN_OR_RETURN(const auto here, std::move(found[i].here));
       auto* item = ended.mutable_jobs_done()->add_items();
       item->set_object_id(number(job.object));
       *item->mutable_to() = to_wire(job.to);

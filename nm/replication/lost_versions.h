@@ -6,6 +6,7 @@
 
 #include <string>
 
+#include "common/env/env.h"
 #include "common/env/task.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/servers/server_links.h"
@@ -16,7 +17,7 @@ class Catalogue;
 struct Job;
 
 // `source` acts; `target` is its other half, compared and settled by now, or gone for good. All pointers outlive it.
-Task<Status> settle_lost(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
+Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
                          bool gone);
 
 // Whether neither half has it any more, nor had it in the line of its head.

@@ -17,6 +17,7 @@ namespace {
 
 constexpr size_t kPartitionsCompared = 64;
 constexpr uint32_t kFilesCompared = 2000;
+constexpr uint64_t kRescuedBytesMin = 16 << 10, kRescuedBytesGuess = 64 << 10;
 constexpr auto kLookAgain = std::chrono::milliseconds(200);  // What goes without the worker: a connection, a deleted file's jobs.
 
 // The versions of `done` that `listed` does not name.
@@ -73,7 +74,7 @@ Task<Status> Resync::run() {
     co_await worker_->idle();
     CO_RETURN_IF_ERROR(co_await compare(source));
     CO_RETURN_IF_ERROR(co_await rescue_.even_out(source));
-    CO_RETURN_IF_ERROR(co_await settle_lost(catalogue_, proposer_, links_, source, target_, /*gone=*/false));
+    CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
     worker_->set_compared(true);
     last_sequence = catalogue_->last_job_sequence();
   }
@@ -176,13 +177,34 @@ Task<Status> Resync::compare_partitions(std::string source, std::vector<uint32_t
     if (target_view.deleted && !catalogue_->node(FileId{id})) continue;
     one(id, source_view, target_view, compare_halves(source_view, target_view));
   }
-  for (const auto& file : ahead) {
-    Status back = co_await rescue_.bring_back(source, file);
-    if (back) continue;
-    if (back.error().code == Code::kUnavailable) co_return back;
+  CO_RETURN_IF_ERROR(co_await bring_back(source, std::move(ahead)));
+  co_return co_await settle(std::move(aside), std::move(diverged), std::move(jobs));
+}
+
+// Several files at once: each takes some round trips and a sync.
+Task<Status> Resync::bring_back(std::string source, std::vector<Rescue::Ahead> files) {
+  Status reached;
+  TaskGroup bringing(env_.executor);
+  for (const Rescue::Ahead& file : files) {
+    const auto node = catalogue_->node(file.file);
+    const bool announced = node && node->announced == file.newest;
+    auto share = co_await rescued_.take(announced ? std::max(node->size_bytes, kRescuedBytesMin) : kRescuedBytesGuess);
+    if (!reached) break;
+    bringing.spawn(bring_one_back(source, file, std::move(share), &reached));
+  }
+  co_await bringing.join();
+  co_return reached;
+}
+
+Task<void> Resync::bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached) {
+  Status back = co_await rescue_.bring_back(std::move(source), file);
+  if (back) co_return;
+  share->failed();
+  if (back.error().code == Code::kUnavailable) {
+    *reached = std::move(back);
+  } else {
     log_warning("kept on " + target_ + " only: " + back.error().to_string());
   }
-  co_return co_await settle(std::move(aside), std::move(diverged), std::move(jobs));
 }
 
 // What is to be set aside is listed first: once it is, a later comparison finds nothing.

@@ -10,6 +10,7 @@
 #include <string>
 
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
@@ -48,6 +49,8 @@ class Resync {
   Task<Status> compare(std::string source);
   bool is_another_pairs(FileId id, const HalfView& source, const HalfView& target);
   Task<Status> compare_partitions(std::string source, std::vector<uint32_t> partitions);
+  Task<Status> bring_back(std::string source, std::vector<Rescue::Ahead> files);
+  Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> settle(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged,
                       wire::Command jobs);
   Task<Status> until_jobs_done(uint64_t last_sequence);
@@ -61,6 +64,7 @@ class Resync {
   ReplicationWorker* worker_;
   ResyncProgress progress_;
   Rescue rescue_;
+  LineWindow rescued_{env_, LineBudget::among_servers(2 << 20)};
 };
 
 }  // namespace understudy
