@@ -60,15 +60,15 @@ TEST_F(FarClient, AFolderThatIsReplacedLongBeforeItsTurnComesAsItIsThen) {
 }
 
 TEST_F(FarClient, WhatIsStoredBehindTheListingIsNotDeletedHere) {
-  make_tree(10, 10, 10);
+  make_tree(300, 10, 300);
   put_tree();
   get_tree();
   for (const auto& [name, content] : tree_) disk().put("/back" + name + ".extra", "x");
   const CommandRun& sync = begin("SYNC --back --delete /t /back");
-  ASSERT_TRUE(world_.run_until([&] { return !disk().peek("/back/d0/e9/f9.extra"); }, 10s));
+  ASSERT_TRUE(world_.run_until([&] { return !disk().peek("/back/d9/e99/f99.extra"); }, 10s));
   disk().put("/back/d0/e0/new", "");
   end(cluster_.client("admin").begin("CREATE /t/d0/e0/new"));
-  end(sync);
+  EXPECT_LT(end(sync) / kTrip, 15);
   EXPECT_FALSE(disk().peek("/back/d0/e0/f0.extra"));
   EXPECT_TRUE(disk().peek("/back/d0/e0/new"));
 }

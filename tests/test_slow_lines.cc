@@ -47,6 +47,17 @@ TEST_F(SlowLines, FilesDoNotTimeOutOneAfterTheOther) {
   EXPECT_EQ(put.status(), 3) << put.output();
 }
 
+TEST_F(SlowLines, DownloadsDoNotTimeOutOneAfterTheOther) {
+  make_tree(8, 8'000'000);
+  put_tree();
+  set_lines_of("alice", {.bytes_per_second = 1'000'000});
+  const CommandRun& get = begin("GET -r /t /back");
+  world_.run_for(15s);
+  for (const char* server : {"ss1", "ss1_backup"}) world_.net().partition("alice", server);
+  ASSERT_TRUE(world_.run_until([&] { return get.ended(); }, 70s));
+  EXPECT_EQ(get.status(), 3) << get.output();
+}
+
 TEST_F(SlowLines, ALongLineIsNoReasonToAskTwice) {
   make_tree(10, 1000);
   set_lines_of("alice", {.latency_min = 40ms, .latency_max = 45ms});

@@ -28,7 +28,7 @@ class SyncBack {
   };
   Task<void> compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there);
   Task<bool> differs(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
-  Task<void> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
+  Task<Status> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
 
   const SyncOptions options_;
   Shell* shell_;
@@ -36,15 +36,12 @@ class SyncBack {
   std::vector<Deeper> deeper_;
 };
 
-Task<void> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names) {
-  if (names.empty()) co_return;
+Task<Status> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at,
+                                    std::vector<std::string> names) {
   // It was listed before the local one: what was made here and stored in between is no extra.
   StoredFolder there;
   std::vector<ListedFolder> wanted = {{at.id, at.remote, &there}};
-  if (Status listed = co_await list_folders(&shell_->session, std::move(wanted)); !listed) {
-    tree_->stopped = std::move(listed).error();
-    co_return;
-  }
+  CO_RETURN_IF_ERROR(co_await list_folders(&shell_->session, std::move(wanted)));
   std::erase_if(names, [&](const std::string& name) {
     return std::ranges::binary_search(there, name, {}, &StoredEntry::name);
   });
@@ -59,6 +56,7 @@ Task<void> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at, std
   } else {
     for (const std::string& name : names) remove_local(tree_, *folder, name, join_local(at.local, name));
   }
+  co_return Status{};
 }
 
 Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::string local,
@@ -128,8 +126,10 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
                     difference(entry_of(other), entry_of(*info)) == Difference::kNone;
            });
   });
-  auto removing = remove_extra(std::move(folder), std::move(at), std::move(extra));
-  co_await removing;
+  if (extra.empty()) co_return;
+  co_await tree_->spawn(at.remote, remove_extra(std::move(folder), at, std::move(extra)),
+                        Tree::kRoom / Tree::kOpenMax);
+  if (options_.dry_run) co_await tree_->finish();  // It tells in the order of the walk.
 }
 
 Task<void> SyncBack::run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target) {
@@ -203,6 +203,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
     SyncBack back(shell, options, &tree);
     auto running = back.run(path, location.file_id(), local, target);
     co_await running;
+    co_await tree.finish();
   }
   co_return tree.report(options.dry_run || tree.removed > 0 ? "synced" : "got", path);
 }
