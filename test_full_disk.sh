@@ -30,12 +30,11 @@ reads() { [ "$(understudy READ "$1")" = "the content of $1" ]; }
 reserve_of() { member "$1" reserve_bytes; }
 whole() { for server in ss1 ss1_backup; do member_is "$server" reserve_bytes "$(member "$server" reserve_wanted_bytes)" || return 1; done; }
 
-# told KIND SERVER…: that is the last that was said of each one's disk since the start of all.
+# told KIND SERVER…: that is the last that was said of each one's disk.
 told() {
   local server
   for server in "${@:2}"; do
-    understudy --json EVENTS | tail -n "+$((events_before + 1))" | grep -E "\"kind\":\"disk-[a-z-]*\",\"server\":\"$server\"" |
-      tail -n 1 | grep -q "\"$1\"" || return 1
+    understudy --json EVENTS | grep -E "\"kind\":\"disk-[a-z-]*\",\"server\":\"$server\"" | tail -n 1 | grep -q "\"$1\"" || return 1
   done
 }
 
@@ -54,7 +53,6 @@ check 'another' understudy DELETE /f2
 check 'another' understudy DELETE /big
 check 'reaches both halves' understudy WAIT
 check 'full' fill
-events_before=$(understudy --json EVENTS | wc -l)
 end_by KILL nm1 ss1 ss1_backup
 check 'full when all are killed' fill
 check 'a folder is verified there' "$bin/understudy-ss" --check --data "$cluster/ss1"
@@ -73,6 +71,15 @@ check 'the reserves are whole' until_true 30 whole
 check 'what was deleted is gone' [ "$(understudy VIEW -a | sort | tr '\n' ' ')" = '/f4 /f5 /f6 /f7 /f8 /more ' ]
 check 'EVENTS tell' until_true 20 told disk-has-room $servers
 check 'what is left is as it was' reads /f8
+check 'full once more' fill
+check 'and a deletion' understudy DELETE /f4
+end_by KILL nm1
+check 'the name node starts there' understudy up
+check 'EVENTS tell of all' until_true 20 told disk-full $servers
+end_by KILL $servers
+make_room
+check 'all start with room' understudy up
+check 'and take back what they said before' until_true 20 told disk-has-room $servers
 
 stop_all
 for server in $servers; do umount -l "$cluster/$server"; done

@@ -34,6 +34,7 @@
 #include "nm/calls/read_notes.h"
 #include "nm/calls/trash_calls.h"
 #include "nm/raft/raft_node.h"
+#include "nm/servers/full_disks.h"
 #include "nm/servers/mark_teller.h"
 #include "nm/rebuild/rebuild.h"
 #include "nm/failover/sync_calls.h"
@@ -202,6 +203,7 @@ void NameNode::close_parts() {
   moves_.reset();
   balancer_.reset();
   halves_.reset();
+  full_disks_.reset();
   scrub_.reset();
   trash_.reset();
   names_.reset();
@@ -414,6 +416,7 @@ Task<Status> NameNode::lead() {
   trash_ = std::make_unique<TrashCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), options_.retention);
   marks_ = std::make_unique<MarkTeller>(env_, catalogue_.get(), &links_);
   people_ = std::make_unique<PeopleCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), sessions_.get(), marks_.get());
+  full_disks_ = std::make_unique<FullDisks>(catalogue_.get());
   read_notes_ = std::make_unique<ReadNotes>(env_, this);
   halves_ = std::make_unique<HalvesKeeper>(env_, options_.compare_interval, catalogue_.get(), this, &links_, failover_.get());
   moves_ = std::make_unique<PartitionMoves>(env_, options_.move_bytes_per_s, options_.durability.direct, catalogue_.get(), this, &links_, failover_.get());
@@ -432,7 +435,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(keep_house());
   tasks_.spawn(trash_->run());
   tasks_.spawn(group_->run());
-  tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }));
+  tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, full_disks_->contains(me_.name())));
   tasks_.spawn(hints_->run());
   scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, options_.folder + "/" + kCatalogueFile, catalogue_.get(), raft_.get(), hint_store_.get(), this);
   tasks_.spawn(scrub_->run());

@@ -80,6 +80,7 @@ class SyncCalls;
 class FailoverDriver;
 class ForcedPromotion;
 class GroupCalls;
+class FullDisks;
 class HalvesKeeper;
 class HintPlaces;
 class MarkTeller;
@@ -312,6 +313,7 @@ class NameNode : public Proposer {
   std::unique_ptr<ReadNotes> read_notes_;
   std::unique_ptr<DiskScrub> scrub_;
   std::unique_ptr<HalvesKeeper> halves_;
+  std::unique_ptr<FullDisks> full_disks_;
   std::unique_ptr<PartitionMoves> moves_;
   std::unique_ptr<Balancer> balancer_;
   std::unique_ptr<ClusterCalls> cluster_;

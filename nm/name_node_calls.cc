@@ -31,6 +31,7 @@
 #include "common/wire/name_nodes.pb.h"
 #include "nm/calls/group_calls.h"
 #include "nm/raft/member_links.h"
+#include "nm/servers/full_disks.h"
 
 namespace understudy {
 namespace {
@@ -394,6 +395,7 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
   vouched_.notify_all();
   reply.set_edit_idle_limit_ms(options_.edit_idle_limit / std::chrono::milliseconds(1));
   *reply.mutable_second_copy() = sync_->second_copy(server);
+  reply.set_disk_told_full(full_disks_->contains(server));
   co_await capabilities_->keep_house();
   capabilities_->hand_out(server, &reply);
   // No crowd of clients holds up a storage server.

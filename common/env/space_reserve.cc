@@ -79,15 +79,16 @@ bool SpaceReserve::give_back(uint64_t bytes) {
   return true;
 }
 
-Task<void> SpaceReserve::keep(std::function<void(bool)> changed) {
+Task<void> SpaceReserve::keep(std::function<void(bool)> changed, bool heard_drawn) {
   if (wanted_ == 0) co_return;
   bool complained = false;
   while (true) {
     auto made = co_await make_more();
     if (!made && !std::exchange(complained, true)) log_warning("the reserve is not whole: " + made.error().to_string());
     if (held_ >= wanted_) gave_ = false;
-    if (gave_ != drawn_) {
+    if (gave_ != drawn_ || (heard_drawn && held_ >= wanted_)) {
       drawn_ = gave_;
+      heard_drawn = false;
       changed(drawn_);
     }
     if (held_ >= wanted_) {

@@ -35,7 +35,8 @@ class SpaceReserve final : public DiskReserve {
   // Takes what stands there, and gives back what a start needs if nothing is free. The folder is ours.
   void open();
   // Makes it, and makes it again, when there is room. `changed` hears whether it was drawn, or is whole again.
-  Task<void> keep(std::function<void(bool drawn)> changed);
+  // `heard_drawn`: that is the last it has heard, of an earlier start perhaps.
+  Task<void> keep(std::function<void(bool drawn)> changed, bool heard_drawn = false);
 
   uint64_t held_bytes() const override { return held_; }
   uint64_t wanted_bytes() const override { return wanted_; }

@@ -279,6 +279,7 @@ Task<Status> NameNodeLink::register_here(Peer* peer) {
   retention.age = bounded_ms(reply.retain_age_ms());
   retention.deleted = bounded_ms(reply.retain_deleted_ms());
   state_->store->set_retention(retention);
+  if (reply.disk_told_full()) state_->store->was_told_full();
   announcer_->go_on_after(Lsn{reply.announced_lsn()});
   registered_ = true;
   second_copies_->set_name_node(peer);

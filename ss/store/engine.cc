@@ -55,7 +55,13 @@ Task<Status> StoreEngine::start() {
 
 void StoreEngine::set_partner(Partner* partner) {
   core_.set_partner(partner);
-  if (partner && std::exchange(told_full_, false)) tell_room();  // At the start nobody was there to be told.
+  if (partner && std::exchange(told_full_, std::nullopt)) tell_room();  // At the start nobody was there to be told.
+}
+
+void StoreEngine::was_told_full() {
+  if (told_full_) return;
+  told_full_ = true;
+  tell_room();
 }
 
 Task<Result<wire::ApplyReply>> StoreEngine::apply_moved(wire::ApplyRequest request) {
@@ -82,7 +88,8 @@ Task<void> StoreEngine::watch_room() {
 // A disk is full while content is refused, whether or not the reserve was needed.
 void StoreEngine::tell_room() {
   const Status room = core_.has_room();
-  if (core_.failure() || std::exchange(told_full_, !room) == !room) return;
+  if (core_.failure() || told_full_.value_or(false) == !room) return;
+  told_full_ = !room;
   wire::Event event;
   event.set_kind(room ? "disk-has-room" : "disk-full");
   event.set_text(room || core_.reserve().drawn() ? core_.reserve().words() : room.error().message);

@@ -147,6 +147,7 @@ class StoreEngine final : public FileStore {
   bool is_arriving(FileId file) const override { return core_.index().arriving(file) != 0; }
 
   void set_partner(Partner* partner) override;
+  void was_told_full() override;
   Task<void> scrub(ScrubOptions options) override;
   wire::ScrubStatus scrub_status() const override { return scrubber_.status(); }
   bool damaged_at_start() const override { return core_.damage_at_start().past_lost; }
@@ -182,7 +183,7 @@ class StoreEngine final : public FileStore {
   std::string server_name_;
   wire::SpaceReport space_report_;
   Instant space_report_until_{};
-  bool told_full_ = false;
+  std::optional<bool> told_full_;  // Nothing: this start has not told of the disk.
   TaskGroup tasks_;
 };
 

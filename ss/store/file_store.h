@@ -229,6 +229,8 @@ class FileStore {
 
   // ---- Integrity. Who helps where something is damaged; outlives its use, null: nobody.
   virtual void set_partner(Partner* partner) = 0;
+  // An earlier start has reported that the disk is full: if it has room, the partner hears so.
+  virtual void was_told_full() = 0;
   // Reads and verifies everything, over and over; runs until destroyed.
   virtual Task<void> scrub(ScrubOptions options) = 0;
   virtual wire::ScrubStatus scrub_status() const = 0;
