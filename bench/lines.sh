@@ -31,3 +31,4 @@ for what in ${WHAT:-big photos documents tree}; do
       printf "{\"op\":\"lines\",\"what\":\"%s\",\"step\":\"%s\",\"ours_ms\":%d,\"rsync_ms\":%d,\"ratio\":%.2f}\n", what, step, ours, theirs, ours / theirs }'
   done
 done
+[ -z "${MORE_NAME_NODES_ON:-}" ] || echo "{\"op\":\"lines\",\"leads_lost\":$(cat "$cluster"/nm*/log | grep -c 'leads no more')}"

@@ -1,6 +1,7 @@
 # Four machines with a cluster and rsync's daemon on them. Sourced; the script's arguments go to the name node.
 # Each machine is a network namespace with a line to one switch (unshare, ip, tc); they share processors and disk.
 # ss1 runs on machine 1, ss1_backup on 2.  NAME_NODE_ON (default 3), CLIENT_ON (default 4): a machine from 1 to 4.
+# MORE_NAME_NODES_ON: machines with a further one.  QUEUE_MS (default 20): what waits longer for its line is lost.
 # BIN: where the programs are.  RATE of a line (default 1gbit).  FAR: machines whose line takes DELAY_MS (default 20) each way.
 for needed in rsync ip tc; do command -v $needed >/dev/null || { echo "$0 needs $needed" >&2; exit 1; }; done
 [ -n "${IN_NAMESPACE:-}" ] || IN_NAMESPACE=1 exec unshare --map-root-user --net --mount bash "$0" "$@"
@@ -9,7 +10,7 @@ here=$(dirname "${BASH_SOURCE[0]}")
 . "$here/../../scripts/drill.sh"
 cluster=$folder/cluster
 long_lines=()
-trap 'stop_all; [ ${#long_lines[@]} = 0 ] || kill "${long_lines[@]}"; [ ! -s "$folder/rsyncd.pid" ] || kill "$(<"$folder/rsyncd.pid")"; rm -rf "$folder"' EXIT
+trap 'set +e; stop_all; [ ${#long_lines[@]} = 0 ] || kill "${long_lines[@]}"; [ ! -s "$folder/rsyncd.pid" ] || kill "$(<"$folder/rsyncd.pid")"; rm -rf "$folder"' EXIT
 rate=${RATE:-1gbit} names=${NAME_NODE_ON:-3} client=${CLIENT_ON:-4}
 
 on() { nsenter --net="/run/netns/m$1" "${@:2}"; }
@@ -27,8 +28,8 @@ for m in 1 2 3 4; do
     ip link add name port$m up master switch type veth peer name line netns m$m
   fi
   on $m sh -c "ip link set lo up && ip link set dev line up && ip address add 10.77.0.$m/24 dev line"
-  tc qdisc add dev port$m root tbf rate "$rate" burst 256kb latency 20ms
-  on $m tc qdisc add dev line root tbf rate "$rate" burst 256kb latency 20ms
+  tc qdisc add dev port$m root tbf rate "$rate" burst 256kb latency "${QUEUE_MS:-20}ms"
+  on $m tc qdisc add dev line root tbf rate "$rate" burst 256kb latency "${QUEUE_MS:-20}ms"
 done
 
 mkdir "$cluster" "$folder/theirs"
@@ -41,6 +42,11 @@ for server in ss1 ss1_backup; do
   on $m "$bin/understudy-ss" --name $server --data "$cluster/$server" --listen 10.77.0.$m:0 --nm "$(<"$cluster/nm1/address")" \
     --join-token "$cluster/nm1/join-token" &>/dev/null &
   until_true 20 in_sync $server
+done
+for m in ${MORE_NAME_NODES_ON:-}; do
+  on $m "$bin/understudy-nm" --data "$cluster/nm-on-$m" --listen 10.77.0.$m:0 --join "$(<"$cluster/nm1/address")" \
+    --join-token "$cluster/nm1/name-node-token" "$@" &>/dev/null &
+  until_true 30 eval "understudy --json NAMENODES | grep -q '10.77.0.$m:[^}]*\"votes\":true'"
 done
 theirs=$((client == 1 ? 2 : 1))
 printf '%s\n' "pid file = $folder/rsyncd.pid" 'use chroot = no' 'reverse lookup = no' '[all]' "path = $folder/theirs" 'read only = no' >"$folder/rsyncd.conf"

@@ -419,7 +419,7 @@ Task<Status> RaftNode::transfer(raft::MemberId to) {
   if (failed_) co_return is_stopping();
   CO_RETURN_IF_ERROR(raft_->transfer(to, env_.clock.now()));
   step();
-  const Instant end = env_.clock.now() + 3 * raft::Settings().election;
+  const Instant end = env_.clock.now() + 3 * raft_->silence_max();
   while (is_leader() && env_.clock.now() < end) {
     auto changed = wait_until(env_, {&changed_}, end);
     co_await changed;

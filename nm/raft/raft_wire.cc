@@ -27,6 +27,7 @@ struct Encoder {
     body->set_previous_index(append.previous_index);
     body->set_previous_term(append.previous_term);
     body->set_commit(append.commit);
+    body->set_slack_ms(static_cast<uint32_t>(append.slack / std::chrono::milliseconds(1)));
     for (const raft::Entry& entry : append.entries) {
       auto* one = body->add_entries();
       one->set_index(entry.index);
@@ -58,7 +59,8 @@ Result<raft::Append> decode_append(wire::RaftAppend* body) {
                       .previous_index = body->previous_index(),
                       .previous_term = body->previous_term(),
                       .commit = body->commit(),
-                      .entries = {}};
+                      .entries = {},
+                      .slack = std::chrono::milliseconds(body->slack_ms())};
   append.entries.reserve(static_cast<size_t>(body->entries_size()));
   for (auto& entry : *body->mutable_entries()) {
     if (entry.kind() < 1 || entry.kind() > static_cast<uint32_t>(raft::EntryKind::kMembership)) {

@@ -29,6 +29,7 @@ struct Append {
   uint64_t previous_term = 0;
   uint64_t commit = 0;
   std::vector<Entry> entries;  // From previous_index + 1 on; none: a heartbeat.
+  Duration slack{};            // As the leader has measured it (slack.h).
 };
 
 // In place of an Append, to a member that lacks what the leader's log no longer has.

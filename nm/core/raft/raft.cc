@@ -102,7 +102,7 @@ uint64_t Raft::keep_from(uint64_t snapshot_index) const {
     --from;
   }
   for (const auto& [id, peer] : peers_) {
-    if (!peer.fetches_behind || peer.answered_at + settings_.election < now_) continue;
+    if (!peer.fetches_behind || peer.answered_at + silence_max() < now_) continue;
     uint64_t wanted = std::max(*peer.fetches_behind + 1, first);
     if (wanted < from && log_.bytes_between(wanted - 1, snapshot_index) <= settings_.fetching_bytes)
       from = wanted;
@@ -183,7 +183,8 @@ void Raft::tell_peer(MemberId id, Peer& peer, Effects& effects) {
                   .previous_index = peer.next - 1,
                   .previous_term = log_.term_at(peer.next - 1),
                   .commit = commit_,
-                  .entries = {}};
+                  .entries = {},
+                  .slack = slack_.get()};
     for (uint64_t bytes = 0;
          has_more && peer.next <= log_.last_index() && append.entries.size() < settings_.message_entries;
          ++peer.next) {
@@ -203,12 +204,11 @@ void Raft::send(Effects& effects, MemberId to, decltype(Message::body) body) con
 
 // ---- Terms and elections ------------------------------------------------------------------
 
-Duration Raft::patience() {
+Duration Raft::spread() {
   random_ += 0x9e3779b97f4a7c15u;  // splitmix64
   uint64_t mixed = (random_ ^ (random_ >> 30)) * 0xbf58476d1ce4e5b9u;
   mixed = (mixed ^ (mixed >> 27)) * 0x94d049bb133111ebu;
-  return settings_.election +
-         Duration((mixed ^ (mixed >> 31)) % static_cast<uint64_t>(settings_.election.count()));
+  return Duration((mixed ^ (mixed >> 31)) % static_cast<uint64_t>(settings_.election.count()));
 }
 
 template <class T, class Of>
@@ -223,6 +223,10 @@ T Raft::majority(T own, Of of) const {
   auto middle = reached.begin() + static_cast<long>(reached.size() / 2);
   std::nth_element(reached.begin(), middle, reached.end(), std::greater<>());
   return *middle;
+}
+
+Instant Raft::confirmed_at() const {
+  return majority(now_, [](const Peer& peer) { return peer.answered_at; });
 }
 
 void Raft::enter(Vote vote) {
@@ -302,7 +306,7 @@ void Raft::meet_peers() {
 }
 
 void Raft::begin_round() {
-  while (!rounds_.empty() && rounds_.front().began + 2 * settings_.election < now_) rounds_.pop_front();
+  while (!rounds_.empty() && rounds_.front().began + 2 * silence_max() < now_) rounds_.pop_front();
   rounds_.push_back({++round_, now_});
   for (auto& [id, peer] : peers_) peer.due = true;
 }
@@ -331,15 +335,14 @@ void Raft::timer(Instant now) {
 
 void Raft::beat(Instant now) {
   beat_at_ = now + settings_.heartbeat;
-  if (majority(now, [](const Peer& peer) { return peer.answered_at; }) + settings_.election < now)
-    return follow(kNobody, now);
+  if (confirmed_at() + silence_max() < now) return follow(kNobody, now);
   if (now >= transfer_until_) transfer_to_ = kNobody;
   transfer_told_ = false;
   // A leader whose disk is full or hangs cannot apply, and answers nobody.
   if (durable_ >= commit_) disk_kept_up_at_ = now;
   if (transfer_to_ == kNobody && (low_ || disk_kept_up_at_ + settings_.election < now)) {
     transfer_to_ = heir();
-    transfer_until_ = now + settings_.election;
+    transfer_until_ = now + silence_max();
   }
   begin_round();
 }
@@ -349,7 +352,7 @@ MemberId Raft::heir() const {
   MemberId best = kNobody;
   uint64_t match = 0;
   for (const auto& [id, peer] : peers_) {
-    if (!raft::is_voter(log_.membership(), id) || peer.low || peer.answered_at + settings_.election < now_ ||
+    if (!raft::is_voter(log_.membership(), id) || peer.low || peer.answered_at + silence_max() < now_ ||
         peer.match < match)
       continue;
     best = id;
@@ -383,8 +386,8 @@ void Raft::received(Message message, Instant now) {
 void Raft::lost(MemberId id, Instant now) {
   now_ = std::max(now_, now);
   if (state_ != State::kFollower || id != leader_) return;
-  heard_at_ = now_ - settings_.election;
-  election_at_ = std::min(election_at_, now_ + (patience() - settings_.election) / 4);
+  heard_at_ = now_ - silence_max();
+  election_at_ = std::min(election_at_, now_ + spread() / 4);
 }
 
 void Raft::answer(const Message& message, decltype(Message::body) body) {
@@ -401,7 +404,7 @@ bool Raft::was_removed(MemberId id, const VoteRequest& request) const {
 void Raft::on(const Message& message, VoteRequest& request) {
   const bool has_all =
       std::pair(request.last_term, request.last_index) >= std::pair(log_.last_term(), log_.last_index());
-  const bool has_leader = state_ == State::kLeader || now_ < heard_at_ + settings_.election;
+  const bool has_leader = state_ == State::kLeader || now_ < heard_at_ + silence_max();
   const bool is_free = vote_.voted_for == kNobody || vote_.voted_for == message.from;
   const bool granted = has_all && (request.pre ? !has_leader : is_free);
   if (granted && !request.pre) {
@@ -434,6 +437,7 @@ void Raft::heard(MemberId leader, uint64_t round) {
 
 void Raft::on(const Message& message, Append& append) {
   if (state_ == State::kLeader || !is_sound(append)) return;
+  slack_.told(append.slack, now_);
   heard(message.from, append.round);
   if (installing_) return;
   // What is committed here is alike, wherever the log begins.
@@ -479,8 +483,10 @@ void Raft::on(const Message& message, AppendAnswer& answer) {
   if (answer.round > peer.round) {
     peer.round = answer.round;
     const uint64_t first = rounds_.front().number;  // They are numbered without gaps.
+    const Instant before = confirmed_at();
     if (answer.round >= first && answer.round <= round_)
       peer.answered_at = std::max(peer.answered_at, rounds_[answer.round - first].began);
+    if (const Instant began = confirmed_at(); began > before) slack_.measured(now_ - began, now_);
   }
   peer.match = std::max(peer.match, answer.match);
   peer.next = std::max(peer.next, peer.match + 1);
@@ -652,7 +658,7 @@ Status Raft::transfer(MemberId to, Instant now) {
   if (!raft::is_voter(log_.membership(), to))
     return fail(Code::kInvalid, "it has no vote, so it cannot lead");
   transfer_to_ = to;
-  transfer_until_ = now_ + settings_.election;
+  transfer_until_ = now_ + silence_max();
   transfer_told_ = false;
   return {};
 }
@@ -719,7 +725,7 @@ std::string Raft::describe() const {
   text += installing_ ? " installing" : "";
   text += removed_ ? " removed" : "";
   text += low_ ? " low" : "";
-  if (state_ != State::kLeader && now_ < heard_at_ + settings_.election) text += " hears";
+  if (state_ != State::kLeader && now_ < heard_at_ + silence_max()) text += " hears";
   for (MemberId id : votes_) add("vote", id);
   for (const auto& [id, peer] : peers_) {
     text += "\n";

@@ -49,13 +49,14 @@
 #include "nm/core/raft/entry.h"
 #include "nm/core/raft/log.h"
 #include "nm/core/raft/message.h"
+#include "nm/core/raft/slack.h"
 
 namespace understudy::raft {
 
 struct Settings {
   Duration heartbeat = std::chrono::milliseconds(100);
   // Silence of this to twice this long makes a member ask for votes, and a leader without a majority step
-  // down. Longer than the longest turn of the process's loop.
+  // down. Longer than the longest turn of the process's loop. On slow lines the Slack comes on top.
   Duration election = std::chrono::milliseconds(400);
   uint64_t snapshot_entries = 10'000;  // Applied since the last one: the next is taken.
   uint64_t snapshot_bytes = 64 << 20;
@@ -181,6 +182,8 @@ class Raft {
   uint64_t applied_index() const { return applied_; }
   const Membership& membership() const { return log_.membership(); }
   const Log& log() const { return log_; }
+  // Who is silent for longer counts as gone.
+  Duration silence_max() const { return settings_.election + slack_.get(); }
   // Of the state that has applied `index`: from the last snapshot to applied_index().
   Snapshot snapshot_at(uint64_t index) const;
   struct Progress {
@@ -250,7 +253,10 @@ class Raft {
   void begin_round();
   void beat(Instant now);
   MemberId heir() const;
-  Duration patience();
+  Duration spread();
+  Duration patience() { return silence_max() + spread(); }
+  // The latest round that a majority has answered began then.
+  Instant confirmed_at() const;
   bool is_voter() const { return raft::is_voter(log_.membership(), id_); }
   // What a majority of the voters has reached: `of` tells it of another member, `own` is this one's.
   template <class T, class Of>
@@ -300,8 +306,9 @@ class Raft {
   MemberId leader_ = kNobody;
   bool leads_ = false;
   bool removed_ = false;
-  Instant election_at_{};         // Silence until then: this member stands for election.
-  Instant heard_at_{};            // From the leader.
+  Instant election_at_{};  // Silence until then: this member stands for election.
+  Instant heard_at_{};     // From the leader.
+  Slack slack_;
   std::vector<Message> answers_;  // To who asked for a vote, or speaks in an earlier term.
 
   // As a follower.
