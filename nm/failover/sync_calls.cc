@@ -93,6 +93,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
   for (auto& version : versions) {
     if (is_big(version)) {
       Status chunks = co_await failover_->worker(target)->carry_big(source, version);
+      if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, chunks.error().message);
       if (!chunks) co_return std::unexpected(chunks.error());
     }
     *apply.add_items()->mutable_version() = std::move(version);
@@ -101,15 +102,12 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
   if (!applied) {
     Code code = applied.error().code;
     if (code == Code::kNoSpace || code == Code::kCorrupt || code == Code::kInternal) {
-      co_await set_behind(target, applied.error().message);
-      co_return fail(Code::kUnavailable, target + ": " + applied.error().message);
+      co_return co_await set_behind(target, applied.error().message);
     }
     co_return std::unexpected(applied.error());
   }
   for (const auto& outcome : applied->outcomes()) {
-    if (outcome.outcome() != wire::ApplyOutcome::REFUSED) continue;
-    co_await set_behind(target, outcome.text());
-    co_return fail(Code::kUnavailable, target + ": " + outcome.text());
+    if (outcome.outcome() == wire::ApplyOutcome::REFUSED) co_return co_await set_behind(target, outcome.text());
   }
   wire::ReplicateReply reply;
   *reply.mutable_outcomes() = std::move(*applied->mutable_outcomes());
@@ -118,10 +116,11 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
 }
 
 // It is there, and does not take what it is promised to hold: writes go on with hints, and it
-// is compared anew.
-Task<void> SyncCalls::set_behind(std::string target, std::string why) {
+// is compared anew. The answer is that of this attempt.
+Task<Result<wire::ReplicateReply>> SyncCalls::set_behind(std::string target, std::string why) {
+  const auto refusal = fail(Code::kUnavailable, target + ": " + why);
   const Server* server = catalogue_->server(target);
-  if (server == nullptr || !server->in_sync) co_return;
+  if (server == nullptr || !server->in_sync) co_return refusal;
   log_warning(target + " does not take a version: " + why);
   wire::Command command;
   command.mutable_member_failed()->set_server(target);
@@ -134,6 +133,7 @@ Task<void> SyncCalls::set_behind(std::string target, std::string why) {
   failover_->worker(target)->set_compared(false);
   (void)co_await proposer_->propose(std::move(command));
   failover_->facts_changed();
+  co_return refusal;
 }
 
 Task<Result<wire::ReplicateReply>> SyncCalls::hint(std::string source, std::string target, Epoch epoch,

@@ -65,8 +65,8 @@ Status SecondCopies::possible() const {
 Task<Result<SecondHolders::Answer>> SecondCopies::hold(Epoch epoch, std::vector<wire::VersionRecord> versions) {
   if (may_go_directly()) {
     auto answer = co_await directly(epoch, versions);
-    // Out of reach from here: the name node may reach it, or knows that it failed.
-    if (answer || answer.error().code != Code::kUnavailable || name_node_ == nullptr) co_return answer;
+    // Out of reach from here, the name node may reach it or know that it failed. What it refuses, that one settles.
+    if (answer || answer.error().code == Code::kStaleEpoch || name_node_ == nullptr) co_return answer;
   }
   co_return co_await by_name_node(epoch, std::move(versions));
 }
