@@ -87,6 +87,43 @@ TEST_F(FarClient, ContentsAreComparedWithoutBeingFetched) {
   get_tree();
 }
 
+class FarNameNodes : public SlowLines {
+ protected:
+  FarNameNodes() {
+    for (const char* name : {"nm2", "nm3"}) cluster_.start(name);
+    world_.run_for(10s);
+  }
+  void set_round_trip(Duration trip) {
+    for (const auto& [one, other] : {std::pair("nm", "nm2"), {"nm", "nm3"}, {"nm2", "nm3"}})
+      world_.net().set_link(one, other, {.latency_min = trip / 2, .latency_max = trip / 2});
+  }
+  Duration replace_hanging_leader() {
+    const std::string leader = cluster_.leader();
+    const Instant began = world_.now();
+    world_.net().isolate(leader);
+    world_.run_until([&] { return !cluster_.leader().empty() && cluster_.leader() != leader; }, 10s);
+    return world_.now() - began;
+  }
+};
+
+TEST_F(FarNameNodes, TheLeaderStaysWhileItsLineIsFullAndIsReplacedWhenItHangs) {
+  set_round_trip(150ms);
+  world_.run_for(2s);
+  for (const Duration trip : {650ms, 150ms, 1000ms, 150ms}) {
+    set_round_trip(trip);
+    EXPECT_FALSE(world_.run_until([&] { return cluster_.leader() != "nm"; }, 3s)) << trip / 1ms;
+  }
+  EXPECT_LT(replace_hanging_leader(), 2400ms) << "a lease";
+}
+
+TEST_F(FarNameNodes, ALineThatWasSlowAWhileAgoDelaysNoElection) {
+  set_round_trip(250ms);
+  world_.run_for(2s);
+  set_round_trip(1ms);
+  world_.run_for(21s);
+  EXPECT_LT(replace_hanging_leader(), 900ms);
+}
+
 // By replication path.
 class FarUnderstudy : public SlowLines, public testing::WithParamInterface<std::string> {
  protected:
@@ -119,17 +156,30 @@ class FarUnderstudy : public SlowLines, public testing::WithParamInterface<std::
     EXPECT_LT(cluster_.digest("ss1_backup")->files(), 200u);
     set_line(kLong);
   }
-  void retire_over_narrow_lines() {
-    end(begin("SETPLACE / ss1"));
+  void write_past_its_full_disk(size_t size) {
+    cluster_.ask_for_sync("alice");
+    make_tree(1, size);
+    set_line(kNarrow);
+    world_.host("ss1_backup").disk.leave_free(0);
+    const CommandRun& put = begin("PUT /tree/f0 /f0");
+    EXPECT_LT(end(put), 5s);
+    EXPECT_THAT(put.output(), HasSubstr("also on nm1"));
+    EXPECT_EQ(std::ranges::count(cluster_.events(), "behind", &wire::Event::kind), 1);
+  }
+  Duration retire(LinkOptions line) {
     put_tree();
     for (const char* server : {"ss2", "ss2_backup"}) cluster_.start(server);
     world_.run_for(5s);
-    for (const char* host : {"nm", "ss2", "ss2_backup"}) set_lines_of(host, kNarrow);
-    end(begin("SETPLACE / any"));
+    for (const char* host : {"nm", "ss2", "ss2_backup"}) set_lines_of(host, line);
+    const Instant began = world_.now();
     end(begin("RETIRE ss1"));
-    world_.run_for(40s);
+    while (cluster_.digest("ss2_backup")->files() < tree_.size() && world_.now() < began + 5min)
+      world_.run_for(kTrip);
+    return world_.now() - began;
+  }
+  void retire_over_narrow_lines() {
+    EXPECT_LT(retire(kNarrow), 40s);
     expect_no_failure();
-    EXPECT_EQ(cluster_.digest("ss2_backup")->files(), tree_.size());
     get_tree();
   }
 };
@@ -166,14 +216,9 @@ TEST_P(FarUnderstudy, SyncWritesWaitWhileTheirChunksTravelOnce) {
   expect_whole_on_backup();
 }
 
-TEST_P(FarUnderstudy, ASyncWriteThatIsRefusedAgainAndAgainEnds) {
-  cluster_.ask_for_sync("alice");
-  make_tree(1, 4'000'000);
-  set_line(kNarrow);
-  world_.host("ss1_backup").disk.leave_free(0);
-  const CommandRun& put = begin("PUT /tree/f0 /f0");
-  EXPECT_TRUE(world_.run_until([&] { return put.ended(); }, 70s));
-}
+TEST_P(FarUnderstudy, IsBehindWhenItHasNoRoomForABigSyncWrite) { write_past_its_full_disk(1'000'000); }
+
+TEST_P(FarUnderstudy, IsBehindWhenItHasNoRoomForASmallSyncWrite) { write_past_its_full_disk(1000); }
 
 TEST_P(FarUnderstudy, GetsItsHintsManyAtOnce) {
   cluster_.ask_for_sync("alice");
@@ -231,6 +276,12 @@ TEST_P(FarUnderstudy, MovingSmallFilesLeavesRoomForHeartbeats) {
 TEST_P(FarUnderstudy, MovingBigFilesLeavesRoomForHeartbeats) {
   make_tree(2, 6'000'000);
   retire_over_narrow_lines();
+}
+
+TEST_P(FarUnderstudy, ManySmallPartitionsMoveAtOnce) {
+  make_tree(300, 10'000);
+  EXPECT_LT(retire(kLong) / kTrip, 150);
+  get_tree();
 }
 
 INSTANTIATE_TEST_SUITE_P(By, FarUnderstudy, testing::Values("relay", "direct"));

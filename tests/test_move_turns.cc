@@ -41,6 +41,15 @@ TEST(MoveTurns, WhatWaitsHoldsUpNoOthers) {
   EXPECT_EQ(moves_to_begin(moves, kLimits), Ids());
 }
 
+TEST(MoveTurns, EightSmallOnesCountAsOne) {
+  std::vector<WantedMove> moves;
+  for (uint64_t id = 1; id <= 20; ++id)
+    moves.push_back({.id = id, .from = 1, .to = 2, .under_way = id <= 15, .small = id <= 15});
+  EXPECT_EQ(moves_to_begin(moves, kLimits), Ids{16});
+  moves[15].under_way = moves[15].small = true;
+  EXPECT_EQ(moves_to_begin(moves, kLimits), Ids());
+}
+
 TEST(MoveTurns, OneOfThatPartitionIsInTheWay) {
   EXPECT_EQ(moves_to_begin({{.id = 1, .from = 1, .to = 2, .in_the_way = true}, {.id = 2, .from = 1, .to = 2}},
                            kLimits),

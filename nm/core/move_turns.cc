@@ -1,5 +1,6 @@
 #include "nm/core/move_turns.h"
 
+#include <algorithm>
 #include <map>
 
 namespace understudy {
@@ -8,10 +9,12 @@ std::vector<uint64_t> moves_to_begin(const std::vector<WantedMove>& moves, const
   size_t going = 0, waiting = 0;
   std::map<uint64_t, size_t> of_pair;
   auto goes_on = [&](const WantedMove& move) {
-    ++going;
-    ++of_pair[move.from];
-    ++of_pair[move.to];
+    const size_t weight = move.small ? 1 : limits.small_as_one;
+    going += weight;
+    of_pair[move.from] += weight;
+    of_pair[move.to] += weight;
   };
+  auto is_full = [&](size_t weight, size_t limit) { return weight >= limit * limits.small_as_one; };
   for (const WantedMove& move : moves) {
     if (!move.under_way) continue;
     if (move.waits) {
@@ -22,9 +25,9 @@ std::vector<uint64_t> moves_to_begin(const std::vector<WantedMove>& moves, const
   }
   std::vector<uint64_t> begin;
   for (const WantedMove& move : moves) {
-    if (going >= limits.at_once || waiting >= limits.waiting) break;
+    if (is_full(going, limits.at_once) || waiting >= limits.waiting) break;
     if (move.under_way || move.in_the_way) continue;
-    if (of_pair[move.from] >= limits.of_a_pair || of_pair[move.to] >= limits.of_a_pair) continue;
+    if (is_full(std::max(of_pair[move.from], of_pair[move.to]), limits.of_a_pair)) continue;
     begin.push_back(move.id);
     goes_on(move);
   }

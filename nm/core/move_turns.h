@@ -16,12 +16,14 @@ struct WantedMove {
   bool under_way = false;   // Somebody sees to it,
   bool waits = false;       // and it does not go on.
   bool in_the_way = false;  // Another one of the same partition has to end first.
+  bool small = false;       // It is known to take round trips more than bytes.
 };
 
 struct MoveLimits {
   size_t at_once = 4;    // That go on; those that wait do not count.
   size_t of_a_pair = 4;  // Of those.
   size_t waiting = 12;
+  size_t small_as_one = 8;  // So many small ones count as one that goes on.
 };
 
 // Of those that nobody sees to, in their order.

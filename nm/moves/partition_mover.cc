@@ -117,6 +117,7 @@ Task<Status> PartitionMover::begin(PartitionMove move) {
     }
   }
   Status begun = co_await note(wire::MoveStep::BEGIN, "");
+  if (begun) begun_->notify_all();
   // Its pair has nothing of the partition any more.
   if (!begun && begun.error().code == Code::kNotFound) co_return co_await note(wire::MoveStep::CANCEL, "");
   co_return begun;

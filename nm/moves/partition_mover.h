@@ -23,9 +23,9 @@ class FailoverDriver;
 
 class PartitionMover {
  public:
-  // All pointers outlive it.
+  // All pointers outlive it. `begun` hears when the partition is counted.
   PartitionMover(Env& env, uint64_t move, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                 FailoverDriver* failover, MovePace* pace, bool direct)
+                 FailoverDriver* failover, MovePace* pace, Notifier* begun, bool direct)
       : env_(env),
         id_(move),
         catalogue_(catalogue),
@@ -33,6 +33,7 @@ class PartitionMover {
         links_(links),
         failover_(failover),
         pace_(pace),
+        begun_(begun),
         direct_(direct) {}
 
   // Until nothing is left to do for it.
@@ -63,6 +64,7 @@ class PartitionMover {
   ServerLinks* links_;
   FailoverDriver* failover_;
   MovePace* pace_;
+  Notifier* begun_;
   bool direct_;  // Contents take the direct way.
   std::string waits_for_;
   Instant waits_since_{};

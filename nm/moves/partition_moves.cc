@@ -20,6 +20,7 @@ namespace {
 // Where contents come through here, a few moves take all that this name node can carry.
 constexpr MoveLimits kRelayed = {.at_once = 4, .of_a_pair = 4, .waiting = 12};
 constexpr MoveLimits kDirect = {.at_once = 256, .of_a_pair = 4, .waiting = 64};
+constexpr uint64_t kSmallMoveBytes = 1 << 20;
 constexpr Duration kLookAtMovesEvery = std::chrono::milliseconds(500);
 constexpr Duration kMoveWaitMax = std::chrono::seconds(10);
 
@@ -72,14 +73,15 @@ void PartitionMoves::begin_due() {
                       .under_way = under_way,
                       .waits = under_way && !mover->second->waits_for().empty(),
                       .in_the_way = !under_way && (catalogue_->is_moving(move.from, move.partition) ||
-                                                   catalogue_->is_moving(move.to, move.partition))});
+                                                   catalogue_->is_moving(move.to, move.partition)),
+                      .small = move.is_begun() && expected_bytes(move) <= kSmallMoveBytes});
   }
   for (uint64_t id : moves_to_begin(wanted, direct_ ? kDirect : kRelayed)) begin(id);
 }
 
 void PartitionMoves::begin(uint64_t id) {
-  under_way_[id] =
-      std::make_unique<PartitionMover>(env_, id, catalogue_, proposer_, links_, failover_, &pace_, direct_);
+  under_way_[id] = std::make_unique<PartitionMover>(env_, id, catalogue_, proposer_, links_, failover_,
+                                                    &pace_, &changed_, direct_);
   tasks_.spawn(move(id));
 }
 

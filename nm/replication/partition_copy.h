@@ -28,6 +28,9 @@ struct CopyProgress {
   Instant began{};
 };
 
+// Of a move that has begun, with the records of its files. Their past is not known.
+inline uint64_t expected_bytes(const PartitionMove& move) { return move.bytes + move.files * 512; }
+
 class PartitionCopy {
  public:
   // All pointers outlive it. `source`: the acting primary; `targets`: the halves of the other pair. direct:
@@ -42,7 +45,10 @@ class PartitionCopy {
         links_(links),
         pace_(pace),
         direct_(direct && !pace->limited()),
-        pull_(env, move, source_, catalogue, links) {}
+        pull_(env, move, source_, catalogue, links) {
+    // What a fetch may bring is kept free on the line, which other moves share.
+    fetch_.bytes = fetch_.bytes_min = std::min(fetch_.bytes, 2 * expected_bytes(move) + (16 << 10));
+  }
 
   // All that differs.
   Task<Status> run();
