@@ -38,9 +38,8 @@ Task<void> SmallFiles::flush() {
 }
 
 Task<void> SmallFiles::read(Gathered* file) {
-  auto opening = open_.acquire(1);
-  co_await opening;
-  const SemaphoreTurn turn(&open_);
+  co_await tree_->open_files.acquire(1);
+  const SemaphoreTurn turn(&tree_->open_files);
   auto source = FileSource::open(shell_->env, file->local);
   if (!source) {
     file->read = std::unexpected(std::move(source).error());

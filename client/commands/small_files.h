@@ -17,7 +17,7 @@ class SmallFiles {
   static constexpr uint64_t kSizeMax = 64 << 10;  // Larger ones go by themselves.
 
   // Both outlive it.
-  SmallFiles(Shell* shell, Tree* tree) : shell_(shell), tree_(tree), open_(shell->env.executor, kOpenMax) {}
+  SmallFiles(Shell* shell, Tree* tree) : shell_(shell), tree_(tree) {}
 
   // Waits while enough of them are under way.
   Task<void> add(std::string local, std::string remote, uint64_t size_bytes);
@@ -25,7 +25,6 @@ class SmallFiles {
   Task<void> flush();
 
  private:
-  static constexpr uint64_t kOpenMax = 64;
   struct Gathered {
     std::string local;
     std::string remote;
@@ -42,7 +41,6 @@ class SmallFiles {
   Tree* tree_;
   std::vector<Gathered> gathered_;
   uint64_t bytes_ = 0;
-  Semaphore open_;  // Local files.
 };
 
 }  // namespace understudy::client
