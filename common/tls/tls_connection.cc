@@ -155,6 +155,9 @@ Task<void> TlsConnection::run() {
     if (broken_) co_return;
     if (arrived && !arrived->empty()) {
       status = take(*std::move(arrived));
+    } else if (!engine_->established() && engine_->side() == TlsEngine::Side::kServer) {
+      // Clients dial several name nodes, and keep the one that answers first.
+      close();
     } else if (!engine_->established()) {
       status = fail(Code::kUnavailable, "it hung up in the TLS handshake; does it run with --insecure?");
     } else if (!arrived) {
