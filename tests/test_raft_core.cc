@@ -103,6 +103,21 @@ TEST_F(RaftTest, ALeaderDiesAndAnotherOneHasItAllWithinASecond) {
   EXPECT_EQ(At(group_.leader()).applied_index(), 6u);  // The members, a barrier, three, a barrier.
 }
 
+TEST_F(RaftTest, WhoAsksForVotesAndHearsNoAnswerHoldsTheOthersUpOnceOnly) {
+  group_.found({1, 2, 3});
+  group_.cut_off = {1};
+  for (int turn = 0; turn < 300 && group_.leader() == kNobody; ++turn) {
+    group_.now += milliseconds(10);
+    for (MemberId id : {1, 2, 3}) group_.timer(id);
+    // 1 is heard before any answer of the others.
+    for (MemberId id : {2, 3})
+      Give(
+          {.from = 1, .to = id, .term = At(1).term(), .body = VoteRequest{true, 1, At(1).log().last_term()}});
+    group_.settle();
+  }
+  EXPECT_NE(group_.leader(), kNobody);
+}
+
 TEST_F(RaftTest, NothingLeavesBeforeTheTermIsDurable) {
   group_.found({1, 2, 3});
   group_.now += group_.settings_.election * 2;

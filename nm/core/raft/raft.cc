@@ -411,6 +411,12 @@ void Raft::on(const Message& message, VoteRequest& request) {
     vote_.voted_for = message.from;
     election_at_ = now_ + patience();
   }
+  // Two that ask within a round trip would split the vote. Once only: the other may not hear its answers.
+  if (granted && state_ == State::kPreCandidate && message.from < id_ && gave_way_in_ != vote_.term) {
+    gave_way_in_ = vote_.term;
+    follow(kNobody, now_);
+    election_at_ = now_ + patience();
+  }
   answer(message,
          VoteAnswer{.pre = request.pre, .granted = granted, .removed = was_removed(message.from, request)});
 }
@@ -725,6 +731,7 @@ std::string Raft::describe() const {
   text += installing_ ? " installing" : "";
   text += removed_ ? " removed" : "";
   text += low_ ? " low" : "";
+  text += gave_way_in_ == vote_.term ? " gave-way" : "";
   if (state_ != State::kLeader && now_ < heard_at_ + silence_max()) text += " hears";
   for (MemberId id : votes_) add("vote", id);
   for (const auto& [id, peer] : peers_) {

@@ -323,6 +323,7 @@ class Raft {
   // As a candidate, and as a leader when to send next.
   std::set<MemberId> votes_;
   bool ask_ = false;
+  uint64_t gave_way_in_ = kNever;  // A term.
   Instant beat_at_{};
 
   // As a leader.

@@ -12,7 +12,7 @@ namespace understudy::raft {
 
 class Slack {
  public:
-  // A leader that hangs is still replaced within the lease of a storage server.
+  // Servers keep their queues on a line shorter than this (common/base/line_budget.h).
   static constexpr Duration kMax = std::chrono::seconds(1);
 
   Duration get() const { return std::max(latest_, before_); }
@@ -27,8 +27,9 @@ class Slack {
   }
   // By the leader. Whoever leads next begins with it.
   void told(Duration slack, Instant now) {
-    latest_ = {};
-    before_ = std::clamp<Duration>(slack, {}, kMax);
+    if (slack == get()) return;
+    before_ = {};
+    latest_ = std::clamp<Duration>(slack, {}, kMax);
     since_ = now;
   }
 
