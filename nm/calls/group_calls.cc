@@ -13,6 +13,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/reachable_address.h"
 #include "nm/raft/raft_node.h"
+#include "nm/servers/full_disks.h"
 
 namespace understudy {
 namespace {
@@ -34,13 +35,14 @@ int64_t whole_ms(Duration duration) {
 }  // namespace
 
 GroupCalls::GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-                       TrustCalls* trust)
+                       TrustCalls* trust, FullDisks* full_disks)
     : env_(env),
       facts_(std::move(facts)),
       catalogue_(catalogue),
       raft_(raft),
       proposer_(proposer),
       trust_(trust),
+      full_disks_(full_disks),
       leads_since_(env.clock.now()),
       joining_(env.executor, 1) {}
 
@@ -220,6 +222,15 @@ Task<void> GroupCalls::tell_who_is_away() {
   }
 }
 
+// One whose disk runs full gives up the lead, and cannot take its event back.
+Task<void> GroupCalls::tell_who_has_room() {
+  for (const auto& one : raft_->raft().progress()) {
+    if (one.member.id == facts_.self.id || one.low || one.answered_at <= leads_since_) continue;
+    const std::string name = name_node_member(one.member).name();
+    if (full_disks_->contains(name)) co_await tell("disk-has-room", name, name + ": the disk has room");
+  }
+}
+
 // A member learns the log's time from the commands that it gets. One that was started while nothing happens
 // would know only its own clock, or the time of a command of long ago.
 Task<void> GroupCalls::tell_time() {
@@ -247,6 +258,7 @@ Task<void> GroupCalls::run() {
     co_await promote_filled();
     if (std::exchange(somebody_came_, false)) co_await tell_time();
     co_await tell_who_is_away();
+    co_await tell_who_has_room();
   }
 }
 

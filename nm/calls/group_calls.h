@@ -22,6 +22,7 @@ namespace understudy {
 class Catalogue;
 class Peer;
 class RaftNode;
+class FullDisks;
 class TrustCalls;
 
 struct GroupFacts {
@@ -34,7 +35,7 @@ class GroupCalls {
  public:
   // All pointers outlive it. `trust`: nullptr without certificates.
   GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-             TrustCalls* trust);
+             TrustCalls* trust, FullDisks* full_disks);
 
   // Makes voters of those that have everything, and tells who is away.
   Task<void> run();
@@ -63,6 +64,7 @@ class GroupCalls {
   Task<std::set<raft::MemberId>> call_roll();
   Task<Status> check_majority_without(NameNodeMember leaving);
   Task<void> tell_who_is_away();
+  Task<void> tell_who_has_room();
   Task<void> tell_time();
 
   Env& env_;
@@ -71,6 +73,7 @@ class GroupCalls {
   RaftNode* raft_;
   Proposer* proposer_;
   TrustCalls* trust_;
+  FullDisks* full_disks_;
   Instant leads_since_;
   Semaphore joining_;  // One after the other: each gets a number that is free.
   std::map<raft::MemberId, Address> moved_;

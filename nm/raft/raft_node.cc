@@ -383,6 +383,7 @@ void RaftNode::received(raft::Message message) {
   set_back_ = reaches_.is_set_back({options_.id, term(), last_index()});
   if (set_back_)
     return fall_silent({Code::kUnavailable, "outcome unknown: this name node's folder is an older copy"});
+  look_at_space();  // The answer tells of it.
   raft_->received(std::move(message), env_.clock.now());
   step();
 }

@@ -15,6 +15,12 @@ class FullDisks {
   explicit FullDisks(Catalogue* catalogue) : catalogue_(catalogue) {}
 
   bool contains(const std::string& server) {
+    if (catalogue_->last_event() > read_upto_) read();
+    return servers_.contains(server);
+  }
+
+ private:
+  void read() {
     for (const EventRow& row : catalogue_->events(read_upto_, UINT32_MAX)) {
       read_upto_ = row.id;
       wire::Event event;
@@ -22,10 +28,8 @@ class FullDisks {
       if (event.kind() == "disk-full") servers_.insert(event.server());
       if (event.kind() == "disk-has-room") servers_.erase(event.server());
     }
-    return servers_.contains(server);
   }
 
- private:
   Catalogue* catalogue_;
   uint64_t read_upto_ = 0;
   std::set<std::string> servers_;
