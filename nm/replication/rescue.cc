@@ -122,12 +122,21 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead) {
 Task<Status> Rescue::bring(std::string source, Node node, Version head, Records versions, RescuePlan plan) {
   std::map<Version, Version> came;
   size_t last = versions.size();  // The newest content that is yet to come.
+  size_t contents = 0;
   for (size_t i = 0; i < versions.size(); ++i) {
     if (plan.came[i]) {
       came[from_wire(versions[i].version())] = plan.came[i];
     } else if (versions[i].kind() != wire::CHANGE_CHECKPOINT) {
       last = i;
+      ++contents;
     }
+  }
+  // The older ones are hidden for a while only, so no chunks travel in that time.
+  for (size_t i = 0; i < versions.size() && contents > 1; ++i) {
+    if (plan.came[i] || !is_big(versions[i]) || versions[i].trimmed()) continue;
+    Status carried = co_await worker_of_(source)->carry_big(target_, versions[i]);
+    if (!carried && carried.error().code == Code::kUnavailable) co_return carried;
+    if (!carried) break;  // What stands before it still comes.
   }
   for (size_t i = 0; i < versions.size(); ++i) {
     const Version version = from_wire(versions[i].version());
