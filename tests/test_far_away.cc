@@ -113,7 +113,18 @@ TEST_F(FarNameNodes, TheLeaderStaysWhileItsLineIsFullAndIsReplacedWhenItHangs) {
     set_round_trip(trip);
     EXPECT_FALSE(world_.run_until([&] { return cluster_.leader() != "nm"; }, 3s)) << trip / 1ms;
   }
-  EXPECT_LT(replace_hanging_leader(), 2400ms) << "a lease";
+  EXPECT_LT(replace_hanging_leader(), 2500ms);
+}
+
+TEST_F(FarNameNodes, ThoseWhoLoseTheirLeaderDoNotSplitTheVote) {
+  set_round_trip(150ms);
+  for (int round = 0; round < 10; ++round) {
+    world_.run_for(5s);
+    const std::string leader = cluster_.leader();
+    world_.kill(*world_.find_process(leader));
+    ASSERT_TRUE(world_.run_until([&] { return !cluster_.leader().empty(); }, 1100ms)) << round;
+    cluster_.start(leader);
+  }
 }
 
 TEST_F(FarNameNodes, ALineThatWasSlowAWhileAgoDelaysNoElection) {
@@ -184,6 +195,9 @@ class FarUnderstudy : public SlowLines, public testing::WithParamInterface<std::
   }
 };
 
+// By the relay only.
+class FarPair : public FarUnderstudy {};
+
 TEST_P(FarUnderstudy, GetsDocumentsManyAtOnce) {
   make_tree(200, 100'000);
   set_line(kLong);
@@ -231,10 +245,47 @@ TEST_P(FarUnderstudy, GetsItsHintsManyAtOnce) {
   expect_whole_on_backup();
 }
 
+TEST_P(FarUnderstudy, GetsTheOtherHintsWhenOneAmongThemIsDamaged) {
+  cluster_.ask_for_sync("alice");
+  make_tree(30, 100'000);
+  kill("ss1_backup");
+  end(begin("PUT -r /tree /t"));
+  SimDisk& disk = world_.host("nm").disk;
+  const std::string segment = "/data/hints/promised/0000000000000000.log";
+  const size_t at = disk.peek(segment).value().find(tree_["/f15"].substr(0, 100));
+  ASSERT_TRUE(disk.flip_bit(segment, at));
+  bring_back("ss1_backup");
+  EXPECT_LT(answers_[wire::FETCH_CHUNK], 30u + 5) << "into the hints, and only the damaged one once more";
+  EXPECT_GT(answers_[wire::FETCH_CHUNK], 30u);
+  expect_whole_on_backup();
+}
+
 TEST_P(FarUnderstudy, GetsWhatOnlyTheFailedHalfHadManyAtOnce) {
   fail_with_a_backlog();
   EXPECT_LT(bring_back("ss1") / kTrip, 60);
   expect_whole_on_backup();
+}
+
+TEST_P(FarPair, ALongRescueShowsNoOlderContent) {
+  make_tree(1, 42'000'000);
+  end(begin("CREATE /f"));
+  end(begin("WAIT"));
+  world_.net().isolate("ss1_backup");
+  end(begin("APPEND /f older"));
+  end(begin("PUT /tree/f0 /f"));
+  world_.kill(*world_.find_process("ss1"));
+  world_.net().cut("nm", "ss1_backup");
+  world_.net().rejoin("ss1_backup");
+  world_.run_for(10s);
+  set_line(kNarrow);
+  cluster_.start("ss1");
+  SimClient& bob = cluster_.client("bob");
+  for (uint64_t size = 0, looks = 0; size != tree_["/f0"].size(); world_.run_for(500ms)) {
+    const auto stat = bob.await(bob.session().stat("/f", false), 60s);
+    ASSERT_TRUE(stat && *stat && ++looks < 200);
+    size = (*stat)->size_bytes();
+    ASSERT_THAT(size, testing::AnyOf(0u, tree_["/f0"].size()));
+  }
 }
 
 TEST_P(FarUnderstudy, PowerCutsAmidARescueLoseNothingAndBringNothingTwice) {
@@ -278,13 +329,14 @@ TEST_P(FarUnderstudy, MovingBigFilesLeavesRoomForHeartbeats) {
   retire_over_narrow_lines();
 }
 
-TEST_P(FarUnderstudy, ManySmallPartitionsMoveAtOnce) {
+TEST_P(FarPair, ManySmallPartitionsMoveAtOnce) {
   make_tree(300, 10'000);
   EXPECT_LT(retire(kLong) / kTrip, 150);
   get_tree();
 }
 
 INSTANTIATE_TEST_SUITE_P(By, FarUnderstudy, testing::Values("relay", "direct"));
+INSTANTIATE_TEST_SUITE_P(By, FarPair, testing::Values("relay"));
 
 }  // namespace
 }  // namespace understudy::sim

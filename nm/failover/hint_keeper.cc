@@ -204,7 +204,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     auto turn = yield_now(env_);
     co_await turn;
     wire::FetchRequest fetch;
-    fetch.set_bytes_max(kFetchBytes);
+    fetch.set_bytes_max(std::min(kFetchBytes, line.bytes * 3 / 2));
     std::vector<Lsn> lsn_of_item;
     uint64_t bytes = 0;
     for (const Job& job : page) {

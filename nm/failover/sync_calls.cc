@@ -93,7 +93,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
   for (auto& version : versions) {
     if (is_big(version)) {
       Status chunks = co_await failover_->worker(target)->carry_big(source, version);
-      if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, chunks.error().message);
+      if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, epoch, chunks.error().message);
       if (!chunks) co_return std::unexpected(chunks.error());
     }
     *apply.add_items()->mutable_version() = std::move(version);
@@ -102,12 +102,12 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
   if (!applied) {
     Code code = applied.error().code;
     if (code == Code::kNoSpace || code == Code::kCorrupt || code == Code::kInternal) {
-      co_return co_await set_behind(target, applied.error().message);
+      co_return co_await set_behind(target, epoch, applied.error().message);
     }
     co_return std::unexpected(applied.error());
   }
   for (const auto& outcome : applied->outcomes()) {
-    if (outcome.outcome() == wire::ApplyOutcome::REFUSED) co_return co_await set_behind(target, outcome.text());
+    if (outcome.outcome() == wire::ApplyOutcome::REFUSED) co_return co_await set_behind(target, epoch, outcome.text());
   }
   wire::ReplicateReply reply;
   *reply.mutable_outcomes() = std::move(*applied->mutable_outcomes());
@@ -117,10 +117,10 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
 
 // It is there, and does not take what it is promised to hold: writes go on with hints, and it
 // is compared anew. The answer is that of this attempt.
-Task<Result<wire::ReplicateReply>> SyncCalls::set_behind(std::string target, std::string why) {
+Task<Result<wire::ReplicateReply>> SyncCalls::set_behind(std::string target, Epoch epoch, std::string why) {
   const auto refusal = fail(Code::kUnavailable, target + ": " + why);
-  const Server* server = catalogue_->server(target);
-  if (server == nullptr || !server->in_sync) co_return refusal;
+  const auto [server, pair, other, acting] = catalogue_->half(target);
+  if (pair == nullptr || pair->epoch != epoch || !server->in_sync) co_return refusal;
   log_warning(target + " does not take a version: " + why);
   wire::Command command;
   command.mutable_member_failed()->set_server(target);

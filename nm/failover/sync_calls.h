@@ -55,7 +55,7 @@ class SyncCalls {
                                            std::vector<wire::VersionRecord> versions);
   Task<Result<wire::ReplicateReply>> hint(std::string source, std::string target, Epoch epoch,
                                           std::vector<wire::VersionRecord> versions);
-  Task<Result<wire::ReplicateReply>> set_behind(std::string target, std::string why);
+  Task<Result<wire::ReplicateReply>> set_behind(std::string target, Epoch epoch, std::string why);
 
   Env& env_;
   DurabilitySettings settings_;

@@ -19,8 +19,8 @@ namespace {
 
 // Where contents come through here, a few moves take all that this name node can carry.
 constexpr MoveLimits kRelayed = {.at_once = 4, .of_a_pair = 4, .waiting = 12};
-constexpr MoveLimits kDirect = {.at_once = 256, .of_a_pair = 4, .waiting = 64};
-constexpr uint64_t kSmallMoveBytes = 1 << 20;
+// Each has a connection and a window of its own: more of them would flood a narrow line.
+constexpr MoveLimits kDirect = {.at_once = 256, .of_a_pair = 4, .waiting = 64, .small_as_one = 1};
 constexpr Duration kLookAtMovesEvery = std::chrono::milliseconds(500);
 constexpr Duration kMoveWaitMax = std::chrono::seconds(10);
 
@@ -74,7 +74,7 @@ void PartitionMoves::begin_due() {
                       .waits = under_way && !mover->second->waits_for().empty(),
                       .in_the_way = !under_way && (catalogue_->is_moving(move.from, move.partition) ||
                                                    catalogue_->is_moving(move.to, move.partition)),
-                      .small = move.is_begun() && expected_bytes(move) <= kSmallMoveBytes});
+                      .small = move.is_begun() && is_small(move)});
   }
   for (uint64_t id : moves_to_begin(wanted, direct_ ? kDirect : kRelayed)) begin(id);
 }

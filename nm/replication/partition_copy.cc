@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 #include <utility>
 
 #include "common/base/log.h"
@@ -17,6 +18,7 @@ namespace {
 constexpr uint32_t kFilesInListing = 2000;
 constexpr size_t kFilesCopiedAtOnce = 256;
 constexpr int kAttemptsToCopy = 8;  // Of files that change all the time.
+constexpr uint64_t kFetchedByAll = 16 << 20;
 constexpr uint32_t kAsideInListing = 1000;
 
 }  // namespace
@@ -213,6 +215,11 @@ Task<Status> PartitionCopy::pull(std::vector<Wanted>* wanted) {
 
 // By way of here.
 Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
+  // It stays in memory here until both halves have it, and a move that seemed small may have a long past.
+  const auto copies = std::ranges::count(catalogue_->moves() | std::views::values, MoveState::kCopying,
+                                         &PartitionMove::state);
+  fetch_.bytes =
+      std::clamp<uint64_t>(kFetchedByAll / std::max<uint64_t>(copies, 1), fetch_.bytes_min, fetch_.bytes);
   wire::FetchRequest fetch;
   fetch.set_bytes_max(hurry_ ? kCopiedBytes : fetch_.bytes);
   for (const Wanted& file : *wanted) {

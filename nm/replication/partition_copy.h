@@ -30,6 +30,7 @@ struct CopyProgress {
 
 // Of a move that has begun, with the records of its files. Their past is not known.
 inline uint64_t expected_bytes(const PartitionMove& move) { return move.bytes + move.files * 512; }
+inline bool is_small(const PartitionMove& move) { return expected_bytes(move) <= 1 << 20; }
 
 class PartitionCopy {
  public:
