@@ -85,6 +85,9 @@ check "a tag" "$old/understudy" --data "$cluster" CHECKPOINT /before/text first
 check "a newer version of it" "$old/understudy" --data "$cluster" PUT README.md /before/text
 check "and a deleted file" "$old/understudy" --data "$cluster" DELETE /before/deep/er/50
 check "both halves are in sync" until_true 30 healthy
+check "the new client gets a tree from the old servers" understudy GET -r /before/deep "$folder/early"
+check "whole" diff -r -x 50 "$folder/tree/deep" "$folder/early"
+check "and finds its contents unchanged" eval 'understudy SYNC --checksum "$folder/early" /before/deep 2>&1 | grep "49 files unchanged"'
 for name in old new; do check "a folder for the $name client" "$old/understudy" --data "$cluster" CREATEFOLDER /$name; done
 writer old "$old/understudy" &
 writers=($!)
