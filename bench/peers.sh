@@ -102,9 +102,9 @@ measure() { # STORE CLIENTS
     redis) "$load" redis "$redis_port" "$2" "$each" "$size" "${pids[redis]}" put put-sync read-once stat-once delete ;;
     rados) "$load" rados "$folder/ceph.conf" bench "$2" "$each" "$size" "${pids[rados]}" put read-once stat-once delete ;;
     understudy)
-      "$bin/understudy-bench" --data "$cluster" --clients "$2" --seconds "$each" --size "$size" --no-baseline put read-once stat-once delete
-      "$bin/understudy-bench" --data "$cluster" --clients "$2" --seconds "$each" --size "$size" --no-baseline --sync put |
-        sed 's/"op":"put"/"op":"put-sync"/'
+      "$bin/understudy-bench" --data "$cluster" --clients "$2" --seconds "$each" --size "$size" --no-baseline put overwrite read-once stat-once delete
+      "$bin/understudy-bench" --data "$cluster" --clients "$2" --seconds "$each" --size "$size" --no-baseline --sync put overwrite |
+        sed 's/"op":"[a-z]*/&-sync/'
       ;;
   esac | sed "s/^{\(\"store\":\"[a-z]*\",\)\{0,1\}/{\"store\":\"$1\",/" | tee -a "$folder/results"
 }
@@ -122,12 +122,16 @@ for ((round = 0; round < ${ROUNDS:-3}; round++)); do
   done
 done
 
-# What RADOS calls a put is compared with both of ours.
+# What RADOS calls a put is compared with both of ours. Our overwrite makes no name, so beside their puts it shows the most
+# that a shorter way to new names could bring.
 awk -F'[:,"{}]+' '
   { for (i = 2; i < NF; i += 2) value[$i] = $(i + 1)
     key = value["op"] " " value["clients"]
+    count_as(key)
+    if (value["store"] == "rados" && value["op"] == "put") count_as("put-sync " value["clients"]) }
+  function count_as(key) {
     add(key, value["store"], value["ops_per_s"], value["cpu_us_per_op"])
-    if (value["store"] == "rados" && value["op"] == "put") add("put-sync " value["clients"], "rados", value["ops_per_s"], value["cpu_us_per_op"]) }
+    if (value["store"] != "understudy" && sub(/^put/, "overwrite", key)) count_as(key) }
   function add(key, store, rate, cpu) {
     if (!(key in seen)) { seen[key] = 1; order[++keys] = key }
     n = ++count[key, store]; rates[key, store, n] = rate; cpus[key, store, n] = cpu }
