@@ -280,6 +280,7 @@ TEST_P(FarPair, ALongRescueShowsNoOlderContent) {
   set_line(kNarrow);
   cluster_.start("ss1");
   SimClient& bob = cluster_.client("bob");
+  world_.net().partition("bob", "ss1");  // It would answer in the other one's place.
   for (uint64_t size = 0, looks = 0; size != tree_["/f0"].size(); world_.run_for(500ms)) {
     const auto stat = bob.await(bob.session().stat("/f", false), 60s);
     ASSERT_TRUE(stat && *stat && ++looks < 200);
