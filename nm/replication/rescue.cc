@@ -135,8 +135,9 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, Records 
   for (size_t i = 0; i < versions.size() && contents > 1; ++i) {
     if (plan.came[i] || !is_big(versions[i]) || versions[i].trimmed()) continue;
     Status carried = co_await worker_of_(source)->carry_big(target_, versions[i]);
-    if (!carried && carried.error().code == Code::kUnavailable) co_return carried;
-    if (!carried) break;  // What stands before it still comes.
+    if (carried) continue;
+    if (Error why = as_passing(carried.error()); why.code == Code::kUnavailable) co_return std::unexpected(std::move(why));
+    break;  // What stands before it still comes.
   }
   for (size_t i = 0; i < versions.size(); ++i) {
     const Version version = from_wire(versions[i].version());

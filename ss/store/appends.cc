@@ -95,7 +95,9 @@ void StoreCore::version_done(const StoredVersionRef& version, const Status& stat
     if (version->local.originated()) cache_.add(version);
   }
   append_ended(file);
-  if (status && !open_.contains(file)) pins_.end_kept(file);
+  // A rescue has brought the chunks of the versions behind it too.
+  const bool last = !version->record().more_follow() && version->record().kind() != wire::CHANGE_CHECKPOINT;
+  if (status && last && !open_.contains(file)) pins_.end_kept(file);
 }
 
 Future<Status> StoreCore::append_beside(std::shared_ptr<StoredVersion> version) {
