@@ -205,7 +205,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     co_await turn;
     wire::FetchRequest fetch;
     fetch.set_bytes_max(std::min(kFetchBytes, line.bytes * 3 / 2));
-    std::vector<Lsn> lsn_of_item;
+    std::vector<const Job*> job_of_item;
     uint64_t bytes = 0;
     for (const Job& job : page) {
       after = job.sequence;
@@ -217,7 +217,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       item->set_file_id(number(job.object));
       *item->mutable_from() = to_wire(have);
       *item->mutable_to() = to_wire(job.to);
-      lsn_of_item.push_back(job.newest_lsn);
+      job_of_item.push_back(&job);
       bytes += job.bytes;
       if (bytes >= line.bytes) break;
     }
@@ -235,14 +235,19 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     line.carried(fetched->ByteSizeLong(), env_.clock.now() - asked, fetched->ByteSizeLong() >= line.bytes);
     std::vector<wire::VersionRecord> versions;
     std::vector<Lsn> lsns;
+    uint64_t whole_upto = after;
     for (int i = 0; i < fetched->files_size(); ++i) {
       auto& file = *fetched->mutable_files(i);
+      const Job* job = job_of_item[static_cast<size_t>(i)];
+      // The rest of a long past waits for the next round, and what stands behind it does not.
+      if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) whole_upto = std::min(whole_upto, job->sequence - 1);
       if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT) continue;
       for (auto& version : *file.mutable_versions()) {
         versions.push_back(std::move(version));
-        lsns.push_back(lsn_of_item[static_cast<size_t>(i)]);
+        lsns.push_back(job->newest_lsn);
       }
     }
+    after = whole_upto;
     if (versions.empty()) continue;
     auto kept = co_await keep(target, source, epoch, /*sync=*/false, std::move(versions), std::move(lsns));
     if (!kept) {
