@@ -87,7 +87,11 @@ check "and a deleted file" "$old/understudy" --data "$cluster" DELETE /before/de
 check "both halves are in sync" until_true 30 healthy
 check "the new client gets a tree from the old servers" understudy GET -r /before/deep "$folder/early"
 check "whole" diff -r -x 50 "$folder/tree/deep" "$folder/early"
-check "and finds its contents unchanged" eval 'understudy SYNC --checksum "$folder/early" /before/deep 2>&1 | grep "49 files unchanged"'
+check "and finds its contents unchanged" eval 'understudy SYNC --back --checksum /before/deep "$folder/early" 2>&1 | grep "49 files unchanged"'
+check "it stores a tree there" understudy PUT -r "$folder/early" /early
+echo changed >"$folder/early/er/1"
+check "and once more, without what is there" eval 'understudy SYNC "$folder/early" /early 2>&1 | grep "48 files unchanged"'
+check "but with what has changed" test "$(understudy READ /early/er/1)" = changed
 for name in old new; do check "a folder for the $name client" "$old/understudy" --data "$cluster" CREATEFOLDER /$name; done
 writer old "$old/understudy" &
 writers=($!)

@@ -2,6 +2,7 @@
 // simulator's.
 #include <gmock/gmock.h>
 
+#include "nm/catalogue/catalogue.h"
 #include "tests/slow_lines.h"
 
 namespace understudy::sim {
@@ -57,6 +58,34 @@ TEST_F(FarClient, AFolderThatIsReplacedLongBeforeItsTurnComesAsItIsThen) {
   end(get);
   EXPECT_TRUE(disk().peek("/back/d/f/new"));
   EXPECT_FALSE(get.output().contains("vanished")) << get.output();
+}
+
+TEST_F(FarClient, NoFolderMakesWayForALinkThatIsNoMore) {
+  make_tree(40, 1'000'000);
+  ASSERT_TRUE(disk().make_link("f0", "/tree/z"));
+  put_tree();
+  set_lines_of("alice", kNarrow);
+  const CommandRun& sync = begin("SYNC --back --delete /t /back");
+  world_.run_for(2s);
+  disk().put("/back/z/new", "not stored yet");
+  for (const char* line : {"DELETE /t/z", "CREATEFOLDER /t/z", "CREATE /t/z/new"})
+    end(cluster_.client("admin").begin(line));
+  ASSERT_TRUE(world_.run_until([&] { return sync.ended(); }, 2min));
+  EXPECT_THAT(sync.output(), HasSubstr("/t/z: was replaced"));
+  EXPECT_EQ(disk().peek("/back/z/new"), "not stored yet");
+}
+
+TEST_F(FarClient, AFolderThatBecomesAFileBeforeItsTurnIsNotPassedOverInSilence) {
+  make_tree(40, 1'000'000);
+  disk().put("/tree/d/old", "old");
+  put_tree();
+  set_lines_of("alice", kNarrow);
+  const CommandRun& get = begin("GET -r /t /back");
+  world_.run_for(2s);
+  for (const char* line : {"MOVE /t/d /old", "CREATE /t/d"}) end(cluster_.client("admin").begin(line));
+  ASSERT_TRUE(world_.run_until([&] { return get.ended(); }, 2min));
+  EXPECT_EQ(get.status(), 1);
+  EXPECT_THAT(get.output(), HasSubstr("/t/d: was replaced"));
 }
 
 TEST_F(FarClient, WhatIsStoredBehindTheListingIsNotDeletedHere) {
@@ -245,6 +274,20 @@ TEST_P(FarUnderstudy, GetsItsHintsManyAtOnce) {
   expect_whole_on_backup();
 }
 
+TEST_P(FarPair, AFileWithALongPastIsHintedInPartsAndHoldsUpNoOther) {
+  make_tree(1, 10);
+  kill("ss1_backup");
+  for (int n = 0; n < 1000; ++n) end(begin("PUT /tree/f0 /busy"));
+  end(begin("PUT /tree/f0 /behind"));
+  const Catalogue& catalogue = *cluster_.catalogue();
+  auto hints = [&] { return catalogue.hint_totals(catalogue.server("ss1_backup")->id).hints; };
+  ASSERT_TRUE(world_.run_until([&] { return hints() > 0; }, 1min));
+  const uint64_t at_once = hints();
+  EXPECT_LT(at_once, 1000u);
+  world_.run_for(1s);
+  EXPECT_EQ(hints(), at_once + 1);
+}
+
 TEST_P(FarUnderstudy, GetsTheOtherHintsWhenOneAmongThemIsDamaged) {
   cluster_.ask_for_sync("alice");
   make_tree(30, 100'000);
@@ -271,13 +314,14 @@ TEST_P(FarPair, ALongRescueShowsNoOlderContent) {
   end(begin("CREATE /f"));
   end(begin("WAIT"));
   world_.net().isolate("ss1_backup");
-  end(begin("APPEND /f older"));
+  for (int n = 0; n < 30; ++n) end(begin("APPEND /f older"));
   end(begin("PUT /tree/f0 /f"));
   world_.kill(*world_.find_process("ss1"));
   world_.net().cut("nm", "ss1_backup");
   world_.net().rejoin("ss1_backup");
   world_.run_for(10s);
   set_line(kNarrow);
+  world_.net().set_link("nm", "ss1", kLong);
   cluster_.start("ss1");
   SimClient& bob = cluster_.client("bob");
   world_.net().partition("bob", "ss1");  // It would answer in the other one's place.

@@ -105,11 +105,19 @@ Task<Status> unless_vanished_there(Tree* tree, std::string remote, Status status
   co_return Status{};
 }
 
+Status replaced(const std::string& remote) {
+  return fail(Code::kConflict,
+              printable(remote) + ": was replaced in the store meanwhile; run the command again");
+}
+
+bool has_folder(const Place& place, const std::string& name) {
+  const auto info = place.folder->info(name);
+  return info && info->kind == FileInfo::Kind::kFolder;
+}
+
 // With --delete a folder makes way with all that is in it.
 void remove_folder_in_the_way(Tree* tree, const Place& place, const std::string& name) {
-  const auto info = place.folder->info(name);
-  if (info && info->kind == FileInfo::Kind::kFolder)
-    remove_local(tree, *place.folder, name, join_local(place.local, name));
+  if (has_folder(place, name)) remove_local(tree, *place.folder, name, join_local(place.local, name));
 }
 
 Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
@@ -181,13 +189,32 @@ Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
   return {};
 }
 
+// Its listing may be old by now, and a folder is not to make way for what is no more.
+Task<Status> get_link_over_folder(Tree* tree, const Place* place, const wire::Entry* entry) {
+  const std::string remote = join_remote(place->remote, entry->name());
+  auto now = co_await tree->shell->session.look_up(remote, false);
+  if (!now) co_return co_await unless_vanished_there(tree, remote, std::unexpected(std::move(now).error()));
+  if (now->kind() != wire::KIND_LINK) co_return replaced(remote);
+  remove_folder_in_the_way(tree, *place, entry->name());
+  co_return get_link(tree, *place->folder, *entry);
+}
+
+// Of a folder that the name node does not find.
+Task<Status> why_gone(Tree* tree, std::string remote) {
+  auto now = co_await tree->shell->session.look_up(remote, true);
+  if (now) co_return replaced(remote);
+  if (now.error().code != Code::kNotFound) co_return std::unexpected(std::move(now).error());
+  tree->vanished(remote);
+  co_return Status{};
+}
+
 // `settled`: what the name node says of files is of their newest versions.
 Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::shared_ptr<Place> place,
                          FoldersAhead* ahead, std::vector<Deeper>* deeper) {
   for (bool more = true, first = true; more && !tree->stopped; first = false) {
     CO_ASSIGN_OR_RETURN(const FolderPage page, co_await ahead->next_page(place->remote));
-    if (page.gone()) tree->vanished(place->remote);
-    if (first && !page.gone()) ++tree->folders;
+    if (page.gone()) co_return co_await why_gone(tree, place->remote);
+    if (first) ++tree->folders;
     for (const wire::Entry& entry : page.entries()) {
       if (tree->stopped) break;
       const std::string& name = entry.name();
@@ -197,8 +224,9 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::sha
         tree->check(join_remote(place->remote, name), valid);
       } else if (entry.kind() == wire::KIND_FOLDER) {
         deeper->push_back({place, name, attributes_of(entry)});
+      } else if (entry.kind() == wire::KIND_LINK && options.remove && has_folder(*place, name)) {
+        tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
       } else if (entry.kind() == wire::KIND_LINK) {
-        if (options.remove) remove_folder_in_the_way(tree, *place, name);
         tree->check(local, get_link(tree, *place->folder, entry));
       } else if (settled && !options.checksum && is_here(*place->folder, entry)) {
         tree->unchanged_file(entry.size_bytes());
@@ -263,7 +291,7 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   auto settled = co_await settling;
   if (top.remote == "/") top.attributes = {};  // The root has none.
   auto getting = get_folders(
-      tree, options, settled && *settled,
+      tree, options, settled == Settled::kYes,
       std::make_shared<Place>(tree, nullptr, std::move(target), top.local, top.remote, top.attributes),
       top.id);
   co_await getting;

@@ -40,6 +40,10 @@ Task<Result<wire::ListFoldersReply>> list_by_path(Session* session, PageWanted w
   page->set_gone(!listed);
   page->set_more(listed && listed->more());
   if (listed) page->mutable_entries()->Swap(listed->mutable_entries());
+  // It cannot settle, so a newer version may be there.
+  for (wire::Entry& entry : *page->mutable_entries()) {
+    if (entry.kind() == wire::KIND_FILE) entry.clear_mode();
+  }
   co_return reply;
 }
 
@@ -93,13 +97,14 @@ Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders) {
   co_return Status{};
 }
 
-Task<Result<bool>> settle(Session* session) {
+Task<Result<Settled>> settle(Session* session) {
   wire::ListFoldersRequest request;
   request.set_settle(true);
   auto asking = session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
   auto reply = co_await asking;
   if (!reply && !is_unknown(reply.error())) co_return std::unexpected(std::move(reply).error());
-  co_return reply && !reply->unsettled();
+  if (!reply) co_return Settled::kNever;
+  co_return reply->unsettled() ? Settled::kNotNow : Settled::kYes;
 }
 
 }  // namespace understudy::client

@@ -41,8 +41,12 @@ struct ListedFolder {
   StoredFolder* into = nullptr;
 };
 Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders);
-// So that what is listed from now on has every version that was acknowledged before. False: nobody can tell
-// now.
-Task<Result<bool>> settle(Session* session);
+// So that what is listed from now on has every version that was acknowledged before.
+enum class Settled : uint8_t {
+  kYes,
+  kNotNow,
+  kNever
+};  // kNever: an older name node; its files are listed as unsure.
+Task<Result<Settled>> settle(Session* session);
 
 }  // namespace understudy::client

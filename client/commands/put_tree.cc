@@ -415,8 +415,8 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
   // What was written by now counts as there.
   for (const Instant until = shell->env.clock.now() + shell->session.options().timeout; location;) {
     auto settling = settle(&shell->session);
-    CO_ASSIGN_OR_RETURN(bool settled, co_await settling);
-    if (settled) break;
+    CO_ASSIGN_OR_RETURN(const Settled settled, co_await settling);
+    if (settled != Settled::kNotNow) break;
     if (shell->env.clock.now() >= until)
       co_return fail(Code::kUnavailable, "no server takes writes now; nothing was changed, try again");
     auto pause = sleep_for(shell->env, std::chrono::milliseconds(100));
