@@ -108,6 +108,7 @@ TEST_F(InvariantsTest, AFolderOfASyncClusterMayPromiseLess) {
   did(0, Op::Kind::kDurability, "/s").tag = "async";
   did(0, Op::Kind::kPut, "/s/f", version(5, 1)).sync = true;
   did(0, Op::Kind::kPut, "/s/f", version(5, 2));
+  did(2, Op::Kind::kRead, "/s/f", version(5, 2));
   history_.losses.push_back({.server = "ss1", .at = now_, .survived = {{kFile, version(5, 1)}}, .announced_gone = {}});
   did(1, Op::Kind::kRead, "/s/f", version(5, 1));
   EXPECT_EQ(broken(), "");

@@ -100,6 +100,10 @@ void check_order(const History& history, const Told& told, Violations* violation
     if (op.sync || !history.setting.sync) return !op.sync;
     return makes_version(op.kind) && std::ranges::any_of(async_folders, [&](auto& folder) { return op.path.starts_with(folder); });
   };
+  std::set<FileVersion> made_async;  // Whoever reads them gets no more than their writer.
+  for (const Op* op : ended) {
+    if (makes_version(op->kind) && is_async(*op)) made_async.insert({op->file, op->version});
+  }
   std::map<FileId, const Op*> newest;                         // By version, of what has ended.
   std::map<std::pair<size_t, FileId>, const Op*> of_session;  // The same within one session.
   auto end = ended.begin();
@@ -109,7 +113,7 @@ void check_order(const History& history, const Told& told, Violations* violation
       if ((*end)->told_lost) session = nullptr;
       if (session == nullptr || session->version < (*end)->version) session = *end;
       bool counts = (*end)->kind != Op::Kind::kRead || (*end)->linearizable;
-      bool excepted = is_async(**end) &&
+      bool excepted = (is_async(**end) || (!makes_version((*end)->kind) && made_async.contains({(*end)->file, (*end)->version}))) &&
                       (told.aside.contains({(*end)->file, (*end)->version}) || told.lost.contains((*end)->file) ||
                        may_be_gone(history, **end));
       if (!counts || excepted) continue;
