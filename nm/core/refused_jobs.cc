@@ -13,6 +13,7 @@ constexpr uint64_t kMoreRoom = 1 << 20;
 void RefusedJobs::refuse(FileId object, std::string why, Attempt attempt, Instant now) {
   why_ = std::move(why);
   Refused& refused = refused_[object];
+  if (refused.tombstone != attempt.tombstone) refused = {.tombstone = attempt.tombstone};
   refused.wait = std::clamp<Duration>(refused.wait * 2, kFirstWait, kLongestWait);
   refused.factor = std::clamp(refused.factor * 2, kPauseFactor, kPauseFactorMax);
   refused.until = now + std::max(refused.wait, (now - attempt.began) * refused.factor);
@@ -25,9 +26,9 @@ std::vector<FileId> RefusedJobs::objects() const {
   return objects;
 }
 
-bool RefusedJobs::is_waiting(FileId object, Instant now, uint64_t free_bytes) const {
+bool RefusedJobs::is_waiting(FileId object, Instant now, uint64_t free_bytes, Version tombstone) const {
   auto refused = refused_.find(object);
-  return refused != refused_.end() && now < refused->second.until &&
+  return refused != refused_.end() && refused->second.tombstone == tombstone && now < refused->second.until &&
          free_bytes < refused->second.free_bytes + kMoreRoom;
 }
 

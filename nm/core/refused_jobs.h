@@ -22,11 +22,12 @@ class RefusedJobs {
   struct Attempt {
     Instant began{};
     uint64_t free_bytes = 0;  // Of the target's disk, when it began.
+    Version tombstone{};      // Of a deletion, which is not to wait for what was refused before it.
   };
   void refuse(FileId object, std::string why, Attempt attempt, Instant now);
   void taken(FileId object) { refused_.erase(object); }
   // `free_bytes`: of the target's disk now.
-  bool is_waiting(FileId object, Instant now, uint64_t free_bytes) const;
+  bool is_waiting(FileId object, Instant now, uint64_t free_bytes, Version tombstone = {}) const;
 
   std::vector<FileId> objects() const;
   size_t size() const { return refused_.size(); }
@@ -39,6 +40,7 @@ class RefusedJobs {
     int factor = 0;
     Instant until{};
     uint64_t free_bytes = 0;
+    Version tombstone{};
   };
   std::map<FileId, Refused> refused_;
   std::string why_;

@@ -25,6 +25,8 @@ constexpr size_t kBatchesAtOnce = 2;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
+Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job.to : Version{}; }
+
 }  // namespace
 
 ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer,
@@ -84,7 +86,7 @@ std::vector<Job> ReplicationWorker::take_batch() {
   if (server == nullptr) return batch;
   bool target_acts = acting_half() == target_;
   bool names_only = !server->in_sync && !compared_;
-  const auto [now, free_bytes] = attempt();
+  const RefusedJobs::Attempt now = attempt();
   uint64_t bytes = 0;
   uint64_t after = 0;
   while (true) {
@@ -95,7 +97,7 @@ std::vector<Job> ReplicationWorker::take_batch() {
     if (page.empty()) return batch;
     after = page.back().sequence;
     for (Job& job : page) {
-      if (under_way_.contains(job.object) || (job.kind != JobKind::kDelete && refused_.is_waiting(job.object, now, free_bytes))) continue;
+      if (under_way_.contains(job.object) || refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job))) continue;
       if (job.to && (names_only || (target_acts && job.kind != JobKind::kDelete))) {
         // The row stays; the name that goes with it can be brought.
         if (job.meta_version == 0) continue;
@@ -439,6 +441,7 @@ RefusedJobs::Attempt ReplicationWorker::attempt() const {
 // It stays in the queue, and others go before it.
 void ReplicationWorker::refuse(const Job& job, const std::string& why, RefusedJobs::Attempt attempt) {
   const bool first = refused_.size() == 0;
+  attempt.tombstone = tombstone_of(job);
   refused_.refuse(job.object, why, attempt, env_.clock.now());
   if (!first) return;
   const auto path = catalogue_->path_of(job.object);

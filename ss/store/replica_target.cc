@@ -52,7 +52,8 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, Bytes conte
 }
 
 // Appends the version if it fits; does not wait for it to be durable.
-Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecord record, uint64_t arriving) {
+Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecord record, uint64_t arriving,
+                                                              bool deleted) {
   const FileId file{record.file_id()};
   const Version wanted = from_wire(record.version());
   const Version parent = from_wire(record.parent());
@@ -62,7 +63,9 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
   record.clear_inline_content();
 
   // From here on nothing waits.
-  CO_RETURN_IF_ERROR(record.kind() == wire::CHANGE_DELETE ? core_.writable() : core_.has_room());
+  // A purged file's versions have no content, and its chunks here go only behind them.
+  const bool gives_room = record.kind() == wire::CHANGE_DELETE || (deleted && record.trimmed());
+  CO_RETURN_IF_ERROR(gives_room ? core_.writable() : core_.has_room());
   CO_ASSIGN_OR_RETURN(Head head, core_.head_of(file));
   *outcome.mutable_head() = to_wire(head.version);
   CO_ASSIGN_OR_RETURN(auto known, core_.index().version(file, wanted));
@@ -115,9 +118,15 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
   }
   wire::ApplyReply reply;
   std::vector<Future<Status>> done;
+  std::set<uint64_t> deleted;
+  for (const auto& item : request.items()) {
+    if (item.version().kind() == wire::CHANGE_DELETE) deleted.insert(item.version().file_id());
+  }
   for (auto& item : *request.mutable_items()) {
     if (item.has_version()) {
-      auto outcome = co_await apply_version(std::move(*item.mutable_version()), request.arriving());
+      const bool is_deleted = deleted.contains(item.version().file_id());
+      auto outcome =
+          co_await apply_version(std::move(*item.mutable_version()), request.arriving(), is_deleted);
       if (outcome) {
         *reply.add_outcomes() = *std::move(outcome);
       } else {

@@ -21,7 +21,9 @@ class ReplicaTarget {
   Task<Result<wire::KeepAsideReply>> keep_aside(wire::KeepAsideRequest request);
 
  private:
-  Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving);
+  // `deleted`: its file's tombstone comes with it.
+  Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving,
+                                                 bool deleted);
   Task<Result<std::string>> name_at(Lsn lsn);
   Result<std::vector<Version>> newer_than(FileId file, Version keep);
   Task<Result<wire::SetAsideDone>> set_aside_file(wire::SetAsideItem item);

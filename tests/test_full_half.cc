@@ -1,0 +1,52 @@
+// A pair of which only the backup's disk is full.
+#include <gmock/gmock.h>
+
+#include "tests/slow_lines.h"
+
+namespace understudy::sim {
+namespace {
+
+// By replication path.
+class FullHalf : public SlowLines, public testing::WithParamInterface<std::string> {
+ protected:
+  FullHalf() : SlowLines(GetParam()) {}
+  SimDisk& disk() { return world_.host("ss1_backup").disk; }
+  void write_past_it(size_t size) {
+    cluster_.ask_for_sync("alice");
+    make_tree(1, size);
+    disk().leave_free(0);
+    const CommandRun& put = begin("PUT /tree/f0 /f0");
+    EXPECT_LT(end(put), 5s);
+    EXPECT_THAT(put.output(), testing::HasSubstr("also on nm1"));
+    EXPECT_EQ(std::ranges::count(cluster_.events(), "behind", &wire::Event::kind), 1);
+  }
+};
+
+TEST_P(FullHalf, IsBehindWhenItHasNoRoomForABigSyncWrite) { write_past_it(1'000'000); }
+
+TEST_P(FullHalf, IsBehindWhenItHasNoRoomForASmallSyncWrite) { write_past_it(1000); }
+
+TEST_P(FullHalf, IsNotAskedWithoutAPauseToTakeADeletedFile) {
+  make_tree(1, 1000);
+  disk().leave_free(10 << 20);
+  world_.run_for(1s);
+  for (const char* line : {"PUT /tree/f0 /f0", "DELETE /f0"}) end(begin(line));
+  world_.run_for(10s);
+  EXPECT_LT(answers_[wire::APPLY] + answers_[wire::PULL], 30u);
+  disk().set_quota(std::nullopt);
+  EXPECT_LT(end(begin("WAIT")), 3s);
+}
+
+TEST_P(FullHalf, GivesBackThePartOfAFileThatDidNotFitWhenThatIsPurged) {
+  make_tree(1, 40'000'000);
+  disk().leave_free(48 << 20);
+  end(begin("PUT /tree/f0 /big"));
+  world_.run_for(5s);
+  for (const char* line : {"CREATE /small", "DELETE /big", "PURGE -a"}) end(begin(line));
+  EXPECT_LT(end(begin("WAIT")), 20s);
+}
+
+INSTANTIATE_TEST_SUITE_P(By, FullHalf, testing::Values("relay", "direct"));
+
+}  // namespace
+}  // namespace understudy::sim
