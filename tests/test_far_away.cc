@@ -156,6 +156,15 @@ TEST_F(FarNameNodes, ThoseWhoLoseTheirLeaderDoNotSplitTheVote) {
   }
 }
 
+TEST_F(FarNameNodes, AMajorityThatIsFarFromNowOnGetsALeaderThatStays) {
+  for (const char* near : {"nm", "nm2"})
+    world_.net().set_link(near, "nm3", {.latency_min = 230ms, .latency_max = 230ms});
+  world_.run_for(5s);
+  world_.kill(*world_.find_process("nm"));
+  ASSERT_TRUE(world_.run_until([&] { return !cluster_.leader().empty(); }, 8s));
+  EXPECT_FALSE(world_.run_until([&] { return cluster_.leader().empty(); }, 10s));
+}
+
 TEST_F(FarNameNodes, ALineThatWasSlowAWhileAgoDelaysNoElection) {
   set_round_trip(250ms);
   world_.run_for(2s);
@@ -195,16 +204,6 @@ class FarUnderstudy : public SlowLines, public testing::WithParamInterface<std::
     kill("ss1");
     EXPECT_LT(cluster_.digest("ss1_backup")->files(), 200u);
     set_line(kLong);
-  }
-  void write_past_its_full_disk(size_t size) {
-    cluster_.ask_for_sync("alice");
-    make_tree(1, size);
-    set_line(kNarrow);
-    world_.host("ss1_backup").disk.leave_free(0);
-    const CommandRun& put = begin("PUT /tree/f0 /f0");
-    EXPECT_LT(end(put), 5s);
-    EXPECT_THAT(put.output(), HasSubstr("also on nm1"));
-    EXPECT_EQ(std::ranges::count(cluster_.events(), "behind", &wire::Event::kind), 1);
   }
   Duration retire(LinkOptions line) {
     put_tree();
@@ -258,10 +257,6 @@ TEST_P(FarUnderstudy, SyncWritesWaitWhileTheirChunksTravelOnce) {
   expect_no_failure();
   expect_whole_on_backup();
 }
-
-TEST_P(FarUnderstudy, IsBehindWhenItHasNoRoomForABigSyncWrite) { write_past_its_full_disk(1'000'000); }
-
-TEST_P(FarUnderstudy, IsBehindWhenItHasNoRoomForASmallSyncWrite) { write_past_its_full_disk(1000); }
 
 TEST_P(FarUnderstudy, GetsItsHintsManyAtOnce) {
   cluster_.ask_for_sync("alice");

@@ -11,7 +11,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration kMemberDialTimeout = 1s;
+constexpr Duration kMemberDialTimeout = 3s;  // Two round trips, also by satellite.
 constexpr Duration kDialAgainMin = 10ms;
 constexpr Duration kDialAgainMax = 250ms;
 constexpr Duration kSilentAfter = 1500ms;  // Without a leader everybody speaks more often.

@@ -259,6 +259,7 @@ void Raft::stand(bool pre, Instant now) {
   state_ = pre ? State::kPreCandidate : State::kCandidate;
   votes_ = {id_};
   ask_ = true;
+  stood_at_ = now;
   election_at_ = now + patience();
   beat_at_ = now + settings_.heartbeat;
   count_votes(now);
@@ -287,6 +288,7 @@ void Raft::lead(Instant now) {
   tickets_asked_ = tickets_;
   beat_at_ = now + settings_.heartbeat;
   disk_kept_up_at_ = now;
+  leads_until_ = now + 2 * (now - stood_at_);
   meet_peers();
   for (auto& [id, peer] : peers_) peer.answered_at = now;
   first_own_ = append(EntryKind::kBarrier, std::make_shared<const Bytes>()).index;
@@ -335,7 +337,7 @@ void Raft::timer(Instant now) {
 
 void Raft::beat(Instant now) {
   beat_at_ = now + settings_.heartbeat;
-  if (confirmed_at() + silence_max() < now) return follow(kNobody, now);
+  if (std::max(confirmed_at() + silence_max(), leads_until_) < now) return follow(kNobody, now);
   if (now >= transfer_until_) transfer_to_ = kNobody;
   transfer_told_ = false;
   // A leader whose disk is full or hangs cannot apply, and answers nobody.

@@ -325,10 +325,12 @@ class Raft {
   bool ask_ = false;
   uint64_t gave_way_in_ = kNever;  // A term.
   Instant beat_at_{};
+  Instant stood_at_{};
 
   // As a leader.
   std::map<MemberId, Peer> peers_;
   uint64_t first_own_ = 0;  // The first entry of its term.
+  Instant leads_until_{};   // At least: the first answers may take as long as the votes did.
   uint64_t round_ = 0;
   std::deque<Round> rounds_;
   uint64_t tickets_ = 0;
