@@ -56,11 +56,10 @@ TEST_F(FullDiskEvents, ANameNodeThatStartsWithRoomSaysSoOnce) {
   EXPECT_EQ(told("nm1"), kOver);
 }
 
-TEST_F(FullDiskEvents, OfANameNodeThatFollowsByNowTheLeaderSaysSo) {
+TEST_F(FullDiskEvents, OfANameNodeThatHasGivenUpTheLeadTheNextOneTells) {
   for (const char* name : {"nm2", "nm3"}) cluster_.start(name);
   world_.run_for(10s);
   world_.host("nm").disk.leave_free(0);
-  ASSERT_TRUE(world_.find_process("nm")->env().disk.reserve()->draw(1));
   world_.run_for(5s);
   restart("nm", 0);
   EXPECT_NE(cluster_.leader(), "nm");

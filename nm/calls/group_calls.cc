@@ -222,12 +222,15 @@ Task<void> GroupCalls::tell_who_is_away() {
   }
 }
 
-// One whose disk runs full gives up the lead, and cannot take its event back.
-Task<void> GroupCalls::tell_who_has_room() {
+// One whose disk runs full gives up the lead, and cannot tell of it any more.
+Task<void> GroupCalls::tell_of_disks() {
   for (const auto& one : raft_->raft().progress()) {
-    if (one.member.id == facts_.self.id || one.low || one.answered_at <= leads_since_) continue;
+    if (one.member.id == facts_.self.id || one.answered_at <= leads_since_) continue;
     const std::string name = name_node_member(one.member).name();
-    if (full_disks_->contains(name)) co_await tell("disk-has-room", name, name + ": the disk has room");
+    if (one.low == full_disks_->contains(name)) continue;
+    const std::string kind = one.low ? "disk-full" : "disk-has-room";
+    const std::string text = one.low ? ": the disk is full; make room" : ": the disk has room";
+    co_await tell(kind, name, name + text);
   }
 }
 
@@ -258,7 +261,7 @@ Task<void> GroupCalls::run() {
     co_await promote_filled();
     if (std::exchange(somebody_came_, false)) co_await tell_time();
     co_await tell_who_is_away();
-    co_await tell_who_has_room();
+    co_await tell_of_disks();
   }
 }
 

@@ -64,7 +64,7 @@ class GroupCalls {
   Task<std::set<raft::MemberId>> call_roll();
   Task<Status> check_majority_without(NameNodeMember leaving);
   Task<void> tell_who_is_away();
-  Task<void> tell_who_has_room();
+  Task<void> tell_of_disks();
   Task<void> tell_time();
 
   Env& env_;
