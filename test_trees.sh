@@ -45,6 +45,11 @@ check 'what is too much in read-only folders would be deleted' understudy SYNC -
 check 'and is' understudy SYNC --back --delete /tree out
 check 'and the folders keep their modes and times' [ "$(described out)" = "$before" ]
 
+by_user bash -c 'mkdir wide && cd wide && mkdir $(seq 300) && for n in *; do echo $n >$n/file; done'
+check 'many small folders are put' understudy PUT -r wide /wide
+check 'and come back to one who may have few files open' eval 'ulimit -n 64 && understudy GET -r /wide narrow && understudy SYNC --back --delete --checksum /wide narrow'
+check 'all of them' by_user diff -r wide narrow
+
 # ---- What others have put in the way.
 printf 'key' | by_user tee home/.ssh/authorized_keys >/dev/null
 by_user mkdir -p shared/sub

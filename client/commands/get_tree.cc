@@ -9,9 +9,6 @@
 namespace understudy::client {
 namespace {
 
-// So many may be open beside those above the one at work.
-constexpr size_t kPlacesMax = 160;
-
 struct OpenPlaces {
   size_t count = 0;
   Notifier closed;
@@ -275,11 +272,13 @@ Task<void> get_folders(Tree* tree, SyncOptions options, bool settled, std::share
                        uint64_t id) {
   FoldersAhead ahead(&tree->shell->session, place->remote, id);
   std::vector<Deeper> deeper;
+  // So many may be open beside those above the one at work.
+  const size_t places_max = Tree::open_max(tree->shell->env) * 5 / 2;
   while (place && !tree->stopped) {
     tree->check(place->remote, co_await get_entries(tree, options, settled, place, &ahead, &deeper));
     // What is asked for meanwhile leaves, and what has come is taken.
     co_await yield_now(tree->shell->env);
-    while (place->open->count > place->depth + kPlacesMax) co_await place->open->closed.wait();
+    while (place->open->count > place->depth + places_max) co_await place->open->closed.wait();
     place = next_place(tree, &deeper);
   }
 }

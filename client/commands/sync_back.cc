@@ -128,7 +128,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
   });
   if (extra.empty()) co_return;
   co_await tree_->spawn(at.remote, remove_extra(std::move(folder), at, std::move(extra)),
-                        Tree::kRoom / Tree::kOpenMax);
+                        Tree::kRoom / Tree::open_max(shell_->env));
   if (options_.dry_run) co_await tree_->finish();  // It tells in the order of the walk.
 }
 

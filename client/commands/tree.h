@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 
 #include "client/commands/commands.h"
+#include "common/env/folder.h"
 #include "common/env/line_window.h"
 #include "common/env/sync.h"
 
@@ -22,12 +23,13 @@ struct Tree {
   // Each read counts alike. A long line needs many under way, and a narrow one or a slow disk few.
   static constexpr uint64_t kRead = 4096;
   static constexpr LineBudget kReads{256 * kRead, 64 * kRead, kRoom* kRead, std::chrono::milliseconds(400)};
-  static constexpr uint64_t kOpenMax = 64;
+  // Of files. The rest of what may be open is for folders and connections.
+  static uint64_t open_max(Env& env) { return std::clamp<uint64_t>(folders_of(env).open_max() / 6, 1, 64); }
 
   Tree(Shell* shell, std::string what)
       : shell(shell),
         slots(shell->env.executor, kRoom),
-        open_files(shell->env.executor, kOpenMax),
+        open_files(shell->env.executor, open_max(shell->env)),
         reads(shell->env, kReads),
         bar(shell->out, std::move(what), 0),
         tasks(shell->env.executor) {}

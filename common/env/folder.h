@@ -54,6 +54,8 @@ class Folders {
   virtual bool is_of_others(const std::string& path) = 0;
   // What a new file gets that nobody says a mode for.
   virtual uint32_t usual_mode() = 0;
+  // How many files, folders and connections the process can have open.
+  virtual uint64_t open_max() { return UINT64_MAX; }
 };
 
 inline Folders& folders_of(Env& env) {

@@ -4,6 +4,7 @@
 #include <errno.h>
 #include <fcntl.h>
 #include <sys/file.h>
+#include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
 #include <sys/uio.h>
@@ -298,6 +299,11 @@ class UvDisk final : public Disk, public DirectReads, public Folders {
     return lstat(path.c_str(), &about) == 0 && about.st_uid != 0 && about.st_uid != geteuid();
   }
   uint32_t usual_mode() override { return 0666 & ~file_mask_; }
+  uint64_t open_max() override {
+    allow_more_files();
+    rlimit limit{};
+    return getrlimit(RLIMIT_NOFILE, &limit) == 0 ? limit.rlim_cur : UINT64_MAX;
+  }
 
   Result<std::unique_ptr<File>> open(const std::string& path, OpenMode mode) override {
     int flags = mode == OpenMode::kRead ? O_RDONLY : O_RDWR;

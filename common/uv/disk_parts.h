@@ -22,6 +22,10 @@ timespec system_time(const FileTime& time);
 // An open file, which is no folder.
 std::unique_ptr<LocalFile> make_uv_file(UvLoop& loop, Disk& disk, std::shared_ptr<Descriptor> file);
 
+// A deep tree has a descriptor open for each level: as many as the machine allows, where the usual number is
+// too few. False: there are no more.
+bool allow_more_files();
+
 Result<std::unique_ptr<Folder>> open_uv_folder(UvLoop& loop, Disk& disk, const std::string& path);
 
 }  // namespace understudy

@@ -13,15 +13,6 @@
 namespace understudy {
 namespace {
 
-// A deep tree has a descriptor open for each level: as many as the machine allows, where the usual number is
-// too few.
-bool allow_more_files() {
-  rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= limit.rlim_max) return false;
-  limit.rlim_cur = limit.rlim_max;
-  return setrlimit(RLIMIT_NOFILE, &limit) == 0;
-}
-
 int open_at(int folder, const char* name, int flags, mode_t mode = 0) {
   auto open = [&] {
     return retried([&] { return openat(folder, name, flags | O_NOFOLLOW | O_CLOEXEC, mode); });
@@ -154,6 +145,13 @@ class UvFolder final : public Folder {
 };
 
 }  // namespace
+
+bool allow_more_files() {
+  rlimit limit{};
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0 || limit.rlim_cur >= limit.rlim_max) return false;
+  limit.rlim_cur = limit.rlim_max;
+  return setrlimit(RLIMIT_NOFILE, &limit) == 0;
+}
 
 Result<std::unique_ptr<Folder>> open_uv_folder(UvLoop& loop, Disk& disk, const std::string& path) {
   const int number = open_at(AT_FDCWD, path.c_str(), O_PATH | O_DIRECTORY);
