@@ -20,6 +20,14 @@ class FullHalf : public SlowLines, public testing::WithParamInterface<std::strin
     EXPECT_THAT(put.output(), testing::HasSubstr("also on nm1"));
     EXPECT_EQ(std::ranges::count(cluster_.events(), "behind", &wire::Event::kind), 1);
   }
+  void purge_what_did_not_fit() {
+    make_tree(1, 40'000'000);
+    disk().leave_free(48 << 20);
+    end(begin("PUT /tree/f0 /big"));
+    world_.run_for(10s);
+    for (const char* line : {"DELETE /big", "PURGE -a", "CREATE /small"}) end(begin(line));
+    EXPECT_LT(end(begin("WAIT")), 20s);
+  }
 };
 
 TEST_P(FullHalf, IsBehindWhenItHasNoRoomForABigSyncWrite) { write_past_it(1'000'000); }
@@ -37,13 +45,11 @@ TEST_P(FullHalf, IsNotAskedWithoutAPauseToTakeADeletedFile) {
   EXPECT_LT(end(begin("WAIT")), 3s);
 }
 
-TEST_P(FullHalf, GivesBackThePartOfAFileThatDidNotFitWhenThatIsPurged) {
-  make_tree(1, 40'000'000);
-  disk().leave_free(48 << 20);
-  end(begin("PUT /tree/f0 /big"));
-  world_.run_for(5s);
-  for (const char* line : {"CREATE /small", "DELETE /big", "PURGE -a"}) end(begin(line));
-  EXPECT_LT(end(begin("WAIT")), 20s);
+TEST_P(FullHalf, GivesBackThePartOfAFileThatDidNotFitWhenThatIsPurged) { purge_what_did_not_fit(); }
+
+TEST_P(FullHalf, DoesSoWhileItIsBehindToo) {
+  cluster_.ask_for_sync("alice");
+  purge_what_did_not_fit();
 }
 
 INSTANTIATE_TEST_SUITE_P(By, FullHalf, testing::Values("relay", "direct"));

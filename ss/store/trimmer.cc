@@ -280,7 +280,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
       const bool unannounced = rows[0].originated && rows[0].end > core_.announced();
       const bool purged = rows[0].time_us == kPurgedUs;
       if (unannounced || purged) facts.retention.deleted = unannounced ? -1ms : 0ms;
-      if (unannounced && purged) waiting_.insert(file);
+      if (unannounced && purged) later_.insert(file);
     }
     RetentionPlan plan = choose_trims(line, facts, &passed);
     if (held) held->bytes += plan.held;
