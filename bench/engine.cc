@@ -52,7 +52,9 @@ EngineBench::EngineBench(Env& env, Options options, std::string folder)
 
 Task<Status> EngineBench::open() {
   if (store_) co_return Status{};
-  CO_ASSIGN_OR_RETURN(store_, co_await FileStore::open(env_, {folder_ + "/store", nullptr}));
+  FileStoreOptions options{folder_ + "/store", nullptr};
+  options.hash_lanes = hash_lanes_here();
+  CO_ASSIGN_OR_RETURN(store_, co_await FileStore::open(env_, std::move(options)));
   next_ = store_->file_count() + 1;
   co_return Status{};
 }

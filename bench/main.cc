@@ -11,6 +11,7 @@
 #include "bench/at_scale.h"
 #include "bench/baselines.h"
 #include "bench/engine.h"
+#include "bench/hashes.h"
 #include "bench/workloads.h"
 #include "client/local/credentials.h"
 #include "client/local/local_cluster.h"
@@ -27,6 +28,7 @@ const std::set<std::string> kStoreOperations = {"put",  "get",      "stat", "del
                                                 "big", "failover", "idle", "writers", "overwrite", "fill"};
 const std::set<std::string> kEngineOperations = {"engine", "engine-big", "engine-fill", "engine-open"};
 constexpr const char* kScale = "scale";
+constexpr const char* kHashes = "hashes";
 const std::set<std::string> kBaselines = {"plain", "loopback", "copy"};
 
 struct Program {
@@ -141,6 +143,8 @@ Task<void> run(Env& env, Program* program) {
     Status status;
     if (kEngineOperations.contains(operation)) {
       status = co_await engine(env, program, operation);
+    } else if (operation == kHashes) {
+      measure_hashes();
     } else if (operation == kScale) {
       simulate_scale(program->scale);
     } else if (operation == "plain") {
@@ -192,7 +196,7 @@ int main(int argc, char** argv) {
   uint32_t seconds = 5;
   bool insecure = false;
   CLI::App app("Measures a cluster: one JSON line for each measurement, and for the baseline and the ratio where there is one.");
-  app.add_option("operations", program.operations, "put overwrite get stat delete read-once stat-once fill big failover idle writers; of the engine alone: engine engine-big engine-fill engine-open; baselines alone: plain loopback copy; scale: a simulated cluster of many pairs")->required();
+  app.add_option("operations", program.operations, "put overwrite get stat delete read-once stat-once fill big failover idle writers; of the engine alone: engine engine-big engine-fill engine-open; baselines alone: plain loopback copy; hashes: SHA-256 of chunks; scale: a simulated cluster of many pairs")->required();
   app.add_option("--pairs", program.scale.pairs, "scale: how many")->check(CLI::Range(2, 10'000))->capture_default_str();
   app.add_option("--all-files", program.scale.files, "scale: files in all of them")->capture_default_str();
   app.add_option("--data", program.options.cluster, "a local cluster's folder, as `understudy up --data` made it");
@@ -219,7 +223,7 @@ int main(int argc, char** argv) {
 
   bool needs_cluster = false;
   for (const auto& operation : program.operations) {
-    if (!kStoreOperations.contains(operation) && !kBaselines.contains(operation) && !kEngineOperations.contains(operation) && operation != kScale) {
+    if (!kStoreOperations.contains(operation) && !kBaselines.contains(operation) && !kEngineOperations.contains(operation) && operation != kScale && operation != kHashes) {
       fmt::print(stderr, "error: INVALID: {}: no such operation; --help lists them\n", operation);
       return 2;
     }

@@ -10,6 +10,7 @@
 
 #include "common/base/amounts.h"
 #include "common/base/log.h"
+#include "common/base/sha256_lanes.h"
 #include "common/base/version.h"
 #include "common/cli/allocator.h"
 #include "common/cli/amount_options.h"
@@ -147,6 +148,7 @@ int run_main(int argc, char** argv) {
   Arguments arguments;
   auto& server = arguments.server;
   auto& flags = arguments.flags;
+  server.hash_lanes = hash_lanes_here();
   std::string name_nodes, compress = "auto";
   CLI::App app("A storage server of an Understudy store: holds file bytes and serves clients directly.",
                kProgram);

@@ -55,6 +55,7 @@ Task<Status> StorageServer::open() {
   store.compaction_bytes_per_second = options_.compaction_mib_per_second << 20;
   store.segment_size = options_.segment_size;
   store.checkpoint_records = options_.checkpoint_records;
+  store.hash_lanes = options_.hash_lanes;
   store.reserve_bytes = options_.reserve_bytes;
   store.may_append = [this](Epoch epoch) { return state_->fence.check_change(epoch, env_.clock.now()); };
   store.has_room = [this](const Change& change, uint64_t new_bytes) {

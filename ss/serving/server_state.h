@@ -7,6 +7,7 @@
 #include <unordered_map>
 #include <utility>
 
+#include "common/base/sha256_lanes.h"
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "ss/serving/capability_guard.h"
@@ -43,8 +44,9 @@ struct StorageServerOptions {
   size_t clients_max = 8000;             // Connections at once.
   std::optional<bool> compress;                    // Not set: on the network, and on the disk as FileStoreOptions says.
   uint64_t compaction_mib_per_second = 32;         // 0: no limit.
-  uint64_t segment_size = 0;                       // As in FileStoreOptions, and the next one.
+  uint64_t segment_size = 0;                       // As in FileStoreOptions, and the next two.
   uint64_t checkpoint_records = 10'000;
+  size_t hash_lanes = kHashLanes;
   std::optional<uint64_t> reserve_bytes = 0;
   Duration edit_idle_limit = std::chrono::minutes(10);
   Duration upload_idle_limit = std::chrono::minutes(10);

@@ -4,32 +4,7 @@
 
 #include <algorithm>
 
-#include "common/base/checksum.h"
-#include "common/base/chunk_cutter.h"
-
 namespace understudy {
-namespace {
-
-// What a worker does for a run of bytes; shared, so that the waiting task may be cancelled.
-struct Cutting {
-  Bytes bytes;
-  bool whole = false;  // One chunk, as it is.
-  std::vector<HashedChunk> chunks;
-
-  void run() {
-    BytesView rest = bytes;
-    while (!rest.empty()) {
-      const size_t size = whole ? rest.size() : cut_chunk(rest);
-      BytesView chunk = rest.substr(0, size);
-      chunks.push_back({{}, chunk_hash(chunk), checksum(chunk)});
-      if (size < bytes.size()) chunks.back().bytes = chunk;
-      rest.remove_prefix(size);
-    }
-    if (chunks.size() == 1) chunks[0].bytes = std::move(bytes);
-  }
-};
-
-}  // namespace
 
 // Null if the file has no version.
 Task<Result<StoredVersionRef>> Contents::load_head(FileId file) {
@@ -52,19 +27,6 @@ Task<Result<StoredVersionRef>> Contents::load_here(Lsn lsn, uint64_t size_hint) 
   CO_ASSIGN_OR_RETURN(auto version, decode_stored_version(std::move(record)));
   core_.cache().add(version);
   co_return version;
-}
-
-Task<std::vector<HashedChunk>> Contents::hash_chunks(Bytes content, bool whole) {
-  auto cutting = std::make_shared<Cutting>();
-  cutting->bytes = std::move(content);
-  cutting->whole = whole;
-  if (cutting->bytes.size() > kInlineSizeMax) {
-    auto cut = env_.workers.run([cutting] { cutting->run(); });
-    co_await cut;
-  } else {
-    cutting->run();
-  }
-  co_return std::move(cutting->chunks);
 }
 
 Result<std::optional<ChunkPlace>> Contents::place_of(FileId file, const ChunkHash& hash) {

@@ -9,6 +9,7 @@
 
 #include <vector>
 
+#include "ss/store/chunk_hasher.h"
 #include "ss/store/core.h"
 
 namespace understudy {
@@ -36,7 +37,7 @@ struct ChunkRun {
 
 class Contents {
  public:
-  explicit Contents(StoreCore& core) : core_(core), env_(core.env()) {}
+  explicit Contents(StoreCore& core) : core_(core), hasher_(core.env(), core.options().hash_lanes) {}
   // Before anything is read.
   void set_mender(Mender* mender) { mender_ = mender; }
 
@@ -47,7 +48,9 @@ class Contents {
   Task<Result<StoredVersionRef>> load_here(Lsn lsn, uint64_t size_hint);
 
   // Cut into chunks by content, unless it is to be one chunk whole.
-  Task<std::vector<HashedChunk>> hash_chunks(Bytes content, bool whole = false);
+  Future<std::vector<HashedChunk>> hash_chunks(Bytes content, bool whole = false) {
+    return hasher_.hash(std::move(content), whole);
+  }
   // Appended unless it is stored already.
   Result<ChunkPlace> store_once(FileId file, HashedChunk chunk, LogWriter::Done done);
   Result<std::optional<ChunkPlace>> place_of(FileId file, const ChunkHash& hash);
@@ -64,7 +67,7 @@ class Contents {
 
  private:
   StoreCore& core_;
-  Env& env_;
+  ChunkHasher hasher_;
   Mender* mender_ = nullptr;
 };
 

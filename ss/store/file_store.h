@@ -17,6 +17,7 @@
 #include "common/base/metrics.h"
 #include "common/base/result.h"
 #include "common/base/retention.h"
+#include "common/base/sha256_lanes.h"
 #include "common/base/types.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
@@ -63,6 +64,7 @@ struct FileStoreOptions {
   std::optional<bool> compress = std::nullopt;
   uint64_t segment_size = 0;  // 0: what suits the disk.
   uint64_t checkpoint_records = 10'000;  // After so many the index is made durable, so that a start replays little.
+  size_t hash_lanes = kHashLanes;  // So many chunks are hashed in the time of one; hash_lanes_here() tells.
   // The index is made anew from the log, whatever state it is in.
   bool rebuild_index = false;
   std::optional<uint64_t> reserve_bytes = 0;  // Of a SpaceReserve; not set: what suits the disk.

@@ -1,0 +1,220 @@
+#include "common/base/sha256_lanes.h"
+
+#ifdef __x86_64__
+#include <cpuid.h>
+#endif
+
+#include <algorithm>
+#include <array>
+#include <bit>
+#include <cstring>
+#include <numeric>
+
+namespace understudy {
+namespace {
+
+constexpr size_t kShaBlock = 64;
+
+// The first 32 bits behind the point of a prime's square or cube root.
+constexpr uint32_t root_bits(uint32_t prime, int degree) {
+  const auto scaled = static_cast<unsigned __int128>(prime) << (32 * degree);
+  uint64_t root = 0;
+  for (int bit = 35; bit >= 0; --bit) {
+    const uint64_t tried = root | uint64_t{1} << bit;
+    unsigned __int128 power = 1;
+    for (int i = 0; i < degree; ++i) power *= tried;
+    if (power <= scaled) root = tried;
+  }
+  return static_cast<uint32_t>(root);
+}
+
+template <size_t kCount>
+constexpr std::array<uint32_t, kCount> roots_of_primes(int degree) {
+  std::array<uint32_t, kCount> roots{};
+  size_t found = 0;
+  for (uint32_t number = 2; found < kCount; ++number) {
+    uint32_t divisor = 2;
+    while (number % divisor != 0) ++divisor;
+    if (divisor == number) roots[found++] = root_bits(number, degree);
+  }
+  return roots;
+}
+
+constexpr auto kShaBeginning = roots_of_primes<8>(2);
+constexpr auto kShaRounds = roots_of_primes<64>(3);
+
+// One word of each lane. Never passed by value: how that is done depends on what a function is compiled for.
+using LaneWords = uint32_t __attribute__((vector_size(4 * kHashLanes)));
+using LaneStates = std::array<LaneWords, 8>;
+using LaneInputs = std::array<const char*, kHashLanes>;
+
+#define ROTATED(words, bits) ((words) >> (bits) | (words) << (32 - (bits)))
+
+// Eight big-endian words of each input, from `offset` on: rows become columns.
+[[gnu::always_inline]] inline void load_words(const LaneInputs& inputs, size_t offset, LaneWords* to) {
+  LaneWords rows[kHashLanes], mixed[kHashLanes];
+#pragma unroll
+  for (size_t lane = 0; lane < kHashLanes; ++lane) std::memcpy(&rows[lane], inputs[lane] + offset, 32);
+#pragma unroll
+  for (int pass = 0; pass < 3; ++pass) {
+#pragma unroll
+    for (size_t i = 0; i < 4; ++i) {
+      mixed[2 * i] = __builtin_shufflevector(rows[i], rows[i + 4], 0, 8, 1, 9, 2, 10, 3, 11);
+      mixed[2 * i + 1] = __builtin_shufflevector(rows[i], rows[i + 4], 4, 12, 5, 13, 6, 14, 7, 15);
+    }
+#pragma unroll
+    for (size_t i = 0; i < kHashLanes; ++i) rows[i] = mixed[i];
+  }
+  static_assert(std::endian::native == std::endian::little);
+#pragma unroll
+  for (size_t i = 0; i < kHashLanes; ++i)
+    to[i] = rows[i] << 24 | (rows[i] & 0xff00) << 8 | (rows[i] >> 8 & 0xff00) | rows[i] >> 24;
+}
+
+[[gnu::always_inline]] inline void take_blocks(LaneStates& states, const LaneInputs& inputs, size_t blocks) {
+  for (size_t at = 0; at < blocks * kShaBlock; at += kShaBlock) {
+    LaneWords words[16];
+    load_words(inputs, at, words);
+    load_words(inputs, at + 32, words + 8);
+    auto [a, b, c, d, e, f, g, h] = states;
+#pragma unroll
+    for (size_t round = 0; round < kShaRounds.size(); ++round) {
+      LaneWords& word = words[round % 16];
+      if (round >= 16) {
+        const LaneWords x = words[(round + 1) % 16], y = words[(round + 14) % 16];
+        word += (ROTATED(x, 7) ^ ROTATED(x, 18) ^ x >> 3) + words[(round + 9) % 16] +
+                (ROTATED(y, 17) ^ ROTATED(y, 19) ^ y >> 10);
+      }
+      const LaneWords first = h + kShaRounds[round] + word + (((f ^ g) & e) ^ g) +
+                              (ROTATED(e, 6) ^ ROTATED(e, 11) ^ ROTATED(e, 25));
+      const LaneWords second = (ROTATED(a, 2) ^ ROTATED(a, 13) ^ ROTATED(a, 22)) + (((a ^ b) & (b ^ c)) ^ b);
+      h = g, g = f, f = e, e = d + first;
+      d = c, c = b, b = a, a = first + second;
+    }
+    states[0] += a, states[1] += b, states[2] += c, states[3] += d;
+    states[4] += e, states[5] += f, states[6] += g, states[7] += h;
+  }
+}
+
+#undef ROTATED
+
+#ifdef __x86_64__
+[[gnu::target("avx2")]] void take_by_avx2(LaneStates& states, const LaneInputs& inputs, size_t blocks) {
+  take_blocks(states, inputs, blocks);
+}
+// For its rotations. Vectors of 512 bits would slow the processor's clock.
+[[gnu::target("avx512vl")]] void take_by_avx512(LaneStates& states, const LaneInputs& inputs, size_t blocks) {
+  take_blocks(states, inputs, blocks);
+}
+#endif
+
+void take_by(LaneCode code, LaneStates& states, const LaneInputs& inputs, size_t blocks) {
+#ifdef __x86_64__
+  if (code == LaneCode::kAvx2) return take_by_avx2(states, inputs, blocks);
+  if (code == LaneCode::kAvx512) return take_by_avx512(states, inputs, blocks);
+#endif
+  take_blocks(states, inputs, blocks);
+}
+
+// What is left of the message in one lane: its whole blocks where they stand, then its padded end.
+class LaneMessage {
+ public:
+  void begin(BytesView message) {
+    const size_t odd = message.size() % kShaBlock;
+    whole_ = message.substr(0, message.size() - odd);
+    padded_.fill(0);
+    std::ranges::copy(message.substr(whole_.size()), padded_.begin());
+    padded_[odd] = '\x80';
+    const uint64_t bits = std::byteswap(uint64_t{message.size()} * 8);
+    end_ = {padded_.data(), odd + 1 + sizeof bits <= kShaBlock ? kShaBlock : 2 * kShaBlock};
+    std::memcpy(padded_.data() + end_.size() - sizeof bits, &bits, sizeof bits);
+  }
+  // Blocks that stand one behind the other; empty at the end.
+  BytesView& next() { return whole_.empty() ? end_ : whole_; }
+
+ private:
+  BytesView whole_, end_;
+  std::array<char, 2 * kShaBlock> padded_;
+};
+
+// Unoptimized, lanes are far slower than the library.
+bool lanes_are_faster() {
+#if defined(__x86_64__) && defined(__OPTIMIZE__)
+  unsigned a = 0, features = 0, c = 0, d = 0;
+  return __builtin_cpu_supports("avx2") && __get_cpuid_count(7, 0, &a, &features, &c, &d) != 0 &&
+         (features & bit_SHA) == 0;
+#else
+  return false;
+#endif
+}
+
+}  // namespace
+
+std::vector<LaneCode> lane_codes_here() {
+  std::vector<LaneCode> codes{LaneCode::kPlain};
+#ifdef __x86_64__
+  if (__builtin_cpu_supports("avx2")) codes.push_back(LaneCode::kAvx2);
+  if (__builtin_cpu_supports("avx512vl")) codes.push_back(LaneCode::kAvx512);
+#endif
+  return codes;
+}
+
+std::vector<ChunkHash> hash_in_lanes(LaneCode code, std::span<const BytesView> messages) {
+  // The longest are begun first, so that the lanes end at about the same time.
+  std::vector<size_t> waiting(messages.size());
+  std::iota(waiting.begin(), waiting.end(), 0);
+  std::ranges::sort(waiting, {}, [&](size_t index) { return messages[index].size(); });
+
+  std::vector<ChunkHash> hashes(messages.size());
+  std::array<LaneMessage, kHashLanes> lanes;
+  std::array<ChunkHash*, kHashLanes> results{};  // Null: the lane is idle.
+  LaneStates states{};
+  while (true) {
+    BytesView shortest;
+    for (size_t lane = 0; lane < kHashLanes; ++lane) {
+      if (results[lane] == nullptr && !waiting.empty()) {
+        lanes[lane].begin(messages[waiting.back()]);
+        results[lane] = &hashes[waiting.back()];
+        waiting.pop_back();
+        for (size_t i = 0; i < states.size(); ++i) states[i][lane] = kShaBeginning[i];
+      }
+      if (results[lane] != nullptr && (shortest.empty() || lanes[lane].next().size() < shortest.size()))
+        shortest = lanes[lane].next();
+    }
+    if (shortest.empty()) return hashes;
+
+    // An idle lane reads along with another.
+    LaneInputs inputs;
+    for (size_t lane = 0; lane < kHashLanes; ++lane)
+      inputs[lane] = results[lane] != nullptr ? lanes[lane].next().data() : shortest.data();
+    take_by(code, states, inputs, shortest.size() / kShaBlock);
+
+    for (size_t lane = 0; lane < kHashLanes; ++lane) {
+      if (results[lane] == nullptr) continue;
+      lanes[lane].next().remove_prefix(shortest.size());
+      if (!lanes[lane].next().empty()) continue;
+      for (size_t i = 0; i < states.size(); ++i) {
+        const uint32_t word = std::byteswap(uint32_t{states[i][lane]});
+        std::memcpy(results[lane]->bytes.data() + i * sizeof word, &word, sizeof word);
+      }
+      results[lane] = nullptr;
+    }
+  }
+}
+
+size_t hash_lanes_here() { return lanes_are_faster() ? kHashLanes : 1; }
+
+std::vector<ChunkHash> chunk_hashes(std::span<const BytesView> chunks) {
+  static const LaneCode kCode = lanes_are_faster() ? lane_codes_here().back() : LaneCode::kPlain;
+  size_t all = 0, longest = 0;
+  for (const BytesView chunk : chunks) all += chunk.size(), longest = std::max(longest, chunk.size());
+  // A lane has 0.6 of the library's speed with AVX-512 and 0.4 with AVX2, and the longest chunk takes its
+  // time.
+  const size_t tenths = kCode == LaneCode::kAvx512 ? 6 : kCode == LaneCode::kAvx2 ? 4 : 0;
+  if (all * tenths > longest * 10) return hash_in_lanes(kCode, chunks);
+  std::vector<ChunkHash> hashes;
+  for (const BytesView chunk : chunks) hashes.push_back(chunk_hash(chunk));
+  return hashes;
+}
+
+}  // namespace understudy
