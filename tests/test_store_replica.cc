@@ -58,7 +58,7 @@ class StoreReplicaTest : public testing::Test {
       chunk.set_hash(ask.hashes(static_cast<int>(index)));
       Bytes bytes = from.await(from->fetch_chunk(chunk)).value();
       if (level > 0) chunks += carry(from, to, file, *parse_list(bytes, level - 1), level - 1);
-      EXPECT_TRUE(to.await(to->store_chunk(FileId{file}, list[index].hash, bytes)));
+      EXPECT_TRUE(to.await(to->store_chunk(FileId{file}, list[index].hash, level, bytes)));
       ++chunks;
     }
     return chunks;
@@ -199,7 +199,7 @@ TEST_F(StoreReplicaTest, OutOfOrderIsRefused) {
 
 TEST_F(StoreReplicaTest, AChunkThatIsNotWhatItsNameSaysIsRefused) {
   EXPECT_EQ(two_.await([](FileStore* store) -> Task<Result<int>> {
-                  CO_RETURN_IF_ERROR(co_await store->store_chunk(FileId{1}, chunk_hash("this"), "that"));
+                  CO_RETURN_IF_ERROR(co_await store->store_chunk(FileId{1}, chunk_hash("this"), 0, "that"));
                   co_return 1;
                 }(two_.operator->()))
                 .error()

@@ -159,11 +159,12 @@ Task<Result<std::vector<uint32_t>>> RemoteChunks::missing(ChunkRefs list, uint32
   co_return std::vector<uint32_t>(missing.missing().begin(), missing.missing().end());
 }
 
-Task<Status> RemoteChunks::store(ChunkRefInfo ref, uint32_t, Bytes bytes) {
+Task<Status> RemoteChunks::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   wire::StoreChunkRequest request;
   request.set_file_id(file_id_);
   request.set_hash(Bytes(ref.hash.view()));
   request.set_epoch(acting_epoch());
+  request.set_level(level);
   auto stored = co_await ask(wire::STORE_CHUNK, request.SerializeAsString(), std::move(bytes));
   if (!stored) co_return std::unexpected(stored.error());
   co_return Status{};

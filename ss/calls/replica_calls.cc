@@ -294,7 +294,7 @@ Task<Result<Reply>> ReplicaCalls::store_chunk(wire::StoreChunkRequest request, B
   }
   ChunkHash hash;
   if (!parse_chunk_hash(request.hash(), hash)) co_return fail(Code::kInvalid, "a chunk's hash is 32 bytes");
-  CO_RETURN_IF_ERROR(co_await state_->store->store_chunk(FileId{request.file_id()}, hash, std::move(body)));
+  CO_RETURN_IF_ERROR(co_await state_->store->store_chunk(FileId{request.file_id()}, hash, request.level(), std::move(body)));
   co_return make_reply(wire::Done());
 }
 

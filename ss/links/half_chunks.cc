@@ -28,8 +28,8 @@ Task<Result<std::vector<uint32_t>>> OwnChunks::missing(ChunkRefs list, uint32_t)
   co_return std::vector<uint32_t>(missing.missing().begin(), missing.missing().end());
 }
 
-Task<Status> OwnChunks::store(ChunkRefInfo ref, uint32_t, Bytes bytes) {
-  return state_->store->store_chunk(FileId{file_id_}, ref.hash, std::move(bytes));
+Task<Status> OwnChunks::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
+  return state_->store->store_chunk(FileId{file_id_}, ref.hash, level, std::move(bytes));
 }
 
 }  // namespace understudy

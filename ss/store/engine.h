@@ -118,8 +118,8 @@ class StoreEngine final : public FileStore {
   Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request) override {
     return target_.missing_chunks(std::move(request));
   }
-  Task<Status> store_chunk(FileId file, ChunkHash hash, Bytes content) override {
-    return target_.store_chunk(file, hash, std::move(content));
+  Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) override {
+    return target_.store_chunk(file, hash, level, std::move(content));
   }
   Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) override {
     const bool moves = request.anew_size() > 0 || request.arriving() != 0;

@@ -211,7 +211,8 @@ class FileStore {
   virtual Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request) = 0;
   virtual Task<Result<Bytes>> fetch_chunk(wire::FetchChunkRequest request) = 0;
   virtual Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request) = 0;
-  virtual Task<Status> store_chunk(FileId file, ChunkHash hash, Bytes content) = 0;
+  // `level` above 0: a list chunk. UNAVAILABLE unless all that it names is here.
+  virtual Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;
   virtual Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) = 0;  // Remembers the epoch.
   virtual Task<Result<wire::DigestReply>> digest() = 0;
   virtual Task<Result<wire::ListPartitionReply>> list_partition(wire::ListPartitionRequest request) = 0;

@@ -35,7 +35,19 @@ Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::Missi
   co_return reply;
 }
 
-Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, Bytes content) {
+// Its sender saw them here, but what no version names is freed after a pause, a restart or another version of
+// the file. Whoever finds the list later takes them for granted.
+Status ReplicaTarget::has_all_under(FileId file, BytesView list, uint32_t level) {
+  ASSIGN_OR_RETURN(const ChunkRefs named, parse_list(list, level - 1));
+  for (const ChunkRefInfo& ref : named) {
+    ASSIGN_OR_RETURN(const auto place, contents_.place_of(file, ref.hash));
+    if (!place)
+      return fail(Code::kUnavailable, name_of(file) + ": chunk " + ref.hash.to_hex() + " has to come again");
+  }
+  return {};
+}
+
+Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) {
   if (content.empty() || content.size() > kChunkSizeMax)
     co_return fail(Code::kInvalid, "a chunk has 1 byte to 1 MiB");
   CO_RETURN_IF_ERROR(core_.has_room());
@@ -45,6 +57,7 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, Bytes conte
   co_await core_.log().room(StoreCore::kBufferedMax);
   const Instant until = env_.clock.now() + kKeepChunks;
   core_.pins().forget_idle(env_.clock.now());
+  if (level > 0) CO_RETURN_IF_ERROR(has_all_under(file, hashed[0].bytes, level));
   // Durable with its version at the latest, as in stage().
   CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0]), nullptr));
   core_.pins().keep(file, hash, place, until);

@@ -15,12 +15,13 @@ class ReplicaTarget {
 
   // As FileStore has them.
   Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request);
-  Task<Status> store_chunk(FileId file, ChunkHash hash, Bytes content);
+  Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content);
   Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request);
   Task<Result<wire::SetAsideReply>> set_aside(wire::SetAsideRequest request);
   Task<Result<wire::KeepAsideReply>> keep_aside(wire::KeepAsideRequest request);
 
  private:
+  Status has_all_under(FileId file, BytesView list, uint32_t level);
   // `deleted`: its file's tombstone comes with it.
   Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving,
                                                  bool deleted);
