@@ -51,37 +51,34 @@ Task<void> note_end(Task<Status> carrying, std::optional<Status>* ended) { *ende
 
 class Carrying : public testing::Test {
  protected:
-  // Two versions on one half: a small one, and one of more chunks than a record names.
-  void SetUp() override {
+  // Three versions on one half: two of one chunk, and one of so many.
+  void make(size_t chunks) {
     ASSERT_TRUE(one_.open());
     ASSERT_TRUE(two_.open());
     two_->set_retention({});
-    one_.put(number(kFile), "small");
-    ChunkRefs refs;
-    for (uint64_t i = 0; i < 2 * kTopListMax; ++i) {
-      const Bytes bytes = some_bytes(i, 1000);
-      refs.push_back(one_.await(one_->stage(kFile, bytes)).value());
-      from_.chunks[refs.back().hash] = bytes;
+    for (const char letter : {'a', 'b'}) {
+      const Bytes bytes(kInlineSizeMax + 1, letter);
+      one_.put(number(kFile), bytes);
+      from_.chunks[chunk_hash(bytes)] = bytes;
+    }
+    for (uint64_t i = 0; i < chunks; ++i) {
+      const Bytes bytes = some_bytes(i, 100);
+      refs_.push_back(one_.await(one_->stage(kFile, bytes)).value());
+      from_.chunks[refs_.back().hash] = bytes;
       content_ += bytes;
     }
-    ASSERT_TRUE(one_.await(one_->commit(one_.change(number(kFile)), refs, /*append=*/false)));
-    for (const ListChunk& list : build_list({{}}, refs).lists) from_.chunks[list.ref.hash] = list.bytes;
-    from_.held_back = refs[kListSizeMin / 2].hash;
+    ASSERT_TRUE(one_.await(one_->commit(one_.change(number(kFile)), refs_, /*append=*/false)));
+    lists_ = build_list({{}}, refs_).lists;
+    for (const ListChunk& list : lists_) from_.chunks[list.ref.hash] = list.bytes;
+    from_.held_back = refs_[kListSizeMin / 2].hash;
 
     wire::FetchRequest request;
     request.set_bytes_max(UINT64_MAX);
     request.add_items()->set_file_id(number(kFile));
     fetched_ = one_.await(one_->fetch(request)).value().files(0);
-    ASSERT_EQ(fetched_.versions(1).list_level(), 1u);
   }
-  Task<Status> carry() {
-    return carry_chunks(&two_.process().env().executor, &from_, &to_, fetched_.versions(1));
-  }
-  void begin_and_stall() {
-    from_.let_go.emplace(two_.process().env().executor);
-    two_.spawn(note_end(carry(), &ended_));
-    ASSERT_TRUE(world_.run_until([&] { return from_.is_waiting; }, 1min));
-    world_.run_for(1s);
+  Task<Status> carry(int index) {
+    return carry_chunks(&two_.process().env().executor, &from_, &to_, fetched_.versions(index));
   }
   wire::ApplyOutcome::Outcome apply(int index) {
     wire::ApplyRequest request;
@@ -89,39 +86,117 @@ class Carrying : public testing::Test {
     *request.add_items()->mutable_version() = fetched_.versions(index);
     return two_.await(two_->apply(request)).value().outcomes(0).outcome();
   }
-  // As a job does: a version that was not taken is carried again.
-  void go_on_and_expect_all_there() {
+  void bring(int index) {
+    ASSERT_TRUE(two_.await(carry(index)));
+    ASSERT_EQ(apply(index), wire::ApplyOutcome::APPLIED);
+  }
+  void begin_and_stall() {
+    from_.let_go.emplace(two_.process().env().executor);
+    two_.spawn(note_end(carry(kLong), &ended_));
+    ASSERT_TRUE(world_.run_until([&] { return from_.is_waiting; }, 1min));
+    world_.run_for(1s);
+  }
+  Status go_on() {
     from_.let_go->set({});
-    ASSERT_TRUE(world_.run_until([&] { return ended_.has_value(); }, 1min));
-    EXPECT_TRUE(*ended_ || ended_->error().code == Code::kUnavailable);
-    ASSERT_TRUE(two_.await(carry()));
-    ASSERT_EQ(apply(1), wire::ApplyOutcome::APPLIED);
-    const Bytes there = two_.get(number(kFile));
+    world_.run_until([&] { return ended_.has_value(); }, 1min);
+    return ended_.value();
+  }
+  Status keep_aside() {
+    wire::KeepAsideRequest request;
+    *request.add_versions() = fetched_.versions(kLong);
+    RETURN_IF_ERROR(two_.await(two_->keep_aside(request)));
+    return {};
+  }
+  bool has(const ChunkRefInfo& chunk) { return two_.engine().index().chunk(kFile, chunk.hash)->has_value(); }
+  void let_syncs_take(Duration time) { two_.disk().set_latency({50us, 50us}, {time, time}, {50us, 50us}); }
+  void expect_all_there() {
+    world_.run_for(10s);
+    const Bytes there = two_.get(number(kFile), from_wire(fetched_.versions(kLong).version()));
     EXPECT_TRUE(there == content_) << printable(there.substr(0, 20));
   }
 
+  static constexpr int kLong = 2;
   sim::SimWorld world_{5};
   StoreOnHost one_{world_, "ss1"};
   StoreOnHost two_{world_, "ss2"};
   SlowSource from_;
   StoreTarget to_{&two_};
   Bytes content_;
+  ChunkRefs refs_;
+  std::vector<ListChunk> lists_;
   wire::FetchedFile fetched_;
   std::optional<Status> ended_;
 };
 
 TEST_F(Carrying, AVersionBeforeItComesMeanwhile) {
+  make(2 * kTopListMax);
+  bring(0);
   begin_and_stall();
-  ASSERT_EQ(apply(0), wire::ApplyOutcome::APPLIED);
+  bring(1);
   world_.run_for(3s);
-  go_on_and_expect_all_there();
+  const Status first = go_on();
+  EXPECT_TRUE(first || first.error().code == Code::kUnavailable);
+  bring(kLong);
+  expect_all_there();
 }
 
 TEST_F(Carrying, ItsSourceIsSilentForLong) {
-  ASSERT_EQ(apply(0), wire::ApplyOutcome::APPLIED);
+  make(2 * kTopListMax);
+  bring(0);
+  bring(1);
   begin_and_stall();
   world_.run_for(11min);
-  go_on_and_expect_all_there();
+  const Status first = go_on();
+  EXPECT_TRUE(first || first.error().code == Code::kUnavailable);
+  bring(kLong);
+  expect_all_there();
+}
+
+TEST_F(Carrying, AListComesBetweenTwoRecordsThatFree) {
+  make(1200);
+  for (const ChunkRefInfo& ref : refs_) ASSERT_TRUE(two_.await(to_.store(ref, 0, from_.chunks[ref.hash])));
+  bring(0);
+  let_syncs_take(100ms);
+  const ChunkRefInfo newest = refs_.back();
+  ASSERT_TRUE(world_.run_until([&] { return two_.engine().core().is_freeing(kFile, newest.hash); }, 1min));
+  ASSERT_TRUE(two_.await(to_.store(lists_[0].ref, 1, lists_[0].bytes)));
+  bring(1);
+  world_.run_for(300ms);
+  bring(kLong);
+  expect_all_there();
+}
+
+TEST_F(Carrying, WritesToTheFileDoNotUndoARescue) {
+  make(2 * kTopListMax);
+  two_.epoch = 9;
+  begin_and_stall();
+  two_.put(number(kFile), "small");
+  two_.put(number(kFile), Bytes(100'000, 'c'));
+  world_.run_for(3s);
+  EXPECT_TRUE(go_on());
+  EXPECT_TRUE(keep_aside());
+  expect_all_there();
+}
+
+TEST_F(Carrying, ADeletionGivesBackWhatCame) {
+  make(2 * kTopListMax);
+  two_.put(number(kFile), "small");
+  begin_and_stall();
+  ASSERT_TRUE(has(refs_[0]));
+  two_.remove(number(kFile));
+  world_.run_for(3s);
+  EXPECT_FALSE(has(refs_[0]));
+}
+
+TEST_F(Carrying, ItsChunksStayWhileAVersionIsKeptAside) {
+  make(kListSizeMin);
+  bring(0);
+  ASSERT_TRUE(two_.await(carry(kLong)));
+  // They are kept for ten minutes, which end amid the sync.
+  world_.run_for(10min - 2s);
+  let_syncs_take(5s);
+  ASSERT_TRUE(keep_aside());
+  expect_all_there();
 }
 
 }  // namespace

@@ -11,6 +11,13 @@ LogEntry entry_of(const std::shared_ptr<StoredVersion>& version) {
           .shared_body = {version, &version->inline_content}};
 }
 
+// Whether what was carried here for its file is needed no longer. While a file is written to, a rescue may be
+// bringing the chunks of other versions of it.
+bool ends_kept_chunks(const StoredVersion& version) {
+  if (version.deleted()) return !version.record().more_follow();
+  return !version.local.originated() && version.record().chunks_size() > 0;
+}
+
 }  // namespace
 
 Result<Head> StoreCore::head_of(FileId file) {
@@ -95,14 +102,14 @@ void StoreCore::version_done(const StoredVersionRef& version, const Status& stat
     if (version->local.originated()) cache_.add(version);
   }
   append_ended(file);
-  // A rescue has brought the chunks of the versions behind it too.
-  const bool last = !version->record().more_follow() && version->record().kind() != wire::CHANGE_CHECKPOINT;
-  if (status && last && !open_.contains(file)) pins_.end_kept(file);
+  if (status && ends_kept_chunks(*version) && !open_.contains(file)) pins_.end_kept(file);
 }
 
 Future<Status> StoreCore::append_beside(std::shared_ptr<StoredVersion> version) {
   Promise<Status> promise(env_.executor);
+  beside_.insert(version->file());
   version->lsn = log_->append(entry_of(version), [this, version, promise](const Status& status) {
+    beside_.erase(beside_.find(version->file()));
     if (status) {
       VersionRow row = version_row(version->local);
       row.lsn = version->lsn;

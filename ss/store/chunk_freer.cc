@@ -28,6 +28,10 @@ void ChunkFreer::note_version(const VersionRow& version) {
   if (version.file == walk_.file && version.size_bytes > 0) walk_.fresh.push_back(version.lsn);
 }
 
+void ChunkFreer::note_list(FileId file, ChunkRefs named, uint32_t level) {
+  if (file == walk_.file) walk_.fresh_lists.emplace_back(std::move(named), level);
+}
+
 Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* under_way) {
   if (auto at = not_before_.find(file); at != not_before_.end()) {
     if (env_.clock.now() < at->second) co_return Status{};
@@ -35,11 +39,11 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
   }
   // A list chunk may be pinned that names others which are not.
   auto pinned = [this, file] { return core_.pins().holds(file) || core_.failure().has_value(); };
-  auto in_flight = [this, file] { return core_.is_open(file) || core_.is_trimming(file); };
+  auto in_flight = [this, file] { return core_.is_open(file) || core_.is_appending_beside(file) || core_.is_trimming(file); };
   if (pinned() || in_flight()) co_return Status{};
   struct OneWalk {
     Walk* walk;
-    OneWalk(Walk* w, FileId file) : walk(w) { *walk = {file, {}, {}}; }
+    OneWalk(Walk* w, FileId file) : walk(w) { *walk = {.file = file}; }
     OneWalk(const OneWalk&) = delete;
     ~OneWalk() { *walk = {}; }
   } one(&walk_, file);
@@ -99,10 +103,16 @@ Task<Result<size_t>> ChunkFreer::note_named_in_file(FileId file) {
 }
 
 Task<Status> ChunkFreer::note_named_in_new() {
-  while (!walk_.fresh.empty()) {
-    const Lsn lsn = walk_.fresh.front();
-    walk_.fresh.pop_front();
-    CO_RETURN_IF_ERROR(co_await note_named_in_version(lsn));
+  while (!walk_.fresh.empty() || !walk_.fresh_lists.empty()) {
+    if (walk_.fresh_lists.empty()) {
+      const Lsn lsn = walk_.fresh.front();
+      walk_.fresh.pop_front();
+      CO_RETURN_IF_ERROR(co_await note_named_in_version(lsn));
+    } else {
+      auto [named, level] = std::move(walk_.fresh_lists.front());
+      walk_.fresh_lists.pop_front();
+      CO_RETURN_IF_ERROR(co_await note_named(walk_.file, std::move(named), level));
+    }
   }
   co_return Status{};
 }
@@ -110,12 +120,16 @@ Task<Status> ChunkFreer::note_named_in_new() {
 // What the version at that place names, list chunks too.
 Task<Status> ChunkFreer::note_named_in_version(Lsn lsn) {
   CO_ASSIGN_OR_RETURN(StoredVersionRef version, co_await contents_.load(lsn, 0));
-  ChunkRefs entries = version->top();
-  for (uint32_t level = version->list_level();; --level) {
+  co_return co_await note_named(version->file(), version->top(), version->list_level());
+}
+
+// These, and all under them.
+Task<Status> ChunkFreer::note_named(FileId file, ChunkRefs entries, uint32_t level) {
+  for (;; --level) {
     ChunkRefs below;
     for (const auto& ref : entries) {
       if (!walk_.named.insert(ref.hash).second || level == 0) continue;
-      CO_ASSIGN_OR_RETURN(ChunkRefs more, co_await contents_.read_list(version->file(), ref, level - 1));
+      CO_ASSIGN_OR_RETURN(ChunkRefs more, co_await contents_.read_list(file, ref, level - 1));
       below.insert(below.end(), more.begin(), more.end());
     }
     if (level == 0) break;

@@ -20,19 +20,23 @@ class ChunkFreer {
   Task<Status> free_chunks(FileId file, std::vector<Future<Status>>* under_way);
   // A version became durable.
   void note_version(const VersionRow& version);
+  // A list chunk came that names these: they stay, because it is not among those that the walk frees first.
+  void note_list(FileId file, ChunkRefs named, uint32_t level);
 
  private:
   // Chunks that versions name, into walk_.named.
   Task<Result<size_t>> note_named_in_file(FileId file);
   Task<Status> note_named_in_new();
   Task<Status> note_named_in_version(Lsn lsn);
+  Task<Status> note_named(FileId file, ChunkRefs entries, uint32_t level);
   Task<Result<std::vector<ChunkRow>>> unnamed_chunks(FileId file);
 
-  // Whose chunks are being looked through: what is named, and which versions came meanwhile.
+  // Whose chunks are being looked through: what is named, and which versions and lists came meanwhile.
   struct Walk {
     FileId file = kNoFile;
     std::set<ChunkHash> named;
     std::deque<Lsn> fresh;
+    std::deque<std::pair<ChunkRefs, uint32_t>> fresh_lists;
   };
 
   StoreCore& core_;

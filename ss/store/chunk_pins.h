@@ -64,7 +64,7 @@ class ChunkPins {
       kept_.pop_front();
     }
   }
-  // What is kept of a file without a holder was for a version that has come.
+  // What is kept of a file without a holder was for a version that has come, or the file is deleted.
   void end_kept(FileId file) {
     for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file;) {
       auto pin = at++;

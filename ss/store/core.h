@@ -113,12 +113,16 @@ class StoreCore {
   void wake_index_keeper() { index_fed_.notify_all(); }
   // Called for each version that became durable, behind its row.
   std::function<void(const VersionRow&)> version_fed;
+  // Called for each list chunk that is carried here, with what it names and of which level that is.
+  std::function<void(FileId, ChunkRefs, uint32_t)> list_came;
   Future<Unit> durable_changed() { return durable_changed_.wait(); }
 
   // ---- Heads
   Result<Head> head_of(FileId file);
   // Something of it is on its way to the disk.
   bool is_open(FileId file) const { return open_.contains(file); }
+  // A version of it that is no new head is.
+  bool is_appending_beside(FileId file) const { return beside_.contains(file); }
   // What this request made, while it is not durable yet.
   StoredVersionRef in_flight(FileId file, RequestId request) const;
 
@@ -184,6 +188,7 @@ class StoreCore {
   std::map<InFlight, StoredVersionRef> requests_in_flight_;
   VersionCache cache_;
   ChunkPins pins_;
+  std::multiset<FileId> beside_;
   std::multiset<FileId> trimming_;    // Their TRIM records are on the way,
   std::set<ChunkPins::Key> freeing_;  // with these chunks.
   Lsn replicated_{};

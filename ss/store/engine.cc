@@ -35,6 +35,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       tasks_(env.executor) {
   contents_.set_mender(&repair_);
   core_.version_fed = [this](const VersionRow& version) { trimmer_.note_version(version); };
+  core_.list_came = std::bind_front(&Trimmer::note_list, &trimmer_);
 }
 
 StoreEngine::~StoreEngine() = default;

@@ -157,6 +157,7 @@ class StoreEngine final : public FileStore {
   Task<Status> close() override { return core_.close(); }
 
   // For tests.
+  StoreCore& core() { return core_; }
   IndexDb& index() { return core_.index(); }
 
  private:

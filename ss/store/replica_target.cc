@@ -37,13 +37,14 @@ Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::Missi
 
 // Its sender saw them here, but what no version names is freed after a pause, a restart or another version of
 // the file. Whoever finds the list later takes them for granted.
-Status ReplicaTarget::has_all_under(FileId file, BytesView list, uint32_t level) {
-  ASSIGN_OR_RETURN(const ChunkRefs named, parse_list(list, level - 1));
+Status ReplicaTarget::hold_all_under(FileId file, BytesView list, uint32_t level) {
+  ASSIGN_OR_RETURN(ChunkRefs named, parse_list(list, level - 1));
   for (const ChunkRefInfo& ref : named) {
     ASSIGN_OR_RETURN(const auto place, contents_.place_of(file, ref.hash));
     if (!place)
       return fail(Code::kUnavailable, name_of(file) + ": chunk " + ref.hash.to_hex() + " has to come again");
   }
+  core_.list_came(file, std::move(named), level - 1);
   return {};
 }
 
@@ -57,7 +58,7 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
   co_await core_.log().room(StoreCore::kBufferedMax);
   const Instant until = env_.clock.now() + kKeepChunks;
   core_.pins().forget_idle(env_.clock.now());
-  if (level > 0) CO_RETURN_IF_ERROR(has_all_under(file, hashed[0].bytes, level));
+  if (level > 0) CO_RETURN_IF_ERROR(hold_all_under(file, hashed[0].bytes, level));
   // Durable with its version at the latest, as in stage().
   CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0]), nullptr));
   core_.pins().keep(file, hash, place, until);
@@ -269,7 +270,7 @@ Task<Result<wire::SetAsideReply>> ReplicaTarget::set_aside(wire::SetAsideRequest
   co_return reply;
 }
 
-// Appends it; does not wait for it to be durable. Its chunks were brought before, and are pinned.
+// Appends it; does not wait for it to be durable. Its chunks were brought before.
 Status ReplicaTarget::keep_version_aside(wire::VersionRecord record, uint64_t arriving) {
   const FileId file{record.file_id()};
   ASSIGN_OR_RETURN(auto known, core_.index().version(file, from_wire(record.version())));

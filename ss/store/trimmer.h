@@ -36,6 +36,9 @@ class Trimmer {
   Task<void> keep();
   // A version became durable.
   void note_version(const VersionRow& version);
+  void note_list(FileId file, ChunkRefs named, uint32_t level) {
+    chunk_freer_.note_list(file, std::move(named), level);
+  }
   const Held& held() const { return held_; }
 
  private:
