@@ -399,6 +399,23 @@ TEST_F(ClientTest, an_upload_survives_a_failover_and_a_download_reads_it_back) {
   EXPECT_EQ(beyond.error().code, Code::kOutOfRange);
 }
 
+TEST_F(ClientTest, an_upload_waits_for_a_hand_over_until_its_timeout) {
+  const Bytes content(kChunkSizeMax + 1, 'x');
+  BytesSource source(content, true);
+  cluster_.refusals["ss1"] = {Code::kMoved, "this server is not the acting primary"};
+  later(3s, [this] { acts("ss2", 2); });
+  auto done = await(session_->upload("/big", &source, {}));
+  ASSERT_TRUE(done) << done.error().to_string();
+  EXPECT_TRUE(cluster_.contents["ss2"] == content);
+
+  cluster_.refusals["ss2"] = cluster_.refusals["ss1"];
+  const Instant began = world_.now();
+  done = await(session_->upload("/big", &source, {}));
+  ASSERT_FALSE(done);
+  EXPECT_EQ(done.error().code, Code::kUnavailable);
+  EXPECT_LT(world_.now() - began, session_->options().timeout + 1s);
+}
+
 TEST_F(ClientTest, an_upload_that_cannot_rewind_fails_with_nothing_visible) {
   later(20ms, [this] {
     world_.kill(*servers_["ss1"]);

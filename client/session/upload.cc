@@ -230,8 +230,11 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
         if (made != 0 && !patience.sent()) co_await primary_->remove_unborn(made);
         co_return std::unexpected(patience.unless_sent(std::move(staged).error()));
       } else {
-        ++restarts;
-        if (staging.staged_bytes > 0) patience.progressed();
+        // While a hand-over lasts nothing is taken, and that is waited for like anything else.
+        if (staging.staged_bytes > 0) {
+          ++restarts;
+          patience.progressed();
+        }
         refused = staged.error().code;
         reason = std::move(staged.error().message);
       }
