@@ -392,6 +392,7 @@ Task<Status> run_wait(Shell* shell, Command command) {
     auto asking = shell->session.ask<wire::WaitReply>(wire::WAIT, request.SerializeAsString(), patience);
     CO_ASSIGN_OR_RETURN(wire::WaitReply reply, co_await asking);
     request.set_token(reply.token());
+    if (reply.done() && !reply.why().empty()) shell->out.note("note: " + reply.why());
     if (reply.done()) break;
     now = shell->env.clock.now();
     if (reply.bytes_left() + reply.files_left() < left) progressed = now;

@@ -234,10 +234,11 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   for (PairId id : pairs) {
     auto one = co_await wait_for_pair(id, scope, end);
     if (!one) co_return std::unexpected(one.error());
+    if (all.done() && !one->done()) all.clear_why();
     all.set_done(all.done() && one->done());
     all.set_files_left(all.files_left() + one->files_left());
     all.set_bytes_left(all.bytes_left() + one->bytes_left());
-    if (all.why().empty()) all.set_why(one->why());
+    if (all.why().empty() && all.done() == one->done()) all.set_why(one->why());
   }
   co_return all;
 }
@@ -299,6 +300,10 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
         if (left.jobs == 0 && !left.cut_short && other->in_sync && links_->peer(other_name)) {
           reply.set_done(true);
           reply.clear_why();
+          // What was damaged before it was copied ends its job too (docs/disk.md).
+          const ServerLink* source = links_->find(acting->name);
+          if (source != nullptr && source->last_heartbeat.scrub().damaged() > 0)
+            reply.set_why(acting->name + " holds damage that is not repaired; EVENTS says whether a content is lost");
           co_return reply;
         }
       }
