@@ -40,7 +40,7 @@ Result<ClusterCalls::PlannedMove> ClusterCalls::planned_move(const wire::MovePri
     return fail(Code::kConflict, "the pair " + pair->name + " has one server only; nobody could take over");
   }
   if (!links_->peer(target->name)) {
-    return fail(Code::kConflict, target->name + " is not running; nothing was moved: start it, then try again");
+    return fail(Code::kConflict, target->name + " is not running, or does not answer; nothing was moved: start it, then try again");
   }
   return PlannedMove{pair->name, target->name};
 }
