@@ -178,6 +178,29 @@ TEST_F(Carrying, WritesToTheFileDoNotUndoARescue) {
   expect_all_there();
 }
 
+// As after a failover amid an upload, whose chunks had gone ahead.
+TEST_F(Carrying, AWriteGivesBackWhatCameLongBefore) {
+  make(2 * kTopListMax);
+  begin_and_stall();
+  world_.run_for(1min);
+  ASSERT_TRUE(has(refs_[0]));
+  two_.put(number(kFile), "small");
+  world_.run_for(3s);
+  EXPECT_FALSE(has(refs_[0]));
+}
+
+TEST_F(Carrying, ASmallVersionOfTheOtherHalfGivesBackWhatCame) {
+  make(2 * kTopListMax);
+  begin_and_stall();
+  ASSERT_TRUE(has(refs_[0]));
+  wire::VersionRecord& small = *fetched_.mutable_versions(0);
+  small.clear_chunks();
+  small.set_size_bytes(0);
+  ASSERT_EQ(apply(0), wire::ApplyOutcome::APPLIED);
+  world_.run_for(3s);
+  EXPECT_FALSE(has(refs_[0]));
+}
+
 TEST_F(Carrying, ADeletionGivesBackWhatCame) {
   make(2 * kTopListMax);
   two_.put(number(kFile), "small");

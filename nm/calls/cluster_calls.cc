@@ -301,9 +301,11 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
           reply.set_done(true);
           reply.clear_why();
           // What was damaged before it was copied ends its job too (docs/disk.md).
-          const ServerLink* source = links_->find(acting->name);
-          if (source != nullptr && source->last_heartbeat.scrub().damaged() > 0)
-            reply.set_why(acting->name + " holds damage that is not repaired; EVENTS says whether a content is lost");
+          for (const std::string& half : {other_name, acting->name}) {
+            const ServerLink* told = links_->find(half);
+            if (told != nullptr && told->last_heartbeat.scrub().damaged() > 0)
+              reply.set_why(half + " holds damage that is not repaired; EVENTS says whether a content is lost");
+          }
           co_return reply;
         }
       }

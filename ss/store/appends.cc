@@ -11,12 +11,8 @@ LogEntry entry_of(const std::shared_ptr<StoredVersion>& version) {
           .shared_body = {version, &version->inline_content}};
 }
 
-// Whether what was carried here for its file is needed no longer. While a file is written to, a rescue may be
-// bringing the chunks of other versions of it.
-bool ends_kept_chunks(const StoredVersion& version) {
-  if (version.deleted()) return !version.record().more_follow();
-  return !version.local.originated() && version.record().chunks_size() > 0;
-}
+// No chunk is so long in coming while it is still being carried.
+constexpr Duration kCarryPauseMax = std::chrono::minutes(1);
 
 }  // namespace
 
@@ -102,7 +98,13 @@ void StoreCore::version_done(const StoredVersionRef& version, const Status& stat
     if (version->local.originated()) cache_.add(version);
   }
   append_ended(file);
-  if (status && ends_kept_chunks(*version) && !open_.contains(file)) pins_.end_kept(file);
+  // A rescue has brought the chunks of the versions behind it too.
+  const bool last = !version->record().more_follow() && version->record().kind() != wire::CHANGE_CHECKPOINT;
+  if (!status || !last || open_.contains(file)) return;
+  // Clients go on writing to a file while a rescue brings the chunks of another version of it.
+  const bool written_here = version->local.originated() && !version->deleted();
+  if (written_here && pins_.was_kept_since(file, env_.clock.now() - kCarryPauseMax)) return;
+  pins_.end_kept(file);
 }
 
 Future<Status> StoreCore::append_beside(std::shared_ptr<StoredVersion> version) {

@@ -24,6 +24,7 @@ struct ChunkPlace {
 class ChunkPins {
  public:
   using Key = std::pair<FileId, ChunkHash>;
+  static constexpr Duration kKeptFor = std::chrono::minutes(10);
 
   std::optional<ChunkPlace> find(FileId file, const ChunkHash& hash) const {
     auto found = pins_.find({file, hash});
@@ -41,8 +42,9 @@ class ChunkPins {
     if (found->second.holders > 0) --found->second.holders;
     drop_if_free(found);
   }
-  // Without a holder, until forget_idle() of a later time.
-  void keep(FileId file, const ChunkHash& hash, ChunkPlace place, Instant until) {
+  // Without a holder, until forget_idle() is called kKeptFor later.
+  void keep(FileId file, const ChunkHash& hash, ChunkPlace place, Instant now) {
+    const Instant until = now + kKeptFor;
     Pin& pin = pins_[{file, hash}];
     pin.place = place;
     pin.until = until;
@@ -64,13 +66,19 @@ class ChunkPins {
       kept_.pop_front();
     }
   }
-  // What is kept of a file without a holder was for a version that has come, or the file is deleted.
+  // What is kept of a file without a holder was for a version that has come.
   void end_kept(FileId file) {
     for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file;) {
       auto pin = at++;
       pin->second.until = {};
       drop_if_free(pin);
     }
+  }
+  bool was_kept_since(FileId file, Instant since) const {
+    for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file; ++at) {
+      if (at->second.until > since + kKeptFor) return true;
+    }
+    return false;
   }
   // Any chunk of the file.
   bool holds(FileId file) const {

@@ -8,14 +8,6 @@
 #include "common/env/env_util.h"
 
 namespace understudy {
-namespace {
-
-using namespace std::chrono_literals;
-
-// A replicated chunk that no version asked for so long is forgotten.
-constexpr Duration kKeepChunks = 10min;
-
-}  // namespace
 
 // What is here is also kept findable until the versions that name it come.
 Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::MissingChunksRequest request) {
@@ -28,7 +20,7 @@ Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::Missi
     if (!parse_chunk_hash(request.hashes(i), hash)) co_return fail(Code::kInvalid, "no chunk hash");
     CO_ASSIGN_OR_RETURN(auto place, contents_.whole_place_of(file, hash));
     if (place)
-      core_.pins().keep(file, hash, *place, now + kKeepChunks);
+      core_.pins().keep(file, hash, *place, now);
     else
       reply.add_missing(static_cast<uint32_t>(i));
   }
@@ -56,12 +48,11 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
   if (hashed[0].hash != hash)
     co_return fail(Code::kCorrupt, name_of(file) + ": a chunk arrived that has another hash");
   co_await core_.log().room(StoreCore::kBufferedMax);
-  const Instant until = env_.clock.now() + kKeepChunks;
   core_.pins().forget_idle(env_.clock.now());
   if (level > 0) CO_RETURN_IF_ERROR(hold_all_under(file, hashed[0].bytes, level));
   // Durable with its version at the latest, as in stage().
   CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0]), nullptr));
-  core_.pins().keep(file, hash, place, until);
+  core_.pins().keep(file, hash, place, env_.clock.now());
   co_return Status{};
 }
 
