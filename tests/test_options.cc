@@ -28,6 +28,8 @@ TEST(Options, before_the_command_or_behind_it) {
   EXPECT_TRUE(options->json && options->sync);
   EXPECT_EQ(options->timeout, std::chrono::seconds(90));
   EXPECT_EQ(options->command, (std::vector<std::string>{"PUT", "f", "/f"}));
+  EXPECT_TRUE(parse_options({"up", "--pairs", "2", "--help"})->help);
+  EXPECT_FALSE(parse_options({"inspect", "./--help"})->help);
   EXPECT_EQ(parse_options({"APPEND", "f", "--json"})->command, (std::vector<std::string>{"APPEND", "f", "--json"}));
 }
 

@@ -155,7 +155,11 @@ std::expected<ClientOptions, Refusal> parse_options(const std::vector<std::strin
     }
   }
   options.command.assign(arguments.begin() + at, arguments.end());
-  if (options.command.empty() || find_machine_act(options.command.front()) != nullptr) return options;
+  if (options.command.empty()) return options;
+  if (find_machine_act(options.command.front()) != nullptr) {
+    options.help |= std::ranges::count(options.command, "--help") > 0;
+    return options;
+  }
   std::vector<Word> words;
   for (const std::string& word : options.command) words.push_back({word, false});
   // What is wrong with the command itself is said where it is run.
