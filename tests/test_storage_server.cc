@@ -1,4 +1,5 @@
 // A storage server in the simulator, with a name node that does as the test says.
+#include "ss/links/half_chunks.h"
 #include "tests/storage_server_fixture.h"
 
 namespace understudy {
@@ -437,6 +438,35 @@ TEST_F(StorageServerTest, ANameNodeWithAFullDiskEndsNoServer) {
   start_server();
   world_.run_for(3s);
   EXPECT_FALSE(ended_.has_value());
+}
+
+class ChunksOverPeer final : public RemoteChunks {
+ public:
+  ChunksOverPeer(Peer* peer, const wire::VersionRecord& version) : RemoteChunks(version), peer_(peer) {}
+
+ private:
+  Task<Result<Reply>> ask(wire::MessageType type, Bytes message, Bytes body) override {
+    auto calling = peer_->call(type, message, std::move(body), 10s);
+    co_return co_await calling;
+  }
+  Peer* peer_;
+};
+
+TEST_F(StorageServerTest, AListIsTakenOnlyBehindWhatItNames) {
+  const Bytes leaf = "leaf";
+  const ChunkRefInfo ref{chunk_hash(leaf), 4};
+  const ListChunk list = build_list({{}}, ChunkRefs(kTopListMax + 1, ref)).lists.at(0);
+  auto expect_order = [&](SimProcess* process, ChunkTarget* target) {
+    const Status early = world_.await(*process, target->store(list.ref, 1, list.bytes));
+    ASSERT_FALSE(early);
+    EXPECT_EQ(early.error().code, Code::kUnavailable);
+    EXPECT_TRUE(world_.await(*process, target->store(ref, 0, leaf)));
+    EXPECT_TRUE(world_.await(*process, target->store(list.ref, 1, list.bytes)));
+  };
+  ChunksOverPeer sent(nm_.server, record(kFile, {}, {}, ""));
+  expect_order(world_.find_process("nm"), &sent);
+  OwnChunks pulled(const_cast<ServerState*>(server_->state()), record(kFile + 1, {}, {}, ""));
+  expect_order(process_, &pulled);
 }
 
 TEST_F(StorageServerTest, AFailedSyncEndsIt) {
