@@ -296,6 +296,17 @@ TEST_F(FileStoreTest, ADamagedChunkSpoilsItsFileOnly) {
   EXPECT_EQ(ss_.get(1), "written again");
 }
 
+TEST_F(FileStoreTest, WhatIsReadOncePushesNothingOutOfMemory) {
+  constexpr uint64_t kFiles = 600;  // More than fit.
+  for (uint64_t file = 1; file <= kFiles; ++file) ss_.put(file, some_bytes(file, 60'000));
+  ASSERT_TRUE(ss_.await(ss_->close()));
+  ASSERT_TRUE(ss_.reopen());
+  const Lsn often = ss_.engine().index().head(FileId{1}).value()->lsn;
+  ss_.get(1);
+  for (uint64_t file = 1; file <= kFiles; ++file) ASSERT_TRUE(ss_.get(file) == some_bytes(file, 60'000));
+  EXPECT_NE(ss_->recent(often), nullptr);
+}
+
 // One step of it is one look at the index, wherever in a long past it is.
 TEST_F(FileStoreTest, HistoryGoesOnWhereItWasAsked) {
   for (int i = 0; i < 5000; ++i) ss_.put(1, std::to_string(i));

@@ -110,17 +110,17 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   const Lsn base = files_->containing(lsn);
   uint64_t offset = number(lsn) - number(base);
   std::shared_ptr<File> file;
-  std::string path;
+  std::string packed_path;
+  auto damage = [&](const char* what) { return damaged(packed_path.empty() ? files_->path(base) : packed_path, offset, what); };
   if (!files_->is_packed(base)) {
     CO_ASSIGN_OR_RETURN(file, files_->open(base));
-    path = files_->path(base);
   } else {
     CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
     CO_ASSIGN_OR_RETURN(offset, co_await offset_in_packed(segment, lsn));
     // The caller knows its full size only.
     size_hint = static_cast<uint32_t>(std::min<uint64_t>(size_hint, segment.packed->block_of(lsn)->end - offset));
     file = std::move(segment.file);
-    path = std::move(segment.path);
+    packed_path = std::move(segment.path);
   }
   auto checking = std::make_shared<Checking>();
   const uint32_t first_size = kRecordHeaderSize + size_hint;
@@ -128,7 +128,7 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   CO_ASSIGN_OR_RETURN(checking->bytes, co_await first);
   RecordHeader& header = checking->header;
   if (checking->bytes.size() < kRecordHeaderSize || !decode_record_header(checking->bytes, lsn, header)) {
-    co_return damaged(path, offset, "no record where one should be");
+    co_return damage("no record where one should be");
   }
   const uint64_t size = kRecordHeaderSize + header.payload_size();
   if (checking->bytes.size() < size) {
@@ -145,7 +145,7 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
       checking->run();
     }
   }
-  if (!checking->body) co_return damaged(path, offset, "a damaged record");
+  if (!checking->body) co_return damage("a damaged record");
   co_return LogRecord{lsn, header.durable_lsn, header.type, std::move(checking->head), *std::move(checking->body)};
 }
 

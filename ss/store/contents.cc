@@ -25,7 +25,7 @@ Task<Result<StoredVersionRef>> Contents::load_here(Lsn lsn, uint64_t size_hint) 
   const auto hint = static_cast<uint32_t>(std::min<uint64_t>(size_hint, kInlineSizeMax) + 1024);
   CO_ASSIGN_OR_RETURN(LogRecord record, co_await core_.log().read(lsn, hint));
   CO_ASSIGN_OR_RETURN(auto version, decode_stored_version(std::move(record)));
-  core_.cache().add(version);
+  core_.cache().was_read(version);
   co_return version;
 }
 

@@ -44,6 +44,12 @@ StoredVersionRef VersionCache::find(Lsn lsn) {
   return found->second.version;
 }
 
+void VersionCache::was_read(StoredVersionRef version) {
+  constexpr uint64_t kGoldenRatio = 0x9e3779b97f4a7c15;
+  Lsn& slot = read_once_[number(version->lsn) * kGoldenRatio >> (64 - kReadOnceBits)];
+  if (std::exchange(slot, version->lsn) == version->lsn) add(std::move(version));
+}
+
 void VersionCache::add(StoredVersionRef version) {
   if (entries_.contains(version->lsn)) return;
   bytes_ += version->memory_bytes();

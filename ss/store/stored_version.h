@@ -6,6 +6,7 @@
 #include <memory>
 #include <unordered_map>
 #include <vector>
+#include <vector>
 
 #include "common/base/chunk_hash.h"
 #include "common/base/result.h"
@@ -50,6 +51,9 @@ class VersionCache {
   // Null if it is not there.
   StoredVersionRef find(Lsn lsn);
   void add(StoredVersionRef version);
+  // One that was read from the log is kept from its second reading on. Most are read once, as in a GET of a
+  // tree, and would push out those that are read often, or are yet to go to the other half.
+  void was_read(StoredVersionRef version);
 
  private:
   struct Entry {
@@ -60,6 +64,8 @@ class VersionCache {
   uint64_t bytes_ = 0;
   std::list<Lsn> uses_;                     // Most recent first.
   std::unordered_map<Lsn, Entry> entries_;  // Never iterated.
+  static constexpr int kReadOnceBits = 13;
+  std::vector<Lsn> read_once_ = std::vector(size_t{1} << kReadOnceBits, kNoLsn);  // By a hash; the last wins.
 };
 
 }  // namespace understudy
