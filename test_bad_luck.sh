@@ -81,6 +81,25 @@ check 'a folder' understudy CREATEFOLDER /folder
 check 'a file to move' understudy CREATE /moving
 check 'MOVE into a folder says where to' [ "$(understudy --json MOVE /moving /folder)" = '{"from":"/moving","to":"/folder/moving"}' ]
 
+# ---- Bytes that rot on both disks.
+rotten() { "$bin/understudy" --data "$folder/rotten" "$@"; }
+rot() {
+  local log at
+  for log in "$folder"/rotten/ss1*/segments/*.log; do
+    at=$(grep -abo precious "$log") && printf X | dd of="$log" bs=1 seek="${at%%:*}" conv=notrunc status=none || return 1
+  done
+}
+damage_is() { [[ $(rotten --json WAIT) == *"\"damage\":\"$1"* ]]; }
+put_on_both() { rotten up --compress off && rotten PUT "$folder/home/file" /f && rotten WAIT; }
+check 'a cluster with a file' put_on_both
+check 'WAIT knows of no damage' damage_is '"'
+check 'it stops' rotten down
+check 'the file rots' rot
+check 'it starts' rotten up
+refused 'a read of it says what to do' 1 '^error: CORRUPT: /f: .*PUT the file again' rotten READ /f
+check 'WAIT tells a script of the damage' until_true 30 damage_is ss1
+check 'it stops again' rotten down
+
 # ---- All killed at once: the shell that was open goes on.
 check 'a file to read later' understudy PUT "$folder/home/file" /later
 check 'on both' understudy WAIT

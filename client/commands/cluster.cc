@@ -383,6 +383,7 @@ Task<Status> run_wait(Shell* shell, Command command) {
   Instant begun = shell->env.clock.now();
   Instant progressed = begun;
   uint64_t left = UINT64_MAX;
+  std::string damage;
   for (;;) {
     Instant now = shell->env.clock.now();
     // Without a time it waits as long as something still moves.
@@ -392,7 +393,7 @@ Task<Status> run_wait(Shell* shell, Command command) {
     auto asking = shell->session.ask<wire::WaitReply>(wire::WAIT, request.SerializeAsString(), patience);
     CO_ASSIGN_OR_RETURN(wire::WaitReply reply, co_await asking);
     request.set_token(reply.token());
-    if (reply.done() && !reply.why().empty()) shell->out.note("note: " + reply.why());
+    if (reply.done()) damage = reply.why();
     if (reply.done()) break;
     now = shell->env.clock.now();
     if (reply.bytes_left() + reply.files_left() < left) progressed = now;
@@ -408,8 +409,9 @@ Task<Status> run_wait(Shell* shell, Command command) {
     }
   }
   int64_t waited = milliseconds(shell->env.clock.now() - begun);
+  if (!damage.empty()) shell->out.note("note: " + damage);
   Json object;
-  object.truth("done", true).number("waited_ms", waited);
+  object.truth("done", true).number("waited_ms", waited).text("damage", damage);
   shell->out.done("both halves hold it all, after " + format_age(waited), object);
   co_return Status{};
 }

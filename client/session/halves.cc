@@ -101,6 +101,10 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
                                        ", and the other half, which may have it whole, is away (" +
                                        error.message + ")"};
     }
+    if (all_done && refusal->result.error().code == Code::kCorrupt) {
+      refusal->result.error().message +=
+          "; neither half has it whole: PUT the file again, or see HISTORY for another version";
+    }
     if (all_done) co_return *std::move(refusal);
     if (asked < halves.size() && refusal) continue;
     // What hangs is waited for only while nobody else has taken over.
