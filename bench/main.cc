@@ -208,6 +208,7 @@ int main(int argc, char** argv) {
   app.add_option("--files", program.options.files, "files of each client that are there before")->check(CLI::Range(1, 1'000'000))->capture_default_str();
   app.add_option("--files-once", program.options.files_once, "read-once, stat-once: how many files, in all")->check(CLI::Range(1, 10'000'000))->capture_default_str();
   app.add_option("--heap", program.options.heap, "the folder that fill puts so many files into; read-once and stat-once take those");
+  app.add_flag("--one-session", program.options.one_session, "the clients share one session and its connections, as the tasks of one program would");
   app.add_flag("--in-order", program.options.in_order, "read-once, stat-once: in the order in which the files were made, not in a random one");
   app.add_option("--big-bytes", program.options.big_bytes, "bytes of the big file")->capture_default_str();
   app.add_option("--writers", program.options.writers, "writers: how many hold a sentence open and do nothing")->capture_default_str();

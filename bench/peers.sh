@@ -6,7 +6,7 @@
 # One JSON line for each measurement, then one for each operation and number of clients with the medians and our ratio to theirs.
 # Neither has names in folders, nor TLS here. Packages are installed if they are missing; no service of theirs is started or changed.
 # BIN: where the programs are.  CLIENTS (default "1 8 32").  SECONDS_EACH (default 3).  ROUNDS (default 3).  SIZE (default 4096).
-# STORES (default "understudy redis rados").
+# STORES (default "understudy redis rados").  ONE_SESSION=1: our clients share one session, as those of RADOS always share one handle.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 stores=${STORES:-understudy redis rados}
@@ -102,9 +102,9 @@ measure() { # STORE CLIENTS
     redis) "$load" redis "$redis_port" "$2" "$each" "$size" "${pids[redis]}" put put-sync read-once stat-once delete ;;
     rados) "$load" rados "$folder/ceph.conf" bench "$2" "$each" "$size" "${pids[rados]}" put read-once stat-once delete ;;
     understudy)
-      "$bin/understudy-bench" --data "$cluster" --clients "$2" --seconds "$each" --size "$size" --no-baseline put overwrite read-once stat-once delete
-      "$bin/understudy-bench" --data "$cluster" --clients "$2" --seconds "$each" --size "$size" --no-baseline --sync put overwrite |
-        sed 's/"op":"[a-z]*/&-sync/'
+      local ours=("$bin/understudy-bench" --data "$cluster" --clients "$2" --seconds "$each" --size "$size" --no-baseline ${ONE_SESSION:+--one-session})
+      "${ours[@]}" put overwrite read-once stat-once delete
+      "${ours[@]}" --sync put overwrite | sed 's/"op":"[a-z]*/&-sync/'
       ;;
   esac | sed "s/^{\(\"store\":\"[a-z]*\",\)\{0,1\}/{\"store\":\"$1\",/" | tee -a "$folder/results"
 }

@@ -43,7 +43,13 @@ Workloads::Workloads(Env& env, Options options) : env_(env), options_(std::move(
   content_.resize(options_.size_bytes);
   std::mt19937 random(1);  // A later run compares what this one has written.
   for (auto& byte : content_) byte = static_cast<char>(random());
-  for (uint32_t i = 0; i < options_.clients; ++i) sessions_.push_back(new_session());
+  sessions_ = new_sessions();
+}
+
+Workloads::Sessions Workloads::new_sessions() {
+  Sessions sessions{new_session()};
+  while (sessions.size() < options_.clients) sessions.push_back(options_.one_session ? sessions[0] : new_session());
+  return sessions;
 }
 
 std::unique_ptr<client::Session> Workloads::new_session() {
@@ -286,11 +292,10 @@ Task<Status> Workloads::each_once(std::string operation) {
   for (size_t i = heap.order.size(); !options_.in_order && i > 1; --i) {
     std::swap(heap.order[i - 1], heap.order[env_.random.next() % i]);
   }
-  std::vector<std::unique_ptr<client::Session>> readers;
-  for (uint32_t i = 0; i < options_.clients; ++i) {
-    readers.push_back(new_session());
+  const Sessions readers = new_sessions();
+  for (const auto& reader : readers) {
     // Connected, as a program that runs for a while.
-    auto greeted = co_await readers.back()->read(heap.path(heap.order[0]), {});
+    auto greeted = co_await reader->read(heap.path(heap.order[0]), {});
     if (!greeted) co_return std::unexpected(std::move(greeted).error());
   }
   co_await sleep_for(env_, std::chrono::seconds(1));  // What they learnt by that is forgotten.

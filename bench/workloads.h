@@ -19,6 +19,7 @@ struct Options {
   client::Login login;         // Of every client.
   std::string cluster;         // The folder of a local cluster; empty: processor time is this process's alone.
   uint32_t clients = 8;
+  bool one_session = false;    // They share it, as the tasks of one program would.
   uint32_t size_bytes = 4096;
   bool sync = false;           // Every write with durability sync.
   uint32_t files = 10;         // Each client's, for what needs files that are there.
@@ -73,6 +74,8 @@ class Workloads {
   const BigSeconds& big_seconds() const { return big_seconds_; }
 
  private:
+  using Sessions = std::vector<std::shared_ptr<client::Session>>;  // Of each client.
+  Sessions new_sessions();
   enum class Kind : uint8_t { kPut, kOverwrite, kGet, kStat, kDelete };
   std::unique_ptr<client::Session> new_session();
   std::string path(Kind kind, uint32_t client, uint64_t n) const;
@@ -95,7 +98,7 @@ class Workloads {
   Env& env_;
   Options options_;
   std::string folder_;  // All of this run's files stand in it.
-  std::vector<std::unique_ptr<client::Session>> sessions_;
+  Sessions sessions_;
   std::vector<std::unique_ptr<client::Session>> writers_;
   Bytes content_;
   SteadyTime until_{};
