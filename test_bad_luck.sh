@@ -96,7 +96,8 @@ check 'WAIT knows of no damage' damage_is '"'
 check 'it stops' rotten down
 check 'the file rots' rot
 check 'it starts' rotten up
-refused 'a read of it says what to do' 1 '^error: CORRUPT: /f: .*PUT the file again' rotten READ /f
+refused 'a read of it says what to do' 1 '^error: CORRUPT: /f: .*both halves .* PUT makes a new one' rotten READ /f
+refused 'a read of one half speaks of that one' 1 'a damaged record$' rotten --read-from backup READ /f
 check 'WAIT tells a script of the damage' until_true 30 damage_is ss1
 check 'it stops again' rotten down
 

@@ -240,7 +240,7 @@ int run_down(const ClientOptions& options, Output& out) {
   for (size_t i = 1; i < words.size(); i += 2) {
     const bool last = i + 1 == words.size();
     if (last || (words[i] != "--data" && words[i] != "--stop-timeout")) {
-      return fail_with(out, {Code::kInvalid, "use: understudy down [--data DIR] [--stop-timeout TIME]"}, true);
+      return fail_with(out, {Code::kInvalid, use_of("down")}, true);
     }
     if (words[i] == "--data") {
       data = words[i + 1];
@@ -321,7 +321,7 @@ int run(const std::vector<std::string>& arguments) {
     return out.flush() ? kExitDone : 1;
   }
   if (first == "inspect") {
-    if (options.command.size() != 2) return fail_with(out, {Code::kInvalid, "use: understudy inspect FILE"}, true);
+    if (options.command.size() != 2) return fail_with(out, {Code::kInvalid, use_of("inspect")}, true);
     UvRuntime runtime;
     Status status;
     runtime.run(run_inspect(runtime.env(), options.command[1], &out, &status));

@@ -299,7 +299,7 @@ Result<UpOptions> parse_up(const std::vector<std::string>& arguments, std::strin
       continue;
     }
     if (!name.starts_with("--") || i + 1 == arguments.size()) {
-      return fail(Code::kInvalid, "use: understudy up [--data DIR] [--pairs N] [--name-nodes N] [--compress on|off|auto] [options of understudy-nm]");
+      return fail(Code::kInvalid, use_of("up"));
     }
     const std::string& value = arguments[++i];
     if (name == "--data") {

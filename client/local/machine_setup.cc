@@ -17,6 +17,7 @@
 #include <thread>
 
 #include "client/local/local_cluster.h"
+#include "client/shell/options.h"
 #include "common/base/amounts.h"
 #include "common/tls/certificates.h"
 #include "common/tls/join_token.h"
@@ -55,8 +56,7 @@ std::unexpected<Refusal> refused(Error error, bool usage = false) {
 std::expected<Wanted, Refusal> parse(const std::vector<std::string>& words) {
   Wanted wanted;
   wanted.join = words[0] != "setup";
-  const std::string use = wanted.join ? "use: understudy join HOST:PORT TOKEN [--name ss1_backup] [--port N]"
-                                      : "use: understudy setup [--address HOST] [--port N] [--name ss1]";
+  const std::string use = use_of(wanted.join ? "join" : "setup");
   std::vector<std::string> plain;
   for (size_t i = 1; i < words.size(); ++i) {
     if (!words[i].starts_with("--")) {

@@ -41,7 +41,7 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
   }
   Calls calls(env_, links_, locations_);
   calls.watch(&path, &location, true);
-  size_t asked = 0;
+  size_t asked = 0, damaged = 0;
   const Instant give_up = awake_->now() + options_->timeout;
   const Awake::Silence silence(awake_, halves[0].at.server());
   auto time_left = [&] {
@@ -74,6 +74,7 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
         code = Code::kUnavailable;
         outcome.result.error() = {code, halves[i].at.server() + ": " + outcome.result.error().message};
       }
+      damaged += code == Code::kCorrupt;
       bool elsewhere = code == Code::kCorrupt || (code == Code::kNotFound && question.of_version);
       // Older than what this session saw already: what is newer comes back, or is on the other half.
       other_half_answered =
@@ -101,10 +102,10 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
                                        ", and the other half, which may have it whole, is away (" +
                                        error.message + ")"};
     }
-    if (all_done && refusal->result.error().code == Code::kCorrupt) {
+    // A server that knows a content to be lost gives that advice itself.
+    if (damaged == 2 && !refusal->result.error().message.contains("HISTORY"))
       refusal->result.error().message +=
-          "; neither half has it whole: PUT the file again, or see HISTORY for another version";
-    }
+          "; both halves are damaged there: HISTORY lists other versions, PUT makes a new one";
     if (all_done) co_return *std::move(refusal);
     if (asked < halves.size() && refusal) continue;
     // What hangs is waited for only while nobody else has taken over.

@@ -234,7 +234,7 @@ Result<std::string> completion_script(std::string_view shell) {
   if (shell == "bash") return bash_completion();
   if (shell == "zsh") return zsh_completion();
   if (shell == "fish") return fish_completion();
-  return fail(Code::kInvalid, "use: understudy completion bash|zsh|fish");
+  return fail(Code::kInvalid, use_of("completion"));
 }
 
 }  // namespace understudy::client

@@ -34,10 +34,11 @@ constexpr OptionSpec kOptions[] = {
 };
 
 constexpr MachineAct kActs[] = {
-    {"up", "up [--data DIR] [--pairs N]", "starts a whole cluster here; further options go to understudy-nm, --insecure to all servers"},
+    {"up", "up [--data DIR] [--pairs N] [--name-nodes N] [--compress on|off|auto] [options of understudy-nm]",
+     "starts a whole cluster here; --insecure goes to all servers"},
     {"down", "down [--data DIR] [--stop-timeout TIME]", "stops it"},
-    {"setup", "setup [--address HOST] [--port N]", "as root: a name node and a storage server as services; says how the second machine joins"},
-    {"join", "join HOST:PORT TOKEN [--name ss1_backup]", "as root, on the second machine: the understudy of the first one's storage server"},
+    {"setup", "setup [--address HOST] [--port N] [--name ss1]", "as root: a name node and a storage server as services; says how the second machine joins"},
+    {"join", "join HOST:PORT TOKEN [--name ss1_backup] [--port N]", "as root, on the second machine: the understudy of the first one's storage server"},
     {"inspect", "inspect FILE", "an on-disk file in words"},
     {"completion", "completion bash|zsh|fish", "what a shell needs to complete this program's command lines"},
     {"manual", "manual", "this as a man page"},
@@ -67,6 +68,8 @@ const MachineAct* find_machine_act(std::string_view name) {
   }
   return nullptr;
 }
+
+std::string use_of(std::string_view act) { return "use: understudy " + std::string(find_machine_act(act)->usage); }
 
 std::vector<Address> split_addresses(std::string_view list) {
   std::vector<Address> addresses;
@@ -175,7 +178,8 @@ std::string options_help() {
       "\non this machine:\n";
   for (const MachineAct& act : kActs) {
     std::string usage = "  " + std::string(act.usage);
-    usage.resize(std::max<size_t>(usage.size() + 1, 44), ' ');
+    constexpr size_t kColumn = 44;
+    usage += usage.size() < kColumn ? std::string(kColumn - usage.size(), ' ') : "\n" + std::string(kColumn, ' ');
     text += usage + std::string(act.help) + "\n";
   }
   text += "\noptions, before the command or behind it:\n";

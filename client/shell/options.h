@@ -41,6 +41,8 @@ struct MachineAct {
 std::span<const MachineAct> machine_acts();
 // In any letter case; nullptr: it is none of them.
 const MachineAct* find_machine_act(std::string_view name);
+// What is said when one of them is given wrong arguments.
+std::string use_of(std::string_view act);
 
 // "a:1,b:2"
 std::vector<Address> split_addresses(std::string_view list);

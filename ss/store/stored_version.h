@@ -6,7 +6,6 @@
 #include <memory>
 #include <unordered_map>
 #include <vector>
-#include <vector>
 
 #include "common/base/chunk_hash.h"
 #include "common/base/result.h"
