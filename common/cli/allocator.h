@@ -1,4 +1,4 @@
-// How a program's jemalloc is set; for its main file. MALLOC_CONF in the environment goes before this.
+// How a server's jemalloc is set; for its main file. MALLOC_CONF in the environment goes before this.
 //
 // Batches make and free hundreds of equal objects at once, more than a thread keeps at hand by default.
 // Huge pages save faults and look-ups of pages (docs/decisions/0001-libraries.md). Each arena begins some of
