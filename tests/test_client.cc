@@ -9,6 +9,7 @@
 #include "client/session/sentence_edit.h"
 #include "client/session/session.h"
 #include "common/base/chunk_hash.h"
+#include "common/base/content_lost.h"
 #include "common/wire/trees.pb.h"
 #include "common/wire/call.h"
 #include "tests/sim/sim_world.h"
@@ -369,6 +370,37 @@ TEST_F(ClientTest, a_damaged_copy_is_read_from_the_other_half) {
   auto refused = await(session_->read("/f", {.length = 100}));
   ASSERT_FALSE(refused.has_value());
   EXPECT_EQ(refused.error().code, Code::kCorrupt);
+  EXPECT_TRUE(refused.error().message.contains("both halves are damaged")) << refused.error().message;
+}
+
+TEST_F(ClientTest, damage_on_both_halves_gets_one_advice) {
+  cluster_.refusal = {Code::kCorrupt, "/HISTORY/segments/0.log: a damaged record"};
+  auto refused = await(session_->read("/f", {.length = 100}));
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(refused.error().message.ends_with("PUT makes a new one")) << refused.error().message;
+  cluster_.refusal = {Code::kCorrupt, std::string(kContentLost)};
+  refused = await(session_->read("/f", {.length = 100}));
+  ASSERT_FALSE(refused);
+  EXPECT_TRUE(refused.error().message.ends_with(kContentLost)) << refused.error().message;
+}
+
+TEST_F(ClientTest, damage_is_not_final_while_the_other_half_is_away) {
+  world_.kill(*servers_["ss2"]);
+  cluster_.damaged = {"ss1"};
+  for (const char* acting : {"ss1", "ss2"}) {
+    for (uint64_t epoch : {1, 0}) {  // 0: the pair does not serve.
+      for (ReadFrom from : {ReadFrom::kPrimary, ReadFrom::kAny}) {
+        acts(acting, epoch);
+        SessionOptions options = session_->options();
+        options.read_from = from;
+        session_.emplace(client_.env(), options);
+        auto refused = await(session_->read("/f", {.length = 100}));
+        ASSERT_FALSE(refused);
+        EXPECT_EQ(refused.error().code, Code::kUnavailable) << acting << " " << epoch << " " << refused.error().message;
+        EXPECT_FALSE(refused.error().message.contains("damaged on ss2")) << refused.error().message;
+      }
+    }
+  }
 }
 
 TEST_F(ClientTest, an_upload_survives_a_failover_and_a_download_reads_it_back) {

@@ -4,6 +4,7 @@
 
 #include "client/session/calls.h"
 #include "client/session/patience.h"
+#include "common/base/content_lost.h"
 #include "common/base/path.h"
 
 namespace understudy::client {
@@ -25,6 +26,19 @@ std::vector<Half> halves_to_ask(const wire::Location& location, ReadFrom read_fr
   if (read_from == ReadFrom::kBackup) halves = {other.at.address().empty() ? primary : other};
   std::erase_if(halves, [](const Half& half) { return half.at.address().empty(); });
   return halves;
+}
+
+// What becomes of `damage`, found on `server`, once nobody else is to be asked.
+Error damage_refusal(Error damage, const std::string& server, bool on_both, bool other_is_away) {
+  if (other_is_away) {
+    return {Code::kUnavailable, "damaged on " + server +
+                                    ", and the other half, which may have it whole, is away (" +
+                                    damage.message + ")"};
+  }
+  // A server that knows a content to be lost gives advice itself.
+  if (on_both && !damage.message.ends_with(kContentLost))
+    damage.message += "; both halves are damaged there: HISTORY lists other versions, PUT makes a new one";
+  return damage;
 }
 
 }  // namespace
@@ -50,7 +64,10 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
   std::optional<CallOutcome> refusal;
   bool done[2] = {false, false};
   auto has_news = [&](size_t i) { return !done[i] && calls.outcome(i); };
-  bool other_half_answered = false;  // Whether the half that does not act has answered.
+  // So many halves have to say something that stands before damage is final. Who asks for the backup's copy
+  // means no other.
+  const size_t final_with = only_backup && !location.other().address().empty() ? 1 : 2;
+  size_t answered = 0, refused_by = 0;
   for (;;) {
     Instant now = env_.clock.now();
     if (asked < halves.size() &&
@@ -76,9 +93,8 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
       }
       damaged += code == Code::kCorrupt;
       bool elsewhere = code == Code::kCorrupt || (code == Code::kNotFound && question.of_version);
+      answered += !may_pass(code);
       // Older than what this session saw already: what is newer comes back, or is on the other half.
-      other_half_answered =
-          other_half_answered || (halves[i].epoch == 0 && (outcome.result || !may_pass(code)));
       bool too_old = code == Code::kConflict && !question.of_version;
       bool decides = outcome.result || (halves[i].epoch != 0 && !may_pass(outcome.result.error().code) &&
                                         !elsewhere && !too_old);
@@ -92,20 +108,17 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
         error = {Code::kUnavailable,
                  halves[i].at.server() + " has no copy that is new enough (" + error.message + ")"};
       }
-      if (!refusal || halves[i].epoch != 0) refusal = std::move(outcome);
+      if (!refusal || halves[i].epoch != 0) {
+        refusal = std::move(outcome);
+        refused_by = i;
+      }
     }
     bool all_done = done[0] && (halves.size() == 1 || done[1]);
-    if (all_done && refusal->result.error().code == Code::kCorrupt && !other_half_answered) {
-      // It comes back with the other half.
+    if (all_done && refusal->result.error().code == Code::kCorrupt) {
       Error& error = refusal->result.error();
-      error = {Code::kUnavailable, "damaged on " + halves[0].at.server() +
-                                       ", and the other half, which may have it whole, is away (" +
-                                       error.message + ")"};
+      error = damage_refusal(std::move(error), halves[refused_by].at.server(), damaged == 2,
+                             answered < final_with);
     }
-    // A server that knows a content to be lost gives that advice itself.
-    if (damaged == 2 && !refusal->result.error().message.contains("HISTORY"))
-      refusal->result.error().message +=
-          "; both halves are damaged there: HISTORY lists other versions, PUT makes a new one";
     if (all_done) co_return *std::move(refusal);
     if (asked < halves.size() && refusal) continue;
     // What hangs is waited for only while nobody else has taken over.

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/content_lost.h"
 #include "common/base/path.h"
 #include "ss/core/undo.h"
 #include "ss/store/changes.h"
@@ -20,12 +21,8 @@ Task<Result<StoredVersionRef>> Changes::load_durable_head(FileId file) {
 
 Status Changes::has_content(const StoredVersionRef& head) {
   if (!head || head->deleted() || !head->record().trimmed()) return {};
-  return fail(
-      Code::kCorrupt,
-      fmt::format(
-          "{}: version {} was damaged before it was copied, and its content is lost; HISTORY lists what is "
-          "left, UNDO goes back, PUT writes it anew",
-          name_of(head->file()), head->version().to_string()));
+  return fail(Code::kCorrupt, fmt::format("{}: version {} {}", name_of(head->file()),
+                                          head->version().to_string(), kContentLost));
 }
 
 Changes::Content Changes::content_of(StoredVersionRef version) {

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <map>
 
+#include "common/base/content_lost.h"
 #include "common/base/path.h"
 #include "common/base/recovered.h"
 #include "common/env/aside.h"
@@ -80,10 +81,8 @@ Error Versions::content_gone(const VersionRow& row) const {
   // Retention takes no newest one.
   auto head = core_.index().head(row.file);
   if (head && *head && (*head)->version == row.version) {
-    return {Code::kCorrupt, fmt::format("file {:016x}: version {} was damaged before it was copied, and its "
-                                        "content is lost; HISTORY lists what "
-                                        "is left, UNDO goes back, PUT writes it anew",
-                                        number(row.file), row.version.to_string())};
+    return {Code::kCorrupt, fmt::format("file {:016x}: version {} {}", number(row.file),
+                                        row.version.to_string(), kContentLost)};
   }
   return {Code::kNotFound,
           fmt::format("file {:016x}: the content of version {} is kept no more; HISTORY lists those that are",
