@@ -39,6 +39,7 @@ TEST_F(KeyRingTest, OpensWhatAnyOfItsKeysSigned) {
 
 TEST_F(KeyRingTest, RefusesEveryChangedByteAndEveryCut) {
   const Bytes good = ring_.sign(2, "message");
+  ASSERT_TRUE(ring_.open(good));  // It is remembered from now on.
   for (size_t i = 0; i < good.size(); ++i) {
     Bytes bad = good;
     bad[i] = static_cast<char>(bad[i] ^ 1);
@@ -52,6 +53,9 @@ TEST_F(KeyRingTest, AnotherPurposeOrAKeyThatIsGoneIsRefused) {
   other.set({{2, std::string(32, 'b')}});
   EXPECT_FALSE(other.open(ring_.sign(2, "m")));
   Bytes by_old = ring_.sign(1, "m");
+  ASSERT_TRUE(ring_.open(by_old));
+  ring_.set({{1, std::string(32, 'x')}});
+  EXPECT_FALSE(ring_.open(by_old)) << "another key with that id";
   ring_.set({{3, std::string(32, 'c')}, {2, std::string(32, 'b')}});
   EXPECT_FALSE(ring_.open(by_old));
   EXPECT_EQ(ring_.newest(), 3u);

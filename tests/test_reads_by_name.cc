@@ -1,6 +1,8 @@
 // READ and STAT of a file by its name in a folder, at a storage server in the simulator, with a name node
 // that does as the test says.
 #include "common/base/coding.h"
+#include "common/base/path.h"
+#include "common/wire/shown_fields.h"
 #include "ss/core/name_horizon.h"
 #include "ss/index/index_db.h"
 #include "tests/storage_server_fixture.h"
@@ -57,6 +59,22 @@ TEST(NamesInIndexTest, AFileThatIsOnlyComingIsNotFound) {
   EXPECT_EQ((*found)->id, FileId{kFile});
 }
 
+// An earlier program's index has no names of folders; the scrubber reads them in the log.
+TEST(NamesInIndexTest, AFolderOfBeforeIsLearnt) {
+  SimWorld world(3);
+  auto opened = IndexDb::open(world.start(world.host("ss1"), "ss1").env(), "/index.db", StoreId(32, 'a'));
+  ASSERT_TRUE(opened) << opened.error().to_string();
+  IndexDb& index = **opened;
+  const FileId top{kFolder};
+  const FileId folder{20};
+  ASSERT_TRUE(index.apply({Lsn{200}, NameRow{Lsn{100}, folder, wire::KIND_FOLDER, 7, {}}}));
+  EXPECT_FALSE(index.folder_below(top, "a").value());
+  EXPECT_FALSE(index.learn_name(folder, 6, {top, "earlier"}).value());
+  EXPECT_TRUE(index.learn_name(folder, 7, {top, "a"}).value());
+  EXPECT_FALSE(index.folder_below(top, "earlier").value());
+  EXPECT_EQ(index.folder_below(top, "a").value().value_or(FolderBelow{}).id, folder);
+}
+
 class ReadsByNameTest : public StorageServerTest {
  protected:
   void SetUp() override {
@@ -101,15 +119,22 @@ class ReadsByNameTest : public StorageServerTest {
     return std::to_string(reply->size_bytes()) + " bytes, " + std::to_string(reply->file_id());
   }
   // As a METADATA job does.
-  void tell_name(uint64_t file, const std::string& name, uint64_t meta_version, uint64_t folder = kFolder) {
+  void tell_name(uint64_t file, const std::string& name, uint64_t meta_version, uint64_t folder = kFolder,
+                 wire::NodeKind kind = wire::KIND_FILE) {
     wire::ApplyRequest request;
     auto* record = request.add_items()->mutable_name();
     record->set_object_id(file);
-    record->set_kind(wire::KIND_FILE);
+    record->set_kind(kind);
     record->set_folder_id(folder);
     record->set_name(name);
     record->set_meta_version(meta_version);
     ASSERT_TRUE(order<wire::ApplyReply>(wire::APPLY, request));
+  }
+  // File 5 is a/b/f then, in the folders 20 and 21.
+  void make_way() {
+    tell_name(20, "a", 40, kFolder, wire::KIND_FOLDER);
+    tell_name(21, "b", 41, 20, wire::KIND_FOLDER);
+    tell_name(kFile, "f", 42, 21);
   }
 };
 
@@ -136,6 +161,54 @@ TEST_F(ReadsByNameTest, ANameThatWasGivenUpLeadsNowhere) {
   EXPECT_EQ(read_named("f5"), "NOT_FOUND");
 }
 
+TEST_F(ReadsByNameTest, APathLeadsDownThroughFolders) {
+  make_way();
+  EXPECT_EQ(read_named("a/b/f"), "one of 5");
+  EXPECT_EQ(stat_named("a/b/f", of_folder()), "3 bytes, 5");
+  tell_name(22, "link", 43, kFolder, wire::KIND_LINK);
+  for (const char* none : {"a/f", "b/f", "a/b", "a/b/", "/a/b/f", "a//b/f", "a/./b/f", "a/../f6", "a/f6",
+                           "f6/f6", "link/f6", "/f6", "/"})
+    EXPECT_EQ(read_named(none), "NOT_FOUND") << none;
+}
+
+TEST_F(ReadsByNameTest, APathFollowsItsFolders) {
+  make_way();
+  ASSERT_EQ(read_named("a/b/f"), "one of 5");
+  tell_name(21, "c", 50, 20, wire::KIND_FOLDER);
+  EXPECT_EQ(read_named("a/b/f"), "NOT_FOUND");
+  EXPECT_EQ(read_named("a/c/f"), "one of 5");
+  tell_name(21, "b", 45, 20, wire::KIND_FOLDER);
+  EXPECT_EQ(read_named("a/b/f"), "NOT_FOUND") << "that came late";
+  tell_name(20, "", 60, 0, wire::KIND_NONE);
+  EXPECT_EQ(read_named("a/c/f"), "NOT_FOUND");
+}
+
+// File 5 may have left that folder before it came here, by a change that is still on its way.
+TEST_F(ReadsByNameTest, NoFolderCountsAheadOfOlderNames) {
+  make_way();
+  ASSERT_EQ(read_named("a/b/f"), "one of 5");
+  tell_name(20, "shared", 102, kFolder, wire::KIND_FOLDER);
+  world_.run_for(50ms);
+  EXPECT_EQ(read_named("shared/b/f"), "UNAVAILABLE");
+  world_.run_for(50ms);
+  nm_.names_settled = 102;
+  EXPECT_EQ(read_named("shared/b/f"), "one of 5");
+}
+
+TEST_F(ReadsByNameTest, NoPathIsTakenThatTheAuditTrailWouldCut) {
+  const std::string name(kNameSizeMax, 'n');
+  std::string way;
+  uint64_t folder = kFolder;
+  for (uint64_t next = 20; way.size() < kShownBytesMax; folder = next++) {
+    tell_name(kFile, "f", 2 * next, folder);
+    EXPECT_EQ(read_named(way + "f"), "one of 5");
+    tell_name(next, name, 2 * next + 1, folder, wire::KIND_FOLDER);
+    way += name + "/";
+  }
+  tell_name(kFile, "f", 99, folder);
+  EXPECT_EQ(read_named(way + "f"), "NOT_FOUND");
+}
+
 TEST_F(ReadsByNameTest, ADeletedFileIsNotThere) {
   ASSERT_EQ(read_named("f5"), "one of 5");
   wire::DeleteFileRequest request;
@@ -147,7 +220,8 @@ TEST_F(ReadsByNameTest, ADeletedFileIsNotThere) {
 }
 
 TEST_F(ReadsByNameTest, NamesSurviveARestartAndARebuiltIndex) {
-  tell_name(kFile, "moved", 50);
+  tell_name(20, "a", 40, kFolder, wire::KIND_FOLDER);
+  tell_name(kFile, "moved", 50, 20);
   for (bool rebuilt : {false, true}) {
     world_.run_for(1s);
     kill_server();
@@ -158,7 +232,7 @@ TEST_F(ReadsByNameTest, NamesSurviveARestartAndARebuiltIndex) {
     auto read = [&](const std::string& name) {
       return send(named<wire::ReadRequest>(name, 0, of_folder(epoch)));
     };
-    EXPECT_EQ(read("moved"), "one of 5");
+    EXPECT_EQ(read("a/moved"), "one of 5");
     EXPECT_EQ(read("f5"), "NOT_FOUND");
     EXPECT_EQ(read("f6"), "another of 6");
   }

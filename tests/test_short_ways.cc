@@ -168,6 +168,36 @@ TEST_F(ShortWays, NeighboursAreReadByNameAsFarAsOneMay) {
   EXPECT_EQ(read("bob", file("/t", 2)), "DENIED");
 }
 
+TEST_F(ShortWays, ATreeIsReadByPathsAsFarAsOneMay) {
+  start();
+  ASSERT_TRUE(cluster_.add_users({"bob"}));
+  auto deep = [](int n) { return fmt::format("/t/shared/{}/x/y", n); };
+  for (int n = 0; n < kFolders; ++n) {
+    perform("CREATEFOLDER -p " + deep(n));
+    put(deep(n) + "/f", deep(n));
+  }
+  put("/t/secret", "secret");
+  perform("ADDACCESS -R /t/shared bob");
+  world_.run_for(2s);
+  for (int n = 0; n < kFolders; ++n) EXPECT_EQ(read("bob", deep(n) + "/f"), deep(n));
+  EXPECT_EQ(by_name_, kFolders - 2);
+  // It goes on so for as long as it roams, with one question a second.
+  world_.run_for(900ms);
+  by_name_ = 0;
+  for (int n = 2; n < kFolders; ++n) {
+    EXPECT_EQ(read("bob", deep(n) + "/f"), deep(n));
+    world_.run_for(40ms);
+  }
+  EXPECT_GE(by_name_, kFolders - 7);
+  EXPECT_EQ(read("bob", "/t/secret"), "DENIED");
+  perform("MOVE /t/shared/7 /t/7");
+  EXPECT_EQ(read("bob", deep(7) + "/f"), "NOT_FOUND");
+  EXPECT_EQ(read("bob", deep(8) + "/f"), deep(8));
+  EXPECT_EQ(read("bob", deep(9) + "/f"), deep(9));
+  perform("REMACCESS /t/shared bob");
+  EXPECT_EQ(read("bob", deep(10) + "/f"), "DENIED");
+}
+
 TEST_F(ShortWays, TheNeighboursOfALinkAreNotThoseOfItsFolder) {
   start();
   make_tree("/t");

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/wire/identity.pb.h"
+#include "common/wire/shown_fields.h"
 
 namespace understudy::client {
 namespace {
@@ -21,16 +22,15 @@ constexpr Duration kPauseMax = 10s;
 // A server that is silent is asked by way of the name node, which knows whether another one acts.
 constexpr Duration kBehindSilence = 1s;
 
-// Up to the last slash, and behind it.
+// Up to the last slash.
 std::string_view folder_in(std::string_view path) { return path.substr(0, path.rfind('/')); }
-std::string_view name_in(std::string_view path) { return path.substr(path.rfind('/') + 1); }
 
 }  // namespace
 
-wire::Location& KnownFolders::Way::to(std::string_view name) const {
+wire::Location& KnownFolders::Way::to(std::string_view path) const {
   location->set_capability(capability);
   location->mutable_name()->set_folder_id(folder_id);
-  location->mutable_name()->mutable_name()->assign(name);
+  location->mutable_name()->mutable_name()->assign(path.substr(path_size + 1));
   return *location;
 }
 
@@ -40,6 +40,7 @@ void KnownFolders::ask_along(wire::LocateRequest* request) {
   const Instant now = env_.clock.now();
   if (known != folders_.end() && (now < known->second.until || now < known->second.not_before)) return;
   request->set_with_folder(true);
+  request->set_with_tree(now < std::exchange(roams_until_, now + kLocationLife));
   if (asked_.size() > kFoldersMax) asked_.clear();
   Asked& asked = asked_[std::string(folder_in(folder))];
   if (now >= asked.until) asked = {.count = 0, .until = now + kLocationLife};
@@ -57,11 +58,19 @@ void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply
   if (!reply.has_folder()) return;
   const auto location = std::make_shared<wire::Location>(reply.folder());
   location->clear_file_id();
-  folder.way = std::make_shared<Way>(location, reply.folder().file_id(), reply.folder().capability());
+  folder.way = std::make_shared<Way>(location, reply.folder().file_id(), reply.folder().capability(),
+                                     folder_in(path).size());
+  if (const auto& told = reply.tree(); reply.has_tree() && path.starts_with(told.name() + "/")) {
+    if (trees_.size() > kFoldersMax) trees_.clear();
+    Folder& tree = trees_[told.name()];
+    tree.way = std::make_shared<Way>(location, told.folder_id(), told.capability(), told.name().size());
+    tree.until = folder.until;
+  }
   const std::string_view above = folder_in(folder_in(path));
   for (const auto& told : reply.neighbours()) {
-    Folder& neighbour = folders_[std::string(above) + "/" + told.name()];
-    neighbour.way = std::make_shared<Way>(location, told.folder_id(), told.capability());
+    const std::string beside = std::string(above) + "/" + told.name();
+    Folder& neighbour = folders_[beside];
+    neighbour.way = std::make_shared<Way>(location, told.folder_id(), told.capability(), beside.size());
     neighbour.until = folder.until;
   }
 }
@@ -70,27 +79,42 @@ void KnownFolders::pause() { not_before_ = std::max(not_before_, env_.clock.now(
 
 void KnownFolders::forget_all() {
   std::exchange(folders_, {});
+  std::exchange(trees_, {});
   std::exchange(found_, {});
 }
 
-const wire::Location* KnownFolders::place_of(const std::string& path) {
+// The innermost one.
+const KnownFolders::Folder* KnownFolders::tree_around(std::string_view path, Instant now) const {
+  for (std::string_view top = path; !trees_.empty() && top.contains('/');) {
+    top = folder_in(top);
+    if (path.size() - top.size() - 1 > kShownBytesMax) break;
+    if (auto known = trees_.find(top); known != trees_.end() && now < known->second.until)
+      return &known->second;
+  }
+  return nullptr;
+}
+
+const wire::Location* KnownFolders::place_of(const std::string& path, Start* start) {
   const Instant now = env_.clock.now();
-  auto known = folders_.find(std::string(folder_in(path)));
-  if (known == folders_.end() || !known->second.way || now < not_before_) return nullptr;
-  const Folder& folder = known->second;
-  if (now >= folder.until || now < folder.not_before) return nullptr;
-  wire::Location& location = folder.way->to(name_in(path));
+  auto known = folders_.find(folder_in(path));
+  start->of_tree = known == folders_.end() || (now >= known->second.until && now >= known->second.not_before);
+  const Folder* folder = start->of_tree ? tree_around(path, now) : &known->second;
+  if (folder == nullptr || !folder->way || now < not_before_ || now < folder->not_before) return nullptr;
+  start->path_size = folder->way->path_size;
+  wire::Location& location = folder->way->to(path);
   location.mutable_name()->set_meta_version(index_);
   return &location;
 }
 
-void KnownFolders::ended(const std::string& path, End end, uint64_t file_id) {
+void KnownFolders::ended(const std::string& path, Start start, End end, uint64_t file_id) {
   const Instant now = env_.clock.now();
   if (end == End::kSilence) not_before_ = std::max(not_before_, now + kBehindSilence);
-  auto known = folders_.find(std::string(folder_in(path)));
-  if (known == folders_.end()) return;
+  Folders& all = start.of_tree ? trees_ : folders_;
+  auto known = all.find(std::string_view(path).substr(0, start.path_size));
+  if (known == all.end()) return;
   Folder& folder = known->second;
   if (end == End::kFound) {
+    if (start.of_tree) roams_until_ = now + kLocationLife;
     folder.credit = std::min(folder.credit + 1, kCreditMax);
     folder.pause = {};
     if (found_.size() > kFoundMax) found_.clear();
@@ -105,7 +129,7 @@ void KnownFolders::ended(const std::string& path, End end, uint64_t file_id) {
 std::optional<KnownFolders::Place> KnownFolders::last_place_of(const std::string& path) const {
   auto known = found_.find(path);
   if (known == found_.end() || !known->second.way) return std::nullopt;
-  Place place{known->second.way->to(name_in(path)), known->second.at + kLocationLifeAlone};
+  Place place{known->second.way->to(path), known->second.at + kLocationLifeAlone};
   place.location.set_file_id(known->second.file_id);
   place.location.set_right(wire::RIGHT_READ);
   return place;

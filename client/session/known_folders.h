@@ -1,6 +1,6 @@
 // Folders in which files are read by their names, at the acting primary itself, without a name node being
 // asked where each of them is (InFolder in common/wire/understudy.proto). LOCATE tells of a folder beside the
-// file that it was asked for.
+// file that it was asked for. A session that goes from folder to folder is told of a whole tree too.
 //
 // A folder is known for as long as a file's location (locations.h). Where asking so is in vain, because the
 // files lie at several pairs, say, it is done less and less.
@@ -26,8 +26,9 @@ class KnownFolders {
  public:
   explicit KnownFolders(Env& env) : env_(env) {}
 
-  // Has LOCATE tell of the folder that the file is in, unless that is known; and of its neighbours, once so
-  // many of them were asked for one by one that all together would have cost no more.
+  // Has LOCATE tell of the folder that the file is in, unless that is known; of the tree around it, if
+  // another folder was wanted just now; and of its neighbours, once so many of them were asked for one by one
+  // that all together would have cost no more.
   void ask_along(wire::LocateRequest* request);
   // What it told.
   void heard(const std::string& path, const wire::LocateReply& reply);
@@ -39,12 +40,17 @@ class KnownFolders {
   // Nothing counts that was known.
   void forget_all();
 
+  // From which folder a file is asked for.
+  struct Start {
+    size_t path_size = 0;  // So much of the file's path names it.
+    bool of_tree = false;
+  };
   // A location that names the file by its folder (describe() puts that into a request), to be used before
   // anything is waited for. nullptr: ask the name node.
-  const wire::Location* place_of(const std::string& path);
+  const wire::Location* place_of(const std::string& path, Start* start);
   // What came of it.
   enum class End : uint8_t { kFound, kNotFound, kSilence };
-  void ended(const std::string& path, End end, uint64_t file_id = 0);
+  void ended(const std::string& path, Start start, End end, uint64_t file_id = 0);
   // The location of a file that was found so some seconds ago, for when no name node can be asked.
   struct Place {
     wire::Location location;
@@ -54,11 +60,12 @@ class KnownFolders {
 
  private:
   struct Way {
-    wire::Location& to(std::string_view name) const;
+    wire::Location& to(std::string_view path) const;
     std::shared_ptr<wire::Location>
         location;  // Neighbours share it: it is of the file that was asked for last.
     uint64_t folder_id = 0;
     Bytes capability;
+    size_t path_size = 0;  // Of the folder's.
   };
   struct Folder {
     std::shared_ptr<const Way> way;  // Null: none is to be had.
@@ -80,10 +87,20 @@ class KnownFolders {
     Instant until{};
   };
 
+  struct PathHash : std::hash<std::string_view> {
+    using is_transparent = void;
+  };
+  using Folders =
+      std::unordered_map<std::string, Folder, PathHash, std::equal_to<>>;  // By path. Never iterated.
+
+  const Folder* tree_around(std::string_view path, Instant now) const;
+
   Env& env_;
-  std::unordered_map<std::string, Asked> asked_;     // By path. Never iterated.
-  std::unordered_map<std::string, Folder> folders_;  // By path. Never iterated.
-  std::unordered_map<std::string, Found> found_;     // Files, by path. Never iterated.
+  std::unordered_map<std::string, Asked> asked_;  // By path. Never iterated.
+  Folders folders_;
+  Folders trees_;
+  Instant roams_until_{};  // A second since the last folder was asked for, or a tree was of use.
+  std::unordered_map<std::string, Found> found_;  // Files, by path. Never iterated.
   uint64_t index_ = 0;
   Instant not_before_{};
 };

@@ -78,7 +78,8 @@ Task<std::optional<Session::Named<ReplyMessage>>> Session::ask_by_name(std::stri
                                                                        Request request, Duration patience) {
   KnownFolders* folders = locations_.folders();
   if (options_.read_from != ReadFrom::kPrimary || locations_.knows_now(path)) co_return std::nullopt;
-  const wire::Location* place = folders->place_of(path);
+  KnownFolders::Start start;
+  const wire::Location* place = folders->place_of(path, &start);
   // To dial may take long.
   if (place == nullptr || !links_.connected_to(place->primary().address())) co_return std::nullopt;
   Named<ReplyMessage> answer;
@@ -91,12 +92,12 @@ Task<std::optional<Session::Named<ReplyMessage>>> Session::ask_by_name(std::stri
   auto outcome = co_await calling;
   using End = KnownFolders::End;
   if (!outcome.result || !answer.message.ParseFromString(outcome.result->message)) {
-    folders->ended(path, !outcome.result && env_.clock.now() >= silent_at ? End::kSilence : End::kNotFound);
+    folders->ended(path, start, !outcome.result && env_.clock.now() >= silent_at ? End::kSilence : End::kNotFound);
     co_return std::nullopt;
   }
   const uint64_t file_id = answer.message.file_id();
   const bool new_enough = from_wire(answer.message.version()) >= seen_.newest(file_id);
-  folders->ended(path, new_enough ? End::kFound : End::kNotFound, file_id);
+  folders->ended(path, start, new_enough ? End::kFound : End::kNotFound, file_id);
   if (!new_enough) co_return std::nullopt;
   answer.body = std::move(outcome.result->body);
   co_return answer;

@@ -32,6 +32,7 @@ void KeyRing::set(std::vector<Key> newest_first) {
     }
   }
   keys_ = std::move(keys);
+  opened_ = {};
 }
 
 Bytes KeyRing::sign(uint32_t id, BytesView message) const {
@@ -51,10 +52,13 @@ Result<BytesView> KeyRing::open(BytesView signed_message) const {
   const Ready* ready = find(load_fixed<uint32_t>(signed_message.data()));
   if (ready == nullptr) return fail(Code::kUnauthenticated, "signed by a key that is not known here");
   BytesView message = signed_message.substr(kIdSize + mac_size_);
+  Bytes& opened = opened_[static_cast<uint8_t>(signed_message[kIdSize])];
+  if (equal_secrets(opened, signed_message)) return message;
   Mac mac = ready->hmac.mac(label_, message);
   if (!equal_secrets(signed_message.substr(kIdSize, mac_size_), {mac.data(), mac_size_})) {
     return fail(Code::kUnauthenticated, "the signature is not ours");
   }
+  opened = signed_message;
   return message;
 }
 

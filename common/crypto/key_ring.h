@@ -5,6 +5,7 @@
 // still count until they are taken out, so keys change without anybody waiting.
 #pragma once
 
+#include <array>
 #include <vector>
 
 #include "common/base/result.h"
@@ -43,6 +44,8 @@ class KeyRing {
   std::string label_;
   size_t mac_size_;
   std::vector<Ready> keys_;
+  // What was opened lately, by the first byte of its MAC: a client shows one capability for many requests.
+  mutable std::array<Bytes, 256> opened_;
 };
 
 }  // namespace understudy

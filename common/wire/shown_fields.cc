@@ -15,8 +15,6 @@ namespace {
 
 using google::protobuf::FieldDescriptor;
 
-constexpr size_t kShownBytesMax = 2048;
-
 // Texts that say what is asked for. Any other is left out, whatever is added to the messages.
 constexpr std::array<std::string_view, 16> kShownTexts = {
     "path", "from",          "to",         "pair",  "server",   "tag",        "user",    "name",

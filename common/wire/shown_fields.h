@@ -15,6 +15,9 @@ class Message;
 
 namespace understudy {
 
+// Of a text. A longer path is not read by name, for the audit trail would not say which file it was.
+inline constexpr size_t kShownBytesMax = 2048;
+
 // One word: what could be taken for two is put in quotes.
 void append_word(std::string& text, std::string_view value);
 void append_number(std::string& text, uint64_t value, int base = 10);

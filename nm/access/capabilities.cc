@@ -58,7 +58,7 @@ Bytes Capabilities::sign(wire::Capability capability, const Node& node, const Pa
   capability.set_epoch(number(pair.epoch));
   capability.set_issued_us(now);
   capability.set_map_version(catalogue_->map_version());
-  if (auto row = catalogue_->user(user)) capability.set_taken_index(row->taken_index);
+  if (auto row = catalogue_->user(user)) capability.set_taken_index(std::max(capability.taken_index(), row->taken_index));
   capability.set_expires_us(now + life_us_);
   return keys.ring.sign(signing_key(pair, keys), capability.SerializeAsString());
 }
@@ -79,6 +79,8 @@ Bytes Capabilities::issue_in_folder(const Node& folder, const Pair& pair, const 
   if (right < Right::kRead) return {};
   wire::Capability capability;
   capability.set_in_folder(true);
+  // What left the folder before the user was let in must not be found there by a server that has not heard of it.
+  if (!catalogue_->is_administrator(user)) capability.set_taken_index(catalogue_->last_departure());
   capability.set_right(wire::RIGHT_READ);
   capability.set_past_from_us(past_from_us);
   return sign(std::move(capability), folder, pair, user);

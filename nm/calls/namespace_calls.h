@@ -147,6 +147,7 @@ class NamespaceCalls {
   wire::Durability put_durability(const Node& node, wire::Location* location);
   // For reads by name of what is in the folder that `file` is in, if that is where `path` leads (reads_by_name.cc).
   void tell_of_folder(const wire::LocateRequest& request, const Node& file, const std::string& user, wire::LocateReply* reply);
+  void tell_of_tree(std::string_view path, const Pair& pair, const std::string& user, wire::LocateReply* reply);
   void tell_of_neighbours(const Node& folder, const Pair& pair, const std::string& user, wire::LocateReply* reply);
   wire::Entry entry(const Node& node, std::string name, bool with_location, const std::string& user);
 

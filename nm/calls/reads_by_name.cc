@@ -28,10 +28,24 @@ void NamespaceCalls::tell_of_folder(const wire::LocateRequest& request, const No
   location.set_epoch(number(pair->epoch));
   *location.mutable_primary() = catalogue_->endpoint(*acting);
   *reply->mutable_folder() = std::move(location);
+  if (request.with_tree()) tell_of_tree(path, *pair, user, reply);
   if (!request.with_neighbours() || slash == 0) return;
   // The same of a link that led to the folder.
   auto named = catalogue_->find(path.substr(0, slash), /*follow_link=*/false);
   if (named && named->id == folder->id) tell_of_neighbours(*folder, *pair, user, reply);
+}
+
+// Where there are several pairs, most of a tree is at other ones.
+void NamespaceCalls::tell_of_tree(std::string_view path, const Pair& pair, const std::string& user,
+                                  wire::LocateReply* reply) {
+  if (catalogue_->pairs().size() > 1) return;
+  const auto tree = catalogue_->readable_tree(path, user);
+  const auto top = tree ? catalogue_->node(tree->first) : std::nullopt;
+  if (!top) return;
+  auto* told = reply->mutable_tree();
+  told->set_name(std::string(path.substr(0, tree->second)));
+  told->set_folder_id(number(top->id));
+  told->set_capability(capabilities_->issue_in_folder(*top, pair, user));
 }
 
 // Those behind it first: who goes through a tree comes to them next.

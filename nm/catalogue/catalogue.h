@@ -229,6 +229,11 @@ class Catalogue {
   Right right_of(const Node& node, std::string_view user) { return standing(node, user).right; }
   // What a user may at least do with everything in a folder, whatever else is said of single files.
   Standing standing_in(FileId folder, std::string_view user);
+  // The outermost folder on the way to `path` in which that user may read everything, and how much of the path names it. None
+  // where a link is on the way.
+  std::optional<std::pair<FileId, size_t>> readable_tree(std::string_view path, std::string_view user);
+  // No name has left its folder, by a move or with a removed folder, behind this index.
+  uint64_t last_departure() const { return last_departure_; }
   // Everybody who may do something with it, administrators apart, and what says so: whoever may do most comes first.
   struct Grant {
     std::string user;  // Or @GROUP.
@@ -590,6 +595,7 @@ class Catalogue {
   uint64_t applied_bytes_ = 0;  // Of commands: one may stand for hundreds of files.
   std::optional<TimerId> commit_timer_;
   uint64_t people_changes_;
+  uint64_t last_departure_;  // At least: what came before this start is not known.
   mutable LogTime log_time_;
   FolderCache folders_;
   ReachCache reach_;

@@ -104,6 +104,25 @@ Catalogue::Standing Catalogue::standing_in(FileId folder, std::string_view user)
   return standing;
 }
 
+std::optional<std::pair<FileId, size_t>> Catalogue::readable_tree(std::string_view path,
+                                                                  std::string_view user) {
+  std::optional<std::pair<FileId, size_t>> tree;
+  FileId at = kRootFolder;
+  for (size_t slash = 0, next = 0; (next = path.find('/', slash + 1)) != path.npos; slash = next) {
+    if (!tree && standing_in(at, user).right >= Right::kRead) tree = {at, slash};
+    const std::string_view name = path.substr(slash + 1, next - slash - 1);
+    if (const auto known = folders_.child(at, name)) {
+      at = *known;
+    } else if (const auto there = answered(child(at, name)); there && there->kind == NodeKind::kFolder) {
+      at = there->id;
+    } else {
+      return std::nullopt;
+    }
+  }
+  if (!tree && standing_in(at, user).right >= Right::kRead) tree = {at, path.rfind('/')};
+  return tree;
+}
+
 Status Catalogue::check_right(const Node& node, std::string_view path, std::string_view user, Right wanted) {
   if (right_of(node, user) >= wanted) return {};
   std::string shown = printable(path);

@@ -7,6 +7,7 @@
 #include "common/base/version.h"
 #include "common/env/aside.h"
 #include "common/wire/moves.pb.h"
+#include "common/wire/shown_fields.h"
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
 #include "ss/links/direct_link.h"
@@ -111,11 +112,12 @@ Task<Result<Reply>> ClientCalls::look(Task<Result<Reply>> (ClientCalls::*method)
   if (!request) return refuse(request.error());
   const Epoch epoch{request->epoch()};
   if constexpr (requires { request->in_folder(); }) {
-    if (request->has_in_folder() && !names_reach(*request, asker)) {
-      return looked(kNoFile, epoch, look_later(method, *std::move(request), std::move(asker)));
-    }
     if (request->has_in_folder()) {
-      if (Status found = find_in_folder(&*request, asker); !found) return refuse(std::move(found).error());
+      const NamedPlace place = place_of(request->in_folder(), asker);
+      if (!names_reach(*request, place)) {
+        return looked(kNoFile, epoch, look_later(method, *std::move(request), std::move(asker), place.index));
+      }
+      if (Status found = find_in_folder(&*request, place, asker); !found) return refuse(std::move(found).error());
     }
   }
   const FileId file{request->file_id()};
@@ -124,18 +126,26 @@ Task<Result<Reply>> ClientCalls::look(Task<Result<Reply>> (ClientCalls::*method)
 
 // ---- By name: InFolder says in whose place it stands -----------------------------------
 
-// What was taken from somebody by a change of names counts with that change. Who names the file too knows where it was,
-// and may for as long as any client that keeps a location.
+// What was taken from somebody by a change of names counts with that change. Names come in any order, so a folder on the way counts
+// only once all older ones are here: a file may have left it before it came within the asker's reach.
+ClientCalls::NamedPlace ClientCalls::place_of(const wire::InFolder& in, const Asker& asker) const {
+  NamedPlace place{.folder = FileId{in.folder_id()}, .name = in.name(), .index = std::max(in.index(), asker.taken_index)};
+  const size_t slash = place.name.rfind('/');
+  if (slash == std::string_view::npos || place.name.size() > kShownBytesMax) return place;
+  const auto below = state_->store->folder_below(place.folder, place.name.substr(0, slash));
+  if (!below) return place;  // No file has a slash in its name.
+  return {.folder = below->id, .name = place.name.substr(slash + 1), .index = std::max(place.index, below->meta_version)};
+}
+
+// Who names the file too knows where it was, and may for as long as any client that keeps a location.
 template <class Request>
-bool ClientCalls::names_reach(const Request& request, const Asker& asker) const {
-  const uint64_t index = std::max(request.in_folder().index(), asker.taken_index);
-  return state_->known_names->reach(Epoch{request.epoch()}, index, /*recent=*/request.file_id() == 0);
+bool ClientCalls::names_reach(const Request& request, const NamedPlace& place) const {
+  return state_->known_names->reach(Epoch{request.epoch()}, place.index, /*recent=*/request.file_id() == 0);
 }
 
 template <class Request>
-Status ClientCalls::find_in_folder(Request* request, const Asker& asker) const {
-  const wire::InFolder& in = request->in_folder();
-  ASSIGN_OR_RETURN(const FileId file, state_->store->file_named(FileId{in.folder_id()}, in.name()));
+Status ClientCalls::find_in_folder(Request* request, const NamedPlace& place, const Asker& asker) const {
+  ASSIGN_OR_RETURN(const FileId file, state_->store->file_named(place.folder, place.name));
   if (request->file_id() != 0 && FileId{request->file_id()} != file) {
     return fail(Code::kNotFound, "another file has that name by now");
   }
@@ -151,17 +161,18 @@ Status ClientCalls::find_in_folder(Request* request, const Asker& asker) const {
 
 template <class Request>
 Task<Result<Reply>> ClientCalls::look_later(Task<Result<Reply>> (ClientCalls::*method)(Request, Asker), Request request,
-                                            Asker asker) {
+                                            Asker asker, uint64_t index) {
   const Epoch epoch{request.epoch()};
   if (epoch == kNoEpoch) co_return fail(Code::kInvalid, "only an acting primary finds files by their names");
   CO_RETURN_IF_ERROR(state_->fence.check_read(epoch, state_->env.clock.now()));
-  const uint64_t index = std::max(request.in_folder().index(), asker.taken_index);
   auto settling = state_->known_names->until(epoch, index, /*recent=*/request.file_id() == 0);
   CO_RETURN_IF_ERROR(co_await settling);
   // Something may have been taken away meanwhile.
   CO_RETURN_IF_ERROR(state_->guard.still_counts(asker.user, asker.taken_index));
   CO_RETURN_IF_ERROR(state_->guard.still_counts(FileId{request.in_folder().folder_id()}, asker.access_generation));
-  CO_RETURN_IF_ERROR(find_in_folder(&request, asker));
+  const NamedPlace place = place_of(request.in_folder(), asker);
+  if (!names_reach(request, place)) co_return fail(Code::kUnavailable, "a folder on that path has just changed; ask the name node");
+  CO_RETURN_IF_ERROR(find_in_folder(&request, place, asker));
   co_return co_await (this->*method)(std::move(request), std::move(asker));
 }
 

@@ -82,13 +82,20 @@ class ClientCalls : public PeerHandler {
   Task<Result<Reply>> look(Task<Result<Reply>> (ClientCalls::*method)(Request, Asker), const Bytes& message, Asker asker);
   Task<Result<Reply>> looked(FileId file, Epoch epoch, Task<Result<Reply>> looking);
   // Of what is asked for by name (InFolder): whether this server knows the names well enough, and which file it is.
+  struct NamedPlace {
+    FileId folder = kNoFile;
+    std::string_view name;  // In the request.
+    uint64_t index = 0;     // Up to there all names have to be here.
+  };
+  NamedPlace place_of(const wire::InFolder& in, const Asker& asker) const;
   template <class Request>
-  bool names_reach(const Request& request, const Asker& asker) const;
+  bool names_reach(const Request& request, const NamedPlace& place) const;
   template <class Request>
-  Status find_in_folder(Request* request, const Asker& asker) const;
+  Status find_in_folder(Request* request, const NamedPlace& place, const Asker& asker) const;
   // Once a name node has said how far the names are here.
   template <class Request>
-  Task<Result<Reply>> look_later(Task<Result<Reply>> (ClientCalls::*method)(Request, Asker), Request request, Asker asker);
+  Task<Result<Reply>> look_later(Task<Result<Reply>> (ClientCalls::*method)(Request, Asker), Request request, Asker asker,
+                                 uint64_t index);
   Task<Result<Reply>> handle(Peer* peer, uint16_t type, const Bytes& message, Bytes& body, Asker asker);
 
   Task<Result<Reply>> hello(Peer* peer, Bytes message);

@@ -125,7 +125,9 @@ class IndexDb {
   // ---- Files by their names (index_names.cc).
   // The file that has that name by the newest that is known of it here; nothing: that is not known.
   Result<std::optional<ObjectRow>> file_named(FileId folder, std::string_view name);
-  // Of a file that was there before names were kept; true: it was not known, and is now.
+  // The same of the folder that `way` ("a/b") leads to from `top`.
+  Result<std::optional<FolderBelow>> folder_below(FileId top, std::string_view way);
+  // Of a file or folder that was there before names were kept; true: it was not known, and is now.
   Result<bool> learn_name(FileId file, uint64_t meta_version, const FolderName& place);
 
   // ---- The past of a file, as its users see it (index_past.cc).
@@ -223,6 +225,8 @@ class IndexDb {
   Status put_changes(std::span<const VersionRow> rows);
   Status put_objects(const std::vector<const ObjectRow*>& objects);
   Status put_names(std::vector<WaitingName> names);
+  static bool is_found_by_name(uint32_t kind);
+  void forget_folders();
 
   Status load(const StoreId& store_id);
   Status begin_if_needed();
@@ -278,6 +282,8 @@ class IndexDb {
   uint64_t lookups_ = 0;
   std::array<std::optional<ObjectRow>, 64> looked_up_;  // Lately, until they change.
   std::array<std::optional<FileId>, kPartitions> highest_;  // Of the ids in the tables, by partition. Read when needed.
+  // Folders that were looked up, by the folder above and their names, until any folder's name changes. Never iterated.
+  std::unordered_map<Bytes, FolderBelow> folders_;
   bool changing_ = false;
   bool has_checkpoints_ = false;   // Most stores have none.
 };

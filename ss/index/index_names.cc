@@ -1,9 +1,13 @@
-// Which file has which name in a folder, as far as its records said. A row counts only while the file has no
-// newer name: so those of names that were given up need no removal, and an older program, which writes none,
-// does no harm.
+// Which file or folder has which name in a folder, as far as its records said. A row counts only while it has
+// no newer name: so those of names that were given up need no removal, and an older program, which writes
+// none, does no harm.
+#include "common/base/coding.h"
 #include "ss/index/index_rows.h"
 
 namespace understudy {
+
+// Links are for the name node to follow.
+bool IndexDb::is_found_by_name(uint32_t kind) { return kind == wire::KIND_FILE || kind == wire::KIND_FOLDER; }
 
 // A name is given to another file only once the one before has lost it, so the later row is right.
 Status IndexDb::put_names(std::vector<WaitingName> names) {
@@ -35,12 +39,38 @@ Result<std::optional<ObjectRow>> IndexDb::file_named(FileId folder, std::string_
   return looked_up(std::move(object));
 }
 
+Result<std::optional<FolderBelow>> IndexDb::folder_below(FileId top, std::string_view way) {
+  constexpr size_t kFoldersKeptMax = 20'000;
+  FolderBelow at{top};
+  Bytes key;
+  for (size_t begin = 0, end = 0; begin <= way.size(); begin = end + 1) {
+    end = std::min(way.find('/', begin), way.size());
+    const std::string_view name = way.substr(begin, end - begin);
+    key.clear();
+    put_fixed<uint64_t>(key, number(at.id));
+    key += name;
+    auto known = folders_.find(key);
+    if (known == folders_.end()) {
+      ASSIGN_OR_RETURN(const auto object, file_named(at.id, name));
+      if (!object || object->kind != wire::KIND_FOLDER) return std::nullopt;
+      if (folders_.size() >= kFoldersKeptMax) forget_folders();
+      known = folders_.try_emplace(key, object->id, object->meta_version).first;
+    }
+    at = {known->second.id, std::max(at.meta_version, known->second.meta_version)};
+  }
+  return at;
+}
+
+void IndexDb::forget_folders() {
+  if (!folders_.empty()) std::exchange(folders_, {});
+}
+
 Result<bool> IndexDb::learn_name(FileId file, uint64_t meta_version, const FolderName& place) {
   if (place.folder == kNoFile || meta_version == 0) return false;
   ASSIGN_OR_RETURN(auto known, file_named(place.folder, place.name));
   if (known) return false;
   ASSIGN_OR_RETURN(auto object, this->object(file));
-  if (!object || object->kind != wire::KIND_FILE || object->meta_version != meta_version) return false;
+  if (!object || !is_found_by_name(object->kind) || object->meta_version != meta_version) return false;
   RETURN_IF_ERROR(begin_if_needed());
   RETURN_IF_ERROR(put_names({{place, file, meta_version}}));
   return true;

@@ -42,6 +42,12 @@ struct FolderName {
   std::string name;
 };
 
+// A folder that was reached by names.
+struct FolderBelow {
+  FileId id = kNoFile;
+  uint64_t meta_version = 0;  // The newest of the folders on the way.
+};
+
 struct VersionRow {
   Lsn lsn{};  // Where the record begins,
   Lsn end{};  // and ends.

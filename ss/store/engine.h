@@ -77,9 +77,10 @@ class StoreEngine final : public FileStore {
   Task<Result<Bytes>> read(FileId file, Version version, uint64_t offset, uint32_t size) override {
     return reader_.read(file, version, offset, size);
   }
-  Result<FileId> file_named(FileId folder, const std::string& name) override {
+  Result<FileId> file_named(FileId folder, std::string_view name) override {
     return versions_.file_named(folder, name);
   }
+  Result<FolderBelow> folder_below(FileId top, std::string_view way) override { return versions_.folder_below(top, way); }
   Task<Result<ChunkRefs>> chunks(FileId file, Version version) override {
     return versions_.chunks(file, version);
   }

@@ -136,7 +136,7 @@ Task<Status> Scrubber::scrub_pass(ScrubOptions options) {
   co_return co_await save_state();
 }
 
-// Indexes of before do not know by which names files are found.
+// Indexes of before do not know by which names files and folders are found.
 Status Scrubber::learn_name(FileId file, uint64_t meta_version, const FolderName& place) {
   if (core_.failure() || core_.index_full()) return {};
   ASSIGN_OR_RETURN(const bool learnt, core_.index().learn_name(file, meta_version, place));

@@ -48,7 +48,13 @@ Result<VersionInfo> Versions::info(FileId file, Version version) {
   return info;
 }
 
-Result<FileId> Versions::file_named(FileId folder, const std::string& name) {
+Result<FolderBelow> Versions::folder_below(FileId top, std::string_view way) {
+  ASSIGN_OR_RETURN(auto folder, core_.index().folder_below(top, way));
+  if (folder) return *folder;
+  return fail(Code::kNotFound, "no folder of that name below " + name_of(top) + " here");
+}
+
+Result<FileId> Versions::file_named(FileId folder, std::string_view name) {
   ASSIGN_OR_RETURN(auto object, core_.index().file_named(folder, name));
   if (object && object->head && !object->head->deleted()) return object->id;
   return fail(Code::kNotFound, "no file of that name in " + name_of(folder) + " here");
