@@ -68,12 +68,27 @@ NewJobs deleted_since(Catalogue* catalogue, const std::map<uint64_t, wire::FileD
   return jobs;
 }
 
+// Folders and links that were removed for good since: a path must not lead through them any more.
+NewJobs names_gone_since(Catalogue* catalogue, const std::map<uint64_t, wire::FileDigest>& there) {
+  NewJobs jobs;
+  for (const auto& [id, name] : there) {
+    if (name.has_head() || catalogue->node(FileId{id}) || catalogue->deleted_node(FileId{id})) continue;
+    auto* job = jobs.Add();
+    job->set_object_id(id);
+    job->set_kind(wire::JOB_DELETE);
+    job->set_meta_version(catalogue->applied_index());
+  }
+  return jobs;
+}
+
 // Without a proposer they are only counted.
 Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
                                     std::string server) {
   const Server* half = catalogue->server(server);
   if (half == nullptr) co_return fail(Code::kInternal, server + " is unknown");
   const PairId pair = half->pair;
+  std::vector<std::string> halves{server};
+  if (const Server* partner = catalogue->half(server).partner) halves.push_back(partner->name);
   uint64_t missing = 0;
   for (uint32_t first = 0; first < kPartitions; first += kPartitionsAtOnce) {
     std::vector<uint32_t> partitions(std::min(kPartitionsAtOnce, kPartitions - first));
@@ -86,8 +101,11 @@ Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* pr
       auto others = yield_now(env);
       co_await others;
     }
-    if (proposer != nullptr)
-      CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, server, deleted_since(catalogue, there)));
+    if (proposer == nullptr) continue;
+    CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, server, deleted_since(catalogue, there)));
+    // No comparison tells the other half of them.
+    for (const std::string& each : halves)
+      CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, each, names_gone_since(catalogue, there)));
   }
   co_return missing;
 }

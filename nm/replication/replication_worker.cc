@@ -199,6 +199,7 @@ Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
   if (pair == nullptr) co_return fail(Code::kUnavailable, target_ + " is unknown");
   wire::ApplyRequest request;
   request.set_epoch(number(pair->epoch));
+  const uint64_t incarnation = server->incarnation;
   for (const Job& job : jobs) {
     wire::NameRecord record;
     if (auto node = catalogue_->node(job.object)) {
@@ -215,6 +216,9 @@ Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
   if (request.items().empty()) co_return Status{};
   auto reply = co_await call_server<wire::ApplyReply>(links_, target_, wire::APPLY, request);
   if (!reply) co_return std::unexpected(reply.error());
+  // A copy of its folder from before these names is an old one too. A half that is being filled holds nothing by names alone.
+  const Server* now = catalogue_->server(target_);
+  if (now != nullptr && now->in_sync && now->incarnation == incarnation) confirmed_lsn_ = std::max(confirmed_lsn_, reply->lsn());
   co_return Status{};
 }
 
