@@ -179,6 +179,10 @@ TEST_F(ReadsByNameTest, APathFollowsItsFolders) {
   EXPECT_EQ(read_named("a/c/f"), "one of 5");
   tell_name(21, "b", 45, 20, wire::KIND_FOLDER);
   EXPECT_EQ(read_named("a/b/f"), "NOT_FOUND") << "that came late";
+  tell_name(22, "c", 55, 20, wire::KIND_FOLDER);
+  EXPECT_EQ(read_named("a/c/f"), "NOT_FOUND") << "another one has the name, so this one has left";
+  tell_name(kFile, "f", 56, 22);
+  EXPECT_EQ(read_named("a/c/f"), "one of 5");
   tell_name(20, "", 60, 0, wire::KIND_NONE);
   EXPECT_EQ(read_named("a/c/f"), "NOT_FOUND");
 }
@@ -193,6 +197,18 @@ TEST_F(ReadsByNameTest, NoFolderCountsAheadOfOlderNames) {
   world_.run_for(50ms);
   nm_.names_settled = 102;
   EXPECT_EQ(read_named("shared/b/f"), "one of 5");
+}
+
+TEST_F(ReadsByNameTest, AFolderThatStaysInItsPlaceCountsWithoutANameNode) {
+  make_way();
+  ASSERT_EQ(read_named("a/b/f"), "one of 5");
+  tell_name(20, "a", 102, kFolder, wire::KIND_FOLDER);  // Its time was set, say.
+  tell_name(22, "new", 103, kFolder, wire::KIND_FOLDER);
+  nm_.names_settled.reset();
+  world_.run_for(1500ms);
+  auto request = named<wire::ReadRequest>("a/b/f", 0, of_folder());
+  request.set_file_id(kFile);
+  EXPECT_EQ(send(request), "one of 5");
 }
 
 TEST_F(ReadsByNameTest, NoPathIsTakenThatTheAuditTrailWouldCut) {

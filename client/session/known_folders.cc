@@ -55,7 +55,7 @@ void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply
   Folder& folder = folders_[std::string(folder_in(path))];
   folder.until = env_.clock.now() + kLocationLife;
   folder.way.reset();
-  if (!reply.has_folder()) return;
+  if (!reply.has_folder() || !path.contains('/')) return;
   const auto location = std::make_shared<wire::Location>(reply.folder());
   location->clear_file_id();
   folder.way = std::make_shared<Way>(location, reply.folder().file_id(), reply.folder().capability(),

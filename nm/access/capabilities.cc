@@ -80,7 +80,7 @@ Bytes Capabilities::issue_in_folder(const Node& folder, const Pair& pair, const 
   wire::Capability capability;
   capability.set_in_folder(true);
   // What left the folder before the user was let in must not be found there by a server that has not heard of it.
-  if (!catalogue_->is_administrator(user)) capability.set_taken_index(catalogue_->last_departure());
+  if (!catalogue_->is_administrator(user)) capability.set_taken_index(catalogue_->last_grant());
   capability.set_right(wire::RIGHT_READ);
   capability.set_past_from_us(past_from_us);
   return sign(std::move(capability), folder, pair, user);

@@ -43,7 +43,7 @@ Result<std::unique_ptr<Catalogue>> Catalogue::open(Env& env, std::string path, F
 
 Catalogue::Catalogue(Env& env, std::unique_ptr<CatalogueStore> store, Fatal fatal)
     : env_(env), store_(std::move(store)), fatal_(std::move(fatal)), applied_(env.executor),
-      people_changes_(std::max<uint64_t>(1, store_->cluster.applied_index)), last_departure_(store_->cluster.applied_index) {}
+      people_changes_(std::max<uint64_t>(1, store_->cluster.applied_index)), last_grant_(store_->cluster.applied_index) {}
 
 Catalogue::~Catalogue() {
   if (commit_timer_) env_.clock.cancel(*commit_timer_);

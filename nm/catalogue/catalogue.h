@@ -232,8 +232,8 @@ class Catalogue {
   // The outermost folder on the way to `path` in which that user may read everything, and how much of the path names it. None
   // where a link is on the way.
   std::optional<std::pair<FileId, size_t>> readable_tree(std::string_view path, std::string_view user);
-  // No name has left its folder, by a move or with a removed folder, behind this index.
-  uint64_t last_departure() const { return last_departure_; }
+  // Behind this index nobody was let into a folder, and no folder came within anybody's reach.
+  uint64_t last_grant() const { return last_grant_; }
   // Everybody who may do something with it, administrators apart, and what says so: whoever may do most comes first.
   struct Grant {
     std::string user;  // Or @GROUP.
@@ -498,6 +498,7 @@ class Catalogue {
   Status check_right(FileId folder, std::string_view user, Right wanted);
   void add_own(const Node& node, std::string_view user, const std::vector<AccessRow>& groups, Reach* reach);
   Reach reach_of(FileId folder, std::string_view user, const std::vector<AccessRow>& groups);
+  void rights_changed(const Change& change);
   void take_from(const std::string& user, Change& change);
   std::map<std::string, Right> rights_from_above(const Node& node);
   void came_into_folder(const Node& node, const std::map<std::string, Right>& before, Change& change);
@@ -595,7 +596,7 @@ class Catalogue {
   uint64_t applied_bytes_ = 0;  // Of commands: one may stand for hundreds of files.
   std::optional<TimerId> commit_timer_;
   uint64_t people_changes_;
-  uint64_t last_departure_;  // At least: what came before this start is not known.
+  uint64_t last_grant_;  // At least: what came before this start is not known.
   mutable LogTime log_time_;
   FolderCache folders_;
   ReachCache reach_;

@@ -278,7 +278,6 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
   }
   store_->update_node(*from->there, node);
   if (elsewhere) came_into_folder(node, before, change);
-  if (node.parent != from->there->parent) last_departure_ = change.index;
   folders_.forget(from->there->parent, from->there->name);
   const size_t size = to->path_size + (node.parent == to->folder ? 0 : 1 + node.name.size());
   note_path(size);

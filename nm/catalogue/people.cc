@@ -74,7 +74,7 @@ void Catalogue::remove_user(const wire::RemoveUser& command, Change& change) {
     }
     change_owner(*there, command.give_to(), change);
   }
-  reach_.clear();
+  rights_changed(change);
   change.outcome.set_count(static_cast<uint64_t>(command.objects_size()));
   if (command.objects_size() > 0) return;
   auto row = people.user(command.name());
@@ -149,7 +149,7 @@ void Catalogue::set_group(const wire::SetGroup& command, Change& change) {
     people.erase_member(command.group(), user);
     take_from(user, change);
   }
-  reach_.clear();
+  rights_changed(change);
   people_changes_ = change.index;
   change.outcome.set_count(static_cast<uint64_t>(command.add_size() + command.remove_size()));
 }

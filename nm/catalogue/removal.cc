@@ -152,7 +152,6 @@ void Catalogue::remove_folder(const wire::RemoveFolder& command, Change& change)
   node.meta_version = change.index;
   store_->update_node(there, node);
   folders_.forget(there.parent, there.name);
-  last_departure_ = change.index;
   reach_.clear();
   queue_name(node, change);
 }

@@ -95,8 +95,7 @@ void Catalogue::undelete_folder(const wire::UndeleteFolder& command, Change& cha
   node.meta_version = change.index;
   store_->update_node(old, node);
   folders_.forget(old.parent, old.name);
-  last_departure_ = change.index;
-  reach_.clear();
+  rights_changed(change);
   if (whole) {
     store_->erase_removed(old.id);
   } else {

@@ -183,6 +183,11 @@ std::vector<Catalogue::Grant> Catalogue::who_may(const Node& node) {
 
 // ---- What is taken from somebody ------------------------------------------------------------
 
+void Catalogue::rights_changed(const Change& change) {
+  reach_.clear();
+  last_grant_ = change.index;
+}
+
 // Capabilities from before this command count no more, whatever they are of.
 void Catalogue::take_from(const std::string& user, Change& change) {
   if (is_group(user)) {
@@ -219,7 +224,7 @@ std::map<std::string, Right> Catalogue::rights_from_above(const Node& node) {
 // `node` came from another folder. `before`: rights_from_above() there.
 void Catalogue::came_into_folder(const Node& node, const std::map<std::string, Right>& before,
                                  Change& change) {
-  reach_.clear();
+  if (node.kind == NodeKind::kFolder) rights_changed(change);
   for (const auto& [user, right] : before) {
     if (right_of(node, user) < right) take_from(user, change);
   }
@@ -238,7 +243,7 @@ void Catalogue::follow_tree(const wire::FollowTree&, Change& change) {
     store_->update_node(there, node);
     queue_name(node, change);
   });
-  reach_.clear();
+  rights_changed(change);
 }
 
 void Catalogue::set_access(const wire::SetAccess& command, Change& change) {
@@ -319,7 +324,7 @@ void Catalogue::change_access(const Node& there, const std::string& user, Right 
       row.since_us = before.right == Right::kNone ? change.now_us : std::max(before.since_us, kAlways);
     people.put_access(there.id, row);
   }
-  reach_.clear();
+  rights_changed(change);
   if (auto asked = people.request_of(there.id, user); asked && asked->right <= after)
     people.erase_request(asked->id);
   Node node = there;
@@ -375,7 +380,7 @@ void Catalogue::set_owner(const wire::SetOwner& command, Change& change) {
     change_owner(there, command.owner(), change);
     change.outcome.set_count(change.outcome.count() + 1);
   }
-  reach_.clear();
+  rights_changed(change);
   for (const std::string& owner : before) take_from(owner, change);
 }
 

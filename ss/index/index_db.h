@@ -20,6 +20,7 @@
 
 #include "common/env/task.h"
 #include "common/sqlite/sqlite_db.h"
+#include "ss/index/found_folders.h"
 #include "ss/index/records.h"
 
 namespace understudy {
@@ -226,7 +227,6 @@ class IndexDb {
   Status put_objects(const std::vector<const ObjectRow*>& objects);
   Status put_names(std::vector<WaitingName> names);
   static bool is_found_by_name(uint32_t kind);
-  void forget_folders();
 
   Status load(const StoreId& store_id);
   Status begin_if_needed();
@@ -282,8 +282,7 @@ class IndexDb {
   uint64_t lookups_ = 0;
   std::array<std::optional<ObjectRow>, 64> looked_up_;  // Lately, until they change.
   std::array<std::optional<FileId>, kPartitions> highest_;  // Of the ids in the tables, by partition. Read when needed.
-  // Folders that were looked up, by the folder above and their names, until any folder's name changes. Never iterated.
-  std::unordered_map<Bytes, FolderBelow> folders_;
+  FoundFolders folders_;
   bool changing_ = false;
   bool has_checkpoints_ = false;   // Most stores have none.
 };

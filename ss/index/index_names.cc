@@ -1,7 +1,6 @@
 // Which file or folder has which name in a folder, as far as its records said. A row counts only while it has
 // no newer name: so those of names that were given up need no removal, and an older program, which writes
 // none, does no harm.
-#include "common/base/coding.h"
 #include "ss/index/index_rows.h"
 
 namespace understudy {
@@ -40,29 +39,22 @@ Result<std::optional<ObjectRow>> IndexDb::file_named(FileId folder, std::string_
 }
 
 Result<std::optional<FolderBelow>> IndexDb::folder_below(FileId top, std::string_view way) {
-  constexpr size_t kFoldersKeptMax = 20'000;
   FolderBelow at{top};
-  Bytes key;
   for (size_t begin = 0, end = 0; begin <= way.size(); begin = end + 1) {
     end = std::min(way.find('/', begin), way.size());
     const std::string_view name = way.substr(begin, end - begin);
-    key.clear();
-    put_fixed<uint64_t>(key, number(at.id));
-    key += name;
-    auto known = folders_.find(key);
-    if (known == folders_.end()) {
+    FolderBelow next;
+    if (const FolderBelow* known = folders_.find(at.id, name)) {
+      next = *known;
+    } else {
       ASSIGN_OR_RETURN(const auto object, file_named(at.id, name));
       if (!object || object->kind != wire::KIND_FOLDER) return std::nullopt;
-      if (folders_.size() >= kFoldersKeptMax) forget_folders();
-      known = folders_.try_emplace(key, object->id, object->meta_version).first;
+      next = {object->id, object->meta_version};
+      folders_.add(at.id, name, next);
     }
-    at = {known->second.id, std::max(at.meta_version, known->second.meta_version)};
+    at = {next.id, std::max(at.meta_version, next.meta_version)};
   }
   return at;
-}
-
-void IndexDb::forget_folders() {
-  if (!folders_.empty()) std::exchange(folders_, {});
 }
 
 Result<bool> IndexDb::learn_name(FileId file, uint64_t meta_version, const FolderName& place) {

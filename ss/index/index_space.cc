@@ -111,7 +111,7 @@ Status IndexDb::forget_name(const NameRow& name) {
   ASSIGN_OR_RETURN(auto known, object(name.object));
   if (!known || known->head || known->name_lsn > name.lsn) return {};
   count(*known, -1);
-  if (known->kind == wire::KIND_FOLDER) forget_folders();
+  folders_.forget(name.object);
   RETURN_IF_ERROR(forget_arriving(name.object));
   return statement("DELETE FROM objects WHERE id = ?1").bind(number(name.object)).run();
 }

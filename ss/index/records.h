@@ -45,7 +45,7 @@ struct FolderName {
 // A folder that was reached by names.
 struct FolderBelow {
   FileId id = kNoFile;
-  uint64_t meta_version = 0;  // The newest of the folders on the way.
+  uint64_t meta_version = 0;  // Since then at the latest, all folders on the way are where they are.
 };
 
 struct VersionRow {
