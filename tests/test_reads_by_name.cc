@@ -211,6 +211,23 @@ TEST_F(ReadsByNameTest, AFolderThatStaysInItsPlaceCountsWithoutANameNode) {
   EXPECT_EQ(send(request), "one of 5");
 }
 
+// Of its way out and back only the end is heard of.
+TEST_F(ReadsByNameTest, AFolderThatWasAwayCountsAsNew) {
+  make_way();
+  ASSERT_EQ(read_named("a/b/f"), "one of 5");
+  wire::ApplyRequest request;
+  auto* back = request.add_items()->mutable_name();
+  back->set_object_id(20);
+  back->set_kind(wire::KIND_FOLDER);
+  back->set_folder_id(kFolder);
+  back->set_name("a");
+  back->set_meta_version(102);
+  back->set_placed_us(1);
+  ASSERT_TRUE(order<wire::ApplyReply>(wire::APPLY, request));
+  world_.run_for(50ms);
+  EXPECT_EQ(read_named("a/b/f"), "UNAVAILABLE");
+}
+
 TEST_F(ReadsByNameTest, NoPathIsTakenThatTheAuditTrailWouldCut) {
   const std::string name(kNameSizeMax, 'n');
   std::string way;

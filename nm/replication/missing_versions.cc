@@ -68,11 +68,11 @@ NewJobs deleted_since(Catalogue* catalogue, const std::map<uint64_t, wire::FileD
   return jobs;
 }
 
-// Folders and links that were removed for good since: a path must not lead through them any more.
-NewJobs names_gone_since(Catalogue* catalogue, const std::map<uint64_t, wire::FileDigest>& there) {
+// Folders that were removed for good since: a path must not lead through them any more.
+NewJobs folders_gone_since(Catalogue* catalogue, const std::map<uint64_t, wire::FileDigest>& there) {
   NewJobs jobs;
   for (const auto& [id, name] : there) {
-    if (name.has_head() || catalogue->node(FileId{id}) || catalogue->deleted_node(FileId{id})) continue;
+    if (!name.folder() || catalogue->node(FileId{id})) continue;
     auto* job = jobs.Add();
     job->set_object_id(id);
     job->set_kind(wire::JOB_DELETE);
@@ -105,7 +105,7 @@ Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* pr
     CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, server, deleted_since(catalogue, there)));
     // No comparison tells the other half of them.
     for (const std::string& each : halves)
-      CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, each, names_gone_since(catalogue, there)));
+      CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, each, folders_gone_since(catalogue, there)));
   }
   co_return missing;
 }

@@ -176,12 +176,19 @@ void ReplicationWorker::done(const Job& job, bool partial) {
   carried_bytes_ -= std::min(carried_bytes_, job.bytes);
 }
 
+void ReplicationWorker::confirm(uint64_t lsn) {
+  if (const Server* server = catalogue_->server(target_)) confirmed_ = {server->incarnation, lsn};
+}
+
 Task<void> ReplicationWorker::commit_done() {
   if (done_.empty()) co_return;
   wire::Command command;
   auto* jobs_done = command.mutable_jobs_done();
   jobs_done->set_target(target_);
-  jobs_done->set_confirmed_lsn(std::exchange(confirmed_lsn_, 0));
+  // After another start it may have another disk.
+  const Confirmed confirmed = std::exchange(confirmed_, {});
+  const Server* server = catalogue_->server(target_);
+  if (server != nullptr && server->incarnation == confirmed.incarnation) jobs_done->set_confirmed_lsn(confirmed.lsn);
   for (auto& item : done_) *jobs_done->add_items() = std::move(item);
   done_.clear();
   auto outcome = co_await proposer_->propose(std::move(command));
@@ -199,7 +206,6 @@ Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
   if (pair == nullptr) co_return fail(Code::kUnavailable, target_ + " is unknown");
   wire::ApplyRequest request;
   request.set_epoch(number(pair->epoch));
-  const uint64_t incarnation = server->incarnation;
   for (const Job& job : jobs) {
     wire::NameRecord record;
     if (auto node = catalogue_->node(job.object)) {
@@ -218,7 +224,7 @@ Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
   if (!reply) co_return std::unexpected(reply.error());
   // A copy of its folder from before these names is an old one too. A half that is being filled holds nothing by names alone.
   const Server* now = catalogue_->server(target_);
-  if (now != nullptr && now->in_sync && now->incarnation == incarnation) confirmed_lsn_ = std::max(confirmed_lsn_, reply->lsn());
+  if (now != nullptr && now->in_sync) confirm(reply->lsn());
   co_return Status{};
 }
 
@@ -296,7 +302,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
   }
   relayed_why_.clear();
   if (pulled->files_size() != static_cast<int>(jobs.size())) co_return false;
-  confirmed_lsn_ = pulled->lsn();
+  confirm(pulled->lsn());
   bool progress = false;
   for (size_t i = 0; i < jobs.size(); ++i) {
     const wire::PulledFile& file = pulled->files(static_cast<int>(i));
@@ -404,7 +410,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
       co_return true;
     }
     if (!applied || applied->outcomes_size() != apply.items_size()) co_return false;
-    confirmed_lsn_ = applied->lsn();
+    confirm(applied->lsn());
     for (int k = 0; k < applied->outcomes_size(); ++k) {
       const auto& outcome = applied->outcomes(k);
       Carried& at = carried[job_of_item[static_cast<size_t>(k)]];

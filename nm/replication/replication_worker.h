@@ -79,6 +79,7 @@ class ReplicationWorker {
   Task<void> offer_again(wire::Command told);
   static wire::JobDone as_done(const Job& job);
   void done(const Job& job, bool partial = false);
+  void confirm(uint64_t lsn);
   Task<void> commit_done();
   // Waits until `bytes` more may go to a target that is not in sync.
   Task<void> pace(uint64_t bytes);
@@ -102,7 +103,11 @@ class ReplicationWorker {
   std::set<FileId> under_way_;   // Objects in a batch, until their JobsDone is committed.
   size_t batches_ = 0;
   std::vector<wire::JobDone> done_;
-  uint64_t confirmed_lsn_ = 0;  // How far the target's log was durable at its last answer.
+  // How far the target's log was durable at its last answer.
+  struct Confirmed {
+    uint64_t incarnation = 0;
+    uint64_t lsn = 0;
+  } confirmed_;
   RefusedJobs refused_;
   LineWindow chunks_;
   LineBudget batch_;      // Of one FETCH.

@@ -23,10 +23,11 @@ class FoundFolders {
     by_name_[keys_[folder.id] = key_of(above, name)] = folder;
   }
   // A folder that stays where it is keeps the meta_version with which it was found: it has been there since.
+  // One that was ever moved may have been away in between.
   void renamed(const NameRow& row) {
     if (keys_.empty()) return;
     const FolderBelow* there = find(row.place.folder, row.place.name);
-    if (there != nullptr && there->id == row.object) return;
+    if (there != nullptr && there->id == row.object && !row.was_moved) return;
     if (there != nullptr) forget(there->id);
     forget(row.object);
   }

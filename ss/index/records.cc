@@ -98,7 +98,8 @@ NameRow name_row(const wire::NameRecord& name) {
           FileId{name.object_id()},
           static_cast<uint32_t>(name.kind()),
           name.meta_version(),
-          {FileId{name.folder_id()}, name.name()}};
+          {FileId{name.folder_id()}, name.name()},
+          name.placed_us() != 0};
 }
 
 TrimRow trim_row(const wire::TrimRecord& record) {

@@ -91,6 +91,7 @@ struct NameRow {
   uint32_t kind = 0;  // wire::NodeKind
   uint64_t meta_version = 0;
   FolderName place;
+  bool was_moved = false;  // Into another folder, ever.
 };
 struct AsideRow {
   FileId file = kNoFile;

@@ -98,6 +98,7 @@ Task<Result<wire::ListPartitionReply>> Inventory::list_partition(wire::ListParti
         auto* file = reply.add_files();
         file->set_file_id(number(object.id));
         file->set_meta_version(object.meta_version);
+        file->set_folder(object.kind == wire::KIND_FOLDER);
         if (!object.head) continue;
         *file->mutable_head() = to_wire(object.head->version);
         file->set_deleted(object.head->deleted());
