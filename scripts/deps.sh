@@ -38,8 +38,11 @@ LIST
 )
 [ "${FOR:-}" = programs ] || packages="$packages $for_tests"
 
+debian=$(. /etc/os-release 2>/dev/null; echo "${VERSION_ID:-}")
 # The HTTP parser: Debian 12 has it as C sources only.
-if [ "$(. /etc/os-release 2>/dev/null; echo "${VERSION_ID:-}")" = 12 ]; then packages="$packages node-llhttp"; else packages="$packages libllhttp-dev"; fi
+if [ "$debian" = 12 ]; then packages="$packages node-llhttp"; else packages="$packages libllhttp-dev"; fi
+# A faster cipher than its OpenSSL has.
+if [ "$debian" = 12 ] && [ "$(dpkg --print-architecture 2>/dev/null)" = amd64 ]; then packages="$packages libipsec-mb-dev"; fi
 
 packages=${PACKAGES:-$packages}
 

@@ -7,6 +7,7 @@
 #include <cstring>
 
 #include "common/tls/certificates.h"
+#include "common/tls/wide_aes.h"
 
 namespace understudy {
 namespace {
@@ -42,7 +43,7 @@ int choose_protocol(SSL*, const unsigned char** out, unsigned char* out_size, co
 
 Result<std::shared_ptr<TlsContext>> TlsContext::make(const TlsMaterial& material) {
   auto context = std::make_shared<TlsContext>();
-  SSL_CTX* ssl = SSL_CTX_new(TLS_method());
+  SSL_CTX* ssl = SSL_CTX_new_ex(nullptr, wide_aes_properties(), TLS_method());
   if (!ssl) return openssl_failed("setting up TLS");
   context->ssl_.reset(ssl);
   const char* ciphers = has_aes() ? "TLS_AES_128_GCM_SHA256:TLS_CHACHA20_POLY1305_SHA256"

@@ -1,0 +1,13 @@
+// AES-128-GCM with 512-bit instructions, which OpenSSL has only from 3.1 on. Intel's ipsec-mb computes it,
+// and OpenSSL gets it as one more provider; handshakes, records and nonces stay OpenSSL's
+// (docs/decisions/0015-tls.md).
+#pragma once
+
+namespace understudy {
+
+// The properties by which OpenSSL prefers that code, for SSL_CTX_new_ex() and EVP_CIPHER_fetch(). nullptr
+// where the processor or the build lacks it, or OpenSSL needs no help. It does what TLS 1.3 asks of a cipher
+// and refuses the rest.
+const char* wide_aes_properties();
+
+}  // namespace understudy
