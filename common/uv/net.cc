@@ -11,6 +11,7 @@
 #include <optional>
 
 #include "common/base/log.h"
+#include "common/env/env_util.h"
 #include "common/uv/loop.h"
 #include "common/uv/silent_peer.h"
 
@@ -73,6 +74,16 @@ Address address_text(const sockaddr_storage& from) {
   auto* v4 = reinterpret_cast<const sockaddr_in*>(&from);
   uv_ip4_name(v4, name, sizeof name);
   return std::string(name) + ":" + std::to_string(ntohs(v4->sin_port));
+}
+
+// Within one machine nothing can be congested, and to pace packets there, as BBR does, only costs timers. Reno is in
+// every kernel and allowed to everybody. A connection that began with pacing keeps it; one that is accepted gets what
+// its listener has.
+void spare_pacing(uv_tcp_t* tcp, const sockaddr_storage& address) {
+  constexpr std::string_view kReno = "reno";
+  uv_os_fd_t fd;
+  if (!is_loopback(address_text(address)) || uv_fileno(reinterpret_cast<uv_handle_t*>(tcp), &fd) != 0) return;
+  setsockopt(fd, IPPROTO_TCP, TCP_CONGESTION, kReno.data(), kReno.size());
 }
 
 // One for all connections of the process. A little is copied out, in its true size; much takes the buffer along.
@@ -386,6 +397,7 @@ class Acceptor final : public HandleOwner {
   Status listen(const Address& address, const sockaddr_storage& where) {
     int status = uv_tcp_bind(&tcp_, reinterpret_cast<const sockaddr*>(&where), 0);
     if (status == 0) {
+      spare_pacing(&tcp_, where);
       status = uv_listen(stream(), kBacklog, [](uv_stream_t* server, int status) {
         auto* self = static_cast<Acceptor*>(static_cast<HandleOwner*>(server->data));
         if (status != 0) return log_warning(self->local_ + ": cannot accept a connection: " + uv_words(status));
@@ -539,8 +551,12 @@ class Connecting {
         stream->release();
         self->try_next();
       };
-      auto* to = reinterpret_cast<const sockaddr*>(&candidates_[tried_++]);
-      int status = uv_tcp_connect(&request_, stream_->tcp(), to, connected);
+      const sockaddr_storage& to = candidates_[tried_++];
+      if (int fd = socket(to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); fd >= 0) {
+        CHECK(uv_tcp_open(stream_->tcp(), fd) == 0);
+        spare_pacing(stream_->tcp(), to);
+      }
+      int status = uv_tcp_connect(&request_, stream_->tcp(), reinterpret_cast<const sockaddr*>(&to), connected);
       if (status == 0) return;
       why_ = uv_words(status);
       std::exchange(stream_, nullptr)->release();
