@@ -1,6 +1,7 @@
 // libuv's Env under the conformance suite, and what only a real machine has: processes, signals.
 #include <arpa/inet.h>
 #include <fcntl.h>
+#include <netinet/tcp.h>
 #include <signal.h>
 #include <sys/socket.h>
 #include <sys/syscall.h>
@@ -27,6 +28,8 @@ bool says_nothing_is_there = false;  // To whoever does not want to wait for the
 enum class Direct : uint8_t { kTakes, kTakesInPart, kRefuses };
 Direct direct = Direct::kTakes;
 std::atomic<int> direct_writes = 0;
+std::atomic<int> reads = 0;
+off_t bad_byte = -1;  // No read gets past it.
 
 class UvWorld : public EnvWorld {
  public:
@@ -218,6 +221,78 @@ TEST(UvRuntimeTest, WritesPastThePageCacheWhereItMay) {
   }
 }
 
+// Reads that begin in one turn. Of each: "right", or what is wrong.
+using Ranges = std::vector<std::pair<uint64_t, uint32_t>>;
+constexpr uint64_t kReadFileSize = 5'000'001;
+Task<void> read_all_direct(Env& env, std::string path, Ranges ranges, std::string* said) {
+  auto file = env.disk.open(path, OpenMode::kCreate);
+  const Bytes content = env_conformance::pattern(0, kReadFileSize);
+  auto write = (*file)->write(0, {content}, Sync::kYes);
+  EXPECT_TRUE(co_await write);
+  reads = 0;
+  std::vector<std::optional<Bytes>> seen(ranges.size());
+  std::vector<Future<Status>> reading;
+  for (size_t i = 0; i < ranges.size(); ++i) {
+    auto look = [to = &seen[i]](BytesView bytes) { *to = bytes; };
+    reading.push_back(dynamic_cast<DirectIo&>(**file).read_direct(ranges[i].first, ranges[i].second, look));
+  }
+  file->reset();  // What is under way keeps it open.
+  for (size_t i = 0; i < ranges.size(); ++i) {
+    const Status read = co_await reading[i];
+    const bool right = seen[i] == content.substr(std::min(ranges[i].first, kReadFileSize), ranges[i].second);
+    *said += read ? (right ? "right " : "wrong ") : std::string(code_name(read.error().code)) + (seen[i] ? ", but seen " : " ");
+  }
+}
+
+std::string read_direct(Ranges ranges) {
+  UvWorld world;
+  std::string said;
+  world.run(read_all_direct(world.env(0), world.folder() + "/file", std::move(ranges), &said));
+  return said;
+}
+
+TEST(UvRuntimeTest, DirectReadsThatFollowEachOtherAreOne) {
+  EXPECT_EQ(read_direct({{7, 300'000}, {299'900, 200'000}, {500'000, 1}, {500'001, 900'000}}), "right right right right ");
+  EXPECT_EQ(reads, 1);
+  // Far behind, before, within, and too much together.
+  EXPECT_EQ(read_direct({{100'000, 10}, {200'000, 10}, {5, 100}, {6, 10}, {16, 1'500'000}, {1'500'016, 1'500'000}}),
+            "right right right right right right ");
+  EXPECT_EQ(reads, 5);
+}
+
+TEST(UvRuntimeTest, DirectReadsOfAnySizeEndWithTheFile) {
+  EXPECT_EQ(read_direct({{4095, (2 << 20) - 8192}, {1, 0}, {3, 4'500'000}, {1'000'000, 9'000'000}}), "right right right right ");
+  EXPECT_EQ(read_direct({{4'999'000, 2000}, {5'001'000, 10'000}, {6'000'000, 5}}), "right right right ");
+}
+
+TEST(UvRuntimeTest, ABadBlockFailsOnlyTheDirectReadThatItIsIn) {
+  bad_byte = 150'000;
+  EXPECT_EQ(read_direct({{0, 100'000}, {100'000, 100'000}, {200'000, 100'000}}), "right CORRUPT right ");
+  bad_byte = -1;
+}
+
+// Of each TCP socket that this process has open.
+Task<void> list_congestion_controls(Env& env, std::vector<std::string>* names) {
+  auto listener = env.net.listen("127.0.0.1:0");
+  auto accepting = (*listener)->accept();
+  auto connecting = env.net.connect((*listener)->local(), 10s);
+  const auto dialled = co_await connecting;
+  const auto accepted = co_await accepting;
+  for (const auto& entry : std::filesystem::directory_iterator("/proc/self/fd")) {
+    const int number = std::stoi(entry.path().filename());
+    char name[17] = "";
+    socklen_t size = sizeof name - 1;
+    if (number > 2 && getsockopt(number, IPPROTO_TCP, TCP_CONGESTION, name, &size) == 0) names->push_back(name);
+  }
+}
+
+TEST(UvRuntimeTest, NothingIsPacedWithinTheMachine) {
+  UvWorld world;
+  std::vector<std::string> names;
+  world.run(list_congestion_controls(world.env(0), &names));
+  EXPECT_GE(std::ranges::count(names, "reno"), 3) << "the listener, and both ends";
+}
+
 Task<void> read_it_back(Env& env, std::string path, Bytes* back) {
   auto file = env.disk.open(path, OpenMode::kCreate);
   auto write = (*file)->write(0, {"bytes"}, Sync::kNo);
@@ -263,6 +338,16 @@ extern "C" int fdatasync(int file) {
 extern "C" ssize_t preadv2(int file, const iovec* pieces, int count, off_t offset, int flags) {
   if (understudy::says_nothing_is_there && (flags & RWF_NOWAIT) != 0) return 0;
   return static_cast<ssize_t>(syscall(SYS_preadv2, file, pieces, count, offset, 0, flags));
+}
+
+extern "C" ssize_t pread(int file, void* bytes, size_t size, off_t offset) {
+  if (understudy::bad_byte >= offset && understudy::bad_byte < offset + static_cast<off_t>(size)) {
+    errno = EIO;
+    return -1;
+  }
+  const auto count = static_cast<ssize_t>(syscall(SYS_pread64, file, bytes, size, offset));
+  understudy::reads += count >= 0;
+  return count;
 }
 
 extern "C" ssize_t pwrite(int file, const void* bytes, size_t size, off_t offset) {

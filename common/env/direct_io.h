@@ -3,6 +3,7 @@
 // any other, and where the file system cannot, the bytes go the usual way.
 #pragma once
 
+#include <functional>
 #include <vector>
 
 #include "common/env/env.h"
@@ -14,8 +15,12 @@ class DirectIo {
   virtual ~DirectIo() = default;
   // As File::write in all that it promises. Who reads it back soon waits for the disk.
   virtual Future<Status> write_direct(uint64_t offset, std::vector<Bytes> pieces, Sync sync) = 0;
-  // As File::read. What is in the page cache already is taken from there.
-  virtual Future<Result<Bytes>> read_direct(uint64_t offset, uint32_t size) = 0;
+  // Then File::read is the better way to them.
+  virtual bool is_cached(uint64_t offset, uint32_t size) const = 0;
+  // `look` gets what File::read would give, unless that fails. It may run on another thread, as a worker's job does,
+  // and copies what it wants to keep.
+  using Look = std::function<void(BytesView)>;
+  virtual Future<Status> read_direct(uint64_t offset, uint32_t size, Look look) = 0;
 };
 
 inline Future<Status> write_past_cache(File& file, uint64_t offset, std::vector<Bytes> pieces, Sync sync) {
@@ -23,9 +28,10 @@ inline Future<Status> write_past_cache(File& file, uint64_t offset, std::vector<
   return direct ? direct->write_direct(offset, std::move(pieces), sync) : file.write(offset, std::move(pieces), sync);
 }
 
-inline Future<Result<Bytes>> read_past_cache(File& file, uint64_t offset, uint32_t size) {
+// nullptr: those bytes are to be read the usual way.
+inline DirectIo* way_past_cache(File& file, uint64_t offset, uint32_t size) {
   auto* direct = dynamic_cast<DirectIo*>(&file);
-  return direct ? direct->read_direct(offset, size) : file.read(offset, size);
+  return direct && !direct->is_cached(offset, size) ? direct : nullptr;
 }
 
 }  // namespace understudy

@@ -17,6 +17,7 @@
 namespace understudy {
 namespace {
 
+// Of a body that is unpacked by a worker.
 constexpr uint32_t kOffloadSize = 64 << 10;
 // Packing waits so long at a time for its rate; shorter waits would burn the processor.
 constexpr Duration kPaceStep = std::chrono::milliseconds(5);
@@ -53,21 +54,23 @@ Task<Result<std::unique_ptr<SegmentLog>>> SegmentLog::open(Env& env, SegmentLogO
 
 namespace {
 
-// Checks a record's bytes; shared with a worker, so that the reader may be cancelled.
+// What stands where a record should. Shared with other threads, so that the reader may be cancelled.
 struct Checking {
-  Bytes bytes;
-  RecordHeader header;
+  Lsn lsn;
+  std::optional<RecordHeader> header;  // If there is one.
+  bool cut_short = false;
   Bytes head;
   std::optional<Bytes> body;  // Of a good one.
 
-  void run() {
-    BytesView payload = BytesView(bytes).substr(kRecordHeaderSize);
-    head = payload.substr(0, header.head_size);
-    if (!record_matches(bytes, header, head, payload.substr(header.head_size, header.body_size))) return;
-    bytes.resize(kRecordHeaderSize + header.payload_size());
-    bytes.erase(0, kRecordHeaderSize + header.head_size);
-    body = full_body(header, std::move(bytes));
+  void look(BytesView bytes) {
+    if (bytes.size() < kRecordHeaderSize || !decode_record_header(bytes, lsn, header.emplace())) return header.reset();
+    const BytesView payload = bytes.substr(kRecordHeaderSize, header->payload_size());
+    cut_short = payload.size() < header->payload_size();
+    if (cut_short) return;
+    head = payload.substr(0, header->head_size);
+    if (record_matches(bytes, *header, head, payload.substr(head.size()))) body.emplace(payload.substr(head.size()));
   }
+  void unpack() { body = full_body(*header, *std::move(body)); }
 };
 
 // A packed segment's table leads near a small record; the headers from there on lead to it.
@@ -122,28 +125,29 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
     file = std::move(segment.file);
     packed_path = std::move(segment.path);
   }
-  auto checking = std::make_shared<Checking>();
+  auto checking = std::make_shared<Checking>(lsn);
   const uint32_t first_size = kRecordHeaderSize + size_hint;
-  auto first = through == Through::kCache ? file->read(offset, first_size) : read_past_cache(*file, offset, first_size);
-  CO_ASSIGN_OR_RETURN(checking->bytes, co_await first);
-  RecordHeader& header = checking->header;
-  if (checking->bytes.size() < kRecordHeaderSize || !decode_record_header(checking->bytes, lsn, header)) {
-    co_return damage("no record where one should be");
+  // Checked by the thread that has read it, while its processor still holds the bytes.
+  if (DirectIo* direct = through == Through::kPastCache ? way_past_cache(*file, offset, first_size) : nullptr) {
+    auto first = direct->read_direct(offset, first_size, [checking](BytesView bytes) { checking->look(bytes); });
+    CO_RETURN_IF_ERROR(co_await first);
+  } else {
+    auto first = file->read(offset, first_size);
+    CO_ASSIGN_OR_RETURN(const Bytes bytes, co_await first);
+    checking->look(bytes);
   }
-  const uint64_t size = kRecordHeaderSize + header.payload_size();
-  if (checking->bytes.size() < size) {
-    auto rest =
-        file->read(offset + checking->bytes.size(), static_cast<uint32_t>(size - checking->bytes.size()));
-    CO_ASSIGN_OR_RETURN(Bytes more, co_await rest);
-    checking->bytes += more;
+  if (checking->cut_short) {
+    auto whole = file->read(offset, static_cast<uint32_t>(kRecordHeaderSize + checking->header->payload_size()));
+    CO_ASSIGN_OR_RETURN(const Bytes bytes, co_await whole);
+    checking->look(bytes);
   }
-  if (checking->bytes.size() >= size) {
-    if (header.payload_size() + header.full_size >= kOffloadSize) {
-      auto checked = env_.workers.run([checking] { checking->run(); });
-      co_await checked;
-    } else {
-      checking->run();
-    }
+  if (!checking->header) co_return damage("no record where one should be");
+  const RecordHeader& header = *checking->header;
+  if (checking->body && header.full_size >= kOffloadSize) {
+    auto unpacked = env_.workers.run([checking] { checking->unpack(); });
+    co_await unpacked;
+  } else if (checking->body) {
+    checking->unpack();
   }
   if (!checking->body) co_return damage("a damaged record");
   co_return LogRecord{lsn, header.durable_lsn, header.type, std::move(checking->head), *std::move(checking->body)};

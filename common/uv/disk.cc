@@ -16,6 +16,7 @@
 #include "common/env/direct_io.h"
 #include "common/env/direct_read.h"
 #include "common/env/env_util.h"
+#include "common/uv/direct_run.h"
 #include "common/uv/disk_parts.h"
 
 namespace understudy {
@@ -95,7 +96,7 @@ class ReadItem final : public PoolItem {
 
   void done() override {
     if (error_ != 0) {
-      promise_.try_set(bytes_error(file_->path + ": reading at " + std::to_string(offset_), error_));
+      promise_.try_set(read_error(*file_, offset_, error_));
       return;
     }
     bytes_.resize(done_);
@@ -113,7 +114,7 @@ class ReadItem final : public PoolItem {
   int error_ = 0;
 };
 
-// Of a file that was opened with O_DIRECT, or can be.
+// Of a file that was opened with O_DIRECT.
 class DirectReadItem final : public PoolItem {
  public:
   DirectReadItem(std::shared_ptr<Descriptor> file, uint64_t offset, uint32_t size, Promise<Result<Bytes>> promise)
@@ -125,7 +126,7 @@ class DirectReadItem final : public PoolItem {
     if (error_ == 0) {
       promise_.try_set(std::move(bytes_));
     } else {
-      promise_.try_set(bytes_error(file_->path + ": reading at " + std::to_string(offset_), error_));
+      promise_.try_set(read_error(*file_, offset_, error_));
     }
   }
 
@@ -207,11 +208,10 @@ class UvFile final : public LocalFile, public DirectIo {
     return promise.future();
   }
 
-  Future<Result<Bytes>> read_direct(uint64_t offset, uint32_t size) override {
-    if (file_->is_cached(offset, size)) return read(offset, size);
-    Promise<Result<Bytes>> promise(loop_);
-    loop_.submit(std::make_unique<DirectReadItem>(file_, offset, size, promise));
-    return promise.future();
+  bool is_cached(uint64_t offset, uint32_t size) const override { return file_->is_cached(offset, size); }
+
+  Future<Status> read_direct(uint64_t offset, uint32_t size, Look look) override {
+    return DirectRun::read(loop_, &last_run_, file_, offset, size, std::move(look));
   }
 
   Future<Status> write(uint64_t offset, std::vector<Bytes> pieces, Sync sync) override {
@@ -271,6 +271,7 @@ class UvFile final : public LocalFile, public DirectIo {
   UvLoop& loop_;
   Disk& disk_;
   std::shared_ptr<Descriptor> file_;
+  std::weak_ptr<DirectRun> last_run_;
 };
 
 // flock belongs to the open file description, so that two locks of one process conflict too.
@@ -475,6 +476,10 @@ class UvDisk final : public Disk, public DirectReads, public Folders {
 
 std::unexpected<Error> name_error(const std::string& path, int error_number) {
   return std::unexpected(system_error(name_code(error_number), path, error_number));
+}
+
+std::unexpected<Error> read_error(const Descriptor& file, uint64_t offset, int error_number) {
+  return bytes_error(file.path + ": reading at " + std::to_string(offset), error_number);
 }
 
 FileInfo file_info(const struct stat& about) {

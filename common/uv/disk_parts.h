@@ -14,6 +14,7 @@ namespace understudy {
 
 // Of a failed call on a name.
 std::unexpected<Error> name_error(const std::string& path, int error_number);
+std::unexpected<Error> read_error(const Descriptor& file, uint64_t offset, int error_number);
 
 // Without a link's target.
 FileInfo file_info(const struct stat& about);

@@ -16,9 +16,10 @@ namespace {
 // A run of blocks on its way, aligned for O_DIRECT and, where the kernel has one, in a huge page: to the disk that is
 // one piece of memory instead of 512, and more than twice as fast on some (docs/decisions/0018-direct-io.md).
 constexpr uint64_t kBlocksSize = 2 << 20;
-static_assert(kBlocksSize % kDirectBlock == 0);
+static_assert(kBlocksSize % kDirectBlock == 0 && kDirectAtOnce + 2 * kDirectBlock <= kBlocksSize);
 
-// As many as are in use at once, by the threads of the pool; a few stay for the next.
+// As many as were ever in use at once, so one for each thread of the pool at most. A new one costs more than the read
+// that fills it.
 class BlocksPool {
  public:
   char* take() {
@@ -36,14 +37,11 @@ class BlocksPool {
   }
 
   void give_back(char* blocks) {
-    std::unique_lock lock(mutex_);
-    if (free_.size() < kKept) return free_.push_back(blocks);
-    lock.unlock();
-    std::free(blocks);
+    std::lock_guard lock(mutex_);
+    free_.push_back(blocks);
   }
 
  private:
-  static constexpr size_t kKept = 4;
   std::mutex mutex_;
   std::vector<char*> free_;
 };
@@ -196,27 +194,42 @@ int write_bytes_direct(Descriptor& file, uint64_t offset, const std::vector<Byte
 }
 
 int read_bytes_direct(Descriptor& file, uint64_t offset, uint32_t size, Bytes& bytes) {
+  bytes.reserve(size);
+  for (uint64_t done = 0; done < size && bytes.size() == done; done += kDirectAtOnce) {
+    const auto part = static_cast<uint32_t>(std::min(size - done, kDirectAtOnce));
+    if (int error = look_at_bytes_direct(file, offset + done, part, [&](BytesView more) { bytes += more; })) return error;
+  }
+  return 0;
+}
+
+int look_at_bytes_direct(Descriptor& file, uint64_t offset, uint32_t size, const std::function<void(BytesView)>& look) {
+  if (size > kDirectAtOnce) {
+    Bytes bytes;
+    const int error = read_bytes_direct(file, offset, size, bytes);
+    if (error == 0) look(bytes);
+    return error;
+  }
   int number = file.direct ? file.number : file.direct_number();
   if (number < 0) number = file.number;
   Blocks blocks;
   if (!blocks.bytes) return ENOMEM;
-  bytes.reserve(size);
-  for (const uint64_t end = offset + size; offset < end;) {
-    const uint64_t begin = offset / kDirectBlock * kDirectBlock;
-    const uint64_t wanted = std::min(kBlocksSize, (end + kDirectBlock - 1) / kDirectBlock * kDirectBlock - begin);
-    const ssize_t got = retried([&] { return pread(number, blocks.bytes, wanted, static_cast<off_t>(begin)); });
+  // Counted from the beginning of the first block.
+  const uint64_t skipped = offset % kDirectBlock;
+  const uint64_t wanted = (skipped + size + kDirectBlock - 1) / kDirectBlock * kDirectBlock;
+  uint64_t have = 0;
+  while (have < skipped + size) {
+    const uint64_t at = have / kDirectBlock * kDirectBlock;
+    const ssize_t got = retried([&] { return pread(number, blocks.bytes + at, wanted - at, static_cast<off_t>(offset - skipped + at)); });
     if (got < 0 && errno == EINVAL && number != file.number) {
       file.refuse_direct();
       number = file.number;
       continue;
     }
     if (got < 0) return errno;
-    const uint64_t skipped = offset - begin;
-    if (static_cast<uint64_t>(got) <= skipped) return 0;  // The end of the file.
-    const uint64_t taken = std::min(static_cast<uint64_t>(got) - skipped, end - offset);
-    bytes.append(blocks.bytes + skipped, taken);
-    offset += taken;
+    if (at + static_cast<uint64_t>(got) <= have) break;  // The end of the file.
+    have = at + static_cast<uint64_t>(got);
   }
+  look(BytesView(blocks.bytes, have).substr(std::min(skipped, have), size));
   return 0;
 }
 

@@ -7,6 +7,7 @@
 #include <atomic>
 #include <cerrno>
 #include <cstdint>
+#include <functional>
 #include <mutex>
 #include <string>
 #include <vector>
@@ -17,6 +18,8 @@ namespace understudy {
 
 // What O_DIRECT asks of places, sizes and memory, on any disk that we know of.
 inline constexpr uint64_t kDirectBlock = 4096;
+// So much is read by one call, wherever it begins and ends.
+inline constexpr uint64_t kDirectAtOnce = (2 << 20) - 2 * kDirectBlock;
 
 // An open file description. Counted on the loop thread; the pool uses the numbers only.
 class Descriptor {
@@ -59,5 +62,7 @@ auto retried(Call call) {
 
 // Up to `size` bytes, fewer only at the end of the file, past the page cache where that can be done.
 [[nodiscard]] int read_bytes_direct(Descriptor& file, uint64_t offset, uint32_t size, Bytes& bytes);
+// The same, shown to `look` unless it fails. Up to kDirectAtOnce they are not copied for that.
+[[nodiscard]] int look_at_bytes_direct(Descriptor& file, uint64_t offset, uint32_t size, const std::function<void(BytesView)>& look);
 
 }  // namespace understudy

@@ -31,7 +31,7 @@ class HandleOwner {
   virtual void shutdown() = 0;
 };
 
-// Something with bytes to send at the end of a drain of the ready queue.
+// Something with bytes to send, or to ask the disk for, at the end of a drain of the ready queue.
 class Flushable {
  public:
   virtual ~Flushable() = default;

@@ -29,20 +29,7 @@ class SimFile final : public LocalFile, public DirectIo {
 
   Future<Result<Bytes>> read(uint64_t offset, uint32_t size) override {
     Promise<Result<Bytes>> promise(process_.env().executor);
-    if (!process_.alive()) return promise.future();
-    world_.events().add(world_.now() + disk_.read_latency(), EventKind::kDisk, process_.pid(),
-                        [promise, offset, size, path = path_, inode = inode_, &process = process_, &disk = disk_] {
-      if (!process.alive()) return;
-      if (disk.is_bad(*inode, offset, std::min<uint64_t>(size, inode->content.size() - std::min<uint64_t>(offset, inode->content.size())))) {
-        promise.set(fail(Code::kCorrupt, path + ": a block that cannot be read"));
-      } else if (Status status = disk.called(DiskCall::kRead); !status) {
-        promise.set(fail(status.error().code, path + ": " + status.error().message));
-      } else if (offset >= inode->content.size()) {
-        promise.set(Bytes());
-      } else {
-        promise.set(inode->content.substr(offset, size));
-      }
-    });
+    read_then(offset, size, [promise](Result<Bytes> bytes) { promise.set(std::move(bytes)); });
     return promise.future();
   }
 
@@ -65,7 +52,16 @@ class SimFile final : public LocalFile, public DirectIo {
     return promise.future();
   }
 
-  Future<Result<Bytes>> read_direct(uint64_t offset, uint32_t size) override { return read(offset, size); }
+  bool is_cached(uint64_t, uint32_t) const override { return false; }
+
+  Future<Status> read_direct(uint64_t offset, uint32_t size, Look look) override {
+    Promise<Status> promise(process_.env().executor);
+    read_then(offset, size, [promise, look = std::move(look)](Result<Bytes> bytes) {
+      if (bytes) look(*bytes);
+      promise.set(bytes ? Status() : std::unexpected(bytes.error()));
+    });
+    return promise.future();
+  }
 
   Future<Status> sync() override {
     Promise<Status> promise(process_.env().executor);
@@ -92,6 +88,23 @@ class SimFile final : public LocalFile, public DirectIo {
   }
 
  private:
+  void read_then(uint64_t offset, uint32_t size, std::function<void(Result<Bytes>)> then) {
+    if (!process_.alive()) return;
+    world_.events().add(world_.now() + disk_.read_latency(), EventKind::kDisk, process_.pid(),
+                        [then = std::move(then), offset, size, path = path_, inode = inode_, &process = process_, &disk = disk_] {
+      if (!process.alive()) return;
+      if (disk.is_bad(*inode, offset, std::min<uint64_t>(size, inode->content.size() - std::min<uint64_t>(offset, inode->content.size())))) {
+        then(fail(Code::kCorrupt, path + ": a block that cannot be read"));
+      } else if (Status status = disk.called(DiskCall::kRead); !status) {
+        then(fail(status.error().code, path + ": " + status.error().message));
+      } else if (offset >= inode->content.size()) {
+        then(Bytes());
+      } else {
+        then(inode->content.substr(offset, size));
+      }
+    });
+  }
+
   struct Writing {
     uint64_t offset;
     Bytes bytes;
