@@ -289,6 +289,47 @@ TEST_F(CataloguePeopleTest, WhatIsGivenAwayIsAnothers) {
   EXPECT_EQ(right("/ann/f", "ann"), Right::kOwn) << "the folder is hers";
 }
 
+// A storage server finds files by their names for a user only once it has all names up to there (story left_before_shared).
+TEST_F(CataloguePeopleTest, WhateverLetsSomebodyIntoAFolderIsTheLastGrant) {
+  auto is_grant = [&](const std::string& user, const Command& command) { return do_as(user, command).raft_index() == catalogue_->last_grant(); };
+  EXPECT_FALSE(is_grant("ann", folder("/ann/in")));
+  EXPECT_TRUE(is_grant("ann", access("/ann", "ben", wire::RIGHT_READ)));
+  EXPECT_TRUE(is_grant("admin", group("team", {"ben"})));
+  Command removal = remove_folder("/ann/in");
+  removal.mutable_remove_folder()->set_keep(true);
+  EXPECT_FALSE(is_grant("ann", removal));
+  Command back;
+  back.mutable_undelete_folder()->set_path("/ann/in");
+  EXPECT_TRUE(is_grant("ann", back));
+  EXPECT_TRUE(is_grant("ann", move("/ann/in", "/out")));
+  EXPECT_TRUE(is_grant("ann", give("/out", "carl")));
+  Command leaving;
+  leaving.mutable_remove_user()->set_name("carl");
+  leaving.mutable_remove_user()->set_give_to("ben");
+  leaving.mutable_remove_user()->add_objects(number(catalogue_->find("/out")->id));
+  EXPECT_TRUE(is_grant("admin", leaving));
+}
+
+TEST_F(CataloguePeopleTest, TheReadableTreeBeginsWhereTheRightDoes) {
+  for (const char* path : {"/ann/a", "/ann/a/b", "/ann/a/b/c"}) do_as("ann", folder(path));
+  do_as("ann", access("/ann/a", "ben", wire::RIGHT_READ));
+  Command link;
+  link.mutable_create_link()->set_path("/ann/a/link");
+  link.mutable_create_link()->set_target("b");
+  do_as("ann", link);
+  auto top = [&](const std::string& path, const std::string& user) -> std::string {
+    const auto tree = catalogue_->readable_tree(path, user);
+    if (!tree) return "none";
+    EXPECT_EQ(catalogue_->find(path.substr(0, std::max<size_t>(tree->second, 1)))->id, tree->first);
+    return path.substr(0, tree->second);
+  };
+  EXPECT_EQ(top("/ann/a/b/c/f", "ben"), "/ann/a");
+  EXPECT_EQ(top("/ann/a/f", "ben"), "/ann/a");
+  EXPECT_EQ(top("/ann/a/b/c/f", "ann"), "/ann");
+  EXPECT_EQ(top("/ann/a/b/c/f", "admin"), "");
+  for (const char* path : {"/ann/f", "/f", "/", "/ann/a/link/c/f", "/ann/a/missing/f", "/ann/a//b/f"}) EXPECT_EQ(top(path, "ben"), "none") << path;
+}
+
 TEST_F(CataloguePeopleTest, ReadersSeeThePastFromTheSharingOn) {
   auto from = [&](const std::string& path, const std::string& user) { return catalogue_->standing(*catalogue_->find(path), user).past_from_us; };
   do_as("ann", access("/ann", "ben", wire::RIGHT_READ));

@@ -72,7 +72,7 @@ TEST(NamesInIndexTest, AFolderOfBeforeIsLearnt) {
   EXPECT_FALSE(index.learn_name(folder, 6, {top, "earlier"}).value());
   EXPECT_TRUE(index.learn_name(folder, 7, {top, "a"}).value());
   EXPECT_FALSE(index.folder_below(top, "earlier").value());
-  EXPECT_EQ(index.folder_below(top, "a").value().value_or(FolderBelow{}).id, folder);
+  EXPECT_EQ(index.folder_below(top, "a").value().value_or(PlacedFolder{}).id, folder);
 }
 
 class ReadsByNameTest : public StorageServerTest {

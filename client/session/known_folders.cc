@@ -49,11 +49,11 @@ void KnownFolders::ask_along(wire::LocateRequest* request) {
   request->set_with_neighbours(asked.count % kAskedOneByOne == 0 && std::has_single_bit(rounds));
 }
 
-void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply) {
+void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply, Instant until) {
   // A bound on memory.
   if (folders_.size() > kFoldersMax) folders_.clear();
   Folder& folder = folders_[std::string(folder_in(path))];
-  folder.until = env_.clock.now() + kLocationLife;
+  folder.until = until;
   folder.way.reset();
   if (!reply.has_folder() || !path.contains('/')) return;
   const auto location = std::make_shared<wire::Location>(reply.folder());

@@ -13,13 +13,13 @@
 #include <string_view>
 #include <unordered_map>
 
+#include "common/base/location_life.h"
 #include "common/env/env.h"
 #include "common/wire/understudy.pb.h"
 
 namespace understudy::client {
 
-// So long a location is good, and so long while no name node answers (docs/decisions/0005-location-cache.md).
-inline constexpr Duration kLocationLife = std::chrono::seconds(1);
+// So long a location is good while no name node answers.
 inline constexpr Duration kLocationLifeAlone = std::chrono::seconds(15);
 
 class KnownFolders {
@@ -30,8 +30,8 @@ class KnownFolders {
   // another folder was wanted just now; and of its neighbours, once so many of them were asked for one by one
   // that all together would have cost no more.
   void ask_along(wire::LocateRequest* request);
-  // What it told.
-  void heard(const std::string& path, const wire::LocateReply& reply);
+  // What it told, and how long that is good.
+  void heard(const std::string& path, const wire::LocateReply& reply, Instant until);
   // This session's last change of names stands there in the log: what is older is no answer.
   void changed(uint64_t raft_index) { index_ = std::max(index_, raft_index); }
   // It may have changed some, and nobody can say where that stands: no folder is used before everybody sees

@@ -39,13 +39,17 @@ wire::Location& Locations::Known::location() {
   return *parsed;
 }
 
-void Locations::keep(const std::string& path, Bytes reply) {
+Instant Locations::good_until(const wire::LocateReply& reply, Instant asked) const {
+  return (reply.through_link() ? asked : env_.clock.now()) + kLocationLife;
+}
+
+void Locations::keep(const std::string& path, Bytes reply, Instant until) {
   // A bound on memory; what is known is short-lived anyway.
   if (known_.size() > kKnownMax) known_.clear();
   Known& now = known_[path];
   now.told = std::move(reply);
   now.parsed.reset();
-  now.until = env_.clock.now() + kLocationLife;
+  now.until = until;
   now.alone_until = env_.clock.now() + kLocationLifeAlone;
 }
 
@@ -67,14 +71,15 @@ Task<void> Locations::ask_again(std::string path, wire::Right right, std::shared
   folders_.ask_along(&request);
   using End = Question::End;
   for (int tries = 0; !question->end; ++tries) {
-    const Instant silent_at = env_.clock.now() + kNameNodeSilence;
+    const Instant asked = env_.clock.now();
+    const Instant silent_at = asked + kNameNodeSilence;
     auto outcome =
         co_await name_nodes_->ask_once(wire::LOCATE, request.SerializeAsString(), kNameNodeSilence, true);
     wire::LocateReply reply;
     if (outcome.result && reply.ParseFromString(outcome.result->message)) {
       question->end = reply.location().kind() == wire::KIND_FOLDER ? End::kRefused : End::kAnswered;
-      if (known_.contains(path)) keep(path, std::move(outcome.result->message));
-      if (request.with_folder()) folders_.heard(path, reply);
+      if (known_.contains(path)) keep(path, std::move(outcome.result->message), good_until(reply, asked));
+      if (request.with_folder()) folders_.heard(path, reply, good_until(reply, asked));
     } else if (outcome.result || outcome.result.error().code != Code::kUnavailable) {
       question->end = End::kRefused;
     } else if (!outcome.sent || env_.clock.now() >= silent_at || tries > 0) {
@@ -154,6 +159,7 @@ Task<Result<wire::Location>> Locations::find(std::string path, Create create, wi
   question.set_right(right);
   if (create != wire::LocateRequest::LOOK_UP) *question.mutable_request() = request;
   if (create == wire::LocateRequest::LOOK_UP) folders_.ask_along(&question);
+  const Instant asked = env_.clock.now();
   auto asking = account_->ask(wire::LOCATE, question.SerializeAsString());
   auto answer = co_await asking;
   if (!answer) {
@@ -166,8 +172,8 @@ Task<Result<wire::Location>> Locations::find(std::string path, Create create, wi
   if (reply.location().kind() == wire::KIND_FOLDER) {
     co_return fail(Code::kIsFolder, printable(path) + " is a folder; name a file");
   }
-  keep(path, std::move(answer->message));
-  if (question.with_folder()) folders_.heard(path, reply);
+  keep(path, std::move(answer->message), good_until(reply, asked));
+  if (question.with_folder()) folders_.heard(path, reply, good_until(reply, asked));
   co_return std::move(*reply.mutable_location());
 }
 

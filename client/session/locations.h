@@ -79,7 +79,8 @@ class Locations {
     Instant told_at{};                   // When the user was told that none is.
     std::shared_ptr<Question> question;  // Under way.
   };
-  void keep(const std::string& path, Bytes reply);
+  Instant good_until(const wire::LocateReply& reply, Instant asked) const;
+  void keep(const std::string& path, Bytes reply, Instant until);
   Task<void> ask_again(std::string path, wire::Right right, std::shared_ptr<Question> question);
   Task<bool> confirmed(std::string path, wire::Right right);
   wire::Location use_alone(const std::string& path);

@@ -67,6 +67,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   wire::ChangeNamesReply reply;
   std::list<Removal> removals;
   std::map<PairId, std::vector<Removal*>> of_pairs;
+  TaskGroup removing(env_.executor);
   for (int i = 0; i < request.changes_size(); ++i) {
     wire::CommandOutcome& outcome = outcomes[static_cast<size_t>(i)];
     auto* told = reply.add_changes();
@@ -77,12 +78,12 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     told->mutable_reply()->set_object_id(outcome.object_id());
     told->mutable_reply()->set_raft_index(outcome.raft_index());
     told->mutable_reply()->set_count(outcome.count());
+    if (changes_link(commands.commands(i))) removing.spawn(until_link_unused(outcome));
     if (!commands.commands(i).has_remove_intent()) continue;
     auto node = catalogue_->node(FileId{outcome.object_id()});
     Removal& removal = removals.emplace_back(&removing_, std::move(outcome), told);
     of_pairs[node ? node->pair : kNoPair].push_back(&removal);
   }
-  TaskGroup removing(env_.executor);
   for (auto& [pair, of_pair] : of_pairs)
     removing.spawn(remove_at_once(pair, of_pair, request.request(), user));
   co_await removing.join();

@@ -139,7 +139,10 @@ void NamespaceCalls::note_made(uint64_t file, std::weak_ptr<Peer> by) {
 Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest request, Caller caller, std::weak_ptr<Peer> peer) {
   const std::string& user = caller.user;
   wire::LocateReply reply;
-  auto found = catalogue_->find(request.path(), request.follow_link());
+  std::vector<FileId> links;
+  auto found = catalogue_->find(request.path(), request.follow_link(), &links);
+  for (const FileId link : links) followed_.followed(link, env_.clock.now());
+  reply.set_through_link(!links.empty());
   bool create = request.create() != wire::LocateRequest::LOOK_UP;
   if (!found && !(create && found.error().code == Code::kNotFound)) co_return std::unexpected(found.error());
   if (found && !(create && request.create() == wire::LocateRequest::EXCLUSIVE)) {
@@ -174,15 +177,23 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::change(wire::Command command, wi
                                                        std::string user) {
   *command.mutable_request() = request;
   command.set_user(user);
+  const bool of_link = changes_link(command);
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
   failover_->wake_workers();
+  if (of_link) co_await until_link_unused(*outcome);
   wire::ChangeReply reply;
   reply.set_object_id(outcome->object_id());
   reply.set_raft_index(outcome->raft_index());
   reply.set_count(outcome->count());
   reply.set_path(outcome->path());
   co_return reply;
+}
+
+// The time is asked for once: whoever follows a changed link from now on goes by what it is.
+Task<void> NamespaceCalls::until_link_unused(wire::CommandOutcome done) {
+  const Duration left = followed_.in_use_until(FileId{done.object_id()}) - env_.clock.now();
+  if (!done.created() && left > Duration{}) co_await sleep_for(env_, left);
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::create_folder(wire::CreateFolderRequest request, std::string user) {

@@ -20,6 +20,7 @@
 #include "nm/calls/new_files.h"
 #include "nm/calls/taken_access.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/core/followed_links.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -101,6 +102,8 @@ class NamespaceCalls {
 
  private:
   Task<Result<wire::ChangeReply>> change(wire::Command command, wire::RequestNumber request, std::string user);
+  // Where that command removed or changed a link: until no client goes by what the link was.
+  Task<void> until_link_unused(wire::CommandOutcome done);
   Task<Result<wire::ChangeReply>> remove_file(wire::RemoveRequest request, std::string user);
   // Behind its intent.
   Task<Result<wire::ChangeReply>> go_on_removing(wire::CommandOutcome begun, wire::RequestNumber request, std::string user);
@@ -162,6 +165,7 @@ class NamespaceCalls {
   TakenAccess taken_;
   NewFiles new_files_;
   const Instant began_;
+  FollowedLinks followed_{began_};
   struct Sought {
     Instant at{};
     std::weak_ptr<Peer> by;

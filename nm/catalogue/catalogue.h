@@ -26,7 +26,7 @@
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
-#include "nm/catalogue/folder_cache.h"
+#include "common/base/folder_cache.h"
 #include "nm/catalogue/store.h"
 #include "nm/catalogue/types.h"
 #include "nm/catalogue/people_store.h"
@@ -143,7 +143,8 @@ class Catalogue {
   std::optional<wire::CommandOutcome> first_answer(const RequestId& request, std::string_view asker);
 
   // ---- Names. Links in the middle of a path are followed, at its end if `follow_link`.
-  Result<Node> find(std::string_view path, bool follow_link = false);
+  // `links` gets those that were followed, also where nothing is found.
+  Result<Node> find(std::string_view path, bool follow_link = false, std::vector<FileId>* links = nullptr);
   std::optional<Node> node(FileId id) { return answered(store_->node(id)); }
   // NOT_FOUND for what is gone or hangs under the trash.
   Result<std::string> path_of(FileId id);
@@ -459,13 +460,17 @@ class Catalogue {
   Status replay_uncommitted();
   void schedule_commit(Duration after);
 
-  Result<Place> place(std::string_view path, bool follow_link);
+  Result<Place> place(std::string_view path, bool follow_link, std::vector<FileId>* links = nullptr);
   std::optional<Node> child(FileId folder, std::string_view name);
   FileId folder_above(FileId folder);  // kNoFile: there is none.
   void note_path(size_t size);
-  // A folder's names without the last, one by one; a link on the way gives the names to
-  // start again with.
-  Result<FileId> walk_folders(std::vector<std::string>& names, bool& again);
+  // Down the names without the last, as far as they are folders.
+  struct Walk {
+    FileId folder = kRootFolder;
+    size_t names = 0;           // So many lead there.
+    std::optional<Node> stop;  // What has the next name, and is no folder.
+  };
+  Walk walk_folders(const std::vector<std::string>& names);
   Page walk(std::string_view after, uint32_t limit, uint32_t looked_at_max,
             const std::function<bool(const Node&)>& wanted);
   FileId next_id();
@@ -598,7 +603,7 @@ class Catalogue {
   uint64_t people_changes_;
   uint64_t last_grant_;  // At least: what came before this start is not known.
   mutable LogTime log_time_;
-  FolderCache folders_;
+  FolderCache folders_{50'000};
   ReachCache reach_;
   AgeClock* ages_ = nullptr;
 };

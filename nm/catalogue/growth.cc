@@ -28,16 +28,12 @@ Error has_retired(std::string_view server) {
 // ---- Where new files go -----------------------------------------------------------------
 
 FileId Catalogue::folder_for(std::string_view path) {
-  constexpr int kLinksMax = 16;
-  auto names = split_path(path);
-  for (int followed = 0; names && !names->empty() && followed <= kLinksMax; ++followed) {
-    bool again = false;
-    auto folder = walk_folders(*names, again);
-    check_store();
-    if (!folder) return kNoFile;
-    if (!again) return *folder;
+  // Most paths have no link, and then nobody needs to look for the last name.
+  if (const auto names = split_path(path); names && !names->empty()) {
+    if (const Walk walk = answered(walk_folders(*names)); walk.names + 1 == names->size()) return walk.folder;
   }
-  return kNoFile;
+  const auto found = answered(place(path, /*follow_link=*/false));
+  return found ? found->folder : kNoFile;
 }
 
 PairId Catalogue::wanted_place(FileId folder) {

@@ -28,7 +28,7 @@ Result<std::vector<std::string>> linked(const std::vector<std::string>& names, s
 
 std::optional<Node> Catalogue::child(FileId folder, std::string_view name) {
   auto there = store_->child(folder, name);
-  if (there && there->kind == NodeKind::kFolder) folders_.add(folder, name, there->id);
+  if (there && there->kind == NodeKind::kFolder) folders_.add(folder, name, {there->id, there->meta_version});
   return there;
 }
 
@@ -36,43 +36,41 @@ FileId Catalogue::folder_above(FileId folder) {
   if (auto known = folders_.above(folder)) return *known;
   auto node = store_->node(folder);
   if (!node) return kNoFile;
-  if (node->kind == NodeKind::kFolder && node->parent != kNoFile) folders_.add(node->parent, node->name, folder);
+  if (node->kind == NodeKind::kFolder && node->parent != kNoFile) folders_.add(node->parent, node->name, {folder, node->meta_version});
   return node->parent;
 }
 
-Result<FileId> Catalogue::walk_folders(std::vector<std::string>& names, bool& again) {
-  again = false;
-  FileId at = kRootFolder;
-  for (size_t i = 0; i + 1 < names.size(); ++i) {
-    if (auto known = folders_.child(at, names[i])) {
-      at = *known;
-      continue;
+Catalogue::Walk Catalogue::walk_folders(const std::vector<std::string>& names) {
+  Walk walk;
+  for (; walk.names + 1 < names.size(); ++walk.names) {
+    if (auto known = folders_.child(walk.folder, names[walk.names])) {
+      walk.folder = known->id;
+    } else if (auto next = child(walk.folder, names[walk.names]); next && next->kind == NodeKind::kFolder) {
+      walk.folder = next->id;
+    } else {
+      walk.stop = std::move(next);
+      break;
     }
-    auto next = child(at, names[i]);
-    auto so_far = [&] { return join_path({names.begin(), names.begin() + static_cast<std::ptrdiff_t>(i) + 1}); };
-    if (!next) return fail(Code::kNotFound, shown(so_far()) + ": no such folder");
-    if (next->kind == NodeKind::kFile) return fail(Code::kNotFolder, shown(so_far()) + ": is a file, not a folder");
-    if (next->kind == NodeKind::kLink) {
-      ASSIGN_OR_RETURN(names, linked(names, i + 1, next->link_target));
-      again = true;
-      return at;
-    }
-    at = next->id;
   }
-  return at;
+  return walk;
 }
 
-Result<Catalogue::Place> Catalogue::place(std::string_view path, bool follow_link) {
+Result<Catalogue::Place> Catalogue::place(std::string_view path, bool follow_link, std::vector<FileId>* links) {
   ASSIGN_OR_RETURN(auto names, split_path(path));
   for (int followed = 0; followed <= kLinksFollowedMax; ++followed) {
     if (names.empty()) return Place{.folder = kNoFile, .name = "", .there = store_->node(kRootFolder)};
-    bool again = false;
-    ASSIGN_OR_RETURN(FileId folder, walk_folders(names, again));
-    if (again) continue;
-    auto there = child(folder, names.back());
-    if (there && there->kind == NodeKind::kLink && follow_link) {
-      ASSIGN_OR_RETURN(names, linked(names, names.size(), there->link_target));
+    auto [folder, walked, there] = walk_folders(names);
+    const bool is_last = walked + 1 == names.size();
+    if (is_last) there = child(folder, names.back());
+    if (there && there->kind == NodeKind::kLink && (follow_link || !is_last)) {
+      if (links != nullptr) links->push_back(there->id);
+      ASSIGN_OR_RETURN(names, linked(names, walked + 1, there->link_target));
       continue;
+    }
+    if (!is_last) {
+      names.resize(walked + 1);
+      if (!there) return fail(Code::kNotFound, shown(join_path(names)) + ": no such folder");
+      return fail(Code::kNotFolder, shown(join_path(names)) + ": is a file, not a folder");
     }
     size_t size = 0;
     for (const auto& name : names) size += 1 + name.size();
@@ -153,7 +151,7 @@ void Catalogue::create_folder(const wire::CreateFolder& command, Change& change)
   for (; made_from < names->size(); ++made_from) {
     const std::string& name = (*names)[made_from];
     if (auto known = folders_.child(folder, name)) {
-      folder = *known;
+      folder = known->id;
       path_size += 1 + name.size();
       continue;
     }
@@ -191,7 +189,7 @@ void Catalogue::create_folder(const wire::CreateFolder& command, Change& change)
     if (!command.owner().empty()) node.owner = command.owner();
     if (i + 1 == names->size()) set_attributes_of_row(node, attributes_of(command));
     store_->insert_node(node);
-    folders_.add(folder, node.name, node.id);
+    folders_.add(folder, node.name, {node.id, node.meta_version});
     path_size += 1 + node.name.size();
     inherit(node.parent, node, change);
     queue_name(node, change);
@@ -278,7 +276,7 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
   }
   store_->update_node(*from->there, node);
   if (elsewhere) came_into_folder(node, before, change);
-  folders_.forget(from->there->parent, from->there->name);
+  folders_.forget(node.id);
   const size_t size = to->path_size + (node.parent == to->folder ? 0 : 1 + node.name.size());
   note_path(size);
   // What is in it moved by as much.

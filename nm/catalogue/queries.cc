@@ -14,8 +14,8 @@ constexpr uint32_t kWaitingMax = 2000;
 
 }  // namespace
 
-Result<Node> Catalogue::find(std::string_view path, bool follow_link) {
-  auto found = place(path, follow_link);
+Result<Node> Catalogue::find(std::string_view path, bool follow_link, std::vector<FileId>* links) {
+  auto found = place(path, follow_link, links);
   check_store();
   if (!found) return std::unexpected(found.error());
   if (!found->there) return fail(Code::kNotFound, printable(path) + ": no such file or folder");

@@ -96,7 +96,7 @@ void Catalogue::erase_name(const Node& node, const Change& change) {
   store_->set_durability(node.id, 0);
   drop_jobs(node.id);
   store_->erase_node(node);
-  folders_.forget(node.parent, node.name);
+  folders_.forget(node.id);
   for (const auto& [id, server] : store_->servers) {
     queue({.target = id,
            .object = node.id,
@@ -151,7 +151,7 @@ void Catalogue::remove_folder(const wire::RemoveFolder& command, Change& change)
   node.name = fmt::format("{:016x}", number(node.id));
   node.meta_version = change.index;
   store_->update_node(there, node);
-  folders_.forget(there.parent, there.name);
+  folders_.forget(there.id);
   reach_.clear();
   queue_name(node, change);
 }

@@ -94,7 +94,7 @@ void Catalogue::undelete_folder(const wire::UndeleteFolder& command, Change& cha
   node.name = found->name;
   node.meta_version = change.index;
   store_->update_node(old, node);
-  folders_.forget(old.parent, old.name);
+  folders_.forget(old.id);
   rights_changed(change);
   if (whole) {
     store_->erase_removed(old.id);

@@ -106,20 +106,18 @@ Catalogue::Standing Catalogue::standing_in(FileId folder, std::string_view user)
 
 std::optional<std::pair<FileId, size_t>> Catalogue::readable_tree(std::string_view path,
                                                                   std::string_view user) {
+  const auto names = split_path(path);
+  if (!names || names->empty() || join_path(*names) != path) return std::nullopt;
+  const Walk walk = answered(walk_folders(*names));
+  if (walk.names + 1 < names->size()) return std::nullopt;
+  // Rights only grow on the way down.
   std::optional<std::pair<FileId, size_t>> tree;
-  FileId at = kRootFolder;
-  for (size_t slash = 0, next = 0; (next = path.find('/', slash + 1)) != path.npos; slash = next) {
-    if (!tree && standing_in(at, user).right >= Right::kRead) tree = {at, slash};
-    const std::string_view name = path.substr(slash + 1, next - slash - 1);
-    if (const auto known = folders_.child(at, name)) {
-      at = *known;
-    } else if (const auto there = answered(child(at, name)); there && there->kind == NodeKind::kFolder) {
-      at = there->id;
-    } else {
-      return std::nullopt;
-    }
+  size_t size = path.rfind('/');
+  for (FileId at = walk.folder; at != kNoFile && standing_in(at, user).right >= Right::kRead;
+       at = folder_above(at)) {
+    tree = {at, size};
+    if (size > 0) size = path.rfind('/', size - 1);
   }
-  if (!tree && standing_in(at, user).right >= Right::kRead) tree = {at, path.rfind('/')};
   return tree;
 }
 

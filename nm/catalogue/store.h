@@ -22,7 +22,7 @@
 #include "common/sqlite/sqlite_db.h"
 #include "nm/catalogue/answer_table.h"
 #include "nm/catalogue/job_table.h"
-#include "nm/catalogue/name_key.h"
+#include "common/base/name_key.h"
 #include "nm/catalogue/partition_map.h"
 #include "nm/catalogue/types.h"
 #include "nm/catalogue/people_store.h"

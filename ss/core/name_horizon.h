@@ -8,15 +8,15 @@
 #include <algorithm>
 #include <cstdint>
 
+#include "common/base/location_life.h"
 #include "common/base/types.h"
 
 namespace understudy {
 
 class NameHorizon {
  public:
-  // As late as a client that keeps a location sees that it has changed
-  // (docs/decisions/0005-location-cache.md).
-  static constexpr Duration kLateMax = std::chrono::seconds(1);
+  // As late as a client that keeps a location sees that it has changed.
+  static constexpr Duration kLateMax = kLocationLife;
 
   // The acting primary of that epoch has every change up to `index`, and every one that was answered before
   // `as_of`.

@@ -117,7 +117,7 @@ Status IndexDb::save_summary() {
 Status IndexDb::restore_summary() {
   highest_ = {};
   waiting_ = {};
-  folders_ = {};
+  folders_.clear();
   looked_up_.fill(std::nullopt);
   auto get = statement("SELECT value FROM meta WHERE key = 'summary'");
   ASSIGN_OR_RETURN(bool found, get.step());
@@ -253,7 +253,7 @@ Status IndexDb::apply_name(const NameRow& row) {
   // The same one again: it was damaged where it stood before.
   if (row.meta_version < object.meta_version) return {};
   if (known) count(object, -1);
-  folders_.renamed(row);
+  forget_left_places(row);
   if (is_found_by_name(row.kind)) RETURN_IF_ERROR(put_names({{row.place, row.object, row.meta_version}}));
   object.kind = row.kind;
   object.meta_version = row.meta_version;

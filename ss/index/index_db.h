@@ -20,7 +20,7 @@
 
 #include "common/env/task.h"
 #include "common/sqlite/sqlite_db.h"
-#include "ss/index/found_folders.h"
+#include "common/base/folder_cache.h"
 #include "ss/index/records.h"
 
 namespace understudy {
@@ -126,8 +126,8 @@ class IndexDb {
   // ---- Files by their names (index_names.cc).
   // The file that has that name by the newest that is known of it here; nothing: that is not known.
   Result<std::optional<ObjectRow>> file_named(FileId folder, std::string_view name);
-  // The same of the folder that `way` ("a/b") leads to from `top`.
-  Result<std::optional<FolderBelow>> folder_below(FileId top, std::string_view way);
+  // The same of the folder that `way` ("a/b") leads to from `top`; its meta_version is the greatest on the way.
+  Result<std::optional<PlacedFolder>> folder_below(FileId top, std::string_view way);
   // Of a file or folder that was there before names were kept; true: it was not known, and is now.
   Result<bool> learn_name(FileId file, uint64_t meta_version, const FolderName& place);
 
@@ -226,6 +226,7 @@ class IndexDb {
   Status put_changes(std::span<const VersionRow> rows);
   Status put_objects(const std::vector<const ObjectRow*>& objects);
   Status put_names(std::vector<WaitingName> names);
+  void forget_left_places(const NameRow& row);
   static bool is_found_by_name(uint32_t kind);
 
   Status load(const StoreId& store_id);
@@ -282,7 +283,7 @@ class IndexDb {
   uint64_t lookups_ = 0;
   std::array<std::optional<ObjectRow>, 64> looked_up_;  // Lately, until they change.
   std::array<std::optional<FileId>, kPartitions> highest_;  // Of the ids in the tables, by partition. Read when needed.
-  FoundFolders folders_;
+  FolderCache folders_{20'000};
   bool changing_ = false;
   bool has_checkpoints_ = false;   // Most stores have none.
 };

@@ -38,13 +38,13 @@ Result<std::optional<ObjectRow>> IndexDb::file_named(FileId folder, std::string_
   return looked_up(std::move(object));
 }
 
-Result<std::optional<FolderBelow>> IndexDb::folder_below(FileId top, std::string_view way) {
-  FolderBelow at{top};
+Result<std::optional<PlacedFolder>> IndexDb::folder_below(FileId top, std::string_view way) {
+  PlacedFolder at{top};
   for (size_t begin = 0, end = 0; begin <= way.size(); begin = end + 1) {
     end = std::min(way.find('/', begin), way.size());
     const std::string_view name = way.substr(begin, end - begin);
-    FolderBelow next;
-    if (const FolderBelow* known = folders_.find(at.id, name)) {
+    PlacedFolder next;
+    if (const auto known = folders_.child(at.id, name)) {
       next = *known;
     } else {
       ASSIGN_OR_RETURN(const auto object, file_named(at.id, name));
@@ -55,6 +55,16 @@ Result<std::optional<FolderBelow>> IndexDb::folder_below(FileId top, std::string
     at = {next.id, std::max(at.meta_version, next.meta_version)};
   }
   return at;
+}
+
+// A folder that stays where it is keeps the meta_version with which it was found: it has been there since.
+// One that was ever moved may have been away in between.
+void IndexDb::forget_left_places(const NameRow& row) {
+  if (folders_.empty()) return;
+  const auto there = folders_.child(row.place.folder, row.place.name);
+  if (there && there->id == row.object && !row.was_moved) return;
+  if (there) folders_.forget(there->id);
+  folders_.forget(row.object);
 }
 
 Result<bool> IndexDb::learn_name(FileId file, uint64_t meta_version, const FolderName& place) {

@@ -42,12 +42,6 @@ struct FolderName {
   std::string name;
 };
 
-// A folder that was reached by names.
-struct FolderBelow {
-  FileId id = kNoFile;
-  uint64_t meta_version = 0;  // Since then at the latest, all folders on the way are where they are.
-};
-
 struct VersionRow {
   Lsn lsn{};  // Where the record begins,
   Lsn end{};  // and ends.

@@ -80,7 +80,7 @@ class StoreEngine final : public FileStore {
   Result<FileId> file_named(FileId folder, std::string_view name) override {
     return versions_.file_named(folder, name);
   }
-  Result<FolderBelow> folder_below(FileId top, std::string_view way) override { return versions_.folder_below(top, way); }
+  Result<PlacedFolder> folder_below(FileId top, std::string_view way) override { return versions_.folder_below(top, way); }
   Task<Result<ChunkRefs>> chunks(FileId file, Version version) override {
     return versions_.chunks(file, version);
   }

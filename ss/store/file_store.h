@@ -12,6 +12,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/folder_cache.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/chunk_list.h"
 #include "common/base/metrics.h"
@@ -167,8 +168,8 @@ class FileStore {
   virtual Task<Result<Bytes>> read(FileId file, Version version, uint64_t offset, uint32_t size) = 0;
   // The file of that name in a folder, as far as this server was told of names. NOT_FOUND: it may be elsewhere.
   virtual Result<FileId> file_named(FileId folder, std::string_view name) = 0;
-  // The same of the folder that `way` ("a/b") leads to from `top`.
-  virtual Result<FolderBelow> folder_below(FileId top, std::string_view way) = 0;
+  // The same of the folder that `way` ("a/b") leads to from `top`; its meta_version is the greatest on the way.
+  virtual Result<PlacedFolder> folder_below(FileId top, std::string_view way) = 0;
   // The file's own chunks. Empty if the content stands inline (up to 64 KiB).
   virtual Task<Result<ChunkRefs>> chunks(FileId file, Version version) = 0;
   // The versions after `since`, up to the newest durable one, oldest first. NOT_FOUND: `since` is not

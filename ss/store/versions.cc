@@ -48,7 +48,7 @@ Result<VersionInfo> Versions::info(FileId file, Version version) {
   return info;
 }
 
-Result<FolderBelow> Versions::folder_below(FileId top, std::string_view way) {
+Result<PlacedFolder> Versions::folder_below(FileId top, std::string_view way) {
   ASSIGN_OR_RETURN(auto folder, core_.index().folder_below(top, way));
   if (folder) return *folder;
   return fail(Code::kNotFound, "no folder of that name below " + name_of(top) + " here");

@@ -15,7 +15,7 @@ class Versions {
   // As FileStore has them.
   Result<VersionInfo> info(FileId file, Version version);
   Result<FileId> file_named(FileId folder, std::string_view name);
-  Result<FolderBelow> folder_below(FileId top, std::string_view way);
+  Result<PlacedFolder> folder_below(FileId top, std::string_view way);
   Task<Result<ChunkRefs>> chunks(FileId file, Version version);
   Task<Result<std::vector<TextStep>>> text_steps(FileId file, Version since);
   std::vector<Version> divergent(FileId file);
