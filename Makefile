@@ -43,9 +43,8 @@ LDFLAGS := -fuse-ld=lld-19 -pthread $(MODE_FLAGS)
 # Programs allocate with jemalloc: a tenth less processor time for a small put (docs/decisions/0001).
 # The sanitizers bring their own.
 PROGRAM_LDLIBS := $(if $(filter release,$(MODE)),-ljemalloc)
+# common/tls/wide_aes.cc names one more, where it needs it.
 LDLIBS := -luv -lsqlite3 -lssl -lcrypto -lprotobuf -lspdlog -lfmt -ledit -lzstd
-# A faster cipher, where OpenSSL is too old to have it (common/tls/wide_aes.h).
-LDLIBS += $(if $(wildcard /usr/lib/*/libIPSec_MB.so),-lIPSec_MB)
 TEST_LDLIBS := -lgmock -lgtest -lgtest_main
 
 PROTOS := $(wildcard common/wire/*.proto)

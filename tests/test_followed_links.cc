@@ -126,5 +126,22 @@ TEST_F(ChangedLinks, ANameNodeAllowsForWhatWasSaidBeforeItsStart) {
   EXPECT_EQ(read("/file"), "NOT_FOUND");
 }
 
+TEST_F(ChangedLinks, ARepeatWaitsAsTheFirstRequestDid) {
+  wire::ChangeNamesRequest many;
+  *many.add_changes()->mutable_remove() = removal("/folder");
+  auto cut_soon = [&] {
+    world_.events().add(world_.now() + 100ms, EventKind::kTimer, 0,
+                        [this] { world_.net().cut("alice", "nm"); });
+  };
+  ASSERT_EQ(read("/file"), "/old");
+  cut_soon();
+  remove("/file");
+  EXPECT_EQ(read("/file"), "NOT_FOUND");
+  ASSERT_EQ(read("/folder/a"), "/old");
+  cut_soon();
+  EXPECT_TRUE(done(session().change_names(many)).at(0));
+  EXPECT_EQ(read("/folder/a"), "NOT_FOUND");
+}
+
 }  // namespace
 }  // namespace understudy::sim

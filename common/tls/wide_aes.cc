@@ -20,6 +20,8 @@ const char* understudy::wide_aes_properties() { return nullptr; }
 #include <type_traits>
 #include <utility>
 
+#pragma comment(lib, "IPSec_MB")
+
 // The library exports these, and its header has only their types. The other way to them is its manager of
 // jobs, which takes half a millisecond of every command to set up.
 extern "C" {

@@ -78,8 +78,9 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     told->mutable_reply()->set_object_id(outcome.object_id());
     told->mutable_reply()->set_raft_index(outcome.raft_index());
     told->mutable_reply()->set_count(outcome.count());
-    if (changes_link(commands.commands(i))) removing.spawn(until_link_unused(outcome));
-    if (!commands.commands(i).has_remove_intent()) continue;
+    const wire::Command& command = commands.commands(i);
+    if (command.has_remove_link() || command.has_create_link()) removing.spawn(until_link_unused(outcome));
+    if (!command.has_remove_intent()) continue;
     auto node = catalogue_->node(FileId{outcome.object_id()});
     Removal& removal = removals.emplace_back(&removing_, std::move(outcome), told);
     of_pairs[node ? node->pair : kNoPair].push_back(&removal);

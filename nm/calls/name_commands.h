@@ -38,8 +38,4 @@ inline wire::Command command_of(const wire::SetAttributesRequest& request) {
   return command;
 }
 
-inline bool changes_link(const wire::Command& command) {
-  return command.has_remove_link() || command.has_create_link();
-}
-
 }  // namespace understudy

@@ -177,11 +177,11 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::change(wire::Command command, wi
                                                        std::string user) {
   *command.mutable_request() = request;
   command.set_user(user);
-  const bool of_link = changes_link(command);
+  const bool changes_link = command.has_remove_link() || command.has_create_link();
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
   failover_->wake_workers();
-  if (of_link) co_await until_link_unused(*outcome);
+  if (changes_link) co_await until_link_unused(*outcome);
   wire::ChangeReply reply;
   reply.set_object_id(outcome->object_id());
   reply.set_raft_index(outcome->raft_index());
@@ -192,8 +192,9 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::change(wire::Command command, wi
 
 // The time is asked for once: whoever follows a changed link from now on goes by what it is.
 Task<void> NamespaceCalls::until_link_unused(wire::CommandOutcome done) {
+  if (done.kind() != wire::KIND_LINK || done.created()) co_return;
   const Duration left = followed_.in_use_until(FileId{done.object_id()}) - env_.clock.now();
-  if (!done.created() && left > Duration{}) co_await sleep_for(env_, left);
+  if (left > Duration{}) co_await sleep_for(env_, left);
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::create_folder(wire::CreateFolderRequest request, std::string user) {
@@ -339,6 +340,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::go_on_removing(wire::CommandOutc
   reply.set_count(1);
   const AtWork::Busy busy(&removing_, reply.object_id());
   if (begun.repeat()) {
+    co_await until_link_unused(begun);  // Its name is gone, so nobody could tell that it was a link's.
     if (came_back(begun)) co_return reply;
     auto node = catalogue_->node(FileId{reply.object_id()});
     if (node && node->state != NodeState::kDeleting) {
