@@ -3,6 +3,7 @@
 // was to stay is there.
 #include <gtest/gtest.h>
 
+#include "common/segment_log/log_reader.h"
 #include "common/segment_log/segment_log.h"
 #include "tests/co_assert.h"
 #include "tests/sim/sim_world.h"
@@ -300,6 +301,63 @@ TEST(PackedSegment, DamageIsSaid) {
     EXPECT_FALSE(story.opened);
     EXPECT_NE(story.refused.find(path), std::string::npos) << story.refused;
   }
+}
+
+// As a scrubber sees it: each record's head, and for damage "(HEADS)" of the records that it stands for.
+Task<std::string> seen_in(SegmentLog* log, Lsn base, std::vector<Lsn> places) {
+  auto reader = (co_await log->open_segment(base, kNoLsn, log->durable_end())).value();
+  std::string seen;
+  while (!reader->at_file_end()) {
+    const Lsn from = reader->position();
+    if (const auto record = (co_await reader->next()).value()) {
+      seen += record->head;
+      continue;
+    }
+    EXPECT_TRUE(co_await reader->skip_damage());
+    seen += '(';
+    for (size_t n = 0; n < places.size(); ++n) {
+      if (places[n] >= from && places[n] < reader->position()) seen += std::to_string(n);
+    }
+    seen += ')';
+  }
+  co_return seen;
+}
+
+// Of the records 0 to 4 all from 1 to `last` are damaged in one stretch, and come back one by one.
+Task<void> put_back_in_turn(Env& env, SimDisk* disk, size_t last, std::vector<size_t> turns, std::string* seen) {
+  const Bytes body(300, 'x');
+  const uint64_t size = record_size(1 + body.size());
+  CO_ASSERT(env.disk.make_folder("/data/log"));
+  auto log = (co_await SegmentLog::open(env, options(), kNoLsn, [](LogRecord) { return Status(); })).value();
+  std::vector<Lsn> places;
+  for (int n = 0; n < 5; ++n) places.push_back(log->append({.type = 1, .head = std::to_string(n), .body = body}));
+  log->close_last_segment();
+  log->append({.type = 1, .head = "behind"});
+  CO_ASSERT(co_await log->flush());
+  const ClosedSegment segment = log->closed_segments()->front();
+  CO_ASSERT(co_await log->pack(segment.base, segment.end, {.stays = [](LogRecord&) { return true; }}));
+  const std::string path = "/data/log/" + packed_name(segment.base, segment.end);
+  for (size_t n = 1; n <= last; ++n) CO_ASSERT(disk->flip_bit(path, kPackedHeaderSize + n * size + 100));
+  for (const size_t n : turns) {
+    std::map<Lsn, Bytes> back = {{places[n], encode_record(places[n], 1, std::to_string(n), body)}};
+    CO_ASSERT(co_await log->put_back(places[n], Lsn{number(places[n]) + size}, back));
+    EXPECT_TRUE(co_await log->read(places[n]));
+    *seen += co_await seen_in(log.get(), segment.base, places) + " ";
+  }
+}
+
+TEST(PackedSegment, WhatHasNotComeBackStaysKnownAsDamage) {
+  auto seen_after = [](size_t last, std::vector<size_t> turns) {
+    SimWorld world(1);
+    SimHost& host = world.host("ss1");
+    std::string seen;
+    world.start(host, "worker", [&](Env& env) { return put_back_in_turn(env, &host.disk, last, turns, &seen); });
+    world.run_for(20s);
+    return seen;
+  };
+  EXPECT_EQ(seen_after(3, {1, 2, 3}), "01(23)4 012(3)4 01234 ");
+  EXPECT_EQ(seen_after(3, {2, 1, 3}), "0(1)2(3)4 012(3)4 01234 ");
+  EXPECT_EQ(seen_after(4, {3, 4, 1}), "0(12)3(4) 0(12)34 01(2)34 ");
 }
 
 TEST(PackedSegment, Names) {

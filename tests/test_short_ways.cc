@@ -119,6 +119,30 @@ TEST_F(ShortWays, DamageInCompressedSegmentsIsRepaired) {
   for (int n = 0; n < 9; ++n) EXPECT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
 }
 
+// One lost block reaches over several files, and somebody reads one of them. No scrubber comes by.
+TEST_F(ShortWays, AReadRepairsAllThatWasDamagedWithItsFile) {
+  start({"--segment-size", "131072"});
+  auto text = [](int n) { return some_text(n, 2'000); };
+  for (int n = 0; n < 200; ++n) put(fmt::format("/t{}", n), text(n));
+  world_.run_for(10s);
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  world_.run_for(5s);
+  cluster_.start("ss1");  // With nothing in its memory.
+  world_.run_for(20s);
+  const auto& [name, inode] = *world_.host("ss1").disk.find("/data/segments")->entries.begin();
+  ASSERT_TRUE(name.ends_with(".pack"));
+  for (uint64_t byte = 8192; byte < 16384; byte += 8)
+    world_.host("ss1").disk.flip_bit("/data/segments/" + name, byte);
+  auto repaired = [&] { return std::ranges::count(cluster_.events(), "repaired", &wire::Event::kind); };
+  for (int n = 0; repaired() == 0; ++n) {
+    ASSERT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
+    world_.run_for(2s);
+  }
+  EXPECT_GT(repaired(), 3);
+  world_.kill(*world_.find_process("ss1_backup"));
+  for (int n = 0; n < 200; ++n) EXPECT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
+}
+
 TEST_F(ShortWays, AStreamOfWritesSharesItsWayToTheOtherHalf) {
   start();
   put("/f", "first");

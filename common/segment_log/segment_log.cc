@@ -73,6 +73,15 @@ struct Checking {
   void unpack() { body = full_body(*header, *std::move(body)); }
 };
 
+// Of encode_record(), with its position.
+LogRecord decoded(const std::pair<const Lsn, Bytes>& record) {
+  const auto& [lsn, bytes] = record;
+  RecordHeader header;
+  CHECK(decode_record_header(bytes, lsn, header));
+  return {lsn, header.durable_lsn, header.type, bytes.substr(kRecordHeaderSize, header.head_size),
+          bytes.substr(kRecordHeaderSize + header.head_size, header.body_size)};
+}
+
 // A packed segment's table leads near a small record; the headers from there on lead to it.
 Task<Result<uint64_t>> offset_in_packed(OpenSegment segment, Lsn lsn) {
   auto block = segment.packed->block_of(lsn);
@@ -251,23 +260,29 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());
     if (!record && !reader.at_file_end()) {
       CO_RETURN_IF_ERROR(co_await reader.skip_damage());
-      if (at >= from && reader.position() <= to) continue;
       const uint64_t size = reader.offset() - offset;
       auto read = segment.file->read(offset, static_cast<uint32_t>(size));
       auto damaged = co_await read;
       if (!damaged && damaged.error().code != Code::kCorrupt) co_return std::unexpected(damaged.error());
       // What the disk cannot read is no record either.
-      CO_RETURN_IF_ERROR(co_await writer.add_damaged(damaged ? *std::move(damaged) : Bytes(size, '\0')));
+      Bytes no_record = damaged ? *std::move(damaged) : Bytes(size, '\0');
+      // Gaps between records are usual here, so each stretch that stays damaged needs bytes that say so.
+      for (Lsn rest = at; rest < reader.position();) {
+        const bool comes = back != records.end() && back->first < reader.position();
+        const Lsn upto = comes ? back->first : reader.position();
+        if (rest < upto && (rest < from || upto > to)) {
+          CO_RETURN_IF_ERROR(co_await writer.add_damaged(std::exchange(no_record, Bytes(kRecordHeaderSize, '\0'))));
+        }
+        if (!comes) break;
+        LogRecord one = decoded(*back++);
+        rest = one.end();
+        CO_RETURN_IF_ERROR(co_await writer.add(std::move(one)));
+      }
       continue;
     }
     for (; back != records.end() && (!record || back->first <= record->lsn); ++back) {
       if (record && back->first == record->lsn) continue;  // It is whole.
-      RecordHeader header;
-      CHECK(decode_record_header(back->second, back->first, header));
-      LogRecord one{header.lsn, header.durable_lsn, header.type, {}, {}};
-      one.head = back->second.substr(kRecordHeaderSize, header.head_size);
-      one.body = back->second.substr(kRecordHeaderSize + header.head_size, header.body_size);
-      CO_RETURN_IF_ERROR(co_await writer.add(std::move(one)));
+      CO_RETURN_IF_ERROR(co_await writer.add(decoded(*back)));
     }
     if (!record) break;
     CO_RETURN_IF_ERROR(co_await writer.add(*std::move(record)));

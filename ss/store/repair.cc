@@ -118,7 +118,15 @@ Task<void> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
   record.set_file_id(number(file));
   record.set_hash(hash.bytes.data(), hash.bytes.size());
   const uint64_t size = record_size(record.ByteSizeLong() + place.size);
-  co_await found_damage(place.lsn, Lsn{number(place.lsn) + size});
+  co_await mend_record(place.lsn, Lsn{number(place.lsn) + size});
+}
+
+// In a packed segment damage reaches over more records than in a plain one, and each repair writes all of it anew:
+// the others come back together.
+Task<void> Repair::mend_record(Lsn from, Lsn to) {
+  const bool packed = core_.log().is_packed(from) && !being_repaired_.contains(from);
+  co_await found_damage(from, to);
+  if (packed && !is_damaged(from)) co_await look_through(core_.log().segment_bases(from).front());
 }
 
 // One that a version names and the index does not know: where it stood was damaged when the
@@ -172,7 +180,7 @@ Task<void> Repair::bring_lost_chunks(FileId file, Version version, Pace* pace) {
 
 Task<void> Repair::mend_version(Lsn lsn) {
   auto rows = core_.index().versions_in(lsn, Lsn{number(lsn) + 1});
-  if (rows && rows->size() == 1) co_await found_damage(lsn, rows->front().end);
+  if (rows && rows->size() == 1) co_await mend_record(lsn, rows->front().end);
 }
 
 // All chunks are gone through, a piece at a time: an index by position would cost every write more than

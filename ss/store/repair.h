@@ -65,6 +65,7 @@ class Repair final : public Mender {
     std::vector<std::string> left;
     FileId left_file = kNoFile;
   };
+  Task<void> mend_record(Lsn from, Lsn to);
   Task<Status> repair_range(Attempt* repair);
   Task<Status> bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
   Task<Status> bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
