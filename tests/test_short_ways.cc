@@ -119,6 +119,32 @@ TEST_F(ShortWays, DamageInCompressedSegmentsIsRepaired) {
   for (int n = 0; n < 9; ++n) EXPECT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
 }
 
+// As a file system leaves a file that lost its last blocks, or all.
+class SegmentCutShort : public ShortWays,
+                        public testing::WithParamInterface<std::tuple<std::string, uint64_t>> {};
+
+TEST_P(SegmentCutShort, TheScrubberBringsTheRestBack) {
+  const auto& [compress, size] = GetParam();
+  start({"--segment-size", "131072", "--scrub-interval", "3s", "--compress", compress});
+  auto text = [](int n) { return some_text(n, 2'000); };
+  for (int n = 0; n < 200; ++n) put(fmt::format("/t{}", n), text(n));
+  world_.run_for(10s);
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  world_.run_for(5s);
+  SimDisk& disk = world_.host("ss1").disk;
+  const std::string path = "/data/segments/" + disk.find("/data/segments")->entries.begin()->first;
+  ASSERT_EQ(path.ends_with(".pack"), compress == "on");
+  disk.put(path, disk.peek(path)->substr(0, size));
+  cluster_.start("ss1", {"--segment-size", "131072", "--scrub-interval", "3s"});
+  world_.run_for(30s);
+  world_.kill(*world_.find_process("ss1_backup"));
+  for (int n = 0; n < 200; ++n) ASSERT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
+}
+
+INSTANTIATE_TEST_SUITE_P(At, SegmentCutShort,
+                         testing::Combine(testing::Values("on", "off"),
+                                          testing::Values(0, 64, 96, 8192, 8195)));
+
 // One lost block reaches over several files, and somebody reads one of them. No scrubber comes by.
 TEST_F(ShortWays, AReadRepairsAllThatWasDamagedWithItsFile) {
   start({"--segment-size", "131072"});

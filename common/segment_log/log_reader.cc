@@ -36,6 +36,7 @@ Task<Status> LogReader::fill(uint64_t offset, uint64_t size) {
   if (!bytes && bytes.error().code == Code::kCorrupt) bytes = co_await read_around(offset, wanted);
   if (!bytes) co_return fail(bytes.error().code, path_ + ": " + bytes.error().message);
   window_ = *std::move(bytes);
+  window_.resize(wanted, '\0');  // What the file lacks is no record.
   window_at_ = offset;
   co_return Status{};
 }

@@ -63,6 +63,7 @@ Task<Result<std::shared_ptr<const PackedTable>>> recover_packed(std::shared_ptr<
   if (!fits) {
     CO_ASSIGN_OR_RETURN(const bool whole, co_await is_table(file, end, size));
     if (whole) table->header.table_at = end;
+    table->cut_short = !whole;
   }
   co_return std::shared_ptr<const PackedTable>(std::move(table));
 }

@@ -55,6 +55,7 @@ struct PackedTable {
   PackedHeader header;
   std::vector<Mark> marks;  // Ascending; the first record has one.
   bool recovered = false;   // Header or table are damaged, and this is what the records say (packed_recovery.h).
+  bool cut_short = false;   // No whole table ends it, so records may be missing behind the last.
 
   struct Block {
     uint64_t begin = 0;

@@ -170,9 +170,10 @@ Task<Result<std::unique_ptr<LogReader>>> SegmentLog::open_segment(Lsn base, Lsn 
     CO_ASSIGN_OR_RETURN(auto table, co_await load_packed(file, path));
     co_return std::make_unique<LogReader>(file, path, table, std::max(from, base));
   }
-  CO_ASSIGN_OR_RETURN(uint64_t size, file->size());
+  // Not by the size of its file: what that has lost is damage.
+  const Lsn end = std::clamp(upto, base, files_->end_of(base).value_or(std::max(base, upto)));
   const Lsn start = std::max(from, Lsn{number(base) + kSegmentHeaderSize});
-  co_return std::make_unique<LogReader>(file, path, base, start, std::min(size, number(upto) - number(base)));
+  co_return std::make_unique<LogReader>(file, path, base, start, number(end) - number(base));
 }
 
 Task<Result<bool>> SegmentLog::header_is_whole(Lsn base) {
@@ -246,11 +247,11 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
   const Lsn end = *files_->end_of(base);
   PackedWriter writer(env_, file, segment.packed ? segment.packed->header : PackedHeader{options_.store_id, base, end, kNoLsn, 0});
   std::optional<LogReader> whole;
+  bool cut_short = segment.packed && segment.packed->cut_short;  // Then its end is damage, though no bytes say so.
   if (segment.packed) {
     whole.emplace(segment.file, segment.path, segment.packed, base);
   } else {
-    CO_ASSIGN_OR_RETURN(uint64_t size, segment.file->size());
-    whole.emplace(segment.file, segment.path, base, Lsn{number(base) + kSegmentHeaderSize}, std::min(size, number(end) - number(base)));
+    whole.emplace(segment.file, segment.path, base, Lsn{number(base) + kSegmentHeaderSize}, number(end) - number(base));
   }
   LogReader& reader = *whole;
   auto back = records.begin();
@@ -258,18 +259,21 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
     const uint64_t offset = reader.offset();
     const Lsn at = reader.position();
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());
-    if (!record && !reader.at_file_end()) {
+    if (!record && (!reader.at_file_end() || cut_short)) {
       CO_RETURN_IF_ERROR(co_await reader.skip_damage());
+      const Lsn next = reader.position();
+      cut_short = cut_short && !reader.at_file_end();
       const uint64_t size = reader.offset() - offset;
       auto read = segment.file->read(offset, static_cast<uint32_t>(size));
       auto damaged = co_await read;
       if (!damaged && damaged.error().code != Code::kCorrupt) co_return std::unexpected(damaged.error());
-      // What the disk cannot read is no record either.
-      Bytes no_record = damaged ? *std::move(damaged) : Bytes(size, '\0');
+      // What the disk cannot read is no record either. Behind it one may begin.
+      Bytes no_record = std::move(damaged).value_or(Bytes());
+      no_record.resize(record_size(size - std::min<uint64_t>(size, kRecordHeaderSize)), '\0');
       // Gaps between records are usual here, so each stretch that stays damaged needs bytes that say so.
-      for (Lsn rest = at; rest < reader.position();) {
-        const bool comes = back != records.end() && back->first < reader.position();
-        const Lsn upto = comes ? back->first : reader.position();
+      for (Lsn rest = at; rest < next;) {
+        const bool comes = back != records.end() && back->first < next;
+        const Lsn upto = comes ? back->first : next;
         if (rest < upto && (rest < from || upto > to)) {
           CO_RETURN_IF_ERROR(co_await writer.add_damaged(std::exchange(no_record, Bytes(kRecordHeaderSize, '\0'))));
         }

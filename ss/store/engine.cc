@@ -48,6 +48,7 @@ Task<Status> StoreEngine::start() {
   tasks_.spawn(core_.watch_log());
   tasks_.spawn(trimmer_.keep());
   tasks_.spawn(compactor_.keep());
+  tasks_.spawn(repair_.keep());
   tasks_.spawn(core_.ages().keep());
   tasks_.spawn(core_.reserve().keep([this](bool) { tell_room(); }));
   tasks_.spawn(watch_room());

@@ -64,22 +64,28 @@ bool Repair::is_damaged(Lsn lsn) const {
   return above != damaged_.begin() && lsn < std::prev(above)->second.to;
 }
 
+bool Repair::is_being_repaired(Lsn from, Lsn to) const {
+  const auto noted = being_repaired_.find({from, to});
+  return noted != being_repaired_.end() && !noted->second.expired();
+}
+
 Task<void> Repair::try_damaged_again() {
   auto again = damaged_;
   for (const auto& [from, damage] : again) {
     if (!damaged_.contains(from)) continue;
-    co_await found_damage(from, damage.to);
+    co_await mend_record(from, damage.to);
   }
 }
 
 // Repairs what it can; tells of it, and of what it cannot, once.
 Task<void> Repair::found_damage(Lsn from, Lsn to) {
-  if (being_repaired_.contains(from)) co_return;
-  being_repaired_.insert(from);
+  if (is_being_repaired(from, to)) co_return;
+  const auto busy = std::make_shared<Unit>();
+  being_repaired_[{from, to}] = busy;
   Attempt repair{from, to};
   const bool was_packed = core_.log().is_packed(from);
   auto done = co_await repair_range(&repair);
-  being_repaired_.erase(from);
+  being_repaired_.erase({from, to});
   if (!done) repair.left.push_back(done.error().message);
   for (const auto& line : repair.brought) {
     wire::Event event;
@@ -122,11 +128,24 @@ Task<void> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
 }
 
 // In a packed segment damage reaches over more records than in a plain one, and each repair writes all of it anew:
-// the others come back together.
+// the others come back together, while no reader waits.
 Task<void> Repair::mend_record(Lsn from, Lsn to) {
-  const bool packed = core_.log().is_packed(from) && !being_repaired_.contains(from);
+  const bool packed = core_.log().is_packed(from) && !is_being_repaired(from, to);
   co_await found_damage(from, to);
-  if (packed && !is_damaged(from)) co_await look_through(core_.log().segment_bases(from).front());
+  if (!packed || is_damaged(from)) co_return;
+  suspected_.insert(core_.log().segment_bases(from).front());
+  more_suspected_.notify_all();
+}
+
+Task<void> Repair::keep() {
+  while (true) {
+    while (suspected_.empty()) {
+      auto more = more_suspected_.wait();
+      co_await more;
+    }
+    const Lsn was_base = suspected_.extract(suspected_.begin()).value();
+    co_await look_through(core_.log().segment_bases(was_base).front());
+  }
 }
 
 // One that a version names and the index does not know: where it stood was damaged when the

@@ -5,10 +5,12 @@
 #pragma once
 
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
 
+#include "common/env/sync.h"
 #include "ss/store/compactor.h"
 #include "ss/store/contents.h"
 #include "ss/store/pace.h"
@@ -23,13 +25,16 @@ class Repair final : public Mender {
         env_(core.env()),
         contents_(contents),
         compactor_(compactor),
-        retelling_(core, contents) {}
+        retelling_(core, contents),
+        more_suspected_(env_.executor) {}
 
   bool is_damaged(Lsn lsn) const override;
   Task<void> mend_version(Lsn lsn) override;
   Task<void> mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) override;
   Task<Result<Bytes>> bring_lost_chunk(FileId file, ChunkRefInfo ref) override;
 
+  // For as long as the store runs: looks through packed segments in which a reader met damage.
+  Task<void> keep();
   // Repairs what it can; tells of it, and of what it cannot, once.
   Task<void> found_damage(Lsn from, Lsn to);
   void no_longer_damaged(Lsn from, Lsn to);
@@ -65,6 +70,7 @@ class Repair final : public Mender {
     std::vector<std::string> left;
     FileId left_file = kNoFile;
   };
+  bool is_being_repaired(Lsn from, Lsn to) const;
   Task<void> mend_record(Lsn from, Lsn to);
   Task<Status> repair_range(Attempt* repair);
   Task<Status> bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
@@ -79,7 +85,10 @@ class Repair final : public Mender {
   Compactor& compactor_;
   Retelling retelling_;
   std::map<Lsn, Damage> damaged_;
-  std::set<Lsn> being_repaired_;
+  // Each expires with its task: a reader who waits for one may be cancelled.
+  std::map<std::pair<Lsn, Lsn>, std::weak_ptr<Unit>> being_repaired_;
+  std::set<Lsn> suspected_;  // Segments that are yet to be looked through.
+  Notifier more_suspected_;
   bool unknown_said_ = false;  // What small records say was said again, for what the index was never told.
   uint64_t repaired_ = 0;
 };
