@@ -165,15 +165,17 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
 Task<Result<std::unique_ptr<LogReader>>> SegmentLog::open_segment(Lsn base, Lsn from, Lsn upto) {
   const std::string path = files_->path(base);
   const bool packed = files_->is_packed(base);
+  const std::optional<Lsn> end = base == files_->last() ? durable_end() : files_->end_of(base);
+  // Its file may still be there for a moment.
+  if (!end) co_return fail(Code::kNotFound, path + ": is no part of the log any more");
   CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, open_for_verifying(env_, path));
   if (packed) {
     CO_ASSIGN_OR_RETURN(auto table, co_await load_packed(file, path));
     co_return std::make_unique<LogReader>(file, path, table, std::max(from, base));
   }
   // Not by the size of its file: what that has lost is damage.
-  const Lsn end = std::clamp(upto, base, files_->end_of(base).value_or(std::max(base, upto)));
-  const Lsn start = std::max(from, Lsn{number(base) + kSegmentHeaderSize});
-  co_return std::make_unique<LogReader>(file, path, base, start, number(end) - number(base));
+  const uint64_t size = number(std::max(base, std::min(upto, *end))) - number(base);
+  co_return std::make_unique<LogReader>(file, path, base, std::max(from, Lsn{number(base) + kSegmentHeaderSize}), size);
 }
 
 Task<Result<bool>> SegmentLog::header_is_whole(Lsn base) {
@@ -307,6 +309,9 @@ Task<Status> SegmentLog::mend_elsewhere(Lsn base, Lsn from, Lsn to, std::map<Lsn
     co_return fail(Code::kUnavailable, fmt::format("{}: is written to, and mended behind the next change", files_->path(base)));
   }
   const Lsn end = *files_->end_of(base);
+  if (!records.empty() && records.rbegin()->first >= end) {
+    co_return fail(Code::kInvalid, fmt::format("{}: does not reach position {}", files_->path(base), number(records.rbegin()->first)));
+  }
   // It is tried again and again, and is not to fill the disk each time.
   const auto space = env_.disk.space(options_.folder);
   const auto file = env_.disk.info(files_->path(base));

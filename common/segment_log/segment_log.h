@@ -110,6 +110,7 @@ class SegmentLog {
   // from `from` if that lies in it, up to `upto`, which is durable.
   std::vector<Lsn> segment_bases(Lsn from) const { return files_->bases_from(files_->containing(from)); }
   // It reads the disk, not what the page cache may still have. CORRUPT: a packed segment's header or table is damaged.
+  // NOT_FOUND: no segment begins there any more.
   Task<Result<std::unique_ptr<LogReader>>> open_segment(Lsn base, Lsn from, Lsn upto);
   // Whether the header of a plain segment is whole, on the disk; true of a packed one.
   Task<Result<bool>> header_is_whole(Lsn base);
