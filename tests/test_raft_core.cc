@@ -507,6 +507,28 @@ TEST_F(RaftTest, WhoIsALittleLateNeedsNoSnapshot) {
   EXPECT_EQ(Host(3).database, Host(1).database);
 }
 
+TEST_F(RaftTest, WhoWaitsForASnapshotGetsNoVoteYet) {
+  Begin(1, SmallSnapshots(0));
+  Submit(1, 15);
+  group_.join(2);
+  ASSERT_TRUE(Change(1, 2, Role::kStandby));
+  while (group_.end_disk_step(1)) {
+  }
+  for (int beat = 0; beat < 3; ++beat) {
+    group_.now += milliseconds(100);
+    group_.timer(1);
+    do {
+      while (group_.end_disk_step(2)) {
+      }
+      if (!group_.network.empty()) group_.deliver(0);
+    } while (!group_.network.empty());
+  }
+  ASSERT_NE(Host(2).fetching_from, kNobody);
+  EXPECT_EQ(Refusal(Change(1, 2, Role::kVoter)), Code::kUnavailable);
+  group_.pass(milliseconds(300));
+  EXPECT_TRUE(Change(1, 2, Role::kVoter));
+}
+
 TEST_F(RaftTest, WhoIsLateGetsASnapshotAndWhatFollowsIt) {
   Begin(3, SmallSnapshots(0));
   group_.crash(3);

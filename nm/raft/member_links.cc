@@ -81,6 +81,11 @@ Task<void> MemberLinks::greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> 
   peer->close();
 }
 
+void MemberLinks::arrived(raft::MemberId member, std::weak_ptr<Peer> peer) {
+  const auto before = std::exchange(arrived_[member], peer).lock();
+  if (before && before != peer.lock()) before->close();
+}
+
 std::shared_ptr<Peer> MemberLinks::peer(raft::MemberId member) const {
   if (auto link = links_.find(member);
       link != links_.end() && link->second->peer && !link->second->peer->closed())

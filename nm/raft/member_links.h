@@ -35,8 +35,9 @@ class MemberLinks final : private PeerHandler {
   void set_observer(RequestObserver* observer) { observer_ = observer; }
   // Whom to be connected to, without this one.
   void set_members(const std::vector<NameNodeMember>& others);
-  // That member came by this connection.
-  void arrived(raft::MemberId member, std::weak_ptr<Peer> peer) { arrived_[member] = std::move(peer); }
+  // That member came by this connection. It has given up the one before, so nobody is to wait for answers
+  // there.
+  void arrived(raft::MemberId member, std::weak_ptr<Peer> peer);
   // That connection has ended. False: it came by another one since.
   bool left(raft::MemberId member, const Peer* peer) {
     auto last = arrived_.find(member);
