@@ -13,6 +13,13 @@ using std::chrono::milliseconds;
 using testing::ElementsAre;
 using testing::IsEmpty;
 
+inline Settings SmallSnapshots(uint64_t trailing) {
+  Settings settings;
+  settings.snapshot_entries = 10;
+  settings.trailing_entries = trailing;
+  return settings;
+}
+
 class RaftTest : public testing::Test {
  protected:
   void TearDown() override { EXPECT_THAT(group_.problems, IsEmpty()); }
@@ -29,6 +36,16 @@ class RaftTest : public testing::Test {
     if (voters > 1) group_.elect(1);
     group_.settle();
     ASSERT_EQ(group_.leader(), 1u);
+  }
+  // Of three voters 3 has missed a snapshot, and has just been offered it.
+  void BeginWithThirdFetching() {
+    Begin(3, SmallSnapshots(0));
+    group_.crash(3);
+    Submit(1, 15);
+    group_.start(3);
+    group_.now += milliseconds(100);
+    group_.timer(1);
+    while (Host(3).fetching_from == kNobody) group_.deliver(0);
   }
   void Submit(MemberId id, size_t times = 1) {
     for (; times > 0; --times) {
@@ -69,12 +86,5 @@ class RaftTest : public testing::Test {
 
   RaftGroup group_;
 };
-
-inline Settings SmallSnapshots(uint64_t trailing) {
-  Settings settings;
-  settings.snapshot_entries = 10;
-  settings.trailing_entries = trailing;
-  return settings;
-}
 
 }  // namespace understudy::raft

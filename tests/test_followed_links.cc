@@ -118,6 +118,17 @@ TEST_F(ChangedLinks, AnAnswerThatWasLongOnItsWayCountsNoLonger) {
   EXPECT_EQ(read("/file"), "NOT_FOUND");
 }
 
+TEST_F(ChangedLinks, NorDoesOneThatConfirmsAKnownLocation) {
+  ASSERT_EQ(read("/folder/a"), "/old");
+  world_.run_for(1100ms);
+  world_.net().set_link("bob", "nm", {.latency_min = 200ms, .latency_max = 200ms});
+  ASSERT_EQ(read("/folder/a"), "/old");
+  world_.net().clear_link("bob", "nm");
+  remove("/folder");
+  EXPECT_EQ(read("/folder/b"), "NOT_FOUND");
+  EXPECT_EQ(read("/folder/a"), "NOT_FOUND");
+}
+
 TEST_F(ChangedLinks, ANameNodeAllowsForWhatWasSaidBeforeItsStart) {
   ASSERT_EQ(read("/file"), "/old");
   world_.kill(*nm_);

@@ -525,13 +525,7 @@ TEST_F(RaftTest, ALateSnapshotTakesNothingAway) {
 }
 
 TEST_F(RaftTest, ACopyThatComesAfterTheEntriesIsThrownAway) {
-  Begin(3, SmallSnapshots(0));
-  group_.crash(3);
-  Submit(1, 15);
-  group_.start(3);
-  group_.now += milliseconds(100);
-  group_.timer(1);
-  while (Host(3).fetching_from == kNobody) group_.deliver(0);
+  BeginWithThirdFetching();
   group_.begin_copy(3);
   Raft& third = At(3);
   std::vector<Entry> entries;
@@ -554,13 +548,7 @@ TEST_F(RaftTest, ACopyThatComesAfterTheEntriesIsThrownAway) {
 }
 
 TEST_F(RaftTest, ASnapshotOfWhatTheLogHasLeavesWhatIsBehindIt) {
-  Begin(3, SmallSnapshots(0));
-  group_.crash(3);
-  Submit(1, 15);
-  group_.start(3);
-  group_.now += milliseconds(100);
-  group_.timer(1);
-  while (Host(3).fetching_from == kNobody) group_.deliver(0);
+  BeginWithThirdFetching();
   group_.begin_copy(3);
   // Before the copy is there, another leader that still has them sends the entries; 3 has acknowledged more
   // than the copy holds.

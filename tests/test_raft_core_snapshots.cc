@@ -69,13 +69,7 @@ TEST_F(RaftTest, WhoWaitsForASnapshotGetsNoVoteYet) {
 }
 
 TEST_F(RaftTest, WhoIsLateGetsASnapshotAndWhatFollowsIt) {
-  Begin(3, SmallSnapshots(0));
-  group_.crash(3);
-  Submit(1, 15);
-  group_.start(3);
-  group_.now += milliseconds(100);
-  group_.timer(1);
-  while (Host(3).fetching_from == kNobody) group_.deliver(0);
+  BeginWithThirdFetching();
   group_.begin_copy(3);
   // Meanwhile life goes on, and more snapshots are taken: what follows the copy is kept for it.
   for (int i = 0; i < 25; ++i) {
@@ -102,13 +96,7 @@ TEST_F(RaftTest, WhoIsLateGetsASnapshotAndWhatFollowsIt) {
 }
 
 TEST_F(RaftTest, ACopyThatFailedIsOfferedAgain) {
-  Begin(3, SmallSnapshots(0));
-  group_.crash(3);
-  Submit(1, 15);
-  group_.start(3);
-  group_.now += milliseconds(100);
-  group_.timer(1);
-  while (Host(3).fetching_from == kNobody) group_.deliver(0);
+  BeginWithThirdFetching();
   group_.end_copy(3);
   EXPECT_EQ(Host(3).fetching_from, kNobody);
   group_.pass(milliseconds(200));
@@ -128,13 +116,7 @@ TEST_F(RaftTest, ASnapshotNamesTheMembersOfItsTime) {
 
 // 3 fetches a snapshot, and hears of a new leader's entries while it saves that one's term.
 TEST_F(RaftTest, WhileItInstallsAMemberTakesNothingAndStandsForNothing) {
-  Begin(3, SmallSnapshots(0));
-  group_.crash(3);
-  Submit(1, 15);
-  group_.start(3);
-  group_.now += milliseconds(100);
-  group_.timer(1);
-  while (Host(3).fetching_from == kNobody) group_.deliver(0);
+  BeginWithThirdFetching();
   group_.begin_copy(3);
   auto append = [&](uint64_t previous) {
     const Entry entry{.index = previous + 1, .term = 2, .bytes = std::make_shared<const Bytes>("entry")};

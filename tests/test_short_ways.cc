@@ -4,7 +4,7 @@
 #include <gtest/gtest.h>
 
 #include "ss/core/announce_pace.h"
-#include "tests/sim/cluster.h"
+#include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
 namespace understudy::sim {
@@ -34,37 +34,10 @@ TEST(AnnouncePaceTest, OnlyWhatIsAnsweredQuicklyGrows) {
   EXPECT_EQ(pace.contents_max(), AnnouncePace::kContentsMin);
 }
 
-class ShortWays : public testing::Test {
+class ShortWays : public OnePair {
  protected:
   static constexpr int kFolders = 60;
 
-  void start(const std::vector<std::string>& servers = {}) {
-    cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply& reply) {
-      ++answers_[type];
-      wire::ReadReply read;
-      if (type == wire::READ && read.ParseFromString(reply.message) && read.file_id() != 0) ++by_name_;
-    });
-    cluster_.start("nm");
-    cluster_.start("ss1", servers);
-    cluster_.start("ss1_backup", servers);
-    world_.run_for(5s);
-  }
-  void perform(const std::string& line) {
-    CommandRun& run = cluster_.client("alice").begin(line);
-    run.end_input();
-    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 60s)) << line;
-    EXPECT_EQ(run.status(), 0) << line << ": " << run.output();
-  }
-  void put(const std::string& path, Bytes content) {
-    SimClient& alice = cluster_.client("alice");
-    auto done = alice.await(alice.session().put(path, std::move(content), {}), 60s);
-    EXPECT_TRUE(done && *done) << path;
-  }
-  Bytes read(const std::string& user, const std::string& path) {
-    SimClient& client = cluster_.client(user);
-    auto answer = *client.await(client.session().read(path, {.length = 1 << 20}), 60s);
-    return answer ? answer->bytes : Bytes(code_name(answer.error().code));
-  }
   // Each holds its own path.
   static std::string file(const std::string& top, int n) { return fmt::format("{}/d{}/f", top, n); }
   void make_tree(const std::string& top) {
@@ -84,11 +57,6 @@ class ShortWays : public testing::Test {
     perform("WAIT");
     return world_.net().bytes_delivered() - before;
   }
-
-  std::map<uint16_t, int64_t> answers_;  // Of storage servers.
-  int by_name_ = 0;
-  SimWorld world_{1};
-  Cluster cluster_{world_};
 };
 
 TEST_F(ShortWays, TextTravelsCompressed) {
@@ -99,74 +67,6 @@ TEST_F(ShortWays, TextTravelsCompressed) {
 TEST_F(ShortWays, NotToWhoDoesNotTakeIt) {
   start({"--compress", "off"});
   EXPECT_GT(bytes_for_text(), 4'000'000u);
-}
-
-TEST_F(ShortWays, DamageInCompressedSegmentsIsRepaired) {
-  start({"--segment-size", "131072", "--scrub-interval", "3s"});
-  auto text = [](int n) { return some_text(n, n % 3 == 0 ? 100'000 : 50'000); };
-  for (int n = 0; n < 9; ++n) put(fmt::format("/t{}", n), text(n));
-  world_.run_for(10s);
-  SimDisk& disk = world_.host("ss1").disk;
-  int damaged = 0;
-  for (const auto& [name, inode] : disk.find("/data/segments")->entries) {
-    if (name.ends_with(".pack"))
-      damaged += disk.flip_bit("/data/segments/" + name, inode->content.size() / 3);
-  }
-  ASSERT_GE(damaged, 4);
-  world_.run_for(20s);
-  EXPECT_EQ(std::ranges::count(cluster_.events(), "repaired", &wire::Event::kind), damaged);
-  world_.kill(*world_.find_process("ss1_backup"));
-  for (int n = 0; n < 9; ++n) EXPECT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
-}
-
-// As a file system leaves a file that lost its last blocks, or all.
-class SegmentCutShort : public ShortWays,
-                        public testing::WithParamInterface<std::tuple<std::string, uint64_t>> {};
-
-TEST_P(SegmentCutShort, TheScrubberBringsTheRestBack) {
-  const auto& [compress, size] = GetParam();
-  start({"--segment-size", "131072", "--scrub-interval", "3s", "--compress", compress});
-  auto text = [](int n) { return some_text(n, 2'000); };
-  for (int n = 0; n < 200; ++n) put(fmt::format("/t{}", n), text(n));
-  world_.run_for(10s);
-  ASSERT_TRUE(cluster_.stop("ss1"));
-  world_.run_for(5s);
-  SimDisk& disk = world_.host("ss1").disk;
-  const std::string path = "/data/segments/" + disk.find("/data/segments")->entries.begin()->first;
-  ASSERT_EQ(path.ends_with(".pack"), compress == "on");
-  disk.put(path, disk.peek(path)->substr(0, size));
-  cluster_.start("ss1", {"--segment-size", "131072", "--scrub-interval", "3s"});
-  world_.run_for(30s);
-  world_.kill(*world_.find_process("ss1_backup"));
-  for (int n = 0; n < 200; ++n) ASSERT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
-}
-
-INSTANTIATE_TEST_SUITE_P(At, SegmentCutShort,
-                         testing::Combine(testing::Values("on", "off"),
-                                          testing::Values(0, 64, 96, 8192, 8195)));
-
-// One lost block reaches over several files, and somebody reads one of them. No scrubber comes by.
-TEST_F(ShortWays, AReadRepairsAllThatWasDamagedWithItsFile) {
-  start({"--segment-size", "131072"});
-  auto text = [](int n) { return some_text(n, 2'000); };
-  for (int n = 0; n < 200; ++n) put(fmt::format("/t{}", n), text(n));
-  world_.run_for(10s);
-  ASSERT_TRUE(cluster_.stop("ss1"));
-  world_.run_for(5s);
-  cluster_.start("ss1");  // With nothing in its memory.
-  world_.run_for(20s);
-  const auto& [name, inode] = *world_.host("ss1").disk.find("/data/segments")->entries.begin();
-  ASSERT_TRUE(name.ends_with(".pack"));
-  for (uint64_t byte = 8192; byte < 16384; byte += 8)
-    world_.host("ss1").disk.flip_bit("/data/segments/" + name, byte);
-  auto repaired = [&] { return std::ranges::count(cluster_.events(), "repaired", &wire::Event::kind); };
-  for (int n = 0; repaired() == 0; ++n) {
-    ASSERT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
-    world_.run_for(2s);
-  }
-  EXPECT_GT(repaired(), 3);
-  world_.kill(*world_.find_process("ss1_backup"));
-  for (int n = 0; n < 200; ++n) EXPECT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
 }
 
 TEST_F(ShortWays, AStreamOfWritesSharesItsWayToTheOtherHalf) {

@@ -21,7 +21,7 @@ struct PlacedFolder {
 
 class FolderCache {
  public:
-  // With more it begins anew.
+  // A bound on memory: beyond it everything is forgotten.
   explicit FolderCache(size_t folders_max) : folders_max_(folders_max) {}
   FolderCache(const FolderCache&) = delete;
   FolderCache& operator=(const FolderCache&) = delete;

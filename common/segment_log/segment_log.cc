@@ -269,7 +269,7 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
       auto read = segment.file->read(offset, static_cast<uint32_t>(size));
       auto damaged = co_await read;
       if (!damaged && damaged.error().code != Code::kCorrupt) co_return std::unexpected(damaged.error());
-      // What the disk cannot read is no record either. Behind it one may begin.
+      // What the disk cannot read is no record either. Padded, so that a record behind it is aligned.
       Bytes no_record = std::move(damaged).value_or(Bytes());
       no_record.resize(record_size(size - std::min<uint64_t>(size, kRecordHeaderSize)), '\0');
       // Gaps between records are usual here, so each stretch that stays damaged needs bytes that say so.

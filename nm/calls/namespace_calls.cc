@@ -340,7 +340,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::go_on_removing(wire::CommandOutc
   reply.set_count(1);
   const AtWork::Busy busy(&removing_, reply.object_id());
   if (begun.repeat()) {
-    co_await until_link_unused(begun);  // Its name is gone, so nobody could tell that it was a link's.
+    co_await until_link_unused(begun);  // With its name gone, a link's repeated DELETE looks like a file's.
     if (came_back(begun)) co_return reply;
     auto node = catalogue_->node(FileId{reply.object_id()});
     if (node && node->state != NodeState::kDeleting) {
