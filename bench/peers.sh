@@ -1,15 +1,16 @@
 #!/usr/bin/env bash
-# Small files beside a Redis and a Ceph pool, in turn in one run; `make bench-peers`. Each of the three keeps two copies, in
+# Small files beside a Redis and a Ceph pool, in turn in one run; `make bench-peers`. Each store keeps two copies, in
 # two processes on this machine, over loopback:
 #   Redis: one replica, both with an append-only file that is synced before each answer; put waits for the first, put-sync for both.
 #   Ceph: RADOS alone, one monitor and two OSDs on BlueStore; a put is always on both.
+#   bare: the least that two durable copies and TLS cost (bench/peers/bare.cc); writes only.
 # One JSON line for each measurement, then one for each operation and number of clients with the medians and our ratio to theirs.
-# Neither has names in folders, nor TLS here. Packages are installed if they are missing; no service of theirs is started or changed.
+# Redis and Ceph have no names in folders, nor TLS here. Packages are installed if they are missing; no service of theirs is started or changed.
 # BIN: where the programs are.  CLIENTS (default "1 8 32").  SECONDS_EACH (default 3).  ROUNDS (default 3).  SIZE (default 4096).
-# STORES (default "understudy redis rados").  ONE_SESSION=1: our clients share one session, as those of RADOS always share one handle.
+# STORES (default "understudy redis rados bare").  ONE_SESSION=1: our clients share one session, as those of RADOS always share one handle.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
-stores=${STORES:-understudy redis rados}
+stores=${STORES:-understudy redis rados bare}
 each=${SECONDS_EACH:-3}
 size=${SIZE:-4096}
 packages='libhiredis-dev librados-dev python3-minimal'
@@ -25,7 +26,7 @@ stop_peers() {
   for store in "${!pids[@]}"; do kill -KILL ${pids[$store]//,/ } 2>/dev/null || true; done
 }
 trap '[ ! -d "$cluster" ] || understudy down >&2 </dev/null; stop_peers; stop_all; rm -rf "$folder"' EXIT
-clang++-19 -std=c++23 -O2 -o "$load" bench/peers/load.cc -lhiredis -lrados -pthread
+clang++-19 -std=c++23 -O2 -o "$load" bench/peers/load.cc -lhiredis -lrados -lssl -lcrypto -pthread
 
 # A port that the kernel has to spare.
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
@@ -97,10 +98,24 @@ CONF
   until_true 60 timeout 10 rados -c "$conf" -p bench put ready /etc/hostname
 }
 
+start_bare() {
+  local name second=
+  clang++-19 -std=c++23 -O2 -o "$folder/bare" bench/peers/bare.cc -lssl -lcrypto
+  for name in second first; do
+    bare_port=$(free_port)
+    "$folder/bare" "$folder/bare.$name" "$bare_port" $second >"$folder/bare.$name.out" </dev/null &
+    pids[bare]+=${pids[bare]:+,}$!
+    disown
+    until_true 20 grep -q listening "$folder/bare.$name.out"
+    second=$bare_port
+  done
+}
+
 measure() { # STORE CLIENTS
   case $1 in
     redis) "$load" redis "$redis_port" "$2" "$each" "$size" "${pids[redis]}" put put-sync read-once stat-once delete ;;
     rados) "$load" rados "$folder/ceph.conf" bench "$2" "$each" "$size" "${pids[rados]}" put read-once stat-once delete ;;
+    bare) "$load" bare "$bare_port" "$2" "$each" "$size" "${pids[bare]}" put put-sync delete ;;
     understudy)
       local ours=("$bin/understudy-bench" --data "$cluster" --clients "$2" --seconds "$each" --size "$size" --no-baseline ${ONE_SESSION:+--one-session})
       "${ours[@]}" put overwrite read-once stat-once delete
@@ -112,8 +127,8 @@ measure() { # STORE CLIENTS
 for store in $stores; do
   case $store in
     understudy) understudy up >&2 </dev/null ;;
-    redis | rados) start_$store ;;
-    *) echo "error: $store: understudy, redis or rados" >&2; exit 1 ;;
+    redis | rados | bare) start_$store ;;
+    *) echo "error: $store: understudy, redis, rados or bare" >&2; exit 1 ;;
   esac
 done
 for ((round = 0; round < ${ROUNDS:-3}; round++)); do
@@ -141,13 +156,14 @@ awk -F'[:,"{}]+' '
     for (i = 2; i <= n; i++) for (j = i; j > 1 && a[j] < a[j - 1]; j--) { t = a[j]; a[j] = a[j - 1]; a[j - 1] = t }
     return a[int((n + 1) / 2)] }
   END {
+    split("redis rados bare", others, " ")
     for (k = 1; k <= keys; k++) {
       split(order[k], part, " ")
       line = "{\"op\":\"" part[1] "\",\"clients\":" part[2]
       ours = median(rates, order[k], "understudy")
       if (ours) line = line sprintf(",\"understudy\":%d,\"cpu_us\":%d", ours, median(cpus, order[k], "understudy"))
-      for (s = 1; s <= 2; s++) {
-        store = s == 1 ? "redis" : "rados"
+      for (s = 1; s in others; s++) {
+        store = others[s]
         if (!count[order[k], store]) continue
         theirs = median(rates, order[k], store)
         line = line sprintf(",\"%s\":%d,\"%s_cpu_us\":%d", store, theirs, store, median(cpus, order[k], store))

@@ -1,10 +1,10 @@
-// The same work as understudy-bench's small operations, done to a Redis or a Ceph pool: bench/peers.sh
-// compiles and calls it.
+// The same work as understudy-bench's small operations, done to a Redis, a Ceph pool or the bare store:
+// bench/peers.sh compiles and calls it.
 //
-//   load redis PORT | load rados CONF POOL, then CLIENTS SECONDS SIZE [PIDS], then operations:
-//   put       a new key or object each time, acknowledged by the first server (Redis) or by both (RADOS knows
-//   nothing else) put-sync  the same, acknowledged when both copies are durable read-once, stat-once, delete
-//   of what put made: each once, in random order
+//   load redis PORT | load bare PORT | load rados CONF POOL, then CLIENTS SECONDS SIZE PIDS, then operations:
+//   - put: a new key or object each time, acknowledged by the first server (RADOS: always by both)
+//   - put-sync: the same, acknowledged when both copies are durable
+//   - read-once, stat-once, delete: of what put made, each once, in random order
 //
 // Each client is a thread with one request under way. One JSON line each; cpu_us_per_op counts this process
 // and PIDS.
@@ -29,14 +29,11 @@
 #include <thread>
 #include <vector>
 
+#include "bare.h"
+
 namespace {
 
 using Clock = std::chrono::steady_clock;
-
-[[noreturn]] void give_up(const std::string& why) {
-  std::fprintf(stderr, "error: %s\n", why.c_str());
-  std::exit(1);
-}
 
 // One client's connection. Each call ends when the server has answered.
 class Store {
@@ -126,6 +123,27 @@ class Rados final : public Store {
     return result;
   }
   rados_ioctx_t pool_ = nullptr;
+};
+
+// A deletion is on both copies when it is answered, as ours and that of RADOS are.
+class Bare final : public Store {
+ public:
+  explicit Bare(int port) : connection_(port) {}
+  void put(const std::string&, const std::string& content, bool sync) override { append(content, sync); }
+  void read(const std::string&, size_t) override { give_up("the bare store cannot be read"); }
+  void stat(const std::string&, size_t) override { give_up("the bare store cannot be read"); }
+  void remove(const std::string& name) override { append(name, true); }
+
+ private:
+  void append(const std::string& bytes, bool on_both) {
+    const bare::Head head{.size = static_cast<uint32_t>(bytes.size()), .on_both = on_both ? 1U : 0U};
+    frame_.assign(reinterpret_cast<const char*>(&head), sizeof head).append(bytes);
+    char answer = 0;
+    if (!connection_.send(frame_.data(), frame_.size()) || !connection_.receive(&answer, 1))
+      give_up("the bare store is gone");
+  }
+  bare::Connection connection_;
+  std::string frame_;
 };
 
 double processor_us(const std::vector<std::string>& pids) {
@@ -233,11 +251,14 @@ int main(int argc, char** argv) {
   if (load.peer == "redis") {
     const int port = std::atoi(word().c_str());
     load.connect = [port] { return std::make_unique<Redis>(port); };
+  } else if (load.peer == "bare") {
+    const int port = std::atoi(word().c_str());
+    load.connect = [port] { return std::make_unique<Bare>(port); };
   } else if (load.peer == "rados") {
     const std::string configuration = word(), pool = word();
     load.connect = [=] { return std::make_unique<Rados>(configuration.c_str(), pool.c_str()); };
   } else {
-    give_up("redis or rados; see the head of bench/peers/load.cc");
+    give_up("redis, rados or bare; see the head of bench/peers/load.cc");
   }
   load.clients = std::max<size_t>(1, std::strtoull(word().c_str(), nullptr, 10));
   load.time = std::chrono::seconds(std::max(1, std::atoi(word().c_str())));
