@@ -23,7 +23,13 @@ void note_whose(Shell* shell, const ReadAnswer& answer) {
                     answer.version.to_string());
   }
   if (answer.newer_waits) shell->out.note("note: a newer version waits for a second machine, and can be read as soon as it has one");
-  if (answer.linearizable) return;
+  if (answer.linearizable) {
+    if (answer.newer_away) {
+      shell->out.note("note: this is version " + answer.version.to_string() + "; version " + answer.newer_away.to_string() +
+                      " is only on the other half, and comes back with it");
+    }
+    return;
+  }
   shell->out.note("note: " + answer.server + " answered with version " + answer.version.to_string() +
                   ", which may not be the newest");
 }

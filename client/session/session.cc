@@ -380,6 +380,8 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   answer.file = FileId{looked->location.file_id()};
   answer.server = std::move(looked->server);
   answer.lost = looked->lost;
+  const Version announced = from_wire(looked->location.announced());
+  if (!want.version && looked->location.newest_absent() && announced > answer.version) answer.newer_away = announced;
   co_return answer;
 }
 

@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/amounts.h"
 #include "common/base/version.h"
 #include "common/base/bounded_time.h"
 #include "common/base/log.h"
@@ -45,7 +46,7 @@ wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& s
   status.set_server(server.name);
   status.set_address(server.address);
   status.set_store_id(server.store_id);
-  status.set_in_sync(server.in_sync);
+  status.set_in_sync(failover_->is_in_sync(server));
   status.set_acting_primary(pair.acting == server.id);
   switch (failover_->monitor().state(server.name)) {
     case MemberState::kAbsent: status.set_state(wire::MemberStatus::ABSENT); break;
@@ -372,7 +373,7 @@ Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest requ
     copy.set_acting_primary(name == acting_name);
     if (const Server* server = catalogue_->server(name)) {
       copy.set_address(server->address);
-      copy.set_in_sync(server->in_sync);
+      copy.set_in_sync(failover_->is_in_sync(*server));
       if (auto job = catalogue_->job(server->id, node->id)) {
         copy.set_jobs(1);
         copy.set_behind_bytes(job->bytes);
@@ -406,12 +407,14 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   const std::string other_name = other == nullptr ? "" : other->name;
   // Versions that wait for the other half, and that only this one has.
   const std::vector<Job> alone = other == nullptr ? std::vector<Job>{} : only_elsewhere(other->id);
-  const size_t known = alone.size();
+  // What a damaged half waits for has no jobs yet.
+  const uint64_t awaited = other == nullptr ? 0 : failover_->damaged_halves().files_awaited(*other);
+  const size_t known = alone.size() + awaited;
   const bool unannounced = pair != nullptr && (server->may_have_unannounced || pair->acting == server->id);
   if (known > 0 && !request.force()) {
     co_return fail(Code::kConflict, fmt::format("{}: its disk alone has the newest version of {}{}; start it with that disk, or give "
                                                 "them up with REPLACE {} --force",
-                                                request.server(), named(alone),
+                                                request.server(), awaited > 0 ? counted(known, "file") : named(alone),
                                                 unannounced ? ", and perhaps more that it never announced" : "", request.server()));
   }
   wire::Command command;

@@ -46,6 +46,7 @@ FailoverDriver::FailoverDriver(Env& env, MonitorSettings settings, Catalogue* ca
       returning_(env, settings.failure_timeout, catalogue, proposer, links, &workers_),
       hand_over_(env, settings.failure_timeout, catalogue, links, &changed_),
       lost_disks_(env, catalogue, proposer, links, &monitor_),
+      damaged_halves_(env, catalogue, proposer, links),
       tasks_(env.executor) {}
 
 void FailoverDriver::begin() {
@@ -97,7 +98,7 @@ void FailoverDriver::update_facts() {
     if (const Server* acting = catalogue_->server(pair.acting)) facts.acting_primary = acting->name;
     for (ServerId member : {pair.home, pair.backup}) {
       if (const Server* server = catalogue_->server(member)) {
-        facts.members.push_back({server->name, server->in_sync, server->failed});
+        facts.members.push_back({server->name, is_in_sync(*server), server->failed});
       }
     }
     monitor_.set_facts(facts);
@@ -123,7 +124,7 @@ void FailoverDriver::perform(Effects effects) {
 // Why the one that acted before does not go on.
 std::string FailoverDriver::why_not(const Server& before) const {
   if (leaving_.contains(before.name)) return " was stopped";
-  return is_alive(before.name) && !before.in_sync ? " lacks what it had announced" : " failed";
+  return is_alive(before.name) && !is_in_sync(before) ? " lacks what it had announced" : " failed";
 }
 
 Task<void> FailoverDriver::begin_epoch(Effect effect, bool forced) {
@@ -152,6 +153,9 @@ Task<void> FailoverDriver::begin_epoch(Effect effect, bool forced) {
   }
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) log_warning("no epoch for " + effect.server + ": " + outcome.error().to_string());
+  if (outcome && forced) damaged_halves_.release(effect.server);
+  if (const Server* partner = catalogue_->half(effect.server).partner; partner != nullptr && !partner->in_sync)
+    damaged_halves_.release(partner->name);
   update_facts();
   workers_.wake_all();
   perform(monitor_.epoch_begun(effect.pair, outcome.has_value(), env_.clock.now()));
@@ -177,6 +181,9 @@ Task<void> FailoverDriver::member_failed(Effect effect) {
 }
 
 Task<void> FailoverDriver::serve(Effect effect) {
+  // Its epoch may have been proposed for its start before.
+  if (const Server* server = catalogue_->server(effect.server); server != nullptr && damaged_halves_.is_held(*server))
+    co_return perform(monitor_.served(effect.server, effect.epoch, false, env_.clock.now()));
   wire::ServeRequest request;
   request.set_epoch(number(effect.epoch));
   request.set_pair(effect.pair);
@@ -234,6 +241,7 @@ Task<void> FailoverDriver::watch(std::string server, Incarnation incarnation, Pr
 
 void FailoverDriver::registered(const wire::RegisterRequest& request, bool new_incarnation) {
   leaving_.erase(request.server());
+  if (damaged_halves_.registered(request)) tasks_.spawn(hold_back(request.server(), request.incarnation()));
   update_facts();
   ReplicationWorker* worker = workers_.of(request.server());
   if (new_incarnation) {
@@ -243,6 +251,11 @@ void FailoverDriver::registered(const wire::RegisterRequest& request, bool new_i
   const Epoch holds = request.serving() ? Epoch{request.epoch()} : kNoEpoch;
   perform(monitor_.registered(request.server(), request.incarnation(), holds, env_.clock.now()));
   workers_.wake_all();
+}
+
+Task<void> FailoverDriver::hold_back(std::string server, Incarnation incarnation) {
+  co_await damaged_halves_.look_after(std::move(server), incarnation);
+  facts_changed();
 }
 
 void FailoverDriver::note_damage(const std::string& server, Incarnation incarnation) {

@@ -1,7 +1,7 @@
 // Carries out what PairMonitor decides: epochs begin, a half serves, is failed, is filled, hands over. One for the name node.
 //
-// The steps stand beside it: heartbeats.h, returning_halves.h, hand_over.h, lost_disks.h; and above it, what asks it to
-// decide: registration.h, forced_promotion.h.
+// The steps stand beside it: heartbeats.h, returning_halves.h, hand_over.h, lost_disks.h, damaged_halves.h; and above it,
+// what asks it to decide: registration.h, forced_promotion.h.
 #pragma once
 
 #include <map>
@@ -15,6 +15,7 @@
 #include "nm/catalogue/proposer.h"
 #include "nm/catalogue/types.h"
 #include "nm/core/pair_monitor.h"
+#include "nm/failover/damaged_halves.h"
 #include "nm/failover/failover_metrics.h"
 #include "nm/failover/hand_over.h"
 #include "nm/failover/heartbeats.h"
@@ -76,6 +77,9 @@ class FailoverDriver {
   const FailoverMetrics& metrics() const { return metrics_; }
   ReplicationWorker* worker(const std::string& server) { return workers_.of(server); }
   const ReturningHalves& returning() const { return returning_; }
+  DamagedHalves& damaged_halves() { return damaged_halves_; }
+  // As the log says, unless it is held back as damaged.
+  bool is_in_sync(const Server& server) const { return server.in_sync && !damaged_halves_.is_held(server); }
   bool is_alive(const std::string& server) const;
   // MemberFailed is on its way into the log.
   bool is_being_failed(const std::string& server) const { return being_failed_.contains(server); }
@@ -96,6 +100,7 @@ class FailoverDriver {
   Task<void> begin_epoch(Effect effect, bool forced);
   std::string why_not(const Server& before) const;
   Task<void> member_failed(Effect effect);
+  Task<void> hold_back(std::string server, Incarnation incarnation);
   Task<void> serve(Effect effect);
   Task<void> resync(Effect effect);
   Task<void> hand_over(Effect effect);
@@ -115,6 +120,7 @@ class FailoverDriver {
   ReturningHalves returning_;
   HandOver hand_over_;
   LostDisks lost_disks_;
+  DamagedHalves damaged_halves_;
   std::set<std::string> being_failed_;
   std::set<std::string> leaving_;               // Said goodbye, and have not registered since.
   std::map<std::string, Incarnation> damaged_;  // The start of each server that said so last.

@@ -77,14 +77,16 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest r
   const std::string pair_name = pair->name;
   CO_ASSIGN_OR_RETURN(const std::string name, co_await choose(pair_name));
   const auto [candidate, of, partner, acting] = catalogue_->half(name);
-  const std::string other = acting != nullptr && acting != candidate ? acting->name : "";
+  const bool waits = failover_->damaged_halves().files_awaited(*candidate) > 0;
+  const std::string other = waits || (acting != nullptr && acting != candidate) ? partner->name : "";
+  const bool damaged = failover_->is_damaged(name, candidate->incarnation);
   const ServerId id = candidate->id;
   // Nothing happened, and the client asks again by itself.
   CO_RETURN_IF_ERROR(failover_->lease_is_over(pair_name));
   if (!candidate->in_sync && catalogue_->hint_totals(id).hints > 0)
     CO_RETURN_IF_ERROR(co_await bring_hints(name));
   uint64_t maybe_lost = catalogue_->lag(id).files;
-  const bool looked = !catalogue_->contents_known(id);
+  const bool looked = damaged || !catalogue_->contents_known(id);
   if (looked) {
     // Its jobs tell of what was announced while it was away, not of what it had and lost.
     CO_ASSIGN_OR_RETURN(maybe_lost, co_await queue_missing(env_, catalogue_, proposer_, links_, name));

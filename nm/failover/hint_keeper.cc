@@ -95,6 +95,7 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
   const bool target_here = failover_->is_alive(target) && links_->peer(target);
   const bool source_here = failover_->is_alive(source);
   const bool in_sync = other->in_sync;
+  const bool source_waits = waiting_partner_of(target) != nullptr;
   const ServerId source_id = acting->id;
   if (catalogue_->hint_totals(target_id).hints == 0) co_await tell(target);
   // It may have got its place back since.
@@ -106,7 +107,7 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
     }
   }
   // Its lease must be over: it may be there, and only cut off from here.
-  const bool alone = !source_here && env_.clock.now() >= failover_->monitor().lease_over_at(pair_name);
+  const bool alone = (!source_here || source_waits) && env_.clock.now() >= failover_->monitor().lease_over_at(pair_name);
   if (target_here && !in_sync && alone) co_await restore_in_time(target, incarnation);
 }
 
@@ -123,14 +124,17 @@ Task<void> HintKeeper::restore_either(PairId id) {
   for (const auto& [server, incarnation] : halves) co_await restore_in_time(server, incarnation);
 }
 
-// Not again at once, unless it was started anew.
+// Not again at once, unless it was started anew, or its partner has begun to wait for it.
 Task<void> HintKeeper::restore_in_time(std::string target, Incarnation incarnation) {
-  const bool fresh = restored_[target] != incarnation;
+  const Server* source = waiting_partner_of(target);
+  const std::pair starts(incarnation, source == nullptr ? 0 : source->incarnation);
+  const bool fresh = restored_[target] != starts;
   if (fresh) restore_at_[target] = {};
   if (env_.clock.now() < restore_at_[target]) co_return;
-  restored_[target] = incarnation;
+  restored_[target] = starts;
   // By hints alone nobody can make good what a damaged log lost.
   if (failover_->is_damaged(target, incarnation)) {
+    if (source != nullptr) co_return failover_->damaged_halves().stop_waiting(source->name);
     if (fresh) co_await tell_damaged(target);
     co_return;
   }
@@ -312,20 +316,37 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   co_return outcome->count();
 }
 
+// The acting primary, if it is here and waits for `target` because its own log is damaged.
+const Server* HintKeeper::waiting_partner_of(const std::string& target) const {
+  const Server* partner = catalogue_->half(target).partner;
+  return partner != nullptr && links_->peer(partner->name) && failover_->damaged_halves().files_awaited(*partner) > 0 ? partner : nullptr;
+}
+
 Task<void> HintKeeper::restore(std::string target, Incarnation incarnation) {
+  const Pair* pair = catalogue_->half(target).pair;
+  if (pair == nullptr) co_return;
+  const Epoch epoch = pair->epoch;
   Status restored;
   {
     ReplicationWorker* worker = failover_->worker(target);
     Paused paused(worker);
     co_await worker->idle();
+    if (const Server* source = waiting_partner_of(target); source != nullptr && settings_.hints)
+      co_await collect(target, source->name, epoch);
     restored = co_await delivery_->restore(target);
   }
   const Server* server = catalogue_->server(target);
   if (server == nullptr || server->incarnation != incarnation) co_return;
+  // Its partner acts again: then it is in sync once they were compared.
+  const auto [same, now, partner, acting] = catalogue_->half(target);
+  if (now->epoch != epoch && acting != server) co_return;
   if (!restored) {
-    // What no hint has does not come by asking again soon.
-    if (restored.error().code == Code::kConflict) restore_at_[target] = env_.clock.now() + settings_.hint_interval;
     log_info(target + " is not restored from hints: " + restored.error().to_string());
+    const Code why = restored.error().code;
+    // What no hint has does not come by asking again soon.
+    if (why == Code::kConflict) restore_at_[target] = env_.clock.now() + settings_.hint_interval;
+    if (const Server* source = waiting_partner_of(target); source != nullptr && (why == Code::kConflict || why == Code::kNoSpace))
+      failover_->damaged_halves().stop_waiting(source->name);
     co_return;
   }
   const bool by_hints = delivery_->has_delivered(target);

@@ -1,7 +1,7 @@
 // Keeps hints: for a half that is away it takes in, every hint interval, what its jobs
 // would bring, as far as the byte budget goes; lets go of those that are older than
 // their time limit (the jobs stay, so resync brings what they held); and restores a
-// half that returned while its acting primary is away from what was hinted for it.
+// half that returned while its acting primary is away, or damaged, from what was hinted for it.
 #pragma once
 
 #include <map>
@@ -48,6 +48,7 @@ class HintKeeper {
   Task<void> expire(std::string target);
   // In NM time: what is older is not kept.
   int64_t oldest_kept_us() const;
+  const Server* waiting_partner_of(const std::string& target) const;
   Task<void> restore(std::string target, Incarnation incarnation);
   Task<void> restore_in_time(std::string target, Incarnation incarnation);
   Task<void> restore_either(PairId pair);
@@ -64,8 +65,9 @@ class HintKeeper {
   FailoverDriver* failover_;
   HintStore* store_;
   HintDelivery* delivery_;
-  std::map<std::string, Instant> restore_at_;    // No restore from hints is tried before this.
-  std::map<std::string, Incarnation> restored_;  // The start of each server for which one was tried last.
+  std::map<std::string, Instant> restore_at_;  // No restore from hints is tried before this.
+  // The starts of each server, and of a partner that waits for it, for which one was tried last.
+  std::map<std::string, std::pair<Incarnation, Incarnation>> restored_;
   bool budget_told_ = false;
   uint32_t keeping_ = 0;  // Under way between the store and the log.
 };

@@ -81,9 +81,23 @@ NewJobs folders_gone_since(Catalogue* catalogue, const std::map<uint64_t, wire::
   return jobs;
 }
 
+// Which of a half's missing versions are counted.
+using Counts = bool (*)(Catalogue* catalogue, const std::string& server, const wire::NewJob& missing);
+
+bool any_version(Catalogue*, const std::string&, const wire::NewJob&) { return true; }
+
+bool is_only_on_partner(Catalogue* catalogue, const std::string& name, const wire::NewJob& missing) {
+  const auto [server, pair, partner, acting] = catalogue->half(name);
+  if (partner == nullptr) return false;
+  const FileId file{missing.object_id()};
+  const auto known = catalogue->job(server->id, file);
+  if (known && known->to >= from_wire(missing.to())) return false;
+  return catalogue->held_with_hints(partner->id, file, /*promised=*/false) > from_wire(missing.from());
+}
+
 // Without a proposer they are only counted.
 Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                                    std::string server) {
+                                    std::string server, Counts counts = any_version) {
   const Server* half = catalogue->server(server);
   if (half == nullptr) co_return fail(Code::kInternal, server + " is unknown");
   const PairId pair = half->pair;
@@ -96,7 +110,7 @@ Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* pr
     CO_ASSIGN_OR_RETURN(auto there, co_await list_partitions(links, server, partitions));
     for (uint32_t partition : partitions) {
       NewJobs jobs = missing_of(catalogue, pair, partition, there);
-      for (const auto& job : jobs) missing += job.has_to() ? 1 : 0;
+      for (const auto& job : jobs) missing += job.has_to() && counts(catalogue, server, job) ? 1 : 0;
       if (proposer != nullptr) CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, server, std::move(jobs)));
       auto others = yield_now(env);
       co_await others;
@@ -114,6 +128,11 @@ Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* pr
 
 Task<Result<uint64_t>> count_missing(Env& env, Catalogue* catalogue, ServerLinks* links, std::string server) {
   return look_through(env, catalogue, nullptr, links, std::move(server));
+}
+
+Task<Result<uint64_t>> count_only_on_partner(Env& env, Catalogue* catalogue, ServerLinks* links,
+                                             std::string server) {
+  return look_through(env, catalogue, nullptr, links, std::move(server), is_only_on_partner);
 }
 
 Task<Result<uint64_t>> queue_missing(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,

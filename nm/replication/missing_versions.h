@@ -17,8 +17,13 @@ class Catalogue;
 // How many files have an announced version that `server` lacks. All pointers outlive it.
 Task<Result<uint64_t>> count_missing(Env& env, Catalogue* catalogue, ServerLinks* links, std::string server);
 
-// The same, and there is a job of `server` for each of them, and for names and deletions that it has not
-// heard of: if it is to act, these tell what is only on the other half, or lost
+// Of those, how many its partner has in a newer version, itself or in its hints. One that a job of `server`
+// tells of already is not counted.
+Task<Result<uint64_t>> count_only_on_partner(Env& env, Catalogue* catalogue, ServerLinks* links,
+                                             std::string server);
+
+// As count_missing, and there is a job of `server` for each of them, and for names and deletions that it has
+// not heard of: if it is to act, these tell what is only on the other half, or lost
 // (nm/replication/lost_versions.h).
 Task<Result<uint64_t>> queue_missing(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
                                      std::string server);

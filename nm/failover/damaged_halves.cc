@@ -1,0 +1,86 @@
+#include "nm/failover/damaged_halves.h"
+
+#include <fmt/format.h>
+
+#include "common/base/amounts.h"
+#include "nm/catalogue/catalogue.h"
+#include "nm/replication/missing_versions.h"
+
+namespace understudy {
+namespace {
+
+constexpr Duration kLookAtDamagedEvery = std::chrono::milliseconds(100);
+
+}  // namespace
+
+bool DamagedHalves::registered(const wire::RegisterRequest& request) {
+  const auto [server, pair, partner, acting] = catalogue_->half(request.server());
+  if (pair == nullptr || is_held(*server)) return false;
+  held_.erase(server->name);
+  if (!request.damaged() || !server->in_sync || partner == nullptr) return false;
+  // A server says that it is damaged for as long as it runs, so also when it was filled or looked at since.
+  const bool serves = request.serving() && Epoch{request.epoch()} == pair->epoch;
+  if (serves || (acting != server && partner->in_sync)) return false;
+  held_[server->name] = {.incarnation = request.incarnation()};
+  return true;
+}
+
+const DamagedHalves::Held* DamagedHalves::find(const std::string& server, Incarnation incarnation) const {
+  const auto held = held_.find(server);
+  return held != held_.end() && held->second.incarnation == incarnation ? &held->second : nullptr;
+}
+
+uint64_t DamagedHalves::files_awaited(const Server& server) const {
+  const Held* held = find(server.name, server.incarnation);
+  return held == nullptr || held->in_vain ? 0 : held->files_awaited;
+}
+
+void DamagedHalves::stop_waiting(const std::string& server) {
+  if (const auto held = held_.find(server); held != held_.end()) held->second.in_vain = true;
+}
+
+bool DamagedHalves::partner_may_take_over(const std::string& server) const {
+  const Server* partner = catalogue_->half(server).partner;
+  return partner != nullptr && !partner->store_id.empty() && catalogue_->contents_known(partner->id);
+}
+
+Task<void> DamagedHalves::look_after(std::string server, Incarnation incarnation) {
+  for (;;) {
+    if (find(server, incarnation) != nullptr && links_->peer(server)) co_await step(server, incarnation);
+    if (find(server, incarnation) == nullptr) co_return;
+    auto pause = sleep_for(env_, kLookAtDamagedEvery);
+    co_await pause;
+  }
+}
+
+// What fails is tried again by the next one.
+Task<void> DamagedHalves::step(std::string server, Incarnation incarnation) {
+  const Held held = *find(server, incarnation);
+  if (held.in_vain || !partner_may_take_over(server)) {
+    const auto queued = co_await queue_missing(env_, catalogue_, proposer_, links_, server);
+    if (queued && find(server, incarnation) != nullptr) release(server);
+  } else if (held.files_awaited == 0) {
+    const auto files = co_await count_only_on_partner(env_, catalogue_, links_, server);
+    if (!files || find(server, incarnation) == nullptr || !partner_may_take_over(server)) co_return;
+    if (*files == 0) co_return release(server);
+    held_[server].files_awaited = *files;
+    co_await tell(server, *files);
+  }
+}
+
+Task<void> DamagedHalves::tell(std::string name, uint64_t files) {
+  const auto [server, pair, partner, acting] = catalogue_->half(name);
+  wire::Command command;
+  command.mutable_add_events();
+  auto* event = command.add_events();
+  event->set_kind("damaged");
+  event->set_pair(pair->name);
+  event->set_server(name);
+  event->set_text(
+      fmt::format("{0} takes no writes: its log lost versions of {1}, which come back with {2}; start {2}, "
+                  "or PROMOTE {3} --force",
+                  name, counted(files, "file"), partner->name, pair->name));
+  (void)co_await proposer_->propose(std::move(command));
+}
+
+}  // namespace understudy
