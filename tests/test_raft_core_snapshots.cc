@@ -68,6 +68,39 @@ TEST_F(RaftTest, WhoWaitsForASnapshotGetsNoVoteYet) {
   EXPECT_TRUE(Change(1, 2, Role::kVoter));
 }
 
+// It refuses nothing while it installs, so a new leader has only its word for what it lacks.
+TEST_F(RaftTest, WhoInstallsASnapshotGetsNoVoteFromTheNextLeader) {
+  Begin(3, SmallSnapshots(0));
+  Submit(1, 15);
+  auto do_all_but_install = [&] {
+    for (bool busy = true; busy;) {
+      busy = !group_.network.empty();
+      if (busy) group_.deliver(0);
+      for (MemberId id : {1, 2, 3, 4}) busy |= group_.end_disk_step(id);
+    }
+  };
+  auto beats = [&](MemberId leader) {
+    for (int beat = 0; beat < 3; ++beat) {
+      group_.now += milliseconds(100);
+      group_.timer(leader);
+      do_all_but_install();
+    }
+  };
+  group_.join(4);
+  ASSERT_TRUE(Change(1, 4, Role::kStandby));
+  beats(1);
+  group_.begin_copy(4);
+  group_.end_copy(4);
+  ASSERT_TRUE(Host(4).installing);
+  ASSERT_TRUE(At(1).transfer(2, group_.now));
+  group_.carry(1);
+  do_all_but_install();
+  ASSERT_EQ(group_.leader(), 2u);
+  beats(2);
+  ASSERT_TRUE(Host(4).installing);
+  EXPECT_EQ(Refusal(Change(2, 4, Role::kVoter)), Code::kUnavailable);
+}
+
 TEST_F(RaftTest, WhoIsLateGetsASnapshotAndWhatFollowsIt) {
   BeginWithThirdFetching();
   group_.begin_copy(3);

@@ -635,7 +635,7 @@ Result<Place> Raft::change(Member member) {
   if (member.role == Role::kVoter && !raft::is_voter(log_.membership(), member.id)) {
     auto peer = peers_.find(member.id);
     // In a short log even one that waits for its snapshot is few entries behind.
-    const bool filled = peer != peers_.end() && !peer->second.probing &&
+    const bool filled = peer != peers_.end() && !peer->second.probing && !peer->second.fetching &&
                         peer->second.next > log_.base_index() &&
                         peer->second.match + settings_.message_entries >= log_.last_index();
     if (!filled) return fail(Code::kUnavailable, "it has not got everything yet; try again");
