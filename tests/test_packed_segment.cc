@@ -323,26 +323,41 @@ Task<std::string> seen_in(SegmentLog* log, Lsn base, std::vector<Lsn> places) {
   co_return seen;
 }
 
+// The records 0 to 4, packed, and one behind them.
+struct FivePacked {
+  static inline const Bytes kBody = Bytes(300, 'x');
+  static inline const uint64_t kSize = record_size(1 + kBody.size());
+  std::unique_ptr<SegmentLog> log;
+  std::vector<Lsn> places;
+  ClosedSegment segment;
+  std::string path;
+
+  Task<void> make(Env& env) {
+    CO_ASSERT(env.disk.make_folder("/data/log"));
+    log = (co_await SegmentLog::open(env, options(), kNoLsn, [](LogRecord) { return Status(); })).value();
+    for (int n = 0; n < 5; ++n) places.push_back(log->append({.type = 1, .head = std::to_string(n), .body = kBody}));
+    log->close_last_segment();
+    log->append({.type = 1, .head = "behind"});
+    CO_ASSERT(co_await log->flush());
+    segment = log->closed_segments()->front();
+    CO_ASSERT(co_await pack());
+    path = "/data/log/" + packed_name(segment.base, segment.end);
+  }
+  Task<Result<uint64_t>> pack() const { return log->pack(segment.base, segment.end, {.stays = [](LogRecord&) { return true; }}); }
+  Task<Status> put_back(size_t n, const Bytes& body) const {
+    return log->put_back(places[n], Lsn{number(places[n]) + kSize}, {{places[n], encode_record(places[n], 1, std::to_string(n), body)}});
+  }
+};
+
 // Of the records 0 to 4 all from 1 to `last` are damaged in one stretch, and come back one by one.
 Task<void> put_back_in_turn(Env& env, SimDisk* disk, size_t last, std::vector<size_t> turns, std::string* seen) {
-  const Bytes body(300, 'x');
-  const uint64_t size = record_size(1 + body.size());
-  CO_ASSERT(env.disk.make_folder("/data/log"));
-  auto log = (co_await SegmentLog::open(env, options(), kNoLsn, [](LogRecord) { return Status(); })).value();
-  std::vector<Lsn> places;
-  for (int n = 0; n < 5; ++n) places.push_back(log->append({.type = 1, .head = std::to_string(n), .body = body}));
-  log->close_last_segment();
-  log->append({.type = 1, .head = "behind"});
-  CO_ASSERT(co_await log->flush());
-  const ClosedSegment segment = log->closed_segments()->front();
-  CO_ASSERT(co_await log->pack(segment.base, segment.end, {.stays = [](LogRecord&) { return true; }}));
-  const std::string path = "/data/log/" + packed_name(segment.base, segment.end);
-  for (size_t n = 1; n <= last; ++n) CO_ASSERT(disk->flip_bit(path, kPackedHeaderSize + n * size + 100));
+  FivePacked five;
+  co_await five.make(env);
+  for (size_t n = 1; n <= last; ++n) CO_ASSERT(disk->flip_bit(five.path, kPackedHeaderSize + n * FivePacked::kSize + 100));
   for (const size_t n : turns) {
-    std::map<Lsn, Bytes> back = {{places[n], encode_record(places[n], 1, std::to_string(n), body)}};
-    CO_ASSERT(co_await log->put_back(places[n], Lsn{number(places[n]) + size}, back));
-    EXPECT_TRUE(co_await log->read(places[n]));
-    *seen += co_await seen_in(log.get(), segment.base, places) + " ";
+    CO_ASSERT(co_await five.put_back(n, FivePacked::kBody));
+    EXPECT_TRUE(co_await five.log->read(five.places[n]));
+    *seen += co_await seen_in(five.log.get(), five.segment.base, five.places) + " ";
   }
 }
 
@@ -358,6 +373,48 @@ TEST(PackedSegment, WhatHasNotComeBackStaysKnownAsDamage) {
   EXPECT_EQ(seen_after(3, {1, 2, 3}), "01(23)4 012(3)4 01234 ");
   EXPECT_EQ(seen_after(3, {2, 1, 3}), "0(1)2(3)4 012(3)4 01234 ");
   EXPECT_EQ(seen_after(4, {3, 4, 1}), "0(12)3(4) 0(12)34 01(2)34 ");
+}
+
+// So many whole records are left, and no byte of another.
+Task<void> cut_and_open(Env& env, SimDisk* disk, size_t left, std::string* seen) {
+  FivePacked five;
+  co_await five.make(env);
+  five.log.reset();
+  disk->put(five.path, disk->peek(five.path)->substr(0, kPackedHeaderSize + left * FivePacked::kSize));
+  SegmentLogOptions tolerant = options();
+  tolerant.damaged = [seen](Lsn, Lsn) { *seen += "damage at the start, "; };
+  five.log = (co_await SegmentLog::open(env, tolerant, kNoLsn, [](LogRecord) { return Status(); })).value();
+  *seen += co_await five.pack() ? "packed, " : "not packed, ";
+  CO_ASSERT(co_await five.log->mend_frame(five.segment.base));
+  *seen += co_await seen_in(five.log.get(), five.segment.base, five.places);
+}
+
+TEST(PackedSegment, OneThatEndsWithoutItsTableIsDamagedThere) {
+  for (const auto& [left, records] : {std::pair(0, "(01234)"), std::pair(2, "01(234)")}) {
+    SimWorld world(1);
+    SimHost& host = world.host("ss1");
+    std::string seen;
+    world.start(host, "worker", [&](Env& env) { return cut_and_open(env, &host.disk, left, &seen); });
+    world.run_for(20s);
+    EXPECT_EQ(seen, std::string("damage at the start, not packed, ") + records);
+  }
+}
+
+Task<void> put_back_over_a_valid_record(Env& env, Bytes other, Bytes* read) {
+  FivePacked five;
+  co_await five.make(env);
+  CO_ASSERT(co_await five.put_back(2, other));
+  *read = (co_await five.log->read(five.places[2])).value().body;
+}
+
+// Only a chunk's hash can tell that its bytes were wrong before they got their checksum.
+TEST(PackedSegment, WhatComesBackCountsOverAValidChecksum) {
+  SimWorld world(1);
+  const Bytes other(FivePacked::kBody.size(), 'y');
+  Bytes read;
+  world.start(world.host("ss1"), "worker", [&](Env& env) { return put_back_over_a_valid_record(env, other, &read); });
+  world.run_for(20s);
+  EXPECT_EQ(read, other);
 }
 
 TEST(PackedSegment, Names) {

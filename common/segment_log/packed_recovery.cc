@@ -11,6 +11,10 @@ namespace {
 constexpr uint64_t kMarkEvery = 16 << 10;
 constexpr uint32_t kMarkSize = 16;
 
+// Where no whole table ends a file, records may be missing behind its last one. Readers are led a little
+// beyond its end, where they find no record, so that each of them meets this as damage.
+uint64_t with_lost_end(uint64_t size) { return record_size(std::max<uint64_t>(size, kPackedHeaderSize)); }
+
 // What the disk cannot read is no header and no table.
 Task<Result<Bytes>> read_or_nothing(std::shared_ptr<File> file, uint64_t at, uint32_t size) {
   auto read = file->read(at, size);
@@ -42,7 +46,7 @@ Task<Result<std::shared_ptr<const PackedTable>>> recover_packed(std::shared_ptr<
   auto table = std::make_shared<PackedTable>();
   table->recovered = true;
   // When it was packed is not known any more: never, as far as that keeps more.
-  table->header = fits ? *header : PackedHeader{store_id, range.base, range.end, kNoLsn, std::max<uint64_t>(size, kPackedHeaderSize)};
+  table->header = fits ? *header : PackedHeader{store_id, range.base, range.end, kNoLsn, with_lost_end(size)};
   LogReader reader(file, path, std::make_shared<const PackedTable>(*table), range.base);
   uint64_t end = kPackedHeaderSize;
   bool behind_damage = true;
@@ -62,8 +66,7 @@ Task<Result<std::shared_ptr<const PackedTable>>> recover_packed(std::shared_ptr<
   }
   if (!fits) {
     CO_ASSIGN_OR_RETURN(const bool whole, co_await is_table(file, end, size));
-    if (whole) table->header.table_at = end;
-    table->cut_short = !whole;
+    table->header.table_at = whole ? end : with_lost_end(std::max(size, end));
   }
   co_return std::shared_ptr<const PackedTable>(std::move(table));
 }

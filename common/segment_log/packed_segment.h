@@ -54,8 +54,7 @@ struct PackedTable {
   };
   PackedHeader header;
   std::vector<Mark> marks;  // Ascending; the first record has one.
-  bool recovered = false;   // Header or table are damaged, and this is what the records say (packed_recovery.h).
-  bool cut_short = false;   // No whole table ends it, so records may be missing behind the last.
+  bool recovered = false;  // Header or table are damaged, and this is what the records say (packed_recovery.h).
 
   struct Block {
     uint64_t begin = 0;

@@ -249,7 +249,6 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
   const Lsn end = *files_->end_of(base);
   PackedWriter writer(env_, file, segment.packed ? segment.packed->header : PackedHeader{options_.store_id, base, end, kNoLsn, 0});
   std::optional<LogReader> whole;
-  bool cut_short = segment.packed && segment.packed->cut_short;  // Then its end is damage, though no bytes say so.
   if (segment.packed) {
     whole.emplace(segment.file, segment.path, segment.packed, base);
   } else {
@@ -261,10 +260,9 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
     const uint64_t offset = reader.offset();
     const Lsn at = reader.position();
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());
-    if (!record && (!reader.at_file_end() || cut_short)) {
+    if (!record && !reader.at_file_end()) {
       CO_RETURN_IF_ERROR(co_await reader.skip_damage());
       const Lsn next = reader.position();
-      cut_short = cut_short && !reader.at_file_end();
       const uint64_t size = reader.offset() - offset;
       auto read = segment.file->read(offset, static_cast<uint32_t>(size));
       auto damaged = co_await read;
@@ -287,8 +285,12 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
       continue;
     }
     for (; back != records.end() && (!record || back->first <= record->lsn); ++back) {
-      if (record && back->first == record->lsn) continue;  // It is whole.
-      CO_RETURN_IF_ERROR(co_await writer.add(decoded(*back)));
+      LogRecord one = decoded(*back);
+      if (!record || one.lsn != record->lsn) {
+        CO_RETURN_IF_ERROR(co_await writer.add(std::move(one)));
+      } else if (one.head == record->head && one.body.size() == record->body.size()) {
+        record->body = std::move(one.body);  // Its bytes may have been wrong before they got their checksum.
+      }
     }
     if (!record) break;
     CO_RETURN_IF_ERROR(co_await writer.add(*std::move(record)));
