@@ -7,12 +7,56 @@
 namespace understudy::sim {
 namespace {
 
-class DamagedSegments : public OnePair {};
+class DamagedSegments : public OnePair {
+ protected:
+  static Bytes text(int n) { return some_text(n, 2'000); }
+  static std::string path_of(int n) { return fmt::format("/t{}", n); }
+  void put_texts() {
+    for (int n = 0; n < kTexts; ++n) put(path_of(n), text(n));
+    world_.run_for(10s);
+  }
+  void stop(const std::string& server) {
+    ASSERT_TRUE(cluster_.stop(server));
+    world_.run_for(5s);
+  }
+  // With nothing in its memory.
+  void restart(const std::string& server, const std::vector<std::string>& options = {}) {
+    stop(server);
+    cluster_.start(server, options);
+    world_.run_for(20s);
+  }
+  std::string first_segment(const std::string& server) {
+    return "/data/segments/" + world_.host(server).disk.find("/data/segments")->entries.begin()->first;
+  }
+  // In a segment that is not compressed.
+  void rot_text(const std::string& server, int n) {
+    SimDisk& disk = world_.host(server).disk;
+    const size_t at = disk.peek(first_segment(server))->find(text(n));
+    ASSERT_NE(at, Bytes::npos);
+    disk.flip_bit(first_segment(server), at);
+  }
+  void rot_a_block_of_the_pack() {
+    const std::string pack = first_segment("ss1");
+    ASSERT_TRUE(pack.ends_with(".pack"));
+    for (uint64_t byte = 8192; byte < 16384; byte += 8) world_.host("ss1").disk.flip_bit(pack, byte);
+  }
+  int64_t events(const std::string& kind, const std::string& server = "ss1") {
+    return std::ranges::count_if(cluster_.events(), [&](const wire::Event& event) {
+      return event.kind() == kind && event.server() == server;
+    });
+  }
+  void expect_all_without_the_backup() {
+    world_.kill(*world_.find_process("ss1_backup"));
+    for (int n = 0; n < kTexts; ++n) ASSERT_TRUE(read("alice", path_of(n)) == text(n)) << n;
+  }
+
+  static constexpr int kTexts = 200;
+};
 
 TEST_F(DamagedSegments, DamageInCompressedSegmentsIsRepaired) {
   start({"--segment-size", "131072", "--scrub-interval", "3s"});
-  auto text = [](int n) { return some_text(n, n % 3 == 0 ? 100'000 : 50'000); };
-  for (int n = 0; n < 9; ++n) put(fmt::format("/t{}", n), text(n));
+  auto long_text = [](int n) { return some_text(n, n % 3 == 0 ? 100'000 : 50'000); };
+  for (int n = 0; n < 9; ++n) put(path_of(n), long_text(n));
   world_.run_for(10s);
   SimDisk& disk = world_.host("ss1").disk;
   int damaged = 0;
@@ -24,57 +68,98 @@ TEST_F(DamagedSegments, DamageInCompressedSegmentsIsRepaired) {
   world_.run_for(20s);
   EXPECT_EQ(std::ranges::count(cluster_.events(), "repaired", &wire::Event::kind), damaged);
   world_.kill(*world_.find_process("ss1_backup"));
-  for (int n = 0; n < 9; ++n) EXPECT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
+  for (int n = 0; n < 9; ++n) EXPECT_TRUE(read("alice", path_of(n)) == long_text(n)) << n;
 }
 
-// As a file system leaves a file that lost its last blocks, or all.
+// As a file system leaves a file that lost its last blocks, or all. Perhaps the index is gone too.
 class SegmentCutShort : public DamagedSegments,
-                        public testing::WithParamInterface<std::tuple<std::string, uint64_t>> {};
+                        public testing::WithParamInterface<std::tuple<std::string, uint64_t, bool>> {};
 
-TEST_P(SegmentCutShort, TheScrubberBringsTheRestBack) {
-  const auto& [compress, size] = GetParam();
+TEST_P(SegmentCutShort, TheRestComesBack) {
+  const auto& [compress, size, with_index] = GetParam();
   start({"--segment-size", "131072", "--scrub-interval", "3s", "--compress", compress});
-  auto text = [](int n) { return some_text(n, 2'000); };
-  for (int n = 0; n < 200; ++n) put(fmt::format("/t{}", n), text(n));
-  world_.run_for(10s);
-  ASSERT_TRUE(cluster_.stop("ss1"));
-  world_.run_for(5s);
+  put_texts();
+  stop("ss1");
   SimDisk& disk = world_.host("ss1").disk;
-  const std::string path = "/data/segments/" + disk.find("/data/segments")->entries.begin()->first;
+  const std::string path = first_segment("ss1");
   ASSERT_EQ(path.ends_with(".pack"), compress == "on");
   disk.put(path, disk.peek(path)->substr(0, size));
+  for (const char* part : {"", "-wal", "-shm"}) {
+    if (!with_index) (void)disk.remove(std::string("/data/index.db") + part);
+  }
   cluster_.start("ss1", {"--segment-size", "131072", "--scrub-interval", "3s"});
   world_.run_for(30s);
-  world_.kill(*world_.find_process("ss1_backup"));
-  for (int n = 0; n < 200; ++n) ASSERT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
+  expect_all_without_the_backup();
 }
 
 INSTANTIATE_TEST_SUITE_P(At, SegmentCutShort,
                          testing::Combine(testing::Values("on", "off"),
-                                          testing::Values(0, 64, 96, 8192, 8195)));
+                                          testing::Values(0, 64, 96, 8192, 8195), testing::Bool()));
 
 // One lost block reaches over several files, and somebody reads one of them. No scrubber comes by.
 TEST_F(DamagedSegments, AReadRepairsAllThatWasDamagedWithItsFile) {
   start({"--segment-size", "131072"});
-  auto text = [](int n) { return some_text(n, 2'000); };
-  for (int n = 0; n < 200; ++n) put(fmt::format("/t{}", n), text(n));
-  world_.run_for(10s);
-  ASSERT_TRUE(cluster_.stop("ss1"));
-  world_.run_for(5s);
-  cluster_.start("ss1");  // With nothing in its memory.
-  world_.run_for(20s);
-  const auto& [name, inode] = *world_.host("ss1").disk.find("/data/segments")->entries.begin();
-  ASSERT_TRUE(name.ends_with(".pack"));
-  for (uint64_t byte = 8192; byte < 16384; byte += 8)
-    world_.host("ss1").disk.flip_bit("/data/segments/" + name, byte);
-  auto repaired = [&] { return std::ranges::count(cluster_.events(), "repaired", &wire::Event::kind); };
-  for (int n = 0; repaired() == 0; ++n) {
-    ASSERT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
+  put_texts();
+  restart("ss1");
+  rot_a_block_of_the_pack();
+  for (int n = 0; events("repaired") == 0; ++n) {
+    ASSERT_TRUE(read("alice", path_of(n)) == text(n)) << n;
     world_.run_for(2s);
   }
-  EXPECT_GT(repaired(), 3);
-  world_.kill(*world_.find_process("ss1_backup"));
-  for (int n = 0; n < 200; ++n) EXPECT_TRUE(read("alice", fmt::format("/t{}", n)) == text(n)) << n;
+  EXPECT_GT(events("repaired"), 3);
+  expect_all_without_the_backup();
+}
+
+// A full disk stands for whatever holds the repair up. The half answers itself, and calls nothing repaired.
+TEST_F(DamagedSegments, NoReaderWaitsForAPackToBeWrittenAnew) {
+  start({"--segment-size", "131072"});
+  put_texts();
+  restart("ss1");
+  rot_a_block_of_the_pack();
+  world_.host("ss1").disk.set_quota(1);
+  SimClient& alice = cluster_.client("alice");
+  for (int n = 0; n < kTexts; ++n) {
+    const auto answer = *alice.await(alice.session().read(path_of(n), {.length = 1 << 20}), 60s);
+    ASSERT_TRUE(answer && answer->bytes == text(n)) << n;
+    ASSERT_EQ(answer->server, "ss1") << n;
+  }
+  world_.run_for(5s);
+  EXPECT_GT(events("damaged"), 0);
+  EXPECT_EQ(events("repaired"), 0);
+  world_.host("ss1").disk.set_quota(std::nullopt);
+  world_.run_for(2min);
+  expect_all_without_the_backup();
+}
+
+// The scrubber has found three files damaged while the partner is away, and does not come by again.
+TEST_F(DamagedSegments, ToReadOneRecordForgetsNoOther) {
+  start({"--segment-size", "131072", "--compress", "off"});
+  put_texts();
+  stop("ss1_backup");
+  stop("ss1");
+  for (int n : {10, 11, 12}) rot_text("ss1", n);
+  ASSERT_TRUE(world_.host("ss1").disk.remove("/data/scrub"));
+  cluster_.start("ss1");
+  world_.run_for(20s);
+  ASSERT_GT(events("damaged"), 0);
+  EXPECT_EQ(read("alice", path_of(10)), "UNAVAILABLE");
+  cluster_.start("ss1_backup");
+  world_.run_for(2min);
+  expect_all_without_the_backup();
+}
+
+TEST_F(DamagedSegments, WhatCameBackIsNotFetchedAgainForANeighbourThatDidNot) {
+  start({"--segment-size", "131072", "--compress", "off"});
+  put_texts();
+  restart("ss1_backup");
+  rot_text("ss1_backup", 11);
+  stop("ss1");
+  for (int n : {10, 11, 12}) rot_text("ss1", n);
+  ASSERT_TRUE(world_.host("ss1").disk.remove("/data/scrub"));
+  cluster_.start("ss1");
+  world_.run_for(5min);
+  EXPECT_GT(events("damaged"), 0);
+  EXPECT_EQ(events("repaired"), 2);
 }
 
 }  // namespace

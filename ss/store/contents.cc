@@ -16,7 +16,7 @@ Task<Result<StoredVersionRef>> Contents::load_head(FileId file) {
 Task<Result<StoredVersionRef>> Contents::load(Lsn lsn, uint64_t size_hint) {
   auto version = co_await load_here(lsn, size_hint);
   if (version || !is_damage(version.error().code)) co_return version;
-  co_await mender_->mend_version(lsn);
+  if (auto copy = co_await mender_->mend_version(lsn)) co_return copy;
   co_return co_await load_here(lsn, size_hint);
 }
 
@@ -61,7 +61,8 @@ Task<Result<Bytes>> Contents::read_chunk(FileId file, ChunkRefInfo ref, Through 
     if (brought) co_return brought;
     co_return fail(bytes.error().code, bytes.error().message + "; " + brought.error().message);
   }
-  co_await mender_->mend_chunk(file, ref.hash, *place);
+  auto copy = co_await mender_->mend_chunk(file, ref.hash, *place);
+  if (copy && (ref.size == 0 || copy->size() == ref.size)) co_return *std::move(copy);
   co_return co_await read_chunk_here(file, ref);
 }
 

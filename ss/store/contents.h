@@ -23,8 +23,10 @@ class Mender {
   virtual ~Mender() = default;
   // Whether what stands there is known to be damaged.
   virtual bool is_damaged(Lsn lsn) const = 0;
-  virtual Task<void> mend_version(Lsn lsn) = 0;
-  virtual Task<void> mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) = 0;
+  // Each repairs the record, as far as it can. Where that takes long, it returns the partner's copy instead,
+  // and the repair follows.
+  virtual Task<StoredVersionRef> mend_version(Lsn lsn) = 0;
+  virtual Task<std::optional<Bytes>> mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) = 0;
   // One that a version names and the index does not know.
   virtual Task<Result<Bytes>> bring_lost_chunk(FileId file, ChunkRefInfo ref) = 0;
 };

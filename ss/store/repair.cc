@@ -54,26 +54,25 @@ void add_gaps(Lsn from, Lsn to, std::map<Lsn, Bytes>* pieces) {
 
 }  // namespace
 
-void Repair::no_longer_damaged(Lsn from, Lsn to) {
-  auto at = damaged_.lower_bound(from);
-  while (at != damaged_.end() && at->first < to) at = damaged_.erase(at);
-}
-
-bool Repair::is_damaged(Lsn lsn) const {
-  auto above = damaged_.upper_bound(lsn);
-  return above != damaged_.begin() && lsn < std::prev(above)->second.to;
-}
-
 bool Repair::is_being_repaired(Lsn from, Lsn to) const {
   const auto noted = being_repaired_.find({from, to});
   return noted != being_repaired_.end() && !noted->second.expired();
 }
 
-Task<void> Repair::try_damaged_again() {
-  auto again = damaged_;
-  for (const auto& [from, damage] : again) {
-    if (!damaged_.contains(from)) continue;
-    co_await mend_record(from, damage.to);
+Task<void> Repair::try_again(bool only_untried) {
+  const auto again = damaged_.stretches();
+  for (const auto& [from, stretch] : again) {
+    const auto still = damaged_.stretches().find(from);
+    if (still == damaged_.stretches().end() || (only_untried && !still->second.why.empty())) continue;
+    const Lsn to = still->second.to;
+    // It may have come back while its reader asked the partner.
+    if (only_untried && co_await core_.log().read(from, 0)) {
+      no_longer_damaged(from, to);
+      continue;
+    }
+    const bool packed = core_.log().is_packed(from);
+    co_await found_damage(from, to);
+    if (packed && !only_untried && !is_damaged(from)) suspect(from, from);
   }
 }
 
@@ -86,7 +85,10 @@ Task<void> Repair::found_damage(Lsn from, Lsn to) {
   const bool was_packed = core_.log().is_packed(from);
   auto done = co_await repair_range(&repair);
   being_repaired_.erase({from, to});
-  if (!done) repair.left.push_back(done.error().message);
+  if (!done) {
+    repair.left.push_back(done.error().message);
+    repair.brought.clear();
+  }
   for (const auto& line : repair.brought) {
     wire::Event event;
     event.set_kind("repaired");
@@ -97,46 +99,70 @@ Task<void> Repair::found_damage(Lsn from, Lsn to) {
     core_.report(std::move(event));
   }
   repaired_ += repair.brought.size();
-  // The disk could not read there, and the segment was written anew.
-  if (!was_packed && core_.log().is_packed(from))
-    co_await look_through(core_.log().segment_bases(from).front());
   if (repair.left.empty()) {
     no_longer_damaged(from, to);
     compactor_.look_again();
-    co_return;
+  } else {
+    keep_as_damaged(repair);
   }
-  auto [known, fresh] = damaged_.try_emplace(from, Damage{to, {}});
-  known->second.to = to;
-  if (known->second.why == repair.left.front()) co_return;
-  known->second.why = repair.left.front();
+  // The disk could not read there, and the segment was written anew.
+  if (!was_packed && core_.log().is_packed(from)) suspect(from, from);
+}
+
+void Repair::keep_as_damaged(const Attempt& repair) {
+  const bool told = damaged_.was_told(repair.from, repair.to, repair.left.front());
+  damaged_.forget(repair.from, repair.to);
+  for (const auto& [from, to] : repair.rest) damaged_.note(from, to, repair.left.front());
+  if (repair.rest.empty()) damaged_.note(repair.from, repair.to, repair.left.front());
+  if (told) return;
   for (const auto& why : repair.left) {
     wire::Event event;
     event.set_kind("damaged");
     event.set_file_id(number(repair.left_file));
-    event.set_text(fmt::format("damaged at position {} of the log, and not repaired: {}", number(from), why));
+    event.set_text(
+        fmt::format("damaged at position {} of the log, and not repaired: {}", number(repair.from), why));
     core_.report(std::move(event));
   }
 }
 
-// A record that a reader met, and whether it can be read now.
-Task<void> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
+// Each repair in a packed segment writes all of it anew, perhaps behind a compaction. No reader waits for that.
+Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
   wire::ChunkRecord record;
   record.set_file_id(number(file));
   record.set_hash(hash.bytes.data(), hash.bytes.size());
-  const uint64_t size = record_size(record.ByteSizeLong() + place.size);
-  co_await mend_record(place.lsn, Lsn{number(place.lsn) + size});
+  const Lsn end{number(place.lsn) + record_size(record.ByteSizeLong() + place.size)};
+  if (core_.log().is_packed(place.lsn)) {
+    if (auto copy = co_await chunk_from_partner(file, hash)) {
+      suspect(place.lsn, end);
+      co_return *std::move(copy);
+    }
+  }
+  co_await found_damage(place.lsn, end);
+  co_return std::nullopt;
 }
 
-// In a packed segment damage reaches over more records than in a plain one, and each repair writes all of it anew:
-// the others come back together, while no reader waits.
-Task<void> Repair::mend_record(Lsn from, Lsn to) {
-  const bool packed = core_.log().is_packed(from) && !is_being_repaired(from, to);
-  co_await found_damage(from, to);
-  if (!packed || is_damaged(from)) co_return;
+Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
+  const auto rows = core_.index().versions_in(lsn, Lsn{number(lsn) + 1});
+  if (!rows || rows->size() != 1) co_return nullptr;
+  const VersionRow& row = rows->front();
+  if (core_.log().is_packed(lsn)) {
+    if (auto copy = co_await version_from_partner(row)) {
+      suspect(lsn, row.end);
+      co_return decode_stored_version(*std::move(copy)).value_or(nullptr);
+    }
+  }
+  co_await found_damage(lsn, row.end);
+  co_return nullptr;
+}
+
+// Its segment is looked through soon. What stands between the two positions is damaged for certain.
+void Repair::suspect(Lsn from, Lsn to) {
+  if (from < to && !is_damaged(from)) damaged_.note(from, to, "");
   suspected_.insert(core_.log().segment_bases(from).front());
   more_suspected_.notify_all();
 }
 
+// Damage reaches over several records of a packed segment, and those come back together.
 Task<void> Repair::keep() {
   while (true) {
     while (suspected_.empty()) {
@@ -145,6 +171,8 @@ Task<void> Repair::keep() {
     }
     const Lsn was_base = suspected_.extract(suspected_.begin()).value();
     co_await look_through(core_.log().segment_bases(was_base).front());
+    // A record may be missing where no bytes say so.
+    if (suspected_.empty()) co_await try_again(/*only_untried=*/true);
   }
 }
 
@@ -197,11 +225,6 @@ Task<void> Repair::bring_lost_chunks(FileId file, Version version, Pace* pace) {
   co_await pace->used(lists_bytes);
 }
 
-Task<void> Repair::mend_version(Lsn lsn) {
-  auto rows = core_.index().versions_in(lsn, Lsn{number(lsn) + 1});
-  if (rows && rows->size() == 1) co_await mend_record(lsn, rows->front().end);
-}
-
 // All chunks are gone through, a piece at a time: an index by position would cost every write more than
 // repairs are worth.
 Task<Result<std::vector<ChunkRow>>> Repair::chunks_in(Lsn from, Lsn to) {
@@ -237,19 +260,19 @@ Task<Status> Repair::repair_range(Attempt* repair) {
   const bool rest_may_go = repair->left.empty() && !unknown;
   const bool packed = core_.log().is_packed(repair->from);
   if (rest_may_go) {
-    bool rest = false;
+    bool others = false;
     for (auto [from, to] : holes(repair->from, repair->to, pieces)) {
       const uint64_t size = number(to) - number(from);
       if (size < kRecordHeaderSize) continue;
-      rest = true;
+      others = true;
       if (!packed) add_gaps(from, to, &pieces);
     }
-    if (rest) CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-    if (rest) CO_RETURN_IF_ERROR(co_await retelling_.repeat_trims(repair->to));
+    if (others) CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
+    if (others) CO_RETURN_IF_ERROR(co_await retelling_.repeat_trims(repair->to));
   }
   if (unknown && !std::exchange(unknown_said_, true))
     CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-  const bool filled = holes(repair->from, repair->to, pieces).empty();
+  auto rest = holes(repair->from, repair->to, pieces);
   Status put;
   if (rest_may_go || !pieces.empty()) {
     const Lsn upto = rest_may_go ? repair->to : repair->from;
@@ -261,7 +284,8 @@ Task<Status> Repair::repair_range(Attempt* repair) {
     }
   }
   if (!put) co_return fail(put.error().code, "it cannot be put back: " + put.error().message);
-  if (unknown && !filled && repair->left.empty()) {
+  repair->rest = std::move(rest);
+  if (unknown && !repair->rest.empty() && repair->left.empty()) {
     repair->left.push_back(
         "what stood there is not known; what is missing comes from the other half once both have been "
         "compared");
@@ -270,24 +294,25 @@ Task<Status> Repair::repair_range(Attempt* repair) {
 }
 
 Task<Status> Repair::bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces) {
-  auto missing = [&](std::string why) {
-    repair->left.push_back(
-        fmt::format("version {} of {}: {}", row.version.to_string(), name_of(row.file), why));
-    repair->left_file = row.file;
-  };
-  if (!core_.partner()) {
-    missing("no partner is in reach");
-    co_return Status{};
-  }
-  auto record = co_await core_.partner()->version(row.file, row.parent, row.version);
+  const auto record = co_await version_from_partner(row);
   if (!record) {
-    missing(record.error().message);
+    repair->left.push_back(
+        fmt::format("version {} of {}: {}", row.version.to_string(), name_of(row.file), record.error().message));
+    repair->left_file = row.file;
     co_return Status{};
   }
-  if (record->trimmed() && !row.trimmed) {
-    missing("the partner keeps its content no more");
-    co_return Status{};
-  }
+  (*pieces)[row.lsn] = encoded(RecordType::kVersion, row.lsn, record->head, record->body);
+  repair->brought.push_back(
+      {row.file, row.version, row.lsn, "version " + row.version.to_string(), "its partner"});
+  co_return Status{};
+}
+
+// Verified, and as it stood here.
+Task<Result<LogRecord>> Repair::version_from_partner(VersionRow row) {
+  if (!core_.partner()) co_return fail(Code::kUnavailable, "no partner is in reach");
+  auto record = co_await core_.partner()->version(row.file, row.parent, row.version);
+  if (!record) co_return std::unexpected(record.error());
+  if (record->trimmed() && !row.trimmed) co_return fail(Code::kNotFound, "the partner keeps its content no more");
   if (row.trimmed) strip_content(*record);
   // The partner may have forgotten the parent before this one.
   record->clear_parent();
@@ -308,20 +333,13 @@ Task<Status> Repair::bring_version(VersionRow row, Attempt* repair, std::map<Lsn
     fill = local.padding().size();
     head = local.SerializeAsString();
   }
-  if (record_size(head.size() + body.size()) != size) {
-    missing("the partner's record of it is longer than its place");
-    co_return Status{};
-  }
-  auto whole =
-      decode_stored_version({row.lsn, row.lsn, static_cast<uint32_t>(RecordType::kVersion), head, body});
-  if (!whole || (*whole)->file() != row.file || (*whole)->version() != row.version) {
-    missing("what the partner sent is not that version");
-    co_return Status{};
-  }
-  (*pieces)[row.lsn] = encoded(RecordType::kVersion, row.lsn, head, body);
-  repair->brought.push_back(
-      {row.file, row.version, row.lsn, "version " + row.version.to_string(), "its partner"});
-  co_return Status{};
+  if (record_size(head.size() + body.size()) != size)
+    co_return fail(Code::kCorrupt, "the partner's record of it is longer than its place");
+  LogRecord copy{row.lsn, row.lsn, static_cast<uint32_t>(RecordType::kVersion), std::move(head), std::move(body)};
+  auto whole = decode_stored_version(copy);
+  if (!whole || (*whole)->file() != row.file || (*whole)->version() != row.version)
+    co_return fail(Code::kCorrupt, "what the partner sent is not that version");
+  co_return copy;
 }
 
 Task<Status> Repair::bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces) {

@@ -11,6 +11,7 @@
 #include <vector>
 
 #include "common/env/sync.h"
+#include "ss/core/known_damage.h"
 #include "ss/store/compactor.h"
 #include "ss/store/contents.h"
 #include "ss/store/pace.h"
@@ -28,17 +29,17 @@ class Repair final : public Mender {
         retelling_(core, contents),
         more_suspected_(env_.executor) {}
 
-  bool is_damaged(Lsn lsn) const override;
-  Task<void> mend_version(Lsn lsn) override;
-  Task<void> mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) override;
+  bool is_damaged(Lsn lsn) const override { return damaged_.contains(lsn); }
+  Task<StoredVersionRef> mend_version(Lsn lsn) override;
+  Task<std::optional<Bytes>> mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) override;
   Task<Result<Bytes>> bring_lost_chunk(FileId file, ChunkRefInfo ref) override;
 
-  // For as long as the store runs: looks through packed segments in which a reader met damage.
+  // For as long as the store runs: repairs the packed segments in which a reader met damage.
   Task<void> keep();
   // Repairs what it can; tells of it, and of what it cannot, once.
   Task<void> found_damage(Lsn from, Lsn to);
-  void no_longer_damaged(Lsn from, Lsn to);
-  Task<void> try_damaged_again();
+  void no_longer_damaged(Lsn from, Lsn to) { damaged_.forget(from, to); }
+  Task<void> try_damaged_again() { return try_again(/*only_untried=*/false); }
   // Of a version that the scrubber came by. What cannot be had is told when it is read.
   Task<void> bring_lost_chunks(FileId file, Version version, Pace* pace);
   // What frames the records of a segment; of all that were found damaged.
@@ -48,16 +49,12 @@ class Repair final : public Mender {
   Task<void> look_through(Lsn base);
 
   // Records known to be damaged, and not repaired.
-  size_t damaged() const { return damaged_.size(); }
+  size_t damaged() const { return damaged_.stretches().size(); }
   // So many records came back, ever.
   uint64_t repaired() const { return repaired_; }
   void add_repaired(uint64_t records) { repaired_ += records; }
 
  private:
-  struct Damage {
-    Lsn to{};
-    std::string why;  // It is not repaired, as was told last.
-  };
   struct Brought {
     FileId file = kNoFile;
     Version version;
@@ -69,11 +66,15 @@ class Repair final : public Mender {
     std::vector<Brought> brought;
     std::vector<std::string> left;
     FileId left_file = kNoFile;
+    std::vector<std::pair<Lsn, Lsn>> rest;  // Where nothing was put back.
   };
   bool is_being_repaired(Lsn from, Lsn to) const;
-  Task<void> mend_record(Lsn from, Lsn to);
+  void suspect(Lsn from, Lsn to);
+  Task<void> try_again(bool only_untried);
+  void keep_as_damaged(const Attempt& repair);
   Task<Status> repair_range(Attempt* repair);
   Task<Status> bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
+  Task<Result<LogRecord>> version_from_partner(VersionRow row);
   Task<Status> bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
   Task<Status> bring_name(FileId object, Attempt* repair);
   Task<Result<Bytes>> chunk_from_partner(FileId file, ChunkHash hash);
@@ -84,7 +85,7 @@ class Repair final : public Mender {
   Contents& contents_;
   Compactor& compactor_;
   Retelling retelling_;
-  std::map<Lsn, Damage> damaged_;
+  KnownDamage damaged_;
   // Each expires with its task: a reader who waits for one may be cancelled.
   std::map<std::pair<Lsn, Lsn>, std::weak_ptr<Unit>> being_repaired_;
   std::set<Lsn> suspected_;  // Segments that are yet to be looked through.

@@ -191,7 +191,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
       good = check->good;
     }
     if (good)
-      repair_.no_longer_damaged(lsn, end);
+      repair_.no_longer_damaged(std::min(at, lsn), end);
     else
       co_await repair_.found_damage(lsn, end);
     co_await breathe(pace, number(end) - number(lsn));
