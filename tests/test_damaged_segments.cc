@@ -40,6 +40,10 @@ class DamagedSegments : public OnePair {
     ASSERT_TRUE(pack.ends_with(".pack"));
     for (uint64_t byte = 8192; byte < 16384; byte += 8) world_.host("ss1").disk.flip_bit(pack, byte);
   }
+  void remove_index(const std::string& server) {
+    for (const char* part : {"", "-wal", "-shm"})
+      (void)world_.host(server).disk.remove(std::string("/data/index.db") + part);
+  }
   int64_t events(const std::string& kind, const std::string& server = "ss1") {
     return std::ranges::count_if(cluster_.events(), [&](const wire::Event& event) {
       return event.kind() == kind && event.server() == server;
@@ -84,9 +88,7 @@ TEST_P(SegmentCutShort, TheRestComesBack) {
   const std::string path = first_segment("ss1");
   ASSERT_EQ(path.ends_with(".pack"), compress == "on");
   disk.put(path, disk.peek(path)->substr(0, size));
-  for (const char* part : {"", "-wal", "-shm"}) {
-    if (!with_index) (void)disk.remove(std::string("/data/index.db") + part);
-  }
+  if (!with_index) remove_index("ss1");
   cluster_.start("ss1", {"--segment-size", "131072", "--scrub-interval", "3s"});
   world_.run_for(30s);
   expect_all_without_the_backup();
@@ -161,6 +163,34 @@ TEST_F(DamagedSegments, WhatCameBackIsNotFetchedAgainForANeighbourThatDidNot) {
   EXPECT_GT(events("damaged"), 0);
   EXPECT_EQ(events("repaired"), 2);
 }
+
+class LostRemoval : public DamagedSegments, public testing::WithParamInterface<std::string> {};
+
+// Only the half that still has the folder lists it, and the name node has forgotten it.
+TEST_P(LostRemoval, TheHalvesComeToAgree) {
+  const std::string server = GetParam();
+  start();
+  put("/f", "one");
+  perform("CREATEFOLDER /d");
+  world_.run_for(2s);
+  auto log_end = [&] { return number(cluster_.server(server)->state()->store->durable_lsn()); };
+  const uint64_t removal_from = log_end();
+  perform("DELETEFOLDER /d");
+  world_.run_for(2s);
+  const uint64_t removal_to = log_end();
+  put("/behind", "two");
+  world_.run_for(2s);
+  stop(server);
+  for (uint64_t byte = removal_from; byte < removal_to; byte += 8)
+    ASSERT_TRUE(world_.host(server).disk.flip_bit(first_segment(server), byte));
+  remove_index(server);
+  cluster_.start(server);
+  world_.run_for(11min);
+  EXPECT_GT(events("damaged", server) + events("repaired", server), 0);
+  EXPECT_EQ(std::ranges::count(cluster_.events(), "halves-differ", &wire::Event::kind), 0);
+}
+
+INSTANTIATE_TEST_SUITE_P(On, LostRemoval, testing::Values("ss1", "ss1_backup"));
 
 }  // namespace
 }  // namespace understudy::sim

@@ -11,7 +11,7 @@ namespace understudy {
 namespace {
 
 constexpr uint32_t kPartitionsAtOnce = 64;
-constexpr uint32_t kNodesAtOnce = 1000;
+constexpr uint32_t kNodesLookedAt = 1000;
 
 bool has(const wire::FileDigest& there, Version version) {
   const Version head = from_wire(there.head());
@@ -42,8 +42,8 @@ NewJobs missing_of(Catalogue* catalogue, PairId pair, uint32_t partition,
   NewJobs jobs;
   FileId after = kNoFile;
   for (bool more = true; more;) {
-    const std::vector<Node> nodes = catalogue->nodes_of_partition(partition, after, kNodesAtOnce);
-    more = nodes.size() == kNodesAtOnce;
+    const std::vector<Node> nodes = catalogue->nodes_of_partition(partition, after, kNodesLookedAt);
+    more = nodes.size() == kNodesLookedAt;
     for (const Node& node : nodes) {
       after = node.id;
       if (node.kind == NodeKind::kFile && node.pair != pair) continue;

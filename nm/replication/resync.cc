@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/lost_names.h"
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/old_copies.h"
 #include "nm/replication/queue_jobs.h"
@@ -177,6 +178,9 @@ Task<Status> Resync::compare_partitions(std::string source, std::vector<uint32_t
     if (target_view.deleted && !catalogue_->node(FileId{id})) continue;
     one(id, source_view, target_view, compare_halves(source_view, target_view));
   }
+  const ListedHalf acts{source, &*here}, returns{target_, &*there};
+  CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, acts, returns));
+  CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, returns, acts));
   CO_RETURN_IF_ERROR(co_await bring_back(source, std::move(ahead)));
   co_return co_await settle(std::move(aside), std::move(diverged), std::move(jobs));
 }

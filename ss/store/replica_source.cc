@@ -107,7 +107,10 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_line(Version from,
       CO_ASSIGN_OR_RETURN(auto next, core_.index().newer(to.file, from, to.version, 1));
       if (base || next.empty() || !next[0].parent) co_return wire::FetchedFile::NOT_A_DESCENDANT;
       CO_ASSIGN_OR_RETURN(auto parent, core_.index().version(to.file, next[0].parent));
-      co_return parent ? wire::FetchedFile::NOT_A_DESCENDANT : wire::FetchedFile::GONE;
+      if (parent) co_return wire::FetchedFile::NOT_A_DESCENDANT;
+      // Or it was lost where the log was damaged. The versions of one epoch follow each other without a gap.
+      const bool in_line = next[0].parent.epoch == from.epoch && next[0].parent >= from;
+      if (!in_line || !core_.damage_at_start().past_lost) co_return wire::FetchedFile::GONE;
     }
   }
   if (to.parent == from && fetching->bytes_used < fetching->bytes_max) {
