@@ -188,6 +188,11 @@ Task<Result<wire::VersionReply>> NamespaceCalls::bring_back(Node node, std::stri
     *stays_deleted = true;  // Refused before anything was appended: it stays deleted.
     co_return version;
   }
+  if (!version && version.error().code == Code::kCorrupt) {
+    *stays_deleted = true;
+    co_return fail(Code::kConflict, "nothing was changed: its content is damaged on " + acting +
+                                        "; UNDELETE it again when the other half has repaired that (see EVENTS)");
+  }
   const bool asked = other.empty() || (found && found->asked);
   if (version || version.error().code != Code::kNotFound || asked) co_return version;
   *stays_deleted = true;

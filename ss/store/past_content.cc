@@ -99,6 +99,10 @@ Task<Result<VersionInfo>> Changes::undelete(Change change) {
     if (!content)
       co_return fail(Code::kNotFound,
                      name_of(change.file) + (head ? ": it never had a content" : ": no such file"));
+    // NOT_FOUND would have the name node forget the file, while the partner may have that version.
+    CO_ASSIGN_OR_RETURN(const auto row, core_.index().version(change.file, content));
+    if (!row && core_.damage_at_start().past_lost)
+      co_return fail(Code::kCorrupt, name_of(change.file) + ": the log lost version " + content.to_string());
     CO_ASSIGN_OR_RETURN(StoredVersionRef before, co_await versions_.load_version(change.file, content));
     CO_RETURN_IF_ERROR(co_await check_room_for(change, before));
     CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));
