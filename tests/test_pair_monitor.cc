@@ -424,5 +424,18 @@ TEST_F(PairMonitorTest, OneThatStopsHandsOverFirstAndTakesNothingBack) {
   EXPECT_EQ(Story(), "");
 }
 
+// It may be kept from serving, and its heartbeats must not look like those of a lease.
+TEST_F(PairMonitorTest, AStartWhileItsEpochIsProposedEndsTheLease) {
+  Pair();
+  ASSERT_EQ(monitor_.renew("ss1", now_).size(), 1u);
+  Register("ss1", 3);
+  hold_serve_ = true;
+  facts_.epoch = Epoch{++index_};
+  monitor_.set_facts(facts_);
+  Do(monitor_.epoch_begun("ss1", true, now_));
+  Pass(seconds(2), {{"ss1", 3}, {"ss1_backup", 2}});
+  EXPECT_LE(monitor_.lease_over_at("ss1"), now_);
+}
+
 }  // namespace
 }  // namespace understudy

@@ -26,7 +26,7 @@ void note_whose(Shell* shell, const ReadAnswer& answer) {
   if (answer.linearizable) {
     if (answer.newer_away) {
       shell->out.note("note: this is version " + answer.version.to_string() + "; version " + answer.newer_away.to_string() +
-                      " is only on the other half, and comes back with it");
+                      " is missing on " + answer.server + ", and comes back if the other half has it");
     }
     return;
   }

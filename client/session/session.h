@@ -54,7 +54,7 @@ struct ReadAnswer {
   Attributes attributes;
   bool linearizable = false;
   std::string server;        // Who answered.
-  Version newer_away{};      // Not none: it was announced, and is only on the half that does not act.
+  Version newer_away{};      // Not none: it was announced, and the acting primary lacks it.
   bool newer_waits = false;  // A newer version is not on two machines yet, as it is to be.
   Version
       lost{};  // Not none: this session saw it, and it went with a disk that was given up; this one is older.

@@ -129,6 +129,8 @@ Effects PairMonitor::registered(const std::string& server, Incarnation incarnati
       pair.acting_has_no_lease |= !same_process || holds == kNoEpoch;
       pair.serve = Serve::kNeedsEpoch;
     }
+  } else if (server == pair.acting && !same_process && holds == kNoEpoch) {
+    pair.acting_has_no_lease = pair.proposed_without_leases = true;
   }
   m->last_answer = std::max(m->last_answer, now);
   evaluate(pair, now, effects);

@@ -322,6 +322,16 @@ const Server* HintKeeper::waiting_partner_of(const std::string& target) const {
   return partner != nullptr && links_->peer(partner->name) && failover_->damaged_halves().files_awaited(*partner) > 0 ? partner : nullptr;
 }
 
+// One round brings only a part of a long past.
+Task<void> HintKeeper::collect_from_waiting_partner(std::string target, Epoch epoch) {
+  while (const Server* source = settings_.hints ? waiting_partner_of(target) : nullptr) {
+    const ServerId id = catalogue_->server(target)->id;
+    const uint64_t before = catalogue_->hint_totals(id).hints;
+    co_await collect(target, source->name, epoch);
+    if (catalogue_->hint_totals(id).hints <= before) break;
+  }
+}
+
 Task<void> HintKeeper::restore(std::string target, Incarnation incarnation) {
   const Pair* pair = catalogue_->half(target).pair;
   if (pair == nullptr) co_return;
@@ -331,8 +341,7 @@ Task<void> HintKeeper::restore(std::string target, Incarnation incarnation) {
     ReplicationWorker* worker = failover_->worker(target);
     Paused paused(worker);
     co_await worker->idle();
-    if (const Server* source = waiting_partner_of(target); source != nullptr && settings_.hints)
-      co_await collect(target, source->name, epoch);
+    co_await collect_from_waiting_partner(target, epoch);
     restored = co_await delivery_->restore(target);
   }
   const Server* server = catalogue_->server(target);

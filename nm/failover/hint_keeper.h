@@ -45,6 +45,7 @@ class HintKeeper {
 
  private:
   Task<void> collect(std::string target, std::string source, Epoch epoch);
+  Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
   Task<void> expire(std::string target);
   // In NM time: what is older is not kept.
   int64_t oldest_kept_us() const;

@@ -25,6 +25,10 @@ Result<wire::SettledNamesReply> SettledNames::of(const wire::SettledNamesRequest
   if (pair == nullptr || acting != server || number(pair->epoch) != request.epoch()) {
     return fail(Code::kStaleEpoch, request.server() + " does not act in that epoch");
   }
+  // Only a file's location tells a reader that a newer version is missing here. Nor may a file be read that
+  // was deleted at the other half.
+  if (catalogue_->lag(server->id).files > 0)
+    return fail(Code::kUnavailable, request.server() + " lacks versions that were announced");
   note_moment();
   wire::SettledNamesReply reply;
   const std::vector<Job> waiting = catalogue_->jobs_of_names(server->id, 0, kJobsLookedAt);
@@ -34,12 +38,8 @@ Result<wire::SettledNamesReply> SettledNames::of(const wire::SettledNamesRequest
     reply.set_index(catalogue_->applied_index());
     return reply;
   }
-  // What waited when the epoch began may be older than its job, and a file may be deleted that this half
-  // still has: to have missed that is never right. Behind that, files are deleted at the acting primary
-  // itself.
-  const bool deletes = std::ranges::any_of(
-      waiting, [](const Job& job) { return job.kind == JobKind::kDelete && static_cast<bool>(job.to); });
-  if (had_all != request.epoch() || deletes || waiting.size() == kJobsLookedAt) {
+  // What waited when the epoch began may be older than its job: to have missed that is never right.
+  if (had_all != request.epoch() || waiting.size() == kJobsLookedAt) {
     return fail(Code::kUnavailable, "names are on their way to " + request.server());
   }
   const int64_t oldest_us = std::ranges::min(waiting, {}, &Job::created_us).created_us;

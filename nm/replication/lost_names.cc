@@ -16,6 +16,12 @@ wire::NewJob job_of(uint64_t id, wire::JobKind kind) {
   return job;
 }
 
+// The other half may be yet to let go of a partition that has moved away.
+bool is_at_home(const Catalogue& catalogue, ServerId half, FileId file) {
+  const Server* server = catalogue.server(half);
+  return server != nullptr && catalogue.places().holds(server->pair, partition_of(file));
+}
+
 // Names and deletions that the other half has, and the acting primary has not.
 Task<Status> add_lost_by_primary(Catalogue* catalogue, ServerLinks* links, ServerId primary, ListedHalf half,
                                  ListedHalf other, NewJobs* jobs) {
@@ -29,7 +35,7 @@ Task<Status> add_lost_by_primary(Catalogue* catalogue, ServerLinks* links, Serve
       if (there.deleted()) continue;
       jobs->Add(job_of(id, wire::JOB_METADATA));
       jobs->rbegin()->set_meta_version(node->meta_version);
-    } else if (there.deleted()) {
+    } else if (there.deleted() && is_at_home(*catalogue, primary, FileId{id})) {
       // Its job may have ended since it was listed.
       wire::MemberStatRequest ask;
       ask.set_file_id(id);
