@@ -164,6 +164,41 @@ TEST_F(DamagedSegments, WhatCameBackIsNotFetchedAgainForANeighbourThatDidNot) {
   EXPECT_EQ(events("repaired"), 2);
 }
 
+// No scrubber comes by, and nobody reads before the partner is gone.
+TEST_F(DamagedSegments, ChunksThatANewIndexLacksComeBackAtOnce) {
+  start();
+  const Bytes big = some_text(1, 900'000);
+  put("/big", big);
+  put("/behind", "two");
+  world_.run_for(5s);
+  stop("ss1");
+  ASSERT_TRUE(world_.host("ss1").disk.flip_bit(first_segment("ss1"), 5'000));
+  remove_index("ss1");
+  cluster_.start("ss1");
+  world_.run_for(10s);
+  world_.kill(*world_.find_process("ss1_backup"));
+  EXPECT_TRUE(read("alice", "/big") == big);
+}
+
+TEST_F(DamagedSegments, APackThatWasCutShortIsFoundAtTheStart) {
+  start({"--segment-size", "131072"});
+  const Bytes big = some_text(1, 900'000);
+  put("/big", big);
+  put("/behind", "two");
+  world_.run_for(10s);
+  stop("ss1");
+  SimDisk& disk = world_.host("ss1").disk;
+  // One with chunks alone, which nothing opens by itself.
+  const std::string pack =
+      "/data/segments/" + std::next(disk.find("/data/segments")->entries.begin(), 2)->first;
+  ASSERT_TRUE(pack.ends_with(".pack"));
+  disk.put(pack, disk.peek(pack)->substr(0, 8192));
+  cluster_.start("ss1", {"--segment-size", "131072"});
+  world_.run_for(10s);
+  world_.kill(*world_.find_process("ss1_backup"));
+  EXPECT_TRUE(read("alice", "/big") == big);
+}
+
 class LostRemoval : public DamagedSegments, public testing::WithParamInterface<std::string> {};
 
 // Only the half that still has the folder lists it, and the name node has forgotten it.

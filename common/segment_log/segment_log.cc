@@ -386,7 +386,8 @@ Task<Result<PackedHeader>> SegmentLog::packed_header(Lsn lsn) {
     auto read = file->read(0, kPackedHeaderSize);
     auto bytes = co_await read;
     auto header = bytes ? decode_packed_header(*bytes) : std::unexpected(bytes.error());
-    if (header) co_return header;
+    // One that was cut short is opened, and thus known as damaged.
+    if (header && header->table_at < file->size().value_or(0)) co_return header;
   }
   CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
   co_return segment.packed ? segment.packed->header : PackedHeader{};

@@ -18,9 +18,6 @@ constexpr uint64_t kBytesPerSecond = 64 << 20;  // Of lists of chunks that are l
 // This server is stopping.
 std::unexpected<Error> no_partner() { return fail(Code::kUnavailable, "no partner is in reach"); }
 
-// The other half cannot tell now; any other answer is one.
-bool may_pass(Code code) { return code == Code::kUnavailable || code == Code::kNoSpace; }
-
 }  // namespace
 
 Task<void> PastRepair::keep() {
@@ -49,11 +46,14 @@ Task<void> PastRepair::keep() {
 Task<Status> PastRepair::bring_lost_past() {
   const Lsn upto = core_.log().durable_end();
   uint64_t brought = 0;
+  Pace pace(env_, kBytesPerSecond);
   for (Lsn from{};;) {
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_in(from, upto, kRowsAtOnce));
     if (rows.empty()) break;
     from = Lsn{number(rows.back().lsn) + 1};
     for (const VersionRow& row : rows) {
+      if (row.size_bytes > kInlineSizeMax)
+        CO_RETURN_IF_ERROR(co_await repair_.bring_lost_chunks(row.file, row.version, &pace));
       if (row.aside || !row.parent) continue;
       CO_ASSIGN_OR_RETURN(auto parent, core_.index().version(row.file, row.parent));
       if (parent) continue;
@@ -84,7 +84,7 @@ Task<Result<uint64_t>> PastRepair::bring_past_before(VersionRow row) {
   while (from != row.version) {
     if (!core_.partner()) co_return no_partner();
     auto past = co_await core_.partner()->past(row.file, from, row.version);
-    if (!past && may_pass(past.error().code)) co_return std::unexpected(past.error());
+    if (!past && may_come_later(past.error().code)) co_return std::unexpected(past.error());
     if (!past || past->versions().empty()) {
       // It may have forgotten the one that is still here.
       if (std::exchange(from_its_beginning, true)) break;
@@ -108,7 +108,7 @@ Task<Result<bool>> PastRepair::bring_old_version(wire::VersionRecord about) {
   if (here || about.trimmed()) co_return false;
   if (!core_.partner()) co_return no_partner();
   auto record = co_await core_.partner()->version(file, from_wire(about.parent()), wanted);
-  if (!record && may_pass(record.error().code)) co_return std::unexpected(record.error());
+  if (!record && may_come_later(record.error().code)) co_return std::unexpected(record.error());
   if (!record || record->trimmed()) co_return false;
   auto stored = std::make_shared<StoredVersion>();
   stored->inline_content = std::move(*record->mutable_inline_content());
@@ -129,7 +129,7 @@ Task<Result<bool>> PastRepair::bring_old_version(wire::VersionRecord about) {
   // Chunks that nothing named may just be on their way out.
   co_await core_.not_trimming(file);
   Pace pace(env_, kBytesPerSecond);
-  co_await repair_.bring_lost_chunks(file, wanted, &pace);
+  CO_RETURN_IF_ERROR(co_await repair_.bring_lost_chunks(file, wanted, &pace));
   co_return true;
 }
 

@@ -197,15 +197,14 @@ Task<Result<Bytes>> Repair::bring_lost_chunk(FileId file, ChunkRefInfo ref) {
   co_return bytes;
 }
 
-// Of a version that the scrubber came by. What cannot be had is told when it is read.
-Task<void> Repair::bring_lost_chunks(FileId file, Version version, Pace* pace) {
+Task<Status> Repair::bring_lost_chunks(FileId file, Version version, Pace* pace) {
   auto row = core_.index().version(file, version);
   if (!row || !*row || (*row)->trimmed || (*row)->checkpoint() || (*row)->size_bytes <= kInlineSizeMax)
-    co_return;
+    co_return Status{};
   auto loaded = co_await contents_.load((*row)->lsn, 0);
-  if (!loaded) co_return;
+  if (!loaded) co_return Status{};
   auto chunks = co_await contents_.all_chunks(*loaded);
-  if (!chunks) co_return;
+  if (!chunks) co_return Status{};
   size_t looked_up = 0;
   uint64_t lists_bytes = 0;
   for (const ChunkRefInfo ref : *chunks) {
@@ -219,10 +218,12 @@ Task<void> Repair::bring_lost_chunks(FileId file, Version version, Pace* pace) {
     if (!place || *place) continue;
     // Retention may have taken it meanwhile.
     auto still = core_.index().version(file, version);
-    if (!still || !*still || (*still)->trimmed) co_return;
-    (void)co_await bring_lost_chunk(file, ref);
+    if (!still || !*still || (*still)->trimmed) co_return Status{};
+    const auto brought = co_await bring_lost_chunk(file, ref);
+    if (!brought && may_come_later(brought.error().code)) co_return std::unexpected(brought.error());
   }
   co_await pace->used(lists_bytes);
+  co_return Status{};
 }
 
 // All chunks are gone through, a piece at a time: an index by position would cost every write more than

@@ -4,6 +4,7 @@
 // a GAP record says so, and the log is whole again.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <memory>
 #include <set>
@@ -18,6 +19,9 @@
 #include "ss/store/retelling.h"
 
 namespace understudy {
+
+// The other half cannot tell now, or there is no room here; any other answer is one.
+inline bool may_come_later(Code code) { return code == Code::kUnavailable || code == Code::kNoSpace; }
 
 class Repair final : public Mender {
  public:
@@ -40,16 +44,20 @@ class Repair final : public Mender {
   Task<void> found_damage(Lsn from, Lsn to);
   void no_longer_damaged(Lsn from, Lsn to) { damaged_.forget(from, to); }
   Task<void> try_damaged_again() { return try_again(/*only_untried=*/false); }
-  // Of a version that the scrubber came by. What cannot be had is told when it is read.
-  Task<void> bring_lost_chunks(FileId file, Version version, Pace* pace);
+  // Those that a version names and the index does not know. An error: ask again later. What the partner lacks
+  // too is told when it is read.
+  Task<Status> bring_lost_chunks(FileId file, Version version, Pace* pace);
   // What frames the records of a segment; of all that were found damaged.
   Task<void> mend_frame(Lsn base);
   Task<void> mend_frames();
   // Reads a segment at once: where the disk lost a block it may have lost more.
   Task<void> look_through(Lsn base);
 
-  // Records known to be damaged, and not repaired.
-  size_t damaged() const { return damaged_.stretches().size(); }
+  // Records known to be damaged, and not repaired. What the log lost and nobody has looked for yet is one at
+  // least.
+  size_t damaged() const {
+    return std::max<size_t>(damaged_.stretches().size(), core_.damage_at_start().past_lost);
+  }
   // So many records came back, ever.
   uint64_t repaired() const { return repaired_; }
   void add_repaired(uint64_t records) { repaired_ += records; }

@@ -181,7 +181,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
       auto* name = row ? std::get_if<NameRow>(&row->row) : nullptr;
       if (version) CO_RETURN_IF_ERROR(learn_name(version->file, version->meta_version, version->place));
       if (name) CO_RETURN_IF_ERROR(learn_name(name->object, name->meta_version, name->place));
-      if (version) co_await repair_.bring_lost_chunks(version->file, version->version, pace);
+      if (version) (void)co_await repair_.bring_lost_chunks(version->file, version->version, pace);
     }
     if (RecordType{record->type} == RecordType::kChunk) {
       auto check = std::make_shared<HashCheck>();
