@@ -25,8 +25,13 @@ std::string summary(const wire::PairStatus& pair) {
   }
   const auto& [first, second] = std::pair(pair.members(0), pair.members(1));
   if (!first.in_sync() && !second.in_sync()) {
-    return fmt::format("nobody knows whether {} or {} has everything: PROMOTE {} --force goes on with what is there, and says what may be lost",
-                       first.server(), second.server(), pair.pair());
+    std::string start;
+    for (const auto& member : pair.members()) {
+      const bool away = member.state() == wire::MemberStatus::FAILED || member.state() == wire::MemberStatus::ABSENT;
+      if (away && !member.store_id().empty()) start += "start " + member.server() + " if you can; ";
+    }
+    return fmt::format("nobody knows whether {} or {} has everything: {}PROMOTE {} --force goes on with what is there, and says what may be lost",
+                       first.server(), second.server(), start, pair.pair());
   }
   // What one half lacks stands only on the other.
   const bool first_lacks = first.in_sync() == second.in_sync() ? first.jobs() > second.jobs() : !first.in_sync();

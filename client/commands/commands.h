@@ -122,6 +122,8 @@ std::string done_line(std::string_view what, const std::string& path, const wire
 // Tells of an answer that has an older version than this session saw, or is by a half that does not act as primary: by
 // request, or because it was faster.
 void note_whose(Shell* shell, const ReadAnswer& answer);
+// Of an answer with `newer_away`.
+std::string missing_words(const ReadAnswer& answer);
 // At a prompt a content that ends within a line gets the rest of it.
 void end_line(Shell* shell, const OutputSink& sink);
 // "epoch.counter", "none"

@@ -17,6 +17,10 @@ Status check_input_free(const Shell* shell, std::string_view command) {
 
 }  // namespace
 
+std::string missing_words(const ReadAnswer& answer) {
+  return "version " + answer.newer_away.to_string() + " is missing on " + answer.server + ", and comes back if the other half has it";
+}
+
 void note_whose(Shell* shell, const ReadAnswer& answer) {
   if (answer.lost) {
     shell->out.note("note: version " + answer.lost.to_string() + ", which you saw, was lost with a disk (EVENTS and INFO tell); this is version " +
@@ -24,10 +28,7 @@ void note_whose(Shell* shell, const ReadAnswer& answer) {
   }
   if (answer.newer_waits) shell->out.note("note: a newer version waits for a second machine, and can be read as soon as it has one");
   if (answer.linearizable) {
-    if (answer.newer_away) {
-      shell->out.note("note: this is version " + answer.version.to_string() + "; version " + answer.newer_away.to_string() +
-                      " is missing on " + answer.server + ", and comes back if the other half has it");
-    }
+    if (answer.newer_away) shell->out.note("note: this is version " + answer.version.to_string() + "; " + missing_words(answer));
     return;
   }
   shell->out.note("note: " + answer.server + " answered with version " + answer.version.to_string() +

@@ -130,6 +130,19 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
     auto looking = unless_vanished_there(tree, remote, std::unexpected(std::move(downloaded).error()));
     co_return co_await looking;
   }
+  if (downloaded->newer_away) {
+    // The local file may be the very version that is missing.
+    const auto here = place->folder->info(name);
+    const bool stays = here && here->kind == FileInfo::Kind::kFile &&
+                       here->attributes().modified > downloaded->attributes.modified;
+    tree->shell->out.note(
+        "note: " + printable_whole(remote) + ": " + missing_words(*downloaded) + "; " +
+        (stays ? "the local file stays" : "this is version " + downloaded->version.to_string()));
+    if (stays) {
+      tree->unchanged_file(here->size_bytes);
+      co_return Status{};
+    }
+  }
   // The listed version may be a checkpoint, whose own time is not that of the content.
   auto& modified = downloaded->attributes.modified;
   if (downloaded->version == from_wire(entry.announced()) && entry.has_mode() && modified &&
