@@ -417,6 +417,12 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
                                                 request.server(), awaited > 0 ? counted(known, "file") : named(alone),
                                                 unannounced ? ", and perhaps more that it never announced" : "", request.server()));
   }
+  const ServerLink* left = other == nullptr || server->store_id.empty() ? nullptr : links_->find(other_name);
+  if (left != nullptr && left->last_heartbeat.scrub().damaged() > 0 && !request.force()) {
+    co_return fail(Code::kConflict, fmt::format("{0}: its disk may have the only whole copy of what is damaged on {1} (see EVENTS); start "
+                                                "it with that disk, or give that up with REPLACE {0} --force",
+                                                request.server(), other_name));
+  }
   wire::Command command;
   *command.mutable_request() = request.request();
   command.set_user(user);

@@ -182,6 +182,26 @@ Task<Status> HintDelivery::restore(std::string target) {
   co_return Status{};
 }
 
+Task<Status> HintDelivery::bring_what_partner_lost(std::string target) {
+  const auto [server, pair, partner, acting] = catalogue_->half(target);
+  if (partner == nullptr || catalogue_->hint_totals(server->id).hints == 0) co_return Status{};
+  const ServerId id = server->id, source = partner->id;
+  for (uint64_t after = 0;;) {
+    const std::vector<Job> missing = catalogue_->jobs(source, after, kJobsAtOnce);
+    if (missing.empty()) co_return Status{};
+    after = missing.back().sequence;
+    std::vector<Job> jobs;
+    for (const Job& one : missing) {
+      const auto job = one.kind == JobKind::kDelete ? std::nullopt : catalogue_->job(id, one.object);
+      const std::vector<Hint> hints = job ? chain(id, *job) : std::vector<Hint>{};
+      if (!hints.empty() && hints.front().version <= one.to) jobs.push_back(*job);
+    }
+    if (jobs.empty()) continue;
+    CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs));
+    CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(jobs), std::move(done)));
+  }
+}
+
 // What the target made itself and nobody else has stays there, beside what was
 // acknowledged since.
 Task<Status> HintDelivery::set_aside(std::string target, std::vector<std::pair<Job, Version>> jobs) {

@@ -53,6 +53,9 @@ class HintDelivery {
   // For a target whose acting primary is away: brings all that there are hints for, sets
   // aside what is in their way, ends the jobs. OK: every version that was announced for it is there.
   Task<Status> restore(std::string target);
+  // The acting primary's log may have lost a version after it became a hint. The target gets such hints before
+  // the halves are compared, so that the version is rescued like any other that only the target has.
+  Task<Status> bring_what_partner_lost(std::string target);
 
  private:
   struct Wanted {

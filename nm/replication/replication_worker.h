@@ -41,6 +41,7 @@ class ReplicationWorker {
   // Paused while a resync sets the target's heads: no batch starts; idle() says that none is under way.
   void pause(bool paused);
   Task<void> idle();
+  HintDelivery* hints() const { return delivery_; }
   // Something of that partition is on its way to the target.
   bool carries(uint32_t partition) const {
     auto first = under_way_.lower_bound(FileId{uint64_t{partition} << kPartitionShift});

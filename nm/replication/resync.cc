@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/hint_delivery.h"
 #include "nm/replication/lost_names.h"
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/old_copies.h"
@@ -73,6 +74,7 @@ Task<Status> Resync::run() {
   {
     Paused paused(worker_);
     co_await worker_->idle();
+    CO_RETURN_IF_ERROR(co_await worker_->hints()->bring_what_partner_lost(target_));
     CO_RETURN_IF_ERROR(co_await compare(source));
     CO_RETURN_IF_ERROR(co_await rescue_.even_out(source));
     CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
