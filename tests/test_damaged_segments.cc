@@ -28,12 +28,26 @@ class DamagedSegments : public OnePair {
   std::string first_segment(const std::string& server) {
     return "/data/segments/" + world_.host(server).disk.find("/data/segments")->entries.begin()->first;
   }
+  // In the middle of a big file of ss1, so nothing opens it by itself.
+  std::string pack_of_chunks() {
+    const std::string name =
+        std::next(world_.host("ss1").disk.find("/data/segments")->entries.begin(), 2)->first;
+    EXPECT_TRUE(name.ends_with(".pack"));
+    return "/data/segments/" + name;
+  }
   // In a segment that is not compressed.
   void rot_text(const std::string& server, int n) {
     SimDisk& disk = world_.host(server).disk;
     const size_t at = disk.peek(first_segment(server))->find(text(n));
     ASSERT_NE(at, Bytes::npos);
     disk.flip_bit(first_segment(server), at);
+  }
+  // Without its state the scrubber of ss1 makes one pass at the start, and the next a day later.
+  void rot_for_the_scrubber(const std::vector<int>& texts) {
+    stop("ss1");
+    for (const int n : texts) rot_text("ss1", n);
+    ASSERT_TRUE(world_.host("ss1").disk.remove("/data/scrub"));
+    cluster_.start("ss1");
   }
   void rot_a_block_of_the_pack() {
     const std::string pack = first_segment("ss1");
@@ -133,15 +147,28 @@ TEST_F(DamagedSegments, NoReaderWaitsForAPackToBeWrittenAnew) {
   expect_all_without_the_backup();
 }
 
+TEST_F(DamagedSegments, NoReaderOfAChunkWaitsEither) {
+  start({"--segment-size", "131072"});
+  const Bytes big = some_text(1, 900'000);
+  put("/big", big);
+  put("/behind", "two");
+  world_.run_for(10s);
+  restart("ss1", {"--segment-size", "131072"});
+  SimDisk& disk = world_.host("ss1").disk;
+  ASSERT_TRUE(disk.flip_bit(pack_of_chunks(), 8192));
+  disk.set_quota(1);
+  SimClient& alice = cluster_.client("alice");
+  const auto answer = *alice.await(alice.session().read("/big", {.length = 1 << 20}), 60s);
+  ASSERT_TRUE(answer && answer->bytes == big);
+  EXPECT_EQ(answer->server, "ss1");
+}
+
 // The scrubber has found three files damaged while the partner is away, and does not come by again.
 TEST_F(DamagedSegments, ToReadOneRecordForgetsNoOther) {
   start({"--segment-size", "131072", "--compress", "off"});
   put_texts();
   stop("ss1_backup");
-  stop("ss1");
-  for (int n : {10, 11, 12}) rot_text("ss1", n);
-  ASSERT_TRUE(world_.host("ss1").disk.remove("/data/scrub"));
-  cluster_.start("ss1");
+  rot_for_the_scrubber({10, 11, 12});
   world_.run_for(20s);
   ASSERT_GT(events("damaged"), 0);
   EXPECT_EQ(read("alice", path_of(10)), "UNAVAILABLE");
@@ -155,10 +182,7 @@ TEST_F(DamagedSegments, WhatCameBackIsNotFetchedAgainForANeighbourThatDidNot) {
   put_texts();
   restart("ss1_backup");
   rot_text("ss1_backup", 11);
-  stop("ss1");
-  for (int n : {10, 11, 12}) rot_text("ss1", n);
-  ASSERT_TRUE(world_.host("ss1").disk.remove("/data/scrub"));
-  cluster_.start("ss1");
+  rot_for_the_scrubber({10, 11, 12});
   world_.run_for(5min);
   EXPECT_GT(events("damaged"), 0);
   EXPECT_EQ(events("repaired"), 2);
@@ -188,10 +212,7 @@ TEST_F(DamagedSegments, APackThatWasCutShortIsFoundAtTheStart) {
   world_.run_for(10s);
   stop("ss1");
   SimDisk& disk = world_.host("ss1").disk;
-  // One with chunks alone, which nothing opens by itself.
-  const std::string pack =
-      "/data/segments/" + std::next(disk.find("/data/segments")->entries.begin(), 2)->first;
-  ASSERT_TRUE(pack.ends_with(".pack"));
+  const std::string pack = pack_of_chunks();
   disk.put(pack, disk.peek(pack)->substr(0, 8192));
   cluster_.start("ss1", {"--segment-size", "131072"});
   world_.run_for(10s);

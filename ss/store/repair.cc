@@ -72,7 +72,7 @@ Task<void> Repair::try_again(bool only_untried) {
     }
     const bool packed = core_.log().is_packed(from);
     co_await found_damage(from, to);
-    if (packed && !only_untried && !is_damaged(from)) suspect(from, from);
+    if (packed && !only_untried && !is_damaged(from)) look_through_soon(from);
   }
 }
 
@@ -106,7 +106,7 @@ Task<void> Repair::found_damage(Lsn from, Lsn to) {
     keep_as_damaged(repair);
   }
   // The disk could not read there, and the segment was written anew.
-  if (!was_packed && core_.log().is_packed(from)) suspect(from, from);
+  if (!was_packed && core_.log().is_packed(from)) look_through_soon(from);
 }
 
 void Repair::keep_as_damaged(const Attempt& repair) {
@@ -133,7 +133,7 @@ Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, Chunk
   const Lsn end{number(place.lsn) + record_size(record.ByteSizeLong() + place.size)};
   if (core_.log().is_packed(place.lsn)) {
     if (auto copy = co_await chunk_from_partner(file, hash)) {
-      suspect(place.lsn, end);
+      mend_soon(place.lsn, end);
       co_return *std::move(copy);
     }
   }
@@ -147,7 +147,7 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
   const VersionRow& row = rows->front();
   if (core_.log().is_packed(lsn)) {
     if (auto copy = co_await version_from_partner(row)) {
-      suspect(lsn, row.end);
+      mend_soon(lsn, row.end);
       co_return decode_stored_version(*std::move(copy)).value_or(nullptr);
     }
   }
@@ -155,10 +155,14 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
   co_return nullptr;
 }
 
-// Its segment is looked through soon. What stands between the two positions is damaged for certain.
-void Repair::suspect(Lsn from, Lsn to) {
-  if (from < to && !is_damaged(from)) damaged_.note(from, to, "");
-  suspected_.insert(core_.log().segment_bases(from).front());
+// Until then it counts as damaged, so that no new version builds on it.
+void Repair::mend_soon(Lsn from, Lsn to) {
+  if (!is_damaged(from)) damaged_.note(from, to, "");
+  look_through_soon(from);
+}
+
+void Repair::look_through_soon(Lsn in_segment) {
+  suspected_.insert(core_.log().segment_bases(in_segment).front());
   more_suspected_.notify_all();
 }
 

@@ -77,7 +77,8 @@ class Repair final : public Mender {
     std::vector<std::pair<Lsn, Lsn>> rest;  // Where nothing was put back.
   };
   bool is_being_repaired(Lsn from, Lsn to) const;
-  void suspect(Lsn from, Lsn to);
+  void mend_soon(Lsn from, Lsn to);
+  void look_through_soon(Lsn in_segment);
   Task<void> try_again(bool only_untried);
   void keep_as_damaged(const Attempt& repair);
   Task<Status> repair_range(Attempt* repair);
