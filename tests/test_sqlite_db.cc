@@ -135,6 +135,17 @@ TEST_F(SqliteDbTest, AFlippedBitIsSaid) {
   EXPECT_EQ(get(399), Bytes(699, static_cast<char>('a' + 399 % 26)));
 }
 
+// BACKUP and a name node that joins get such a copy. SQLite writes its pages as they leave the cache, the first one last.
+TEST_F(SqliteDbTest, ACopyThatIsLargerThanTheCacheHasItsChecksums) {
+  ASSERT_TRUE(db_->execute("PRAGMA cache_size=20"));
+  for (uint64_t key = 0; key < 1000; ++key) ASSERT_TRUE(put(key, Bytes(1000, static_cast<char>('a' + key % 26))));
+  ASSERT_TRUE(db_->statement("VACUUM INTO ?1").bind_text(folder_ + "/copy.db").run());
+  db_.reset();
+  std::filesystem::rename(folder_ + "/copy.db", folder_ + "/index.db");
+  reopen();
+  for (uint64_t key = 0; key < 1000; ++key) ASSERT_EQ(get(key), Bytes(1000, static_cast<char>('a' + key % 26)));
+}
+
 Task<void> checkpoint_aside(Env& env, SqliteDb* db, Status* done) { *done = co_await db->checkpoint(env); }
 
 TEST_F(SqliteDbTest, TheLockThatIsKeptForReadingHoldsUpNoCheckpoint) {

@@ -18,6 +18,7 @@ constexpr int kFileHeaderSize = 100;
 struct CheckedFile {
   sqlite3_file base;
   uint32_t page_size;  // 0: without checksums, or not known yet.
+  bool headless;       // It was empty when it was opened, and its first page is not written yet.
   Bytes* page;         // One of them, for passing through.
   // Behind it stands the file of the VFS below.
   sqlite3_file* below() { return reinterpret_cast<sqlite3_file*>(this + 1); }
@@ -29,6 +30,7 @@ sqlite3_file* below(sqlite3_file* file) { return checked(file)->below(); }
 void look_at_header(CheckedFile* file, const void* bytes, int amount, sqlite3_int64 offset) {
   if (offset == 0 && amount >= kFileHeaderSize) {
     file->page_size = checked_page_size({static_cast<const char*>(bytes), static_cast<size_t>(amount)});
+    file->headless = false;
   }
 }
 
@@ -63,6 +65,8 @@ int write_file(sqlite3_file* file, const void* from, int amount, sqlite3_int64 o
   CheckedFile* self = checked(file);
   auto* under = below(file);
   look_at_header(self, from, amount, offset);
+  // Of a copy that is larger than SQLite's cache the first page comes last. Whatever is made here has room for checksums.
+  if (self->headless) self->page_size = static_cast<uint32_t>(amount);
   if (self->page_size == 0 || amount != static_cast<int>(self->page_size) || offset % amount != 0) {
     return under->pMethods->xWrite(under, from, amount, offset);
   }
@@ -121,6 +125,8 @@ int open_file(sqlite3_vfs* vfs, const char* path, sqlite3_file* file, int flags,
   *self = {};
   const int code = under(vfs)->xOpen(under(vfs), path, self->below(), flags, out_flags);
   if (code != SQLITE_OK) return code;  // Without methods it is not closed.
+  sqlite3_int64 size = 0;
+  self->headless = self->below()->pMethods->xFileSize(self->below(), &size) == SQLITE_OK && size == 0;
   self->page = new Bytes();
   self->base.pMethods = &kMethods;
   return SQLITE_OK;

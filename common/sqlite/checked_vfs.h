@@ -3,8 +3,8 @@
 // written with the page and verified whenever it is read. What does not fit is an error of reading, which
 // sqlite_db.cc says as CORRUPT, and never data.
 //
-// SQLite leaves those bytes free in databases that are made under reserve_room(); any other
-// database is read and written as it is. The write-ahead log has checksums of SQLite's own.
+// SQLite leaves those bytes free in databases that are made under reserve_room(), which every connection that
+// writes has to call; any other database is read and written as it is. The write-ahead log has checksums of SQLite's own.
 //
 // One layer for each connection, registered as long as that lives. Only sqlite_db.cc uses it.
 #pragma once
