@@ -586,28 +586,6 @@ TEST_F(CatalogueTest, DurabilityIsThatOfTheNearestFolderThatSaysSo) {
   EXPECT_EQ(of_x("/g/x").folder, kRootFolder);
 }
 
-// For ss1_backup, of a version of `f` under epoch `e`.
-Command hint_of(uint64_t f, uint64_t e, uint64_t counter, bool sync) {
-  Command c;
-  auto* h = c.mutable_add_hints();
-  h->set_target("ss1_backup");
-  h->set_server("ss1");
-  h->set_epoch(e);
-  h->set_name_node(1);
-  h->set_sync(sync);
-  auto* one = h->add_items();
-  one->set_object_id(f);
-  one->mutable_version()->set_epoch(e);
-  one->mutable_version()->set_counter(counter);
-  one->mutable_parent()->set_epoch(e);
-  one->mutable_parent()->set_counter(counter - 1);
-  one->set_hint_lsn(counter * 100);
-  one->set_first_lsn(counter * 100);
-  one->set_bytes(7);
-  one->set_size_bytes(3);
-  return c;
-}
-
 TEST_F(CatalogueTest, HintsStandBehindWhatTheTargetConfirmed) {
   const uint64_t e = make_pair();
   const uint64_t f = file_on_both(e);

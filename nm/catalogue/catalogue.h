@@ -193,7 +193,7 @@ class Catalogue {
   Trash trash(uint32_t limit, std::optional<FileId> behind = {});
   std::optional<RemovedFolder> removed_folder(FileId folder) { return answered(store_->removed_folder(folder)); }
   // In folders that are going for good; of `owner` unless empty.
-  TreeSize going_size(std::string_view owner) { return answered(store_->going_size(owner)); }
+  TreeSize going_size(std::string_view owner) const { return store_->going_size(owner); }
   // What has that path in one of those that can come back, the last one removed.
   struct RemovedNode {
     RemovedFolder folder;
@@ -373,6 +373,7 @@ class Catalogue {
   std::vector<Job> jobs(ServerId target, uint64_t after_sequence, uint32_t limit);
   // Of these only the ones that bring a name or a removal.
   std::vector<Job> jobs_of_names(ServerId target, uint64_t after_sequence, uint32_t limit);
+  std::vector<Job> jobs_of_partition(ServerId target, uint32_t partition) { return answered(store_->jobs_of_partition(target, partition)); }
   std::optional<Job> job(ServerId target, FileId object) { return answered(store_->job(target, object)); }
   Lag lag(ServerId target);
   // What of a target's jobs is at or before `mark` and in `scope`: a file, a folder with all
@@ -434,12 +435,6 @@ class Catalogue {
     std::string name;  // Empty for the root itself.
     std::optional<Node> there;
     size_t path_size = 0;  // In bytes, links followed.
-  };
-  // A walk over a tree: each folder, then what is in it, in order of names.
-  struct Frame {
-    FileId folder;
-    std::string path;   // Without the slash at the end: "" for the root.
-    std::string after;
   };
 
   Catalogue(Env& env, std::unique_ptr<CatalogueStore> store, Fatal fatal);
@@ -576,7 +571,7 @@ class Catalogue {
   void set_durability(const wire::SetDurability& command, Change& change);
   void add_hints(const wire::AddHints& command, Change& change);
   bool add_hint(const Server& source, const Server& target, const wire::AddHints& command, const wire::NewHint& item,
-                const Change& change);
+                const Change& change, std::map<FileId, Version>* last);
   void drop_hints(const wire::DropHints& command, Change& change);
   uint64_t drop_hints_from(const std::vector<Hint>& first, bool promised_too);
   // Of versions that the target has by now, or never gets.

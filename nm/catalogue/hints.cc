@@ -59,9 +59,7 @@ uint64_t Catalogue::hint_bytes() const {
 }
 
 Version Catalogue::held_with_hints(ServerId target, FileId object, bool promised) {
-  auto hints = store_->hints(target, object);
-  while (promised && !hints.empty() && !hints.back().sync) hints.pop_back();
-  if (!hints.empty()) return hints.back().version;
+  if (const auto last = store_->last_hint(target, object, promised)) return last->version;
   if (!contents_known(target)) return {};
   auto job = store_->job(target, object);
   if (job && job->to) return job->from;
@@ -81,16 +79,19 @@ void Catalogue::add_hints(const wire::AddHints& command, Change& change) {
     return change.refuse(Code::kConflict, target->name + ": is in sync, and takes the versions itself");
   }
   uint64_t added = 0;
-  for (const auto& item : command.items()) added += add_hint(*source, *target, command, item, change);
+  std::map<FileId, Version> last;
+  for (const auto& item : command.items()) added += add_hint(*source, *target, command, item, change, &last);
   change.outcome.set_count(added);
 }
 
 // Whether it stands there now. One that does not stand behind what there is helps nobody.
+// `last`: what this command has added. To find the last promised hint anew would lead past all that are not promised.
 bool Catalogue::add_hint(const Server& source, const Server& target, const wire::AddHints& command,
-                         const wire::NewHint& item, const Change& change) {
+                         const wire::NewHint& item, const Change& change, std::map<FileId, Version>* last) {
   FileId object{item.object_id()};
   Version version = from_wire(item.version());
-  Version behind = held_with_hints(target.id, object, command.sync());
+  const auto added = last->find(object);
+  const Version behind = added != last->end() ? added->second : held_with_hints(target.id, object, command.sync());
   auto old = store_->node(object);
   if (!old || old->kind != NodeKind::kFile || old->pair != source.pair) return true;  // Removed by now, or moved away.
   if (version <= behind) return true;
@@ -121,9 +122,9 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
            .newest_lsn = Lsn{item.lsn()},
            .created_us = change.now_us});
   }
-  for (const Hint& hint : store_->hints(target.id, object)) {
-    if (hint.version == version) store_->erase_hint(hint);  // It was there without a promise.
-  }
+  // It may have been there without a promise.
+  for (const Hint& hint : store_->hints(target.id, object, version, version)) store_->erase_hint(hint);
+  (*last)[object] = version;
   store_->put_hint({.target = target.id,
                     .object = object,
                     .version = version,
@@ -142,10 +143,9 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
 uint64_t Catalogue::drop_hints_from(const std::vector<Hint>& first, bool promised_too) {
   uint64_t dropped = 0;
   for (const Hint& old : first) {
-    bool gap = false;
-    for (const Hint& hint : store_->hints(old.target, old.object)) {
-      gap = gap || hint.version == old.version;
-      if (!gap || (hint.sync && !promised_too)) continue;
+    if (store_->hints(old.target, old.object, old.version, old.version).empty()) continue;  // It went behind an earlier one.
+    for (const Hint& hint : store_->hints(old.target, old.object, old.version)) {
+      if (hint.sync && !promised_too) continue;
       store_->erase_hint(hint);
       ++dropped;
     }
@@ -174,8 +174,8 @@ Status Catalogue::keep_hints_of(uint64_t name_node) {
 void Catalogue::end_hints(ServerId target, FileId object, Version upto, bool but_promised) {
   auto totals = store_->hint_totals.find(target);
   if (totals == store_->hint_totals.end() || totals->second.hints == 0) return;
-  for (const Hint& hint : store_->hints(target, object)) {
-    if (hint.version <= upto && !(but_promised && hint.sync)) store_->erase_hint(hint);
+  for (const Hint& hint : store_->hints(target, object, {}, upto)) {
+    if (!(but_promised && hint.sync)) store_->erase_hint(hint);
   }
 }
 

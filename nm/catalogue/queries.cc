@@ -3,11 +3,11 @@
 
 #include "common/base/name_match.h"
 #include "nm/catalogue/change.h"
+#include "nm/catalogue/children.h"
 
 namespace understudy {
 namespace {
 
-constexpr uint32_t kChildrenLookedAt = 64;
 constexpr uint32_t kNodesLookedAtMax = 20'000;
 constexpr uint32_t kJobsAtOnce = 1000;
 constexpr uint32_t kWaitingMax = 2000;
@@ -52,42 +52,37 @@ Result<std::vector<Node>> Catalogue::list_folder(std::string_view path, std::str
 Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, uint32_t looked_at_max,
                                 const std::function<bool(const Node&)>& wanted) {
   Page page;
+  struct Level {
+    std::string path;  // Without the slash at the end: "" for the root.
+    Children children;
+  };
+  std::vector<Level> open;
+  const auto names = split_path(after.empty() ? "/" : after);
+  if (!names) return page;
   // Down along `after` as far as it exists: what comes behind it is still to do at every level.
-  std::vector<Frame> open{{kRootFolder, "", ""}};
-  if (!after.empty()) {
-    auto names = split_path(after);
-    if (!names) return page;
-    for (const auto& name : *names) {
-      auto node = store_->child(open.back().folder, name);
-      open.back().after = name;
-      if (!node || node->kind != NodeKind::kFolder) break;
-      open.push_back({node->id, open.back().path + "/" + name, ""});
-    }
+  FileId folder = kRootFolder;
+  std::string path;
+  for (const auto& name : *names) {
+    open.push_back({path, Children(store_.get(), folder, name)});
+    const auto node = store_->child(folder, name);
+    folder = node && node->kind == NodeKind::kFolder ? node->id : kNoFile;
+    if (folder == kNoFile) break;
+    path += "/" + name;
   }
-  uint32_t looked_at = 0;
-  while (!open.empty()) {
-    auto children = store_->children(open.back().folder, open.back().after, kChildrenLookedAt);
-    if (children.empty()) {
+  if (folder != kNoFile) open.push_back({path, Children(store_.get(), folder)});
+  for (uint32_t looked_at = 0; !open.empty();) {
+    auto child = open.back().children.next();
+    if (!child) {
       open.pop_back();
       continue;
     }
-    for (auto& child : children) {
-      if (page.found.size() >= limit || looked_at >= looked_at_max) {
-        page.more = true;
-        return page;
-      }
-      ++looked_at;
-      auto path = open.back().path + "/" + child.name;
-      open.back().after = child.name;
-      page.next_after = path;
-      bool is_folder = child.kind == NodeKind::kFolder;
-      FileId id = child.id;
-      if (wanted(child)) page.found.push_back({path, std::move(child)});
-      if (is_folder) {
-        open.push_back({id, std::move(path), ""});
-        break;
-      }
+    if (page.found.size() >= limit || looked_at++ >= looked_at_max) {
+      page.more = true;
+      return page;
     }
+    page.next_after = open.back().path + "/" + child->name;
+    if (child->kind == NodeKind::kFolder) open.push_back({page.next_after, Children(store_.get(), child->id)});
+    if (wanted(*child)) page.found.push_back({page.next_after, *std::move(child)});
   }
   page.next_after.clear();
   return page;

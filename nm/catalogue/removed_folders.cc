@@ -3,13 +3,9 @@
 #include <fmt/format.h>
 
 #include "nm/catalogue/change.h"
+#include "nm/catalogue/children.h"
 
 namespace understudy {
-namespace {
-
-constexpr uint32_t kChildrenAtOnce = 256;
-
-}  // namespace
 
 Catalogue::Trash Catalogue::trash(uint32_t limit, std::optional<FileId> behind) {
   Trash trash;
@@ -21,25 +17,19 @@ Catalogue::Trash Catalogue::trash(uint32_t limit, std::optional<FileId> behind) 
   trash.purged = folder->fate == RemovedFolder::Fate::kPurged;
   struct Level {
     Node folder;
-    std::string after;
+    Children children;
   };
   std::vector<Level> open;
-  open.push_back({*std::move(top), ""});
+  open.push_back({*std::move(top), Children(store_.get(), trash.folder)});
   while (!open.empty() && trash.nodes.size() < limit) {
-    auto children = store_->children(open.back().folder.id, open.back().after, kChildrenAtOnce);
-    if (children.empty()) {
+    auto child = open.back().children.next();
+    if (!child) {
       trash.nodes.push_back(std::move(open.back().folder));
       open.pop_back();
-      continue;
-    }
-    for (auto& child : children) {
-      if (trash.nodes.size() >= limit) break;
-      open.back().after = child.name;
-      if (child.kind == NodeKind::kFolder) {
-        open.push_back({std::move(child), ""});
-        break;
-      }
-      trash.nodes.push_back(std::move(child));
+    } else if (const FileId id = child->id; child->kind == NodeKind::kFolder) {
+      open.push_back({*std::move(child), Children(store_.get(), id)});
+    } else {
+      trash.nodes.push_back(*std::move(child));
     }
   }
   check_store();

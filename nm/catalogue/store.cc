@@ -137,6 +137,9 @@ const char* const kSteps[] = {
     "CREATE TABLE retired_pairs(name TEXT NOT NULL, servers TEXT NOT NULL, time_us INTEGER NOT NULL);"
     "ALTER TABLE pairs ADD COLUMN retiring INTEGER NOT NULL DEFAULT 0;"
     "ALTER TABLE cluster ADD COLUMN balancing INTEGER NOT NULL DEFAULT 0",
+    // 18: what one user has deleted, among all that the others have.
+    "CREATE INDEX deleted_by_owner ON deleted(owner, deleted_us, id);"
+    "CREATE INDEX trashed_by_owner ON trashed(owner, removed_us, folder) WHERE fate = 1",
 };
 constexpr uint64_t kFormat = 1 + std::size(kSteps);
 

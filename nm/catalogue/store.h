@@ -201,7 +201,7 @@ class CatalogueStore {
   // One whose content is to go.
   std::optional<RemovedFolder> next_to_empty(std::optional<FileId> behind);
   // Of what is purged yet, the folders themselves too.
-  TreeSize going_size(std::string_view owner);
+  TreeSize going_size(std::string_view owner) const;
   // So much of it is gone, or came back.
   void shrink_removed(FileId folder, const TreeSize& by);
   TreeSize removed_size;                              // Of all of them.
@@ -228,7 +228,9 @@ class CatalogueStore {
   // store_hints.cc
   void set_durability(FileId folder, uint8_t durability);  // 0: not set any more.
   void set_unfilled(ServerId server, bool now);
-  std::vector<Hint> hints(ServerId target, FileId object);  // In order of versions.
+  // In order of versions; `from` and `upto` are included.
+  std::vector<Hint> hints(ServerId target, FileId object, Version from = {}, std::optional<Version> upto = {});
+  std::optional<Hint> last_hint(ServerId target, FileId object, bool promised);
   std::vector<Hint> old_hints(ServerId target, int64_t created_before_us, uint32_t limit);
   int64_t oldest_hint_us(ServerId target);
   // The first position that any of these needs in that name node's store.
@@ -323,6 +325,7 @@ class CatalogueStore {
   void load_starts();
   void load_lost();
   void load_removed();
+  void count_removed(const RemovedFolder& folder, TreeSize (*change)(const TreeSize&, const TreeSize&));
 
   std::unique_ptr<SqliteDb> db_;
   PeopleStore people_;
@@ -344,6 +347,7 @@ class CatalogueStore {
   std::unordered_map<NameKey, FileId, NameHash, NameSame> names_;  // Its order decides nothing.
   std::map<FileId, std::optional<DeletedFile>> deletions_;         // Nothing: forgotten.
   std::set<std::string, std::less<>> deleted_paths_;               // Of these.
+  std::map<std::string, TreeSize> going_;                          // going_size() by owner.
   std::string database_id_;
   std::optional<Error> error_;
   // As the database has them: write_back() writes what differs.

@@ -120,14 +120,13 @@ std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path) {
 
 std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_id, std::string_view owner,
                                                  uint32_t limit) {
-  auto find = settled(
-      "SELECT id, path, deleted_us, deleted_by, owner, size_bytes, 1, 1 FROM deleted WHERE path <> '' "
-      "AND " BURIED
-      "  AND (deleted_us, id) < (?1, ?2) AND (?3 = '' OR owner = ?3) "
-      "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 2, files FROM trashed WHERE fate "
-      "= 1"
-      "  AND (removed_us, folder) < (?1, ?2) AND (?3 = '' OR owner = ?3) "
-      "ORDER BY 3 DESC, 1 DESC LIMIT ?4");
+  auto find =
+      settled(fmt::format(
+          "SELECT id, path, deleted_us, deleted_by, owner, size_bytes, 1, 1 FROM deleted WHERE path <> '' "
+          "AND " BURIED "AND (deleted_us, id) < (?1, ?2) {0} "
+          "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 2, files FROM trashed "
+          "WHERE fate = 1 AND (removed_us, folder) < (?1, ?2) {0} ORDER BY 3 DESC, 1 DESC LIMIT ?4",
+          owner.empty() ? "" : "AND owner = ?3"));
   const bool first = after_us == 0;
   find.bind(static_cast<uint64_t>(first ? INT64_MAX : after_us))
       .bind(first ? uint64_t{INT64_MAX} : number(after_id));

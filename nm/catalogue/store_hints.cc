@@ -69,14 +69,27 @@ void CatalogueStore::set_unfilled(ServerId server, bool now) {
   now ? (void)unfilled.insert(server) : (void)unfilled.erase(server);
 }
 
-std::vector<Hint> CatalogueStore::hints(ServerId target, FileId object) {
-  static const std::string sql =
-      fmt::format("SELECT {} FROM hints WHERE target = ?1 AND object = ?2 ORDER BY epoch, counter", kHintColumns);
+std::vector<Hint> CatalogueStore::hints(ServerId target, FileId object, Version from, std::optional<Version> upto) {
+  static const std::string sql = fmt::format(
+      "SELECT {} FROM hints WHERE target = ?1 AND object = ?2 AND (epoch, counter) >= (?3, ?4) ORDER BY epoch, counter", kHintColumns);
   auto find = db_->statement(sql);
-  find.bind(number(target)).bind(number(object));
+  find.bind(number(target)).bind(number(object)).bind(number(from.epoch)).bind(from.counter);
   std::vector<Hint> found;
-  while (step(find)) found.push_back(hint_of(find));
+  while (step(find)) {
+    const Hint hint = hint_of(find);
+    if (upto && hint.version > *upto) break;
+    found.push_back(hint);
+  }
   return found;
+}
+
+std::optional<Hint> CatalogueStore::last_hint(ServerId target, FileId object, bool promised) {
+  static const std::string sql = fmt::format(
+      "SELECT {} FROM hints WHERE target = ?1 AND object = ?2 AND sync >= ?3 ORDER BY epoch DESC, counter DESC LIMIT 1", kHintColumns);
+  auto find = db_->statement(sql);
+  find.bind(number(target)).bind(number(object)).bind(uint64_t{promised});
+  if (!step(find)) return std::nullopt;
+  return hint_of(find);
 }
 
 std::vector<Hint> CatalogueStore::old_hints(ServerId target, int64_t created_before_us, uint32_t limit) {

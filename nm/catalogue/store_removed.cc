@@ -1,4 +1,6 @@
 // Folders that were removed with all that was in them, and hang under the trash.
+#include <fmt/format.h>
+
 #include <algorithm>
 
 #include "nm/catalogue/store.h"
@@ -27,14 +29,25 @@ TreeSize less(const TreeSize& from, const TreeSize& by) {
   return {less(from.files, by.files), less(from.folders, by.folders), less(from.bytes, by.bytes)};
 }
 
+TreeSize more(const TreeSize& from, const TreeSize& by) {
+  return {from.files + by.files, from.folders + by.folders, from.bytes + by.bytes};
+}
+
 }  // namespace
 
 void CatalogueStore::load_removed() {
-  auto sum = db_->statement("SELECT total(files), total(folders), total(bytes) FROM trashed");
   removed_size = {};
-  if (step(sum))
-    removed_size = {
-        .files = sum.column_uint64(0), .folders = sum.column_uint64(1), .bytes = sum.column_uint64(2)};
+  going_.clear();
+  auto all = db_->statement("SELECT " REMOVED_COLUMNS " FROM trashed");
+  while (step(all)) count_removed(removed_of(all), more);
+}
+
+void CatalogueStore::count_removed(const RemovedFolder& folder,
+                                   TreeSize (*change)(const TreeSize&, const TreeSize&)) {
+  removed_size = change(removed_size, folder.size);
+  if (folder.fate != RemovedFolder::Fate::kPurged) return;
+  TreeSize& going = going_[folder.owner];
+  going = change(going, more(folder.size, {.folders = 1}));
 }
 
 void CatalogueStore::put_removed(const RemovedFolder& folder) {
@@ -44,9 +57,7 @@ void CatalogueStore::put_removed(const RemovedFolder& folder) {
   put.bind(static_cast<uint64_t>(folder.removed_us)).bind_text(folder.removed_by).bind_text(folder.owner);
   put.bind(folder.size.files).bind(folder.size.folders).bind(folder.size.bytes);
   run(put);
-  removed_size.files += folder.size.files;
-  removed_size.folders += folder.size.folders;
-  removed_size.bytes += folder.size.bytes;
+  count_removed(folder, more);
 }
 
 void CatalogueStore::erase_removed(FileId folder) {
@@ -55,7 +66,7 @@ void CatalogueStore::erase_removed(FileId folder) {
   auto erase = db_->statement("DELETE FROM trashed WHERE folder = ?1");
   erase.bind(number(folder));
   run(erase);
-  removed_size = less(removed_size, old->size);
+  count_removed(*old, less);
 }
 
 std::optional<RemovedFolder> CatalogueStore::removed_folder(FileId folder) {
@@ -76,9 +87,9 @@ std::optional<RemovedFolder> CatalogueStore::removed_from(std::string_view path)
 
 std::vector<FileId> CatalogueStore::removed_folders(int64_t before_us, std::string_view owner,
                                                     uint32_t limit) {
-  auto find = db_->statement(
-      "SELECT folder FROM trashed WHERE fate = 1 AND removed_us < ?1 AND (?2 = '' OR owner = ?2) ORDER BY "
-      "removed_us, folder LIMIT ?3");
+  auto find = db_->statement(fmt::format(
+      "SELECT folder FROM trashed WHERE fate = 1 AND removed_us < ?1 {} ORDER BY removed_us, folder LIMIT ?3",
+      owner.empty() ? "" : "AND owner = ?2"));
   find.bind(static_cast<uint64_t>(before_us)).bind_text(owner).bind(uint64_t{limit});
   std::vector<FileId> found;
   while (step(find)) found.push_back(FileId{find.column_uint64(0)});
@@ -91,13 +102,12 @@ std::optional<int64_t> CatalogueStore::oldest_removed_us() {
   return static_cast<int64_t>(find.column_uint64(0));
 }
 
-TreeSize CatalogueStore::going_size(std::string_view owner) {
-  auto sum = db_->statement(
-      "SELECT total(files), total(folders) + count(*), total(bytes) FROM trashed WHERE fate = 2 AND (?1 = '' "
-      "OR owner = ?1)");
-  sum.bind_text(owner);
-  if (!step(sum)) return {};
-  return {.files = sum.column_uint64(0), .folders = sum.column_uint64(1), .bytes = sum.column_uint64(2)};
+TreeSize CatalogueStore::going_size(std::string_view owner) const {
+  TreeSize size;
+  for (const auto& [whose, going] : going_) {
+    if (owner.empty() || whose == owner) size = more(size, going);
+  }
+  return size;
 }
 
 std::optional<RemovedFolder> CatalogueStore::next_to_empty(std::optional<FileId> behind) {
