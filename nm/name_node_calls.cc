@@ -22,6 +22,7 @@
 #include "nm/name_node_session.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/people_calls.h"
+#include "nm/calls/progress.h"
 #include "nm/calls/read_notes.h"
 #include "nm/calls/trash_calls.h"
 #include "nm/raft/raft_node.h"
@@ -82,7 +83,7 @@ Task<Result<wire::EnrollReply>> NameNode::enroll(wire::EnrollRequest request, Se
 // ---- The calls: who may ask, and what answers ------------------------------------------
 //
 // A handler is a method of one of the parts. It takes the request and, where it wants them, the user who asks, the
-// session, or who the other end has proven to be. What a user may do with one file or folder is decided behind it.
+// session, who the other end has proven to be, or a Progress. What a user may do with one file or folder is decided behind it.
 struct NameNode::Calls {
   struct Row {
     uint16_t type;
@@ -102,6 +103,7 @@ struct NameNode::Calls {
   static Wanted about(Session* session) {
     if constexpr (std::is_same_v<Wanted, PeerIdentity>) return session->identity();
     else if constexpr (std::is_same_v<Wanted, std::weak_ptr<Peer>>) return session->peer;
+    else if constexpr (std::is_same_v<Wanted, Progress>) return Progress(session->hears_progress ? session->peer : nullptr);
     else return std::get<Wanted&>(std::tie(session, session->caller.user, session->caller));
   }
   template <auto kMethod>
@@ -274,6 +276,7 @@ Task<Result<wire::HelloReply>> NameNode::hello(wire::HelloRequest request, Sessi
   }
   session->greeted = true;
   session->role = request.role();
+  session->hears_progress = request.hears_progress();
   wire::HelloReply reply;
   if (request.role() == wire::HelloRequest::CLIENT && !request.token().empty()) {
     session->token = request.token();

@@ -32,6 +32,7 @@ class NameNode::Session : public PeerHandler {
   const uint64_t number;  // In the order in which connections came.
   std::shared_ptr<Peer> peer;
   bool greeted = false;
+  bool hears_progress = false;
   wire::HelloRequest::Role role = wire::HelloRequest::ROLE_NONE;
   raft::MemberId member = raft::kNobody;  // Another name node of the group.
   Bytes token;         // That a client showed and nobody looked at yet: this one did not lead.

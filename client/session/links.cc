@@ -50,6 +50,11 @@ Task<void> Links::run_peer(std::shared_ptr<Link> link, std::shared_ptr<Peer> pee
 
 Task<Result<Reply>> Links::handle(Peer* peer, uint16_t type, Bytes message, Bytes) {
   if (type == wire::PING) co_return make_reply(wire::Done());
+  if (type == wire::PROGRESS) {
+    peer->renew_calls();
+    ++progress_heard_;
+    co_return make_reply(wire::Done());
+  }
   if (type == wire::LEADERSHIP) {
     CO_ASSIGN_OR_RETURN(auto leadership, parse_message<wire::LeadershipRequest>(message));
     const auto from = std::ranges::find_if(links_, [peer](const auto& link) { return link.second->peer.get() == peer; });
@@ -102,6 +107,7 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
     hello.set_name(user_);
     if (name_node) hello.set_token(token_);
     hello.set_hears_leadership(name_node);
+    hello.set_hears_progress(name_node);
     hello.set_client(client_);
     hello.set_connection(++connections_);
     auto greeting = understudy::call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kDialTimeout);

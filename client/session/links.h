@@ -47,6 +47,8 @@ class Links : private PeerHandler {
   void set_token(Bytes token) { token_ = std::move(token); }
   // A name node said which one leads.
   void on_leadership(std::function<void(const Address& from, const wire::Leadership&)> hear) { on_leadership_ = std::move(hear); }
+  // How often a name node has said that a long call gets on. The time of calls to it begins anew each time.
+  uint64_t progress_heard() const { return progress_heard_; }
   // There is another one than those that were given.
   void add_name_node(const Address& address) { name_nodes_.push_back(address); }
   void on_authorities(std::function<void(std::vector<Bytes>)> hear) { on_authorities_ = std::move(hear); }
@@ -69,6 +71,7 @@ class Links : private PeerHandler {
   std::string user_;
   uint64_t client_;
   uint64_t connections_ = 0;
+  uint64_t progress_heard_ = 0;
   std::vector<Address> name_nodes_;
   Bytes token_;
   std::function<void(std::vector<Bytes>)> on_authorities_;

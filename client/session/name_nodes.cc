@@ -158,8 +158,10 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     Duration attempt = std::min<Duration>(timeout_, kNameNodeSilence) + patience;
     std::optional<Awake::Silence> silence;
     if (patience == Duration(0)) silence.emplace(awake_, "the name node");
+    const uint64_t progress = links_->progress_heard();
     auto outcome = co_await ask_once(type, request, attempt, true);
     silence.reset();
+    if (links_->progress_heard() != progress) waiting.progressed();
     if (outcome.result) co_return std::move(outcome.result);
     Code code = outcome.result.error().code;
     if (!may_pass(code) || code == Code::kUnauthenticated) {

@@ -134,6 +134,13 @@ void Peer::time_is_over(uint64_t id) {
   calls_.erase(found);
 }
 
+void Peer::renew_calls() {
+  for (auto& [id, call] : calls_) {
+    env_.clock.cancel(call.timer);
+    call.timer = env_.clock.schedule(env_.clock.now() + call.timeout, [this, id] { time_is_over(id); });
+  }
+}
+
 void Peer::notify(uint16_t type, Bytes message, Bytes body) {
   CHECK(!oversized(message.size(), body.size()));
   send({FrameKind::kOneWay, type, 0, std::move(message), std::move(body)});

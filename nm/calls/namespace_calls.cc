@@ -205,12 +205,12 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::create_link(wire::CreateLinkRequ
   return change(command_of(request, user), request.request(), user);
 }
 
-Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, std::string user) {
+Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, std::string user, Progress progress) {
   // Nothing may come to stand where no path leads.
   if (auto journey = catalogue_->journey(request.from(), request.to()); journey && journey->to_size > journey->from_size) {
     size_t longest = journey->to_size;
     if (journey->node.kind == NodeKind::kFolder && journey->longest > kPathSizeMax) {
-      auto weighing = weigh(env_, catalogue_, journey->node.id, "");
+      auto weighing = weigh(env_, catalogue_, journey->node.id, "", progress);
       CO_ASSIGN_OR_RETURN(Weighed tree, co_await weighing);
       longest += tree.longest;
     }
@@ -258,7 +258,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::set_place(wire::SetPlaceRequest 
   co_return co_await change(std::move(command), request.request(), std::move(user));
 }
 
-Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer) {
+Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer, Progress progress) {
   if (request.unborn_id() != 0) {
     auto unborn = catalogue_->node(FileId{request.unborn_id()});
     if (unborn) CO_RETURN_IF_ERROR(catalogue_->check_right(*unborn, unborn->name, user, Right::kOwn));
@@ -274,7 +274,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest reque
     const bool is_folder = found && found->kind == NodeKind::kFolder;
     if (is_folder && request.recursive()) {
       // What somebody makes in it meanwhile goes with it.
-      auto weighing = weigh(env_, catalogue_, found->id, catalogue_->is_administrator(user) ? "" : user);
+      auto weighing = weigh(env_, catalogue_, found->id, catalogue_->is_administrator(user) ? "" : user, progress);
       CO_ASSIGN_OR_RETURN(Weighed tree, co_await weighing);
       // A large one is kept for a moment in any case: only then is it counted, and emptying keeps pace by that count.
       removal->set_keep(retention_.deleted.count() != 0 || tree.size.files > kHouseworkAtOnce);

@@ -19,6 +19,7 @@
 #include "nm/access/sessions.h"
 #include "nm/calls/new_files.h"
 #include "nm/calls/taken_access.h"
+#include "nm/calls/progress.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/core/followed_links.h"
 #include "nm/servers/server_links.h"
@@ -78,11 +79,11 @@ class NamespaceCalls {
   Task<Result<wire::ChangeNamesReply>> change_names(wire::ChangeNamesRequest request, std::string user);
   Task<Result<wire::ChangeReply>> create_folder(wire::CreateFolderRequest request, std::string user);
   Task<Result<wire::ChangeReply>> create_link(wire::CreateLinkRequest request, std::string user);
-  Task<Result<wire::ChangeReply>> remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer);
+  Task<Result<wire::ChangeReply>> remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer, Progress progress);
   // A deleted file comes back under its name, with its past; or what was removed with a folder, as it was.
-  Task<Result<wire::ChangeReply>> undelete(wire::UndeleteRequest request, std::string user);
+  Task<Result<wire::ChangeReply>> undelete(wire::UndeleteRequest request, std::string user, Progress progress);
   Result<wire::ListDeletedReply> list_deleted(const wire::ListDeletedRequest& request, const std::string& user);
-  Task<Result<wire::ChangeReply>> move(wire::MoveRequest request, std::string user);
+  Task<Result<wire::ChangeReply>> move(wire::MoveRequest request, std::string user, Progress progress);
   Task<Result<wire::ChangeReply>> set_durability(wire::SetDurabilityRequest request, std::string user);
   // Where new files of a folder go.
   Task<Result<wire::ChangeReply>> set_place(wire::SetPlaceRequest request, std::string user);
@@ -126,7 +127,7 @@ class NamespaceCalls {
   bool is_sync(const wire::UndeleteRequest& request);
   std::string no_second_copy(const std::string& path);
   Task<bool> keep_deleted();
-  Task<Result<wire::ChangeReply>> undelete_folder(wire::UndeleteRequest request, std::string user);
+  Task<Result<wire::ChangeReply>> undelete_folder(wire::UndeleteRequest request, std::string user, Progress progress);
   // Names that never got a version, and that nobody is bringing a content for.
   Task<void> expire_names();
   Task<bool> end_removals();

@@ -9,6 +9,7 @@
 #include "nm/failover/failover_driver.h"
 #include "nm/servers/server_calls.h"
 #include "nm/calls/answers.h"
+#include "nm/calls/trees.h"
 
 namespace understudy {
 namespace {
@@ -71,12 +72,12 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_password(wire::SetPasswordReque
 
 // First nobody is that user any more; then what was theirs goes, some of it at a time; then the name. Cut short, it is
 // done again.
-Task<Result<wire::ChangeReply>> PeopleCalls::remove_user(wire::RemoveUserRequest request, std::string user) {
+Task<Result<wire::ChangeReply>> PeopleCalls::remove_user(wire::RemoveUserRequest request, std::string user, Progress progress) {
   if (auto may = catalogue_->check_removal(request.name(), request.give_to(), user); !may) {
     if (may.error().code != Code::kNotFound) co_return std::unexpected(may.error());
     co_return co_await end_removal(std::move(request), user, 0);  // A repeat of one that is done has its answer there.
   }
-  auto owns = find_held(&Catalogue::owned_by, request.name(), /*first_only=*/request.give_to().empty());
+  auto owns = find_held(&Catalogue::owned_by, request.name(), /*first_only=*/request.give_to().empty(), progress);
   auto owned = co_await owns;
   if (!owned.empty() && request.give_to().empty()) {
     auto path = catalogue_->path_of(FileId{owned.front()});
@@ -94,7 +95,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::remove_user(wire::RemoveUserRequest
   // What was under way when the name was locked may still have made something.
   for (int pass = 0; pass < 2; ++pass) {
     for (auto look : {&Catalogue::owned_by, &Catalogue::accessible_to}) {
-      auto looking = find_held(look, request.name(), false);
+      auto looking = find_held(look, request.name(), false, progress);
       auto held = co_await looking;
       if (look == &Catalogue::owned_by) count += held.size();
       for (size_t at = 0; at < held.size(); at += kGivenAtOnce) {
@@ -107,6 +108,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::remove_user(wire::RemoveUserRequest
         auto done = co_await proposer_->propose(std::move(step));
         if (!done) co_return std::unexpected(done.error());
         failover_->wake_workers();
+        progress.made(env_);
       }
     }
   }
@@ -123,13 +125,14 @@ Task<Result<wire::ChangeReply>> PeopleCalls::end_removal(wire::RemoveUserRequest
   co_return change_reply(outcome, "");
 }
 
-Task<std::vector<uint64_t>> PeopleCalls::find_held(Look look, std::string user, bool first_only) {
+Task<std::vector<uint64_t>> PeopleCalls::find_held(Look look, std::string user, bool first_only, Progress progress) {
   std::vector<uint64_t> found;
   std::optional<int64_t> after = INT64_MIN;
   while (after && !(first_only && !found.empty())) {
     auto held = (catalogue_->*look)(user, *after);
     found.insert(found.end(), held.objects.begin(), held.objects.end());
     after = held.next_after;
+    progress.made(env_);
     auto others = yield_now(env_);
     co_await others;
   }
@@ -182,13 +185,13 @@ std::string PeopleCalls::what_else_gives(FileId object, const wire::SetAccessReq
                      catalogue_->is_administrator(request.user()) ? "as an administrator" : "by a group");
 }
 
-Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest request, std::string user) {
+Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest request, std::string user, Progress progress) {
   auto there = catalogue_->find(request.path());
   uint64_t count = 0;
   // The folder itself comes last: its owner tells whose the rest was, if this is cut short and done again.
   if (request.recursive() && there && there->kind == NodeKind::kFolder && there->id != kRootFolder && there->owner != request.owner()) {
     CO_RETURN_IF_ERROR(catalogue_->check_right(*there, request.path(), user, Right::kOwn));
-    auto giving = give_all_in(there->id, there->owner, request.owner(), user);
+    auto giving = give_all_in(there->id, there->owner, request.owner(), user, progress);
     CO_ASSIGN_OR_RETURN(count, co_await giving);
   }
   wire::Command command;
@@ -211,33 +214,27 @@ Task<wire::ChangeReply> PeopleCalls::less_than_before(wire::CommandOutcome outco
   co_return reply;
 }
 
-// Some thousand names at a time, so that nobody waits.
-Task<Result<uint64_t>> PeopleCalls::give_all_in(FileId top, std::string from, std::string to, std::string user) {
+// Some hundred names at a time, so that nobody waits.
+Task<Result<uint64_t>> PeopleCalls::give_all_in(FileId top, std::string from, std::string to, std::string user, Progress progress) {
   uint64_t count = 0;
-  std::vector<FileId> folders{top};
-  while (!folders.empty()) {
-    const FileId folder = folders.back();
-    folders.pop_back();
-    std::string after;
-    for (bool more = true; more;) {
-      const auto page = catalogue_->children(folder, after, kGivenAtOnce);
-      more = page.size() == kGivenAtOnce;
-      if (more) after = page.back().name;
-      wire::Command command;
-      command.set_user(user);
-      auto* step = command.mutable_set_owner();
-      step->set_owner(to);
-      step->set_from(from);
-      for (const Node& node : page) {
-        if (node.kind == NodeKind::kFolder) folders.push_back(node.id);
-        if (node.owner == from) step->add_objects(number(node.id));
-      }
-      if (step->objects().empty()) continue;
-      CO_ASSIGN_OR_RETURN(auto outcome, co_await proposer_->propose(std::move(command)));
-      count += outcome.count();
-      failover_->wake_workers();
-      (void)co_await taken_.end(std::move(outcome), {}, TakenAccess::kShortPatience);
+  for (TreePieces tree(catalogue_, top); tree.more(); progress.made(env_)) {
+    wire::Command command;
+    command.set_user(user);
+    auto* step = command.mutable_set_owner();
+    step->set_owner(to);
+    step->set_from(from);
+    for (const auto& found : tree.next(kGivenAtOnce)) {
+      if (found.node.owner == from) step->add_objects(number(found.node.id));
     }
+    if (step->objects().empty()) {
+      auto others = yield_now(env_);
+      co_await others;
+      continue;
+    }
+    CO_ASSIGN_OR_RETURN(auto outcome, co_await proposer_->propose(std::move(command)));
+    count += outcome.count();
+    failover_->wake_workers();
+    (void)co_await taken_.end(std::move(outcome), {}, TakenAccess::kShortPatience);
   }
   co_return count;
 }

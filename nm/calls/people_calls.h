@@ -14,6 +14,7 @@
 #include "common/wire/identity.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/access/capabilities.h"
+#include "nm/calls/progress.h"
 #include "nm/calls/taken_access.h"
 #include "nm/catalogue/people_store.h"
 #include "nm/catalogue/proposer.h"
@@ -36,13 +37,13 @@ class PeopleCalls {
 
   Task<Result<wire::ChangeReply>> add_user(wire::AddUserRequest request, std::string user);
   Task<Result<wire::ChangeReply>> set_password(wire::SetPasswordRequest request, std::string user, LoginFrom from);
-  Task<Result<wire::ChangeReply>> remove_user(wire::RemoveUserRequest request, std::string user);
+  Task<Result<wire::ChangeReply>> remove_user(wire::RemoveUserRequest request, std::string user, Progress progress);
   wire::ListUsersReply list_users(const wire::ListUsersRequest& request);
   Task<Result<wire::ChangeReply>> set_access(wire::SetAccessRequest request, std::string user);
   Task<Result<wire::ChangeReply>> request_access(wire::RequestAccessRequest request, std::string user);
   wire::ListRequestsReply list_requests(const wire::ListRequestsRequest& request, const std::string& user);
   Task<Result<wire::ChangeReply>> answer_request(wire::AnswerRequestRequest request, std::string user);
-  Task<Result<wire::ChangeReply>> set_owner(wire::SetOwnerRequest request, std::string user);
+  Task<Result<wire::ChangeReply>> set_owner(wire::SetOwnerRequest request, std::string user, Progress progress);
   Task<Result<wire::ChangeReply>> set_group(wire::SetGroupRequest request, std::string user);
   wire::ListGroupsReply list_groups(const wire::ListGroupsRequest& request);
   // After a command that ended log-ins: one session's, or all of the user's (0).
@@ -51,13 +52,13 @@ class PeopleCalls {
  private:
   using Look = PeopleStore::Held (Catalogue::*)(std::string_view user, int64_t after);
   // Some thousand rows at a time, so that nobody waits. first_only: whether there is any.
-  Task<std::vector<uint64_t>> find_held(Look look, std::string user, bool first_only);
+  Task<std::vector<uint64_t>> find_held(Look look, std::string user, bool first_only, Progress progress);
   Task<Result<wire::CommandOutcome>> change(wire::Command command, wire::RequestNumber request, std::string user);
   Task<Result<wire::ChangeReply>> end_removal(wire::RemoveUserRequest request, std::string user, uint64_t count);
   std::string what_else_gives(FileId object, const wire::SetAccessRequest& request);
   // The answer to a command that took something from somebody, and is done whether servers can be told or not.
   Task<wire::ChangeReply> less_than_before(wire::CommandOutcome outcome);
-  Task<Result<uint64_t>> give_all_in(FileId top, std::string from, std::string to, std::string user);
+  Task<Result<uint64_t>> give_all_in(FileId top, std::string from, std::string to, std::string user, Progress progress);
 
   Env& env_;
   Catalogue* catalogue_;

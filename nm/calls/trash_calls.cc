@@ -58,17 +58,18 @@ Task<void> TrashCalls::keep_in_step() {
   }
 }
 
-Task<void> TrashCalls::forget_folders(std::vector<FileId> folders) {
+Task<Status> TrashCalls::forget_folders(std::vector<FileId> folders) {
   wire::Command command;
   for (FileId folder : folders) command.mutable_forget_folders()->add_object_ids(number(folder));
-  (void)co_await proposer_->propose(std::move(command));
+  CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(command)));
+  co_return Status{};
 }
 
 Task<bool> TrashCalls::empty_some() {
   if (auto oldest = catalogue_->oldest_removed_us(); oldest && retention_.deleted.count() >= 0) {
     const int64_t over_us = catalogue_->age_now_us(*oldest) - retention_.deleted.count() * 1000;
     auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce);
-    if (!over.empty()) co_await forget_folders(std::move(over));
+    if (!over.empty()) (void)co_await forget_folders(std::move(over));
   }
   Catalogue::Trash trash = catalogue_->trash(kFilesAtOnce, stuck_);
   if (trash.empty()) {
@@ -135,16 +136,19 @@ Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool pu
 }
 
 // Some of it each time; asked again until nothing is left.
-Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std::string user) {
+Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std::string user,
+                                                 Progress progress) {
   if (request.all() && !catalogue_->is_administrator(user)) {
     co_return fail(Code::kDenied, user + " may not purge what belongs to others; an administrator may");
   }
   const std::string owner = request.all() ? "" : user;
   hurry_until_ = env_.clock.now() + kHurry;
   wire::PurgeReply reply;
-  if (auto folders = catalogue_->removed_folders(INT64_MAX, owner, kFoldersAtOnce); !folders.empty()) {
-    co_await forget_folders(std::move(folders));
-    reply.set_left(1);
+  while (true) {
+    auto folders = catalogue_->removed_folders(INT64_MAX, owner, kFoldersAtOnce);
+    if (folders.empty()) break;
+    CO_RETURN_IF_ERROR(co_await forget_folders(std::move(folders)));
+    progress.made(env_);
   }
   std::set<std::string> unreachable;
   int64_t after_us = 0;

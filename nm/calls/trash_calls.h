@@ -11,6 +11,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
+#include "nm/calls/progress.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/catalogue/types.h"
 #include "nm/servers/server_links.h"
@@ -37,7 +38,7 @@ class TrashCalls {
   // Before a batch of new files. While removed folders come faster than they are emptied, one batch is made
   // for each that goes: trees would fill the disk otherwise.
   Task<void> keep_in_step();
-  Task<Result<wire::PurgeReply>> purge(wire::PurgeRequest request, std::string user);
+  Task<Result<wire::PurgeReply>> purge(wire::PurgeRequest request, std::string user, Progress progress);
 
  private:
   struct Gone {
@@ -46,7 +47,7 @@ class TrashCalls {
   };
   // purged: they do not come back. `folder`: the removed one that they were in.
   Task<Gone> delete_files(std::vector<Node> files, bool purged, FileId folder);
-  Task<void> forget_folders(std::vector<FileId> folders);
+  Task<Status> forget_folders(std::vector<FileId> folders);
   // True: there is more to do at once.
   Task<bool> empty_some();
 

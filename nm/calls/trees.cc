@@ -1,7 +1,6 @@
 #include "nm/calls/trees.h"
 
 #include <algorithm>
-#include <vector>
 
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
@@ -13,47 +12,47 @@ constexpr uint32_t kLookedAtInTurn = 1000;
 
 }  // namespace
 
-Task<Result<Weighed>> weigh(Env& env, Catalogue* catalogue, FileId folder, std::string owner) {
-  struct Open {
-    FileId folder;
-    size_t path_size;
-  };
-  Weighed all;
-  std::vector<Open> folders{{folder, 0}};
-  uint32_t looked_at = 0;
-  while (!folders.empty()) {
-    const Open at = folders.back();
-    folders.pop_back();
-    std::string after;
-    for (bool more = true; more;) {
-      auto page = catalogue->children(at.folder, after, kLookedAtInTurn);
-      for (const Node& node : page) {
-        // Whoever owns a folder owns what is in it, but for what an earlier program left there.
-        if (!owner.empty() && node.owner != owner && catalogue->right_of(node, owner) < Right::kOwn) {
-          auto path = catalogue->path_of(node.id);
-          co_return fail(Code::kDenied, (path ? printable(*path) : node.name) + ": belongs to " + node.owner +
-                                            ", who has to delete or move it first; nothing was deleted");
-        }
-        const size_t path_size = at.path_size + 1 + node.name.size();
-        all.longest = std::max(all.longest, path_size);
-        if (node.kind == NodeKind::kFolder) {
-          ++all.size.folders;
-          folders.push_back({node.id, path_size});
-        } else if (node.kind == NodeKind::kFile) {
-          ++all.size.files;
-          all.size.bytes += node.size_bytes;
-        }
-      }
-      more = page.size() == kLookedAtInTurn;
-      if (more) after = page.back().name;
-      looked_at += 1 + static_cast<uint32_t>(page.size());
-      if (looked_at < kLookedAtInTurn) continue;
-      looked_at = 0;
-      auto others = yield_now(env);
-      co_await others;
+std::vector<TreePieces::Found> TreePieces::next(uint32_t limit) {
+  std::vector<Found> found;
+  for (uint32_t folders = 0; more() && folders < limit && found.size() < limit; ++folders) {
+    const Open at = std::move(open_.back());
+    open_.pop_back();
+    const auto room = static_cast<uint32_t>(limit - found.size());
+    auto page = catalogue_->children(at.folder, at.after, room);
+    if (page.size() == room) open_.push_back({at.folder, at.path_size, page.back().name});
+    for (Node& node : page) {
+      const size_t path_size = at.path_size + 1 + node.name.size();
+      if (node.kind == NodeKind::kFolder) open_.push_back({node.id, path_size, ""});
+      found.push_back({std::move(node), path_size});
     }
   }
-  co_return all;
+  return found;
+}
+
+Task<Result<Weighed>> weigh(Env& env, Catalogue* catalogue, FileId folder, std::string owner,
+                            Progress progress) {
+  Weighed all;
+  for (TreePieces tree(catalogue, folder);;) {
+    for (const auto& [node, path_size] : tree.next(kLookedAtInTurn)) {
+      // Whoever owns a folder owns what is in it, but for what an earlier program left there.
+      if (!owner.empty() && node.owner != owner && catalogue->right_of(node, owner) < Right::kOwn) {
+        auto path = catalogue->path_of(node.id);
+        co_return fail(Code::kDenied, (path ? printable(*path) : node.name) + ": belongs to " + node.owner +
+                                          ", who has to delete or move it first; nothing was deleted");
+      }
+      all.longest = std::max(all.longest, path_size);
+      if (node.kind == NodeKind::kFolder) {
+        ++all.size.folders;
+      } else if (node.kind == NodeKind::kFile) {
+        ++all.size.files;
+        all.size.bytes += node.size_bytes;
+      }
+    }
+    if (!tree.more()) co_return all;
+    progress.made(env);
+    auto others = yield_now(env);
+    co_await others;
+  }
 }
 
 }  // namespace understudy

@@ -2,14 +2,41 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/env/env.h"
 #include "common/env/task.h"
+#include "nm/calls/progress.h"
 #include "nm/catalogue/types.h"
 
 namespace understudy {
 
 class Catalogue;
+
+// All that is in a folder, itself apart. What is moved meanwhile may come twice, or not at all.
+class TreePieces {
+ public:
+  struct Found {
+    Node node;
+    size_t path_size;  // In bytes, without that of the folder.
+  };
+
+  // The catalogue outlives it.
+  TreePieces(Catalogue* catalogue, FileId folder) : catalogue_(catalogue), open_{{folder, 0, ""}} {}
+  bool more() const { return !open_.empty(); }
+  // So many at most, from as many folders as it takes. Few or none do not mean the end.
+  std::vector<Found> next(uint32_t limit);
+
+ private:
+  struct Open {
+    FileId folder;
+    size_t path_size;
+    std::string after;
+  };
+
+  Catalogue* catalogue_;
+  std::vector<Open> open_;
+};
 
 struct Weighed {
   TreeSize size;       // Of what is in the folder, itself apart.
@@ -17,6 +44,7 @@ struct Weighed {
 };
 
 // DENIED if something in it is not `owner`'s; empty: anybody's will do. The catalogue outlives it.
-Task<Result<Weighed>> weigh(Env& env, Catalogue* catalogue, FileId folder, std::string owner);
+Task<Result<Weighed>> weigh(Env& env, Catalogue* catalogue, FileId folder, std::string owner,
+                            Progress progress);
 
 }  // namespace understudy

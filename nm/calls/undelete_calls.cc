@@ -45,13 +45,12 @@ Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* prop
 }  // namespace
 
 // Intent, the acting primary's version, end; what is cut short goes on with housekeeping.
-Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest request, std::string user) {
-  while (co_await keep_deleted()) {
-  }
+Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest request, std::string user, Progress progress) {
+  while (co_await keep_deleted()) progress.made(env_);
   auto removed = catalogue_->removed_at(request.path());
   auto deleted = catalogue_->deleted_at(request.path());
   if (removed && !(deleted && deleted->deleted_us > removed->folder.removed_us)) {
-    auto bringing = undelete_folder(std::move(request), std::move(user));
+    auto bringing = undelete_folder(std::move(request), std::move(user), progress);
     co_return co_await bringing;
   }
   const bool sync = is_sync(request);
@@ -72,7 +71,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest r
   co_return reply;
 }
 
-Task<Result<wire::ChangeReply>> NamespaceCalls::undelete_folder(wire::UndeleteRequest request, std::string user) {
+Task<Result<wire::ChangeReply>> NamespaceCalls::undelete_folder(wire::UndeleteRequest request, std::string user, Progress progress) {
   wire::Command command;
   auto* back = command.mutable_undelete_folder();
   back->set_path(request.path());
@@ -81,7 +80,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::undelete_folder(wire::UndeleteRe
     back->set_files(1);
     back->set_bytes(removed->node.size_bytes);
   } else if (removed && removed->node.kind == NodeKind::kFolder && removed->node.id != removed->folder.id) {
-    auto weighing = weigh(env_, catalogue_, removed->node.id, "");
+    auto weighing = weigh(env_, catalogue_, removed->node.id, "", progress);
     CO_ASSIGN_OR_RETURN(Weighed tree, co_await weighing);
     back->set_files(tree.size.files);
     back->set_folders(tree.size.folders + 1);
