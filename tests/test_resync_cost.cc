@@ -72,6 +72,30 @@ TEST_P(ResyncCost, IsWhatDiffers) {
   EXPECT_LT(some, 1'200'000u);
 }
 
+// Nearly every partition differs, and each holds many more files than were changed.
+TEST_P(ResyncCost, IsWhatDiffersAlsoWhereThatIsScattered) {
+  constexpr uint64_t kStored = 4000, kEvery = 10;
+  uint64_t listed = 0;
+  cluster_.watch_answers([&](const std::string&, uint16_t type, const Reply& reply) {
+    wire::ListPartitionReply page;
+    if (type == wire::LIST_PARTITION && page.ParseFromString(reply.message)) listed += page.files().size();
+  });
+  cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
+  cluster_.start("ss1");
+  cluster_.start("ss1_backup");
+  ASSERT_TRUE(until_in_sync(true));
+  SimDisk& alice = world_.host("alice").disk;
+  for (uint64_t n = 0; n < kStored; ++n) alice.put("/tree/" + std::to_string(n), "one");
+  ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
+  ASSERT_TRUE(until_in_sync(true));
+  for (uint64_t n = 0; n < kStored; n += kEvery) alice.put("/tree/" + std::to_string(n), "another");
+
+  listed = 0;
+  cost_of({"PUT -r /tree /tree"});
+  EXPECT_EQ(listed, 2 * kStored / kEvery);
+  EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(), cluster_.digest("ss1_backup")->partitions()));
+}
+
 INSTANTIATE_TEST_SUITE_P(Paths, ResyncCost, testing::Values("relay", "direct"), [](const auto& info) { return info.param; });
 
 }  // namespace

@@ -1,6 +1,9 @@
 #include "nm/replication/resync.h"
 
+#include <fmt/format.h>
+
 #include <set>
+#include <span>
 
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
@@ -10,6 +13,7 @@
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/old_copies.h"
 #include "nm/replication/queue_jobs.h"
+#include "nm/replication/queued_differences.h"
 #include "nm/replication/replication_worker.h"
 #include "nm/servers/partition_orders.h"
 #include "nm/servers/server_calls.h"
@@ -17,7 +21,8 @@
 namespace understudy {
 namespace {
 
-constexpr size_t kPartitionsCompared = 64;
+constexpr uint64_t kPartitionsCompared = 64;
+constexpr uint64_t kFilesListed = 64'000;  // Of each half, in memory at once; but a partition at least.
 constexpr uint32_t kFilesCompared = 2000;
 constexpr uint64_t kRescuedBytesMin = 16 << 10, kRescuedBytesGuess = 64 << 10;
 constexpr auto kLookAgain = std::chrono::milliseconds(200);  // What goes without the worker: a connection, a deleted file's jobs.
@@ -111,11 +116,21 @@ Task<Status> Resync::compare(std::string source) {
     int at = static_cast<int>(i);
     if (here->partitions(at) != there->partitions(at)) differing.push_back(i);
   }
-  log_info("resync of " + target_ + ": " + std::to_string(differing.size()) + " partitions differ");
-  for (size_t at = 0; at < differing.size(); at += kPartitionsCompared) {
-    size_t end = std::min(differing.size(), at + kPartitionsCompared);
-    std::vector<uint32_t> some(differing.begin() + static_cast<long>(at), differing.begin() + static_cast<long>(end));
-    CO_RETURN_IF_ERROR(co_await compare_partitions(source, std::move(some)));
+  std::vector<uint32_t> whole;
+  for (std::span<const uint32_t> left = differing; !left.empty();) {
+    CO_ASSIGN_OR_RETURN(const auto queued, co_await list_queued(catalogue_, links_, source, target_, left));
+    left = left.subspan(queued.looked_at);
+    whole.insert(whole.end(), queued.unexplained.begin(), queued.unexplained.end());
+    CO_RETURN_IF_ERROR(co_await compare_listed(source, &queued.at_source, &queued.at_target));
+    auto others = yield_now(env_);
+    co_await others;
+  }
+  log_info(fmt::format("resync of {}: {} partitions differ, {} of them in more than what is queued", target_, differing.size(), whole.size()));
+  const uint64_t in_partition = 1 + std::max(here->files(), there->files()) / kPartitions;
+  const size_t at_once = std::clamp<uint64_t>(kFilesListed / in_partition, 1, kPartitionsCompared);
+  for (size_t at = 0; at < whole.size(); at += at_once) {
+    const auto some = std::span(whole).subspan(at, std::min(at_once, whole.size() - at));
+    CO_RETURN_IF_ERROR(co_await compare_partitions(source, {some.begin(), some.end()}));
   }
   co_return Status{};
 }
@@ -127,7 +142,10 @@ Task<Status> Resync::compare_partitions(std::string source, std::vector<uint32_t
   if (!there) co_return std::unexpected(there.error());
   auto here = co_await list_partitions(links_, source, partitions);
   if (!here) co_return std::unexpected(here.error());
+  co_return co_await compare_listed(std::move(source), &*here, &*there);
+}
 
+Task<Status> Resync::compare_listed(std::string source, const Listed* here, const Listed* there) {
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
   if (pair == nullptr) co_return fail(Code::kInternal, target_ + " has no pair");
   wire::SetAsideRequest aside;
@@ -180,7 +198,7 @@ Task<Status> Resync::compare_partitions(std::string source, std::vector<uint32_t
     if (target_view.deleted && !catalogue_->node(FileId{id})) continue;
     one(id, source_view, target_view, compare_halves(source_view, target_view));
   }
-  const ListedHalf acts{source, &*here}, returns{target_, &*there};
+  const ListedHalf acts{source, here}, returns{target_, there};
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, acts, returns));
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, returns, acts));
   CO_RETURN_IF_ERROR(co_await bring_back(source, std::move(ahead)));

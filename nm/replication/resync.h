@@ -1,5 +1,5 @@
 // Makes a returning or new half equal to the acting primary: compares digests of
-// partitions, then of files, sets aside what diverged, and queues the rest as jobs.
+// partitions, then of files (queued_differences.h), sets aside what diverged, and queues the rest as jobs.
 // Costs what differs. A failure anywhere only means starting it again.
 //
 // What only the returning half has goes to the acting primary before it is set aside (nm/replication/rescue.h).
@@ -49,6 +49,9 @@ class Resync {
   Task<Status> compare(std::string source);
   bool is_another_pairs(FileId id, const HalfView& source, const HalfView& target);
   Task<Status> compare_partitions(std::string source, std::vector<uint32_t> partitions);
+  using Listed = std::map<uint64_t, wire::FileDigest>;
+  // Both outlive it.
+  Task<Status> compare_listed(std::string source, const Listed* here, const Listed* there);
   Task<Status> bring_back(std::string source, std::vector<Rescue::Ahead> files);
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> settle(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged,

@@ -562,6 +562,17 @@ Result<std::vector<ObjectRow>> IndexDb::partition(uint32_t partition, FileId aft
   return all;
 }
 
+Result<IndexDb::PartOfPartition> IndexDb::part_of_partition(uint32_t partition, const std::set<FileId>& ids) {
+  PartOfPartition part{.rest = digests_[partition]};
+  for (FileId id : ids) {
+    ASSIGN_OR_RETURN(auto found, object(id));
+    if (!found || !counts_in_digest(*found) || arriving(id) != 0) continue;
+    part.rest -= digest_of(*found);
+    part.objects.push_back(*std::move(found));
+  }
+  return part;
+}
+
 Result<std::vector<ObjectRow>> IndexDb::objects(bool from_start, FileId after, size_t count_max) {
   std::vector<ObjectRow> all;
   auto find = statement(OBJECT_SELECT "WHERE o.id > ?1 ORDER BY o.id LIMIT ?2");

@@ -104,6 +104,12 @@ class IndexDb {
   Result<std::vector<VersionRow>> sync_versions(Lsn from);
   // Objects of one partition that count in its digest, by id, behind `after`; or (arriving) that came with that move.
   Result<std::vector<ObjectRow>> partition(uint32_t partition, FileId after, size_t count_max, uint64_t arriving = 0);
+  // Those of `ids`, all of that partition, that count in its digest; and the digest without them.
+  struct PartOfPartition {
+    std::vector<ObjectRow> objects;
+    uint64_t rest = 0;
+  };
+  Result<PartOfPartition> part_of_partition(uint32_t partition, const std::set<FileId>& ids);
 
   // ---- Moves of partitions (index_moves.cc).
   // The moves of which something is here that is not the pair's yet.

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "common/base/checksum.h"
@@ -14,7 +15,8 @@ namespace understudy {
 namespace {
 
 constexpr size_t kAncestorsMax = 64;
-constexpr size_t kRowsAtOnce = 250;     // Of the index, before others have their turn.
+constexpr size_t kRowsAtOnce = 250;  // Of the index, before others have their turn.
+constexpr int kOnlyMax = 10'000;
 constexpr uint32_t kObjectsMax = 1000;  // In one reply; a name with its access list has some hundred bytes.
 
 }  // namespace
@@ -76,8 +78,45 @@ Result<wire::ListPartitionReply> Inventory::list_changed(const wire::ListPartiti
   return reply;
 }
 
+Result<wire::FileDigest> Inventory::listed(const ObjectRow& object) {
+  wire::FileDigest file;
+  file.set_file_id(number(object.id));
+  file.set_meta_version(object.meta_version);
+  file.set_folder(object.kind == wire::KIND_FOLDER);
+  if (!object.head) return file;
+  *file.mutable_head() = to_wire(object.head->version);
+  file.set_deleted(object.head->deleted());
+  ASSIGN_OR_RETURN(auto recent, core_.index().ancestors(object.id, object.head->version, kAncestorsMax));
+  for (Version version : recent) *file.add_recent() = to_wire(version);
+  return file;
+}
+
+Task<Result<wire::ListPartitionReply>> Inventory::list_only(wire::ListPartitionRequest request) {
+  if (request.only_size() > kOnlyMax || request.partitions_size() > static_cast<int>(kPartitions))
+    co_return fail(Code::kInvalid, fmt::format("at most {} objects are listed by their ids", kOnlyMax));
+  std::map<uint32_t, std::set<FileId>> ids;
+  for (uint64_t id : request.only()) ids[partition_of(FileId{id})].insert(FileId{id});
+  wire::ListPartitionReply reply;
+  reply.set_lsn(number(core_.index().covered()));
+  Turns turns(env_, kRowsAtOnce);
+  for (uint32_t partition : request.partitions()) {
+    if (partition >= kPartitions) co_return fail(Code::kInvalid, fmt::format("no partition {}", partition));
+    CO_ASSIGN_OR_RETURN(const auto part,
+                        core_.index().part_of_partition(partition, std::exchange(ids[partition], {})));
+    reply.add_rest(part.rest);
+    for (const ObjectRow& object : part.objects) {
+      CO_ASSIGN_OR_RETURN(*reply.add_files(), listed(object));
+      if (!turns.is_over(1 + static_cast<uint32_t>(reply.files().rbegin()->recent_size()))) continue;
+      auto turn = turns.others();
+      co_await turn;
+    }
+  }
+  co_return reply;
+}
+
 Task<Result<wire::ListPartitionReply>> Inventory::list_partition(wire::ListPartitionRequest request) {
   if (request.behind_lsn() != 0) co_return list_changed(request);
+  if (!request.only().empty()) co_return co_await list_only(std::move(request));
   wire::ListPartitionReply reply;
   reply.set_lsn(number(core_.index().covered()));
   std::set<uint32_t> partitions(request.partitions().begin(), request.partitions().end());
@@ -95,17 +134,8 @@ Task<Result<wire::ListPartitionReply>> Inventory::list_partition(wire::ListParti
           reply.set_more(true);
           co_return reply;
         }
-        auto* file = reply.add_files();
-        file->set_file_id(number(object.id));
-        file->set_meta_version(object.meta_version);
-        file->set_folder(object.kind == wire::KIND_FOLDER);
-        if (!object.head) continue;
-        *file->mutable_head() = to_wire(object.head->version);
-        file->set_deleted(object.head->deleted());
-        CO_ASSIGN_OR_RETURN(auto recent,
-                            core_.index().ancestors(object.id, object.head->version, kAncestorsMax));
-        for (Version version : recent) *file->add_recent() = to_wire(version);
-        if (turns.is_over(static_cast<uint32_t>(1 + recent.size()))) {
+        CO_ASSIGN_OR_RETURN(*reply.add_files(), listed(object));
+        if (turns.is_over(1 + static_cast<uint32_t>(reply.files().rbegin()->recent_size()))) {
           auto turn = turns.others();
           co_await turn;
         }

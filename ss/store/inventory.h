@@ -18,6 +18,8 @@ class Inventory {
   Task<Result<wire::ListObjectsReply>> list_objects(wire::ListObjectsRequest request);
 
  private:
+  Task<Result<wire::ListPartitionReply>> list_only(wire::ListPartitionRequest request);
+  Result<wire::FileDigest> listed(const ObjectRow& object);
   // Of a version that was set aside: whether the newer one as which it came back is here too.
   Result<bool> came_back_here(const VersionRow& row);
   Task<Result<wire::NameRecord>> name_of_object(ObjectRow object);
