@@ -112,6 +112,20 @@ TEST_F(TextIndexTest, AnyEditOfAnySizeIsWhatAStringWouldBe) {
   EXPECT_GT(text.size(), 1u << 20);
 }
 
+TEST_F(TextIndexTest, OfALargePictureOnlyTheBeginningIsRead) {
+  Bytes text;
+  while (text.size() < (3 << 20)) text += "Sentence " + std::to_string(text.size()) + ". ";
+  auto describe = [&](const Bytes& content) {
+    store_.put(kFile, content);
+    return store_.await(index_->describe(FileId{kFile}, head(), content.size())).value();
+  };
+  const auto picture = describe(Bytes("\xFF\xD8\xFF\xE0\0", 5) + text);
+  EXPECT_EQ(picture.style.name(), "a JPEG picture");
+  EXPECT_EQ(picture.counts, TextCounts());
+  EXPECT_LT(index_->bytes_scanned(), 100'000u);
+  EXPECT_EQ(describe(text).counts, count_text(text));
+}
+
 TEST_F(TextIndexTest, ItsMemoryIsBounded) {
   TextIndex small(*env(), store_.operator->(), 4096);
   for (uint64_t file = 1; file <= 200; ++file) {

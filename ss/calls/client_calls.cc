@@ -582,12 +582,11 @@ Task<Result<Reply>> ClientCalls::stat(wire::StatRequest request, Asker asker) {
   CO_ASSIGN_OR_RETURN(VersionInfo version, newest(file, from_wire(request.at_least())));
   wire::StatReply reply;
   if (request.count_words()) {
-    CO_ASSIGN_OR_RETURN(TextCounts counts, co_await state_->text_index.counts(file, version.version));
-    reply.set_words(counts.words);
-    reply.set_sentences(counts.sentences);
-    reply.set_characters(counts.characters);
-    CO_ASSIGN_OR_RETURN(TextStyle style, co_await state_->text_index.style(file, version.version));
-    reply.set_encoding(style.name());
+    CO_ASSIGN_OR_RETURN(const auto text, co_await state_->text_index.describe(file, version.version, version.size_bytes));
+    reply.set_words(text.counts.words);
+    reply.set_sentences(text.counts.sentences);
+    reply.set_characters(text.counts.characters);
+    reply.set_encoding(text.style.name());
     CO_ASSIGN_OR_RETURN(bool still, state_->fence.check_read(epoch, state_->env.clock.now()));
     linearizable = linearizable && still;
   }

@@ -203,9 +203,9 @@ std::string TextStyle::name() const {
 }
 
 Status TextStyle::check() const {
-  if (no_text_ && name().starts_with("text "))
+  if (is_binary()) return fail(Code::kInvalid, "the file is no text but " + name() + "; use GET and PUT");
+  if (no_text_)
     return fail(Code::kInvalid, "the file is " + name() + ", which cannot be edited here; use GET and PUT");
-  if (no_text_) return fail(Code::kInvalid, "the file is no text but " + name() + "; use GET and PUT");
   if (half_at_end_)
     return fail(Code::kInvalid, "the file is text in UTF-16 that ends within a character; use GET and PUT");
   return {};

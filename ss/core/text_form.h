@@ -90,6 +90,8 @@ class TextStyle {
   Encoding encoding() const { return form_.encoding; }
   // What people call it; empty: UTF-8.
   std::string name() const;
+  // No text in any encoding.
+  bool is_binary() const { return no_text_ && !name().starts_with("text "); }
   // INVALID, naming what the file is, if nobody can write in it as in a text.
   Status check() const;
   // What its writer says it is; empty: nothing. INVALID if it is something else, or that is not known here.

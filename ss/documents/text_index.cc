@@ -154,6 +154,16 @@ Task<Result<TextCounts>> TextIndex::counts(FileId file, Version version) {
   co_return text->counts;
 }
 
+Task<Result<TextIndex::Description>> TextIndex::describe(FileId file, Version version, uint64_t size_bytes) {
+  if (size_bytes > kChunkSizeMax) {
+    CO_ASSIGN_OR_RETURN(const PartSummary first, co_await summarize(file, version, 0, kScannedAtOnce, std::nullopt));
+    const TextStyle style(first.form, first.whole.traits(), size_bytes);
+    if (style.is_binary()) co_return Description{.style = style};
+  }
+  CO_ASSIGN_OR_RETURN(TextRef text, co_await this->text(file, version));
+  co_return Description{text->counts, text->style};
+}
+
 Task<Result<TextStyle>> TextIndex::style(FileId file, Version version) {
   CO_ASSIGN_OR_RETURN(TextRef text, co_await this->text(file, version));
   co_return text->style;

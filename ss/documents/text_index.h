@@ -30,6 +30,12 @@ class TextIndex {
 
   // NOT_FOUND: no such version. Of a version number, never of "the newest".
   Task<Result<TextCounts>> counts(FileId file, Version version);
+  // Both, for INFO. Of a large file that begins as no text only the beginning is read, and nothing counted.
+  struct Description {
+    TextCounts counts;
+    TextStyle style;
+  };
+  Task<Result<Description>> describe(FileId file, Version version, uint64_t size_bytes);
   // Whether it is text, and how to write in it.
   Task<Result<TextStyle>> style(FileId file, Version version);
   // Its sentences are the same to a server that knows only '.', '!' and '?', and no encoding but its own.
