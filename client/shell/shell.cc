@@ -229,14 +229,23 @@ Task<Completion> Shell::complete(std::string line) {
     if (!folder_path) co_return complete_word(line, found);
     wire::ListFolderRequest request;
     request.set_path(*folder_path);
+    request.set_after(start);
     request.set_limit(500);
     auto asking = session.ask<wire::EntriesReply>(wire::LIST_FOLDER, request.SerializeAsString());
     auto page = co_await asking;
     if (!page) co_return complete_word(line, found);
-    for (const wire::Entry& entry : page->entries()) {
-      bool is_folder = entry.kind() == wire::KIND_FOLDER;
-      if (is_folder || kind == ArgumentKind::kPath) offer(entry.name(), is_folder);
+    auto offer_fitting = [&](const std::string& name, wire::NodeKind is) {
+      if (is == wire::KIND_FOLDER || kind == ArgumentKind::kPath) offer(name, is == wire::KIND_FOLDER);
+    };
+    // The page begins behind what is typed, which may be a whole name.
+    if (auto typed = path(word); typed && !start.empty() && start != "." && start != "..") {
+      auto looking = session.look_up(*typed, false);
+      if (const auto there = co_await looking) offer_fitting(start, there->kind());
     }
+    for (const wire::Entry& entry : page->entries()) offer_fitting(entry.name(), entry.kind());
+    // What those on the page have in common, the next ones may lack.
+    if (page->more() && !page->entries().empty() && page->entries().rbegin()->name().starts_with(start) && !found.empty())
+      found.push_back({word + "…", false});
   }
   co_return complete_word(line, found);
 }

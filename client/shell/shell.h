@@ -65,6 +65,9 @@ class Shell {
   // In a script: past the rest of a WRITE that was refused, to its ETIRW.
   Task<void> skip_edit_lines();
 
+  // What TAB does to a line.
+  Task<Completion> complete(std::string line);
+
  private:
   struct Running;
   class ForThisCommand;
@@ -72,7 +75,6 @@ class Shell {
   Task<void> run_into(Running* running, Command command);
   Task<void> watch_interrupt(Running* running, std::function<Future<int>()> interrupted);
   Task<Status> run_interruptible(Command command, std::function<Future<int>()> interrupted);
-  Task<Completion> complete(std::string line);
 
   LineEditor* editor_ = nullptr;
 };

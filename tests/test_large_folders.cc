@@ -1,0 +1,64 @@
+// Commands that go through more names than one call, or one page, has room for.
+#include <fmt/format.h>
+
+#include "client/shell/shell.h"
+#include "nm/catalogue/catalogue.h"
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+class LargeFolders : public OnePair {
+ protected:
+  // /t, with so many folders of so many files.
+  void fill(int folders, int files) {
+    start();
+    ASSERT_TRUE(cluster_.add_users({"bob"}));
+    for (int n = 0; n < folders * files; ++n)
+      world_.host("alice").disk.put(fmt::format("/t/{}/f{:04}", n / files, n % files), "x");
+    perform("PUT -r /t /t");
+    perform("WAIT");
+  }
+  void slow_log(Duration sync) {
+    world_.host("nm").disk.set_latency({10us, 10us}, {sync, sync}, {10us, 10us});
+  }
+  std::string output(const std::string& line, const std::string& user = "alice") {
+    CommandRun& run = cluster_.client(user).begin(line);
+    run.end_input();
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 10min)) << line;
+    return run.output();
+  }
+  client::Completion complete(const std::string& line) {
+    SimClient& alice = cluster_.client("alice");
+    CommandRun console(alice.env(), "");
+    client::Output output(false, false, console);
+    client::Shell shell(alice.env(), &alice.session(), &output);
+    return alice.await(shell.complete(line), 60s).value();
+  }
+};
+
+TEST_F(LargeFolders, AClientWaitsForACallThatGetsOn) {
+  fill(3, 2000);
+  slow_log(600ms);
+  const Instant began = world_.now();
+  EXPECT_EQ(output("GIVE -r /t bob"), "/t belongs to bob now, with 6003 in it\n");
+  EXPECT_GT(world_.now() - began, client::kNameNodeSilence);
+}
+
+TEST_F(LargeFolders, SmallFoldersAreGivenManyAtOnce) {
+  fill(400, 1);
+  const uint64_t before = cluster_.catalogue()->applied_index();
+  EXPECT_EQ(output("GIVE -r /t bob"), "/t belongs to bob now, with 800 in it\n");
+  EXPECT_LT(cluster_.catalogue()->applied_index() - before, 30u);
+}
+
+TEST_F(LargeFolders, AnyNameIsCompleted) {
+  fill(1, 1200);
+  EXPECT_EQ(complete("READ /t/0/f1199").text, "/t/0/f1199 ");
+  EXPECT_EQ(complete("READ /t/0/f119").choices.size(), 10u);
+  // The first page has only names that go on with a zero.
+  EXPECT_EQ(complete("READ /t/0/f").text, "/t/0/f");
+}
+
+}  // namespace
+}  // namespace understudy::sim
