@@ -116,7 +116,7 @@ TEST_F(TextIndexTest, OfALargePictureOnlyTheBeginningIsRead) {
   Bytes text;
   while (text.size() < (3 << 20)) text += "Sentence " + std::to_string(text.size()) + ". ";
   auto describe = [&](const Bytes& content) {
-    store_.put(kFile, content);
+    store_.upload(kFile, content);
     return store_.await(index_->describe(FileId{kFile}, head(), content.size())).value();
   };
   const auto picture = describe(Bytes("\xFF\xD8\xFF\xE0\0", 5) + text);

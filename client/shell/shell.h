@@ -48,6 +48,8 @@ class Shell {
   Task<int> run_script(bool keep_going);
   // `interrupted`: set at the next ^C.
   Task<int> run_interactive(LineEditor* editor, std::function<Future<int>()> interrupted);
+  // What TAB does to a line.
+  Task<Completion> complete(std::string line);
 
   // ---- For commands.
   Env& env;
@@ -64,9 +66,6 @@ class Shell {
   Task<Result<std::optional<std::string>>> next_line(std::string prompt);
   // In a script: past the rest of a WRITE that was refused, to its ETIRW.
   Task<void> skip_edit_lines();
-
-  // What TAB does to a line.
-  Task<Completion> complete(std::string line);
 
  private:
   struct Running;
