@@ -45,6 +45,15 @@ TEST_F(LargeFolders, AClientWaitsForACallThatGetsOn) {
   EXPECT_GT(world_.now() - began, client::kNameNodeSilence);
 }
 
+TEST_F(LargeFolders, APairThatIsAwayIsWaitedForOnce) {
+  fill(1, 3000);
+  for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));
+  const Instant began = world_.now();
+  const std::string said = output("GIVE -r /t bob");
+  EXPECT_TRUE(said.contains("/t belongs to bob now, with 3001 in it")) << said;
+  EXPECT_LT(world_.now() - began, 10s);
+}
+
 TEST_F(LargeFolders, SmallFoldersAreGivenManyAtOnce) {
   fill(400, 1);
   const uint64_t before = cluster_.catalogue()->applied_index();

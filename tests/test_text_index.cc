@@ -122,7 +122,8 @@ TEST_F(TextIndexTest, OfALargePictureOnlyTheBeginningIsRead) {
   const auto picture = describe(Bytes("\xFF\xD8\xFF\xE0\0", 5) + text);
   EXPECT_EQ(picture.style.name(), "a JPEG picture");
   EXPECT_EQ(picture.counts, TextCounts());
-  EXPECT_LT(index_->bytes_scanned(), 100'000u);
+  EXPECT_TRUE(store_.await(index_->describe(FileId{kFile}, head(), text.size())));
+  EXPECT_LT(index_->bytes_scanned(), 100'000u);  // Once.
   EXPECT_EQ(describe(text).counts, count_text(text));
 }
 

@@ -217,6 +217,7 @@ Task<wire::ChangeReply> PeopleCalls::less_than_before(wire::CommandOutcome outco
 // Some hundred names at a time, so that nobody waits.
 Task<Result<uint64_t>> PeopleCalls::give_all_in(FileId top, std::string from, std::string to, std::string user, Progress progress) {
   uint64_t count = 0;
+  bool telling = true;  // A pair that is away is waited for once. The command for the folder itself tells everybody again.
   for (TreePieces tree(catalogue_, top); tree.more(); progress.made(env_)) {
     wire::Command command;
     command.set_user(user);
@@ -234,7 +235,7 @@ Task<Result<uint64_t>> PeopleCalls::give_all_in(FileId top, std::string from, st
     CO_ASSIGN_OR_RETURN(auto outcome, co_await proposer_->propose(std::move(command)));
     count += outcome.count();
     failover_->wake_workers();
-    (void)co_await taken_.end(std::move(outcome), {}, TakenAccess::kShortPatience);
+    if (telling) telling = (co_await taken_.end(std::move(outcome), {}, TakenAccess::kShortPatience)).has_value();
   }
   co_return count;
 }

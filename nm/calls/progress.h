@@ -20,8 +20,7 @@ class Progress {
   // After each piece of the work, so that a call which is stuck falls silent.
   void made(Env& env) {
     const Instant now = env.clock.now();
-    if (!told_) told_ = now;
-    if (now - *told_ < kToldEvery) return;
+    if (told_ && now - *told_ < kToldEvery) return;
     told_ = now;
     if (const auto client = client_.lock()) client->notify(wire::PROGRESS, {});
   }

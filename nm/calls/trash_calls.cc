@@ -144,11 +144,13 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
   const std::string owner = request.all() ? "" : user;
   hurry_until_ = env_.clock.now() + kHurry;
   wire::PurgeReply reply;
-  while (true) {
+  for (bool more = true; more; progress.made(env_)) {
     auto folders = catalogue_->removed_folders(INT64_MAX, owner, kFoldersAtOnce);
     if (folders.empty()) break;
-    CO_RETURN_IF_ERROR(co_await forget_folders(std::move(folders)));
-    progress.made(env_);
+    more = folders.size() == kFoldersAtOnce;
+    if (co_await forget_folders(std::move(folders))) continue;
+    reply.set_left(1);  // On a full disk the files below may make room for it.
+    break;
   }
   std::set<std::string> unreachable;
   int64_t after_us = 0;

@@ -23,7 +23,7 @@ namespace understudy {
 
 class TextIndex {
  public:
-  // About so much memory for chunks, and again for whole versions.
+  // About so much memory for chunks, again for whole versions, and a quarter of it for beginnings.
   static constexpr uint64_t kBytesMax = 32 << 20;
 
   TextIndex(Env& env, FileStore* store, uint64_t bytes_max = kBytesMax);
@@ -47,7 +47,7 @@ class TextIndex {
 
   // For tests.
   uint64_t bytes_scanned() const { return bytes_scanned_; }
-  uint64_t bytes_held() const { return chunks_.bytes + texts_.bytes; }
+  uint64_t bytes_held() const { return chunks_.bytes + texts_.bytes + beginnings_.bytes; }
 
  private:
   // A version as a row of scanned parts.
@@ -92,6 +92,8 @@ class TextIndex {
 
   Task<Result<TextRef>> text(FileId file, Version version);
   Task<Result<TextRef>> build(FileId file, Version version);
+  // By the first bytes of a large file alone.
+  Task<Result<TextStyle>> beginning(FileId file, Version version, uint64_t size_bytes);
   static ChunkKey::As as_of(const std::optional<TextForm>& form, uint64_t offset);
   // `form`: of the file; none: it is the first part that says it.
   Task<Result<PartSummary>> summarize(FileId file, Version version, uint64_t offset, uint32_t size,
@@ -103,6 +105,7 @@ class TextIndex {
   Recent<ChunkKey, PartSummary, ChunkKeyHash> chunks_;
   Recent<FileId, TextRef, std::hash<FileId>> texts_;  // The last asked for of each file.
   std::unordered_set<FileId> building_;               // Never iterated. One build of a file at a time.
+  Recent<FileId, std::pair<Version, TextStyle>, std::hash<FileId>> beginnings_;
   Notifier built_;
   uint64_t bytes_scanned_ = 0;
 };
