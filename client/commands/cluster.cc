@@ -45,6 +45,7 @@ std::string summary(const wire::PairStatus& pair) {
     std::string what;
     if (member.state() == wire::MemberStatus::FAILED) what = " has failed";
     else if (member.state() == wire::MemberStatus::ABSENT) what = (member.acting_primary() ? " does not answer: what it acknowledged last may be on it alone" : " is not connected");
+    else if (!member.resync_waits_for().empty()) what = " is not in sync until it has its hints (" + member.resync_waits_for() + ")";
     else if (!member.in_sync()) what = " is not in sync yet";
     else if (member.scrub().damaged() > 0) what = " holds " + counted(member.scrub().damaged(), "damaged record") + ", see EVENTS";
     if (what.empty()) continue;
@@ -86,7 +87,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.count("bytes", member.bytes()).count("jobs", member.jobs()).count("job_bytes", member.job_bytes());
   object.number("oldest_job_ms", member.oldest_job_ms()).count("resync_done", member.resync_done());
   object.count("resync_bytes_done", member.resync_bytes_done()).count("resync_bytes_total", member.resync_bytes_total());
-  object.number("resync_left_ms", member.resync_left_ms());
+  object.number("resync_left_ms", member.resync_left_ms()).text("resync_waits_for", member.resync_waits_for());
   object.count("resync_total", member.resync_total()).count("divergent", member.divergent());
   object.count("disk_free_bytes", member.disk_free_bytes()).text("store_id", member.store_id());
   object.count("reserve_bytes", member.reserve_bytes()).count("reserve_wanted_bytes", member.reserve_wanted_bytes());

@@ -14,6 +14,7 @@
 #include "nm/failover/failover_driver.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/prospects.h"
+#include "nm/replication/hint_delivery.h"
 #include "nm/replication/replication_worker.h"
 #include "nm/servers/server_calls.h"
 #include "nm/access/sessions.h"
@@ -106,6 +107,7 @@ wire::PairStatus ClusterCalls::pair_status(const Pair& pair) {
     auto* member = status.add_members();
     *member = member_status(pair, *server);
     const ReplicationWorker* worker = failover_->worker(server->name);
+    if (!server->in_sync && links_->peer(server->name)) member->set_resync_waits_for(worker->hints()->waits_for(server->name));
     const Lag lag = catalogue_->lag(id);
     // An empty disk, say: what is there is not known, and jobs do not tell.
     unknown |= server->replaced || (!catalogue_->contents_known(id) && !worker->is_compared());

@@ -21,6 +21,13 @@ bool taken(const wire::ApplyOutcome& outcome) {
 
 Error keeper_is_away(const std::string& target) { return {Code::kUnavailable, "the name node that keeps hints for " + target + " is away"}; }
 
+Status none_refused(const std::string& target, const std::vector<HintDelivery::Done>& done) {
+  for (const auto& one : done) {
+    if (!one.refused.empty()) return fail(Code::kNoSpace, target + ": " + one.refused);
+  }
+  return {};
+}
+
 }  // namespace
 
 // The hints of a job from what the target has on, without a gap.
@@ -124,6 +131,35 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   co_return done;
 }
 
+// Whether all are there that keep something that was promised to `kept_for`.
+Status HintDelivery::check_keepers(ServerId kept_for, const std::vector<Job>& jobs) {
+  for (const Job& job : jobs) {
+    for (const Hint& hint : catalogue_->hints(kept_for, job.object)) {
+      if (hint.sync) RETURN_IF_ERROR(places_->check_there(hint.name_node));
+    }
+  }
+  return {};
+}
+
+// As bring(), and what is in their way is set aside. NO_SPACE: the target refuses one.
+Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::string target, ServerId id, std::vector<Job> jobs) {
+  CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs));
+  CO_RETURN_IF_ERROR(none_refused(target, done));
+  std::vector<std::pair<Job, Version>> diverged;  // With the head that is there instead.
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    if (done[i].diverged && !done[i].upto && !catalogue_->hints(id, jobs[i].object).empty()) diverged.emplace_back(jobs[i], done[i].head);
+  }
+  if (diverged.empty()) co_return done;
+  for (const auto& one : diverged) {
+    auto aside = co_await set_aside(target, {one});
+    // NOT_FOUND: an older copy of its folder, which lacks what the hints go onto. The other files still get theirs.
+    if (!aside && aside.error().code != Code::kNotFound) co_return std::unexpected(aside.error());
+  }
+  CO_ASSIGN_OR_RETURN(done, co_await bring(target, jobs));
+  CO_RETURN_IF_ERROR(none_refused(target, done));
+  co_return done;
+}
+
 Task<Status> HintDelivery::restore(std::string target) {
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
@@ -139,30 +175,9 @@ Task<Status> HintDelivery::restore(std::string target) {
     auto nothing = [&](const Job& job) { return job.kind == JobKind::kDelete && catalogue_->hints(id, job.object).empty(); };
     std::erase_if(page, [&](const Job& job) { return !job.to || nothing(job); });
     if (page.empty()) continue;
-    for (const Job& job : page) {
-      for (const Hint& hint : catalogue_->hints(id, job.object)) {
-        if (hint.sync && keepers) keepers = places_->check_there(hint.name_node);
-      }
-    }
-    auto done = co_await bring(target, page);
+    if (keepers) keepers = check_keepers(id, page);
+    auto done = co_await bring_past_own(target, id, page);
     if (!done) co_return std::unexpected(done.error());
-    std::vector<std::pair<Job, Version>> diverged;  // With the head that is there instead.
-    for (size_t i = 0; i < page.size(); ++i) {
-      if (!(*done)[i].refused.empty()) co_return fail(Code::kNoSpace, target + ": " + (*done)[i].refused);
-      if ((*done)[i].diverged && !(*done)[i].upto && !catalogue_->hints(id, page[i].object).empty()) {
-        diverged.emplace_back(page[i], (*done)[i].head);
-      }
-    }
-    if (!diverged.empty()) {
-      for (const auto& one : diverged) {
-        auto aside = co_await set_aside(target, {one});
-        // NOT_FOUND: an older copy of its folder, which lacks what the hints go onto. The other files still get theirs.
-        if (!aside && aside.error().code != Code::kNotFound) co_return aside;
-      }
-      auto again = co_await bring(target, page);
-      if (!again) co_return std::unexpected(again.error());
-      done = std::move(again);
-    }
     for (size_t i = 0; i < page.size(); ++i) {
       all = all && ((*done)[i].upto == page[i].to || page[i].kind == JobKind::kDelete);
     }
@@ -183,6 +198,12 @@ Task<Status> HintDelivery::restore(std::string target) {
 }
 
 Task<Status> HintDelivery::bring_what_partner_lost(std::string target) {
+  const Status brought = co_await try_what_partner_lost(target);
+  waits_for_[target] = brought ? "" : brought.error().message;
+  co_return brought;
+}
+
+Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
   const auto [server, pair, partner, acting] = catalogue_->half(target);
   if (partner == nullptr || catalogue_->hint_totals(server->id).hints == 0) co_return Status{};
   const ServerId id = server->id, source = partner->id;
@@ -193,11 +214,13 @@ Task<Status> HintDelivery::bring_what_partner_lost(std::string target) {
     std::vector<Job> jobs;
     for (const Job& one : missing) {
       const auto job = one.kind == JobKind::kDelete ? std::nullopt : catalogue_->job(id, one.object);
-      const std::vector<Hint> hints = job ? chain(id, *job) : std::vector<Hint>{};
-      if (!hints.empty() && hints.front().version <= one.to) jobs.push_back(*job);
+      auto is_lost = [&](const Hint& hint) { return hint.version > job->from && hint.version <= one.to; };
+      if (job && std::ranges::any_of(catalogue_->hints(id, one.object), is_lost)) jobs.push_back(*job);
     }
     if (jobs.empty()) continue;
-    CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs));
+    CO_RETURN_IF_ERROR(check_keepers(id, jobs));
+    CO_ASSIGN_OR_RETURN(auto done, co_await bring_past_own(target, id, jobs));
+    CO_RETURN_IF_ERROR(check_keepers(id, jobs));  // One may have gone while something was set aside.
     CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(jobs), std::move(done)));
   }
 }

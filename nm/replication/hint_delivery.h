@@ -55,7 +55,10 @@ class HintDelivery {
   Task<Status> restore(std::string target);
   // The acting primary's log may have lost a version after it became a hint. The target gets such hints before
   // the halves are compared, so that the version is rescued like any other that only the target has.
+  // It fails while the target refuses one, or a name node is away that keeps a promised one.
   Task<Status> bring_what_partner_lost(std::string target);
+  // Why that failed last, for STATUS; empty: it did not.
+  std::string waits_for(const std::string& target) const { return waits_for_.contains(target) ? waits_for_.at(target) : ""; }
 
  private:
   struct Wanted {
@@ -73,6 +76,9 @@ class HintDelivery {
   };
   Task<Status> carry_hint(std::string target, const Read* hint);
   std::vector<Hint> chain(ServerId target, const Job& job);
+  Status check_keepers(ServerId kept_for, const std::vector<Job>& jobs);
+  Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs);
+  Task<Status> try_what_partner_lost(std::string target);
   Task<Status> set_aside(std::string target, std::vector<std::pair<Job, Version>> jobs);
   Task<Status> end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done);
 
@@ -82,6 +88,7 @@ class HintDelivery {
   ServerLinks* links_;
   HintPlaces* places_;
   std::map<std::string, Delivered> delivered_;
+  std::map<std::string, std::string> waits_for_;
   std::map<std::string, Line> lines_;  // By target.
 };
 
