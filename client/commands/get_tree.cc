@@ -130,14 +130,17 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
     auto looking = unless_vanished_there(tree, remote, std::unexpected(std::move(downloaded).error()));
     co_return co_await looking;
   }
-  if (downloaded->newer_away) {
-    // The local file may be the very version that is missing.
+  const Version listed = from_wire(entry.announced());
+  if (lacks_listed(*downloaded, listed)) {
     const auto here = place->folder->info(name);
-    const bool stays = here && here->kind == FileInfo::Kind::kFile &&
-                       here->attributes().modified > downloaded->attributes.modified;
-    tree->shell->out.note(
-        "note: " + printable_whole(remote) + ": " + missing_words(*downloaded) + "; " +
-        (stays ? "the local file stays" : "this is version " + downloaded->version.to_string()));
+    const TreeEntry newest{.size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
+    const bool stays = here && may_be_newer(*here, *downloaded, newest);
+    if (stays && !downloaded->newer_away) downloaded->newer_away = listed;
+    if (downloaded->newer_away) {
+      tree->shell->out.note(
+          "note: " + printable_whole(remote) + ": " + missing_words(*downloaded) + "; " +
+          (stays ? "the local file stays" : "this is version " + downloaded->version.to_string()));
+    }
     if (stays) {
       tree->unchanged_file(here->size_bytes);
       co_return Status{};
@@ -145,8 +148,7 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   }
   // The listed version may be a checkpoint, whose own time is not that of the content.
   auto& modified = downloaded->attributes.modified;
-  if (downloaded->version == from_wire(entry.announced()) && entry.has_mode() && modified &&
-      modified->us != entry.modified_us())
+  if (downloaded->version == listed && entry.has_mode() && modified && modified->us != entry.modified_us())
     modified = attributes_of(entry).modified;
   CO_ASSIGN_OR_RETURN(auto* file, co_await sink.file());
   if (options.remove) remove_folder_in_the_way(tree, *place, name);
@@ -297,6 +299,17 @@ Task<void> get_folders(Tree* tree, SyncOptions options, bool settled, std::share
 }
 
 }  // namespace
+
+bool lacks_listed(const ReadAnswer& answer, Version listed) {
+  return answer.newer_away || (!answer.linearizable && answer.version < listed);
+}
+
+bool may_be_newer(const FileInfo& here, const ReadAnswer& answer, const TreeEntry& listed) {
+  if (here.kind != FileInfo::Kind::kFile) return false;
+  const auto time = here.attributes().modified, listed_time = listed.attributes.modified;
+  if (time > answer.attributes.modified) return true;
+  return here.size_bytes == listed.size_bytes && time && listed_time && same_time(*time, *listed_time);
+}
 
 Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared_ptr<Folder> target) {
   auto settling = settle(&tree->shell->session);

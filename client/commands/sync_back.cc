@@ -28,13 +28,20 @@ class SyncBack {
   };
   Task<void> compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there);
   Task<bool> differs(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
+  Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string remote);
   Task<Status> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
 
   const SyncOptions options_;
   Shell* shell_;
   Tree* tree_;
   std::vector<Deeper> deeper_;
+  std::optional<bool> versions_missing_;  // Whether some may be; asked once.
 };
+
+bool may_lack_versions(const wire::PairStatus& pair) {
+  auto lacks = [](const wire::MemberStatus& half) { return half.acting_primary() && half.jobs() > 0; };
+  return !pair.serving() || std::ranges::any_of(pair.members(), lacks);
+}
 
 Task<Status> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at,
                                     std::vector<std::string> names) {
@@ -74,6 +81,20 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::stri
   co_return !same || !*same;
 }
 
+// As GET -r would find it. Where all is well, no server is asked for each file.
+Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string remote) {
+  if (stored->kind != wire::KIND_FILE) co_return false;
+  if (!versions_missing_) {
+    auto asking = shell_->session.ask<wire::StatusReply>(wire::STATUS, {});
+    const auto status = co_await asking;
+    versions_missing_ = !status || std::ranges::any_of(status->pairs(), may_lack_versions);
+  }
+  if (!*versions_missing_) co_return false;
+  auto reading = shell_->session.read(std::move(remote), {.length = 1});
+  const auto answer = co_await reading;
+  co_return answer&& lacks_listed(*answer, stored->version) && may_be_newer(here, *answer, stored->info);
+}
+
 Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there) {
   std::vector<std::string> names;
   if (folder) {
@@ -108,6 +129,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     if (info) {
       auto comparing = differs(&stored, *info, local, remote);
       brings = co_await comparing;
+      if (brings) brings = !co_await stays(&stored, *info, remote);
     }
     if (!brings) continue;
     // As GET -r would find it.
