@@ -2,11 +2,25 @@
 
 #include "client/session/calls.h"
 #include "client/session/patience.h"
+#include "common/base/content_lost.h"
 #include "common/base/path.h"
 
 namespace understudy::client {
 
 using namespace std::chrono_literals;
+
+namespace {
+
+// A change that met damage. The server may have told no more than the place on its disk.
+Error with_advice(Error refusal, const std::string& path) {
+  if (refusal.code != Code::kCorrupt || refusal.message.ends_with(kContentLost)) return refusal;
+  const std::string name = printable(path) + ": ";
+  if (refusal.message.starts_with(name)) refusal.message.erase(0, name.size());
+  return {Code::kCorrupt, name + "is damaged (" + refusal.message +
+                              "); start the other half if it is away, or PUT the file anew"};
+}
+
+}  // namespace
 
 Task<CallOutcome> ActingPrimary::call_at(std::string path, wire::Location location, uint16_t type,
                                          Bytes message, Bytes body) {
@@ -78,7 +92,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
       if (!may_pass(error.code) && !stale_path) {
         if (made != 0 && error.code != Code::kExists && !patience.sent()) co_await remove_unborn(made);
         auto wording = locations_->refusal(std::move(error), call.path, location);
-        co_return std::unexpected(patience.unless_sent(co_await wording));
+        co_return std::unexpected(patience.unless_sent(with_advice(co_await wording, call.path)));
       }
       if (stale_path) looked_afresh = true;
       if (stale_path && creates && !patience.sent()) {

@@ -8,6 +8,7 @@ namespace {
 
 constexpr Duration kSilence = std::chrono::seconds(1);
 constexpr std::string_view kUnknown = "outcome unknown: ";
+constexpr std::string_view kTryAgain = "; try again";
 
 }  // namespace
 
@@ -48,8 +49,11 @@ Error Patience::error() const {
   std::string_view reason = reason_;
   if (unknown && reason.starts_with(kUnknown)) reason.remove_prefix(kUnknown.size());
   std::string text = (what_.empty() ? "" : what_ + ": ") + std::string(reason);
-  if (!unknown)
-    return {Code::kUnavailable, text + (change_ ? "; nothing was changed, try again" : "; try again")};
+  if (!unknown && change_) {
+    if (text.ends_with(kTryAgain)) text.resize(text.size() - kTryAgain.size());
+    return {Code::kUnavailable, text + "; nothing was changed, try again"};
+  }
+  if (!unknown) return {Code::kUnavailable, reason.contains("try again") ? text : text.append(kTryAgain)};
   return {Code::kUnavailable,
           std::string(kUnknown) + text + "; it may yet happen: look again in a while before you repeat it"};
 }
