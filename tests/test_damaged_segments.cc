@@ -200,6 +200,7 @@ TEST_F(DamagedSegments, ChunksThatANewIndexLacksComeBackAtOnce) {
   remove_index("ss1");
   cluster_.start("ss1");
   world_.run_for(10s);
+  for (const wire::Event& event : cluster_.events()) EXPECT_FALSE(event.text().contains(" 0 versions"));
   world_.kill(*world_.find_process("ss1_backup"));
   EXPECT_TRUE(read("alice", "/big") == big);
 }
@@ -216,6 +217,55 @@ TEST_F(DamagedSegments, APackThatWasCutShortIsFoundAtTheStart) {
   disk.put(pack, disk.peek(pack)->substr(0, 8192));
   cluster_.start("ss1", {"--segment-size", "131072"});
   world_.run_for(10s);
+  world_.kill(*world_.find_process("ss1_backup"));
+  EXPECT_TRUE(read("alice", "/big") == big);
+}
+
+TEST_F(DamagedSegments, ALostListOfChunksIsLookedForUntilItIsBack) {
+  start({"--compress", "off"});
+  cluster_.client("alice");
+  world_.host("alice").disk.put("/big", some_bytes(1, 48 << 20));
+  perform("PUT /big /big");
+  put("/behind", "two");
+  world_.run_for(10s);
+  stop("ss1");
+  SimDisk& disk = world_.host("ss1").disk;
+  int lists = 0;
+  for (const auto& [name, inode] : disk.find("/data/segments")->entries) {
+    const size_t at = disk.peek("/data/segments/" + name)->find("ULIST");
+    if (at != Bytes::npos) lists += disk.flip_bit("/data/segments/" + name, at);
+  }
+  ASSERT_GT(lists, 0);
+  ASSERT_TRUE(disk.flip_bit(first_segment("ss1"), 5'000));  // A chunk that it names.
+  remove_index("ss1");
+  disk.set_quota(60 << 20);  // Enough for the index, and too little for a content.
+  cluster_.start("ss1");
+  world_.run_for(20s);
+  disk.set_quota(std::nullopt);
+  world_.run_for(2min);
+  world_.kill(*world_.find_process("ss1_backup"));
+  perform("GET /big /back");
+}
+
+// A full disk holds the first attempt up. No scrubber comes by.
+TEST_F(DamagedSegments, APackThatWasCutShortCountsAsDamageUntilItIsMended) {
+  start({"--segment-size", "131072"});
+  const Bytes big = some_text(1, 900'000);
+  put("/big", big);
+  put("/behind", "two");
+  world_.run_for(10s);
+  stop("ss1");
+  SimDisk& disk = world_.host("ss1").disk;
+  const std::string pack = pack_of_chunks();
+  disk.put(pack, disk.peek(pack)->substr(0, 8192));
+  disk.set_quota(1);
+  cluster_.start("ss1", {"--segment-size", "131072", "--scrub-rate", "0"});
+  auto damaged = [&] { return cluster_.status()->pairs(0).members(0).scrub().damaged(); };
+  world_.run_for(10s);
+  EXPECT_GT(damaged(), 0);
+  disk.set_quota(std::nullopt);
+  world_.run_for(2min);
+  EXPECT_EQ(damaged(), 0);
   world_.kill(*world_.find_process("ss1_backup"));
   EXPECT_TRUE(read("alice", "/big") == big);
 }

@@ -32,6 +32,7 @@ class SegmentFiles {
   const std::set<Lsn>& recovered() const { return recovered_; }
   // So is a plain one whose header cannot be read.
   void note_damaged_frame(Lsn base) { recovered_.insert(base); }
+  void note_mended_frame(Lsn base) { recovered_.erase(base); }
 
   // Looks what is in the folder, which is made if it is not there, and takes away what a
   // packing that was cut short left behind. CORRUPT: a packed segment is damaged, or

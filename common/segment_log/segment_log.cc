@@ -194,7 +194,9 @@ Task<Status> SegmentLog::mend_frame(Lsn base) {
   CO_ASSIGN_OR_RETURN(auto file, files_->open(base));
   CO_ASSIGN_OR_RETURN(const bool readable, co_await is_readable(file, 0, kSegmentHeaderSize));
   if (!readable) co_return co_await mend_elsewhere(base, base, base, {});
-  co_return co_await write_and_sync(file, {{0, encode_segment_header({options_.store_id, base})}});
+  const Status written = co_await write_and_sync(file, {{0, encode_segment_header({options_.store_id, base})}});
+  if (written) files_->note_mended_frame(base);
+  co_return written;
 }
 
 Task<Result<bool>> SegmentLog::is_readable(std::shared_ptr<File> file, uint64_t from, uint64_t to) {

@@ -46,6 +46,7 @@ Task<void> PastRepair::keep() {
 Task<Status> PastRepair::bring_lost_past() {
   const Lsn upto = core_.log().durable_end();
   uint64_t brought = 0;
+  bool gaps = false;
   Pace pace(env_, kBytesPerSecond);
   for (Lsn from{};;) {
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_in(from, upto, kRowsAtOnce));
@@ -57,6 +58,7 @@ Task<Status> PastRepair::bring_lost_past() {
       if (row.aside || !row.parent) continue;
       CO_ASSIGN_OR_RETURN(auto parent, core_.index().version(row.file, row.parent));
       if (parent) continue;
+      gaps = true;
       CO_ASSIGN_OR_RETURN(const uint64_t versions, co_await bring_past_before(row));
       brought += versions;
     }
@@ -64,13 +66,13 @@ Task<Status> PastRepair::bring_lost_past() {
     co_await turn;
   }
   repair_.add_repaired(brought);
+  std::string text = "what the log lost was looked for at its partner";
+  if (brought > 0)
+    text = fmt::format("{} versions of the past that the log lost came back from its partner", brought);
+  if (gaps) text += "; versions of the past may be missing here that it had not got by then";
   wire::Event event;
   event.set_kind("repaired");
-  event.set_text(
-      fmt::format("{} versions of the past that the log lost came back from its partner; versions of the "
-                  "past may be missing here "
-                  "that it had not got by then",
-                  brought));
+  event.set_text(std::move(text));
   core_.report(std::move(event));
   co_return Status{};
 }

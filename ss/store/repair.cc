@@ -207,24 +207,32 @@ Task<Status> Repair::bring_lost_chunks(FileId file, Version version, Pace* pace)
     co_return Status{};
   auto loaded = co_await contents_.load((*row)->lsn, 0);
   if (!loaded) co_return Status{};
-  auto chunks = co_await contents_.all_chunks(*loaded);
-  if (!chunks) co_return Status{};
   size_t looked_up = 0;
   uint64_t lists_bytes = 0;
-  for (const ChunkRefInfo ref : *chunks) {
-    if (ref.span != 0) lists_bytes += ref.size;  // It was read for this.
-    if (++looked_up % kLookedUpAtOnce == 0) {
-      co_await pace->used(std::exchange(lists_bytes, 0));
-      auto turn = yield_now(env_);
-      co_await turn;
+  // Each list is brought before it is read: a read does not tell whether it may come later.
+  ChunkRefs entries = (*loaded)->top();
+  for (uint32_t level = (*loaded)->list_level(); !entries.empty(); --level) {
+    ChunkRefs below;
+    for (const ChunkRefInfo ref : entries) {
+      if (++looked_up % kLookedUpAtOnce == 0) {
+        co_await pace->used(std::exchange(lists_bytes, 0));
+        auto turn = yield_now(env_);
+        co_await turn;
+      }
+      if (auto place = contents_.place_of(file, ref.hash); place && !*place) {
+        // Retention may have taken it meanwhile.
+        auto still = core_.index().version(file, version);
+        if (!still || !*still || (*still)->trimmed) co_return Status{};
+        const auto brought = co_await bring_lost_chunk(file, ref);
+        if (!brought && may_come_later(brought.error().code)) co_return std::unexpected(brought.error());
+        if (!brought) continue;
+      }
+      if (level == 0) continue;
+      lists_bytes += ref.size;
+      const auto named = co_await contents_.read_list(file, ref, level - 1);
+      if (named) below.insert(below.end(), named->begin(), named->end());
     }
-    auto place = contents_.place_of(file, ref.hash);
-    if (!place || *place) continue;
-    // Retention may have taken it meanwhile.
-    auto still = core_.index().version(file, version);
-    if (!still || !*still || (*still)->trimmed) co_return Status{};
-    const auto brought = co_await bring_lost_chunk(file, ref);
-    if (!brought && may_come_later(brought.error().code)) co_return std::unexpected(brought.error());
+    entries = std::move(below);
   }
   co_await pace->used(lists_bytes);
   co_return Status{};
@@ -438,6 +446,12 @@ Task<void> Repair::look_through(Lsn base) {
     if (!skipped) co_return;
     co_await found_damage(at, reader->position());
   }
+}
+
+std::set<Lsn> Repair::damaged_places() const {
+  std::set<Lsn> places = core_.log().damaged_frames();
+  for (const auto& [from, stretch] : damaged_.stretches()) places.insert(from);
+  return places;
 }
 
 Task<void> Repair::mend_frames() {

@@ -53,11 +53,13 @@ class Repair final : public Mender {
   // Reads a segment at once: where the disk lost a block it may have lost more.
   Task<void> look_through(Lsn base);
 
-  // Records known to be damaged, and not repaired. What the log lost and nobody has looked for yet is one at
-  // least.
+  // Records and frames known to be damaged, and not repaired. What the log lost and nobody has looked for yet
+  // is one at least.
   size_t damaged() const {
-    return std::max<size_t>(damaged_.stretches().size(), core_.damage_at_start().past_lost);
+    const size_t known = damaged_.stretches().size() + core_.log().damaged_frames().size();
+    return std::max<size_t>(known, core_.damage_at_start().past_lost);
   }
+  std::set<Lsn> damaged_places() const;
   // So many records came back, ever.
   uint64_t repaired() const { return repaired_; }
   void add_repaired(uint64_t records) { repaired_ += records; }

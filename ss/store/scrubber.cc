@@ -18,6 +18,8 @@ constexpr std::string_view kScrubFormat = "understudy scrub, format 1\n";
 constexpr uint64_t kSaveEvery = 64 << 20;
 constexpr Duration kTryAgain = 60s;
 constexpr Duration kFirstLook = 2s;
+constexpr Duration kSaveDamageEvery = 1s;
+constexpr size_t kDamageFileMax = 8192;
 
 bool take_number(BytesView& text, std::string_view name, uint64_t& value) {
   if (!text.starts_with(name)) return false;
@@ -71,11 +73,48 @@ Task<Status> Scrubber::save_state() {
 wire::ScrubStatus Scrubber::status() const {
   wire::ScrubStatus status = scrub_;
   status.set_repaired(repair_.repaired());
-  status.set_damaged(repair_.damaged());
+  status.set_damaged(std::max<size_t>(repair_.damaged(), !damaged_before_.empty()));
   return status;
 }
 
+// Whatever it says leads to no more than a look at the disk.
+Task<void> Scrubber::load_damage() {
+  auto content = co_await read_small_file(env_, core_.options().folder + "/damage", kDamageFileMax);
+  if (!content) co_return;
+  damage_saved_ = *content;
+  BytesView text = *content;
+  for (uint64_t base = 0; take_number(text, "segment ", base);) damaged_before_.insert(Lsn{base});
+}
+
+// What fails is tried again by the next one.
+Task<void> Scrubber::save_damage() {
+  Bytes text;
+  std::vector<Lsn> bases;
+  for (const Lsn place : repair_.damaged_places()) {
+    if (bases.size() > 1 && place < bases[1]) continue;  // In the same segment.
+    bases = core_.log().segment_bases(place);
+    text += fmt::format("segment {}\n", number(bases.front()));
+    if (text.size() > kDamageFileMax / 2 || bases.size() == 1) break;
+  }
+  if (text == damage_saved_) co_return;
+  if (co_await replace_small_file(env_, core_.options().folder + "/damage", text)) damage_saved_ = text;
+}
+
+// Beside the passes, which may take days, or never come.
+Task<void> Scrubber::keep_repairing(Duration every) {
+  for (Instant due = env_.clock.now() + every; !core_.failure();) {
+    co_await save_damage();
+    auto sleep = sleep_for(env_, kSaveDamageEvery);
+    co_await sleep;
+    if (env_.clock.now() < due) continue;
+    co_await repair_.mend_frames();
+    co_await repair_.try_damaged_again();
+    due = env_.clock.now() + every;
+  }
+}
+
 Task<void> Scrubber::run(ScrubOptions options) {
+  co_await load_damage();
   co_await load_state();
   // The name node, and the partner behind it, are in reach a moment after the start.
   auto moment = sleep_for(env_, kFirstLook);
@@ -85,20 +124,25 @@ Task<void> Scrubber::run(ScrubOptions options) {
   for (const auto& damage : found) co_await repair_.found_damage(damage.from, damage.to);
   // What the index had been told of was not looked at.
   if (auto base = core_.log().unreadable_at_start()) co_await repair_.look_through(*base);
-  if (options.bytes_per_second == 0) co_return;
+  for (const Lsn was_base : damaged_before_)
+    co_await repair_.look_through(core_.log().segment_bases(was_base).front());
+  damaged_before_.clear();
+  TaskGroup beside(env_.executor);
+  beside.spawn(keep_repairing(std::min<Duration>(options.interval, kTryAgain)));
+  if (options.bytes_per_second > 0) co_await keep_scrubbing(options);
+  co_await beside.join();
+}
+
+Task<void> Scrubber::keep_scrubbing(ScrubOptions options) {
   while (!core_.failure()) {
     const int64_t now_us = core_.wall_us();
     const auto interval_us = std::chrono::duration_cast<std::chrono::microseconds>(options.interval).count();
-    // A pass that was begun goes on at once; what could not be repaired is tried more often.
+    // A pass that was begun goes on at once.
     int64_t wait_us = scrub_position_ == kNoLsn ? scrub_.last_end_us() + interval_us - now_us : 0;
     wait_us = std::clamp<int64_t>(wait_us, 0, interval_us);
-    while (wait_us > 0) {
-      const auto step = std::min<Duration>(std::chrono::microseconds(wait_us), kTryAgain);
-      auto sleep = sleep_for(env_, step);
+    if (wait_us > 0) {
+      auto sleep = sleep_for(env_, std::chrono::microseconds(wait_us));
       co_await sleep;
-      wait_us -= std::chrono::duration_cast<std::chrono::microseconds>(step).count();
-      co_await repair_.mend_frames();
-      co_await repair_.try_damaged_again();
     }
     auto passed = co_await scrub_pass(options);
     if (!passed) {

@@ -1,7 +1,8 @@
 // The scrubber: reads the whole log at a gentle rate, over and over, and verifies what
 // it reads: the checksum of each record and the hash of each chunk. Where it is survives a
 // restart, in the file `scrub` (docs/disk.md); nothing else depends on that file. On its way it tells the
-// index by which names files are found, where that does not know it yet.
+// index by which names files are found, where that does not know it yet. Beside that it has repairs tried
+// again, and keeps in the file `damage` which segments the next start is to look through.
 #pragma once
 
 #include "common/sqlite/page_verifier.h"
@@ -24,6 +25,10 @@ class Scrubber {
  private:
   Task<void> load_state();
   Task<Status> save_state();
+  Task<void> load_damage();
+  Task<void> save_damage();
+  Task<void> keep_repairing(Duration every);
+  Task<void> keep_scrubbing(ScrubOptions options);
   Task<Status> scrub_pass(ScrubOptions options);
   Task<Status> scrub_segment(Lsn base, Lsn upto, Pace* pace);
   Status learn_name(FileId file, uint64_t meta_version, const FolderName& place);
@@ -33,8 +38,10 @@ class Scrubber {
   Env& env_;
   Repair& repair_;
   PageVerifier index_pages_;
-  wire::ScrubStatus scrub_;      // But what repair knows.
-  Lsn scrub_position_ = kNoLsn;  // kNoLsn: between two passes.
+  wire::ScrubStatus scrub_;       // But what repair knows.
+  Lsn scrub_position_ = kNoLsn;   // kNoLsn: between two passes.
+  std::set<Lsn> damaged_before_;  // Segments, of before the start; until they were looked through.
+  Bytes damage_saved_;
 };
 
 }  // namespace understudy

@@ -105,7 +105,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
 
 Result<StorageServerOptions> storage_server_options(const std::string& name, const std::vector<std::string>& words,
                                                      std::vector<Address> name_nodes) {
-  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--nm", "--backup-of", "--scrub-interval", "--segment-size", "--checkpoint-records", "--reserve", "--compress"}));
+  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--nm", "--backup-of", "--scrub-interval", "--scrub-rate", "--segment-size", "--checkpoint-records", "--reserve", "--compress"}));
   StorageServerOptions options;
   options.name = name;
   options.backup_of = arguments.text("--backup-of", "");
@@ -117,6 +117,7 @@ Result<StorageServerOptions> storage_server_options(const std::string& name, con
   options.segment_size = std::strtoull(arguments.text("--segment-size", "0").c_str(), nullptr, 10);
   options.reserve_bytes = std::strtoull(arguments.text("--reserve", "0").c_str(), nullptr, 10);
   options.checkpoint_records = std::strtoull(arguments.text("--checkpoint-records", "10000").c_str(), nullptr, 10);
+  if (const std::string rate = arguments.text("--scrub-rate", ""); !rate.empty()) options.scrub.bytes_per_second = std::stoull(rate);
   ASSIGN_OR_RETURN(options.scrub.interval, parse_duration(arguments.text("--scrub-interval", "24h")));
   return options;
 }
