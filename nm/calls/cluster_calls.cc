@@ -419,8 +419,8 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
                                                 request.server(), awaited > 0 ? counted(known, "file") : named(alone),
                                                 unannounced ? ", and perhaps more that it never announced" : "", request.server()));
   }
-  const ServerLink* left = other == nullptr || server->store_id.empty() ? nullptr : links_->find(other_name);
-  if (left != nullptr && left->last_heartbeat.scrub().damaged() > 0 && !request.force()) {
+  const bool both_have_disks = other != nullptr && !server->store_id.empty() && !other->store_id.empty();
+  if (both_have_disks && links_->told_of_damage(other_name) && !request.force()) {
     co_return fail(Code::kConflict, fmt::format("{0}: its disk may have the only whole copy of what is damaged on {1} (see EVENTS); start "
                                                 "it with that disk, or give that up with REPLACE {0} --force",
                                                 request.server(), other_name));
@@ -443,7 +443,11 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   wire::ChangeReply reply;
   reply.set_raft_index(outcome->raft_index());
   std::string text;
-  if (known > 0) text = fmt::format("the newest version of {} file{} is lost with its earlier disk: EVENTS and INFO name them", known, known == 1 ? "" : "s");
+  if (known > 0) {
+    // Hints may have what a damaged half waits for.
+    text = fmt::format("the newest version of {} {} lost with its earlier disk: EVENTS and INFO name them", counted(known, "file"),
+                       awaited > 0 ? "may be" : "is");
+  }
   if (unannounced) {
     text += text.empty() ? "" : "; ";
     text += "what it acknowledged last, before it failed as acting primary, and had not announced yet may be lost with its earlier disk";

@@ -18,7 +18,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request) {
       monitor_->heartbeat(request.server(), request.incarnation(), Epoch{request.epoch()}, env_.clock.now());
   reply.set_register_again(answer.register_again);
   reply.set_lease_epoch(number(answer.lease_epoch));
-  if (ServerLink* link = links_->find(request.server())) link->last_heartbeat = request;
+  links_->heard(request);
   if (answer.lease_epoch != kNoEpoch) {
     reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));
     reply.set_replicated_lsn(number(replicated(request.server(), answer.lease_epoch)));

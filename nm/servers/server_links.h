@@ -43,8 +43,19 @@ class ServerLinks {
     ServerLink* link = find(server);
     return link == nullptr ? nullptr : link->peer;
   }
+  void heard(const wire::HeartbeatRequest& heartbeat) {
+    ServerLink* link = find(heartbeat.server());
+    if (link == nullptr) return;
+    link->last_heartbeat = heartbeat;
+    damaged_[link->server] = heartbeat.scrub().damaged() > 0;
+  }
+  // In the last heartbeat that came from it, also if it has gone since.
+  bool told_of_damage(const std::string& server) const {
+    return damaged_.contains(server) && damaged_.at(server);
+  }
 
  private:
+  std::map<std::string, bool> damaged_;
   std::map<std::string, ServerLink> links_;
 };
 
