@@ -14,6 +14,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/replication/lost_versions.h"
 #include "nm/servers/server_calls.h"
 #include "nm/calls/answers.h"
 
@@ -127,6 +128,10 @@ Status NamespaceCalls::admit(const Node& found, const std::string& path, const s
   // A content that its primary may refuse by now, or that would go with what was there before.
   const bool on_its_way = found.state == NodeState::kDeleting || found.state == NodeState::kUndeleting;
   if (to_write && on_its_way) return fail(Code::kUnavailable, path + ": is being deleted, or brought back; try again");
+  if (const Status fit = right == Right::kWrite ? check_hints_fit(catalogue_, found.pair, found.id) : Status{}; !fit) {
+    wire::Location set;
+    if (put_durability(found, &set) == wire::DURABILITY_SYNC) return fail(fit.error().code, path + ": " + fit.error().message);
+  }
   if (found.state == NodeState::kPending && right >= Right::kWrite) sought_[number(found.id)] = {env_.clock.now(), std::move(peer)};
   return {};
 }

@@ -4,6 +4,7 @@
 
 #include "common/base/amounts.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/hint_delivery.h"
 #include "nm/replication/missing_versions.h"
 
 namespace understudy {
@@ -57,8 +58,13 @@ Task<void> DamagedHalves::look_after(std::string server, Incarnation incarnation
 Task<void> DamagedHalves::step(std::string server, Incarnation incarnation) {
   const Held held = *find(server, incarnation);
   if (held.in_vain || !partner_may_take_over(server)) {
-    const auto queued = co_await queue_missing(env_, catalogue_, proposer_, links_, server);
-    if (queued && find(server, incarnation) != nullptr) release(server);
+    if (!held.queued) {
+      const auto queued = co_await queue_missing(env_, catalogue_, proposer_, links_, server);
+      if (!queued || find(server, incarnation) == nullptr) co_return;
+      held_[server].queued = true;
+    }
+    const auto back = co_await delivery_->bring_what_it_lost(server);
+    if (back && find(server, incarnation) != nullptr) release(server);
   } else if (held.files_awaited == 0) {
     const auto files = co_await count_only_on_partner(env_, catalogue_, links_, server);
     if (!files || find(server, incarnation) == nullptr || !partner_may_take_over(server)) co_return;

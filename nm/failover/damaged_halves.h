@@ -2,8 +2,9 @@
 // itself it would serve older versions as the newest, so it is held back until it is known what it lacks:
 // - If its partner has none of that, it goes on.
 // - If it has, the half waits until the partner has taken over (hint_keeper.h), or is known to be unable to.
-// - Wherever it goes on without the partner's versions, its jobs name them first.
-// Nothing else of this stands in the log; a new leader finds it out again from the server's registration.
+// - Wherever it goes on without the partner's versions, its jobs name them first, and it gets those that the
+// partner's hints have. Nothing else of this stands in the log; a new leader finds it out again from the
+// server's registration.
 #pragma once
 
 #include <map>
@@ -19,12 +20,14 @@
 namespace understudy {
 
 class Catalogue;
+class HintDelivery;
 
 class DamagedHalves {
  public:
   // All pointers outlive it.
-  DamagedHalves(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links)
-      : env_(env), catalogue_(catalogue), proposer_(proposer), links_(links) {}
+  DamagedHalves(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+                HintDelivery* delivery)
+      : env_(env), catalogue_(catalogue), proposer_(proposer), links_(links), delivery_(delivery) {}
 
   // Its registration stands in the log. True: it is held from now on, and look_after() is to run.
   bool registered(const wire::RegisterRequest& request);
@@ -45,6 +48,7 @@ class DamagedHalves {
     Incarnation incarnation = 0;
     uint64_t files_awaited = 0;
     bool in_vain = false;
+    bool queued = false;  // Its jobs name what it lacks.
   };
   const Held* find(const std::string& server, Incarnation incarnation) const;
   bool partner_may_take_over(const std::string& server) const;
@@ -55,6 +59,7 @@ class DamagedHalves {
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;
+  HintDelivery* delivery_;
   std::map<std::string, Held> held_;
 };
 

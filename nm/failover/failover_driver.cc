@@ -46,7 +46,7 @@ FailoverDriver::FailoverDriver(Env& env, MonitorSettings settings, Catalogue* ca
       returning_(env, settings.failure_timeout, catalogue, proposer, links, &workers_),
       hand_over_(env, settings.failure_timeout, catalogue, links, &changed_),
       lost_disks_(env, catalogue, proposer, links, &monitor_),
-      damaged_halves_(env, catalogue, proposer, links),
+      damaged_halves_(env, catalogue, proposer, links, delivery),
       tasks_(env.executor) {}
 
 void FailoverDriver::begin() {

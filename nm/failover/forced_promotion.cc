@@ -11,6 +11,16 @@
 
 namespace understudy {
 
+namespace {
+
+// Nothing happened, and the client asks again by itself.
+std::unexpected<Error> hints_wait(const std::string& server, const Error& why) {
+  return fail(Code::kStaleEpoch,
+              "what is kept for " + server + " cannot be brought to it now (" + why.message + ")");
+}
+
+}  // namespace
+
 // The one that is here and holds more. CONFLICT: it is to be filled yet, and who is away has what it lacks.
 Result<const Server*> ForcedPromotion::half_to_force(const Pair& pair) const {
   // Whether all that it confirmed once is still there, and whether anything is.
@@ -64,8 +74,7 @@ Task<Status> ForcedPromotion::bring_hints(std::string server) {
   const bool passes =
       !restored && (restored.error().code == Code::kUnavailable || restored.error().code == Code::kNoSpace);
   if (!passes) co_return Status{};
-  co_return fail(Code::kStaleEpoch, "what is kept for " + server + " cannot be brought to it now (" +
-                                        restored.error().message + ")");
+  co_return hints_wait(server, restored.error());
 }
 
 Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest request) {
@@ -90,6 +99,11 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest r
   if (looked) {
     // Its jobs tell of what was announced while it was away, not of what it had and lost.
     CO_ASSIGN_OR_RETURN(maybe_lost, co_await queue_missing(env_, catalogue_, proposer_, links_, name));
+  }
+  if (damaged) {
+    const auto back = co_await delivery_->bring_what_it_lost(name);
+    if (!back) co_return hints_wait(name, back.error());
+    maybe_lost -= std::min(maybe_lost, *back);
   }
   CO_RETURN_IF_ERROR(co_await failover_->begin_by_force(pair_name, name));
   wire::PromoteReply reply;

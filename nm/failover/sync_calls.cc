@@ -8,6 +8,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/failover/hint_keeper.h"
+#include "nm/replication/lost_versions.h"
 #include "nm/replication/replication_worker.h"
 #include "nm/servers/server_calls.h"
 
@@ -155,8 +156,9 @@ Task<Result<wire::ReplicateReply>> SyncCalls::hint(std::string source, std::stri
     if (from_wire(version.version()) <= behind) {
       outcome->set_outcome(wire::ApplyOutcome::ALREADY);
     } else if (from_wire(version.parent()) != behind) {
-      outcome->set_outcome(wire::ApplyOutcome::NOT_ON_HEAD);
-      outcome->set_text("what " + target + " lacks before goes first");
+      const Status fit = check_hints_fit(catalogue_, server->pair, FileId{version.file_id()});
+      outcome->set_outcome(fit ? wire::ApplyOutcome::NOT_ON_HEAD : wire::ApplyOutcome::REFUSED);
+      outcome->set_text(fit ? "what " + target + " lacks before goes first" : fit.error().message);
     } else {
       outcome->set_outcome(wire::ApplyOutcome::APPLIED);
       behind = from_wire(version.version());

@@ -51,14 +51,14 @@ Task<Status> HintDelivery::carry_hint(std::string target, const Read* hint) {
   co_return co_await carry_chunks(&env_.executor, &from, &to, hint->record.version(), {.lists = 1, .line = &lines_.at(target).chunks});
 }
 
-Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string target, std::vector<Job> jobs) {
+Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string target, std::vector<Job> jobs, ServerId kept_for) {
   const auto [server, pair, partner, acting] = catalogue_->half(target);
   if (pair == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   std::vector<Done> done(jobs.size());
   std::vector<Wanted> wanted;
   for (size_t i = 0; i < jobs.size(); ++i) {
     if (!jobs[i].to) continue;
-    for (const Hint& hint : chain(server->id, jobs[i])) wanted.push_back({i, hint});
+    for (const Hint& hint : chain(kept_for == kNoServer ? server->id : kept_for, jobs[i])) wanted.push_back({i, hint});
   }
   const std::string pair_name = pair->name;
   const uint64_t epoch = number(pair->epoch);
@@ -221,6 +221,24 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
     CO_RETURN_IF_ERROR(check_keepers(id, jobs));
     CO_ASSIGN_OR_RETURN(auto done, co_await bring_past_own(target, id, jobs));
     CO_RETURN_IF_ERROR(check_keepers(id, jobs));  // One may have gone while something was set aside.
+    CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(jobs), std::move(done)));
+  }
+}
+
+Task<Result<uint64_t>> HintDelivery::bring_what_it_lost(std::string target) {
+  const auto [server, pair, partner, acting] = catalogue_->half(target);
+  if (partner == nullptr || catalogue_->hint_totals(partner->id).hints == 0) co_return 0;
+  const ServerId id = server->id, kept_for = partner->id;
+  uint64_t whole = 0;
+  for (uint64_t after = 0;;) {
+    std::vector<Job> jobs = catalogue_->jobs(id, after, kJobsAtOnce);
+    if (jobs.empty()) co_return whole;
+    after = jobs.back().sequence;
+    std::erase_if(jobs, [](const Job& job) { return !job.to || job.kind == JobKind::kDelete; });
+    CO_RETURN_IF_ERROR(check_keepers(kept_for, jobs));
+    CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs, kept_for));
+    CO_RETURN_IF_ERROR(none_refused(target, done));
+    for (size_t i = 0; i < jobs.size(); ++i) whole += done[i].upto == jobs[i].to;
     CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(jobs), std::move(done)));
   }
 }

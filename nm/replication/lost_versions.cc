@@ -48,7 +48,7 @@ void tell_lost(Catalogue* catalogue, const Job& job, const std::string& target, 
   event->set_path(path ? *path : "");
   *event->mutable_version() = to_wire(job.to);
   const bool something = left.has_file() && !left.deleted();
-  event->set_text(printable(event->path()) + ": version " + job.to.to_string() + " was only on " + how + "; " +
+  event->set_text(printable(event->path()) + ": version " + job.to.to_string() + " " + how + "; " +
                   (something ? "the newest is version " + from_wire(left.head()).to_string() + " now" : "nothing is left of it"));
 }
 
@@ -74,6 +74,8 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
   const Server* acting = catalogue->server(source);
   if (acting == nullptr) co_return fail(Code::kInternal, source + " is unknown");
   ServerId id = acting->id;
+  const Server* other = catalogue->server(target);
+  const bool same_disk = !gone && other != nullptr && catalogue->contents_known(other->id);
   uint64_t after = 0;
   while (true) {
     std::vector<Job> page = catalogue->jobs(id, after, kSettledAtOnce);
@@ -97,12 +99,26 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       item->set_newest_lsn(number(job.newest_lsn));
       item->set_bytes(job.bytes);
       item->set_lost(is_lost);
-      if (is_lost) tell_lost(catalogue, job, target, "the earlier disk of " + target + ", and is lost with it", here, &ended);
+      if (!is_lost) continue;
+      // The source has lost it itself, and the target never had it.
+      const bool own_loss = same_disk && job.kind == JobKind::kSync;
+      const std::string how = own_loss ? "is on neither half, and is lost" : "was only on the earlier disk of " + target + ", and is lost with it";
+      tell_lost(catalogue, job, target, how, here, &ended);
     }
     if (ended.jobs_done().items_size() == 0) continue;
     auto outcome = co_await proposer->propose(std::move(ended));
     if (!outcome) co_return std::unexpected(outcome.error());
   }
+}
+
+Status check_hints_fit(Catalogue* catalogue, PairId id, FileId file) {
+  const auto [pair, acting, other] = catalogue->halves(id);
+  if (acting == nullptr || other == nullptr || catalogue->hint_totals(other->id).sync_hints == 0) return {};
+  const auto lacking = catalogue->job(acting->id, file);
+  auto is_lost = [&](const Hint& hint) { return hint.sync && hint.version > lacking->from && hint.version <= lacking->to; };
+  if (!lacking || std::ranges::none_of(catalogue->hints(other->id, file), is_lost)) return {};
+  return fail(Code::kConflict, acting->name + " has lost versions of it, and takes no sync write of it until they are back; start " +
+                                   other->name + ", or write under another name");
 }
 
 bool lost_on_both(const wire::MemberStatReply& here, const wire::MemberStatReply& there, Version version) {
@@ -119,7 +135,7 @@ Task<Status> tell_damaged(Catalogue* catalogue, Proposer* proposer, std::string 
   item->set_object_id(number(job.object));
   *item->mutable_to() = to_wire(job.to);
   item->set_lost(true);
-  tell_lost(catalogue, job, source, source + ", where its log was damaged, and is lost", left, &command);
+  tell_lost(catalogue, job, source, "was only on " + source + ", where its log was damaged, and is lost", left, &command);
   auto outcome = co_await proposer->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
   co_return Status{};

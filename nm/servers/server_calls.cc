@@ -10,13 +10,13 @@ namespace {
 constexpr uint32_t kFilesInPage = 2000;
 
 // Behind "FILE: ": what it was, and how users find it now.
-std::string fate_text(const std::string& path, bool deleted, const std::string& version, const std::string& server,
+std::string fate_text(const std::string& path, bool deleted, const std::string& version, const std::string& where,
                       const Fate* fate) {
   const bool checkpoint = fate != nullptr && !fate->tag.empty();
   std::string what = "version " + version;
   if (checkpoint) what = "the checkpoint " + printable(fate->tag) + " (version " + version + ")";
   if (fate != nullptr && fate->deletion) what = "its deletion (version " + version + ")";
-  std::string text = what + " was only on " + server + " when it failed";
+  std::string text = what + " was " + where;
   if (fate != nullptr && fate->deletion) return text + ", and does not count any more";
   if (fate != nullptr && fate->as) {
     if (!checkpoint) return text + "; it came back as version " + fate->as.to_string();
@@ -39,8 +39,12 @@ void add_set_aside_events(Catalogue& catalogue, const std::string& server, const
   auto path = catalogue.path_of(id);
   const std::string before = catalogue.deleted_path(id);
   std::string shown = path ? *path : before.empty() ? file.name() : before;
-  const Pair* pair = catalogue.half(server).pair;
+  const auto [half, pair, partner, acting] = catalogue.half(server);
+  // Such a job names what the partner once had (nm/replication/missing_versions.h).
+  const auto lacking = partner == nullptr ? std::nullopt : catalogue.job(partner->id, id);
   for (const auto& number : file.versions()) {
+    const bool lost_there = lacking && lacking->kind == JobKind::kSync && from_wire(number) <= lacking->to;
+    const std::string where = lost_there ? "missing on " + partner->name : "only on " + server + " when it failed";
     auto fate = fates.find({id, from_wire(number)});
     const bool came = fate != fates.end() && fate->second.as;
     auto* event = command->add_events();
@@ -50,7 +54,7 @@ void add_set_aside_events(Catalogue& catalogue, const std::string& server, const
     event->set_file_id(file.file_id());
     event->set_path(shown);
     *event->mutable_version() = number;
-    event->set_text(shown + ": " + fate_text(printable(shown), !path, from_wire(number).to_string(), server,
+    event->set_text(shown + ": " + fate_text(printable(shown), !path, from_wire(number).to_string(), where,
                                              fate == fates.end() ? nullptr : &fate->second));
   }
 }
