@@ -117,8 +117,8 @@ Status check_hints_fit(Catalogue* catalogue, PairId id, FileId file) {
   const auto lacking = catalogue->job(acting->id, file);
   auto is_lost = [&](const Hint& hint) { return hint.sync && hint.version > lacking->from && hint.version <= lacking->to; };
   if (!lacking || std::ranges::none_of(catalogue->hints(other->id, file), is_lost)) return {};
-  return fail(Code::kConflict, acting->name + " has lost versions of it, and takes no sync write of it until they are back; start " +
-                                   other->name + ", or write under another name");
+  return fail(Code::kStaleEpoch, "durability sync cannot be had: " + acting->name + " has lost versions of it; start " + other->name +
+                                     ", or write under another name");
 }
 
 bool lost_on_both(const wire::MemberStatReply& here, const wire::MemberStatReply& there, Version version) {

@@ -20,7 +20,7 @@ struct Job;
 Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
                          bool gone);
 
-// CONFLICT: the acting primary of that pair has lost a version of the file that is promised as a hint. No other hint
+// STALE_EPOCH, so that the client asks again: the acting primary of that pair has lost a version of the file that is promised as a hint. No other hint
 // fits behind that one, so no sync write of the file can be confirmed while the other half is away.
 Status check_hints_fit(Catalogue* catalogue, PairId pair, FileId file);
 

@@ -257,8 +257,9 @@ Task<Status> Resync::settle(wire::SetAsideRequest aside, std::map<uint64_t, wire
       FileId id{file.file_id()};
       add_set_aside_events(*catalogue_, target_, unlisted(file, diverged[file.file_id()]), rescue_.fates(), &settled);
       auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, id);
-      const Version head = from_wire(diverged[file.file_id()].versions(0));  // What is newer may be lost: settle_lost() tells.
-      if (job && job->to && (job->to <= head || job->kind == JobKind::kDelete)) {
+      // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.
+      const auto& had = diverged[file.file_id()].versions();
+      if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) {
         auto* item = settled.mutable_jobs_done()->add_items();
         item->set_object_id(file.file_id());
         *item->mutable_to() = to_wire(job->to);
