@@ -126,6 +126,30 @@ TEST_F(DamagedSegments, AReadRepairsAllThatWasDamagedWithItsFile) {
   expect_all_without_the_backup();
 }
 
+// Each repair in a pack writes all of it anew. The partner is away at first, so that all stretches are known.
+TEST_F(DamagedSegments, ManyStretchesOfOnePackComeBackTogether) {
+  start({"--segment-size", "262144"});
+  put_texts();
+  stop("ss1_backup");
+  stop("ss1");
+  SimDisk& disk = world_.host("ss1").disk;
+  const std::string pack = first_segment("ss1");
+  const uint64_t size = disk.peek(pack)->size();
+  for (uint64_t byte = 4096; byte + 4096 < size; byte += 4096) disk.flip_bit(pack, byte);
+  ASSERT_TRUE(disk.remove("/data/scrub"));
+  cluster_.start("ss1");
+  world_.run_for(20s);
+  auto damaged = [&] { return cluster_.status()->pairs(0).members(0).scrub().damaged(); };
+  const uint64_t stretches = damaged();
+  ASSERT_GT(stretches, 15);
+  const uint64_t before = disk.calls(DiskCall::kSync);
+  cluster_.start("ss1_backup");
+  world_.run_for(2min);
+  EXPECT_EQ(damaged(), 0);
+  EXPECT_LT(disk.calls(DiskCall::kSync) - before, stretches);
+  expect_all_without_the_backup();
+}
+
 // A full disk stands for whatever holds the repair up. The half answers itself, and calls nothing repaired.
 TEST_F(DamagedSegments, NoReaderWaitsForAPackToBeWrittenAnew) {
   start({"--segment-size", "131072"});
@@ -268,6 +292,23 @@ TEST_F(DamagedSegments, APackThatWasCutShortCountsAsDamageUntilItIsMended) {
   EXPECT_EQ(damaged(), 0);
   world_.kill(*world_.find_process("ss1_backup"));
   EXPECT_TRUE(read("alice", "/big") == big);
+}
+
+// Only its table shows it, and nothing opens that pack by itself.
+TEST_F(DamagedSegments, APackThatWasKnownAsDamagedStillCountsAfterAStart) {
+  start({"--segment-size", "131072"});
+  put("/big", some_text(1, 900'000));
+  put("/behind", "two");
+  world_.run_for(10s);
+  stop("ss1");
+  SimDisk& disk = world_.host("ss1").disk;
+  const std::string pack = pack_of_chunks();
+  ASSERT_TRUE(disk.flip_bit(pack, disk.peek(pack)->size() - 10));
+  disk.put("/data/damage", fmt::format("segment {}\n", std::stoull(pack.substr(pack.rfind('/') + 1), nullptr, 16)));
+  disk.set_quota(1);
+  cluster_.start("ss1", {"--segment-size", "131072", "--scrub-rate", "0"});
+  world_.run_for(10s);
+  EXPECT_GT(cluster_.status()->pairs(0).members(0).scrub().damaged(), 0);
 }
 
 class LostRemoval : public DamagedSegments, public testing::WithParamInterface<std::string> {};

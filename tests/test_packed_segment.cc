@@ -345,7 +345,7 @@ struct FivePacked {
   }
   Task<Result<uint64_t>> pack() const { return log->pack(segment.base, segment.end, {.stays = [](LogRecord&) { return true; }}); }
   Task<Status> put_back(size_t n, const Bytes& body) const {
-    return log->put_back(places[n], Lsn{number(places[n]) + kSize}, {{places[n], encode_record(places[n], 1, std::to_string(n), body)}});
+    return log->put_back(places[n], {{places[n], Lsn{number(places[n]) + kSize}}}, {{places[n], encode_record(places[n], 1, std::to_string(n), body)}});
   }
 };
 

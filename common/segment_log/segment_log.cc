@@ -170,8 +170,10 @@ Task<Result<std::unique_ptr<LogReader>>> SegmentLog::open_segment(Lsn base, Lsn 
   if (!end) co_return fail(Code::kNotFound, path + ": is no part of the log any more");
   CO_ASSIGN_OR_RETURN(std::shared_ptr<File> file, open_for_verifying(env_, path));
   if (packed) {
-    CO_ASSIGN_OR_RETURN(auto table, co_await load_packed(file, path));
-    co_return std::make_unique<LogReader>(file, path, table, std::max(from, base));
+    auto table = co_await load_packed(file, path);
+    if (!table && table.error().code == Code::kCorrupt && files_->containing(base) == base) files_->note_damaged_frame(base);
+    if (!table) co_return std::unexpected(std::move(table).error());
+    co_return std::make_unique<LogReader>(file, path, *table, std::max(from, base));
   }
   // Not by the size of its file: what that has lost is damage.
   const uint64_t size = number(std::max(base, std::min(upto, *end))) - number(base);
@@ -190,10 +192,10 @@ Task<Result<bool>> SegmentLog::header_is_whole(Lsn base) {
 }
 
 Task<Status> SegmentLog::mend_frame(Lsn base) {
-  if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, base, base, {});
+  if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, {}, {});
   CO_ASSIGN_OR_RETURN(auto file, files_->open(base));
   CO_ASSIGN_OR_RETURN(const bool readable, co_await is_readable(file, 0, kSegmentHeaderSize));
-  if (!readable) co_return co_await mend_elsewhere(base, base, base, {});
+  if (!readable) co_return co_await mend_elsewhere(base, {}, {});
   const Status written = co_await write_and_sync(file, {{0, encode_segment_header({options_.store_id, base})}});
   if (written) files_->note_mended_frame(base);
   co_return written;
@@ -225,9 +227,9 @@ Task<Status> SegmentLog::write_and_sync(std::shared_ptr<File> file, std::vector<
   co_return synced;
 }
 
-Task<Status> SegmentLog::put_back(Lsn from, Lsn to, std::map<Lsn, Bytes> records) {
-  const Lsn base = files_->containing(from);
-  if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, from, to, std::move(records));
+Task<Status> SegmentLog::put_back(Lsn in_segment, Stretches unneeded, std::map<Lsn, Bytes> records) {
+  const Lsn base = files_->containing(in_segment);
+  if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, std::move(unneeded), std::move(records));
   if (records.empty()) co_return Status{};
   const Lsn first = records.begin()->first, last = records.rbegin()->first;
   if (first < begin() || number(last) + records.rbegin()->second.size() > number(durable_end())) {
@@ -237,14 +239,14 @@ Task<Status> SegmentLog::put_back(Lsn from, Lsn to, std::map<Lsn, Bytes> records
   const uint64_t first_at = number(first) - number(base);
   const uint64_t end_at = number(last) - number(base) + records.rbegin()->second.size();
   CO_ASSIGN_OR_RETURN(const bool readable, co_await is_readable(file, first_at, end_at));
-  if (!readable) co_return co_await mend_elsewhere(base, from, to, std::move(records));
+  if (!readable) co_return co_await mend_elsewhere(base, std::move(unneeded), std::move(records));
   std::vector<std::pair<uint64_t, Bytes>> writes;
   for (auto& [lsn, bytes] : records) writes.emplace_back(number(lsn) - number(base), std::move(bytes));
   co_return co_await write_and_sync(file, std::move(writes));
 }
 
 // A closed segment is written anew, as a packed one, with what came back.
-Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, Bytes> records) {
+Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records) {
   CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
   CO_ASSIGN_OR_RETURN(auto file, files_->create_packing());
   // Of a plain one nothing was ever taken out.
@@ -276,7 +278,8 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
       for (Lsn rest = at; rest < next;) {
         const bool comes = back != records.end() && back->first < next;
         const Lsn upto = comes ? back->first : next;
-        if (rest < upto && (rest < from || upto > to)) {
+        const auto behind = unneeded.upper_bound(rest);
+        if (rest < upto && (behind == unneeded.begin() || std::prev(behind)->second < upto)) {
           CO_RETURN_IF_ERROR(co_await writer.add_damaged(std::exchange(no_record, Bytes(kRecordHeaderSize, '\0'))));
         }
         if (!comes) break;
@@ -302,7 +305,7 @@ Task<Status> SegmentLog::write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, 
 
 // What stands in a packed segment has no places of its own; and where the disk could not read, nothing is
 // written any more: it may fail at that too, and only when it is synced.
-Task<Status> SegmentLog::mend_elsewhere(Lsn base, Lsn from, Lsn to, std::map<Lsn, Bytes> records) {
+Task<Status> SegmentLog::mend_elsewhere(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records) {
   co_await packing_.acquire(1);
   SemaphoreTurn turn(&packing_);
   if (files_->containing(base) != base) {
@@ -323,7 +326,7 @@ Task<Status> SegmentLog::mend_elsewhere(Lsn base, Lsn from, Lsn to, std::map<Lsn
   if (space && file && space->free_bytes + reserve < file->size_bytes) {
     co_return fail(Code::kNoSpace, fmt::format("{}: is mended by a copy of {} MiB; make room", files_->path(base), (file->size_bytes >> 20) + 1));
   }
-  auto written = co_await write_mended(base, from, to, std::move(records));
+  auto written = co_await write_mended(base, std::move(unneeded), std::move(records));
   if (!written) {
     (void)files_->drop_packing();
     co_return written;

@@ -109,8 +109,8 @@ class SegmentLog {
   // For verifying: the segments from the one on in which `from` lies, and a cursor over one of them,
   // from `from` if that lies in it, up to `upto`, which is durable.
   std::vector<Lsn> segment_bases(Lsn from) const { return files_->bases_from(files_->containing(from)); }
-  // It reads the disk, not what the page cache may still have. CORRUPT: a packed segment's header or table is damaged.
-  // NOT_FOUND: no segment begins there any more.
+  // It reads the disk, not what the page cache may still have. CORRUPT: a packed segment's header or table is damaged,
+  // and it is among damaged_frames(). NOT_FOUND: no segment begins there any more.
   Task<Result<std::unique_ptr<LogReader>>> open_segment(Lsn base, Lsn from, Lsn upto);
   // Whether the header of a plain segment is whole, on the disk; true of a packed one.
   Task<Result<bool>> header_is_whole(Lsn base);
@@ -120,10 +120,12 @@ class SegmentLog {
   const std::set<Lsn>& damaged_frames() const { return files_->recovered(); }
   // The last one then, if the disk could not read all of it.
   std::optional<Lsn> unreadable_at_start() const { return unreadable_at_start_; }
-  // Puts whole records (encode_record) into the place of damaged ones, durably. All lie in one segment and in
-  // [from, to), where nothing else is needed: a packed segment forgets what else is damaged there. Where the disk could
-  // not read, the segment is written anew elsewhere. UNAVAILABLE: it is the last one; the next append begins another.
-  Task<Status> put_back(Lsn from, Lsn to, std::map<Lsn, Bytes> records);
+  // Puts whole records (encode_record) into the place of damaged ones, durably. All lie in the segment of `in_segment`.
+  // A packed one forgets what else is damaged in `unneeded`. Where the disk could not read, the segment is written anew
+  // elsewhere. UNAVAILABLE: it is the last one; the next append begins another.
+  using Stretches = std::map<Lsn, Lsn>;  // [first, second); no two overlap.
+  Task<Status> put_back(Lsn in_segment, Stretches unneeded, std::map<Lsn, Bytes> records);
+  Lsn segment_of(Lsn lsn) const { return files_->containing(lsn); }
   bool is_packed(Lsn lsn) const { return files_->is_packed(files_->containing(lsn)); }
 
   // Unlinks the segments that lie wholly below `lsn`; never the last.
@@ -139,8 +141,8 @@ class SegmentLog {
   SegmentLog(Env& env, SegmentLogOptions options, std::unique_ptr<SegmentFiles> files, Lsn end);
   Task<Result<uint64_t>> write_packed(Lsn base, Lsn end, PackOptions options);
   Task<Status> write_and_sync(std::shared_ptr<File> file, std::vector<std::pair<uint64_t, Bytes>> writes);
-  Task<Status> write_mended(Lsn base, Lsn from, Lsn to, std::map<Lsn, Bytes> records);
-  Task<Status> mend_elsewhere(Lsn base, Lsn from, Lsn to, std::map<Lsn, Bytes> records);
+  Task<Status> write_mended(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records);
+  Task<Status> mend_elsewhere(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records);
   // Whether the disk can read the blocks in which [from, to) lies.
   Task<Result<bool>> is_readable(std::shared_ptr<File> file, uint64_t from, uint64_t to);
 

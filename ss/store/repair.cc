@@ -60,35 +60,55 @@ bool Repair::is_being_repaired(Lsn from, Lsn to) const {
 }
 
 Task<void> Repair::try_again(bool only_untried) {
-  const auto again = damaged_.stretches();
-  for (const auto& [from, stretch] : again) {
-    const auto still = damaged_.stretches().find(from);
-    if (still == damaged_.stretches().end() || (only_untried && !still->second.why.empty())) continue;
-    const Lsn to = still->second.to;
-    // It may have come back while its reader asked the partner.
-    if (only_untried && co_await core_.log().read(from, 0)) {
-      no_longer_damaged(from, to);
-      continue;
+  std::map<Lsn, std::vector<Lsn>> of_segments;
+  for (const auto& [from, stretch] : damaged_.stretches()) of_segments[core_.log().segment_of(from)].push_back(from);
+  for (const auto& [base, known] : of_segments) {
+    SegmentLog::Stretches again;
+    for (const Lsn from : known) {
+      const auto still = damaged_.stretches().find(from);
+      if (still == damaged_.stretches().end() || (only_untried && !still->second.why.empty())) continue;
+      const Lsn to = still->second.to;
+      // It may have come back while its reader asked the partner.
+      if (only_untried && co_await core_.log().read(from, 0)) {
+        no_longer_damaged(from, to);
+      } else {
+        again[from] = to;
+      }
     }
-    const bool packed = core_.log().is_packed(from);
-    co_await found_damage(from, to);
-    if (packed && !only_untried && !is_damaged(from)) look_through_soon(from);
+    const bool packed = core_.log().is_packed(base);
+    co_await repair_together(again);
+    auto is_mended = [this](const auto& stretch) { return !is_damaged(stretch.first); };
+    if (packed && !only_untried && std::ranges::any_of(again, is_mended)) look_through_soon(base);
   }
 }
 
-// Repairs what it can; tells of it, and of what it cannot, once.
-Task<void> Repair::found_damage(Lsn from, Lsn to) {
-  if (is_being_repaired(from, to)) co_return;
+Task<void> Repair::repair_together(SegmentLog::Stretches stretches) {
   const auto busy = std::make_shared<Unit>();
-  being_repaired_[{from, to}] = busy;
-  Attempt repair{from, to};
-  const bool was_packed = core_.log().is_packed(from);
-  auto done = co_await repair_range(&repair);
-  being_repaired_.erase({from, to});
-  if (!done) {
-    repair.left.push_back(done.error().message);
-    repair.brought.clear();
+  std::vector<Attempt> repairs;
+  for (const auto& [from, to] : stretches) {
+    if (is_being_repaired(from, to)) continue;
+    being_repaired_[{from, to}] = busy;
+    repairs.push_back({from, to});
   }
+  if (repairs.empty()) co_return;
+  const Lsn first = repairs.front().from;
+  const bool was_packed = core_.log().is_packed(first);
+  const Status done = co_await mend(&repairs);
+  for (Attempt& repair : repairs) {
+    being_repaired_.erase({repair.from, repair.to});
+    if (!done) {
+      repair.left.push_back(done.error().message);
+      repair.brought.clear();
+      repair.rest.clear();
+    }
+    conclude(std::move(repair));
+  }
+  // The disk could not read there, and the segment was written anew.
+  if (!was_packed && core_.log().is_packed(first)) look_through_soon(first);
+}
+
+// Tells of what came back, and of what did not, once.
+void Repair::conclude(Attempt repair) {
   for (const auto& line : repair.brought) {
     wire::Event event;
     event.set_kind("repaired");
@@ -100,13 +120,11 @@ Task<void> Repair::found_damage(Lsn from, Lsn to) {
   }
   repaired_ += repair.brought.size();
   if (repair.left.empty()) {
-    no_longer_damaged(from, to);
+    no_longer_damaged(repair.from, repair.to);
     compactor_.look_again();
   } else {
     keep_as_damaged(repair);
   }
-  // The disk could not read there, and the segment was written anew.
-  if (!was_packed && core_.log().is_packed(from)) look_through_soon(from);
 }
 
 void Repair::keep_as_damaged(const Attempt& repair) {
@@ -162,7 +180,7 @@ void Repair::mend_soon(Lsn from, Lsn to) {
 }
 
 void Repair::look_through_soon(Lsn in_segment) {
-  suspected_.insert(core_.log().segment_bases(in_segment).front());
+  suspected_.insert(core_.log().segment_of(in_segment));
   more_suspected_.notify_all();
 }
 
@@ -174,7 +192,7 @@ Task<void> Repair::keep() {
       co_await more;
     }
     const Lsn was_base = suspected_.extract(suspected_.begin()).value();
-    co_await look_through(core_.log().segment_bases(was_base).front());
+    co_await look_through(core_.log().segment_of(was_base));
     // A record may be missing where no bytes say so.
     if (suspected_.empty()) co_await try_again(/*only_untried=*/true);
   }
@@ -257,52 +275,65 @@ Task<Result<std::vector<ChunkRow>>> Repair::chunks_in(Lsn from, Lsn to) {
   co_return all;
 }
 
-Task<Status> Repair::repair_range(Attempt* repair) {
+Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
+  const Lsn first = repairs->front().from;
+  CO_ASSIGN_OR_RETURN(const auto chunks, co_await chunks_in(first, repairs->back().to));
+  Gathered all;
+  Turns turns(env_, kRecordsAtOnce);
+  for (Attempt& repair : *repairs) {
+    const auto from = std::ranges::lower_bound(chunks, repair.from, {}, &ChunkRow::lsn);
+    const auto to = std::ranges::lower_bound(chunks, repair.to, {}, &ChunkRow::lsn);
+    CO_RETURN_IF_ERROR(co_await gather(&repair, std::span(from, to), &all));
+    if (!turns.is_over()) continue;
+    auto turn = turns.others();
+    co_await turn;
+  }
+  if (all.others_before != kNoLsn) {
+    CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
+    CO_RETURN_IF_ERROR(co_await retelling_.repeat_trims(all.others_before));
+  }
+  if (all.unknown && !std::exchange(unknown_said_, true))
+    CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
+  if (all.unneeded.empty() && all.pieces.empty()) co_return Status{};
+  Status put = co_await core_.log().put_back(first, all.unneeded, all.pieces);
+  if (!put && put.error().code == Code::kUnavailable) {
+    // It stands in the segment that is written to: any append begins another one.
+    CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
+    put = co_await core_.log().put_back(first, std::move(all.unneeded), std::move(all.pieces));
+  }
+  if (!put) co_return fail(put.error().code, "it cannot be put back: " + put.error().message);
+  co_return Status{};
+}
+
+// What is to stand in one stretch. `chunks`: those that stood there.
+Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks, Gathered* all) {
   // Records of which the index knows nothing, because it was made without them.
   const bool unknown = std::ranges::any_of(core_.damage_at_start().unknown, [&](const auto& range) {
     return repair->from < range.to && range.from < repair->to;
   });
+  all->unknown |= unknown;
   std::map<Lsn, Bytes> pieces;
   CO_ASSIGN_OR_RETURN(auto versions, core_.index().versions_in(repair->from, repair->to));
   for (const auto& row : versions) CO_RETURN_IF_ERROR(co_await bring_version(row, repair, &pieces));
-  CO_ASSIGN_OR_RETURN(auto chunks, co_await chunks_in(repair->from, repair->to));
   for (const auto& row : chunks) CO_RETURN_IF_ERROR(co_await bring_chunk(row, repair, &pieces));
   CO_ASSIGN_OR_RETURN(auto names, core_.index().names_in(repair->from, repair->to));
   for (FileId object : names) CO_RETURN_IF_ERROR(co_await bring_name(object, repair));
   // What else stood there is needed by nothing. In a packed segment it simply goes.
-  const bool rest_may_go = repair->left.empty() && !unknown;
-  const bool packed = core_.log().is_packed(repair->from);
-  if (rest_may_go) {
-    bool others = false;
+  if (repair->left.empty() && !unknown) {
+    all->unneeded[repair->from] = repair->to;
     for (auto [from, to] : holes(repair->from, repair->to, pieces)) {
-      const uint64_t size = number(to) - number(from);
-      if (size < kRecordHeaderSize) continue;
-      others = true;
-      if (!packed) add_gaps(from, to, &pieces);
-    }
-    if (others) CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-    if (others) CO_RETURN_IF_ERROR(co_await retelling_.repeat_trims(repair->to));
-  }
-  if (unknown && !std::exchange(unknown_said_, true))
-    CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-  auto rest = holes(repair->from, repair->to, pieces);
-  Status put;
-  if (rest_may_go || !pieces.empty()) {
-    const Lsn upto = rest_may_go ? repair->to : repair->from;
-    put = co_await core_.log().put_back(repair->from, upto, pieces);
-    if (!put && put.error().code == Code::kUnavailable) {
-      // It stands in the segment that is written to: any append begins another one.
-      CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-      put = co_await core_.log().put_back(repair->from, upto, std::move(pieces));
+      if (number(to) - number(from) < kRecordHeaderSize) continue;
+      all->others_before = repair->to;
+      if (!core_.log().is_packed(from)) add_gaps(from, to, &pieces);
     }
   }
-  if (!put) co_return fail(put.error().code, "it cannot be put back: " + put.error().message);
-  repair->rest = std::move(rest);
+  repair->rest = holes(repair->from, repair->to, pieces);
   if (unknown && !repair->rest.empty() && repair->left.empty()) {
     repair->left.push_back(
         "what stood there is not known; what is missing comes from the other half once both have been "
         "compared");
   }
+  all->pieces.merge(pieces);
   co_return Status{};
 }
 
@@ -432,10 +463,11 @@ Task<void> Repair::look_through(Lsn base) {
   if (!opened) co_return;
   std::unique_ptr<LogReader> reader = *std::move(opened);
   Turns turns(env_, kRecordsAtOnce);
+  SegmentLog::Stretches found;
   while (true) {
     const Lsn at = reader->position();
     auto record = co_await reader->next();
-    if (!record || (!*record && reader->at_file_end())) co_return;
+    if (!record || (!*record && reader->at_file_end())) break;
     // One read of a compressed segment may hold all of it.
     if (turns.is_over()) {
       auto turn = turns.others();
@@ -443,9 +475,10 @@ Task<void> Repair::look_through(Lsn base) {
     }
     if (*record) continue;
     auto skipped = co_await reader->skip_damage();
-    if (!skipped) co_return;
-    co_await found_damage(at, reader->position());
+    if (!skipped) break;
+    found[at] = reader->position();
   }
+  co_await repair_together(std::move(found));
 }
 
 std::set<Lsn> Repair::damaged_places() const {

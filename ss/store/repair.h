@@ -8,6 +8,7 @@
 #include <map>
 #include <memory>
 #include <set>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -41,7 +42,7 @@ class Repair final : public Mender {
   // For as long as the store runs: repairs the packed segments in which a reader met damage.
   Task<void> keep();
   // Repairs what it can; tells of it, and of what it cannot, once.
-  Task<void> found_damage(Lsn from, Lsn to);
+  Task<void> found_damage(Lsn from, Lsn to) { return repair_together({{from, to}}); }
   void no_longer_damaged(Lsn from, Lsn to) { damaged_.forget(from, to); }
   Task<void> try_damaged_again() { return try_again(/*only_untried=*/false); }
   // Those that a version names and the index does not know. An error: ask again later. What the partner lacks
@@ -78,12 +79,23 @@ class Repair final : public Mender {
     FileId left_file = kNoFile;
     std::vector<std::pair<Lsn, Lsn>> rest;  // Where nothing was put back.
   };
+  // For one segment.
+  struct Gathered {
+    std::map<Lsn, Bytes> pieces;
+    SegmentLog::Stretches unneeded;
+    Lsn others_before{};   // Records that only the index remembers may have stood there.
+    bool unknown = false;  // The index was made without some.
+  };
+  // All in one segment: a packed one is written anew once for them.
+  Task<void> repair_together(SegmentLog::Stretches stretches);
+  void conclude(Attempt repair);
   bool is_being_repaired(Lsn from, Lsn to) const;
   void mend_soon(Lsn from, Lsn to);
   void look_through_soon(Lsn in_segment);
   Task<void> try_again(bool only_untried);
   void keep_as_damaged(const Attempt& repair);
-  Task<Status> repair_range(Attempt* repair);
+  Task<Status> mend(std::vector<Attempt>* repairs);
+  Task<Status> gather(Attempt* repair, std::span<const ChunkRow> chunks, Gathered* all);
   Task<Status> bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
   Task<Result<LogRecord>> version_from_partner(VersionRow row);
   Task<Status> bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);

@@ -124,8 +124,7 @@ Task<void> Scrubber::run(ScrubOptions options) {
   for (const auto& damage : found) co_await repair_.found_damage(damage.from, damage.to);
   // What the index had been told of was not looked at.
   if (auto base = core_.log().unreadable_at_start()) co_await repair_.look_through(*base);
-  for (const Lsn was_base : damaged_before_)
-    co_await repair_.look_through(core_.log().segment_bases(was_base).front());
+  for (const Lsn was_base : damaged_before_) co_await repair_.look_through(core_.log().segment_of(was_base));
   damaged_before_.clear();
   TaskGroup beside(env_.executor);
   beside.spawn(keep_repairing(std::min<Duration>(options.interval, kTryAgain)));
@@ -206,6 +205,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
   if (!opened) co_return std::unexpected(opened.error());
   std::unique_ptr<LogReader> reader = *std::move(opened);
   uint64_t saved = pace->bytes();
+  bool looked_through = false;
   while (true) {
     const Lsn at =
         std::max(reader->position(), scrub_position_);  // A packed one is read from a little before.
@@ -213,7 +213,12 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
     if (!record) {
       if (reader->at_file_end()) break;
       CO_RETURN_IF_ERROR(co_await reader->skip_damage());
-      co_await repair_.found_damage(at, reader->position());
+      // A packed one is written anew for a repair, so all its damage is taken at once.
+      if (!core_.log().is_packed(base)) {
+        co_await repair_.found_damage(at, reader->position());
+      } else if (!std::exchange(looked_through, true)) {
+        co_await repair_.look_through(core_.log().segment_of(base));
+      }
       continue;
     }
     const Lsn lsn = record->lsn;
