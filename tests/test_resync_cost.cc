@@ -96,6 +96,46 @@ TEST_P(ResyncCost, IsWhatDiffersAlsoWhereThatIsScattered) {
   EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(), cluster_.digest("ss1_backup")->partitions()));
 }
 
+// Every file was changed on both halves, so each has a version set aside. Then a disk is replaced, and gets those too.
+TEST_P(ResyncCost, VersionsThatAreSetAsideShareTheirSyncs) {
+  constexpr uint64_t kDiverged = 600;
+  cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
+  cluster_.start("ss1");
+  cluster_.start("ss1_backup");
+  ASSERT_TRUE(until_in_sync(true));
+  auto write_all = [&](const std::string& content) {
+    for (uint64_t n = 0; n < kDiverged; ++n) world_.host("alice").disk.put("/tree/" + std::to_string(n), content);
+    EXPECT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
+    world_.run_for(2s);
+  };
+  auto syncs_of_return = [&] {
+    SimDisk& disk = world_.host("ss1").disk;
+    disk.set_latency({10us, 10us}, {5ms, 5ms}, {10us, 10us});
+    const uint64_t before = disk.calls(DiskCall::kSync);
+    cluster_.start("ss1");
+    EXPECT_TRUE(until_in_sync(true));
+    EXPECT_EQ(cluster_.digest("ss1")->aside(), cluster_.digest("ss1_backup")->aside());
+    return disk.calls(DiskCall::kSync) - before;
+  };
+  write_all("one");
+  world_.kill(*world_.find_process("ss1_backup"));
+  ASSERT_TRUE(until_in_sync(false));
+  write_all("only on ss1");
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1_backup");
+  world_.run_for(5s);
+  ASSERT_EQ(perform("PROMOTE ss1 --force").find("error:"), std::string::npos);
+  write_all("only on ss1_backup");
+  EXPECT_LT(syncs_of_return(), kDiverged / 3);
+  EXPECT_EQ(std::ranges::count(cluster_.events(), "divergent", &wire::Event::kind), kDiverged);
+
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(10s);
+  ASSERT_EQ(perform("REPLACE ss1 --force").find("error:"), std::string::npos);
+  world_.host("ss1").disk.replace();
+  EXPECT_LT(syncs_of_return(), kDiverged / 3);
+}
+
 INSTANTIATE_TEST_SUITE_P(Paths, ResyncCost, testing::Values("relay", "direct"), [](const auto& info) { return info.param; });
 
 }  // namespace

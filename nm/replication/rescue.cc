@@ -15,8 +15,6 @@ constexpr uint32_t kFilesInPage = 2000;
 constexpr auto kSoon = std::chrono::milliseconds(300);  // A user waits meanwhile.
 constexpr int kAttempts = 3;  // The file may change at the acting primary while it is being brought.
 
-// Its content does not travel with the record.
-
 // The primary may just be getting its lease, or be giving it away, or its disk be full: to be tried again.
 Error as_passing(const Error& error) {
   const bool passing = error.code == Code::kMoved || error.code == Code::kStaleEpoch || error.code == Code::kNoSpace;
@@ -307,22 +305,38 @@ Task<Result<Rescue::AsideFiles>> Rescue::list_aside(std::string server) {
   }
 }
 
-Task<Status> Rescue::copy_aside(std::string from, std::string to, AsideFiles has, AsideFiles known) {
-  for (const auto& [file, versions] : has) {
-    for (Version version : versions) {
-      if (std::ranges::find(known[file], version) != known[file].end()) continue;
-      auto whole = co_await record(from, FileId{file}, version);
-      Status copied = whole ? co_await keep_beside(from, to, *std::move(whole)) : std::unexpected(whole.error());
-      if (copied) continue;
-      if (copied.error().code == Code::kUnavailable) co_return copied;
-      // It is readable where it is; a later comparison tries again.
-      log_warning("kept on " + from + " only: version " + version.to_string() + ": " + copied.error().to_string());
+Task<void> Rescue::copy_aside_of(std::string from, std::string to, FileId file, std::vector<Version> versions,
+                                 std::unique_ptr<LineWindow::Share> share, Status* reached) {
+  for (Version version : versions) {
+    auto whole = co_await record(from, file, version);
+    Status copied = whole ? co_await keep_beside(from, to, *std::move(whole)) : std::unexpected(whole.error());
+    if (copied) continue;
+    share->failed();
+    if (copied.error().code == Code::kUnavailable) {
+      *reached = std::move(copied);
+      co_return;
     }
+    // It is readable where it is; a later comparison tries again.
+    log_warning("kept on " + from + " only: version " + version.to_string() + ": " + copied.error().to_string());
   }
-  co_return Status{};
 }
 
-Task<Status> Rescue::even_out(std::string source) {
+// Several files at once: each takes two round trips and a sync.
+Task<Status> Rescue::copy_aside(Env& env, LineWindow* line, std::string from, std::string to, AsideFiles has, AsideFiles known) {
+  Status reached;
+  TaskGroup copying(env.executor);
+  for (auto& [file, versions] : has) {
+    std::erase_if(versions, [&](Version version) { return std::ranges::count(known[file], version) > 0; });
+    if (versions.empty()) continue;
+    auto share = co_await line->take(kBytesGuess);
+    if (!reached) break;
+    copying.spawn(copy_aside_of(from, to, FileId{file}, std::move(versions), std::move(share), &reached));
+  }
+  co_await copying.join();
+  co_return reached;
+}
+
+Task<Status> Rescue::even_out(Env& env, LineWindow* line, std::string source) {
   auto here = co_await call_server<wire::DigestReply>(links_, source, wire::DIGEST, wire::DigestRequest());
   if (!here) co_return std::unexpected(here.error());
   auto there = co_await call_server<wire::DigestReply>(links_, target_, wire::DIGEST, wire::DigestRequest());
@@ -330,8 +344,8 @@ Task<Status> Rescue::even_out(std::string source) {
   if (here->aside() == there->aside()) co_return Status{};
   CO_ASSIGN_OR_RETURN(AsideFiles at_source, co_await list_aside(source));
   CO_ASSIGN_OR_RETURN(AsideFiles at_target, co_await list_aside(target_));
-  CO_RETURN_IF_ERROR(co_await copy_aside(source, target_, at_source, at_target));
-  co_return co_await copy_aside(target_, source, std::move(at_target), std::move(at_source));
+  CO_RETURN_IF_ERROR(co_await copy_aside(env, line, source, target_, at_source, at_target));
+  co_return co_await copy_aside(env, line, target_, source, std::move(at_target), std::move(at_source));
 }
 
 }  // namespace understudy

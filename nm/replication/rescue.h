@@ -12,6 +12,7 @@
 #include <vector>
 
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/core/rescue_plan.h"
@@ -42,7 +43,9 @@ class Rescue {
   // again later. Anything else: something stayed where it is.
   Task<Status> bring_back(std::string source, Ahead ahead);
   // Versions that are set aside on one half only, to the other one too.
-  Task<Status> even_out(std::string source);
+  Task<Status> even_out(Env& env, LineWindow* line, std::string source);
+  // What a version of unknown size counts for on a line.
+  static constexpr uint64_t kBytesGuess = 64 << 10;
 
   const Fates& fates() const { return fates_; }
 
@@ -75,7 +78,9 @@ class Rescue {
   // One version beside the line of `to`, with its chunks.
   Task<Status> keep_beside(std::string from, std::string to, wire::VersionRecord record);
   Task<Result<AsideFiles>> list_aside(std::string server);
-  Task<Status> copy_aside(std::string from, std::string to, AsideFiles has, AsideFiles known);
+  Task<Status> copy_aside(Env& env, LineWindow* line, std::string from, std::string to, AsideFiles has, AsideFiles known);
+  Task<void> copy_aside_of(std::string from, std::string to, FileId file, std::vector<Version> versions,
+                           std::unique_ptr<LineWindow::Share> share, Status* reached);
   Result<uint64_t> epoch() const;
 
   std::string target_;

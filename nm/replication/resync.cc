@@ -24,7 +24,8 @@ namespace {
 constexpr uint64_t kPartitionsCompared = 64;
 constexpr uint64_t kFilesListed = 64'000;  // Of each half, in memory at once; but a partition at least.
 constexpr uint32_t kFilesCompared = 2000;
-constexpr uint64_t kRescuedBytesMin = 16 << 10, kRescuedBytesGuess = 64 << 10;
+constexpr uint64_t kRescuedBytesMin = 16 << 10;
+constexpr int kSetAsideInCall = 500;  // Files. Their events are one entry of the log.
 constexpr auto kLookAgain = std::chrono::milliseconds(200);  // What goes without the worker: a connection, a deleted file's jobs.
 
 // The versions of `done` that `listed` does not name.
@@ -81,7 +82,7 @@ Task<Status> Resync::run() {
     co_await worker_->idle();
     CO_RETURN_IF_ERROR(co_await worker_->hints()->bring_what_partner_lost(target_));
     CO_RETURN_IF_ERROR(co_await compare(source));
-    CO_RETURN_IF_ERROR(co_await rescue_.even_out(source));
+    CO_RETURN_IF_ERROR(co_await rescue_.even_out(env_, &rescued_, source));
     CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
     worker_->set_compared(true);
     last_sequence = catalogue_->last_job_sequence();
@@ -202,7 +203,17 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, acts, returns));
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, returns, acts));
   CO_RETURN_IF_ERROR(co_await bring_back(source, std::move(ahead)));
-  co_return co_await settle(std::move(aside), std::move(diverged), std::move(jobs));
+  for (int at = 0; at < aside.items_size(); at += kSetAsideInCall) {
+    wire::SetAsideRequest some;
+    some.set_epoch(aside.epoch());
+    std::map<uint64_t, wire::SetAsideDone> known;
+    for (int i = at; i < std::min(aside.items_size(), at + kSetAsideInCall); ++i) {
+      known.insert(diverged.extract(aside.items(i).file_id()));
+      *some.add_items() = aside.items(i);
+    }
+    CO_RETURN_IF_ERROR(co_await set_aside(std::move(some), std::move(known)));
+  }
+  co_return co_await queue_jobs(proposer_, target_, std::move(*jobs.mutable_add_jobs()->mutable_items()));
 }
 
 // Several files at once: each takes some round trips and a sync.
@@ -212,7 +223,7 @@ Task<Status> Resync::bring_back(std::string source, std::vector<Rescue::Ahead> f
   for (const Rescue::Ahead& file : files) {
     const auto node = catalogue_->node(file.file);
     const bool announced = node && node->announced == file.newest;
-    auto share = co_await rescued_.take(announced ? std::max(node->size_bytes, kRescuedBytesMin) : kRescuedBytesGuess);
+    auto share = co_await rescued_.take(announced ? std::max(node->size_bytes, kRescuedBytesMin) : Rescue::kBytesGuess);
     if (!reached) break;
     bringing.spawn(bring_one_back(source, file, std::move(share), &reached));
   }
@@ -232,46 +243,43 @@ Task<void> Resync::bring_one_back(std::string source, Rescue::Ahead file, std::u
 }
 
 // What is to be set aside is listed first: once it is, a later comparison finds nothing.
-Task<Status> Resync::settle(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged,
-                            wire::Command jobs) {
-  if (aside.items_size() > 0) {
-    for (auto& item : *aside.mutable_items()) {
-      const FileId file{item.file_id()};
-      auto fate = rescue_.fates().lower_bound({file, Version{}});
-      for (; fate != rescue_.fates().end() && fate->first.first == file; ++fate) {
-        if (fate->second.as) *item.add_came() = to_wire(fate->first.second);
-      }
+Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged) {
+  for (auto& item : *aside.mutable_items()) {
+    const FileId file{item.file_id()};
+    auto fate = rescue_.fates().lower_bound({file, Version{}});
+    for (; fate != rescue_.fates().end() && fate->first.first == file; ++fate) {
+      if (fate->second.as) *item.add_came() = to_wire(fate->first.second);
     }
-    wire::Command listed;
-    listed.mutable_add_events();
-    for (const auto& [id, file] : diverged) add_set_aside_events(*catalogue_, target_, file, rescue_.fates(), &listed);
-    auto noted = co_await proposer_->propose(std::move(listed));
-    if (!noted) co_return std::unexpected(noted.error());
-    auto done = co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside);
-    if (!done) co_return std::unexpected(done.error());
-    const auto [server, pair, partner, acting] = catalogue_->half(target_);
-    // The acting primary never gets what was set aside, so nothing waits for it any more.
-    wire::Command settled;
-    if (acting != nullptr) settled.mutable_jobs_done()->set_target(acting->name);
-    for (const auto& file : done->files()) {
-      FileId id{file.file_id()};
-      add_set_aside_events(*catalogue_, target_, unlisted(file, diverged[file.file_id()]), rescue_.fates(), &settled);
-      auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, id);
-      // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.
-      const auto& had = diverged[file.file_id()].versions();
-      if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) {
-        auto* item = settled.mutable_jobs_done()->add_items();
-        item->set_object_id(file.file_id());
-        *item->mutable_to() = to_wire(job->to);
-        item->set_newest_lsn(number(job->newest_lsn));
-        item->set_bytes(job->bytes);
-      }
-    }
-    if (settled.jobs_done().items_size() == 0) settled.mutable_add_events();
-    auto outcome = co_await proposer_->propose(std::move(settled));
-    if (!outcome) co_return std::unexpected(outcome.error());
   }
-  co_return co_await queue_jobs(proposer_, target_, std::move(*jobs.mutable_add_jobs()->mutable_items()));
+  wire::Command listed;
+  listed.mutable_add_events();
+  for (const auto& [id, file] : diverged) add_set_aside_events(*catalogue_, target_, file, rescue_.fates(), &listed);
+  auto noted = co_await proposer_->propose(std::move(listed));
+  if (!noted) co_return std::unexpected(noted.error());
+  auto done = co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside);
+  if (!done) co_return std::unexpected(done.error());
+  const auto [server, pair, partner, acting] = catalogue_->half(target_);
+  // The acting primary never gets what was set aside, so nothing waits for it any more.
+  wire::Command settled;
+  if (acting != nullptr) settled.mutable_jobs_done()->set_target(acting->name);
+  for (const auto& file : done->files()) {
+    FileId id{file.file_id()};
+    add_set_aside_events(*catalogue_, target_, unlisted(file, diverged[file.file_id()]), rescue_.fates(), &settled);
+    auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, id);
+    // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.
+    const auto& had = diverged[file.file_id()].versions();
+    if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) {
+      auto* item = settled.mutable_jobs_done()->add_items();
+      item->set_object_id(file.file_id());
+      *item->mutable_to() = to_wire(job->to);
+      item->set_newest_lsn(number(job->newest_lsn));
+      item->set_bytes(job->bytes);
+    }
+  }
+  if (settled.jobs_done().items_size() == 0) settled.mutable_add_events();
+  auto outcome = co_await proposer_->propose(std::move(settled));
+  if (!outcome) co_return std::unexpected(outcome.error());
+  co_return Status{};
 }
 
 std::optional<Duration> ResyncProgress::time_left(Instant now) const {

@@ -54,8 +54,7 @@ class Resync {
   Task<Status> compare_listed(std::string source, const Listed* here, const Listed* there);
   Task<Status> bring_back(std::string source, std::vector<Rescue::Ahead> files);
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
-  Task<Status> settle(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged,
-                      wire::Command jobs);
+  Task<Status> set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
   Task<Status> until_jobs_done(uint64_t last_sequence);
 
   Env& env_;

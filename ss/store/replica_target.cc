@@ -8,6 +8,11 @@
 #include "common/env/env_util.h"
 
 namespace understudy {
+namespace {
+
+constexpr size_t kSetAsideAtOnce = 64;  // Files; the content that each goes back to is in memory.
+
+}  // namespace
 
 // What is here is also kept findable until the versions that name it come.
 Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::MissingChunksRequest request) {
@@ -251,11 +256,27 @@ Task<Result<wire::SetAsideDone>> ReplicaTarget::set_aside_file(wire::SetAsideIte
   co_return done;
 }
 
+Task<void> ReplicaTarget::set_aside_into(wire::SetAsideItem item, wire::SetAsideDone* done, Status* all) {
+  auto one = co_await set_aside_file(std::move(item));
+  if (one) {
+    *done = *std::move(one);
+  } else if (*all) {
+    *all = std::unexpected(std::move(one).error());
+  }
+}
+
 Task<Result<wire::SetAsideReply>> ReplicaTarget::set_aside(wire::SetAsideRequest request) {
   CO_RETURN_IF_ERROR(core_.writable());
   wire::SetAsideReply reply;
-  for (const auto& item : request.items()) {
-    CO_ASSIGN_OR_RETURN(*reply.add_files(), co_await set_aside_file(item));
+  for (int at = 0; at < request.items_size();) {
+    // Several files at once share their syncs.
+    Status all;
+    std::set<uint64_t> files;
+    TaskGroup together(env_.executor);
+    while (at < request.items_size() && files.size() < kSetAsideAtOnce && files.insert(request.items(at).file_id()).second)
+      together.spawn(set_aside_into(request.items(at++), reply.add_files(), &all));
+    co_await together.join();
+    CO_RETURN_IF_ERROR(all);
   }
   reply.set_lsn(number(core_.log().durable_end()));
   co_return reply;

@@ -28,6 +28,7 @@ class ReplicaTarget {
   Task<Result<std::string>> name_at(Lsn lsn);
   Result<std::vector<Version>> newer_than(FileId file, Version keep);
   Task<Result<wire::SetAsideDone>> set_aside_file(wire::SetAsideItem item);
+  Task<void> set_aside_into(wire::SetAsideItem item, wire::SetAsideDone* done, Status* all);
   Status keep_version_aside(wire::VersionRecord record, uint64_t arriving);
 
   StoreCore& core_;
