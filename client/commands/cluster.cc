@@ -35,10 +35,17 @@ std::string summary(const wire::PairStatus& pair) {
   }
   // What one half lacks stands only on the other.
   const bool first_lacks = first.in_sync() == second.in_sync() ? first.jobs() > second.jobs() : !first.in_sync();
-  const std::string holder = first_lacks ? second.server() : first.server();
+  const auto& [lacking, holder] = first_lacks ? std::tie(first, second) : std::tie(second, first);
+  std::string where = "only on " + holder.server();
+  // After a failover the half that acts may lack what the other one acknowledged last.
+  if (holder.job_bytes() > 0 && holder.job_bytes() >= pair.bytes_at_risk()) {
+    where = "only on " + lacking.server();
+  } else if (holder.job_bytes() > 0) {
+    where = fmt::format("on one machine: {} only on {}, the rest only on {}", format_size(holder.job_bytes()), lacking.server(), holder.server());
+  }
   std::string text;
   if (pair.files_at_risk() > 0) {
-    text = fmt::format("{}, {} only on {}", counted(pair.files_at_risk(), "file"), format_size(pair.bytes_at_risk()), holder);
+    text = fmt::format("{}, {} {}", counted(pair.files_at_risk(), "file"), format_size(pair.bytes_at_risk()), where);
     if (pair.oldest_at_risk_ms() > 0) text += "; oldest " + format_age(pair.oldest_at_risk_ms());
   }
   for (const auto& member : pair.members()) {
