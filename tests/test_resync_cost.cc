@@ -136,6 +136,33 @@ TEST_P(ResyncCost, VersionsThatAreSetAsideShareTheirSyncs) {
   EXPECT_LT(syncs_of_return(), kDiverged / 3);
 }
 
+TEST_P(ResyncCost, ALargeRescuePushesNoOtherEventsOut) {
+  constexpr uint64_t kRescued = 2600;
+  cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
+  cluster_.start("ss1");
+  cluster_.start("ss1_backup");
+  ASSERT_TRUE(until_in_sync(true));
+  world_.kill(*world_.find_process("ss1_backup"));
+  ASSERT_TRUE(until_in_sync(false));
+  for (uint64_t n = 0; n < kRescued; ++n) world_.host("alice").disk.put("/tree/" + std::to_string(n), "one");
+  ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
+  world_.run_for(2s);
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1_backup");
+  world_.run_for(5s);
+  ASSERT_EQ(perform("PROMOTE ss1 --force").find("error:"), std::string::npos);
+  cluster_.start("ss1");
+  ASSERT_TRUE(until_in_sync(true));
+  uint64_t named = 0, counted = 0;
+  for (const wire::Event& event : cluster_.events()) {
+    if (event.kind() != "rescued") continue;
+    named += !event.path().empty();
+    counted += event.path().empty() ? std::stoull(event.text()) : 0;
+  }
+  EXPECT_EQ(named, 2000u);
+  EXPECT_EQ(named + counted, kRescued);
+}
+
 INSTANTIATE_TEST_SUITE_P(Paths, ResyncCost, testing::Values("relay", "direct"), [](const auto& info) { return info.param; });
 
 }  // namespace

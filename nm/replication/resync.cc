@@ -5,6 +5,7 @@
 #include <set>
 #include <span>
 
+#include "common/base/amounts.h"
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
@@ -25,6 +26,7 @@ constexpr uint64_t kPartitionsCompared = 64;
 constexpr uint64_t kFilesListed = 64'000;  // Of each half, in memory at once; but a partition at least.
 constexpr uint32_t kFilesCompared = 2000;
 constexpr uint64_t kRescuedBytesMin = 16 << 10;
+constexpr uint64_t kRescuesNamed = 2000;
 constexpr int kSetAsideInCall = 500;  // Files. Their events are one entry of the log.
 constexpr auto kLookAgain = std::chrono::milliseconds(200);  // What goes without the worker: a connection, a deleted file's jobs.
 
@@ -242,6 +244,21 @@ Task<void> Resync::bring_one_back(std::string source, Rescue::Ahead file, std::u
   }
 }
 
+// Only so many events are kept, and those that ask nothing of anybody are not to push the others out.
+void Resync::sum_up_rescued(wire::Command* command) {
+  auto& events = *command->mutable_events();
+  auto is_one_more = [this](const wire::Event& event) { return event.kind() == "rescued" && ++rescues_ > kRescuesNamed; };
+  const auto rest = std::remove_if(events.begin(), events.end(), is_one_more);
+  const auto more = static_cast<uint64_t>(events.end() - rest);
+  if (more == 0) return;
+  events.erase(rest, events.end());
+  wire::Event* event = command->add_events();
+  event->set_kind("rescued");
+  event->set_server(target_);
+  if (const Pair* pair = catalogue_->half(target_).pair) event->set_pair(pair->name);
+  event->set_text(fmt::format("{} came back from {}, beside those that are named", counted(more, "version"), target_));
+}
+
 // What is to be set aside is listed first: once it is, a later comparison finds nothing.
 Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged) {
   for (auto& item : *aside.mutable_items()) {
@@ -254,6 +271,7 @@ Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, w
   wire::Command listed;
   listed.mutable_add_events();
   for (const auto& [id, file] : diverged) add_set_aside_events(*catalogue_, target_, file, rescue_.fates(), &listed);
+  sum_up_rescued(&listed);
   auto noted = co_await proposer_->propose(std::move(listed));
   if (!noted) co_return std::unexpected(noted.error());
   auto done = co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside);

@@ -55,6 +55,7 @@ class Resync {
   Task<Status> bring_back(std::string source, std::vector<Rescue::Ahead> files);
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
+  void sum_up_rescued(wire::Command* command);
   Task<Status> until_jobs_done(uint64_t last_sequence);
 
   Env& env_;
@@ -66,6 +67,7 @@ class Resync {
   ReplicationWorker* worker_;
   ResyncProgress progress_;
   Rescue rescue_;
+  uint64_t rescues_ = 0;  // Versions that came back.
   LineWindow rescued_{env_, LineBudget::among_servers(2 << 20)};
 };
 
