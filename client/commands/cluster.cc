@@ -199,7 +199,9 @@ Json move_object(const wire::MoveStatus& move) {
 // What moves between pairs, how much still, and which servers are needed no more.
 void show_moves(Shell* shell, const wire::StatusReply& status) {
   if (status.balancing() || status.moves_size() > 0) {
-    std::string line = "files move between pairs: " + format_size(status.balance_bytes_left()) + " to go";
+    // What a pair has that is away is not in the plan.
+    const bool known = status.balance_bytes_left() > 0 || status.balance_waits_for().empty();
+    std::string line = "files move between pairs" + (known ? ": " + format_size(status.balance_bytes_left()) + " to go" : "");
     if (status.balance_left_ms() > 0) line += ", about " + format_age(status.balance_left_ms());
     if (status.moves_paused()) line += "; paused, until BALANCE resume";
     if (!status.balance_waits_for().empty()) line += "; waits for " + status.balance_waits_for();

@@ -33,7 +33,7 @@ namespace {
 using namespace std::chrono_literals;
 namespace fs = std::filesystem;
 
-constexpr auto kStartLimit = 60s;
+constexpr auto kStartLimit = 60s;  // Without progress.
 constexpr auto kSecondSignalLimit = 5s;
 constexpr auto kFolderLimit = 5s;
 constexpr std::string_view kOptionsFile = "name-node-options";
@@ -164,7 +164,10 @@ Result<Address> start_server(const std::string& data, const std::string& name, s
   auto pid = spawn_detached(arguments, folder / "stderr");
   if (!pid) return std::unexpected(std::move(pid).error());
   auto limit = std::chrono::steady_clock::now() + kStartLimit;
-  while (std::chrono::steady_clock::now() < limit) {
+  for (fs::file_time_type written; std::chrono::steady_clock::now() < limit;) {
+    // An index that is built anew takes about a minute for each million files.
+    const auto now_written = fs::last_write_time(folder / "index.db-wal", error);
+    if (std::exchange(written, now_written) != now_written) limit = std::chrono::steady_clock::now() + kStartLimit;
     std::string address = read_text(folder / "address");
     if (address.ends_with('\n')) return first_line(address);
     int status = 0;
