@@ -86,19 +86,22 @@ std::vector<Job> ReplicationWorker::take_batch() {
   if (server == nullptr) return batch;
   bool target_acts = acting_half() == target_;
   bool names_only = !server->in_sync && !compared_;
+  // It is not compared before it has room for its hints. Of a file that cannot be undeleted nothing is to be rescued.
+  const bool purges_too = names_only && !target_acts && !delivery_->waits_for(target_).empty();
+  auto is_purge = [&](const Job& job) { return purges_too && job.kind == JobKind::kDelete && !catalogue_->deleted_node(job.object); };
   const RefusedJobs::Attempt now = attempt();
   uint64_t bytes = 0;
   uint64_t after = 0;
   while (true) {
     // Only the other half has the versions, and its return settles them; or the target is
     // yet to be compared. There may be a million such jobs, and they are not looked at.
-    std::vector<Job> page = names_only || target_acts ? catalogue_->jobs_of_names(server->id, after, kJobsInBatch)
-                                                      : catalogue_->jobs(server->id, after, kJobsInBatch);
+    std::vector<Job> page = (names_only && !purges_too) || target_acts ? catalogue_->jobs_of_names(server->id, after, kJobsInBatch)
+                                                                       : catalogue_->jobs(server->id, after, kJobsInBatch);
     if (page.empty()) return batch;
     after = page.back().sequence;
     for (Job& job : page) {
       if (under_way_.contains(job.object) || refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job))) continue;
-      if (job.to && (names_only || (target_acts && job.kind != JobKind::kDelete))) {
+      if (job.to && !is_purge(job) && (names_only || (target_acts && job.kind != JobKind::kDelete))) {
         // The row stays; the name that goes with it can be brought.
         if (job.meta_version == 0) continue;
         job.to = Version{};
