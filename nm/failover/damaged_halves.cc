@@ -11,6 +11,7 @@ namespace understudy {
 namespace {
 
 constexpr Duration kLookAtDamagedEvery = std::chrono::milliseconds(100);
+constexpr Duration kHintsAgainAfter = std::chrono::seconds(1);  // Each attempt lists all its files.
 
 }  // namespace
 
@@ -58,34 +59,43 @@ Task<void> DamagedHalves::look_after(std::string server, Incarnation incarnation
 Task<void> DamagedHalves::step(std::string server, Incarnation incarnation) {
   const Held held = *find(server, incarnation);
   if (held.in_vain || !partner_may_take_over(server)) {
-    if (!held.queued) {
-      const auto queued = co_await queue_missing(env_, catalogue_, proposer_, links_, server);
-      if (!queued || find(server, incarnation) == nullptr) co_return;
-      held_[server].queued = true;
-    }
-    const auto back = co_await delivery_->bring_what_it_lost(server);
-    if (back && find(server, incarnation) != nullptr) release(server);
+    const Status back = co_await delivery_->bring_what_it_lost(server);
+    if (find(server, incarnation) == nullptr) co_return;
+    if (!back) co_return co_await wait_again(server, back.error());
+    const auto queued = co_await queue_missing(env_, catalogue_, proposer_, links_, server);
+    if (queued && find(server, incarnation) != nullptr) release(server);
   } else if (held.files_awaited == 0) {
     const auto files = co_await count_only_on_partner(env_, catalogue_, links_, server);
     if (!files || find(server, incarnation) == nullptr || !partner_may_take_over(server)) co_return;
     if (*files == 0) co_return release(server);
     held_[server].files_awaited = *files;
-    co_await tell(server, *files);
+    const auto [self, pair, partner, acting] = catalogue_->half(server);
+    std::string why = fmt::format(
+        "its log lost versions of {0}, which come back with {1}; start {1}, or PROMOTE {2} --force",
+        counted(*files, "file"), partner->name, pair->name);
+    co_await tell(server, std::move(why));
   }
 }
 
-Task<void> DamagedHalves::tell(std::string name, uint64_t files) {
-  const auto [server, pair, partner, acting] = catalogue_->half(name);
+// It cannot go on alone either, so its partner is tried again: that one may be the first to have room.
+Task<void> DamagedHalves::wait_again(std::string server, Error why) {
+  Held& held = held_.at(server);
+  held.in_vain = false;
+  if (links_->peer(server) && held.told.insert(why.code).second)
+    co_await tell(server, "it does not get the hints of versions that its log lost (" + why.message + ")");
+  auto pause = sleep_for(env_, kHintsAgainAfter);
+  co_await pause;
+}
+
+Task<void> DamagedHalves::tell(std::string name, std::string why) {
+  const Pair* pair = catalogue_->half(name).pair;
   wire::Command command;
   command.mutable_add_events();
   auto* event = command.add_events();
   event->set_kind("damaged");
   event->set_pair(pair->name);
   event->set_server(name);
-  event->set_text(
-      fmt::format("{0} takes no writes: its log lost versions of {1}, which come back with {2}; start {2}, "
-                  "or PROMOTE {3} --force",
-                  name, counted(files, "file"), partner->name, pair->name));
+  event->set_text(name + " takes no writes: " + why);
   (void)co_await proposer_->propose(std::move(command));
 }
 

@@ -2,12 +2,13 @@
 // itself it would serve older versions as the newest, so it is held back until it is known what it lacks:
 // - If its partner has none of that, it goes on.
 // - If it has, the half waits until the partner has taken over (hint_keeper.h), or is known to be unable to.
-// - Wherever it goes on without the partner's versions, its jobs name them first, and it gets those that the
-// partner's hints have. Nothing else of this stands in the log; a new leader finds it out again from the
-// server's registration.
+// - Wherever it goes on without the partner's versions, it first gets those that the partner's hints have,
+// and then its jobs name the others. Nothing else of this stands in the log; a new leader finds it out again
+// from the server's registration.
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "common/env/env.h"
@@ -48,12 +49,13 @@ class DamagedHalves {
     Incarnation incarnation = 0;
     uint64_t files_awaited = 0;
     bool in_vain = false;
-    bool queued = false;  // Its jobs name what it lacks.
+    std::set<Code> told{};  // Why it does not get its partner's hints.
   };
   const Held* find(const std::string& server, Incarnation incarnation) const;
   bool partner_may_take_over(const std::string& server) const;
   Task<void> step(std::string server, Incarnation incarnation);
-  Task<void> tell(std::string server, uint64_t files);
+  Task<void> wait_again(std::string server, Error why);
+  Task<void> tell(std::string server, std::string why);
 
   Env& env_;
   Catalogue* catalogue_;

@@ -94,16 +94,16 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest r
   CO_RETURN_IF_ERROR(failover_->lease_is_over(pair_name));
   if (!candidate->in_sync && catalogue_->hint_totals(id).hints > 0)
     CO_RETURN_IF_ERROR(co_await bring_hints(name));
+  if (damaged) {
+    // Before its jobs are queued: it waits for nothing that they name, and this may be refused.
+    const Status back = co_await delivery_->bring_what_it_lost(name);
+    if (!back) co_return hints_wait(name, back.error());
+  }
   uint64_t maybe_lost = catalogue_->lag(id).files;
   const bool looked = damaged || !catalogue_->contents_known(id);
   if (looked) {
     // Its jobs tell of what was announced while it was away, not of what it had and lost.
     CO_ASSIGN_OR_RETURN(maybe_lost, co_await queue_missing(env_, catalogue_, proposer_, links_, name));
-  }
-  if (damaged) {
-    const auto back = co_await delivery_->bring_what_it_lost(name);
-    if (!back) co_return hints_wait(name, back.error());
-    maybe_lost -= std::min(maybe_lost, *back);
   }
   CO_RETURN_IF_ERROR(co_await failover_->begin_by_force(pair_name, name));
   wire::PromoteReply reply;

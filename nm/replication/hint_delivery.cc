@@ -1,10 +1,12 @@
 #include "nm/replication/hint_delivery.h"
 
 #include <algorithm>
+#include <span>
 
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/hinted_chunks.h"
+#include "nm/replication/missing_versions.h"
 #include "nm/replication/remote_hints.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
@@ -21,9 +23,9 @@ bool taken(const wire::ApplyOutcome& outcome) {
 
 Error keeper_is_away(const std::string& target) { return {Code::kUnavailable, "the name node that keeps hints for " + target + " is away"}; }
 
-Status none_refused(const std::string& target, const std::vector<HintDelivery::Done>& done) {
+Status none_refused(const std::string& target, const std::vector<HintDelivery::Done>& done, bool only_promised = false) {
   for (const auto& one : done) {
-    if (!one.refused.empty()) return fail(Code::kNoSpace, target + ": " + one.refused);
+    if (!one.refused.empty() && (one.promised || !only_promised)) return fail(Code::kNoSpace, target + ": " + one.refused);
   }
   return {};
 }
@@ -36,7 +38,7 @@ std::vector<Hint> HintDelivery::chain(ServerId target, const Job& job) {
   Version behind = job.from;
   for (const Hint& hint : catalogue_->hints(target, job.object)) {
     if (hint.version <= behind) continue;
-    if (hint.parent != behind || places_->reader(hint.name_node) == nullptr || hint.version > job.to) break;
+    if (hint.parent != behind || hint.version > job.to) break;
     behind = hint.version;
     usable.push_back(hint);
   }
@@ -58,7 +60,10 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   std::vector<Wanted> wanted;
   for (size_t i = 0; i < jobs.size(); ++i) {
     if (!jobs[i].to) continue;
-    for (const Hint& hint : chain(kept_for == kNoServer ? server->id : kept_for, jobs[i])) wanted.push_back({i, hint});
+    for (const Hint& hint : chain(kept_for == kNoServer ? server->id : kept_for, jobs[i])) {
+      if (places_->reader(hint.name_node) == nullptr) break;
+      wanted.push_back({i, hint});
+    }
   }
   const std::string pair_name = pair->name;
   const uint64_t epoch = number(pair->epoch);
@@ -66,6 +71,8 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   auto is_of_no_use = [&](const Wanted& one, const Error& why) {
     log_warning("a hint for " + target + " is of no use: " + why.to_string());
     done[one.job].diverged = true;  // Nothing behind it fits either.
+    done[one.job].refused = why.code == Code::kNoSpace ? why.message : "";
+    done[one.job].promised = one.hint.sync;
   };
   for (size_t at = 0; at < wanted.size();) {
     wire::ApplyRequest apply;
@@ -97,12 +104,13 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
     std::vector<Wanted> sent;
     std::optional<size_t> cut_short;  // A job.
     for (auto& [one, record] : read) {
+      if (cut_short == one.job) continue;
       if (const auto why = failed.find(&record.version()); why != failed.end()) {
         if (why->second.code == Code::kUnavailable) co_return std::unexpected(why->second);
         is_of_no_use(one, why->second);
         cut_short = one.job;
+        continue;
       }
-      if (cut_short == one.job) continue;
       *apply.add_items()->mutable_version() = std::move(*record.mutable_version());
       sent.push_back(one);
     }
@@ -112,10 +120,11 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
     budget->carried(in_call, env_.clock.now() - left, applied && in_call >= budget->bytes);
     if (!applied) co_return std::unexpected(applied.error());
     if (applied->outcomes_size() != apply.items_size()) co_return fail(Code::kInternal, "an answer with other versions");
+    cut_short.reset();
     for (int i = 0; i < applied->outcomes_size(); ++i) {
       const Wanted& wanted_one = sent[static_cast<size_t>(i)];
       Done& one = done[wanted_one.job];
-      if (one.diverged) continue;
+      if (cut_short == wanted_one.job) continue;
       if (taken(applied->outcomes(i))) {
         one.upto = wanted_one.hint.version;
         ++delivered_[target].hints;
@@ -124,7 +133,9 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
         log_info("a hint for " + target + " is not taken: " + applied->outcomes(i).text());
         one.diverged = true;
         one.head = from_wire(applied->outcomes(i).head());
-        if (applied->outcomes(i).outcome() == wire::ApplyOutcome::REFUSED) one.refused = applied->outcomes(i).text();
+        one.refused = applied->outcomes(i).outcome() == wire::ApplyOutcome::REFUSED ? applied->outcomes(i).text() : "";
+        one.promised = wanted_one.hint.sync;
+        cut_short = wanted_one.job;
       }
     }
   }
@@ -225,22 +236,24 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
   }
 }
 
-Task<Result<uint64_t>> HintDelivery::bring_what_it_lost(std::string target) {
-  const auto [server, pair, partner, acting] = catalogue_->half(target);
-  if (partner == nullptr || catalogue_->hint_totals(partner->id).hints == 0) co_return 0;
-  const ServerId id = server->id, kept_for = partner->id;
-  uint64_t whole = 0;
-  for (uint64_t after = 0;;) {
-    std::vector<Job> jobs = catalogue_->jobs(id, after, kJobsAtOnce);
-    if (jobs.empty()) co_return whole;
-    after = jobs.back().sequence;
-    std::erase_if(jobs, [](const Job& job) { return !job.to || job.kind == JobKind::kDelete; });
-    CO_RETURN_IF_ERROR(check_keepers(kept_for, jobs));
+Task<Status> HintDelivery::bring_what_it_lost(std::string target) {
+  const Server* partner = catalogue_->half(target).partner;
+  if (partner == nullptr || catalogue_->hint_totals(partner->id).hints == 0) co_return Status{};
+  const ServerId kept_for = partner->id;
+  CO_ASSIGN_OR_RETURN(const std::vector<Job> missing, co_await missing_with_hints(env_, catalogue_, links_, target));
+  for (size_t at = 0; at < missing.size(); at += kJobsAtOnce) {
+    const auto some = std::span(missing).subspan(at, std::min<size_t>(kJobsAtOnce, missing.size() - at));
+    std::vector<Job> jobs(some.begin(), some.end());
+    for (const Job& job : jobs) {
+      for (const Hint& hint : chain(kept_for, job)) {
+        if (hint.sync) CO_RETURN_IF_ERROR(places_->check_there(hint.name_node));
+      }
+    }
     CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs, kept_for));
-    CO_RETURN_IF_ERROR(none_refused(target, done));
-    for (size_t i = 0; i < jobs.size(); ++i) whole += done[i].upto == jobs[i].to;
-    CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(jobs), std::move(done)));
+    CO_RETURN_IF_ERROR(none_refused(target, done, /*only_promised=*/true));
+    CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(jobs), std::move(done)));  // It may have some from before.
   }
+  co_return Status{};
 }
 
 // What the target made itself and nobody else has stays there, beside what was

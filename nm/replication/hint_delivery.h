@@ -38,6 +38,7 @@ class HintDelivery {
     bool diverged = false;   // Its newest version is not what it confirmed,
     Version head;            // but this; {}: not known.
     std::string refused;     // Why the target takes nothing now: its disk is full, say.
+    bool promised = false;   // The first hint that it did not take is a promised one.
   };
   // As many as jobs. UNAVAILABLE: the target does not answer. `kept_for`: whose hints, if not its own.
   Task<Result<std::vector<Done>>> bring(std::string target, std::vector<Job> jobs, ServerId kept_for = kNoServer);
@@ -59,9 +60,9 @@ class HintDelivery {
   Task<Status> bring_what_partner_lost(std::string target);
   // Why that failed last, for STATUS; empty: it did not.
   std::string waits_for(const std::string& target) const { return waits_for_.contains(target) ? waits_for_.at(target) : ""; }
-  // For a damaged half that is to act without its partner: what its jobs name, from that partner's hints, which stay.
-  // So many files have their newest version again. It fails as the above does.
-  Task<Result<uint64_t>> bring_what_it_lost(std::string target);
+  // For a damaged half that is to act without its partner: what it lacks, from that partner's hints, which stay.
+  // It fails as the above does, but only for promised hints that go onto what the target has. It queues no job.
+  Task<Status> bring_what_it_lost(std::string target);
 
  private:
   struct Wanted {

@@ -95,9 +95,15 @@ bool is_only_on_partner(Catalogue* catalogue, const std::string& name, const wir
   return catalogue->held_with_hints(partner->id, file, /*promised=*/false) > from_wire(missing.from());
 }
 
-// Without a proposer they are only counted.
+bool partner_has_hints(Catalogue* catalogue, const std::string& name, const wire::NewJob& missing) {
+  const Server* partner = catalogue->half(name).partner;
+  return partner != nullptr && !catalogue->hints(partner->id, FileId{missing.object_id()}).empty();
+}
+
+// Without a proposer they are only counted. `counted` outlives it, and gets those that count.
 Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                                    std::string server, Counts counts = any_version) {
+                                    std::string server, Counts counts = any_version,
+                                    std::vector<Job>* counted = nullptr) {
   const Server* half = catalogue->server(server);
   if (half == nullptr) co_return fail(Code::kInternal, server + " is unknown");
   const PairId pair = half->pair;
@@ -110,7 +116,13 @@ Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* pr
     CO_ASSIGN_OR_RETURN(auto there, co_await list_partitions(links, server, partitions));
     for (uint32_t partition : partitions) {
       NewJobs jobs = missing_of(catalogue, pair, partition, there);
-      for (const auto& job : jobs) missing += job.has_to() && counts(catalogue, server, job) ? 1 : 0;
+      for (const auto& job : jobs) {
+        if (!job.has_to() || !counts(catalogue, server, job)) continue;
+        ++missing;
+        if (counted == nullptr) continue;
+        counted->push_back(
+            {.object = FileId{job.object_id()}, .from = from_wire(job.from()), .to = from_wire(job.to())});
+      }
       if (proposer != nullptr) CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, server, std::move(jobs)));
       auto others = yield_now(env);
       co_await others;
@@ -133,6 +145,14 @@ Task<Result<uint64_t>> count_missing(Env& env, Catalogue* catalogue, ServerLinks
 Task<Result<uint64_t>> count_only_on_partner(Env& env, Catalogue* catalogue, ServerLinks* links,
                                              std::string server) {
   return look_through(env, catalogue, nullptr, links, std::move(server), is_only_on_partner);
+}
+
+Task<Result<std::vector<Job>>> missing_with_hints(Env& env, Catalogue* catalogue, ServerLinks* links,
+                                                  std::string server) {
+  std::vector<Job> jobs;
+  CO_RETURN_IF_ERROR(
+      co_await look_through(env, catalogue, nullptr, links, std::move(server), partner_has_hints, &jobs));
+  co_return jobs;
 }
 
 Task<Result<uint64_t>> queue_missing(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,

@@ -4,10 +4,12 @@
 
 #include <cstdint>
 #include <string>
+#include <vector>
 
 #include "common/env/env.h"
 #include "common/env/task.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/catalogue/types.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -21,6 +23,11 @@ Task<Result<uint64_t>> count_missing(Env& env, Catalogue* catalogue, ServerLinks
 // tells of already is not counted.
 Task<Result<uint64_t>> count_only_on_partner(Env& env, Catalogue* catalogue, ServerLinks* links,
                                              std::string server);
+
+// Of the files that count_missing counts, those of which its partner has hints: as jobs, which are not
+// queued.
+Task<Result<std::vector<Job>>> missing_with_hints(Env& env, Catalogue* catalogue, ServerLinks* links,
+                                                  std::string server);
 
 // As count_missing, and there is a job of `server` for each of them, and for names and deletions that it has
 // not heard of: if it is to act, these tell what is only on the other half, or lost
