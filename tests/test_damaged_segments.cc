@@ -304,7 +304,8 @@ TEST_F(DamagedSegments, APackThatWasKnownAsDamagedStillCountsAfterAStart) {
   SimDisk& disk = world_.host("ss1").disk;
   const std::string pack = pack_of_chunks();
   ASSERT_TRUE(disk.flip_bit(pack, disk.peek(pack)->size() - 10));
-  disk.put("/data/damage", fmt::format("segment {}\n", std::stoull(pack.substr(pack.rfind('/') + 1), nullptr, 16)));
+  disk.put("/data/damage",
+           fmt::format("segment {}\n", std::stoull(pack.substr(pack.rfind('/') + 1), nullptr, 16)));
   disk.set_quota(1);
   cluster_.start("ss1", {"--segment-size", "131072", "--scrub-rate", "0"});
   world_.run_for(10s);

@@ -273,7 +273,8 @@ Task<Result<wire::SetAsideReply>> ReplicaTarget::set_aside(wire::SetAsideRequest
     Status all;
     std::set<uint64_t> files;
     TaskGroup together(env_.executor);
-    while (at < request.items_size() && files.size() < kSetAsideAtOnce && files.insert(request.items(at).file_id()).second)
+    while (at < request.items_size() && files.size() < kSetAsideAtOnce &&
+           files.insert(request.items(at).file_id()).second)
       together.spawn(set_aside_into(request.items(at++), reply.add_files(), &all));
     co_await together.join();
     CO_RETURN_IF_ERROR(all);
