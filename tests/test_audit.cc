@@ -217,7 +217,7 @@ TEST(Audit, every_request_is_known_by_its_type) {
   for (int i = 0; i < types->value_count(); ++i) {
     auto type = static_cast<uint16_t>(types->value(i)->number());
     // Without fields; told one way, not asked for.
-    if (type == 0 || type == wire::PING || type == wire::LEADERSHIP || type == wire::RAFT) continue;
+    if (type == 0 || type == wire::PING || type == wire::LEADERSHIP || type == wire::PROGRESS || type == wire::RAFT) continue;
     EXPECT_EQ(audit.describe(type, "\xff\xff"), " (damaged)") << types->value(i)->name();
   }
 }

@@ -144,7 +144,10 @@ TEST_F(TreeListsTest, AnothersFileInAFolderIsItsOwnersOnceItIsMoved) {
 
 // The formats that were on disks before: a catalogue of theirs is this one without what came since.
 TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
+  const std::string before_18 =
+      "DROP INDEX deleted_by_owner; DROP INDEX trashed_by_owner; PRAGMA user_version=17;";
   const std::string before_16 =
+      before_18 +
       "DROP TABLE folder_places; DROP TABLE retired_pairs; ALTER TABLE pairs DROP COLUMN retiring;"
       "ALTER TABLE cluster DROP COLUMN balancing; DROP TABLE places; DROP TABLE moves;"
       "ALTER TABLE cluster DROP COLUMN map_version; ALTER TABLE cluster DROP COLUMN moves_paused;"
@@ -175,7 +178,8 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
   make("/f", NodeKind::kFile, "ben");
   move("/f", "/many/f");
   const Rights before = rights();
-  for (const std::string& back : {before_16, before_16 + before_14, before_16 + before_14 + before_12}) {
+  for (const std::string& back :
+       {before_18, before_16, before_16 + before_14, before_16 + before_14 + before_12}) {
     ASSERT_TRUE(catalogue_->commit());
     catalogue_.reset();
     {
