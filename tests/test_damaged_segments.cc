@@ -150,6 +150,24 @@ TEST_F(DamagedSegments, ManyStretchesOfOnePackComeBackTogether) {
   expect_all_without_the_backup();
 }
 
+// Both become known while the partner is away. A name is repaired by an append, a content in its place.
+TEST_F(DamagedSegments, AStretchThatNeedsRoomHoldsUpNoOther) {
+  start({"--compress", "off"});
+  perform("CREATEFOLDER /somewhere");
+  put_texts();
+  stop("ss1_backup");
+  SimDisk& disk = world_.host("ss1").disk;
+  ASSERT_TRUE(disk.flip_bit(first_segment("ss1"), disk.peek(first_segment("ss1"))->find("somewhere")));
+  disk.set_quota(1);
+  rot_for_the_scrubber({7});
+  world_.run_for(20s);
+  auto damaged = [&] { return cluster_.status()->pairs(0).members(0).scrub().damaged(); };
+  ASSERT_EQ(damaged(), 2);
+  cluster_.start("ss1_backup");
+  world_.run_for(2min);
+  EXPECT_EQ(damaged(), 1);
+}
+
 // A full disk stands for whatever holds the repair up. The half answers itself, and calls nothing repaired.
 TEST_F(DamagedSegments, NoReaderWaitsForAPackToBeWrittenAnew) {
   start({"--segment-size", "131072"});

@@ -42,6 +42,8 @@ std::vector<std::pair<Lsn, Lsn>> holes(Lsn from, Lsn to, const std::map<Lsn, Byt
   return found;
 }
 
+bool holds_a_record(std::pair<Lsn, Lsn> hole) { return number(hole.second) - number(hole.first) >= kRecordHeaderSize; }
+
 // Records that say nothing, none of them larger than a record may be.
 void add_gaps(Lsn from, Lsn to, std::map<Lsn, Bytes>* pieces) {
   while (from < to) {
@@ -82,6 +84,12 @@ Task<void> Repair::try_again(bool only_untried) {
   }
 }
 
+Task<void> Repair::found_damage(SegmentLog::Stretches stretches) {
+  std::map<Lsn, SegmentLog::Stretches> of_segments;
+  for (const auto& stretch : stretches) of_segments[core_.log().segment_of(stretch.first)].insert(stretch);
+  for (auto& [base, of_one] : of_segments) co_await repair_together(std::move(of_one));
+}
+
 Task<void> Repair::repair_together(SegmentLog::Stretches stretches) {
   const auto busy = std::make_shared<Unit>();
   std::vector<Attempt> repairs;
@@ -94,6 +102,8 @@ Task<void> Repair::repair_together(SegmentLog::Stretches stretches) {
   const Lsn first = repairs.front().from;
   const bool was_packed = core_.log().is_packed(first);
   const Status done = co_await mend(&repairs);
+  // Of too many events only the last are told.
+  std::ranges::sort(repairs, {}, [](const Attempt& repair) { return std::pair(!repair.left.empty(), repair.from); });
   for (Attempt& repair : repairs) {
     being_repaired_.erase({repair.from, repair.to});
     if (!done) {
@@ -175,7 +185,7 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
 
 // Until then it counts as damaged, so that no new version builds on it.
 void Repair::mend_soon(Lsn from, Lsn to) {
-  if (!is_damaged(from)) damaged_.note(from, to, "");
+  note_damage(from, to);
   look_through_soon(from);
 }
 
@@ -275,66 +285,79 @@ Task<Result<std::vector<ChunkRow>>> Repair::chunks_in(Lsn from, Lsn to) {
   co_return all;
 }
 
+// What goes wrong with one stretch is its own `left`, and holds up no other.
 Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
   const Lsn first = repairs->front().from;
   CO_ASSIGN_OR_RETURN(const auto chunks, co_await chunks_in(first, repairs->back().to));
-  Gathered all;
   Turns turns(env_, kRecordsAtOnce);
   for (Attempt& repair : *repairs) {
     const auto from = std::ranges::lower_bound(chunks, repair.from, {}, &ChunkRow::lsn);
     const auto to = std::ranges::lower_bound(chunks, repair.to, {}, &ChunkRow::lsn);
-    CO_RETURN_IF_ERROR(co_await gather(&repair, std::span(from, to), &all));
+    const Status gathered = co_await gather(&repair, std::span(from, to));
+    if (!gathered) repair.left.push_back(gathered.error().message);
+    repair.rest = holes(repair.from, repair.to, repair.pieces);
+    if (repair.unknown && !repair.rest.empty() && repair.left.empty()) {
+      repair.left.push_back(
+          "what stood there is not known; what is missing comes from the other half once both have been "
+          "compared");
+    }
     if (!turns.is_over()) continue;
     auto turn = turns.others();
     co_await turn;
   }
-  if (all.others_before != kNoLsn) {
-    CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-    CO_RETURN_IF_ERROR(co_await retelling_.repeat_trims(all.others_before));
+  co_await retell(repairs);
+  std::map<Lsn, Bytes> pieces;
+  SegmentLog::Stretches unneeded;
+  for (Attempt& repair : *repairs) {
+    pieces.merge(repair.pieces);
+    if (!repair.left.empty()) continue;
+    // What else stood there is needed by nothing. In a packed segment it simply goes.
+    unneeded[repair.from] = repair.to;
+    for (const auto& [from, to] : repair.rest) {
+      if (holds_a_record({from, to}) && !core_.log().is_packed(from)) add_gaps(from, to, &pieces);
+    }
   }
-  if (all.unknown && !std::exchange(unknown_said_, true))
-    CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-  if (all.unneeded.empty() && all.pieces.empty()) co_return Status{};
-  Status put = co_await core_.log().put_back(first, all.unneeded, all.pieces);
+  if (unneeded.empty() && pieces.empty()) co_return Status{};
+  Status put = co_await core_.log().put_back(first, unneeded, pieces);
   if (!put && put.error().code == Code::kUnavailable) {
     // It stands in the segment that is written to: any append begins another one.
     CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-    put = co_await core_.log().put_back(first, std::move(all.unneeded), std::move(all.pieces));
+    put = co_await core_.log().put_back(first, std::move(unneeded), std::move(pieces));
   }
   if (!put) co_return fail(put.error().code, "it cannot be put back: " + put.error().message);
   co_return Status{};
 }
 
-// What is to stand in one stretch. `chunks`: those that stood there.
-Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks, Gathered* all) {
-  // Records of which the index knows nothing, because it was made without them.
-  const bool unknown = std::ranges::any_of(core_.damage_at_start().unknown, [&](const auto& range) {
+// What the index says stood in one stretch. `chunks`: those that did.
+Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks) {
+  repair->unknown = std::ranges::any_of(core_.damage_at_start().unknown, [&](const auto& range) {
     return repair->from < range.to && range.from < repair->to;
   });
-  all->unknown |= unknown;
-  std::map<Lsn, Bytes> pieces;
   CO_ASSIGN_OR_RETURN(auto versions, core_.index().versions_in(repair->from, repair->to));
-  for (const auto& row : versions) CO_RETURN_IF_ERROR(co_await bring_version(row, repair, &pieces));
-  for (const auto& row : chunks) CO_RETURN_IF_ERROR(co_await bring_chunk(row, repair, &pieces));
+  for (const auto& row : versions) CO_RETURN_IF_ERROR(co_await bring_version(row, repair, &repair->pieces));
+  for (const auto& row : chunks) CO_RETURN_IF_ERROR(co_await bring_chunk(row, repair, &repair->pieces));
   CO_ASSIGN_OR_RETURN(auto names, core_.index().names_in(repair->from, repair->to));
   for (FileId object : names) CO_RETURN_IF_ERROR(co_await bring_name(object, repair));
-  // What else stood there is needed by nothing. In a packed segment it simply goes.
-  if (repair->left.empty() && !unknown) {
-    all->unneeded[repair->from] = repair->to;
-    for (auto [from, to] : holes(repair->from, repair->to, pieces)) {
-      if (number(to) - number(from) < kRecordHeaderSize) continue;
-      all->others_before = repair->to;
-      if (!core_.log().is_packed(from)) add_gaps(from, to, &pieces);
-    }
-  }
-  repair->rest = holes(repair->from, repair->to, pieces);
-  if (unknown && !repair->rest.empty() && repair->left.empty()) {
-    repair->left.push_back(
-        "what stood there is not known; what is missing comes from the other half once both have been "
-        "compared");
-  }
-  all->pieces.merge(pieces);
   co_return Status{};
+}
+
+bool Repair::Attempt::has_others() const { return left.empty() && std::ranges::any_of(rest, holds_a_record); }
+
+// Says again what small records may have said there. Where that fails, the stretches that need it stay damaged.
+Task<void> Repair::retell(std::vector<Attempt>* repairs) {
+  const bool first_unknown = !unknown_said_ && std::ranges::any_of(*repairs, &Attempt::unknown);
+  Lsn others_before = kNoLsn;
+  for (const Attempt& repair : *repairs) {
+    if (repair.has_others()) others_before = repair.to;
+  }
+  if (!first_unknown && others_before == kNoLsn) co_return;
+  unknown_said_ |= first_unknown;
+  Status said = co_await retelling_.repeat_small_records();
+  if (said && others_before != kNoLsn) said = co_await retelling_.repeat_trims(others_before);
+  if (said) co_return;
+  for (Attempt& repair : *repairs) {
+    if (repair.has_others() || (first_unknown && repair.unknown)) repair.left.push_back(said.error().message);
+  }
 }
 
 Task<Status> Repair::bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces) {

@@ -43,6 +43,11 @@ class Repair final : public Mender {
   Task<void> keep();
   // Repairs what it can; tells of it, and of what it cannot, once.
   Task<void> found_damage(Lsn from, Lsn to) { return repair_together({{from, to}}); }
+  Task<void> found_damage(SegmentLog::Stretches stretches);
+  // It counts from now on, and is tried within a minute at the latest.
+  void note_damage(Lsn from, Lsn to) {
+    if (!is_damaged(from)) damaged_.note(from, to, "");
+  }
   void no_longer_damaged(Lsn from, Lsn to) { damaged_.forget(from, to); }
   Task<void> try_damaged_again() { return try_again(/*only_untried=*/false); }
   // Those that a version names and the index does not know. An error: ask again later. What the partner lacks
@@ -77,14 +82,11 @@ class Repair final : public Mender {
     std::vector<Brought> brought;
     std::vector<std::string> left;
     FileId left_file = kNoFile;
-    std::vector<std::pair<Lsn, Lsn>> rest;  // Where nothing was put back.
-  };
-  // For one segment.
-  struct Gathered {
-    std::map<Lsn, Bytes> pieces;
-    SegmentLog::Stretches unneeded;
-    Lsn others_before{};   // Records that only the index remembers may have stood there.
-    bool unknown = false;  // The index was made without some.
+    std::vector<std::pair<Lsn, Lsn>> rest;  // Where nothing came back.
+    std::map<Lsn, Bytes> pieces;            // What did.
+    bool unknown = false;                   // The index was made without what stood there.
+    // Records that only the index remembers may have stood in the rest, and nothing else that is needed.
+    bool has_others() const;
   };
   // All in one segment: a packed one is written anew once for them.
   Task<void> repair_together(SegmentLog::Stretches stretches);
@@ -95,7 +97,8 @@ class Repair final : public Mender {
   Task<void> try_again(bool only_untried);
   void keep_as_damaged(const Attempt& repair);
   Task<Status> mend(std::vector<Attempt>* repairs);
-  Task<Status> gather(Attempt* repair, std::span<const ChunkRow> chunks, Gathered* all);
+  Task<Status> gather(Attempt* repair, std::span<const ChunkRow> chunks);
+  Task<void> retell(std::vector<Attempt>* repairs);
   Task<Status> bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
   Task<Result<LogRecord>> version_from_partner(VersionRow row);
   Task<Status> bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);

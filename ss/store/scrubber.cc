@@ -119,9 +119,10 @@ Task<void> Scrubber::run(ScrubOptions options) {
   // The name node, and the partner behind it, are in reach a moment after the start.
   auto moment = sleep_for(env_, kFirstLook);
   co_await moment;
-  const auto found = std::exchange(core_.damage_at_start().found, {});
+  SegmentLog::Stretches found;
+  for (const auto& damage : std::exchange(core_.damage_at_start().found, {})) found[damage.from] = damage.to;
   co_await repair_.mend_frames();
-  for (const auto& damage : found) co_await repair_.found_damage(damage.from, damage.to);
+  co_await repair_.found_damage(std::move(found));
   // What the index had been told of was not looked at.
   if (auto base = core_.log().unreadable_at_start()) co_await repair_.look_through(*base);
   for (const Lsn was_base : damaged_before_) co_await repair_.look_through(core_.log().segment_of(was_base));
@@ -205,7 +206,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
   if (!opened) co_return std::unexpected(opened.error());
   std::unique_ptr<LogReader> reader = *std::move(opened);
   uint64_t saved = pace->bytes();
-  bool looked_through = false;
+  SegmentLog::Stretches in_pack;  // It is written anew for a repair, so all its damage is taken at once.
   while (true) {
     const Lsn at =
         std::max(reader->position(), scrub_position_);  // A packed one is read from a little before.
@@ -213,11 +214,11 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
     if (!record) {
       if (reader->at_file_end()) break;
       CO_RETURN_IF_ERROR(co_await reader->skip_damage());
-      // A packed one is written anew for a repair, so all its damage is taken at once.
-      if (!core_.log().is_packed(base)) {
+      if (core_.log().is_packed(base)) {
+        repair_.note_damage(at, reader->position());
+        in_pack[at] = reader->position();
+      } else {
         co_await repair_.found_damage(at, reader->position());
-      } else if (!std::exchange(looked_through, true)) {
-        co_await repair_.look_through(core_.log().segment_of(base));
       }
       continue;
     }
@@ -250,6 +251,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
       CO_RETURN_IF_ERROR(co_await save_state());
     }
   }
+  co_await repair_.found_damage(std::move(in_pack));
   co_return Status{};
 }
 
