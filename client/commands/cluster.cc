@@ -38,7 +38,7 @@ std::string summary(const wire::PairStatus& pair) {
   const auto& [lacking, holder] = first_lacks ? std::tie(first, second) : std::tie(second, first);
   std::string where = "only on " + holder.server();
   // After a failover the half that acts may lack what the other one acknowledged last.
-  if (holder.job_bytes() > 0 && holder.job_bytes() >= pair.bytes_at_risk()) {
+  if (lacking.jobs() == 0 && holder.jobs() > 0 && holder.job_bytes() >= pair.bytes_at_risk()) {
     where = "only on " + lacking.server();
   } else if (holder.job_bytes() > 0) {
     where = fmt::format("on one machine: {} only on {}, the rest only on {}", format_size(holder.job_bytes()), lacking.server(), holder.server());

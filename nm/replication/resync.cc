@@ -294,6 +294,7 @@ Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, w
       item->set_bytes(job->bytes);
     }
   }
+  sum_up_rescued(&settled);
   if (settled.jobs_done().items_size() == 0) settled.mutable_add_events();
   auto outcome = co_await proposer_->propose(std::move(settled));
   if (!outcome) co_return std::unexpected(outcome.error());
