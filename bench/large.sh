@@ -32,7 +32,7 @@ run() { # FILES
 
   end_by KILL ss1_backup
   echo new >"$folder/new"
-  for ((n = 0; n < $1; n += $1 / changed)); do echo "PUT $folder/new /h/$((n / in_heap))/d$((n % in_heap / 100))/f$((n % in_heap))"; done | understudy -q
+  for ((n = 0; n < $1; n += $1 > changed ? $1 / changed : 1)); do echo "PUT $folder/new /h/$((n / in_heap))/d$((n % in_heap / 100))/f$((n % in_heap))"; done | understudy -q
   timed resync come_back
 
   timed names-search understudy -q SEARCH nothing
