@@ -75,10 +75,6 @@ Task<Status> StoreCore::open_log() {
   options.may_lose_end = true;
   // The rest of the store is not held back by it: it is read from the partner (repair.cc).
   options.damaged = [this](Lsn from, Lsn to) { note_damage(from, to); };
-  const auto segments = env_.disk.list(options.folder);
-  if (index_->covered() == kNoLsn && segments && segments->size() > 1)
-    log_warning(fmt::format("the index is built from the log's {} segments; the server listens after that",
-                            segments->size()));
   IndexDb* index = index_.get();
   Disk* on = &env_.disk;
   CO_ASSIGN_OR_RETURN(
