@@ -35,6 +35,14 @@ class DamagedSegments : public OnePair {
     EXPECT_TRUE(name.ends_with(".pack"));
     return "/data/segments/" + name;
   }
+  std::string stop_with_a_pack_of(const Bytes& big) {
+    start({"--segment-size", "131072"});
+    put("/big", big);
+    put("/behind", "two");
+    world_.run_for(10s);
+    stop("ss1");
+    return pack_of_chunks();
+  }
   // In a segment that is not compressed.
   void rot_text(const std::string& server, int n) {
     SimDisk& disk = world_.host(server).disk;
@@ -248,14 +256,9 @@ TEST_F(DamagedSegments, ChunksThatANewIndexLacksComeBackAtOnce) {
 }
 
 TEST_F(DamagedSegments, APackThatWasCutShortIsFoundAtTheStart) {
-  start({"--segment-size", "131072"});
   const Bytes big = some_text(1, 900'000);
-  put("/big", big);
-  put("/behind", "two");
-  world_.run_for(10s);
-  stop("ss1");
+  const std::string pack = stop_with_a_pack_of(big);
   SimDisk& disk = world_.host("ss1").disk;
-  const std::string pack = pack_of_chunks();
   disk.put(pack, disk.peek(pack)->substr(0, 8192));
   cluster_.start("ss1", {"--segment-size", "131072"});
   world_.run_for(10s);
@@ -291,14 +294,9 @@ TEST_F(DamagedSegments, ALostListOfChunksIsLookedForUntilItIsBack) {
 
 // A full disk holds the first attempt up. No scrubber comes by.
 TEST_F(DamagedSegments, APackThatWasCutShortCountsAsDamageUntilItIsMended) {
-  start({"--segment-size", "131072"});
   const Bytes big = some_text(1, 900'000);
-  put("/big", big);
-  put("/behind", "two");
-  world_.run_for(10s);
-  stop("ss1");
+  const std::string pack = stop_with_a_pack_of(big);
   SimDisk& disk = world_.host("ss1").disk;
-  const std::string pack = pack_of_chunks();
   disk.put(pack, disk.peek(pack)->substr(0, 8192));
   disk.set_quota(1);
   cluster_.start("ss1", {"--segment-size", "131072", "--scrub-rate", "0"});
@@ -314,13 +312,8 @@ TEST_F(DamagedSegments, APackThatWasCutShortCountsAsDamageUntilItIsMended) {
 
 // Only its table shows it, and nothing opens that pack by itself.
 TEST_F(DamagedSegments, APackThatWasKnownAsDamagedStillCountsAfterAStart) {
-  start({"--segment-size", "131072"});
-  put("/big", some_text(1, 900'000));
-  put("/behind", "two");
-  world_.run_for(10s);
-  stop("ss1");
+  const std::string pack = stop_with_a_pack_of(some_text(1, 900'000));
   SimDisk& disk = world_.host("ss1").disk;
-  const std::string pack = pack_of_chunks();
   ASSERT_TRUE(disk.flip_bit(pack, disk.peek(pack)->size() - 10));
   disk.put("/data/damage",
            fmt::format("segment {}\n", std::stoull(pack.substr(pack.rfind('/') + 1), nullptr, 16)));

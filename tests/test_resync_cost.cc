@@ -32,6 +32,19 @@ class ResyncCost : public testing::TestWithParam<std::string> {
     }
     return false;
   }
+  void start() {
+    cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
+    cluster_.start("ss1");
+    cluster_.start("ss1_backup");
+    ASSERT_TRUE(until_in_sync(true));
+  }
+  // It was away, and lacks what ss1 got meanwhile.
+  void force_the_backup() {
+    world_.kill(*world_.find_process("ss1"));
+    cluster_.start("ss1_backup");
+    world_.run_for(5s);
+    ASSERT_EQ(perform("PROMOTE ss1 --force").find("error:"), std::string::npos);
+  }
   // What the return of ss1_backup costs after `changes`.
   uint64_t cost_of(const std::vector<std::string>& changes) {
     world_.kill(*world_.find_process("ss1_backup"));
@@ -48,10 +61,7 @@ class ResyncCost : public testing::TestWithParam<std::string> {
 };
 
 TEST_P(ResyncCost, IsWhatDiffers) {
-  cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
-  cluster_.start("ss1");
-  cluster_.start("ss1_backup");
-  ASSERT_TRUE(until_in_sync(true));
+  start();
   SimDisk& alice = world_.host("alice").disk;
   for (uint64_t n = 0; n < kFiles; ++n) {
     const std::string name = "/tree/" + std::to_string(n);
@@ -80,10 +90,7 @@ TEST_P(ResyncCost, IsWhatDiffersAlsoWhereThatIsScattered) {
     wire::ListPartitionReply page;
     if (type == wire::LIST_PARTITION && page.ParseFromString(reply.message)) listed += page.files().size();
   });
-  cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
-  cluster_.start("ss1");
-  cluster_.start("ss1_backup");
-  ASSERT_TRUE(until_in_sync(true));
+  start();
   SimDisk& alice = world_.host("alice").disk;
   for (uint64_t n = 0; n < kStored; ++n) alice.put("/tree/" + std::to_string(n), "one");
   ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
@@ -96,13 +103,34 @@ TEST_P(ResyncCost, IsWhatDiffersAlsoWhereThatIsScattered) {
   EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(), cluster_.digest("ss1_backup")->partitions()));
 }
 
+// Promise 3: no job names an unannounced version, so only the digest of its partition's rest shows it.
+TEST_P(ResyncCost, WhatIsNotQueuedIsFoundAmongWhatIs) {
+  constexpr uint64_t kStored = 3000, kUnannounced = 5;
+  start();
+  SimDisk& alice = world_.host("alice").disk;
+  for (uint64_t n = 0; n < kStored; ++n) alice.put("/tree/" + std::to_string(n), "one");
+  alice.put("/late", "only on ss1");
+  ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
+  for (uint64_t n = 0; n < kUnannounced; ++n) perform("PUT /tree/0 /f" + std::to_string(n));
+  ASSERT_TRUE(until_in_sync(true));
+  world_.net().partition("nm", "ss1");
+  for (uint64_t n = 0; n < kUnannounced; ++n) perform("PUT /late /f" + std::to_string(n));
+  world_.kill(*world_.find_process("ss1"));
+  world_.net().cut("nm", "ss1");  // Or what is on its way would arrive.
+  world_.net().heal("nm", "ss1");
+  for (uint64_t n = 0; n < kStored; ++n) alice.put("/tree/" + std::to_string(n), "another");
+  ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
+  cluster_.start("ss1");
+  ASSERT_TRUE(until_in_sync(true));
+  EXPECT_EQ(std::ranges::count(cluster_.events(), "rescued", &wire::Event::kind), kUnannounced);
+  for (uint64_t n = 0; n < kUnannounced; ++n)
+    EXPECT_TRUE(perform("READ /f" + std::to_string(n)).starts_with("only on ss1")) << n;
+}
+
 // Every file was changed on both halves, so each has a version set aside. Then a disk is replaced, and gets those too.
 TEST_P(ResyncCost, VersionsThatAreSetAsideShareTheirSyncs) {
   constexpr uint64_t kDiverged = 600;
-  cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
-  cluster_.start("ss1");
-  cluster_.start("ss1_backup");
-  ASSERT_TRUE(until_in_sync(true));
+  start();
   auto write_all = [&](const std::string& content) {
     for (uint64_t n = 0; n < kDiverged; ++n) world_.host("alice").disk.put("/tree/" + std::to_string(n), content);
     EXPECT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
@@ -121,10 +149,7 @@ TEST_P(ResyncCost, VersionsThatAreSetAsideShareTheirSyncs) {
   world_.kill(*world_.find_process("ss1_backup"));
   ASSERT_TRUE(until_in_sync(false));
   write_all("only on ss1");
-  world_.kill(*world_.find_process("ss1"));
-  cluster_.start("ss1_backup");
-  world_.run_for(5s);
-  ASSERT_EQ(perform("PROMOTE ss1 --force").find("error:"), std::string::npos);
+  force_the_backup();
   write_all("only on ss1_backup");
   EXPECT_LT(syncs_of_return(), kDiverged / 3);
   EXPECT_EQ(std::ranges::count(cluster_.events(), "divergent", &wire::Event::kind), kDiverged);
@@ -138,19 +163,13 @@ TEST_P(ResyncCost, VersionsThatAreSetAsideShareTheirSyncs) {
 
 TEST_P(ResyncCost, ALargeRescuePushesNoOtherEventsOut) {
   constexpr uint64_t kRescued = 2600;
-  cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
-  cluster_.start("ss1");
-  cluster_.start("ss1_backup");
-  ASSERT_TRUE(until_in_sync(true));
+  start();
   world_.kill(*world_.find_process("ss1_backup"));
   ASSERT_TRUE(until_in_sync(false));
   for (uint64_t n = 0; n < kRescued; ++n) world_.host("alice").disk.put("/tree/" + std::to_string(n), "one");
   ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
   world_.run_for(2s);
-  world_.kill(*world_.find_process("ss1"));
-  cluster_.start("ss1_backup");
-  world_.run_for(5s);
-  ASSERT_EQ(perform("PROMOTE ss1 --force").find("error:"), std::string::npos);
+  force_the_backup();
   cluster_.start("ss1");
   ASSERT_TRUE(until_in_sync(true));
   uint64_t named = 0, counted = 0;
