@@ -403,7 +403,7 @@ Task<Status> NameNode::lead() {
   failover_ = std::make_unique<FailoverDriver>(env_, options_.monitor, catalogue_.get(), this, &links_, delivery_.get(),
                                                options_.durability.direct);
   failover_->set_resync_rate(options_.resync_bytes_per_s);
-  registration_ = std::make_unique<Registration>(options_.retention, catalogue_.get(), this, &links_, failover_.get());
+  registration_ = std::make_unique<Registration>(options_.retention, options_.names_at_once, catalogue_.get(), this, &links_, failover_.get());
   forced_promotion_ = std::make_unique<ForcedPromotion>(env_, catalogue_.get(), this, &links_, failover_.get(), delivery_.get());
   hints_ = std::make_unique<HintKeeper>(env_, options_.durability, me_.id, catalogue_.get(), this, &links_, failover_.get(),
                                         hint_store_.get(), delivery_.get());

@@ -110,6 +110,7 @@ struct NameNodeOptions {
   Retention retention;
   DurabilitySettings durability;
   size_t clients_max = 8000;  // Connections at once.
+  uint32_t names_at_once = 2048;  // Folders and links that are queued for a server with an empty folder.
   TlsNet* tls = nullptr;      // What the Env's network is; nullptr: no certificates (--insecure, the simulator).
   Duration certificate_lifetime = std::chrono::hours(30 * 24);  // Of servers.
   bool balances_by_itself = true;   // A pair that joins gets its share of the files without being asked for.

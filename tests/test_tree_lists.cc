@@ -144,8 +144,9 @@ TEST_F(TreeListsTest, AnothersFileInAFolderIsItsOwnersOnceItIsMoved) {
 
 // The formats that were on disks before: a catalogue of theirs is this one without what came since.
 TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
+  const std::string before_19 = "DROP TABLE owed_names; PRAGMA user_version=18;";
   const std::string before_18 =
-      "DROP INDEX deleted_by_owner; DROP INDEX trashed_by_owner; PRAGMA user_version=17;";
+      before_19 + "DROP INDEX deleted_by_owner; DROP INDEX trashed_by_owner; PRAGMA user_version=17;";
   const std::string before_16 =
       before_18 +
       "DROP TABLE folder_places; DROP TABLE retired_pairs; ALTER TABLE pairs DROP COLUMN retiring;"
@@ -179,7 +180,7 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
   move("/f", "/many/f");
   const Rights before = rights();
   for (const std::string& back :
-       {before_18, before_16, before_16 + before_14, before_16 + before_14 + before_12}) {
+       {before_19, before_18, before_16, before_16 + before_14, before_16 + before_14 + before_12}) {
     ASSERT_TRUE(catalogue_->commit());
     catalogue_.reset();
     {

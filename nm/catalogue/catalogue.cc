@@ -109,6 +109,7 @@ Bytes Catalogue::apply_to_transaction(uint64_t index, BytesView bytes) {
   Change change{.index = index, .now_us = cluster.time_us, .user = command.user()};
   change.outcome.set_raft_index(index);
   dispatch(command, change);
+  queue_owed_names();
   change.outcome.set_asker(command.user());
   Bytes outcome = serialized(change.outcome);
   if (!change.refused()) {

@@ -527,7 +527,6 @@ class Catalogue {
   void register_known(Server& server, const wire::RegisterServer& command, Change& change);
   void register_new(const wire::RegisterServer& command, Change& change);
   void take_store(Server& server, const wire::RegisterServer& command, Change& change);
-  void queue_all_names(ServerId target, const Change& change);
   bool only_one_in_sync(const Server& server);
   void member_failed(const wire::MemberFailed& command, Change& change);
   void member_in_sync(const wire::MemberInSync& command, Change& change);
@@ -582,6 +581,10 @@ class Catalogue {
   // Merges `wanted` with what waits for that target and object already.
   void queue(Job wanted);
   void drop_jobs(FileId object, bool but_promised = false);
+  // owed_names.cc
+  void queue_all_names(ServerId target, uint32_t at_once, const Change& change);
+  void queue_part_of_names(ServerId target, OwedNames owed);
+  void queue_owed_names();
 
   Env& env_;
   std::unique_ptr<CatalogueStore> store_;

@@ -53,7 +53,7 @@ uint64_t Catalogue::names_settled() {
   uint64_t jobs = 0;
   for (const auto& [id, lag] : store_->lags) jobs += lag.jobs;
   if (jobs == 0) return applied_index();
-  if (jobs > kLookedAtMax) return 0;
+  if (jobs > kLookedAtMax || !store_->owed_names.empty()) return 0;
   const uint64_t oldest = answered(store_->oldest_meta_version());
   return oldest == 0 ? applied_index() : oldest - 1;
 }
@@ -65,16 +65,6 @@ void Catalogue::queue_name(const Node& node, const Change& change) {
            .object = node.id,
            .kind = JobKind::kMetadata,
            .meta_version = change.index,
-           .created_us = change.now_us});
-  }
-}
-
-void Catalogue::queue_all_names(ServerId target, const Change& change) {
-  for (const auto& [id, meta_version] : store_->names()) {
-    queue({.target = target,
-           .object = id,
-           .kind = JobKind::kMetadata,
-           .meta_version = meta_version,
            .created_us = change.now_us});
   }
 }

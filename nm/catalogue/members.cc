@@ -199,7 +199,7 @@ void Catalogue::take_store(Server& server, const wire::RegisterServer& command, 
   server.replaced = false;
   server.announced_lsn = kNoLsn;
   server.confirmed_lsn = kNoLsn;
-  queue_all_names(server.id, change);
+  queue_all_names(server.id, command.names_at_once(), change);
   change.outcome.set_pair(store_->pairs[server.pair].name);
   change.outcome.set_new_store(true);
   change.outcome.set_new_incarnation(true);

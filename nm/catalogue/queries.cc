@@ -167,6 +167,7 @@ Lag Catalogue::lag(ServerId target) {
   auto known = store_->lags.find(target);
   if (known == store_->lags.end() || known->second.jobs == 0) return {};
   Lag lag = known->second;
+  if (auto owed = store_->owed_names.find(target); owed != store_->owed_names.end()) lag.jobs += owed->second.about;
   lag.oldest_us = answered(store_->oldest_job_us(target));
   return lag;
 }
@@ -202,6 +203,7 @@ Lag Catalogue::jobs_left(ServerId target, Lsn mark, FileId scope) {
       if (inside) count(job);
     }
   }
+  left.cut_short = left.cut_short || store_->owed_names.contains(target);
   check_store();
   return left;
 }

@@ -140,6 +140,9 @@ const char* const kSteps[] = {
     // 18: what one user has deleted, among all that the others have.
     "CREATE INDEX deleted_by_owner ON deleted(owner, deleted_us, id);"
     "CREATE INDEX trashed_by_owner ON trashed(owner, removed_us, folder) WHERE fate = 1",
+    // 19: folders and links that a server is to get, and has no job for yet.
+    "CREATE TABLE owed_names(server INTEGER PRIMARY KEY, after INTEGER NOT NULL, objects_before INTEGER NOT NULL,"
+    "  sequence INTEGER NOT NULL, at_once INTEGER NOT NULL, about INTEGER NOT NULL, since_us INTEGER NOT NULL)",
 };
 constexpr uint64_t kFormat = 1 + std::size(kSteps);
 
@@ -538,8 +541,11 @@ std::vector<Node> CatalogueStore::unsettled(NodeState state, int64_t created_bef
   }
 }
 
-std::vector<std::pair<FileId, uint64_t>> CatalogueStore::names() {
-  auto find = settled("SELECT id, meta_version FROM nodes WHERE kind != 1 AND (id < 0 OR id > 2) ORDER BY id");
+std::vector<std::pair<FileId, uint64_t>> CatalogueStore::names(std::optional<FileId> after, uint64_t objects_before, uint64_t limit) {
+  auto find = settled(
+      "SELECT id, meta_version FROM nodes INDEXED BY nodes_names WHERE kind != 1 AND id > ?1 AND id NOT IN (1, 2) AND (id & ?2) < ?3 "
+      "ORDER BY id LIMIT ?4");
+  find.bind(after ? number(*after) : static_cast<uint64_t>(INT64_MIN)).bind(kObjectCountMask).bind(objects_before).bind(limit);
   std::vector<std::pair<FileId, uint64_t>> found;
   while (step(find)) found.emplace_back(FileId{find.column_uint64(0)}, find.column_uint64(1));
   return found;

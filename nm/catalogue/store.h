@@ -149,6 +149,9 @@ class CatalogueStore {
   std::vector<RetiredPairRow> retired_pairs;          // put_retired_pair() adds one.
   void set_folder_place(FileId folder, PairId pair);  // kNoPair: not set any more.
   void put_retired_pair(const RetiredPairRow& row);
+  std::map<ServerId, OwedNames> owed_names;           // These two change it.
+  void put_owed_names(ServerId server, const OwedNames& owed);
+  void erase_owed_names(ServerId server);
   // With its servers, and what was queued for them.
   void erase_pair(PairId pair);
 
@@ -163,8 +166,9 @@ class CatalogueStore {
   std::vector<Node> nodes_of_partition(uint32_t partition, FileId after, uint32_t limit);
   // PENDING, DELETING or UNDELETING files made before `created_before_us`, oldest first.
   std::vector<Node> unsettled(NodeState state, int64_t created_before_us, uint32_t limit);
-  // All folders and links but the root and the trash: (id, meta_version).
-  std::vector<std::pair<FileId, uint64_t>> names();
+  // Folders and links but the root and the trash: (id, meta_version). Of the first so many objects that were made.
+  std::vector<std::pair<FileId, uint64_t>> names(std::optional<FileId> after = {}, uint64_t objects_before = INT64_MAX,
+                                                 uint64_t limit = INT64_MAX);
   void insert_node(const Node& node);
   void update_node(const Node& old, const Node& node);
   void erase_node(const Node& node);

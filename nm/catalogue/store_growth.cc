@@ -1,4 +1,5 @@
-// The catalogue's rows about folders whose files have a place, and pairs that have retired.
+// The catalogue's rows about folders whose files have a place, names that new servers are owed, and pairs
+// that have retired.
 #include <fmt/format.h>
 
 #include "nm/catalogue/store.h"
@@ -15,6 +16,32 @@ void CatalogueStore::load_growth() {
     retired_pairs.push_back({std::string(retired.column_bytes(0)), std::string(retired.column_bytes(1)),
                              static_cast<int64_t>(retired.column_uint64(2))});
   }
+  owed_names.clear();
+  auto owed = db_->statement(
+      "SELECT server, after, objects_before, sequence, at_once, about, since_us FROM owed_names");
+  while (step(owed)) {
+    owed_names[ServerId{owed.column_uint64(0)}] = {.after = FileId{owed.column_uint64(1)},
+                                                   .objects_before = owed.column_uint64(2),
+                                                   .sequence = owed.column_uint64(3),
+                                                   .at_once = static_cast<uint32_t>(owed.column_uint64(4)),
+                                                   .about = owed.column_uint64(5),
+                                                   .since_us = static_cast<int64_t>(owed.column_uint64(6))};
+  }
+}
+
+void CatalogueStore::put_owed_names(ServerId server, const OwedNames& owed) {
+  auto put = db_->statement("INSERT OR REPLACE INTO owed_names VALUES(?1,?2,?3,?4,?5,?6,?7)");
+  put.bind(number(server)).bind(number(*owed.after)).bind(owed.objects_before).bind(owed.sequence);
+  put.bind(uint64_t{owed.at_once}).bind(owed.about).bind(static_cast<uint64_t>(owed.since_us));
+  run(put);
+  owed_names[server] = owed;
+}
+
+void CatalogueStore::erase_owed_names(ServerId server) {
+  if (owed_names.erase(server) == 0) return;
+  auto erase = db_->statement("DELETE FROM owed_names WHERE server = ?1");
+  erase.bind(number(server));
+  run(erase);
 }
 
 void CatalogueStore::set_folder_place(FileId folder, PairId pair) {

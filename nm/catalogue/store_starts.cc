@@ -80,6 +80,7 @@ void CatalogueStore::forget_server_key(const std::string& server) {
 // A hint's job stays with it: it tells that the hint is wanted.
 void CatalogueStore::forget_jobs(ServerId target, bool hints_too) {
   settle();
+  erase_owed_names(target);
   if (hints_too) {
     auto hints = db_->statement("DELETE FROM hints WHERE target = ?1");
     hints.bind(number(target));

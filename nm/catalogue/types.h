@@ -3,6 +3,7 @@
 #pragma once
 
 #include <cstdint>
+#include <optional>
 #include <string>
 
 #include "common/base/types.h"
@@ -180,6 +181,16 @@ struct Job {
   Lsn oldest_lsn = kNoLsn;  // In the acting primary's log: of the oldest version in it, or before that; 0: names only.
   Lsn newest_lsn = kNoLsn;  // Of the newest one.
   int64_t created_us = 0;
+};
+
+// The folders and links that a server is to get, and has no job for yet (nm/catalogue/owed_names.cc).
+struct OwedNames {
+  std::optional<FileId> after;  // The last one that was queued.
+  uint64_t objects_before = 0;  // Those that were made later got their jobs then.
+  uint64_t sequence = 0;        // Of the next one's job.
+  uint32_t at_once = 0;
+  uint64_t about = 0;           // So many are left.
+  int64_t since_us = 0;
 };
 
 // The content of one version in a name node's hint store, for a target that lacks it.

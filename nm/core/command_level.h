@@ -10,6 +10,7 @@ namespace understudy {
 inline constexpr uint32_t kLevelOfMoves = 1;       // Also Together, and the fields that came with them.
 inline constexpr uint32_t kLevelOfRuns = 2;        // create_file_beside.
 inline constexpr uint32_t kLevelOfSingleRuns = 3;  // create_file_in_run.
-inline constexpr uint32_t kCommandLevel = kLevelOfSingleRuns;
+inline constexpr uint32_t kLevelOfOwedNames = 4;   // RegisterServer.names_at_once.
+inline constexpr uint32_t kCommandLevel = kLevelOfOwedNames;
 
 }  // namespace understudy

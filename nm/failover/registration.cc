@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/servers/partition_orders.h"
 #include "nm/servers/server_calls.h"
@@ -70,6 +71,8 @@ Task<Result<wire::CommandOutcome>> Registration::into_log(wire::RegisterRequest 
   const std::string& name = request.server();
   wire::Command command;
   *command.mutable_register_server()->mutable_request() = request;
+  if (proposer_->all_know(kLevelOfOwedNames))
+    command.mutable_register_server()->set_names_at_once(names_at_once_);
   const Server* known = catalogue_->server(name);
   if (known == nullptr || known->incarnation != request.incarnation()) {
     auto* event = command.add_events();

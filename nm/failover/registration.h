@@ -19,10 +19,11 @@ class FailoverDriver;
 
 class Registration {
  public:
-  // All pointers outlive it.
-  Registration(Retention retention, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-               FailoverDriver* failover)
+  // All pointers outlive it. names_at_once: as in RegisterServer.
+  Registration(Retention retention, uint32_t names_at_once, Catalogue* catalogue, Proposer* proposer,
+               ServerLinks* links, FailoverDriver* failover)
       : retention_(retention),
+        names_at_once_(names_at_once),
         catalogue_(catalogue),
         proposer_(proposer),
         links_(links),
@@ -40,6 +41,7 @@ class Registration {
   wire::RegisterReply reply_for(const wire::RegisterRequest& request) const;
 
   Retention retention_;
+  uint32_t names_at_once_;
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;

@@ -66,6 +66,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
   for (const std::string& other : names_of(arguments.text("--join", name == kNameNode ? "" : kNameNode))) {
     options.join.push_back(other + kNameNodePort);
   }
+  options.names_at_once = 2;  // So that the few folders of a story come in parts too.
   options.alone = arguments.text("--alone", "no") == "yes";
   ASSIGN_OR_RETURN(options.compare_interval, parse_duration(arguments.text("--compare-interval", "10m")));
   options.rebuild_from = names_of(arguments.text("--rebuild-from-servers", ""));
