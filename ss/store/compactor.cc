@@ -18,6 +18,8 @@ constexpr Duration kAfterFailure = 30s;
 constexpr uint32_t kSegmentsInTurn = 256;
 constexpr int kRestAfterLook = 20;
 constexpr Duration kRestMax = 1min;
+// One look is good for one run, and for one more for each so many segments.
+constexpr size_t kSegmentsForRun = 64;
 // A damaged segment is left alone so long, unless something is repaired meanwhile.
 constexpr Duration kLeftAlone = 10min;
 constexpr uint64_t kBacklog = 512 << 20;
@@ -103,12 +105,16 @@ Task<Status> Compactor::close_last_segment() {
 
 // The best run of segments, until none is worth it.
 Task<Status> Compactor::compact_one() {
-  while (true) {
-    CompactionFacts facts;
-    CO_ASSIGN_OR_RETURN(facts.segments, co_await segment_facts());
-    const Lsn end = core_.log().end();
-    const bool at_rest = std::exchange(end_, end) == end;
-    if (at_rest && dead_in_last_ >= core_.segment_size() / 2 && co_await close_last_segment()) continue;
+  CompactionFacts facts;
+  for (size_t runs_left = 0;;) {
+    const bool looks = runs_left == 0;
+    if (looks) {
+      CO_ASSIGN_OR_RETURN(facts.segments, co_await segment_facts());
+      const Lsn end = core_.log().end();
+      const bool at_rest = std::exchange(end_, end) == end;
+      if (at_rest && dead_in_last_ >= core_.segment_size() / 2 && co_await close_last_segment()) continue;
+      runs_left = 1 + facts.segments.size() / kSegmentsForRun;
+    }
     std::erase_if(left_alone_, [now = env_.clock.now()](const auto& left) { return left.second <= now; });
     std::erase_if(facts.segments, [this](const SegmentFacts& segment) { return left_alone_.contains(segment.base); });
     CO_ASSIGN_OR_RETURN(auto space, env_.disk.space(core_.options().folder));
@@ -122,7 +128,9 @@ Task<Status> Compactor::compact_one() {
     if (!run) {
       CO_ASSIGN_OR_RETURN(run, co_await next_compressible(&core_, facts));
     }
-    if (!run) co_return Status{};
+    if (!run && looks) co_return Status{};
+    runs_left = run ? runs_left - 1 : 0;
+    if (!run) continue;
     // What is taken out may have been all that told of a change: no start may need to replay it.
     if (run->end > core_.index().synced()) {
       CO_RETURN_IF_ERROR(core_.commit_index());
@@ -137,16 +145,17 @@ Task<Status> Compactor::compact_one() {
     const uint64_t rate = space.free_bytes < space.total_bytes / 8 ? 0 : hurry * core_.options().compaction_bytes_per_second;
     uint64_t bytes = 0;
     std::vector<SegmentFacts> parts;
-    for (const auto& segment : facts.segments) {
-      if (segment.base < run->base || segment.end > run->end) continue;
-      parts.push_back(segment);
-      bytes += segment.bytes;
-    }
+    auto in_run = [&](const SegmentFacts& segment) { return segment.base >= run->base && segment.end <= run->end; };
+    std::ranges::copy_if(facts.segments, std::back_inserter(parts), in_run);
+    std::erase_if(facts.segments, in_run);
+    for (const SegmentFacts& part : parts) bytes += part.bytes;
     Status packed = co_await compact_run(*run, bytes, rate);
     if (packed) continue;
     if (packed.error().code != Code::kCorrupt) co_return packed;
     // Which of them is damaged shows when each is packed alone. The others are not held up by it.
+    runs_left = 0;
     for (const SegmentFacts& part : parts) {
+      CO_RETURN_IF_ERROR(co_await note_packings());
       if (parts.size() > 1) packed = co_await compact_run({part.base, part.end}, part.bytes, rate);
       if (packed) continue;
       if (packed.error().code != Code::kCorrupt) co_return packed;
@@ -157,7 +166,6 @@ Task<Status> Compactor::compact_one() {
 }
 
 Task<Status> Compactor::compact_run(SegmentRun run, uint64_t bytes_before, uint64_t bytes_per_second) {
-  CO_RETURN_IF_ERROR(co_await note_packings());
   const auto first = packings_.lower_bound(run.base), behind = packings_.lower_bound(run.end);
   PackOptions options;
   // What is compressed stays so: packing must never need more room than it gives back.
@@ -172,11 +180,13 @@ Task<Status> Compactor::compact_run(SegmentRun run, uint64_t bytes_before, uint6
   core_.wake_index_keeper();  // Committed soon, also where nobody writes: else each start behind a kill packs it again.
   compacted_ += bytes_before - std::min(bytes_before, bytes);
   log_info(fmt::format("compacted {} KiB to {} KiB", bytes_before >> 10, bytes >> 10));
+  CO_ASSIGN_OR_RETURN(const PackedHeader packing, co_await core_.log().packed_header(run.base));
+  packings_[run.base] = packing;
   co_return Status{};
 }
 
-// When each packed segment was packed, for stays(), which cannot wait. Each is asked once: those that are packed anew
-// are forgotten by compact_run().
+// When each packed segment was packed, for stays(), which cannot wait. Each is asked once: of those that are packed
+// anew, compact_run() takes note.
 Task<Status> Compactor::note_packings() {
   std::map<Lsn, PackedHeader> packings;
   CO_ASSIGN_OR_RETURN(auto closed, core_.log().closed_segments());
