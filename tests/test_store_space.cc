@@ -133,6 +133,81 @@ class Listener final : public Partner {
   static std::unexpected<Error> away() { return fail(Code::kUnavailable, "away"); }
 };
 
+// Each begins while the others wait for the disk, so that something of file 1 is always on its way.
+struct BusyWriters {
+  StoreOnHost* ss;
+  size_t bytes;
+  bool append = false;
+  bool stop = false;
+  uint64_t done = 0;
+  uint64_t failed = 0;
+  Duration longest{};
+
+  void start() {
+    ss->disk().set_latency({100us, 100us}, {10ms, 10ms}, {100us, 100us});
+    for (int i = 0; i < 4; ++i) ss->spawn(write(i * 3ms));
+  }
+  Task<void> write(Duration rest) {
+    Env& env = ss->process().env();
+    while (!stop) {
+      auto pause = sleep_for(env, rest);
+      co_await pause;
+      const Instant began = env.clock.now();
+      Bytes content = some_bytes(env.random.next(), bytes);
+      auto writing = append ? (*ss)->append(ss->change(1), content) : (*ss)->put(ss->change(1), content);
+      ++(co_await writing ? done : failed);
+      longest = std::max(longest, env.clock.now() - began);
+    }
+  }
+};
+
+TEST_F(StoreSpaceTest, AFileThatNeverRestsLosesItsOldVersions) {
+  open({.versions = 5});
+  BusyWriters writers{.ss = &ss_, .bytes = 4000};
+  writers.start();
+  world_.run_for(30s);
+  EXPECT_GT(writers.done, 4000u);
+  EXPECT_LT(ss_->space().stored(), writers.done * writers.bytes / 3);
+  EXPECT_TRUE(ss_.get(1, {Epoch{3}, writers.done - 1000}) == "NOT_FOUND");
+  writers.stop = true;
+  world_.run_for(1s);
+  EXPECT_EQ(writers.failed, 0u);
+  EXPECT_EQ(ss_.get(1, {Epoch{3}, writers.done - 5}).size(), writers.bytes);
+  expect_rebuilt();
+}
+
+// Each append writes the last chunks anew.
+TEST_F(StoreSpaceTest, AFileThatNeverRestsLosesItsOldChunks) {
+  open({.versions = 5});
+  const Bytes first = some_bytes(1, 100'000);
+  ASSERT_EQ(ss_.put(1, first), "3.1");
+  BusyWriters writers{.ss = &ss_, .bytes = 100, .append = true};
+  writers.start();
+  world_.run_for(30s);
+  EXPECT_GT(writers.done, 2000u);
+  EXPECT_LT(ss_.engine().index().chunks_of(FileId{1}, {}, 100'000)->size(), writers.done / 3);
+  EXPECT_LT(writers.longest, 150ms);
+  writers.stop = true;
+  world_.run_for(1s);
+  EXPECT_EQ(writers.failed, 0u);
+  const Bytes all = ss_.get(1);
+  EXPECT_EQ(all.size(), first.size() + writers.done * writers.bytes);
+  EXPECT_TRUE(all.starts_with(first));
+  expect_rebuilt();
+  EXPECT_TRUE(ss_.get(1) == all);
+}
+
+// What was planned for a deleted file would take the past of the one that comes back.
+TEST_F(StoreSpaceTest, AFileThatComesBackWhileItIsLookedAtKeepsItsPast) {
+  open({.deleted = 2s});
+  for (uint64_t n = 1; n <= 3; ++n) ss_.put(1, std::to_string(n));
+  ASSERT_EQ(ss_.remove(1), "3.4");
+  ss_.disk().set_latency({100us, 100us}, {5s, 5s}, {100us, 100us});
+  ASSERT_EQ(ss_.undelete(1), "3.5");
+  world_.run_for(20s);
+  EXPECT_EQ(ss_.get(1, {Epoch{3}, 2}), "2");
+}
+
 TEST_F(StoreSpaceTest, EventsTellOfCompactionSeldom) {
   Listener listener;
   open({.versions = 1});

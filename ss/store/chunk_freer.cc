@@ -19,8 +19,7 @@ constexpr Duration kRestWorthKeeping = 1s;
 constexpr size_t kManyVersions = 5000;  // Of which it takes its time in any case.
 constexpr Duration kRestMin = 5s;
 // Changes in flight at the end of the walk are waited for.
-constexpr int kLooks = 50;
-constexpr Duration kBetweenLooks = 20ms;
+constexpr int kSyncsWaitedFor = 50;
 
 }  // namespace
 
@@ -32,15 +31,41 @@ void ChunkFreer::note_list(FileId file, ChunkRefs named, uint32_t level) {
   if (file == walk_.file) walk_.fresh_lists.emplace_back(std::move(named), level);
 }
 
+// A list chunk may be pinned that names others which are not.
+bool ChunkFreer::is_pinned(FileId file) const { return core_.pins().holds(file) || core_.failure(); }
+
+bool ChunkFreer::is_in_flight(FileId file) const {
+  return core_.is_open(file) || core_.is_appending_beside(file) || core_.is_trimming(file);
+}
+
+// True: nothing of the file is on its way, and all that its versions name is noted.
+Task<Result<bool>> ChunkFreer::quiet_moment(FileId file) {
+  struct LetIn {
+    ChunkFreer* freer;
+    ~LetIn() {
+      freer->held_back_ = kNoFile;
+      freer->let_in_.notify_all();
+    }
+  } at_the_end{this};
+  // Most of what came meanwhile is read while nobody waits.
+  CO_RETURN_IF_ERROR(co_await note_named_in_new(walk_.fresh.size()));
+  held_back_ = file;
+  for (int syncs = 0; syncs < kSyncsWaitedFor; ++syncs) {
+    CO_RETURN_IF_ERROR(co_await note_named_in_new(SIZE_MAX));
+    if (!is_in_flight(file)) co_return true;
+    auto flush = core_.log().flush();
+    CO_RETURN_IF_ERROR(co_await flush);
+  }
+  co_return false;
+}
+
 Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* under_way) {
   if (auto at = not_before_.find(file); at != not_before_.end()) {
     if (env_.clock.now() < at->second) co_return Status{};
     not_before_.erase(at);
   }
-  // A list chunk may be pinned that names others which are not.
-  auto pinned = [this, file] { return core_.pins().holds(file) || core_.failure().has_value(); };
-  auto in_flight = [this, file] { return core_.is_open(file) || core_.is_appending_beside(file) || core_.is_trimming(file); };
-  if (pinned() || in_flight()) co_return Status{};
+  // What is pinned only until it is durable goes with the changes in flight.
+  if (core_.is_trimming(file) || (is_pinned(file) && !is_in_flight(file))) co_return Status{};
   struct OneWalk {
     Walk* walk;
     OneWalk(Walk* w, FileId file) : walk(w) { *walk = {.file = file}; }
@@ -56,15 +81,9 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
   if (rest >= kRestWorthKeeping) not_before_[file] = now + rest;
   const bool none = unnamed.empty();
   for (size_t at = 0;;) {
-    for (int look = 0;; ++look) {
-      CO_RETURN_IF_ERROR(co_await note_named_in_new());
-      if (!in_flight()) break;
-      if (look == kLooks) co_return Status{};
-      auto pause = sleep_for(env_, kBetweenLooks);
-      co_await pause;
-    }
+    CO_ASSIGN_OR_RETURN(const bool quiet, co_await quiet_moment(file));
     // From here to the append nothing waits.
-    if (pinned()) co_return Status{};
+    if (!quiet || is_pinned(file)) co_return Status{};
     if (none) co_return core_.index().end_staged(file);
     wire::TrimRecord record;
     record.set_file_id(number(file));
@@ -102,8 +121,8 @@ Task<Result<size_t>> ChunkFreer::note_named_in_file(FileId file) {
   }
 }
 
-Task<Status> ChunkFreer::note_named_in_new() {
-  while (!walk_.fresh.empty() || !walk_.fresh_lists.empty()) {
+Task<Status> ChunkFreer::note_named_in_new(size_t at_most) {
+  for (; at_most > 0 && (!walk_.fresh.empty() || !walk_.fresh_lists.empty()); --at_most) {
     if (walk_.fresh_lists.empty()) {
       const Lsn lsn = walk_.fresh.front();
       walk_.fresh.pop_front();

@@ -7,26 +7,35 @@
 #include <set>
 #include <vector>
 
+#include "common/env/sync.h"
 #include "ss/store/contents.h"
 
 namespace understudy {
 
 class ChunkFreer {
  public:
-  ChunkFreer(StoreCore& core, Contents& contents) : core_(core), env_(core.env()), contents_(contents) {}
+  ChunkFreer(StoreCore& core, Contents& contents)
+      : core_(core), env_(core.env()), contents_(contents), let_in_(env_.executor) {}
 
   // Now, or at a later call if it is no good moment. One file at a time; its last record may still be on the
   // way.
   Task<Status> free_chunks(FileId file, std::vector<Future<Status>>* under_way);
+  // A record that frees chunks needs a moment in which nothing of its file is on its way. Where writers leave
+  // none, new changes are to wait for that record.
+  bool holds_back(FileId file) const { return file == held_back_; }
+  Future<Unit> let_in() { return let_in_.wait(); }
   // A version became durable.
   void note_version(const VersionRow& version);
   // A list chunk came that names these: they stay, because it is not among those that the walk frees first.
   void note_list(FileId file, ChunkRefs named, uint32_t level);
 
  private:
+  bool is_pinned(FileId file) const;
+  bool is_in_flight(FileId file) const;
+  Task<Result<bool>> quiet_moment(FileId file);
   // Chunks that versions name, into walk_.named.
   Task<Result<size_t>> note_named_in_file(FileId file);
-  Task<Status> note_named_in_new();
+  Task<Status> note_named_in_new(size_t at_most);
   Task<Status> note_named_in_version(Lsn lsn);
   Task<Status> note_named(FileId file, ChunkRefs entries, uint32_t level);
   Task<Result<std::vector<ChunkRow>>> unnamed_chunks(FileId file);
@@ -43,6 +52,8 @@ class ChunkFreer {
   Env& env_;
   Contents& contents_;
   Walk walk_;
+  FileId held_back_ = kNoFile;
+  Notifier let_in_;
   std::map<FileId, Instant> not_before_;
 };
 

@@ -55,6 +55,19 @@ Task<Status> StoreEngine::start() {
   co_return Status{};
 }
 
+Task<Result<VersionInfo>> StoreEngine::let_in(FileId file, Task<Result<VersionInfo>> change) {
+  if (!trimmer_.chunk_freer().holds_back(file)) return change;
+  return let_in_later(file, std::move(change));
+}
+
+Task<Result<VersionInfo>> StoreEngine::let_in_later(FileId file, Task<Result<VersionInfo>> change) {
+  if (ChunkFreer& freer = trimmer_.chunk_freer(); freer.holds_back(file)) {
+    auto let_in = freer.let_in();
+    co_await let_in;
+  }
+  co_return co_await change;
+}
+
 void StoreEngine::set_partner(Partner* partner) {
   core_.set_partner(partner);
   if (partner && std::exchange(told_full_, std::nullopt)) tell_room();  // At the start nobody was there to be told.

@@ -47,10 +47,12 @@ class StoreEngine final : public FileStore {
 
   Task<Status> begin_epoch(Epoch epoch) override;
   Task<Result<VersionInfo>> put(Change change, Bytes content) override {
-    return changes_.put(std::move(change), std::move(content));
+    const FileId file = change.file;
+    return let_in(file, changes_.put(std::move(change), std::move(content)));
   }
   Task<Result<VersionInfo>> append(Change change, Bytes content) override {
-    return changes_.append(std::move(change), std::move(content));
+    const FileId file = change.file;
+    return let_in(file, changes_.append(std::move(change), std::move(content)));
   }
   Task<Result<VersionInfo>> remove(Change change) override { return changes_.remove(std::move(change)); }
   Task<Result<VersionInfo>> undo(Change change) override { return changes_.undo(std::move(change)); }
@@ -64,7 +66,8 @@ class StoreEngine final : public FileStore {
   }
   void unpin(FileId file, const ChunkRefs& chunks) override { changes_.unpin(file, chunks); }
   Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append) override {
-    return changes_.commit(std::move(change), std::move(chunks), append);
+    const FileId file = change.file;
+    return let_in(file, changes_.commit(std::move(change), std::move(chunks), append));
   }
   Task<Result<VersionInfo>> rescue(Change change, wire::Brought brought) override {
     return changes_.rescue(std::move(change), std::move(brought));
@@ -162,6 +165,9 @@ class StoreEngine final : public FileStore {
   IndexDb& index() { return core_.index(); }
 
  private:
+  // A change begins when ChunkFreer does not hold its file back.
+  Task<Result<VersionInfo>> let_in(FileId file, Task<Result<VersionInfo>> change);
+  Task<Result<VersionInfo>> let_in_later(FileId file, Task<Result<VersionInfo>> change);
   Task<Result<wire::ApplyReply>> apply_moved(wire::ApplyRequest request);
   Task<void> watch_room();
   void tell_room();

@@ -246,6 +246,15 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
   return line;
 }
 
+// The line may have grown, but it has not gone back: an epoch has one line only. And nothing has come behind a
+// tombstone.
+Result<bool> Trimmer::still_holds(FileId file, const Footing& footing) {
+  if (core_.is_trimming(file)) return false;
+  ASSIGN_OR_RETURN(const Head now, core_.head_of(file));
+  if (footing.deleted) return !core_.is_open(file) && now.version == footing.head;
+  return now.version.epoch == footing.head.epoch && now.version >= footing.head;
+}
+
 // Part by part, so that a past of any length is looked through.
 Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
   rows_looked_at_ = 1;
@@ -255,19 +264,21 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
                        .replicated = core_.replicated()};
   RetentionPassed passed;
   std::set<Version> named;
-  std::optional<Head> before;
+  CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
+  Footing footing{.head = head ? head->version : Version{}, .deleted = head && head->deleted()};
   uint64_t deleted_bytes = 0;
   for (Version below;;) {
-    if (core_.is_open(file) || core_.is_trimming(file)) {
-      later_.insert(file);  // When it is quiet.
+    CO_ASSIGN_OR_RETURN(const bool holds, still_holds(file, footing));
+    if (!holds) {
+      later_.insert(file);
       co_return Status{};
     }
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_of(file, below, kVersionsAtOnce));
-    CO_ASSIGN_OR_RETURN(const Head now, core_.head_of(file));
-    if (!before) before = now;
-    if (rows.empty() || now.version != before->version) break;
+    if (rows.empty()) break;
     below = rows.back().version;
-    const bool more = rows.size() == kVersionsAtOnce;
+    // A file that is written to all the time is looked at each second. What an earlier look has come by is left
+    // to the pass through all files.
+    const bool more = rows.size() == kVersionsAtOnce && (held || footing.deleted || !rows.back().trimmed);
     rows_looked_at_ += static_cast<uint32_t>(rows.size());
     for (const auto& row : rows) {
       if (held && row.aside) held->set_aside += row.new_bytes;
@@ -275,7 +286,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
     std::erase_if(rows, [](const VersionRow& row) { return row.aside; });
     CO_ASSIGN_OR_RETURN(auto line, past_of(rows, &named));
     if (!passed.begun && !rows.empty() && rows[0].deleted()) {
-      facts.deleted = true;
+      facts.deleted = footing.deleted = true;
       // A deletion that the name node has not heard of may yet turn out to be none.
       const bool unannounced = rows[0].originated && rows[0].end > core_.announced();
       const bool purged = rows[0].time_us == kPurgedUs;
@@ -288,7 +299,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
     if (plan.held.unreplicated > 0) waiting_.insert(file);
     if (facts.deleted && plan.held.read > 0) later_.insert(file);
     CO_ASSIGN_OR_RETURN(const bool done,
-                        co_await trim_planned(file, before->version, std::move(rows), std::move(plan.steps)));
+                        co_await trim_planned(file, footing, std::move(rows), std::move(plan.steps)));
     if (!done) {
       later_.insert(file);
       co_return Status{};
@@ -303,15 +314,14 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
 }
 
 // The last record may still be on its way. False: something moved, and the plan may be good no more.
-Task<Result<bool>> Trimmer::trim_planned(FileId file, Version head, std::vector<VersionRow> rows,
+Task<Result<bool>> Trimmer::trim_planned(FileId file, Footing footing, std::vector<VersionRow> rows,
                                          std::vector<RetentionPlan::Step> steps) {
   const Lsn replicated = core_.replicated(), announced = core_.announced();
   const Retention retention = *retention_;
   // From the look-ups to the first record nothing waits. Behind each the plan must still be good.
   for (size_t at = 0; at < steps.size();) {
-    CO_ASSIGN_OR_RETURN(const Head now, core_.head_of(file));
-    const bool moved = core_.is_open(file) || core_.is_trimming(file) || now.version != head ||
-                       core_.replicated() < replicated || core_.announced() < announced ||
+    CO_ASSIGN_OR_RETURN(const bool holds, still_holds(file, footing));
+    const bool moved = !holds || core_.replicated() < replicated || core_.announced() < announced ||
                        !same(*retention_, retention) || core_.failure();
     if (moved) co_return false;
     wire::TrimRecord record;

@@ -1,8 +1,8 @@
 // Retention at work: what it takes of the past of files, and what is left of folders and links that are gone.
 //
 // Whatever goes is named by a TRIM record first. It is chosen from what is durable,
-// and right before the record is appended nothing waits: so it cannot take what a change
-// on its way builds on, and a change behind it finds nothing of what it takes.
+// and right before the record is appended nothing waits: so a change behind it finds
+// nothing of what it takes. Versions that come meanwhile only make the others older.
 #pragma once
 
 #include <optional>
@@ -40,6 +40,7 @@ class Trimmer {
     chunk_freer_.note_list(file, std::move(named), level);
   }
   const Held& held() const { return held_; }
+  ChunkFreer& chunk_freer() { return chunk_freer_; }
 
  private:
   Task<Result<bool>> trim_due();
@@ -52,9 +53,15 @@ class Trimmer {
   static Status without_damage(Status looked);
 
   Result<std::vector<PastVersion>> past_of(const std::vector<VersionRow>& rows, std::set<Version>* named);
+  // What a plan for a file counts on.
+  struct Footing {
+    Version head;          // The newest durable one.
+    bool deleted = false;  // That is a tombstone.
+  };
+  Result<bool> still_holds(FileId file, const Footing& footing);
   // `held` outlives the task.
   Task<Status> trim_versions(FileId file, Held* held);
-  Task<Result<bool>> trim_planned(FileId file, Version head, std::vector<VersionRow> rows,
+  Task<Result<bool>> trim_planned(FileId file, Footing footing, std::vector<VersionRow> rows,
                                   std::vector<RetentionPlan::Step> steps);
   Task<Status> trims_ended();
 
