@@ -10,6 +10,7 @@
 #include "common/sqlite/page_verifier.h"
 #include "common/sqlite/sqlite_db.h"
 #include "common/uv/uv_runtime.h"
+#include "tests/sim/sim_world.h"
 
 namespace understudy {
 namespace {
@@ -144,6 +145,45 @@ TEST_F(SqliteDbTest, ACopyThatIsLargerThanTheCacheHasItsChecksums) {
   std::filesystem::rename(folder_ + "/copy.db", folder_ + "/index.db");
   reopen();
   for (uint64_t key = 0; key < 1000; ++key) ASSERT_EQ(get(key), Bytes(1000, static_cast<char>('a' + key % 26)));
+}
+
+// Other connections read what is in the file.
+TEST_F(SqliteDbTest, ALogThatIsWrittenInPiecesHasEachCommitWhole) {
+  auto other = SqliteDb::open(folder_ + "/index.db", {}).value();
+  auto seen = [&] {
+    auto sum = other->statement("SELECT total(length(value)) FROM pairs");
+    return sum.step().value() ? sum.column_uint64(0) : 0;
+  };
+  uint64_t committed = 0;
+  for (uint64_t round = 0; round < 60; ++round) {
+    // Then pages go to the log before the commit, and are written over there.
+    if (round == 30) ASSERT_TRUE(db_->execute("PRAGMA cache_spill=ON; PRAGMA cache_size=10"));
+    ASSERT_TRUE(db_->begin());
+    const uint64_t rows = round % 30 * 7;
+    for (uint64_t n = 0; n < rows; ++n) ASSERT_TRUE(put(n * 100 + round, Bytes(900, 'x')));
+    if (round % 5 == 4) {
+      db_->rollback();
+    } else {
+      ASSERT_TRUE(db_->commit());
+      committed += rows * 900;
+    }
+    ASSERT_EQ(seen(), committed) << round;
+    if (round % 7 == 0) ASSERT_TRUE(db_->checkpoint_here());
+  }
+  // As after a kill: the log's own checksums decide.
+  for (const char* part : {"", "-wal"}) std::filesystem::copy(folder_ + "/index.db" + part, folder_ + "/copy.db" + part);
+  other = SqliteDb::open(folder_ + "/copy.db", {}).value();
+  EXPECT_EQ(seen(), committed);
+}
+
+TEST(SqliteLog, IsWrittenInFewCalls) {
+  sim::SimWorld world(1);
+  sim::SimHost& host = world.host("nm");
+  host.disk.put("/data/here", "");
+  auto db = SqliteDb::open("/data/db", {.vfs = world.start(host, "nm").env().disk.sqlite_vfs()}).value();
+  const uint64_t before = host.disk.calls(sim::DiskCall::kWrite);
+  ASSERT_TRUE(db->execute("CREATE TABLE one AS SELECT zeroblob(4000000)"));
+  EXPECT_LT(host.disk.calls(sim::DiskCall::kWrite) - before, 100u);
 }
 
 Task<void> checkpoint_aside(Env& env, SqliteDb* db, Status* done) { *done = co_await db->checkpoint(env); }

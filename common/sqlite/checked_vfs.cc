@@ -8,18 +8,20 @@
 
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
+#include "common/sqlite/gathered_log.h"
 
 namespace understudy {
 namespace {
 
 constexpr int kFileHeaderSize = 100;
 
-// A database file; others go to the VFS below as they are.
+// A database file, or its write-ahead log; others go to the VFS below as they are.
 struct CheckedFile {
   sqlite3_file base;
   uint32_t page_size;  // 0: without checksums, or not known yet.
   bool headless;       // It was empty when it was opened, and its first page is not written yet.
   Bytes* page;         // One of them, for passing through.
+  GatheredLog* log;    // Only of a write-ahead log.
   // Behind it stands the file of the VFS below.
   sqlite3_file* below() { return reinterpret_cast<sqlite3_file*>(this + 1); }
 };
@@ -117,14 +119,57 @@ constexpr sqlite3_io_methods kMethods = {
     .xUnfetch = nullptr,
 };
 
+// ---- The write-ahead log
+
+int flush_log(sqlite3_file* file) { return checked(file)->log->flush(below(file)); }
+
+// What is still kept belongs to no transaction that was committed.
+int close_log(sqlite3_file* file) {
+  delete checked(file)->log;
+  return close_file(file);
+}
+
+int read_log(sqlite3_file* file, void* to, int amount, sqlite3_int64 offset) {
+  const int code = flush_log(file);
+  return code != SQLITE_OK ? code : below(file)->pMethods->xRead(below(file), to, amount, offset);
+}
+
+int write_log(sqlite3_file* file, const void* from, int amount, sqlite3_int64 offset) {
+  return checked(file)->log->write(below(file), {static_cast<const char*>(from), static_cast<size_t>(amount)}, offset);
+}
+
+template <auto call, class Argument>
+int behind_flush(sqlite3_file* file, Argument argument) {
+  const int code = flush_log(file);
+  return code != SQLITE_OK ? code : call(file, argument);
+}
+
+constexpr sqlite3_io_methods kLogMethods = [] {
+  sqlite3_io_methods methods = kMethods;
+  methods.xClose = close_log;
+  methods.xRead = read_log;
+  methods.xWrite = write_log;
+  methods.xTruncate = behind_flush<truncate_file>;
+  methods.xSync = behind_flush<sync_file>;
+  methods.xFileSize = behind_flush<file_size>;
+  return methods;
+}();
+
+// ---- The file system
+
 sqlite3_vfs* under(sqlite3_vfs* vfs) { return static_cast<sqlite3_vfs*>(vfs->pAppData); }
 
 int open_file(sqlite3_vfs* vfs, const char* path, sqlite3_file* file, int flags, int* out_flags) {
-  if ((flags & SQLITE_OPEN_MAIN_DB) == 0) return under(vfs)->xOpen(under(vfs), path, file, flags, out_flags);
+  if ((flags & (SQLITE_OPEN_MAIN_DB | SQLITE_OPEN_WAL)) == 0) return under(vfs)->xOpen(under(vfs), path, file, flags, out_flags);
   auto* self = checked(file);
   *self = {};
   const int code = under(vfs)->xOpen(under(vfs), path, self->below(), flags, out_flags);
   if (code != SQLITE_OK) return code;  // Without methods it is not closed.
+  if ((flags & SQLITE_OPEN_WAL) != 0) {
+    self->log = new GatheredLog();
+    self->base.pMethods = &kLogMethods;
+    return SQLITE_OK;
+  }
   sqlite3_int64 size = 0;
   self->headless = self->below()->pMethods->xFileSize(self->below(), &size) == SQLITE_OK && size == 0;
   self->page = new Bytes();

@@ -4,7 +4,8 @@
 // sqlite_db.cc says as CORRUPT, and never data.
 //
 // SQLite leaves those bytes free in databases that are made under reserve_room(), which every connection that
-// writes has to call; any other database is read and written as it is. The write-ahead log has checksums of SQLite's own.
+// writes has to call; any other database is read and written as it is. The write-ahead log has checksums of SQLite's own,
+// and goes through gathered_log.h.
 //
 // One layer for each connection, registered as long as that lives. Only sqlite_db.cc uses it.
 #pragma once

@@ -183,9 +183,9 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
   // Without cache_spill an open transaction stays in memory until its commit, so a
   // full disk is met at the commit and nowhere else.
   RETURN_IF_ERROR(
-      db->execute(fmt::format("PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=0;"
+      db->execute(fmt::format("PRAGMA synchronous=NORMAL; PRAGMA wal_autocheckpoint=0; PRAGMA journal_size_limit={};"
                               "PRAGMA cache_spill=OFF; PRAGMA temp_store=MEMORY; PRAGMA cache_size=-{}",
-                              options.cache_kib_max)
+                              kWriteAheadMax, options.cache_kib_max)
                       .c_str()));
   return db;
 }

@@ -84,6 +84,9 @@ class SqliteStatement {
   bool copies_ = true;  // What is bound.
 };
 
+// A write-ahead log that has grown longer is cut to this when it starts over. To bring that about is worth a wait.
+inline constexpr uint64_t kWriteAheadMax = 256 << 20;
+
 struct SqliteOptions {
   std::string vfs;  // Disk::sqlite_vfs(); empty: SQLite's own.
   uint32_t cache_kib_max = 16 * 1024;

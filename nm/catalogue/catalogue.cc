@@ -25,7 +25,6 @@ constexpr size_t kBusyCommandBytes = 4 << 10;
 constexpr Duration kBusyCommitEvery = milliseconds(3000);
 constexpr Duration kRetryEvery = milliseconds(1000);
 constexpr Duration kQuickSync = milliseconds(50);
-constexpr uint64_t kWriteAheadMax = 256 << 20;
 constexpr int64_t kAnswersKeptUs = int64_t{3600} * 1'000'000;
 constexpr uint64_t kPruneEvery = 512;
 constexpr uint64_t kIdsInRun = 128;  // Part of what a command means: it never changes.

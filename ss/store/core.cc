@@ -20,7 +20,6 @@ constexpr size_t kUncommittedBusy = 50;
 constexpr Duration kBusyCommitEvery = 3s;
 constexpr size_t kUncommittedMax = 8000;
 constexpr Duration kQuickSync = 50ms;
-constexpr uint64_t kWriteAheadMax = 256 << 20;  // Of the index; a longer one is the greater evil.
 // The log leaves so much of the disk to the index.
 constexpr uint64_t kReserveBytes = 8 << 20;
 // Content leaves so much to the log's small records.
