@@ -75,5 +75,28 @@ TEST(IndexWritesTest, LateIsAsGoodAsAtOnce) {
   std::filesystem::remove_all(folder);
 }
 
+// So asks a half that begins to act, after all that it got as backup.
+TEST(IndexWritesTest, OwnVersionsAreFoundWithoutALookAtTheOthers) {
+  std::string folder = testing::TempDir() + "index_writes.XXXXXX";
+  ASSERT_NE(mkdtemp(folder.data()), nullptr);
+  UvRuntime runtime;
+  auto index = IndexDb::open(runtime.env(), folder + "/index", "store").value();
+  constexpr uint64_t kVersions = 20'000;
+  for (uint64_t n = 1; n <= kVersions; ++n) {
+    VersionRow row{.lsn = Lsn{10 * n}, .end = Lsn{10 * n + 10}, .file = FileId{n}, .version = {Epoch{3}, 1}};
+    row.sync = n < kVersions;
+    row.originated = n == 1 || n >= kVersions - 1;
+    ASSERT_TRUE(index->apply({row.end, row}));
+  }
+  ASSERT_TRUE(index->commit());
+  auto pages = [&] { return index->cache_counts().hits + index->cache_counts().misses; };
+  const uint64_t before = pages();
+  EXPECT_EQ(index->originated(Lsn{20}, 100)->size(), 2u);
+  EXPECT_EQ(index->sync_versions(Lsn{20})->size(), 1u);
+  EXPECT_LT(pages() - before, 40u);
+  index.reset();
+  std::filesystem::remove_all(folder);
+}
+
 }  // namespace
 }  // namespace understudy

@@ -30,7 +30,6 @@ CREATE INDEX IF NOT EXISTS changes_deletions ON changes(lsn) WHERE kind = 5;
 CREATE TABLE IF NOT EXISTS targets(lsn INTEGER PRIMARY KEY, epoch INTEGER, counter INTEGER, tag TEXT);
 CREATE TABLE IF NOT EXISTS dead(bucket INTEGER PRIMARY KEY, bytes INTEGER);
 CREATE TABLE IF NOT EXISTS staged(file_id INTEGER PRIMARY KEY);
-CREATE INDEX IF NOT EXISTS changes_sync ON changes(lsn) WHERE flags & 16;
 CREATE TABLE IF NOT EXISTS objects(id INTEGER PRIMARY KEY, kind INTEGER, meta_version INTEGER,
   name_lsn INTEGER, created_us INTEGER, versions INTEGER, head_lsn INTEGER);
 CREATE INDEX IF NOT EXISTS objects_past ON objects(id) WHERE versions > 1;
@@ -45,6 +44,14 @@ CREATE TABLE IF NOT EXISTS names(folder_id INTEGER, name TEXT, file_id INTEGER, 
   PRIMARY KEY(folder_id, name)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS arriving(file_id INTEGER PRIMARY KEY, move INTEGER);
 CREATE TABLE IF NOT EXISTS meta(key TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;
+)sql";
+
+// A half's own versions are found without going through all that it got from others. A disk without room for these
+// does without them.
+constexpr const char* kOwnVersions = R"sql(
+CREATE INDEX IF NOT EXISTS changes_own ON changes(lsn) WHERE flags & 3 = 1;
+CREATE INDEX IF NOT EXISTS changes_own_sync ON changes(lsn) WHERE flags & 19 = 17;
+DROP INDEX IF EXISTS changes_sync;
 )sql";
 
 // Whether a half that lacks this object lacks anything: a file's name alone is
@@ -87,6 +94,7 @@ Status IndexDb::remove(Env& env, const std::string& path) {
 
 Status IndexDb::load(const StoreId& store_id) {
   RETURN_IF_ERROR(db_->execute(kSchema));
+  if (Status made = db_->execute(kOwnVersions); !made && made.error().code != Code::kNoSpace) return made;
   auto get = statement("SELECT value FROM meta WHERE key = 'store'");
   ASSIGN_OR_RETURN(bool found, get.step());
   std::string wanted = fmt::format("format {} store {}", kIndexFormat, store_id);
@@ -534,7 +542,7 @@ Result<std::vector<VersionRow>> IndexDb::originated(Lsn from, size_t count_max) 
 Result<std::vector<VersionRow>> IndexDb::sync_versions(Lsn from) {
   std::vector<VersionRow> all;
   auto find = statement("SELECT " CHANGE_COLUMNS
-                             " FROM changes c WHERE c.lsn >= ?1 AND c.flags & 16 AND " OWN_IN_LINE " ORDER BY c.lsn");
+                             " FROM changes c WHERE c.lsn >= ?1 AND " OWN_SYNC_IN_LINE " ORDER BY c.lsn");
   find.bind(number(from));
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());

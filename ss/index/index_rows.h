@@ -12,10 +12,11 @@ inline constexpr uint64_t kTrimmed = 8;
 inline constexpr uint64_t kSync = 16;     // Its writer was promised two machines.
 inline constexpr uint64_t kMoreFollow = 32;  // It came back, and a newer one was yet to.
 
-// The same in SQL, where & binds tighter than =. Its partial indexes need the literal text "flags & 8" and "flags & 16".
+// The same in SQL, where & binds tighter than =. Its partial indexes need the literal text, such as "flags & 8".
 #define IN_LINE "c.flags & 2 = 0"      // Not kAside.
 #define NOT_RESCUED "c.flags & 4 = 0"  // Not kRescued.
 #define OWN_IN_LINE "c.flags & 3 = 1"  // kOriginated, and not kAside.
+#define OWN_SYNC_IN_LINE "c.flags & 19 = 17"  // And kSync.
 static_assert(kOriginated == 1 && kAside == 2 && kRescued == 4 && kTrimmed == 8 && kSync == 16);
 static_assert(wire::CHANGE_DELETE == 5 && wire::KIND_NONE == 0);  // "kind = 5", "kind = 0".
 
