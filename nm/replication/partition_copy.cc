@@ -19,6 +19,9 @@ constexpr uint32_t kFilesInListing = 2000;
 constexpr size_t kFilesCopiedAtOnce = 256;
 constexpr int kAttemptsToCopy = 8;  // Of files that change all the time.
 constexpr uint64_t kFetchedByAll = 16 << 20;
+constexpr uint64_t kFetchedAtLeast = 16 << 10;
+// As a storage server counts the records of its first version and its deletion.
+constexpr uint64_t kFetchedOfDeleted = 2 << 10;
 constexpr uint32_t kAsideInListing = 1000;
 
 }  // namespace
@@ -80,6 +83,10 @@ Task<Status> PartitionCopy::run() {
   progress_.began = env_.clock.now();
   CO_RETURN_IF_ERROR(co_await compare());
   progress_.files_total = progress_.files_left = differing_.size();
+  // What a fetch may bring is kept free on the line, which other moves share.
+  const uint64_t deleted = differing_.size() - std::min<uint64_t>(differing_.size(), move_.files);
+  const uint64_t expected = 2 * expected_bytes(move_) + deleted * kFetchedOfDeleted + kFetchedAtLeast;
+  fetch_.bytes = fetch_.bytes_min = std::min(fetch_.bytes, expected);
   CO_RETURN_IF_ERROR(co_await bring_all(std::exchange(differing_, {})));
   co_return co_await bring_aside();
 }

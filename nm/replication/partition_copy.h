@@ -46,10 +46,7 @@ class PartitionCopy {
         links_(links),
         pace_(pace),
         direct_(direct && !pace->limited()),
-        pull_(env, move, source_, catalogue, links) {
-    // What a fetch may bring is kept free on the line, which other moves share.
-    fetch_.bytes = fetch_.bytes_min = std::min(fetch_.bytes, 2 * expected_bytes(move) + (16 << 10));
-  }
+        pull_(env, move, source_, catalogue, links) {}
 
   // All that differs.
   Task<Status> run();
