@@ -22,7 +22,7 @@
 #include "nm/name_node_session.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/people_calls.h"
-#include "nm/calls/progress.h"
+#include "common/wire/progress.h"
 #include "nm/calls/read_notes.h"
 #include "nm/calls/trash_calls.h"
 #include "nm/raft/raft_node.h"

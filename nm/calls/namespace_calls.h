@@ -19,7 +19,7 @@
 #include "nm/access/sessions.h"
 #include "nm/calls/new_files.h"
 #include "nm/calls/taken_access.h"
-#include "nm/calls/progress.h"
+#include "common/wire/progress.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/core/followed_links.h"
 #include "nm/servers/server_links.h"

@@ -14,7 +14,7 @@
 #include "common/wire/identity.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/access/capabilities.h"
-#include "nm/calls/progress.h"
+#include "common/wire/progress.h"
 #include "nm/calls/taken_access.h"
 #include "nm/catalogue/people_store.h"
 #include "nm/catalogue/proposer.h"

@@ -6,7 +6,7 @@
 
 #include "common/env/env.h"
 #include "common/env/task.h"
-#include "nm/calls/progress.h"
+#include "common/wire/progress.h"
 #include "nm/catalogue/types.h"
 
 namespace understudy {

@@ -4,6 +4,7 @@
 #include <tuple>
 #include <utility>
 
+#include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/hint_delivery.h"
@@ -12,6 +13,8 @@
 namespace understudy {
 
 namespace {
+
+constexpr Duration kProgressEvery = std::chrono::milliseconds(200);
 
 // Nothing happened, and the client asks again by itself.
 std::unexpected<Error> hints_wait(const std::string& server, const Error& why) {
@@ -77,13 +80,33 @@ Task<Status> ForcedPromotion::bring_hints(std::string server) {
   co_return hints_wait(server, restored.error());
 }
 
-Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest request) {
-  const Pair* pair = catalogue_->pair(request.pair());
-  if (pair == nullptr) co_return fail(Code::kNotFound, request.pair() + ": no such pair");
+Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest request, Progress progress) {
+  std::shared_ptr<UnderWay> under_way = under_way_[request.pair()];
+  if (!under_way) {
+    under_way = under_way_[request.pair()] = std::make_shared<UnderWay>(Notifier(env_.executor));
+    tasks_.spawn(carry_out(request.pair(), under_way));
+  }
+  while (!under_way->outcome) {
+    auto waiting = wait_until(env_, {&under_way->ended}, env_.clock.now() + kProgressEvery);
+    co_await waiting;
+    // It cannot be stuck: each of its calls ends within kServerCallTimeout.
+    progress.made(env_);
+  }
+  co_return *under_way->outcome;
+}
+
+Task<void> ForcedPromotion::carry_out(std::string pair, std::shared_ptr<UnderWay> under_way) {
+  under_way->outcome = co_await force(pair);
+  under_way_.erase(pair);
+  under_way->ended.notify_all();
+}
+
+Task<Result<wire::PromoteReply>> ForcedPromotion::force(std::string pair_name) {
+  const Pair* pair = catalogue_->pair(pair_name);
+  if (pair == nullptr) co_return fail(Code::kNotFound, pair_name + ": no such pair");
   if (failover_->monitor().serving(pair->name)) {
     co_return fail(Code::kConflict, pair->name + " has an acting primary: nothing to force");
   }
-  const std::string pair_name = pair->name;
   CO_ASSIGN_OR_RETURN(const std::string name, co_await choose(pair_name));
   const auto [candidate, of, partner, acting] = catalogue_->half(name);
   const bool waits = failover_->damaged_halves().files_awaited(*candidate) > 0;

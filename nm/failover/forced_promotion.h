@@ -2,10 +2,15 @@
 // It is the half that is here and holds more, and the answer says what may be lost.
 #pragma once
 
+#include <map>
+#include <memory>
+#include <optional>
 #include <string>
 
 #include "common/env/env.h"
+#include "common/env/sync.h"
 #include "common/env/task.h"
+#include "common/wire/progress.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/catalogue/types.h"
@@ -27,11 +32,19 @@ class ForcedPromotion {
         proposer_(proposer),
         links_(links),
         failover_(failover),
-        delivery_(delivery) {}
+        delivery_(delivery),
+        tasks_(env.executor) {}
 
-  Task<Result<wire::PromoteReply>> promote(wire::PromoteRequest request);
+  // With many hints it takes minutes. Who asks for the same pair meanwhile gets the same answer.
+  Task<Result<wire::PromoteReply>> promote(wire::PromoteRequest request, Progress progress);
 
  private:
+  struct UnderWay {
+    Notifier ended;
+    std::optional<Result<wire::PromoteReply>> outcome;
+  };
+  Task<void> carry_out(std::string pair, std::shared_ptr<UnderWay> under_way);
+  Task<Result<wire::PromoteReply>> force(std::string pair);
   // Who it is to be, by name.
   Task<Result<std::string>> choose(std::string pair);
   Result<const Server*> half_to_force(const Pair& pair) const;
@@ -45,6 +58,8 @@ class ForcedPromotion {
   ServerLinks* links_;
   FailoverDriver* failover_;
   HintDelivery* delivery_;
+  std::map<std::string, std::shared_ptr<UnderWay>> under_way_;  // By pair.
+  TaskGroup tasks_;                                             // Last: its tasks use the rest.
 };
 
 }  // namespace understudy

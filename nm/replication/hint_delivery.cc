@@ -172,6 +172,10 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::
 }
 
 Task<Status> HintDelivery::restore(std::string target) {
+  // Two at once would each bring everything.
+  Semaphore* one = &lines_.try_emplace(target, env_).first->second.restoring;
+  co_await one->acquire(1);
+  const SemaphoreTurn turn(one);
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   const ServerId id = server->id;

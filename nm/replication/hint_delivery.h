@@ -16,6 +16,7 @@
 
 #include "common/env/env.h"
 #include "common/env/line_window.h"
+#include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/durability.pb.h"
 #include "nm/catalogue/types.h"
@@ -70,8 +71,9 @@ class HintDelivery {
     Hint hint;
   };
   struct Line {
-    explicit Line(Env& env) : chunks(env, LineBudget::among_servers(UINT64_MAX)) {}
+    explicit Line(Env& env) : chunks(env, LineBudget::among_servers(UINT64_MAX)), restoring(env.executor, 1) {}
     LineWindow chunks;
+    Semaphore restoring;
     LineBudget apply = LineBudget::among_servers(4 << 20);
   };
   struct Read {
