@@ -454,6 +454,24 @@ void RunFaults::heal() {
     static_cast<void>(client.await(say_replace(&client.session(), name), 60s));
   }
   for (const std::string& name : servers_) start(name);
+  for (const auto& [name, said] : lost_disks_) force_who_is_left(name);
+}
+
+// The other half may have been taken for failed just when the disk went. If it lacks something, it acts only by force.
+void RunFaults::force_who_is_left(const std::string& lost) {
+  wire::PromoteRequest request;
+  auto one_is_in_sync = [&] {
+    const Catalogue* catalogue = cluster_.catalogue();
+    if (catalogue == nullptr) return false;
+    const auto [server, pair, partner, acting] = catalogue->half(lost);
+    request.set_pair(pair->name);
+    return server->in_sync || partner->in_sync;
+  };
+  if (cluster_.world().run_until(one_is_in_sync, 30s)) return;
+  tell("PROMOTE " + request.pair() + " --force");
+  SimClient& client = cluster_.client("operator");
+  auto forcing = client.session().ask<wire::PromoteReply>(wire::PROMOTE, request.SerializeAsString());
+  static_cast<void>(client.await(std::move(forcing), 60s));
 }
 
 }  // namespace understudy::sim

@@ -72,6 +72,7 @@ class RunFaults {
   static Task<void> send_again(Env& env, Address address, Bytes bytes);
   // For the checkers: whose newest announced version goes with that disk.
   void note_given_up(const std::string& server);
+  void force_who_is_left(const std::string& lost);
   Task<Status> say_replace(client::Session* session, std::string server);
   Task<void> replace(client::Session* session, std::string server);
   void set_name_node_arguments(const std::string& heartbeat);
