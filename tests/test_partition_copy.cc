@@ -104,16 +104,18 @@ TEST_F(PartitionCopies, GoThroughTheNameNodeWherePairsDoNotReachEachOther) {
 
 // Files that are made together in a large store share a partition. The name node counts none that is deleted.
 TEST_F(PartitionCopies, BringDeletedFilesInFewRoundTrips) {
-  begin({}, 8);
+  cluster_.start("nm");
+  start_pair("ss1", 1);
   SimDisk& alice = world_.host("alice").disk;
   for (uint64_t n = 0; n < kFilesBeforeRuns; ++n) alice.put("/many/" + std::to_string(n), "");
   for (int n = 0; n < 128; ++n) alice.put("/run/" + std::to_string(n), "");
-  alice.put("/left/0", "");
+  alice.put("/left/64", "");
   for (const char* line : {"PUT -r /many /many", "PUT -r /run /run", "SYNC --delete /left /run", "WAIT"})
     ASSERT_FALSE(run(line).contains("error")) << line;
+  start_pair("ss2", 2);
   world_.net().set_link("nm", "ss2", {.latency_min = 100ms, .latency_max = 100ms});
   const Instant began = world_.now();
-  EXPECT_EQ(move("ss2", 1min, "/run/0"), "ss2");
+  EXPECT_EQ(move("ss2", 1min, "/run/64"), "ss2");
   EXPECT_LT(world_.now() - began, 2s);
 }
 

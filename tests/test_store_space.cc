@@ -197,6 +197,20 @@ TEST_F(StoreSpaceTest, AFileThatNeverRestsLosesItsOldChunks) {
   EXPECT_TRUE(ss_.get(1) == all);
 }
 
+TEST_F(StoreSpaceTest, WritersWhoLeaveNoQuietMomentWaitForOne) {
+  open({.versions = 5});
+  BusyWriters writers{.ss = &ss_, .bytes = kInlineSizeMax + 1};
+  writers.start();
+  world_.run_for(6s);
+  EXPECT_GT(writers.done, 500u);
+  EXPECT_LT(ss_.engine().index().chunks_of(FileId{1}, {}, 100'000)->size(), writers.done / 2);
+  EXPECT_LT(writers.longest, 150ms);
+  writers.stop = true;
+  world_.run_for(1s);
+  EXPECT_EQ(writers.failed, 0u);
+  for (uint64_t n = writers.done - 5; n <= writers.done; ++n) EXPECT_EQ(ss_.get(1, {Epoch{3}, n}).size(), writers.bytes);
+}
+
 // What was planned for a deleted file would take the past of the one that comes back.
 TEST_F(StoreSpaceTest, AFileThatComesBackWhileItIsLookedAtKeepsItsPast) {
   open({.deleted = 2s});
