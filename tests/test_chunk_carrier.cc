@@ -166,6 +166,21 @@ TEST_F(Carrying, AListComesBetweenTwoRecordsThatFree) {
   expect_all_there();
 }
 
+// The version before it ends what is pinned for the file.
+TEST_F(Carrying, AListIsNotDurableYetWhenChunksAreLookedThrough) {
+  make(2 * kTopListMax);
+  bring(0);
+  ASSERT_TRUE(two_.await(carry(1)));
+  for (const ChunkRefInfo& ref : refs_) ASSERT_TRUE(two_.await(to_.store(ref, 0, from_.chunks[ref.hash])));
+  world_.run_for(100ms);
+  let_syncs_take(2s);
+  ASSERT_TRUE(two_.await(to_.store(lists_[0].ref, 1, lists_[0].bytes)));
+  ASSERT_EQ(apply(1), wire::ApplyOutcome::APPLIED);
+  ASSERT_TRUE(world_.run_until([&] { return two_.engine().core().is_freeing(kFile, refs_[0].hash); }, 1min));
+  bring(kLong);
+  expect_all_there();
+}
+
 TEST_F(Carrying, WritesToTheFileDoNotUndoARescue) {
   make(2 * kTopListMax);
   two_.epoch = 9;

@@ -11,6 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr size_t kRowsAtOnce = 1000;  // Of the index, in a row.
+constexpr uint32_t kChunksLikeAVersion = 64;
 // They take some statements of the index, in one go, when the record is durable.
 constexpr int kChunksInRecord = 1000;
 // A walk is made again only after this many times as long as it took.
@@ -20,6 +21,7 @@ constexpr size_t kManyVersions = 5000;  // Of which it takes its time in any cas
 constexpr Duration kRestMin = 5s;
 // Changes in flight at the end of the walk are waited for.
 constexpr int kSyncsWaitedFor = 50;
+constexpr size_t kReadWhileHeld = 256;  // Versions.
 
 }  // namespace
 
@@ -31,8 +33,10 @@ void ChunkFreer::note_list(FileId file, ChunkRefs named, uint32_t level) {
   if (file == walk_.file) walk_.fresh_lists.emplace_back(std::move(named), level);
 }
 
-// A list chunk may be pinned that names others which are not.
-bool ChunkFreer::is_pinned(FileId file) const { return core_.pins().holds(file) || core_.failure(); }
+// An upload or a copy is under way. Any other chunk is pinned only until it is durable.
+bool ChunkFreer::is_being_brought(FileId file) const {
+  return core_.pins().holds(file, core_.log().durable_end()) || core_.failure();
+}
 
 bool ChunkFreer::is_in_flight(FileId file) const {
   return core_.is_open(file) || core_.is_appending_beside(file) || core_.is_trimming(file);
@@ -48,11 +52,15 @@ Task<Result<bool>> ChunkFreer::quiet_moment(FileId file) {
     }
   } at_the_end{this};
   // Most of what came meanwhile is read while nobody waits.
-  CO_RETURN_IF_ERROR(co_await note_named_in_new(walk_.fresh.size()));
+  for (size_t before = SIZE_MAX; walk_.unread() > kReadWhileHeld;) {
+    if (walk_.unread() >= std::exchange(before, walk_.unread())) co_return false;
+    CO_RETURN_IF_ERROR(co_await note_named_in_new(walk_.unread()));
+  }
+  if (is_being_brought(file)) co_return false;
   held_back_ = file;
-  for (int syncs = 0; syncs < kSyncsWaitedFor; ++syncs) {
-    CO_RETURN_IF_ERROR(co_await note_named_in_new(SIZE_MAX));
-    if (!is_in_flight(file)) co_return true;
+  for (int syncs = 0; syncs < kSyncsWaitedFor && walk_.unread() <= 2 * kReadWhileHeld; ++syncs) {
+    CO_RETURN_IF_ERROR(co_await note_named_in_new(walk_.unread()));
+    if (!is_in_flight(file) && walk_.unread() == 0) co_return true;
     auto flush = core_.log().flush();
     CO_RETURN_IF_ERROR(co_await flush);
   }
@@ -64,14 +72,18 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
     if (env_.clock.now() < at->second) co_return Status{};
     not_before_.erase(at);
   }
-  // What is pinned only until it is durable goes with the changes in flight.
-  if (core_.is_trimming(file) || (is_pinned(file) && !is_in_flight(file))) co_return Status{};
+  if (core_.is_trimming(file) || is_being_brought(file)) co_return Status{};
   struct OneWalk {
     Walk* walk;
     OneWalk(Walk* w, FileId file) : walk(w) { *walk = {.file = file}; }
     OneWalk(const OneWalk&) = delete;
     ~OneWalk() { *walk = {}; }
   } one(&walk_, file);
+  if (core_.pins().holds(file)) {
+    // A list chunk that came before the walk is to be in the index: it has to go before what it names.
+    auto flush = core_.log().flush();
+    CO_RETURN_IF_ERROR(co_await flush);
+  }
   const Instant began = env_.clock.now();
   CO_ASSIGN_OR_RETURN(const size_t versions, co_await note_named_in_file(file));
   CO_ASSIGN_OR_RETURN(auto unnamed, co_await unnamed_chunks(file));
@@ -80,10 +92,11 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
       std::max<Duration>(kRestAfterWalk * (now - began), versions >= kManyVersions ? kRestMin : 0s);
   if (rest >= kRestWorthKeeping) not_before_[file] = now + rest;
   const bool none = unnamed.empty();
+  if (none && is_in_flight(file)) co_return Status{};
   for (size_t at = 0;;) {
     CO_ASSIGN_OR_RETURN(const bool quiet, co_await quiet_moment(file));
-    // From here to the append nothing waits.
-    if (!quiet || is_pinned(file)) co_return Status{};
+    // From here to the append nothing waits. A list chunk may be pinned that names others which are not.
+    if (!quiet || core_.pins().holds(file) || core_.failure()) co_return Status{};
     if (none) co_return core_.index().end_staged(file);
     wire::TrimRecord record;
     record.set_file_id(number(file));
@@ -122,7 +135,7 @@ Task<Result<size_t>> ChunkFreer::note_named_in_file(FileId file) {
 }
 
 Task<Status> ChunkFreer::note_named_in_new(size_t at_most) {
-  for (; at_most > 0 && (!walk_.fresh.empty() || !walk_.fresh_lists.empty()); --at_most) {
+  for (; at_most > 0 && walk_.unread() > 0; --at_most) {
     if (walk_.fresh_lists.empty()) {
       const Lsn lsn = walk_.fresh.front();
       walk_.fresh.pop_front();
@@ -144,8 +157,10 @@ Task<Status> ChunkFreer::note_named_in_version(Lsn lsn) {
 
 // These, and all under them.
 Task<Status> ChunkFreer::note_named(FileId file, ChunkRefs entries, uint32_t level) {
+  uint32_t looked_at = kChunksLikeAVersion;
   for (;; --level) {
     ChunkRefs below;
+    looked_at += static_cast<uint32_t>(entries.size());
     for (const auto& ref : entries) {
       if (!walk_.named.insert(ref.hash).second || level == 0) continue;
       CO_ASSIGN_OR_RETURN(ChunkRefs more, co_await contents_.read_list(file, ref, level - 1));
@@ -154,7 +169,8 @@ Task<Status> ChunkFreer::note_named(FileId file, ChunkRefs entries, uint32_t lev
     if (level == 0) break;
     entries = std::move(below);
   }
-  auto turn = yield_now(env_);
+  if (!turns_.is_over(looked_at)) co_return Status{};
+  auto turn = turns_.others();
   co_await turn;
   co_return Status{};
 }

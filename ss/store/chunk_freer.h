@@ -7,6 +7,7 @@
 #include <set>
 #include <vector>
 
+#include "common/env/aside.h"
 #include "common/env/sync.h"
 #include "ss/store/contents.h"
 
@@ -30,7 +31,7 @@ class ChunkFreer {
   void note_list(FileId file, ChunkRefs named, uint32_t level);
 
  private:
-  bool is_pinned(FileId file) const;
+  bool is_being_brought(FileId file) const;
   bool is_in_flight(FileId file) const;
   Task<Result<bool>> quiet_moment(FileId file);
   // Chunks that versions name, into walk_.named.
@@ -46,6 +47,7 @@ class ChunkFreer {
     std::set<ChunkHash> named;
     std::deque<Lsn> fresh;
     std::deque<std::pair<ChunkRefs, uint32_t>> fresh_lists;
+    size_t unread() const { return fresh.size() + fresh_lists.size(); }
   };
 
   StoreCore& core_;
@@ -54,6 +56,7 @@ class ChunkFreer {
   Walk walk_;
   FileId held_back_ = kNoFile;
   Notifier let_in_;
+  Turns turns_{env_, 4096};  // Of chunks: more than writers add in a turn of theirs.
   std::map<FileId, Instant> not_before_;
 };
 

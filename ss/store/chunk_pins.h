@@ -80,10 +80,12 @@ class ChunkPins {
     }
     return false;
   }
-  // Any chunk of the file.
-  bool holds(FileId file) const {
-    auto found = pins_.lower_bound({file, ChunkHash{}});
-    return found != pins_.end() && found->first.first == file;
+  // Any chunk of the file that stands before that position.
+  bool holds(FileId file, Lsn before = Lsn{UINT64_MAX}) const {
+    for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file; ++at) {
+      if (at->second.place.lsn < before) return true;
+    }
+    return false;
   }
   size_t size() const { return pins_.size(); }
 
