@@ -94,7 +94,10 @@ Status IndexDb::remove(Env& env, const std::string& path) {
 
 Status IndexDb::load(const StoreId& store_id) {
   RETURN_IF_ERROR(db_->execute(kSchema));
-  if (Status made = db_->execute(kOwnVersions); !made && made.error().code != Code::kNoSpace) return made;
+  if (Status made = db_->execute(kOwnVersions); !made) {
+    if (made.error().code != Code::kNoSpace) return made;
+    (void)db_->execute("PRAGMA wal_checkpoint(TRUNCATE)");  // The attempt has taken all room.
+  }
   auto get = statement("SELECT value FROM meta WHERE key = 'store'");
   ASSIGN_OR_RETURN(bool found, get.step());
   std::string wanted = fmt::format("format {} store {}", kIndexFormat, store_id);

@@ -188,8 +188,9 @@ class IndexDb {
   Result<std::vector<VersionRow>> versions_in(Lsn from, Lsn to, size_t count_max = SIZE_MAX);
   // All chunks in an order of the index's own.
   Result<std::vector<ChunkRow>> chunks_after(const std::optional<ChunkRow>& after, size_t count_max);
-  // Objects whose newest name stands there alone, in no version's record.
-  Result<std::vector<FileId>> names_in(Lsn from, Lsn to);
+  // Of so many objects behind `after`, those whose newest name stands there alone, in no version's record. The answer is
+  // the last one that was looked at; none: there are no more.
+  Result<std::optional<FileId>> names_in(Lsn from, Lsn to, std::optional<FileId> after, size_t count_max, std::map<Lsn, FileId>* found);
   Result<std::vector<FileId>> files_with_aside();
   Result<std::vector<std::pair<std::string, Bytes>>> states();
 

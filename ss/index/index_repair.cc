@@ -32,16 +32,19 @@ Result<std::vector<ChunkRow>> IndexDb::chunks_after(const std::optional<ChunkRow
   }
 }
 
-Result<std::vector<FileId>> IndexDb::names_in(Lsn from, Lsn to) {
-  std::vector<FileId> all;
+Result<std::optional<FileId>> IndexDb::names_in(Lsn from, Lsn to, std::optional<FileId> after, size_t count_max,
+                                                std::map<Lsn, FileId>* found) {
   auto find = statement(
-      "SELECT o.id FROM objects o WHERE o.name_lsn >= ?1 AND o.name_lsn < ?2 "
-      "AND NOT EXISTS (SELECT 1 FROM changes c WHERE c.lsn = o.name_lsn) ORDER BY o.id");
-  find.bind(number(from)).bind(number(to));
-  while (true) {
-    ASSIGN_OR_RETURN(bool found, find.step());
-    if (!found) return all;
-    all.push_back(FileId{find.column_uint64(0)});
+      "SELECT o.id, CASE WHEN o.name_lsn >= ?1 AND o.name_lsn < ?2 AND NOT EXISTS (SELECT 1 FROM changes c WHERE c.lsn = o.name_lsn) "
+      "THEN o.name_lsn END FROM objects o WHERE o.id > ?3 ORDER BY o.id LIMIT ?4");
+  // As a signed number, which is how SQLite sorts them, nothing is below this one.
+  find.bind(number(from)).bind(number(to)).bind(after ? number(*after) : uint64_t{1} << 63).bind(count_max);
+  for (size_t count = 1;; ++count) {
+    ASSIGN_OR_RETURN(bool more, find.step());
+    if (!more) return std::nullopt;
+    const FileId object{find.column_uint64(0)};
+    if (!find.column_is_null(1)) (*found)[Lsn{find.column_uint64(1)}] = object;
+    if (count == count_max) return object;
   }
 }
 

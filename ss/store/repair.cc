@@ -285,15 +285,27 @@ Task<Result<std::vector<ChunkRow>>> Repair::chunks_in(Lsn from, Lsn to) {
   co_return all;
 }
 
+// The same of all names.
+Task<Result<std::map<Lsn, FileId>>> Repair::names_in(Lsn from, Lsn to) {
+  std::map<Lsn, FileId> all;
+  for (std::optional<FileId> after;;) {
+    CO_ASSIGN_OR_RETURN(after, core_.index().names_in(from, to, after, kChunksAtOnce, &all));
+    if (!after) co_return all;
+    auto turn = yield_now(env_);
+    co_await turn;
+  }
+}
+
 // What goes wrong with one stretch is its own `left`, and holds up no other.
 Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
   const Lsn first = repairs->front().from;
   CO_ASSIGN_OR_RETURN(const auto chunks, co_await chunks_in(first, repairs->back().to));
+  CO_ASSIGN_OR_RETURN(const auto names, co_await names_in(first, repairs->back().to));
   Turns turns(env_, kRecordsAtOnce);
   for (Attempt& repair : *repairs) {
     const auto from = std::ranges::lower_bound(chunks, repair.from, {}, &ChunkRow::lsn);
     const auto to = std::ranges::lower_bound(chunks, repair.to, {}, &ChunkRow::lsn);
-    const Status gathered = co_await gather(&repair, std::span(from, to));
+    const Status gathered = co_await gather(&repair, std::span(from, to), &names);
     if (!gathered) repair.left.push_back(gathered.error().message);
     repair.rest = holes(repair.from, repair.to, repair.pieces);
     if (repair.unknown && !repair.rest.empty() && repair.left.empty()) {
@@ -328,16 +340,16 @@ Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
   co_return Status{};
 }
 
-// What the index says stood in one stretch. `chunks`: those that did.
-Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks) {
+// What the index says stood in one stretch. `chunks`: those that did. `names`: of all stretches.
+Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks, const std::map<Lsn, FileId>* names) {
   repair->unknown = std::ranges::any_of(core_.damage_at_start().unknown, [&](const auto& range) {
     return repair->from < range.to && range.from < repair->to;
   });
   CO_ASSIGN_OR_RETURN(auto versions, core_.index().versions_in(repair->from, repair->to));
   for (const auto& row : versions) CO_RETURN_IF_ERROR(co_await bring_version(row, repair, &repair->pieces));
   for (const auto& row : chunks) CO_RETURN_IF_ERROR(co_await bring_chunk(row, repair, &repair->pieces));
-  CO_ASSIGN_OR_RETURN(auto names, core_.index().names_in(repair->from, repair->to));
-  for (FileId object : names) CO_RETURN_IF_ERROR(co_await bring_name(object, repair));
+  for (auto at = names->lower_bound(repair->from); at != names->end() && at->first < repair->to; ++at)
+    CO_RETURN_IF_ERROR(co_await bring_name(at->second, repair));
   co_return Status{};
 }
 

@@ -97,7 +97,8 @@ class Repair final : public Mender {
   Task<void> try_again(bool only_untried);
   void keep_as_damaged(const Attempt& repair);
   Task<Status> mend(std::vector<Attempt>* repairs);
-  Task<Status> gather(Attempt* repair, std::span<const ChunkRow> chunks);
+  Task<Status> gather(Attempt* repair, std::span<const ChunkRow> chunks, const std::map<Lsn, FileId>* names);
+  Task<Result<std::map<Lsn, FileId>>> names_in(Lsn from, Lsn to);
   Task<void> retell(std::vector<Attempt>* repairs);
   Task<Status> bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
   Task<Result<LogRecord>> version_from_partner(VersionRow row);
