@@ -1,6 +1,7 @@
 // A pair of which only the backup's disk is full.
 #include <gmock/gmock.h>
 
+#include "nm/catalogue/catalogue.h"
 #include "tests/slow_lines.h"
 
 namespace understudy::sim {
@@ -50,6 +51,24 @@ TEST_P(FullHalf, GivesBackThePartOfAFileThatDidNotFitWhenThatIsPurged) { purge_w
 TEST_P(FullHalf, DoesSoWhileItIsBehindToo) {
   cluster_.ask_for_sync("alice");
   purge_what_did_not_fit();
+}
+
+// More than its worker passes over in one turn.
+TEST_P(FullHalf, GetsAPurgeThatStandsBehindManyRefusedFiles) {
+  make_tree(1, 10'000'000);
+  for (const char* line : {"PUT /tree/f0 /big", "WAIT"}) end(begin(line));
+  disk().leave_free(10 << 20);
+  make_tree(3000, 100);
+  end(begin("PUT -r /tree /tree"));
+  world_.run_for(30s);
+  const ServerId backup = cluster_.catalogue()->server("ss1_backup")->id;
+  auto* catalogue = const_cast<Catalogue*>(cluster_.catalogue());
+  const FileId big = catalogue->find("/big")->id;
+  ASSERT_GE(catalogue->lag(backup).files, 3000u);
+  for (const char* line : {"DELETE /big", "PURGE -a"}) end(begin(line));
+  EXPECT_TRUE(world_.run_until([&] { return !catalogue->job(backup, big); }, 2s));
+  disk().set_quota(std::nullopt);
+  EXPECT_LT(end(begin("WAIT")), 10s);
 }
 
 INSTANTIATE_TEST_SUITE_P(By, FullHalf, testing::Values("relay", "direct"));

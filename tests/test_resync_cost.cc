@@ -85,6 +85,21 @@ TEST_P(ResyncCost, AForcedPromotionThatTakesLongIsCarriedOutOnce) {
   EXPECT_EQ(other.output(), said);
 }
 
+TEST_P(ResyncCost, AReplacementThatTakesLongCountsAllThatIsLost) {
+  start();
+  world_.kill(*world_.find_process("ss1_backup"));
+  ASSERT_TRUE(until_in_sync(false));
+  for (int n = 0; n < 3000; ++n) world_.host("alice").disk.put("/tree/" + std::to_string(n), "lost");
+  ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
+  world_.run_for(1s);
+  force_the_backup();
+  world_.net().set_link("nm", "ss1_backup", {.latency_min = 300ms, .latency_max = 300ms});
+  const Instant began = world_.now();
+  const std::string said = perform("REPLACE ss1 --force");
+  EXPECT_GT(world_.now() - began, 6s);
+  EXPECT_TRUE(said.contains("3000 files is lost")) << said;
+}
+
 TEST_P(ResyncCost, IsWhatDiffers) {
   start();
   SimDisk& alice = world_.host("alice").disk;

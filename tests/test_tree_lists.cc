@@ -144,7 +144,9 @@ TEST_F(TreeListsTest, AnothersFileInAFolderIsItsOwnersOnceItIsMoved) {
 
 // The formats that were on disks before: a catalogue of theirs is this one without what came since.
 TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
-  const std::string before_19 = "DROP TABLE owed_names; PRAGMA user_version=18;";
+  const std::string before_19 =
+      "DROP TABLE owed_names; DROP INDEX hints_that_expire; DROP INDEX hints_by_keeper; PRAGMA "
+      "user_version=18;";
   const std::string before_18 =
       before_19 + "DROP INDEX deleted_by_owner; DROP INDEX trashed_by_owner; PRAGMA user_version=17;";
   const std::string before_16 =

@@ -7,6 +7,7 @@
 #include <utility>
 
 #include "common/env/env.h"
+#include "common/env/task.h"
 #include "common/wire/peer.h"
 #include "common/wire/understudy.pb.h"
 
@@ -23,6 +24,14 @@ class Progress {
     if (told_ && now - *told_ < kToldEvery) return;
     told_ = now;
     if (const auto client = client_.lock()) client->notify(wire::PROGRESS, {});
+  }
+
+  // Until the task is destroyed: for work that cannot be stuck, because each of its steps has a time limit.
+  static Task<void> all_the_time(Env& env, Progress progress) {
+    for (;; progress.made(env)) {
+      auto pause = sleep_for(env, kToldEvery);
+      co_await pause;
+    }
   }
 
  private:

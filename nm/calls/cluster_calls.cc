@@ -14,6 +14,7 @@
 #include "nm/failover/failover_driver.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/prospects.h"
+#include "nm/replication/job_pages.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/replication_worker.h"
 #include "nm/servers/server_calls.h"
@@ -401,17 +402,22 @@ Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest requ
   co_return reply;
 }
 
-Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest request, std::string user) {
+Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest request, std::string user, Progress progress) {
+  // A repeat would count only what is yet to be named.
+  TaskGroup telling(env_.executor);
+  telling.spawn(Progress::all_the_time(env_, progress));
+  // Versions that wait for the other half, and that only this one has.
+  const Server* left = links_->peer(request.server()) ? nullptr : catalogue_->half(request.server()).partner;
+  SomeFiles alone;
+  if (left != nullptr) alone = co_await only_elsewhere(left->id);
   if (links_->peer(request.server())) {
     co_return fail(Code::kConflict, request.server() + " is connected and well; stop it first if its place is to be taken");
   }
   const auto [server, pair, other, acting] = catalogue_->half(request.server());
   const std::string other_name = other == nullptr ? "" : other->name;
-  // Versions that wait for the other half, and that only this one has.
-  const std::vector<Job> alone = other == nullptr ? std::vector<Job>{} : only_elsewhere(other->id);
   // What a damaged half waits for has no jobs yet.
   const uint64_t awaited = other == nullptr ? 0 : failover_->damaged_halves().files_awaited(*other);
-  const size_t known = alone.size() + awaited;
+  const size_t known = alone.count + awaited;
   const bool unannounced = pair != nullptr && (server->may_have_unannounced || pair->acting == server->id);
   if (known > 0 && !request.force()) {
     co_return fail(Code::kConflict, fmt::format("{}: its disk alone has the newest version of {}{}; start it with that disk, or give "
@@ -457,28 +463,26 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
 }
 
 // The version jobs of a half that no hint would bring.
-std::vector<Job> ClusterCalls::only_elsewhere(ServerId half) {
-  std::vector<Job> found;
-  uint64_t after = 0;
-  while (true) {
-    auto page = catalogue_->jobs(half, after, 256);
-    if (page.empty()) return found;
-    after = page.back().sequence;
-    for (Job& job : page) {
+Task<ClusterCalls::SomeFiles> ClusterCalls::only_elsewhere(ServerId half) {
+  constexpr size_t kNamed = 3;
+  SomeFiles found;
+  for (JobPages pages(env_, catalogue_, half);;) {
+    const std::vector<Job> page = co_await pages.next();
+    if (page.empty()) co_return found;
+    for (const Job& job : page) {
       if (!job.to || job.kind == JobKind::kDelete || catalogue_->held_with_hints(half, job.object, false) >= job.to) continue;
-      found.push_back(std::move(job));
+      if (++found.count <= kNamed) found.first.push_back(job.object);
     }
   }
 }
 
-std::string ClusterCalls::named(const std::vector<Job>& jobs) {
-  constexpr size_t kNamed = 3;
+std::string ClusterCalls::named(const SomeFiles& files) {
   std::string names;
-  for (size_t i = 0; i < std::min(jobs.size(), kNamed); ++i) {
-    auto path = catalogue_->path_of(jobs[i].object);
+  for (const FileId file : files.first) {
+    auto path = catalogue_->path_of(file);
     names += (names.empty() ? "" : ", ") + (path ? printable(*path) : "one that is deleted");
   }
-  return fmt::format("{} file{} ({}{})", jobs.size(), jobs.size() == 1 ? "" : "s", names, jobs.size() > kNamed ? ", ..." : "");
+  return fmt::format("{} ({}{})", counted(files.count, "file"), names, files.count > files.first.size() ? ", ..." : "");
 }
 
 }  // namespace understudy

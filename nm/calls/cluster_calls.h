@@ -7,6 +7,7 @@
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
+#include "common/wire/progress.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/types.h"
 #include "nm/failover/durability_settings.h"
@@ -47,7 +48,7 @@ class ClusterCalls {
   Task<Result<wire::LocksReply>> locks(wire::LocksRequest request, std::string user);
   // PROMOTE without force, HANDBACK, DRAIN; planned_moves.cc.
   Task<Result<wire::MovePrimaryReply>> move_primary(wire::MovePrimaryRequest request, std::string user);
-  Task<Result<wire::ChangeReply>> replace(wire::ReplaceRequest request, std::string user);
+  Task<Result<wire::ChangeReply>> replace(wire::ReplaceRequest request, std::string user, Progress progress);
 
  private:
   Task<Result<wire::LocksReply>> all_locks(std::string user);
@@ -57,8 +58,12 @@ class ClusterCalls {
   };
   // NOT_FOUND; CONFLICT: the target is not there.
   Result<PlannedMove> planned_move(const wire::MovePrimaryRequest& request) const;
-  std::vector<Job> only_elsewhere(ServerId half);
-  std::string named(const std::vector<Job>& jobs);
+  struct SomeFiles {
+    uint64_t count = 0;
+    std::vector<FileId> first;
+  };
+  Task<SomeFiles> only_elsewhere(ServerId half);
+  std::string named(const SomeFiles& files);
   // The pair's acting primary tells what it acknowledged; then the pair is in `told`.
   Task<void> ask_to_tell(PairId pair, std::set<PairId>* told);
   wire::PairStatus pair_status(const Pair& pair);

@@ -155,9 +155,9 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
   std::set<std::string> unreachable;
   int64_t after_us = 0;
   FileId after_id = kNoFile;
-  for (bool more = true; more && reply.files() == 0;) {
+  while (true) {
     auto page = catalogue_->deleted(after_us, after_id, owner, kFilesAtOnce);
-    more = page.size() == kFilesAtOnce;
+    const bool more = page.size() == kFilesAtOnce;
     if (page.empty()) break;
     after_us = page.back().deleted_us;
     after_id = page.back().id;
@@ -172,6 +172,10 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
     reply.set_files(gone.size.files);
     reply.set_bytes(gone.size.bytes);
     if (more && reply.files() > 0) reply.set_left(1);
+    if (!more || reply.files() > 0 || unreachable.size() >= catalogue_->pairs().size()) break;
+    progress.made(env_);
+    auto others = yield_now(env_);
+    co_await others;
   }
   const TreeSize going = catalogue_->going_size(owner);
   if (going.files + going.folders > 0) {

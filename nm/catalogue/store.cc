@@ -140,9 +140,11 @@ const char* const kSteps[] = {
     // 18: what one user has deleted, among all that the others have.
     "CREATE INDEX deleted_by_owner ON deleted(owner, deleted_us, id);"
     "CREATE INDEX trashed_by_owner ON trashed(owner, removed_us, folder) WHERE fate = 1",
-    // 19: folders and links that a server is to get, and has no job for yet.
+    // 19: folders and links that a server is to get, and has no job for yet; hints that expire, and those of one name node.
     "CREATE TABLE owed_names(server INTEGER PRIMARY KEY, after INTEGER NOT NULL, objects_before INTEGER NOT NULL,"
-    "  sequence INTEGER NOT NULL, at_once INTEGER NOT NULL, about INTEGER NOT NULL, since_us INTEGER NOT NULL)",
+    "  sequence INTEGER NOT NULL, at_once INTEGER NOT NULL, about INTEGER NOT NULL, since_us INTEGER NOT NULL);"
+    "CREATE INDEX hints_that_expire ON hints(target, created_us) WHERE sync = 0;"
+    "CREATE INDEX hints_by_keeper ON hints(name_node)",
 };
 constexpr uint64_t kFormat = 1 + std::size(kSteps);
 
@@ -707,7 +709,7 @@ void CatalogueStore::erase_job(const Job& job) {
 }
 
 void CatalogueStore::restart_jobs(ServerId target) {
-  auto update = settled("UPDATE jobs SET from_epoch = 0, from_counter = 0 WHERE target = ?1");
+  auto update = settled("UPDATE jobs SET from_epoch = 0, from_counter = 0 WHERE target = ?1 AND (from_epoch != 0 OR from_counter != 0)");
   update.bind(number(target));
   run(update);
   jobs_.load(count_jobs());

@@ -20,9 +20,10 @@ void RefusedJobs::refuse(FileId object, std::string why, Attempt attempt, Instan
   refused.free_bytes = attempt.free_bytes;
 }
 
-std::vector<FileId> RefusedJobs::objects() const {
+std::vector<FileId> RefusedJobs::objects(FileId after, size_t count_max) const {
   std::vector<FileId> objects;
-  for (const auto& [object, refused] : refused_) objects.push_back(object);
+  for (auto at = refused_.upper_bound(after); at != refused_.end() && objects.size() < count_max; ++at)
+    objects.push_back(at->first);
   return objects;
 }
 

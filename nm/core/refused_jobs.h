@@ -29,7 +29,7 @@ class RefusedJobs {
   // `free_bytes`: of the target's disk now.
   bool is_waiting(FileId object, Instant now, uint64_t free_bytes, Version tombstone = {}) const;
 
-  std::vector<FileId> objects() const;
+  std::vector<FileId> objects(FileId after, size_t count_max) const;
   size_t size() const { return refused_.size(); }
   // Of the one that was refused last.
   const std::string& why() const { return why_; }

@@ -4,7 +4,6 @@
 #include <tuple>
 #include <utility>
 
-#include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/hint_delivery.h"
@@ -13,8 +12,6 @@
 namespace understudy {
 
 namespace {
-
-constexpr Duration kProgressEvery = std::chrono::milliseconds(200);
 
 // Nothing happened, and the client asks again by itself.
 std::unexpected<Error> hints_wait(const std::string& server, const Error& why) {
@@ -86,11 +83,11 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest r
     under_way = under_way_[request.pair()] = std::make_shared<UnderWay>(Notifier(env_.executor));
     tasks_.spawn(carry_out(request.pair(), under_way));
   }
+  TaskGroup telling(env_.executor);
+  telling.spawn(Progress::all_the_time(env_, progress));
   while (!under_way->outcome) {
-    auto waiting = wait_until(env_, {&under_way->ended}, env_.clock.now() + kProgressEvery);
-    co_await waiting;
-    // It cannot be stuck: each of its calls ends within kServerCallTimeout.
-    progress.made(env_);
+    auto ended = under_way->ended.wait();
+    co_await ended;
   }
   co_return *under_way->outcome;
 }

@@ -35,7 +35,7 @@ Task<void> LostDisks::run() {
     for (const auto& [id, one] : catalogue_->pairs()) {
       const auto [pair, acting, other] = catalogue_->halves(id);
       if (acting == nullptr || other == nullptr || !other->replaced) continue;
-      if (catalogue_->lag(acting->id).jobs > 0 && monitor_->serving(pair->name)) {
+      if (catalogue_->lag(acting->id).files > 0 && monitor_->serving(pair->name)) {
         pairs.emplace_back(acting->name, other->name);
       }
     }

@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/hinted_chunks.h"
+#include "nm/replication/job_pages.h"
 #include "nm/replication/missing_versions.h"
 #include "nm/replication/remote_hints.h"
 #include "nm/servers/server_calls.h"
@@ -181,11 +182,9 @@ Task<Status> HintDelivery::restore(std::string target) {
   const ServerId id = server->id;
   bool all = true;
   Status keepers;  // Whether all are there that keep something that was promised.
-  uint64_t after = 0;
-  while (true) {
-    std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
+  for (JobPages pages(env_, catalogue_, id);;) {
+    std::vector<Job> page = co_await pages.next();
     if (page.empty()) break;
-    after = page.back().sequence;
     // Of a deleted file what was promised two machines, so that it can be undeleted.
     auto nothing = [&](const Job& job) { return job.kind == JobKind::kDelete && catalogue_->hints(id, job.object).empty(); };
     std::erase_if(page, [&](const Job& job) { return !job.to || nothing(job); });
@@ -200,11 +199,9 @@ Task<Status> HintDelivery::restore(std::string target) {
   }
   CO_RETURN_IF_ERROR(keepers);
   // More may have been queued behind a page meanwhile.
-  after = 0;
-  while (all) {
-    std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
+  for (JobPages pages(env_, catalogue_, id); all;) {
+    const std::vector<Job> page = co_await pages.next();
     if (page.empty()) break;
-    after = page.back().sequence;
     all = std::ranges::none_of(page, [](const Job& job) { return job.to && job.kind != JobKind::kDelete; });
   }
   if (!catalogue_->contents_known(id)) co_return fail(Code::kConflict, target + " is not filled");
@@ -222,10 +219,9 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
   const auto [server, pair, partner, acting] = catalogue_->half(target);
   if (partner == nullptr || catalogue_->hint_totals(server->id).hints == 0) co_return Status{};
   const ServerId id = server->id, source = partner->id;
-  for (uint64_t after = 0;;) {
-    const std::vector<Job> missing = catalogue_->jobs(source, after, kJobsAtOnce);
+  for (JobPages pages(env_, catalogue_, source);;) {
+    const std::vector<Job> missing = co_await pages.next();
     if (missing.empty()) co_return Status{};
-    after = missing.back().sequence;
     std::vector<Job> jobs;
     for (const Job& one : missing) {
       const auto job = one.kind == JobKind::kDelete ? std::nullopt : catalogue_->job(id, one.object);

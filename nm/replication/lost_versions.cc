@@ -4,12 +4,12 @@
 
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/job_pages.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
 namespace {
 
-constexpr uint32_t kSettledAtOnce = 256;
 constexpr int kRecentMax = 64;  // Beyond, who holds the newest is taken to hold it.
 
 bool holds(const wire::MemberStatReply& stat, Version version) {
@@ -76,11 +76,9 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
   ServerId id = acting->id;
   const Server* other = catalogue->server(target);
   const bool same_disk = !gone && other != nullptr && catalogue->contents_known(other->id);
-  uint64_t after = 0;
-  while (true) {
-    std::vector<Job> page = catalogue->jobs(id, after, kSettledAtOnce);
+  for (JobPages pages(env, catalogue, id);;) {
+    std::vector<Job> page = co_await pages.next();
     if (page.empty()) co_return Status{};
-    after = page.back().sequence;
     wire::Command ended;
     ended.mutable_jobs_done()->set_target(source);
     ended.mutable_jobs_done()->set_lost_disk(target);

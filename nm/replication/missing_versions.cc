@@ -10,7 +10,6 @@
 namespace understudy {
 namespace {
 
-constexpr uint32_t kPartitionsAtOnce = 64;
 constexpr uint32_t kNodesLookedAt = 1000;
 
 bool has(const wire::FileDigest& there, Version version) {
@@ -110,8 +109,10 @@ Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* pr
   std::vector<std::string> halves{server};
   if (const Server* partner = catalogue->half(server).partner) halves.push_back(partner->name);
   uint64_t missing = 0;
-  for (uint32_t first = 0; first < kPartitions; first += kPartitionsAtOnce) {
-    std::vector<uint32_t> partitions(std::min(kPartitionsAtOnce, kPartitions - first));
+  const auto at_once =
+      static_cast<uint32_t>(partitions_listed_at_once(catalogue->files() + catalogue->folders()));
+  for (uint32_t first = 0; first < kPartitions; first += at_once) {
+    std::vector<uint32_t> partitions(std::min(at_once, kPartitions - first));
     std::iota(partitions.begin(), partitions.end(), first);
     CO_ASSIGN_OR_RETURN(auto there, co_await list_partitions(links, server, partitions));
     for (uint32_t partition : partitions) {

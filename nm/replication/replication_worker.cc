@@ -22,6 +22,10 @@ constexpr uint64_t kBatchBytes = 4 << 20;
 // With their chunks. Each batch leaves a long line idle for some round trips.
 constexpr LineBudget kJobBytes{kBatchBytes, kBatchBytes, 16 << 20, std::chrono::seconds(1)};
 constexpr size_t kBatchesAtOnce = 2;
+// Jobs that cannot be carried now are passed over, so many pages in one turn.
+constexpr int kPagesInTurn = 4;
+constexpr auto kRestBehindPages = std::chrono::milliseconds(10);
+constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
@@ -65,13 +69,20 @@ Task<void> ReplicationWorker::idle() {
 
 Task<void> ReplicationWorker::run() {
   while (true) {
-    while (!woken_ || paused_ > 0 || batches_ >= kBatchesAtOnce || !links_->peer(target_)) {
+    while ((!woken_ && look_.after == 0) || paused_ > 0 || batches_ >= kBatchesAtOnce || !links_->peer(target_)) {
       auto changed = changed_.wait();
       co_await changed;
     }
-    woken_ = false;
+    if (look_.after == 0) {
+      woken_ = false;
+      look_.upto = catalogue_->last_job_sequence();
+    }
     std::vector<Job> batch = take_batch();
-    if (batch.empty()) continue;
+    if (look_.after >= look_.upto) look_.after = 0;
+    if (batch.empty()) {
+      if (look_.after != 0) co_await sleep_for(env_, kRestBehindPages);
+      continue;
+    }
     for (const Job& job : batch) under_way_.insert(job.object);
     ++batches_;
     woken_ = true;  // There may be more behind this batch.
@@ -82,6 +93,8 @@ Task<void> ReplicationWorker::run() {
 // The next jobs in order that no batch has, marked as under way by the caller.
 std::vector<Job> ReplicationWorker::take_batch() {
   std::vector<Job> batch;
+  uint64_t after = std::exchange(look_.after, 0);
+  const bool goes_on = after != 0;
   const Server* server = catalogue_->server(target_);
   if (server == nullptr) return batch;
   bool target_acts = acting_half() == target_;
@@ -91,8 +104,7 @@ std::vector<Job> ReplicationWorker::take_batch() {
   auto is_purge = [&](const Job& job) { return purges_too && job.kind == JobKind::kDelete && !catalogue_->deleted_node(job.object); };
   const RefusedJobs::Attempt now = attempt();
   uint64_t bytes = 0;
-  uint64_t after = 0;
-  while (true) {
+  for (int pages = 0; pages < kPagesInTurn; ++pages) {
     // Only the other half has the versions, and its return settles them; or the target is
     // yet to be compared. There may be a million such jobs, and they are not looked at.
     std::vector<Job> page = (names_only && !purges_too) || target_acts ? catalogue_->jobs_of_names(server->id, after, kJobsInBatch)
@@ -106,12 +118,16 @@ std::vector<Job> ReplicationWorker::take_batch() {
         if (job.meta_version == 0) continue;
         job.to = Version{};
       }
-      if (!batch.empty() && bytes + job.bytes > job_bytes_.bytes) return batch;
+      if (!batch.empty() && (bytes + job.bytes > job_bytes_.bytes || batch.size() == kJobsInBatch)) {
+        if (goes_on) look_.after = batch.back().sequence;
+        return batch;
+      }
       bytes += job.bytes;
       batch.push_back(std::move(job));
-      if (batch.size() == kJobsInBatch) return batch;
     }
   }
+  look_.after = after;
+  return batch;
 }
 
 std::string ReplicationWorker::acting_half() const {
@@ -473,11 +489,13 @@ void ReplicationWorker::refuse(const Job& job, const std::string& why, RefusedJo
 
 Task<void> ReplicationWorker::offer_again(wire::Command told) {
   (void)co_await proposer_->propose(std::move(told));
-  while (refused_.size() > 0) {
+  for (FileId after = kNoFile; refused_.size() > 0;) {
     auto pause = sleep_for(env_, kRetryAfter);
     co_await pause;
     const Server* server = catalogue_->server(target_);
-    for (FileId object : refused_.objects()) {
+    const std::vector<FileId> some = refused_.objects(after, kRefusedInTurn);
+    after = some.size() == kRefusedInTurn ? some.back() : kNoFile;
+    for (FileId object : some) {
       if (server == nullptr || !catalogue_->job(server->id, object)) refused_.taken(object);  // Deleted meanwhile.
     }
     wake();

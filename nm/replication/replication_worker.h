@@ -97,6 +97,11 @@ class ReplicationWorker {
   Notifier changed_;
   Notifier finished_;
   bool woken_ = false;
+  // A look through the queue that takes several turns goes on behind `after`. 0: the next begins with the first job.
+  struct Look {
+    uint64_t after = 0;
+    uint64_t upto = 0;
+  } look_;
   int paused_ = 0;  // By so many.
   bool compared_ = false;
   uint64_t carried_bytes_ = 0;

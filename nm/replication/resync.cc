@@ -22,8 +22,6 @@
 namespace understudy {
 namespace {
 
-constexpr uint64_t kPartitionsCompared = 64;
-constexpr uint64_t kFilesListed = 64'000;  // Of each half, in memory at once; but a partition at least.
 constexpr uint32_t kFilesCompared = 2000;
 constexpr uint64_t kRescuedBytesMin = 16 << 10;
 constexpr uint64_t kRescuesNamed = 2000;
@@ -129,8 +127,7 @@ Task<Status> Resync::compare(std::string source) {
     co_await others;
   }
   log_info(fmt::format("resync of {}: {} partitions differ, {} of them in more than what is queued", target_, differing.size(), whole.size()));
-  const uint64_t in_partition = 1 + std::max(here->files(), there->files()) / kPartitions;
-  const size_t at_once = std::clamp<uint64_t>(kFilesListed / in_partition, 1, kPartitionsCompared);
+  const size_t at_once = partitions_listed_at_once(std::max(here->files(), there->files()));
   for (size_t at = 0; at < whole.size(); at += at_once) {
     const auto some = std::span(whole).subspan(at, std::min(at_once, whole.size() - at));
     CO_RETURN_IF_ERROR(co_await compare_partitions(source, {some.begin(), some.end()}));

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <algorithm>
 #include <memory>
 #include <map>
 #include <string>
@@ -64,6 +65,12 @@ using Fates = std::map<std::pair<FileId, Version>, Fate>;
 // For EVENTS: what of a file was set aside on `server`, and what became of it, as far as that is known.
 void add_set_aside_events(Catalogue& catalogue, const std::string& server, const wire::SetAsideDone& file,
                           const Fates& fates, wire::Command* command);
+
+// So many partitions of a half with that many files are listed, and so in memory, at once.
+inline size_t partitions_listed_at_once(uint64_t files) {
+  constexpr uint64_t kFiles = 64'000, kMost = 64;
+  return std::clamp<uint64_t>(kFiles / (1 + files / kPartitions), 1, kMost);
+}
 
 // What a server has of those partitions (files, folders, links), by id.
 Task<Result<std::map<uint64_t, wire::FileDigest>>> list_partitions(ServerLinks* links, std::string server, std::vector<uint32_t> partitions);
