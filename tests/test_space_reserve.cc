@@ -28,7 +28,8 @@ class SpaceReserveTest : public testing::Test {
   void open() {
     ss_.options.segment_size = 1 << 20;
     ss_.options.reserve_bytes = kReserve;
-    ASSERT_TRUE(ss_.open());
+    const Status opened = ss_.open();
+    ASSERT_TRUE(opened) << opened.error().to_string();
     retain();
   }
   void retain() {

@@ -5,6 +5,7 @@
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/env/env.h"
+#include "common/env/env_util.h"
 
 namespace understudy {
 namespace {
@@ -46,8 +47,9 @@ CREATE TABLE IF NOT EXISTS arriving(file_id INTEGER PRIMARY KEY, move INTEGER);
 CREATE TABLE IF NOT EXISTS meta(key TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;
 )sql";
 
-// A half's own versions are found without going through all that it got from others. A disk without room for these
-// does without them.
+// A half's own versions are found without going through all that it got from others. These are made at
+// the first start with so many bytes free.
+constexpr uint64_t kRoomForOwnVersion = 100, kRoomBesides = 16 << 20;
 constexpr const char* kOwnVersions = R"sql(
 CREATE INDEX IF NOT EXISTS changes_own ON changes(lsn) WHERE flags & 3 = 1;
 CREATE INDEX IF NOT EXISTS changes_own_sync ON changes(lsn) WHERE flags & 19 = 17;
@@ -81,6 +83,11 @@ Result<std::unique_ptr<IndexDb>> IndexDb::open(Env& env, std::string path, Store
   ASSIGN_OR_RETURN(auto db, SqliteDb::open(path, {.vfs = env.disk.sqlite_vfs(), .only_writer = true}));
   std::unique_ptr<IndexDb> index(new IndexDb(std::move(db)));
   RETURN_IF_ERROR(index->load(store_id));
+  const auto space = env.disk.space(folder_of(path));
+  if (space && space->free_bytes < kRoomBesides + index->totals_.versions * kRoomForOwnVersion) return index;
+  // A quota may leave less than the disk says.
+  const Status made = index->db_->execute(kOwnVersions);
+  if (!made && made.error().code != Code::kNoSpace) return std::unexpected(made.error());
   return index;
 }
 
@@ -94,10 +101,6 @@ Status IndexDb::remove(Env& env, const std::string& path) {
 
 Status IndexDb::load(const StoreId& store_id) {
   RETURN_IF_ERROR(db_->execute(kSchema));
-  if (Status made = db_->execute(kOwnVersions); !made) {
-    if (made.error().code != Code::kNoSpace) return made;
-    (void)db_->execute("PRAGMA wal_checkpoint(TRUNCATE)");  // The attempt has taken all room.
-  }
   auto get = statement("SELECT value FROM meta WHERE key = 'store'");
   ASSIGN_OR_RETURN(bool found, get.step());
   std::string wanted = fmt::format("format {} store {}", kIndexFormat, store_id);
