@@ -86,7 +86,8 @@ CatalogueRebuild::~CatalogueRebuild() = default;
 Status CatalogueRebuild::add_server(const wire::RegisterRequest& request) {
   const std::string name = printable(request.server());
   RETURN_IF_ERROR(check_name(request.server()));
-  if (request.empty() || request.cluster_id().empty()) {
+  // One that has no version yet may have names, and a mark. It is never the one that acts.
+  if (request.cluster_id().empty()) {
     return fail(Code::kInvalid, name + ": its data folder is empty: nothing can be rebuilt from it; start it when the "
                                        "catalogue is there again");
   }
@@ -237,6 +238,7 @@ void CatalogueRebuild::make_members() {
       continue;
     }
     take_registration(server, member);
+    if (member.request.empty()) continue;
     // Who served last has what was acknowledged last; of two that never did, the home primary.
     const Epoch served{member.request.epoch()};
     const bool first = pair.acting == kNoServer;

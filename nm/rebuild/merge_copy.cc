@@ -105,6 +105,11 @@ void CatalogueRebuild::merge_members() {
     const bool all_there =
         request.log_end_lsn() >= number(std::max(server.announced_lsn, server.confirmed_lsn)) &&
         !request.damaged();
+    if (request.empty()) {
+      server.in_sync = false;
+      store_->set_unfilled(server.id, true);
+      if (Pair& pair = store_->pairs[server.pair]; pair.acting == server.id) pair.acting = kNoServer;
+    }
     if (same_store && all_there && !store_->unfilled.contains(server.id)) whole_.insert(name);
     if (!same_store && !server.store_id.empty()) store_->retired_stores[server.store_id] = name;
     take_registration(server, member);
@@ -128,7 +133,7 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   for (ServerId half : {pair.home, pair.backup}) {
     auto server = store_->servers.find(half);
     auto member = server == store_->servers.end() ? members_.end() : members_.find(server->second.name);
-    if (member != members_.end() &&
+    if (member != members_.end() && !member->second.request.empty() &&
         (best == nullptr || member->second.request.epoch() > best->request.epoch()))
       best = &member->second;
   }

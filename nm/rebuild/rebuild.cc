@@ -229,7 +229,7 @@ Result<Reply> Rebuild::enroll(const wire::EnrollRequest& request) const {
 
 Result<Reply> Rebuild::register_server(Session* session, const wire::RegisterRequest& request) {
   const std::string& name = request.server();
-  if (options_.onto && (request.empty() || request.cluster_id().empty())) {
+  if (options_.onto && request.cluster_id().empty()) {
     return fail(Code::kUnavailable, printable(name) + ": its data folder is empty; it can join when the name node has its names again");
   }
   if (!options_.onto && std::ranges::find(options_.servers, name) == options_.servers.end()) {
