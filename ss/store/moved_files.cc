@@ -165,8 +165,13 @@ Task<Status> MovedFiles::drop_file(FileId file, std::vector<Future<Status>>* und
       name->set_object_id(number(file));
       name->set_lsn(number(object->name_lsn));
     }
-    under_way->push_back(core_.append_trim(std::move(record)));
-    if (last) co_return Status{};
+    auto trimmed = core_.append_trim(std::move(record));
+    if (last) {
+      under_way->push_back(std::move(trimmed));
+      co_return Status{};
+    }
+    // Records that become durable together go through the index in one turn.
+    CO_RETURN_IF_ERROR(co_await trimmed);
   }
 }
 
