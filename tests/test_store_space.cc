@@ -211,6 +211,21 @@ TEST_F(StoreSpaceTest, WritersWhoLeaveNoQuietMomentWaitForOne) {
   for (uint64_t n = writers.done - 5; n <= writers.done; ++n) EXPECT_EQ(ss_.get(1, {Epoch{3}, n}).size(), writers.bytes);
 }
 
+TEST_F(StoreSpaceTest, AnUploadKeepsOnlyItsOwnChunks) {
+  open({.versions = 1});
+  const Bytes known = some_bytes(1, 100'000), fresh = some_bytes(2, 100'000);
+  ASSERT_EQ(ss_.upload(1, known), "3.1");
+  ChunkRefs staged;
+  for (const Bytes& chunk : {known, fresh}) staged.push_back(ss_.await(ss_->stage(FileId{1}, chunk)).value());
+  for (uint64_t n = 3; n < 20; ++n) ss_.upload(1, some_bytes(n, 100'000));
+  world_.run_for(5s);
+  EXPECT_EQ(ss_.engine().index().chunks_of(FileId{1}, {}, 100)->size(), 4u);
+  ASSERT_TRUE(ss_.await(ss_->commit(ss_.change(1), staged, /*append=*/false)));
+  ss_->unpin(FileId{1}, staged);
+  expect_rebuilt();
+  EXPECT_TRUE(ss_.get(1) == known + fresh);
+}
+
 // What was planned for a deleted file would take the past of the one that comes back.
 TEST_F(StoreSpaceTest, AFileThatComesBackWhileItIsLookedAtKeepsItsPast) {
   open({.deleted = 2s});

@@ -63,6 +63,10 @@ BuiltList build_list(std::vector<ChunkRefs> spine, const ChunkRefs& added) {
   return built;
 }
 
+bool may_be_list(uint64_t size) {
+  return size % kEntrySize == kHeaderSize && size <= kHeaderSize + kListSizeMax * kEntrySize;
+}
+
 Result<ChunkRefs> parse_list(BytesView bytes, uint32_t level) {
   const bool whole = bytes.size() > kHeaderSize && bytes.starts_with(kMagic) &&
                      static_cast<uint8_t>(bytes[kMagic.size()]) == level &&

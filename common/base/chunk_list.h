@@ -49,6 +49,9 @@ struct BuiltList {
 // of it. A list from nothing: one empty spine.
 BuiltList build_list(std::vector<ChunkRefs> spine, const ChunkRefs& added);
 
+// False: a chunk of that size is no list.
+bool may_be_list(uint64_t size);
+
 // CORRUPT if the bytes are no list chunk of this level.
 Result<ChunkRefs> parse_list(BytesView bytes, uint32_t level);
 

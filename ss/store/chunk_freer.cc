@@ -33,9 +33,17 @@ void ChunkFreer::note_list(FileId file, ChunkRefs named, uint32_t level) {
   if (file == walk_.file) walk_.fresh_lists.emplace_back(std::move(named), level);
 }
 
-// An upload or a copy is under way. Any other chunk is pinned only until it is durable.
-bool ChunkFreer::is_being_brought(FileId file) const {
-  return core_.pins().holds(file, core_.log().durable_end()) || core_.failure();
+void ChunkFreer::note_trim(FileId file) {
+  if (core_.pins().holds(file)) trimmed_while_pinned_.insert(file);
+}
+
+// Pins of durable chunks are those of an upload or a copy. Beside one, a look is worth it only if versions have
+// gone: the file may be huge.
+bool ChunkFreer::is_to_be_left(FileId file) const {
+  const Lsn durable = core_.log().durable_end();
+  if (core_.failure()) return true;
+  if (!core_.pins().holds(file, durable)) return false;
+  return !trimmed_while_pinned_.contains(file) || core_.pins().may_hold_list(file, durable);
 }
 
 bool ChunkFreer::is_in_flight(FileId file) const {
@@ -56,7 +64,7 @@ Task<Result<bool>> ChunkFreer::quiet_moment(FileId file) {
     if (walk_.unread() >= std::exchange(before, walk_.unread())) co_return false;
     CO_RETURN_IF_ERROR(co_await note_named_in_new(walk_.unread()));
   }
-  if (is_being_brought(file)) co_return false;
+  if (is_to_be_left(file)) co_return false;
   held_back_ = file;
   for (int syncs = 0; syncs < kSyncsWaitedFor && walk_.unread() <= 2 * kReadWhileHeld; ++syncs) {
     CO_RETURN_IF_ERROR(co_await note_named_in_new(walk_.unread()));
@@ -72,14 +80,14 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
     if (env_.clock.now() < at->second) co_return Status{};
     not_before_.erase(at);
   }
-  if (core_.is_trimming(file) || is_being_brought(file)) co_return Status{};
+  if (core_.is_trimming(file) || is_to_be_left(file)) co_return Status{};
   struct OneWalk {
     Walk* walk;
     OneWalk(Walk* w, FileId file) : walk(w) { *walk = {.file = file}; }
     OneWalk(const OneWalk&) = delete;
     ~OneWalk() { *walk = {}; }
   } one(&walk_, file);
-  if (core_.pins().holds(file)) {
+  if (core_.pins().may_hold_list(file)) {
     // A list chunk that came before the walk is to be in the index: it has to go before what it names.
     auto flush = core_.log().flush();
     CO_RETURN_IF_ERROR(co_await flush);
@@ -92,23 +100,25 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
       std::max<Duration>(kRestAfterWalk * (now - began), versions >= kManyVersions ? kRestMin : 0s);
   if (rest >= kRestWorthKeeping) not_before_[file] = now + rest;
   const bool none = unnamed.empty();
-  if (none && is_in_flight(file)) co_return Status{};
+  if (none) trimmed_while_pinned_.erase(file);
+  if (none && (is_in_flight(file) || core_.pins().holds(file))) co_return Status{};
   for (size_t at = 0;;) {
     CO_ASSIGN_OR_RETURN(const bool quiet, co_await quiet_moment(file));
-    // From here to the append nothing waits. A list chunk may be pinned that names others which are not.
-    if (!quiet || core_.pins().holds(file) || core_.failure()) co_return Status{};
-    if (none) co_return core_.index().end_staged(file);
+    // From here to the append nothing waits.
+    if (!quiet || core_.pins().may_hold_list(file) || core_.failure()) co_return Status{};
+    if (none) co_return core_.pins().holds(file) ? Status{} : core_.index().end_staged(file);
     wire::TrimRecord record;
     record.set_file_id(number(file));
     for (; at < unnamed.size() && record.chunks_size() < kChunksInRecord; ++at) {
       const ChunkRow& chunk = unnamed[at];
-      if (walk_.named.contains(chunk.hash)) continue;  // Meanwhile.
+      if (is_needed(file, chunk.hash)) continue;  // Meanwhile.
       auto* freed = record.add_chunks();
       freed->set_hash(chunk.hash.bytes.data(), chunk.hash.bytes.size());
       freed->set_lsn(number(chunk.lsn));
       freed->set_size(chunk.size);
       core_.begin_freeing(file, chunk.hash);
     }
+    if (at == unnamed.size()) trimmed_while_pinned_.erase(file);
     if (record.chunks_size() == 0) co_return Status{};
     auto done = core_.append_trim(std::move(record));
     if (at == unnamed.size()) {
@@ -117,6 +127,10 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
     }
     CO_RETURN_IF_ERROR(co_await done);
   }
+}
+
+bool ChunkFreer::is_needed(FileId file, const ChunkHash& hash) const {
+  return walk_.named.contains(hash) || core_.pins().find(file, hash);
 }
 
 // How many versions have content.

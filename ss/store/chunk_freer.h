@@ -25,13 +25,16 @@ class ChunkFreer {
   // none, new changes are to wait for that record.
   bool holds_back(FileId file) const { return file == held_back_; }
   Future<Unit> let_in() { return let_in_.wait(); }
+  // Versions of the file lose their content.
+  void note_trim(FileId file);
   // A version became durable.
   void note_version(const VersionRow& version);
   // A list chunk came that names these: they stay, because it is not among those that the walk frees first.
   void note_list(FileId file, ChunkRefs named, uint32_t level);
 
  private:
-  bool is_being_brought(FileId file) const;
+  bool is_to_be_left(FileId file) const;
+  bool is_needed(FileId file, const ChunkHash& hash) const;
   bool is_in_flight(FileId file) const;
   Task<Result<bool>> quiet_moment(FileId file);
   // Chunks that versions name, into walk_.named.
@@ -54,6 +57,7 @@ class ChunkFreer {
   Env& env_;
   Contents& contents_;
   Walk walk_;
+  std::set<FileId> trimmed_while_pinned_;  // And not looked through since.
   FileId held_back_ = kNoFile;
   Notifier let_in_;
   Turns turns_{env_, 4096};  // Of chunks: more than writers add in a turn of theirs.

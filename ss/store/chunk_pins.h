@@ -12,6 +12,7 @@
 #include <utility>
 
 #include "common/base/chunk_hash.h"
+#include "common/base/chunk_list.h"
 #include "common/base/types.h"
 
 namespace understudy {
@@ -25,6 +26,7 @@ class ChunkPins {
  public:
   using Key = std::pair<FileId, ChunkHash>;
   static constexpr Duration kKeptFor = std::chrono::minutes(10);
+  static constexpr Lsn kBehindAll{UINT64_MAX};
 
   std::optional<ChunkPlace> find(FileId file, const ChunkHash& hash) const {
     auto found = pins_.find({file, hash});
@@ -75,17 +77,15 @@ class ChunkPins {
     }
   }
   bool was_kept_since(FileId file, Instant since) const {
-    for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file; ++at) {
-      if (at->second.until > since + kKeptFor) return true;
-    }
-    return false;
+    return any_of(file, [since](const Pin& pin) { return pin.until > since + kKeptFor; });
   }
   // Any chunk of the file that stands before that position.
-  bool holds(FileId file, Lsn before = Lsn{UINT64_MAX}) const {
-    for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file; ++at) {
-      if (at->second.place.lsn < before) return true;
-    }
-    return false;
+  bool holds(FileId file, Lsn before = kBehindAll) const {
+    return any_of(file, [before](const Pin& pin) { return pin.place.lsn < before; });
+  }
+  // The same, of those that may be a list. That would name others which are not pinned.
+  bool may_hold_list(FileId file, Lsn before = kBehindAll) const {
+    return any_of(file, [before](const Pin& pin) { return pin.place.lsn < before && may_be_list(pin.place.size); });
   }
   size_t size() const { return pins_.size(); }
 
@@ -95,6 +95,13 @@ class ChunkPins {
     uint32_t holders = 0;
     Instant until{};
   };
+  template <class Fits>
+  bool any_of(FileId file, Fits fits) const {
+    for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file; ++at) {
+      if (fits(at->second)) return true;
+    }
+    return false;
+  }
   void drop_if_free(std::map<Key, Pin>::iterator at) {
     if (at->second.holders == 0 && at->second.until == Instant{}) pins_.erase(at);
   }

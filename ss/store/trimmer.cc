@@ -335,6 +335,7 @@ Task<Result<bool>> Trimmer::trim_planned(FileId file, Footing footing, std::vect
       trimmed->set_gone(steps[at].gone);
     }
     if (record.versions_size() == 0) break;
+    chunk_freer_.note_trim(file);
     auto done = core_.append_trim(std::move(record));
     if (at == steps.size()) {
       under_way_.push_back(std::move(done));
