@@ -172,7 +172,9 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
     reply.set_files(gone.size.files);
     reply.set_bytes(gone.size.bytes);
     if (more && reply.files() > 0) reply.set_left(1);
-    if (!more || reply.files() > 0 || unreachable.size() >= catalogue_->pairs().size()) break;
+    if (!more || reply.files() > 0 ||
+        unreachable.size() - unreachable.count("") >= catalogue_->pairs().size())
+      break;
     progress.made(env_);
     auto others = yield_now(env_);
     co_await others;

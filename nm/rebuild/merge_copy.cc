@@ -142,6 +142,15 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   auto other = store_->servers.find(pair.other_half(best->id));
   const bool other_exists = other != store_->servers.end() && !other->second.store_id.empty();
   const bool other_here = other_exists && members_.contains(other->second.name);
+  // What was promised is in hints alone. They are handed off as ever, and then it acts.
+  const bool other_is_lost = other != store_->servers.end() &&
+                             (!other_exists || (other_here && members_[other->second.name].request.empty()));
+  if (other_is_lost && store_->hint_totals[best->id].sync_hints > 0 &&
+      Epoch{best->request.epoch()} < pair.epoch) {
+    pair.acting = kNoServer;
+    first.in_sync = false;
+    return;
+  }
   // Nothing has happened since the copy was made: what it says of them still holds.
   const bool newest = summary_.late.empty() && summary_.absent.empty();
   const bool in_doubt = other_exists && !other_here && !best->request.serving();
