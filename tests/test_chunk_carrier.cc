@@ -193,6 +193,20 @@ TEST_F(Carrying, WritesToTheFileDoNotUndoARescue) {
   expect_all_there();
 }
 
+TEST_F(Carrying, ACopyThatTakesLongKeepsItsFirstChunksWhileVersionsAreTrimmed) {
+  make(2 * kTopListMax);
+  two_.epoch = 9;
+  two_->set_retention({.versions = 1});
+  two_->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+  for (int half_minutes = 0; half_minutes < 24; ++half_minutes) {
+    const ChunkRefInfo& ref = refs_[half_minutes == 0 ? 0 : 1];
+    ASSERT_TRUE(two_.await(to_.store(ref, 0, from_.chunks[ref.hash])));
+    two_.put(number(kFile), "small");
+    world_.run_for(30s);
+  }
+  EXPECT_TRUE(has(refs_[0]));
+}
+
 // As after a failover amid an upload, whose chunks had gone ahead.
 TEST_F(Carrying, AWriteGivesBackWhatCameLongBefore) {
   make(2 * kTopListMax);

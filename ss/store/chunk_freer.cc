@@ -43,7 +43,7 @@ bool ChunkFreer::is_to_be_left(FileId file) const {
   const Lsn durable = core_.log().durable_end();
   if (core_.failure()) return true;
   if (!core_.pins().holds(file, durable)) return false;
-  return !trimmed_while_pinned_.contains(file) || core_.pins().may_hold_list(file, durable);
+  return !trimmed_while_pinned_.contains(file) || core_.pins().may_need_others(file, durable);
 }
 
 bool ChunkFreer::is_in_flight(FileId file) const {
@@ -87,7 +87,7 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
     OneWalk(const OneWalk&) = delete;
     ~OneWalk() { *walk = {}; }
   } one(&walk_, file);
-  if (core_.pins().may_hold_list(file)) {
+  if (core_.pins().may_need_others(file)) {
     // A list chunk that came before the walk is to be in the index: it has to go before what it names.
     auto flush = core_.log().flush();
     CO_RETURN_IF_ERROR(co_await flush);
@@ -105,7 +105,7 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
   for (size_t at = 0;;) {
     CO_ASSIGN_OR_RETURN(const bool quiet, co_await quiet_moment(file));
     // From here to the append nothing waits.
-    if (!quiet || core_.pins().may_hold_list(file) || core_.failure()) co_return Status{};
+    if (!quiet || core_.pins().may_need_others(file) || core_.failure()) co_return Status{};
     if (none) co_return core_.pins().holds(file) ? Status{} : core_.index().end_staged(file);
     wire::TrimRecord record;
     record.set_file_id(number(file));

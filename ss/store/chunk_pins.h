@@ -9,6 +9,7 @@
 #include <deque>
 #include <map>
 #include <optional>
+#include <set>
 #include <utility>
 
 #include "common/base/chunk_hash.h"
@@ -55,7 +56,7 @@ class ChunkPins {
   // The append was refused: the place holds something else soon.
   void drop(FileId file, const ChunkHash& hash, Lsn lsn) {
     auto found = pins_.find({file, hash});
-    if (found != pins_.end() && found->second.place.lsn == lsn) pins_.erase(found);
+    if (found != pins_.end() && found->second.place.lsn == lsn) erase(found);
   }
   void forget_idle(Instant now) {
     while (!kept_.empty() && kept_.front().first < now) {
@@ -63,6 +64,7 @@ class ChunkPins {
       // Kept again later, it stands further behind in the queue once more.
       if (found != pins_.end() && found->second.until == kept_.front().first) {
         found->second.until = {};
+        outlived_.insert(found->first.first);
         drop_if_free(found);
       }
       kept_.pop_front();
@@ -83,8 +85,10 @@ class ChunkPins {
   bool holds(FileId file, Lsn before = kBehindAll) const {
     return any_of(file, [before](const Pin& pin) { return pin.place.lsn < before; });
   }
-  // The same, of those that may be a list. That would name others which are not pinned.
-  bool may_hold_list(FileId file, Lsn before = kBehindAll) const {
+  // Chunks that are not pinned may be needed too: one of those may be a list that names them, or the copy that brings
+  // them takes longer than they were kept.
+  bool may_need_others(FileId file, Lsn before = kBehindAll) const {
+    if (outlived_.contains(file)) return true;
     return any_of(file, [before](const Pin& pin) { return pin.place.lsn < before && may_be_list(pin.place.size); });
   }
   size_t size() const { return pins_.size(); }
@@ -103,10 +107,16 @@ class ChunkPins {
     return false;
   }
   void drop_if_free(std::map<Key, Pin>::iterator at) {
-    if (at->second.holders == 0 && at->second.until == Instant{}) pins_.erase(at);
+    if (at->second.holders == 0 && at->second.until == Instant{}) erase(at);
+  }
+  void erase(std::map<Key, Pin>::iterator at) {
+    const FileId file = at->first.first;
+    pins_.erase(at);
+    if (outlived_.contains(file) && !holds(file)) outlived_.erase(file);
   }
   std::map<Key, Pin> pins_;
   std::deque<std::pair<Instant, Key>> kept_;
+  std::set<FileId> outlived_;  // They have pins, and lost others by age.
 };
 
 }  // namespace understudy

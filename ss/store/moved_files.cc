@@ -172,6 +172,11 @@ Task<Status> MovedFiles::drop_file(FileId file, std::vector<Future<Status>>* und
     }
     // Records that become durable together go through the index in one turn.
     CO_RETURN_IF_ERROR(co_await trimmed);
+    // A batch from before the move may come late.
+    CO_ASSIGN_OR_RETURN(const auto now, core_.index().object(file));
+    auto head_at = [](const ObjectRow& row) { return row.head ? row.head->lsn : kNoLsn; };
+    if (!now || core_.is_open(file) || now->name_lsn != object->name_lsn || head_at(*now) != head_at(*object))
+      co_return co_await drop_file(file, under_way);
   }
 }
 
