@@ -69,7 +69,7 @@ TEST_F(OwedNamesTest, NoneIsLostByARestartOrByAWholePartAtOnce) {
 }
 
 // The log has what the catalogue had not committed.
-TEST_F(OwedNamesTest, TheSameJobsStandBehindAPowerCut) {
+TEST_F(OwedNamesTest, TheSameJobsAreMadeAgainFromTheLog) {
   make_names(50);
   comes(kStoreB);
   for (int i = 0; i < 5; ++i) carry(3);

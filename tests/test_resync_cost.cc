@@ -60,46 +60,6 @@ class ResyncCost : public testing::TestWithParam<std::string> {
   Cluster cluster_{world_};
 };
 
-TEST_P(ResyncCost, AForcedPromotionThatTakesLongIsCarriedOutOnce) {
-  cluster_.start("nm", {"--durability", "sync", "--replication-path", GetParam()});
-  cluster_.start("ss1");
-  cluster_.start("ss1_backup");
-  ASSERT_TRUE(until_in_sync(true));
-  world_.kill(*world_.find_process("ss1_backup"));
-  ASSERT_TRUE(until_in_sync(false));
-  for (int n = 0; n < 2000; ++n) world_.host("alice").disk.put("/tree/" + std::to_string(n), "promised");
-  ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
-  ASSERT_EQ(perform("SETDURABILITY / async").find("error:"), std::string::npos);
-  ASSERT_EQ(perform("PUT /tree/1 /unhinted").find("error:"), std::string::npos);
-  world_.run_for(100ms);
-  world_.kill(*world_.find_process("ss1"));
-  world_.host("ss1_backup").disk.set_latency({1ms, 1ms}, {2s, 2s}, {1ms, 1ms});
-  cluster_.start("ss1_backup");
-  world_.run_for(8s);
-  const Instant began = world_.now();
-  CommandRun& other = cluster_.client("admin").begin("PROMOTE ss1 --force");
-  const std::string said = perform("PROMOTE ss1 --force");
-  world_.run_for(1s);
-  EXPECT_GT(world_.now() - began, 10s);
-  EXPECT_TRUE(said.contains("the newest of 1 file")) << said;
-  EXPECT_EQ(other.output(), said);
-}
-
-TEST_P(ResyncCost, AReplacementThatTakesLongCountsAllThatIsLost) {
-  start();
-  world_.kill(*world_.find_process("ss1_backup"));
-  ASSERT_TRUE(until_in_sync(false));
-  for (int n = 0; n < 3000; ++n) world_.host("alice").disk.put("/tree/" + std::to_string(n), "lost");
-  ASSERT_EQ(perform("PUT -r /tree /tree").find("error:"), std::string::npos);
-  world_.run_for(1s);
-  force_the_backup();
-  world_.net().set_link("nm", "ss1_backup", {.latency_min = 300ms, .latency_max = 300ms});
-  const Instant began = world_.now();
-  const std::string said = perform("REPLACE ss1 --force");
-  EXPECT_GT(world_.now() - began, 6s);
-  EXPECT_TRUE(said.contains("3000 files is lost")) << said;
-}
-
 TEST_P(ResyncCost, IsWhatDiffers) {
   start();
   SimDisk& alice = world_.host("alice").disk;

@@ -139,6 +139,7 @@ struct BusyWriters {
   size_t bytes;
   bool append = false;
   bool stop = false;
+  int writing = 0;
   uint64_t done = 0;
   uint64_t failed = 0;
   Duration longest{};
@@ -147,17 +148,25 @@ struct BusyWriters {
     ss->disk().set_latency({100us, 100us}, {10ms, 10ms}, {100us, 100us});
     for (int i = 0; i < 4; ++i) ss->spawn(write(i * 3ms));
   }
+  void finish(sim::SimWorld& world) {
+    stop = true;
+    EXPECT_TRUE(world.run_until([this] { return writing == 0; }, 1s));
+    EXPECT_EQ(failed, 0u);
+    EXPECT_LT(longest, 150ms);
+  }
   Task<void> write(Duration rest) {
+    ++writing;
     Env& env = ss->process().env();
     while (!stop) {
       auto pause = sleep_for(env, rest);
       co_await pause;
       const Instant began = env.clock.now();
       Bytes content = some_bytes(env.random.next(), bytes);
-      auto writing = append ? (*ss)->append(ss->change(1), content) : (*ss)->put(ss->change(1), content);
-      ++(co_await writing ? done : failed);
+      auto change = append ? (*ss)->append(ss->change(1), content) : (*ss)->put(ss->change(1), content);
+      ++(co_await change ? done : failed);
       longest = std::max(longest, env.clock.now() - began);
     }
+    --writing;
   }
 };
 
@@ -169,9 +178,7 @@ TEST_F(StoreSpaceTest, AFileThatNeverRestsLosesItsOldVersions) {
   EXPECT_GT(writers.done, 4000u);
   EXPECT_LT(ss_->space().stored(), writers.done * writers.bytes / 3);
   EXPECT_TRUE(ss_.get(1, {Epoch{3}, writers.done - 1000}) == "NOT_FOUND");
-  writers.stop = true;
-  world_.run_for(1s);
-  EXPECT_EQ(writers.failed, 0u);
+  writers.finish(world_);
   EXPECT_EQ(ss_.get(1, {Epoch{3}, writers.done - 5}).size(), writers.bytes);
   expect_rebuilt();
 }
@@ -186,10 +193,7 @@ TEST_F(StoreSpaceTest, AFileThatNeverRestsLosesItsOldChunks) {
   world_.run_for(30s);
   EXPECT_GT(writers.done, 2000u);
   EXPECT_LT(ss_.engine().index().chunks_of(FileId{1}, {}, 100'000)->size(), writers.done / 3);
-  EXPECT_LT(writers.longest, 150ms);
-  writers.stop = true;
-  world_.run_for(1s);
-  EXPECT_EQ(writers.failed, 0u);
+  writers.finish(world_);
   const Bytes all = ss_.get(1);
   EXPECT_EQ(all.size(), first.size() + writers.done * writers.bytes);
   EXPECT_TRUE(all.starts_with(first));
@@ -204,10 +208,7 @@ TEST_F(StoreSpaceTest, WritersWhoLeaveNoQuietMomentWaitForOne) {
   world_.run_for(6s);
   EXPECT_GT(writers.done, 500u);
   EXPECT_LT(ss_.engine().index().chunks_of(FileId{1}, {}, 100'000)->size(), writers.done / 2);
-  EXPECT_LT(writers.longest, 150ms);
-  writers.stop = true;
-  world_.run_for(1s);
-  EXPECT_EQ(writers.failed, 0u);
+  writers.finish(world_);
   for (uint64_t n = writers.done - 5; n <= writers.done; ++n) EXPECT_EQ(ss_.get(1, {Epoch{3}, n}).size(), writers.bytes);
 }
 

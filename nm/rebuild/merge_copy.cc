@@ -142,7 +142,8 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   auto other = store_->servers.find(pair.other_half(best->id));
   const bool other_exists = other != store_->servers.end() && !other->second.store_id.empty();
   const bool other_here = other_exists && members_.contains(other->second.name);
-  // What was promised is in hints alone. They are handed off as ever, and then it acts.
+  // Promised versions may be in hints alone, and end_copy() drops the hints of a pair that has an acting
+  // primary.
   const bool other_is_lost = other != store_->servers.end() &&
                              (!other_exists || (other_here && members_[other->second.name].request.empty()));
   if (other_is_lost && store_->hint_totals[best->id].sync_hints > 0 &&

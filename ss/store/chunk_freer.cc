@@ -111,7 +111,7 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
     record.set_file_id(number(file));
     for (; at < unnamed.size() && record.chunks_size() < kChunksInRecord; ++at) {
       const ChunkRow& chunk = unnamed[at];
-      if (is_needed(file, chunk.hash)) continue;  // Meanwhile.
+      if (is_needed(file, chunk.hash)) continue;  // Named meanwhile, or pinned.
       auto* freed = record.add_chunks();
       freed->set_hash(chunk.hash.bytes.data(), chunk.hash.bytes.size());
       freed->set_lsn(number(chunk.lsn));

@@ -1,0 +1,51 @@
+// PROMOTE --force and REPLACE --force with so many files that they take longer than a client waits for a
+// silent name node.
+#include <gmock/gmock.h>
+
+#include "tests/slow_lines.h"
+
+namespace understudy::sim {
+namespace {
+
+class ForcedCommands : public SlowLines {
+ protected:
+  void put_without_backup(int files) {
+    world_.kill(*world_.find_process("ss1_backup"));
+    make_tree(files, 8);
+    end(begin("PUT -r /tree /tree"));
+  }
+  void only_the_backup_comes_back() {
+    world_.run_for(100ms);  // For the last announcement.
+    world_.kill(*world_.find_process("ss1"));
+    cluster_.start("ss1_backup");
+    world_.run_for(8s);
+  }
+};
+
+TEST_F(ForcedCommands, APromotionIsCarriedOutOnceForAllWhoAsk) {
+  end(begin("SETDURABILITY / sync"));
+  put_without_backup(2000);
+  for (const char* line : {"SETDURABILITY / async", "PUT /tree/f1 /unhinted"}) end(begin(line));
+  world_.host("ss1_backup").disk.set_latency({1ms, 1ms}, {2s, 2s}, {1ms, 1ms});
+  only_the_backup_comes_back();
+  const CommandRun& first = begin("PROMOTE ss1 --force");
+  const CommandRun& second = cluster_.client("admin").begin("PROMOTE ss1 --force");
+  EXPECT_GT(end(first), 6s);
+  end(second);
+  EXPECT_THAT(first.output(), testing::HasSubstr("the newest of 1 file,"));
+  EXPECT_EQ(second.output(), first.output());
+}
+
+TEST_F(ForcedCommands, AReplacementCountsAllThatIsLost) {
+  put_without_backup(3000);
+  only_the_backup_comes_back();
+  // What is lost is named at once only if the half serves, which a write waits for.
+  for (const char* line : {"PROMOTE ss1 --force", "CREATE /new"}) end(begin(line));
+  world_.net().set_link("nm", "ss1_backup", {.latency_min = 300ms, .latency_max = 300ms});
+  const CommandRun& replace = begin("REPLACE ss1 --force");
+  EXPECT_GT(end(replace), 6s);
+  EXPECT_THAT(replace.output(), testing::HasSubstr("the newest version of 3000 files is lost"));
+}
+
+}  // namespace
+}  // namespace understudy::sim
