@@ -143,6 +143,17 @@ TEST_F(SentenceEditTest, FiftyWritersGoOnBehindAFailover) {
   }
 }
 
+// Their commits wait for each other, so most of them are still waiting when the sentences are given up.
+TEST_F(SentenceEditTest, FiftyWritersGoOnBehindAHandOver) {
+  auto writers = fifty();
+  world_.host("ss1").disk.set_latency({50us, 50us}, {20ms, 20ms}, {50us, 50us});
+  for (auto& writer : writers) begin(&writer, 20ms);
+  ASSERT_TRUE(world_.run_until([&] { return std::ranges::any_of(writers, &Writer::ended); }, 1min));
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  ASSERT_TRUE(run(writers));
+  check_text(writers);
+}
+
 TEST_F(SentenceEditTest, AStoppedWriterLosesTheSentenceAndTakesItAgain) {
   put("One here. Two here.");
   Writer writer{.sentence = 1, .word = "w"};

@@ -188,6 +188,8 @@ Task<Result<VersionInfo>> EditSessions::commit(ConnectionId owner, wire::EditCom
   RequestId request_id = from_wire(request.request());
   // A repeat: the session went with the first one.
   if (auto first = store_->answered(file, request_id)) co_return *first;
+  // A hand-over may have taken the session while this waited for its turn: its writer goes on elsewhere.
+  CO_RETURN_IF_ERROR(fence_->check_change(Epoch{request.epoch()}, env_.clock.now()));
   CO_ASSIGN_OR_RETURN(Session * session, find(owner, request.session()));
   if (session->file != file) co_return fail(Code::kInvalid, "this WRITE is of another file");
   CO_RETURN_IF_ERROR(fence_->check_change(session->epoch, env_.clock.now()));
