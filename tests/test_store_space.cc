@@ -521,8 +521,9 @@ TEST_F(StoreSpaceTest, WhoReadsAVersionPieceByPieceComesToItsEnd) {
     got += *ss_.await(ss_->read(FileId{1}, {Epoch{3}, 1}, got.size(), 500'000));
   }
   EXPECT_EQ(got, big);
+  world_.run_for(2min + 5s);
+  EXPECT_TRUE(ss_.get(1, {Epoch{3}, 1}) == "NOT_FOUND");
   world_.run_for(1h);
-  EXPECT_EQ(ss_.get(1, {Epoch{3}, 1}), "NOT_FOUND");
   EXPECT_LT(stored(), 600'000u);
 }
 

@@ -297,7 +297,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
     if (held) held->bytes += plan.held;
     deleted_bytes += plan.held.deleted;
     if (plan.held.unreplicated > 0) waiting_.insert(file);
-    if (facts.deleted && plan.held.read > 0) later_.insert(file);
+    if (plan.held.read > 0) later_.insert(file);
     CO_ASSIGN_OR_RETURN(const bool done,
                         co_await trim_planned(file, footing, std::move(rows), std::move(plan.steps)));
     if (!done) {
