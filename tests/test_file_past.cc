@@ -3,6 +3,7 @@
 
 #include "ss/core/undo.h"
 #include "ss/core/version.h"
+#include "tests/sim/statement_count.h"
 #include "tests/store_fixture.h"
 
 namespace understudy {
@@ -211,6 +212,22 @@ TEST_F(FilePastTest, ManyCheckpointsOfOneVersionCostLittleEach) {
   EXPECT_EQ(ss_.put(1, "newer"), "3.1502");
   EXPECT_EQ(ss_.revert(1, "tag 1400"), "3.1503");
   EXPECT_EQ(ss_.get(1), "content");
+}
+
+TEST_F(FilePastTest, APageOfHistoryCostsTheSameBesideManyCheckpoints) {
+  sim::instructions_run();
+  ASSERT_TRUE(ss_.reopen());
+  auto cost_with = [this, n = 0](int checkpoints) mutable {
+    for (; n < checkpoints; ++n) {
+      ss_.put(1, "content");
+      ss_.checkpoint(1, std::to_string(n));
+    }
+    const uint64_t before = sim::instructions_run();
+    EXPECT_EQ(ss_.history(1, {Epoch{3}, 5}), "put 3.3 [1], create 3.1 [0]");
+    return sim::instructions_run() - before;
+  };
+  const uint64_t few = cost_with(3);
+  EXPECT_LT(cost_with(500), 2 * few);
 }
 
 // Where each UNDO went back to is known without reading its record.

@@ -161,6 +161,7 @@ Task<Result<ReplyMessage>> Session::look_at(std::string path, wire::MessageType 
   bool may_be_old = !message.linearizable();
   if constexpr (requires { request.tag(); })
     may_be_old = may_be_old && request.tag().empty();  // What a tag names stays the same.
+  if constexpr (requires { message.entries(); }) may_be_old = may_be_old && of_newest;  // Once for all pages.
   if (may_be_old) note("note: " + looked->server + " answered, which may not know the newest");
   co_return message;
 }

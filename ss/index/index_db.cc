@@ -47,12 +47,13 @@ CREATE TABLE IF NOT EXISTS arriving(file_id INTEGER PRIMARY KEY, move INTEGER);
 CREATE TABLE IF NOT EXISTS meta(key TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;
 )sql";
 
-// A half's own versions are found without going through all that it got from others. These are made at
-// the first start with so many bytes free.
+// A half's own versions are found without going through all that it got from others, and a version's tags
+// without all of its file. These are made at the first start with so many bytes free.
 constexpr uint64_t kRoomForOwnVersion = 100, kRoomBesides = 16 << 20;
-constexpr const char* kOwnVersions = R"sql(
+constexpr const char* kLaterIndexes = R"sql(
 CREATE INDEX IF NOT EXISTS changes_own ON changes(lsn) WHERE flags & 3 = 1;
 CREATE INDEX IF NOT EXISTS changes_own_sync ON changes(lsn) WHERE flags & 19 = 17;
+CREATE INDEX IF NOT EXISTS checkpoints_by_place ON checkpoints(file_id, lsn);
 DROP INDEX IF EXISTS changes_sync;
 )sql";
 
@@ -86,7 +87,7 @@ Result<std::unique_ptr<IndexDb>> IndexDb::open(Env& env, std::string path, Store
   const auto space = env.disk.space(folder_of(path));
   if (space && space->free_bytes < kRoomBesides + index->totals_.versions * kRoomForOwnVersion) return index;
   // A quota may leave less than the disk says.
-  const Status made = index->db_->execute(kOwnVersions);
+  const Status made = index->db_->execute(kLaterIndexes);
   if (!made && made.error().code != Code::kNoSpace) return std::unexpected(made.error());
   return index;
 }

@@ -142,6 +142,8 @@ class IndexDb {
   Result<std::optional<VersionRow>> checkpoint(FileId file, std::string_view tag);
   // The same of the tags behind `after`, in the order of tags, with the tags.
   Result<std::vector<VersionRow>> checkpoints(FileId file, std::string_view after, size_t count_max);
+  // Of the checkpoints in (after, upto], oldest first.
+  Result<std::vector<std::string>> tags_behind(FileId file, Version after, Version upto);
   // What a checkpoint names (nothing if that is not here any more); of any other version, itself. However many
   // checkpoints name the same one, the last is as quickly followed as the first.
   Result<std::optional<VersionRow>> named(VersionRow row);

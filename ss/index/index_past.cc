@@ -33,6 +33,21 @@ Result<std::vector<VersionRow>> IndexDb::checkpoints(FileId file, std::string_vi
   }
 }
 
+Result<std::vector<std::string>> IndexDb::tags_behind(FileId file, Version after, Version upto) {
+  std::vector<std::string> tags;
+  auto find = statement(
+      "SELECT k.tag FROM changes c CROSS JOIN checkpoints k ON k.file_id = c.file_id AND k.lsn = c.lsn "
+      "WHERE c.file_id = ?1 AND (c.epoch, c.counter) > (?2, ?3) AND (c.epoch, c.counter) <= (?4, ?5) "
+      "ORDER BY c.epoch, c.counter");
+  find.bind(number(file)).bind(number(after.epoch)).bind(after.counter);
+  find.bind(number(upto.epoch)).bind(upto.counter);
+  while (true) {
+    ASSIGN_OR_RETURN(bool found, find.step());
+    if (!found) return tags;
+    tags.emplace_back(find.column_bytes(0));
+  }
+}
+
 Result<std::optional<IndexDb::Target>> IndexDb::target(Lsn lsn) {
   auto find = statement("SELECT epoch, counter, tag FROM targets WHERE lsn = ?1");
   ASSIGN_OR_RETURN(bool found, find.bind(number(lsn)).step());

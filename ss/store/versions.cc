@@ -3,7 +3,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
 
 #include "common/base/content_lost.h"
 #include "common/base/path.h"
@@ -190,14 +189,8 @@ Task<Result<wire::HistoryReply>> Versions::history(wire::HistoryRequest request)
   wire::HistoryReply reply;
   CO_ASSIGN_OR_RETURN(VersionRow found, durable_row(file, before));
   if (!before && found.deleted()) co_return fail(Code::kNotFound, name_of(file) + ": deleted");
-  std::optional<VersionRow> row = found;
-  if (before) {
-    CO_ASSIGN_OR_RETURN(row, core_.index().older(file, found.version));
-  }
-  std::map<Version, std::vector<std::string>> tags;
-  CO_ASSIGN_OR_RETURN(auto checkpoints, co_await this->checkpoints(file, ""));
-  for (const auto& checkpoint : checkpoints)
-    tags[from_wire(checkpoint.version())].push_back(checkpoint.tag());
+  // The head may be a checkpoint of what was found.
+  CO_ASSIGN_OR_RETURN(auto row, before ? core_.index().older(file, found.version) : core_.index().head(file));
   const auto limit = static_cast<int>(std::clamp<uint32_t>(request.limit(), 1, kHistoryMax));
   for (size_t looked_up = 1; row && reply.entries_size() < limit; ++looked_up) {
     if (looked_up % kLookedUpAtOnce == 0) {
@@ -208,6 +201,7 @@ Task<Result<wire::HistoryReply>> Versions::history(wire::HistoryRequest request)
       CO_ASSIGN_OR_RETURN(row, core_.index().older(file, row->version));
       continue;
     }
+    const Version last_checkpoint = row->version;
     CO_ASSIGN_OR_RETURN(row, named_row(*std::move(row)));
     auto* entry = reply.add_entries();
     *entry->mutable_version() = to_wire(row->version);
@@ -216,8 +210,9 @@ Task<Result<wire::HistoryReply>> Versions::history(wire::HistoryRequest request)
     entry->set_size_bytes(row->size_bytes);
     entry->set_kind(static_cast<wire::ChangeKind>(row->kind));
     entry->set_durability(row->sync ? wire::DURABILITY_SYNC : wire::DURABILITY_ASYNC);
-    if (auto named = tags.find(row->version); named != tags.end()) {
-      entry->mutable_checkpoints()->Assign(named->second.begin(), named->second.end());
+    if (last_checkpoint != row->version) {
+      CO_ASSIGN_OR_RETURN(const auto tags, core_.index().tags_behind(file, row->version, last_checkpoint));
+      entry->mutable_checkpoints()->Assign(tags.begin(), tags.end());
     }
     if (row->kind == wire::CHANGE_UNDO || row->kind == wire::CHANGE_REVERT) {
       CO_ASSIGN_OR_RETURN(auto target, co_await target_of(*row));
