@@ -18,9 +18,11 @@ void PeopleStore::load() {
   has_groups_ = step(groups);
 }
 
-std::optional<FileId> PeopleStore::object_with(std::string_view user) {
-  auto find = db_->statement("SELECT object FROM access WHERE user = ?1 LIMIT 1");
-  find.bind_text(user);
+std::optional<FileId> PeopleStore::object_with(std::string_view user, std::optional<FileId> from) {
+  auto find =
+      db_->statement("SELECT object FROM access WHERE user = ?1 AND object >= ?2 ORDER BY object LIMIT 1");
+  // As a signed number, which is how SQLite sorts them, nothing is below that one.
+  find.bind_text(user).bind(from ? number(*from) : uint64_t{1} << 63);
   return step(find) ? std::optional(FileId{find.column_uint64(0)}) : std::nullopt;
 }
 

@@ -120,7 +120,7 @@ void Catalogue::set_group(const wire::SetGroup& command, Change& change) {
   const bool known = people.has_group(command.group());
   if (command.drop()) {
     if (!known) return change.refuse(Code::kNotFound, shown + ": no such group; GROUPS shows them");
-    while (auto object = people.object_with(shown)) {
+    for (std::optional<FileId> object; (object = people.object_with(shown, object));) {
       if (auto path = path_of(*object)) {
         return change.refuse(Code::kConflict, fmt::format("{} has access to {}; REMACCESS {} {} first", shown, printable(*path), printable(*path), shown));
       }

@@ -99,7 +99,7 @@ class PeopleStore {
   void put_access(FileId object, const AccessRow& row);
   void erase_access(FileId object, std::string_view user);
   // Some object in whose list that user or group stands.
-  std::optional<FileId> object_with(std::string_view user);
+  std::optional<FileId> object_with(std::string_view user, std::optional<FileId> from);
 
   // What the folders above gave before their lists counted for all in them counts for the object, and what is in it, up
   // to there only. Most stores have no such limits.
