@@ -188,6 +188,11 @@ Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string
   auto comparing = options_.checksum ? same_content(&tree_, local, remote, listed, kModeBits)
                                      : same_on_server(shell_, info, remote, kModeBits);
   auto same = co_await comparing;
+  if (!same && same.error().code == Code::kCorrupt) {
+    shell_->out.note("note: " + printable_whole(remote) +
+                     " is damaged in the store, so it counts as changed");
+    same = false;
+  }
   if (!same) co_return tree_.unless_vanished_here(local, std::unexpected(std::move(same).error()));
   if (*same) {
     tree_.unchanged_file(info.size_bytes);
