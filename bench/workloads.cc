@@ -63,8 +63,16 @@ std::unique_ptr<client::Session> Workloads::new_session() {
 }
 
 std::string Workloads::path(Kind kind, uint32_t client, uint64_t n) const {
+  if (kind == Kind::kAppend) return fmt::format("{}/log{}", folder_, round_);
   if (kind == Kind::kPut || kind == Kind::kDelete) return fmt::format("{}/c{}/r{}.{}", folder_, client, round_, n);
   return fmt::format("{}/c{}/f{}", folder_, client, n % options_.files);
+}
+
+// Pieces that were all alike would be stored once.
+Bytes Workloads::fresh_content() {
+  Bytes content = content_;
+  const std::string mark = fmt::format("{:016x}", env_.random.next());
+  return content.replace(0, mark.size(), mark, 0, content.size());
 }
 
 Task<Status> Workloads::once(Kind kind, uint32_t client, uint64_t n) {
@@ -74,6 +82,11 @@ Task<Status> Workloads::once(Kind kind, uint32_t client, uint64_t n) {
     case Kind::kPut:
     case Kind::kOverwrite: {
       auto reply = co_await session->put(std::move(where), content_, {});
+      if (!reply) co_return std::unexpected(std::move(reply).error());
+      break;
+    }
+    case Kind::kAppend: {
+      auto reply = co_await session->append(std::move(where), fresh_content());
       if (!reply) co_return std::unexpected(std::move(reply).error());
       break;
     }
@@ -151,12 +164,14 @@ Task<Status> Workloads::wait_for_both() {
 
 Task<Status> Workloads::small(std::string operation) {
   const std::map<std::string, Kind> kinds = {
-      {"put", Kind::kPut}, {"overwrite", Kind::kOverwrite}, {"get", Kind::kGet}, {"stat", Kind::kStat}, {"delete", Kind::kDelete}};
+      {"put", Kind::kPut}, {"overwrite", Kind::kOverwrite}, {"get", Kind::kGet}, {"stat", Kind::kStat}, {"delete", Kind::kDelete},
+      {"append", Kind::kAppend}};
   const Kind kind = kinds.at(operation);
   auto prepared = co_await prepare();
   if (!prepared) co_return prepared;
   ++round_;
   uint64_t count = kNoCount;
+  if (kind == Kind::kAppend) CO_RETURN_IF_ERROR(co_await sessions_[0]->put(path(kind, 0, 0), Bytes(kChunkSizeMax, '-'), {}));
   if (kind == Kind::kDelete) {
     // As many files as can be deleted in the time, about; the measurement ends when they are gone.
     count = static_cast<uint64_t>(options_.time.count());
@@ -190,7 +205,7 @@ Task<Status> Workloads::small(std::string operation) {
   line.text("op", operation).number("clients", options_.clients).number("size", options_.size_bytes).recorder(recorder);
   line.processor(processor, recorder.operations());
   KernelCounts::now(options_.cluster).tell(turns, recorder.operations(), line);
-  if (kind == Kind::kPut || kind == Kind::kDelete) line.number("on_both_after_ms", on_both_after_ms, 1);
+  if (kind == Kind::kPut || kind == Kind::kDelete || kind == Kind::kAppend) line.number("on_both_after_ms", on_both_after_ms, 1);
   // Each async put is a job, and the last has ended by then.
   const double until_on_both_s = recorder.seconds() + on_both_after_ms / 1000;
   if (kind == Kind::kPut && !options_.sync) line.number("jobs_per_s", static_cast<double>(recorder.operations()) / until_on_both_s);

@@ -76,9 +76,10 @@ class Workloads {
  private:
   using Sessions = std::vector<std::shared_ptr<client::Session>>;  // Of each client.
   Sessions new_sessions();
-  enum class Kind : uint8_t { kPut, kOverwrite, kGet, kStat, kDelete };
+  enum class Kind : uint8_t { kPut, kOverwrite, kGet, kStat, kDelete, kAppend };
   std::unique_ptr<client::Session> new_session();
   std::string path(Kind kind, uint32_t client, uint64_t n) const;
+  Bytes fresh_content();
   Task<Status> once(Kind kind, uint32_t client, uint64_t n);
   // Until `until_`, or `count` operations.
   Task<void> client_loop(Kind kind, uint32_t client, uint64_t count, uint32_t rate, Recorder* recorder);

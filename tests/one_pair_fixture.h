@@ -13,13 +13,13 @@ using namespace std::chrono_literals;
 
 class OnePair : public testing::Test {
  protected:
-  void start(const std::vector<std::string>& servers = {}) {
+  void start(const std::vector<std::string>& servers = {}, const std::vector<std::string>& name_node = {}) {
     cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply& reply) {
       ++answers_[type];
       wire::ReadReply read;
       if (type == wire::READ && read.ParseFromString(reply.message) && read.file_id() != 0) ++by_name_;
     });
-    cluster_.start("nm");
+    cluster_.start("nm", name_node);
     cluster_.start("ss1", servers);
     cluster_.start("ss1_backup", servers);
     world_.run_for(5s);

@@ -296,6 +296,32 @@ TEST_F(FileStoreTest, ADamagedChunkSpoilsItsFileOnly) {
   EXPECT_EQ(ss_.get(1), "written again");
 }
 
+// In one piece (0), as an upload, and as one of so many chunks that their list is a chunk, which rots.
+class PutAgainTest : public FileStoreTest, public testing::WithParamInterface<size_t> {
+ protected:
+  void put(const Bytes& content) {
+    if (GetParam() == 0) return (void)ss_.put(1, content);
+    ChunkRefs chunks;
+    for (size_t at = 0; at < content.size(); at += GetParam())
+      chunks.push_back(ss_.await(ss_->stage(FileId{1}, content.substr(at, GetParam()))).value());
+    ASSERT_TRUE(ss_.await(ss_->commit(ss_.change(1), chunks, /*append=*/false)));
+    ss_->unpin(FileId{1}, chunks);
+  }
+};
+
+TEST_P(PutAgainTest, TheSameContentDoesNotBuildOnWhatHasRottedUnnoticed) {
+  const Bytes content = some_bytes(1, 200'000);
+  put(content);
+  const std::string path = "/data/segments/0000000000000000.log";
+  const Bytes log = *ss_.disk().peek(path);
+  ASSERT_TRUE(ss_.disk().flip_bit(path, log.find(log.contains("ULIST") ? "ULIST" : content.substr(10, 50))));
+  put(content);
+  EXPECT_TRUE(ss_.get(1) == content);
+  EXPECT_TRUE(ss_.get(1, {Epoch{3}, 1}) == content);
+}
+
+INSTANTIATE_TEST_SUITE_P(ChunkSizes, PutAgainTest, testing::Values(0, 100'000, 1'000));
+
 TEST_F(FileStoreTest, WhatIsReadOncePushesNothingOutOfMemory) {
   constexpr uint64_t kFiles = 600;  // More than fit.
   for (uint64_t file = 1; file <= kFiles; ++file) ss_.put(file, some_bytes(file, 60'000));

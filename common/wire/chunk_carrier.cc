@@ -1,6 +1,7 @@
 #include "common/wire/chunk_carrier.h"
 
 #include <algorithm>
+#include <set>
 #include <span>
 
 #include "common/wire/call.h"
@@ -11,6 +12,9 @@ namespace {
 
 // A list that is older than list chunks may be long.
 constexpr size_t kHashesAtOnce = 4096;
+// Of versions that go together.
+constexpr size_t kListsTogether = 32;
+constexpr uint64_t kGrowthTogether = 16 << 20;
 
 class Carrier {
  public:
@@ -18,25 +22,75 @@ class Carrier {
       : executor_(executor), source_(source), target_(target), at_once_(at_once) {}
 
   Task<Status> list(ChunkRefs refs, uint32_t level) {
-    for (size_t begin = 0; begin < refs.size(); begin += kHashesAtOnce) {
-      const size_t end = std::min(refs.size(), begin + kHashesAtOnce);
-      const ChunkRefs some(refs.begin() + static_cast<long>(begin), refs.begin() + static_cast<long>(end));
-      CO_ASSIGN_OR_RETURN(auto missing, co_await target_->missing(some, level));
-      Window window(*executor_, level == 0 ? at_once_.chunks : level == 1 ? at_once_.lists : 1);
-      for (uint32_t index : missing) {
-        if (index >= some.size()) co_return fail(Code::kInternal, "chunk index");
-        co_await window.slots.acquire(1);
-        if (!window.status) break;
-        co_await target_->ready_for(some[index].size);
-        window.tasks.spawn(Window::one(&window, chunk(some[index], level, &window.status)));
+    CO_ASSIGN_OR_RETURN(const ChunkRefs lacking, co_await missing(std::move(refs), level));
+    Window window(*executor_, level == 0 ? at_once_.chunks : level == 1 ? at_once_.lists : 1);
+    for (const ChunkRefInfo& ref : lacking) {
+      co_await window.slots.acquire(1);
+      if (!window.status) break;
+      co_await target_->ready_for(ref.size);
+      window.tasks.spawn(Window::one(&window, chunk(ref, level, &window.status)));
+    }
+    co_await window.tasks.join();
+    co_return window.status;
+  }
+
+  // The lists of versions in a row name nearly the same chunks, which are looked for and carried once.
+  Task<Status> similar_lists(ChunkRefs refs, uint32_t level) {
+    if (level == 0) co_return co_await list(std::move(refs), level);
+    CO_ASSIGN_OR_RETURN(ChunkRefs lacking, co_await missing(std::move(refs), level));
+    for (size_t begin = 0; begin < lacking.size(); begin += kListsTogether) {
+      const auto some = std::span(lacking).subspan(begin, std::min(kListsTogether, lacking.size() - begin));
+      std::vector<Bytes> lists(some.size());
+      Window window(*executor_, 0);
+      for (size_t i = 0; i < some.size(); ++i)
+        window.tasks.spawn(Window::one(&window, fetch_into(some[i], level, &lists[i])));
+      co_await window.tasks.join();
+      CO_RETURN_IF_ERROR(window.status);
+      CO_ASSIGN_OR_RETURN(ChunkRefs below, named_by(lists, level - 1));
+      CO_RETURN_IF_ERROR(co_await similar_lists(std::move(below), level - 1));
+      for (size_t i = 0; i < some.size(); ++i) {
+        co_await target_->ready_for(some[i].size);
+        window.tasks.spawn(Window::one(&window, target_->store(some[i], level, std::move(lists[i]))));
       }
       co_await window.tasks.join();
-      if (!window.status) co_return window.status;
+      CO_RETURN_IF_ERROR(window.status);
     }
     co_return Status{};
   }
 
  private:
+  // Each once.
+  static Result<ChunkRefs> named_by(const std::vector<Bytes>& lists, uint32_t level) {
+    ChunkRefs named;
+    std::set<ChunkHash> seen;
+    for (const Bytes& list : lists) {
+      ASSIGN_OR_RETURN(const ChunkRefs entries, parse_list(list, level));
+      for (const ChunkRefInfo& ref : entries) {
+        if (seen.insert(ref.hash).second) named.push_back(ref);
+      }
+    }
+    return named;
+  }
+
+  Task<Result<ChunkRefs>> missing(ChunkRefs refs, uint32_t level) {
+    ChunkRefs lacking;
+    for (size_t begin = 0; begin < refs.size(); begin += kHashesAtOnce) {
+      const auto some = std::span(refs).subspan(begin, std::min(kHashesAtOnce, refs.size() - begin));
+      auto asking = target_->missing(ChunkRefs(some.begin(), some.end()), level);
+      CO_ASSIGN_OR_RETURN(const auto indexes, co_await asking);
+      for (const uint32_t index : indexes) {
+        if (index >= some.size()) co_return fail(Code::kInternal, "chunk index");
+        lacking.push_back(some[index]);
+      }
+    }
+    co_return lacking;
+  }
+
+  Task<Status> fetch_into(ChunkRefInfo ref, uint32_t level, Bytes* bytes) {
+    CO_ASSIGN_OR_RETURN(*bytes, co_await source_->chunk(ref, level));
+    co_return Status{};
+  }
+
   // Each chunk is fetched and stored by a task of its own; the first that fails ends the others.
   struct Window {
     Window(Executor& executor, size_t at_once) : slots(executor, at_once), tasks(executor) {}
@@ -77,21 +131,57 @@ class Carrier {
   ChunksAtOnce at_once_;
 };
 
+using Versions = std::span<const wire::VersionRecord*>;
+
+// How many from the first on can go together.
+size_t row_in(Versions versions) {
+  const wire::VersionRecord& first = *versions.front();
+  auto fits = [&first](const wire::VersionRecord* version) {
+    return (version->kind() == wire::CHANGE_APPEND || version->kind() == wire::CHANGE_EDIT) &&
+           version->list_level() == first.list_level() &&
+           version->size_bytes() <= first.size_bytes() + kGrowthTogether;
+  };
+  return static_cast<size_t>(std::ranges::find_if_not(versions, fits) - versions.begin());
+}
+
+// Without a number: a source that cannot read a chunk is not to hold that against one of them.
+wire::VersionRecord as_one(Versions versions) {
+  wire::VersionRecord all;
+  all.set_file_id(versions.front()->file_id());
+  all.set_list_level(versions.front()->list_level());
+  std::set<BytesView> seen;
+  for (const wire::VersionRecord* version : versions) {
+    for (const auto& chunk : version->chunks()) {
+      if (seen.insert(chunk.hash()).second) *all.add_chunks() = chunk;
+    }
+  }
+  return all;
+}
+
 struct CarriedFiles {
   static constexpr uint64_t kBytesAtOnce = 16 << 20, kFileBytesMin = 256 << 10;
 
-  Task<void> file(std::span<const wire::VersionRecord*> versions, uint64_t weight) {
-    for (const wire::VersionRecord* version : versions) {
+  Task<void> file(Versions versions, uint64_t weight) {
+    for (bool together = rows == Rows::kTogether; !versions.empty();) {
+      const size_t count = together ? std::max<size_t>(row_in(versions), 1) : 1;
+      const wire::VersionRecord all = count > 1 ? as_one(versions.first(count)) : wire::VersionRecord();
+      const wire::VersionRecord* next = count > 1 ? &all : versions.front();
       Status carried = reached;
-      if (carried) carried = co_await carry(*version);
-      if (carried) continue;
-      if (carried.error().code == Code::kUnavailable) reached = carried;
-      failed.emplace(version, std::move(carried).error());
-      break;
+      if (carried) carried = co_await carry(*next);
+      if (carried) {
+        versions = versions.subspan(count);
+      } else if (count > 1 && carried.error().code != Code::kUnavailable) {
+        together = false;
+      } else {
+        if (carried.error().code == Code::kUnavailable) reached = carried;
+        failed.emplace(versions.front(), std::move(carried).error());
+        break;
+      }
     }
     room.release(weight);
   }
 
+  Rows rows;
   CarryVersion carry;
   Semaphore room;
   Status reached;
@@ -101,9 +191,10 @@ struct CarriedFiles {
 }  // namespace
 
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
-                             CarryVersion carry) {
+                             CarryVersion carry, Rows rows) {
   std::erase_if(versions, [](const auto* version) { return !is_big(*version); });
-  CarriedFiles files{.carry = std::move(carry), .room = Semaphore(*executor, CarriedFiles::kBytesAtOnce)};
+  CarriedFiles files{
+      .rows = rows, .carry = std::move(carry), .room = Semaphore(*executor, CarriedFiles::kBytesAtOnce)};
   TaskGroup tasks(*executor);
   for (auto first = versions.begin(), end = first; first != versions.end(); first = end) {
     uint64_t weight = CarriedFiles::kFileBytesMin;
@@ -114,6 +205,22 @@ Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::Version
   }
   co_await tasks.join();
   co_return std::move(files.failed);
+}
+
+Task<Status> carry_all(Executor* executor, std::vector<const wire::VersionRecord*> versions,
+                       CarryVersion carry) {
+  const NotCarried failed = co_await carry_files(executor, versions, std::move(carry));
+  for (const auto* version : versions) {
+    if (failed.contains(version)) co_return std::unexpected(failed.at(version));
+  }
+  co_return Status{};
+}
+
+std::vector<const wire::VersionRecord*> versions_in(const std::vector<wire::VersionRecord>& versions) {
+  std::vector<const wire::VersionRecord*> all;
+  all.reserve(versions.size());
+  for (const auto& version : versions) all.push_back(&version);
+  return all;
 }
 
 std::vector<const wire::VersionRecord*> versions_in(const wire::FetchReply& fetched) {
@@ -138,6 +245,7 @@ Task<Status> carry_chunks(Executor* executor, ChunkSource* source, ChunkTarget* 
                           wire::VersionRecord version, ChunksAtOnce at_once) {
   CO_ASSIGN_OR_RETURN(ChunkRefs top, chunks_of(version));
   Carrier carrier(executor, source, target, at_once);
+  if (!version.has_version()) co_return co_await carrier.similar_lists(std::move(top), version.list_level());
   co_return co_await carrier.list(std::move(top), version.list_level());
 }
 

@@ -65,7 +65,7 @@ struct ChunksAtOnce {
   LineWindow* line = nullptr;  // Shared with others; outlives it.
 };
 
-// Both outlive it.
+// Both outlive it. A record without a number stands for several versions, as carry_files() makes it.
 Task<Status> carry_chunks(Executor* executor, ChunkSource* source, ChunkTarget* target,
                           wire::VersionRecord version, ChunksAtOnce at_once = {});
 
@@ -74,8 +74,16 @@ using NotCarried = std::map<const wire::VersionRecord*, Error>;  // Never iterat
 // Calls `carry` for the big ones among the versions, which outlive it. Several files go at once, and the
 // versions of one in their order, up to the first that fails. An UNAVAILABLE is also that of all not yet
 // begun.
+//
+// Appends and edits in a row add little each, and would take several round trips each. So `carry` is first
+// given one record with the chunks of them all. Only if that fails do they go one by one, to tell which.
+enum class Rows : uint8_t { kTogether, kOneByOne };
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
-                             CarryVersion carry);
+                             CarryVersion carry, Rows rows = Rows::kTogether);
+// The error of the first that fails.
+Task<Status> carry_all(Executor* executor, std::vector<const wire::VersionRecord*> versions,
+                       CarryVersion carry);
+std::vector<const wire::VersionRecord*> versions_in(const std::vector<wire::VersionRecord>& versions);
 std::vector<const wire::VersionRecord*> versions_in(const wire::FetchReply& fetched);
 
 }  // namespace understudy

@@ -5,6 +5,7 @@
 
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
+#include "common/wire/chunk_carrier.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/failover/hint_keeper.h"
@@ -86,19 +87,22 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
   }
 }
 
+Task<Status> SyncCalls::carry_big(std::string source, std::string target, wire::VersionRecord version) {
+  return failover_->worker(target)->carry_big(std::move(source), std::move(version));
+}
+
 Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::string target, Epoch epoch, std::string pair,
                                                     std::vector<wire::VersionRecord> versions) {
   wire::ApplyRequest apply;
   apply.set_epoch(number(epoch));
   apply.set_pair(pair);
-  for (auto& version : versions) {
-    if (is_big(version)) {
-      Status chunks = co_await failover_->worker(target)->carry_big(source, version);
-      if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, epoch, chunks.error().message);
-      if (!chunks) co_return std::unexpected(chunks.error());
-    }
-    *apply.add_items()->mutable_version() = std::move(version);
+  if (std::ranges::any_of(versions, is_big)) {
+    auto carrying = carry_all(&env_.executor, versions_in(versions), std::bind_front(&SyncCalls::carry_big, this, source, target));
+    const Status chunks = co_await carrying;
+    if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, epoch, chunks.error().message);
+    if (!chunks) co_return std::unexpected(chunks.error());
   }
+  for (auto& version : versions) *apply.add_items()->mutable_version() = std::move(version);
   auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, apply);
   if (!applied) {
     Code code = applied.error().code;

@@ -51,6 +51,7 @@ class SyncCalls {
   bool is_second_machine(const Server& source, const Server& target) const;
   // Whether this name node can keep such a hint, or one that could lead in its place.
   Status hints_back_up(const Server& source, const Server& target);
+  Task<Status> carry_big(std::string source, std::string target, wire::VersionRecord version);
   Task<Result<wire::ReplicateReply>> relay(std::string source, std::string target, Epoch epoch, std::string pair,
                                            std::vector<wire::VersionRecord> versions);
   Task<Result<wire::ReplicateReply>> hint(std::string source, std::string target, Epoch epoch,

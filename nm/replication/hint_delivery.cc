@@ -101,7 +101,7 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
     auto carry = [&](const wire::VersionRecord& version) {
       return carry_hint(target, read.data() + (std::ranges::find(versions, &version) - versions.begin()));
     };
-    const NotCarried failed = co_await carry_files(&env_.executor, versions, carry);
+    const NotCarried failed = co_await carry_files(&env_.executor, versions, carry, Rows::kOneByOne);
     std::vector<Wanted> sent;
     std::optional<size_t> cut_short;  // A job.
     for (auto& [one, record] : read) {

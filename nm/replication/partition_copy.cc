@@ -324,11 +324,9 @@ Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target,
     }
     std::vector<const wire::VersionRecord*> versions;
     for (const auto& item : part.items()) versions.push_back(&item.version());
-    const NotCarried failed = co_await carry_files(
-        &env_.executor, versions, std::bind_front(&PartitionCopy::carry_chunks_to, this, target));
-    for (const auto* version : versions) {
-      if (failed.contains(version)) co_return std::unexpected(failed.at(version));
-    }
+    auto carrying = carry_all(&env_.executor, std::move(versions),
+                              std::bind_front(&PartitionCopy::carry_chunks_to, this, target));
+    CO_RETURN_IF_ERROR(co_await carrying);
     const auto share = co_await line()->take(part.ByteSizeLong());
     const Instant sent = env_.clock.now();
     CO_ASSIGN_OR_RETURN(auto reply,

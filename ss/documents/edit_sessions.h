@@ -15,7 +15,7 @@
 #include "ss/core/epoch_fence.h"
 #include "ss/core/sentence_locks.h"
 #include "ss/core/write_session.h"
-#include "ss/documents/file_gates.h"
+#include "ss/store/file_gates.h"
 #include "ss/store/file_store.h"
 #include "ss/documents/text_index.h"
 

@@ -1,5 +1,7 @@
 #include "ss/links/second_copies.h"
 
+#include <algorithm>
+
 #include "common/env/env_util.h"
 #include "common/wire/call.h"
 #include "common/wire/convert.h"
@@ -71,19 +73,22 @@ Task<Result<SecondHolders::Answer>> SecondCopies::hold(Epoch epoch, std::vector<
   co_return co_await by_name_node(epoch, std::move(versions));
 }
 
+Task<Status> SecondCopies::push_chunks(wire::Endpoint other, wire::VersionRecord version) {
+  OwnChunks from(state_, version);
+  OtherHalfChunks to(state_->env, direct_, std::move(other), version, kChunkTimeout);
+  co_return co_await carry_chunks(&state_->env.executor, &from, &to, std::move(version), {.line = direct_->chunks()});
+}
+
 Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, std::vector<wire::VersionRecord> versions) {
   const wire::Endpoint other = route_.other();
   wire::ApplyRequest apply;
   apply.set_epoch(number(epoch));
   apply.set_pair(state_->pair);
-  for (auto& version : versions) {
-    if (is_big(version)) {
-      OwnChunks from(state_, version);
-      OtherHalfChunks to(state_->env, direct_, other, version, kChunkTimeout);
-      CO_RETURN_IF_ERROR(co_await carry_chunks(&state_->env.executor, &from, &to, version, {.line = direct_->chunks()}));
-    }
-    *apply.add_items()->mutable_version() = std::move(version);
+  if (std::ranges::any_of(versions, is_big)) {
+    auto carrying = carry_all(&state_->env.executor, versions_in(versions), std::bind_front(&SecondCopies::push_chunks, this, other));
+    CO_RETURN_IF_ERROR(co_await carrying);
   }
+  for (auto& version : versions) *apply.add_items()->mutable_version() = std::move(version);
   CO_ASSIGN_OR_RETURN(auto applied, co_await direct_->call<wire::ApplyReply>(other, wire::APPLY, std::move(apply), kDirectTimeout));
   Answer answer;
   answer.outcomes.assign(applied.outcomes().begin(), applied.outcomes().end());

@@ -39,6 +39,7 @@ class SecondCopies : public SecondHolders {
 
  private:
   bool may_go_directly() const { return route_.direct() && route_.in_sync() && !route_.other().address().empty(); }
+  Task<Status> push_chunks(wire::Endpoint other, wire::VersionRecord version);
   Task<Result<Answer>> directly(Epoch epoch, std::vector<wire::VersionRecord> versions);
   Task<Result<Answer>> by_name_node(Epoch epoch, std::vector<wire::VersionRecord> versions);
   Task<void> ask_for_room();

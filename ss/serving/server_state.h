@@ -15,7 +15,7 @@
 #include "ss/core/document.h"
 #include "ss/core/epoch_fence.h"
 #include "ss/documents/edit_sessions.h"
-#include "ss/documents/file_gates.h"
+#include "ss/store/file_gates.h"
 #include "ss/store/file_store.h"
 #include "ss/serving/partition_gate.h"
 #include "ss/serving/past_window.h"

@@ -1,4 +1,5 @@
 // All that a store appends to its log, and what becomes of it when it is durable or refused.
+#include "common/base/chunk_cutter.h"
 #include "common/env/env_util.h"
 #include "ss/store/core.h"
 
@@ -30,6 +31,11 @@ Result<Head> StoreCore::head_of(FileId file) {
 StoredVersionRef StoreCore::in_flight(FileId file, RequestId request) const {
   auto found = requests_in_flight_.find({file, request});
   return found == requests_in_flight_.end() ? nullptr : found->second;
+}
+
+const Bytes* StoreCore::chunk_in_flight(Lsn lsn) const {
+  auto found = chunks_in_flight_.find(lsn);
+  return found == chunks_in_flight_.end() ? nullptr : found->second.get();
 }
 
 Future<Status> StoreCore::append_record(RecordType type, Bytes head, IndexRecord record) {
@@ -96,6 +102,8 @@ void StoreCore::version_done(const StoredVersionRef& version, const Status& stat
     row.end = version->end;
     feed_index({version->end, std::move(row)});
     if (version->local.originated()) cache_.add(version);
+  } else {
+    ++refusals_;
   }
   append_ended(file);
   // A rescue has brought the chunks of the versions behind it too.
@@ -149,8 +157,12 @@ Lsn StoreCore::append_chunk(FileId file, HashedChunk chunk, LogWriter::Done done
   auto row = std::make_shared<ChunkRow>();
   *row = {{}, file, chunk.hash, static_cast<uint32_t>(entry.body.size())};
   const uint64_t size = record_size(entry.head.size() + entry.body.size());
+  if (entry.body.size() < kChunkSizeMin)
+    entry.shared_body = std::make_shared<Bytes>(std::exchange(entry.body, {}));
+  auto small = entry.shared_body;
   row->lsn =
       log_->append(std::move(entry), [this, row, size, done = std::move(done)](const Status& status) mutable {
+        chunks_in_flight_.erase(row->lsn);
         if (status) {
           feed_index({Lsn{number(row->lsn) + size}, *row});
           pins_.unpin(row->file, row->hash);
@@ -161,6 +173,7 @@ Lsn StoreCore::append_chunk(FileId file, HashedChunk chunk, LogWriter::Done done
         if (done) done(status);
       });
   pins_.pin(file, row->hash, {row->lsn, row->size});
+  if (small) chunks_in_flight_[row->lsn] = std::move(small);
   return row->lsn;
 }
 

@@ -125,7 +125,7 @@ Task<Status> Changes::check_room_for(Change change, StoredVersionRef content) {
   co_return core_.options().has_room(change, new_bytes);
 }
 
-Task<Result<VersionInfo>> Changes::submit(Change change, Content content) {
+Task<Result<VersionInfo>> Changes::submit(Change change, Content content, FileGates::Hold turn) {
   if (change.request) {
     CO_ASSIGN_OR_RETURN(auto first, co_await first_answer(change.file, change.request));
     if (first) co_return *first;
@@ -138,6 +138,7 @@ Task<Result<VersionInfo>> Changes::submit(Change change, Content content) {
     CO_RETURN_IF_ERROR(core_.options().has_room(change, new_bytes));
   }
   CO_ASSIGN_OR_RETURN(auto version, append_change(change, head, std::move(content)));
+  turn = {};
   co_return co_await finish(version);
 }
 

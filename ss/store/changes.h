@@ -10,6 +10,7 @@
 #include <optional>
 #include <vector>
 
+#include "ss/store/file_gates.h"
 #include "ss/store/typed_text.h"
 #include "ss/store/versions.h"
 
@@ -22,7 +23,8 @@ class Changes {
         env_(core.env()),
         contents_(contents),
         versions_(versions),
-        typed_text_(env_, contents) {}
+        typed_text_(env_, contents),
+        appending_(env_.executor) {}
 
   // As FileStore has them.
   Task<Result<VersionInfo>> put(Change change, Bytes content);
@@ -56,12 +58,15 @@ class Changes {
   Result<StoredVersionRef> append_change(const Change& change, const Head& head, Content content);
   Task<Result<VersionInfo>> put_in_chunks(Change change, Bytes bytes);
   Task<Result<VersionInfo>> finish(StoredVersionRef version);
-  Task<Result<VersionInfo>> submit(Change change, Content content);
+  Task<Result<VersionInfo>> submit(Change change, Content content, FileGates::Hold turn = {});
   Task<Status> check_room_for(Change change, StoredVersionRef content);
   Task<Result<std::optional<VersionInfo>>> first_answer(FileId file, RequestId request);
 
+  // Whether `before` is still the head, as it was after so many refusals.
+  Result<bool> is_head(FileId file, const StoredVersionRef& before, uint64_t refusals);
   Task<Result<std::vector<ChunkRefs>>> spine_of(StoredVersionRef version);
   Task<Result<Content>> appended_content(StoredVersionRef before, Bytes content);
+  Task<void> verify_lists(FileId file, ChunkRefs chunks);
   Result<ChunkRefs> stored_chunks(FileId file, ChunkRefs chunks, StoredVersionRef before,
                                   uint64_t* new_bytes);
   Status append_content(FileId file, Content& content, wire::VersionRecord& record, uint64_t* new_bytes);
@@ -77,6 +82,8 @@ class Changes {
   Contents& contents_;
   Versions& versions_;
   TypedText typed_text_;
+  // Held from an append's look at the head until its version is appended, and not while that becomes durable.
+  FileGates appending_;
   std::optional<Error> chunk_refused_;  // Of a staged chunk, for the commit that misses it.
 };
 

@@ -34,6 +34,10 @@ class ChunkPins {
     if (found == pins_.end()) return std::nullopt;
     return found->second.place;
   }
+  bool is_held(FileId file, const ChunkHash& hash) const {
+    auto found = pins_.find({file, hash});
+    return found != pins_.end() && found->second.holders > 0;
+  }
   void pin(FileId file, const ChunkHash& hash, ChunkPlace place) {
     Pin& pin = pins_[{file, hash}];
     pin.place = place;

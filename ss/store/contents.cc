@@ -44,6 +44,17 @@ Result<std::optional<ChunkPlace>> Contents::whole_place_of(FileId file, const Ch
   return place;
 }
 
+Task<void> Contents::verify_stored(FileId file, ChunkRefInfo ref) {
+  if (core_.pins().is_held(file, ref.hash)) co_return;  // Written or verified for a change under way.
+  const auto place = whole_place_of(file, ref.hash);
+  if (!place || !*place) co_return;
+  const auto bytes = co_await read_chunk_here(file, ref, Through::kPastCache);
+  if (bytes || !is_damage(bytes.error().code)) co_return;
+  // It may have been freed meanwhile.
+  const auto still = whole_place_of(file, ref.hash);
+  if (still && *still && (*still)->lsn == (*place)->lsn) mender_->suspect_chunk(file, ref.hash, **place);
+}
+
 // Appended unless it is stored already.
 Result<ChunkPlace> Contents::store_once(FileId file, HashedChunk chunk, LogWriter::Done done) {
   const auto size = static_cast<uint32_t>(chunk.bytes.size());
@@ -72,6 +83,7 @@ Task<Result<Bytes>> Contents::read_chunk_here(FileId file, ChunkRefInfo ref, Thr
     co_return fail(Code::kCorrupt,
                    fmt::format("{}: chunk {} is not stored here", name_of(file), ref.hash.to_hex()));
   }
+  if (const Bytes* in_flight = core_.chunk_in_flight(place->lsn)) co_return *in_flight;
   if (place->lsn >= core_.log().durable_end()) {
     auto durable = core_.log().durable(Lsn{number(place->lsn) + 1});
     CO_RETURN_IF_ERROR(co_await durable);

@@ -23,6 +23,8 @@ class Mender {
   virtual ~Mender() = default;
   // Whether what stands there is known to be damaged.
   virtual bool is_damaged(Lsn lsn) const = 0;
+  // It counts as damaged from now on, and nobody waits for its repair.
+  virtual void suspect_chunk(FileId file, ChunkHash hash, ChunkPlace place) = 0;
   // Each repairs the record, as far as it can. Where that takes long, it returns the partner's copy instead,
   // and the repair follows.
   virtual Task<StoredVersionRef> mend_version(Lsn lsn) = 0;
@@ -53,6 +55,9 @@ class Contents {
   Future<std::vector<HashedChunk>> hash_chunks(Bytes content, bool whole = false) {
     return hasher_.hash(std::move(content), whole);
   }
+  // Before a version builds on a stored chunk whose bytes are at hand: reads it back. If it has rotted
+  // unnoticed, store_once() stores it anew.
+  Task<void> verify_stored(FileId file, ChunkRefInfo ref);
   // Appended unless it is stored already.
   Result<ChunkPlace> store_once(FileId file, HashedChunk chunk, LogWriter::Done done);
   Result<std::optional<ChunkPlace>> place_of(FileId file, const ChunkHash& hash);

@@ -32,6 +32,8 @@ struct HashedChunk {
   Bytes bytes;
   ChunkHash hash;
   uint64_t checksum = 0;
+
+  ChunkRefInfo ref() const { return {hash, static_cast<uint32_t>(bytes.size())}; }
 };
 
 // The newest appended version of a file: what the next change goes onto.
@@ -125,6 +127,10 @@ class StoreCore {
   bool is_appending_beside(FileId file) const { return beside_.contains(file); }
   // What this request made, while it is not durable yet.
   StoredVersionRef in_flight(FileId file, RequestId request) const;
+  // A small chunk that is not durable yet: the next append to its file builds on it. Null: no such one.
+  const Bytes* chunk_in_flight(Lsn lsn) const;
+  // Goes up when the disk refuses a version. Its number and its position are then given out again.
+  uint64_t refusals() const { return refusals_; }
 
   // ---- Appending. What is fed to the index is fed when it is durable.
   Future<Status> append_record(RecordType type, Bytes head, IndexRecord record);
@@ -186,6 +192,8 @@ class StoreCore {
   OpeningDamage damage_at_start_;
   std::unordered_map<FileId, OpenFile> open_;  // Never iterated.
   std::map<InFlight, StoredVersionRef> requests_in_flight_;
+  std::map<Lsn, std::shared_ptr<const Bytes>> chunks_in_flight_;
+  uint64_t refusals_ = 0;
   VersionCache cache_;
   ChunkPins pins_;
   std::multiset<FileId> beside_;

@@ -25,17 +25,22 @@ Task<Result<VersionInfo>> Changes::put_in_chunks(Change change, Bytes bytes) {
   if (bytes.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than a chunk in one PUT");
   Content content;
   content.fresh = co_await contents_.hash_chunks(std::move(bytes));
+  for (const HashedChunk& chunk : content.fresh) co_await contents_.verify_stored(change.file, chunk.ref());
   co_return co_await submit(std::move(change), std::move(content));
 }
 
 Task<Result<VersionInfo>> Changes::append(Change change, Bytes bytes) {
   if (bytes.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than a chunk in one APPEND");
   change.kind = wire::CHANGE_APPEND;
+  FileGates::Hold turn = co_await appending_.alone(change.file);
   while (true) {
     if (change.request) {
+      // A repeat waits for the first one's sync, and nobody for the repeat.
+      if (core_.in_flight(change.file, change.request)) turn = {};
       CO_ASSIGN_OR_RETURN(auto first, co_await first_answer(change.file, change.request));
       if (first) co_return *first;
     }
+    const uint64_t refusals = core_.refusals();
     CO_ASSIGN_OR_RETURN(StoredVersionRef before, co_await contents_.load_head(change.file));
     // A file without a version here may have one on the other half.
     if (!before) co_return fail(Code::kNotFound, name_of(change.file) + ": no such file");
@@ -46,11 +51,16 @@ Task<Result<VersionInfo>> Changes::append(Change change, Bytes bytes) {
       CO_ASSIGN_OR_RETURN(added, co_await typed_text_.behind(before, change.encoding, std::move(added)));
     }
     CO_ASSIGN_OR_RETURN(Content content, co_await appended_content(before, std::move(added)));
-    CO_ASSIGN_OR_RETURN(Head head, core_.head_of(change.file));
+    CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
     // Somebody else's change came first: append behind that one.
-    if (head.version != (before ? before->version() : Version{})) continue;
-    co_return co_await submit(std::move(change), std::move(content));
+    if (!unchanged) continue;
+    co_return co_await submit(std::move(change), std::move(content), std::move(turn));
   }
+}
+
+Result<bool> Changes::is_head(FileId file, const StoredVersionRef& before, uint64_t refusals) {
+  ASSIGN_OR_RETURN(const Head head, core_.head_of(file));
+  return refusals == core_.refusals() && head.version == (before ? before->version() : Version{});
 }
 
 // What build_list() needs to put more behind the version's chunks.
@@ -100,8 +110,9 @@ Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::N
     co_return fail(Code::kInvalid, "a chunk has 1 byte to 1 MiB");
   CO_RETURN_IF_ERROR(core_.has_room());
   auto hashed = co_await contents_.hash_chunks(std::move(bytes), /*whole=*/true);
+  const ChunkRefInfo info = hashed[0].ref();
+  co_await contents_.verify_stored(file, info);
   co_await core_.log().room(StoreCore::kBufferedMax);
-  const ChunkRefInfo info{hashed[0].hash, static_cast<uint32_t>(hashed[0].bytes.size())};
   if (is_new) {
     CO_ASSIGN_OR_RETURN(const auto known, contents_.place_of(file, info.hash));
     if (!known) is_new(info.hash, hashed[0].bytes);
@@ -136,13 +147,28 @@ Result<ChunkRefs> Changes::stored_chunks(FileId file, ChunkRefs chunks, StoredVe
   return chunks;
 }
 
+// The lists that would name these chunks, where they are stored already.
+Task<void> Changes::verify_lists(FileId file, ChunkRefs chunks) {
+  const BuiltList built = build_list({{}}, chunks);
+  for (const ListChunk& list : built.lists) co_await contents_.verify_stored(file, list.ref);
+}
+
 Task<Result<VersionInfo>> Changes::commit(Change change, ChunkRefs chunks, bool append) {
-  if (append) change.kind = wire::CHANGE_APPEND;
+  FileGates::Hold turn;
+  if (append) {
+    change.kind = wire::CHANGE_APPEND;
+    turn = co_await appending_.alone(change.file);
+  } else {
+    co_await verify_lists(change.file, chunks);
+  }
   while (true) {
     if (change.request) {
+      // A repeat waits for the first one's sync, and nobody for the repeat.
+      if (core_.in_flight(change.file, change.request)) turn = {};
       CO_ASSIGN_OR_RETURN(auto first, co_await first_answer(change.file, change.request));
       if (first) co_return *first;
     }
+    const uint64_t refusals = core_.refusals();
     CO_ASSIGN_OR_RETURN(StoredVersionRef before, co_await contents_.load_head(change.file));
     if (append && !before) co_return fail(Code::kNotFound, name_of(change.file) + ": no such file");
     if (append) CO_RETURN_IF_ERROR(has_content(before));
@@ -155,17 +181,18 @@ Task<Result<VersionInfo>> Changes::commit(Change change, ChunkRefs chunks, bool 
       CO_ASSIGN_OR_RETURN(content.spine, co_await spine_of(before));
       content.spine_bytes = before->record().size_bytes();
     }
-    CO_ASSIGN_OR_RETURN(Head head, core_.head_of(change.file));
-    if (head.version != (before ? before->version() : Version{})) continue;
+    CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
+    if (!unchanged) continue;
     CO_ASSIGN_OR_RETURN(content.stored, stored_chunks(change.file, chunks, before, &content.new_bytes));
     if (!small.empty()) {
+      CO_ASSIGN_OR_RETURN(const Head head, core_.head_of(change.file));
       CO_RETURN_IF_ERROR(check_change(change, head));
-      const ChunkRefInfo first{small[0].hash, static_cast<uint32_t>(small[0].bytes.size())};
+      const ChunkRefInfo first = small[0].ref();
       CO_RETURN_IF_ERROR(contents_.store_once(change.file, std::move(small[0]), nullptr));
       content.stored.insert(content.stored.begin(), first);
       content.new_bytes += first.size;
     }
-    co_return co_await submit(std::move(change), std::move(content));
+    co_return co_await submit(std::move(change), std::move(content), std::move(turn));
   }
 }
 
@@ -184,7 +211,7 @@ Status Changes::append_content(FileId file, Content& content, wire::VersionRecor
   *new_bytes = content.new_bytes + content.inline_content.size();
   ChunkRefs added = std::move(content.stored);
   for (auto& chunk : content.fresh) {
-    const ChunkRefInfo ref{chunk.hash, static_cast<uint32_t>(chunk.bytes.size())};
+    const ChunkRefInfo ref = chunk.ref();
     *new_bytes += ref.size;
     added.push_back(ref);
     RETURN_IF_ERROR(contents_.store_once(file, std::move(chunk), nullptr));

@@ -42,6 +42,13 @@ std::vector<std::pair<Lsn, Lsn>> holes(Lsn from, Lsn to, const std::map<Lsn, Byt
   return found;
 }
 
+Lsn end_of_chunk(FileId file, const ChunkHash& hash, ChunkPlace place) {
+  wire::ChunkRecord record;
+  record.set_file_id(number(file));
+  record.set_hash(hash.bytes.data(), hash.bytes.size());
+  return Lsn{number(place.lsn) + record_size(record.ByteSizeLong() + place.size)};
+}
+
 bool holds_a_record(std::pair<Lsn, Lsn> hole) { return number(hole.second) - number(hole.first) >= kRecordHeaderSize; }
 
 // Records that say nothing, none of them larger than a record may be.
@@ -155,10 +162,7 @@ void Repair::keep_as_damaged(const Attempt& repair) {
 
 // Each repair in a packed segment writes all of it anew, perhaps behind a compaction. No reader waits for that.
 Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
-  wire::ChunkRecord record;
-  record.set_file_id(number(file));
-  record.set_hash(hash.bytes.data(), hash.bytes.size());
-  const Lsn end{number(place.lsn) + record_size(record.ByteSizeLong() + place.size)};
+  const Lsn end = end_of_chunk(file, hash, place);
   if (core_.log().is_packed(place.lsn)) {
     if (auto copy = co_await chunk_from_partner(file, hash)) {
       mend_soon(place.lsn, end);
@@ -167,6 +171,10 @@ Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, Chunk
   }
   co_await found_damage(place.lsn, end);
   co_return std::nullopt;
+}
+
+void Repair::suspect_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
+  mend_soon(place.lsn, end_of_chunk(file, hash, place));
 }
 
 Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {

@@ -35,6 +35,7 @@ class Repair final : public Mender {
         more_suspected_(env_.executor) {}
 
   bool is_damaged(Lsn lsn) const override { return damaged_.contains(lsn); }
+  void suspect_chunk(FileId file, ChunkHash hash, ChunkPlace place) override;
   Task<StoredVersionRef> mend_version(Lsn lsn) override;
   Task<std::optional<Bytes>> mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) override;
   Task<Result<Bytes>> bring_lost_chunk(FileId file, ChunkRefInfo ref) override;

@@ -39,6 +39,7 @@ StoredVersionRef what_the_index_knows(const VersionRow& row) {
 }  // namespace
 
 void ReplicaSource::note_unreadable(FileId file, Version version, std::optional<ChunkHash> chunk) {
+  if (!version) return;  // It was asked for several, and is asked for each again.
   const Instant now = env_.clock.now();
   Unreadable& one = unreadable_[{file, version}];
   if (one.first == Instant{} || now - one.last > kAskedAgainWithin) one.first = now;

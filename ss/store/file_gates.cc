@@ -1,4 +1,4 @@
-#include "ss/documents/file_gates.h"
+#include "ss/store/file_gates.h"
 
 namespace understudy {
 

@@ -1,0 +1,141 @@
+// Many append to one file that is stored in chunks: they share syncs, and their versions share their way to
+// the other half.
+#include <fmt/format.h>
+
+#include "common/wire/chunk_carrier.h"
+#include "tests/one_pair_fixture.h"
+#include "tests/store_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+Bytes line(int n) { return fmt::format("{:99}\n", n); }
+
+class AppendsToAStore : public testing::Test {
+ protected:
+  void SetUp() override { ASSERT_TRUE(ss_.open()); }
+  void begin(Bytes bytes) { ss_.spawn(note(ss_->append(ss_.change(1), std::move(bytes)), &answers_)); }
+  static Task<void> note(Task<Result<VersionInfo>> change, std::vector<std::string>* answers) {
+    const auto done = co_await change;
+    answers->push_back(StoreOnHost::told(done));
+  }
+  bool answered(size_t count) {
+    return world_.run_until([&] { return answers_.size() == count; }, 1min);
+  }
+
+  SimWorld world_{3};
+  StoreOnHost ss_{world_, "ss1"};
+  std::vector<std::string> answers_;
+};
+
+TEST_F(AppendsToAStore, ThoseThatComeAtOnceShareSyncs) {
+  Bytes content = some_bytes(1, 200'000);
+  ss_.put(1, content);
+  const uint64_t before = ss_.disk().calls(DiskCall::kSync);
+  for (int n = 0; n < 200; ++n) {
+    begin(line(n));
+    content += line(n);
+  }
+  ASSERT_TRUE(answered(200));
+  EXPECT_LE(ss_.disk().calls(DiskCall::kSync) - before, 10u);
+  ss_.disk().lose_power();
+  ASSERT_TRUE(ss_.reopen());
+  EXPECT_TRUE(ss_.get(1) == content);
+}
+
+// It is hashed aside, and each of them could be ready first.
+TEST_F(AppendsToAStore, ShortOnesDoNotOvertakeALongOne) {
+  Bytes content = some_bytes(1, 200'000);
+  ss_.put(1, content);
+  for (int n = 0; n < 5; ++n) {
+    const Bytes piece = n == 0 ? some_bytes(2, 500'000) : line(n);
+    begin(piece);
+    content += piece;
+  }
+  ASSERT_TRUE(answered(5));
+  EXPECT_TRUE(ss_.get(1) == content);
+}
+
+// The second one is still reading the file's end when the first is refused, and a PUT gets its number.
+TEST_F(AppendsToAStore, NoneBuildsOnOneThatTheDiskRefused) {
+  ss_.put(1, some_bytes(1, 200'000));
+  ASSERT_EQ(ss_.append(1, Bytes(5'000, 'a')), "3.2");
+  ss_.disk().set_latency({1ms, 1ms}, {1ms, 1ms}, {1s, 1s});
+  ss_.disk().fail_call(DiskCall::kWrite, 1, Code::kNoSpace);
+  begin(line(0));
+  begin(Bytes(8'000, 'b'));
+  ASSERT_TRUE(answered(1));
+  ASSERT_EQ(answers_[0], "NO_SPACE");
+  ASSERT_EQ(ss_.put(1, "anew"), "3.3");
+  ASSERT_TRUE(answered(2));
+  EXPECT_TRUE(ss_.get(1) == "anew" + Bytes(8'000, 'b'));
+}
+
+Task<Status> carry_unless_it_names(Bytes hash, wire::VersionRecord version) {
+  for (const auto& chunk : version.chunks()) {
+    if (chunk.hash() == hash) co_return fail(Code::kCorrupt, "damaged");
+  }
+  co_return Status{};
+}
+
+TEST_F(AppendsToAStore, OfARowThatCannotBeCarriedTheFirstDamagedOneIsNamed) {
+  ss_.put(1, some_bytes(1, 200'000));
+  for (int n = 0; n < 5; ++n) ss_.append(1, line(n));
+  wire::FetchRequest request;
+  request.add_items()->set_file_id(1);
+  const wire::FetchReply fetched = ss_.await(ss_->fetch(request)).value();
+  const auto versions = versions_in(fetched);
+  auto carry = std::bind_front(carry_unless_it_names, versions[3]->chunks().rbegin()->hash());
+  const auto failed =
+      world_.try_await(ss_.process(), carry_files(&ss_.process().env().executor, versions, carry));
+  ASSERT_EQ(failed->size(), 1u);
+  EXPECT_EQ(failed->begin()->first, versions[3]);
+}
+
+// The replication path, the durability, and whether the file has list chunks.
+class AppendsToAPair : public OnePair,
+                       public testing::WithParamInterface<std::tuple<std::string, std::string, bool>> {
+ protected:
+  static Task<void> append_lines(client::Session* session, int first, int* done) {
+    for (int n = first; n < first + kLinesEach; ++n) {
+      const auto appended = co_await session->append("/log", line(n));
+      EXPECT_TRUE(appended);
+      ++*done;
+    }
+  }
+  Bytes from(uint64_t offset) {
+    SimClient& alice = cluster_.client("alice");
+    auto answer = *alice.await(alice.session().read("/log", {.offset = offset, .length = 1 << 20}), 60s);
+    return answer ? answer->bytes : Bytes(code_name(answer.error().code));
+  }
+
+  static constexpr int kWriters = 32, kLinesEach = 10, kLines = kWriters * kLinesEach;
+};
+
+TEST_P(AppendsToAPair, TheyGoToTheOtherHalfTogether) {
+  const auto& [path, durability, has_lists] = GetParam();
+  start({}, {"--replication-path", path, "--durability", durability});
+  SimClient& alice = cluster_.client("alice");
+  put("/log", "");
+  const uint64_t chunks = has_lists ? kTopListMax + 1 : 1;
+  for (uint64_t n = 0; n < chunks; ++n)
+    ASSERT_TRUE(*alice.await(alice.session().append("/log", some_bytes(n, kChunkSizeMin)), 60s));
+  perform("WAIT");
+  answers_.clear();
+  int done = 0;
+  for (int n = 0; n < kWriters; ++n) alice.spawn(append_lines(&alice.session(), n * kLinesEach, &done));
+  ASSERT_TRUE(world_.run_until([&] { return done == kLines; }, 1min));
+  perform("WAIT");
+  EXPECT_LT(answers_[wire::MISSING_CHUNKS], kLines / 3);
+  world_.kill(*world_.find_process("ss1"));
+  const Bytes lines = from(chunks * kChunkSizeMin);
+  ASSERT_EQ(lines.size(), kLines * line(0).size());
+  for (int n = 0; n < kLines; ++n) EXPECT_TRUE(lines.contains(line(n))) << n;
+}
+
+INSTANTIATE_TEST_SUITE_P(Ways, AppendsToAPair,
+                         testing::Combine(testing::Values("relay", "direct"),
+                                          testing::Values("async", "sync"), testing::Bool()));
+
+}  // namespace
+}  // namespace understudy::sim
