@@ -206,6 +206,8 @@ int main(int argc, char** argv) {
   app.add_option("--size", program.options.size_bytes, "bytes of a small file")->check(CLI::Range(0, 1 << 20))->capture_default_str();
   app.add_flag("--sync", program.options.sync, "writes with durability sync");
   app.add_option("--files", program.options.files, "files of each client that are there before")->check(CLI::Range(1, 1'000'000))->capture_default_str();
+  app.add_option("--logs", program.options.logs, "append: how many files the clients share")->check(CLI::PositiveNumber)->capture_default_str();
+  app.add_option("--log-mib", program.options.log_mib, "append: how long each is before")->capture_default_str();
   app.add_option("--files-once", program.options.files_once, "read-once, stat-once: how many files, in all")->check(CLI::Range(1, 10'000'000))->capture_default_str();
   app.add_option("--heap", program.options.heap, "the folder that fill puts so many files into; read-once and stat-once take those");
   app.add_flag("--one-session", program.options.one_session, "the clients share one session and its connections, as the tasks of one program would");

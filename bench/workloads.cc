@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <cstdlib>
 #include <numeric>
 #include <random>
@@ -63,7 +64,7 @@ std::unique_ptr<client::Session> Workloads::new_session() {
 }
 
 std::string Workloads::path(Kind kind, uint32_t client, uint64_t n) const {
-  if (kind == Kind::kAppend) return fmt::format("{}/log{}", folder_, round_);
+  if (kind == Kind::kAppend) return fmt::format("{}/log{}.{}", folder_, round_, client % options_.logs);
   if (kind == Kind::kPut || kind == Kind::kDelete) return fmt::format("{}/c{}/r{}.{}", folder_, client, round_, n);
   return fmt::format("{}/c{}/f{}", folder_, client, n % options_.files);
 }
@@ -150,6 +151,19 @@ Task<Status> Workloads::prepare() {
   co_return co_await wait_for_both();
 }
 
+Task<Status> Workloads::make_logs() {
+  for (uint32_t log = 0; log < std::min(options_.logs, options_.clients); ++log) {
+    const std::string where = path(Kind::kAppend, log, 0);
+    CO_RETURN_IF_ERROR(co_await sessions_[0]->put(where, {}, {}));
+    for (uint32_t mib = 0; mib < options_.log_mib; ++mib) {
+      Bytes piece(1 << 20, '\0');
+      std::ranges::generate(piece, std::minstd_rand(mib + 1));
+      CO_RETURN_IF_ERROR(co_await sessions_[0]->append(where, std::move(piece)));
+    }
+  }
+  co_return co_await wait_for_both();
+}
+
 Task<Status> Workloads::wait_for_both() {
   wire::WaitRequest request;
   request.set_wait_ms(10'000);
@@ -171,7 +185,7 @@ Task<Status> Workloads::small(std::string operation) {
   if (!prepared) co_return prepared;
   ++round_;
   uint64_t count = kNoCount;
-  if (kind == Kind::kAppend) CO_RETURN_IF_ERROR(co_await sessions_[0]->put(path(kind, 0, 0), Bytes(kChunkSizeMax, '-'), {}));
+  if (kind == Kind::kAppend) CO_RETURN_IF_ERROR(co_await make_logs());
   if (kind == Kind::kDelete) {
     // As many files as can be deleted in the time, about; the measurement ends when they are gone.
     count = static_cast<uint64_t>(options_.time.count());

@@ -23,6 +23,8 @@ struct Options {
   uint32_t size_bytes = 4096;
   bool sync = false;           // Every write with durability sync.
   uint32_t files = 10;         // Each client's, for what needs files that are there.
+  uint32_t logs = 1;           // That the clients append to,
+  uint32_t log_mib = 16;       // and how long each is before.
   uint32_t files_once = 20'000;  // In all, for what takes each once.
   std::string heap;            // Where those are, since a `fill`; empty: they are made first.
   bool in_order = false;       // Those in the order in which they were made.
@@ -80,6 +82,7 @@ class Workloads {
   std::unique_ptr<client::Session> new_session();
   std::string path(Kind kind, uint32_t client, uint64_t n) const;
   Bytes fresh_content();
+  Task<Status> make_logs();
   Task<Status> once(Kind kind, uint32_t client, uint64_t n);
   // Until `until_`, or `count` operations.
   Task<void> client_loop(Kind kind, uint32_t client, uint64_t count, uint32_t rate, Recorder* recorder);

@@ -71,6 +71,19 @@ TEST_F(AppendsToAStore, NoneBuildsOnOneThatTheDiskRefused) {
   EXPECT_TRUE(ss_.get(1) == "anew" + Bytes(8'000, 'b'));
 }
 
+TEST_F(AppendsToAStore, TextIsAppendedAlthoughWhatItLookedAtWasRefused) {
+  const Bytes text = some_text(1, 200'000);
+  ss_.put(1, text);
+  ss_.put(2, "so that the next write is not tried twice, with zeros behind it and without");
+  ss_.disk().set_latency({1ms, 1ms}, {1ms, 1ms}, {1s, 1s});
+  ss_.disk().fail_call(DiskCall::kWrite, 1, Code::kNoSpace);
+  begin(line(0));
+  Change typed = ss_.change(1);
+  typed.typed = true;
+  EXPECT_EQ(StoreOnHost::told(ss_.await(ss_->append(typed, "words"))), "3.2");
+  EXPECT_TRUE(ss_.get(1) == text + "words");
+}
+
 Task<Status> carry_unless_it_names(Bytes hash, wire::VersionRecord version) {
   for (const auto& chunk : version.chunks()) {
     if (chunk.hash() == hash) co_return fail(Code::kCorrupt, "damaged");
@@ -90,6 +103,29 @@ TEST_F(AppendsToAStore, OfARowThatCannotBeCarriedTheFirstDamagedOneIsNamed) {
       world_.try_await(ss_.process(), carry_files(&ss_.process().env().executor, versions, carry));
   ASSERT_EQ(failed->size(), 1u);
   EXPECT_EQ(failed->begin()->first, versions[3]);
+}
+
+// A read error passes, and the chunk is then fetched for a row, without a version.
+TEST_F(AppendsToAStore, OneThatCanBeReadAgainIsNotGivenUp) {
+  ss_.put(1, some_bytes(1, 200'000));
+  ss_.append(1, line(1));
+  const std::string log = "/data/segments/0000000000000000.log";
+  const size_t at = ss_.disk().peek(log)->find(line(1));
+  wire::FetchChunkRequest chunk;
+  chunk.set_file_id(1);
+  chunk.set_hash(Bytes(chunk_hash(line(1)).view()));
+  *chunk.mutable_version() = to_wire(Version{Epoch{3}, 2});
+  ASSERT_TRUE(ss_.disk().flip_bit(log, at));
+  for (int n = 0; n < 4; ++n) {
+    ASSERT_FALSE(ss_.await(ss_->fetch_chunk(chunk)));
+    world_.run_for(6s);
+  }
+  ASSERT_TRUE(ss_.disk().flip_bit(log, at));
+  chunk.clear_version();
+  ASSERT_TRUE(ss_.await(ss_->fetch_chunk(chunk)));
+  wire::FetchRequest request;
+  request.add_items()->set_file_id(1);
+  EXPECT_FALSE(ss_.await(ss_->fetch(request)).value().files(0).versions(1).trimmed());
 }
 
 // The replication path, the durability, and whether the file has list chunks.

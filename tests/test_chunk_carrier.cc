@@ -166,6 +166,17 @@ TEST_F(Carrying, AListComesBetweenTwoRecordsThatFree) {
   expect_all_there();
 }
 
+// As when they were damaged, and stored anew. Whoever finds a list takes them for granted.
+TEST_F(Carrying, AListIsFreedFirstAlsoIfItsChunksStandBehindIt) {
+  make(1200);
+  ASSERT_TRUE(two_.await(to_.store(lists_[0].ref, 0, lists_[0].bytes)));
+  for (const ChunkRefInfo& ref : refs_) ASSERT_TRUE(two_.await(to_.store(ref, 0, from_.chunks[ref.hash])));
+  bring(0);
+  let_syncs_take(100ms);
+  ASSERT_TRUE(world_.run_until([&] { return two_.engine().core().is_trimming(kFile); }, 1min));
+  EXPECT_TRUE(two_.engine().core().is_freeing(kFile, lists_[0].ref.hash));
+}
+
 // The version before it ends what is pinned for the file.
 TEST_F(Carrying, AListIsNotDurableYetWhenChunksAreLookedThrough) {
   make(2 * kTopListMax);

@@ -119,6 +119,15 @@ TEST_F(PartitionCopies, BringDeletedFilesInFewRoundTrips) {
   EXPECT_LT(world_.now() - began, 2s);
 }
 
+TEST_F(PartitionCopies, BringTheAppendsOfABigFileInFewRoundTrips) {
+  begin({}, 5 << 20);
+  for (int n = 0; n < 100; ++n) run("APPEND /a x");
+  world_.net().set_link("nm", "ss2", {.latency_min = 50ms, .latency_max = 50ms});
+  const Instant began = world_.now();
+  EXPECT_EQ(move("ss2", 1min), "ss2");
+  EXPECT_LT(world_.now() - began, 5s);
+}
+
 TEST_F(PartitionCopies, LeaveTheLastRoomOfADiskToUsers) {
   begin({}, 1 << 20);
   world_.host("ss2_backup").disk.set_quota(60 << 20);

@@ -14,21 +14,28 @@ namespace {
 constexpr size_t kHashesAtOnce = 4096;
 // Of versions that go together.
 constexpr size_t kListsTogether = 32;
-constexpr uint64_t kGrowthTogether = 16 << 20;
+// None of them is applied before all have come, also over a slow line.
+constexpr uint64_t kBytesTogether = 2 << 20;
+// An append writes about so much of the file's end again.
+constexpr uint64_t kTailBytes = 4 << 10;
+// So many small chunks of appends take one place in the window.
+constexpr uint64_t kSmallInPlace = 8, kSmallChunkMax = 32 << 10;
 
 class Carrier {
  public:
   Carrier(Executor* executor, ChunkSource* source, ChunkTarget* target, ChunksAtOnce at_once)
       : executor_(executor), source_(source), target_(target), at_once_(at_once) {}
 
-  Task<Status> list(ChunkRefs refs, uint32_t level) {
+  // `in_place`: so many small ones go in the place of one.
+  Task<Status> list(ChunkRefs refs, uint32_t level, uint64_t in_place = 1) {
     CO_ASSIGN_OR_RETURN(const ChunkRefs lacking, co_await missing(std::move(refs), level));
-    Window window(*executor_, level == 0 ? at_once_.chunks : level == 1 ? at_once_.lists : 1);
+    Window window(*executor_, in_place * (level == 0 ? at_once_.chunks : level == 1 ? at_once_.lists : 1));
     for (const ChunkRefInfo& ref : lacking) {
-      co_await window.slots.acquire(1);
+      const uint64_t slots = ref.size <= kSmallChunkMax ? 1 : in_place;
+      co_await window.slots.acquire(slots);
       if (!window.status) break;
       co_await target_->ready_for(ref.size);
-      window.tasks.spawn(Window::one(&window, chunk(ref, level, &window.status)));
+      window.tasks.spawn(Window::one(&window, chunk(ref, level, &window.status), slots));
     }
     co_await window.tasks.join();
     co_return window.status;
@@ -36,7 +43,7 @@ class Carrier {
 
   // The lists of versions in a row name nearly the same chunks, which are looked for and carried once.
   Task<Status> similar_lists(ChunkRefs refs, uint32_t level) {
-    if (level == 0) co_return co_await list(std::move(refs), level);
+    if (level == 0) co_return co_await list(std::move(refs), level, kSmallInPlace);
     CO_ASSIGN_OR_RETURN(ChunkRefs lacking, co_await missing(std::move(refs), level));
     for (size_t begin = 0; begin < lacking.size(); begin += kListsTogether) {
       const auto some = std::span(lacking).subspan(begin, std::min(kListsTogether, lacking.size() - begin));
@@ -97,10 +104,10 @@ class Carrier {
     Semaphore slots;
     Status status;
     TaskGroup tasks;
-    static Task<void> one(Window* window, Task<Status> carry) {
+    static Task<void> one(Window* window, Task<Status> carry, uint64_t slots = 0) {
       Status status = co_await carry;
       if (!status && window->status) window->status = std::move(status);
-      window->slots.release(1);
+      window->slots.release(slots);
     }
   };
 
@@ -135,13 +142,14 @@ using Versions = std::span<const wire::VersionRecord*>;
 
 // How many from the first on can go together.
 size_t row_in(Versions versions) {
-  const wire::VersionRecord& first = *versions.front();
-  auto fits = [&first](const wire::VersionRecord* version) {
-    return (version->kind() == wire::CHANGE_APPEND || version->kind() == wire::CHANGE_EDIT) &&
-           version->list_level() == first.list_level() &&
-           version->size_bytes() <= first.size_bytes() + kGrowthTogether;
-  };
-  return static_cast<size_t>(std::ranges::find_if_not(versions, fits) - versions.begin());
+  if (versions.front()->kind() != wire::CHANGE_APPEND) return 1;
+  size_t count = 1;
+  for (uint64_t bytes = 0; count < versions.size(); ++count) {
+    const wire::VersionRecord &before = *versions[count - 1], &next = *versions[count];
+    bytes += bytes_to_carry(next, &before);
+    if (next.kind() != wire::CHANGE_APPEND || next.list_level() != before.list_level() || bytes > kBytesTogether) break;
+  }
+  return count;
 }
 
 // Without a number: a source that cannot read a chunk is not to hold that against one of them.
@@ -163,7 +171,7 @@ struct CarriedFiles {
 
   Task<void> file(Versions versions, uint64_t weight) {
     for (bool together = rows == Rows::kTogether; !versions.empty();) {
-      const size_t count = together ? std::max<size_t>(row_in(versions), 1) : 1;
+      const size_t count = together ? row_in(versions) : 1;
       const wire::VersionRecord all = count > 1 ? as_one(versions.first(count)) : wire::VersionRecord();
       const wire::VersionRecord* next = count > 1 ? &all : versions.front();
       Status carried = reached;
@@ -189,6 +197,12 @@ struct CarriedFiles {
 };
 
 }  // namespace
+
+uint64_t bytes_to_carry(const wire::VersionRecord& version, const wire::VersionRecord* before) {
+  const bool adds = before != nullptr && before->file_id() == version.file_id() && is_big(*before) &&
+                    version.kind() == wire::CHANGE_APPEND && version.size_bytes() >= before->size_bytes();
+  return adds ? version.size_bytes() - before->size_bytes() + kTailBytes : version.size_bytes();
+}
 
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
                              CarryVersion carry, Rows rows) {

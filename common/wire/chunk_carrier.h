@@ -69,13 +69,16 @@ struct ChunksAtOnce {
 Task<Status> carry_chunks(Executor* executor, ChunkSource* source, ChunkTarget* target,
                           wire::VersionRecord version, ChunksAtOnce at_once = {});
 
+// About so much at most has to be carried for a big version, once `before` (may be null) has been.
+uint64_t bytes_to_carry(const wire::VersionRecord& version, const wire::VersionRecord* before);
+
 using CarryVersion = std::function<Task<Status>(const wire::VersionRecord&)>;
 using NotCarried = std::map<const wire::VersionRecord*, Error>;  // Never iterated.
 // Calls `carry` for the big ones among the versions, which outlive it. Several files go at once, and the
 // versions of one in their order, up to the first that fails. An UNAVAILABLE is also that of all not yet
 // begun.
 //
-// Appends and edits in a row add little each, and would take several round trips each. So `carry` is first
+// Appends in a row add little each, and would take several round trips each. So `carry` is first
 // given one record with the chunks of them all. Only if that fails do they go one by one, to tell which.
 enum class Rows : uint8_t { kTogether, kOneByOne };
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,

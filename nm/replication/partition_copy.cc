@@ -310,6 +310,7 @@ Task<Status> PartitionCopy::carry_chunks_to(std::string target, wire::VersionRec
 // Each version soon behind its chunks: a server does not keep those for long that no version names.
 Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target, wire::ApplyRequest request) {
   wire::ApplyReply all;
+  wire::VersionRecord before;
   for (int at = 0; at < request.items_size() || request.anew_size() > 0;) {
     wire::ApplyRequest part;
     part.set_arriving(request.arriving());
@@ -317,8 +318,10 @@ Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target,
     for (uint64_t bytes = 0; at < request.items_size(); ++at) {
       auto& item = *request.mutable_items(at);
       if (is_big(item.version())) {
-        if (bytes > 0 && bytes + item.version().size_bytes() > kCopiedBytes) break;
-        bytes += item.version().size_bytes();
+        const uint64_t more = bytes_to_carry(item.version(), &before);
+        if (bytes > 0 && bytes + more > kCopiedBytes) break;
+        bytes += more;
+        before = item.version();
       }
       *part.add_items() = std::move(item);
     }

@@ -66,6 +66,7 @@ class Changes {
   Result<bool> is_head(FileId file, const StoredVersionRef& before, uint64_t refusals);
   Task<Result<std::vector<ChunkRefs>>> spine_of(StoredVersionRef version);
   Task<Result<Content>> appended_content(StoredVersionRef before, Bytes content);
+  Task<Result<Content>> typed_content(StoredVersionRef before, std::string encoding, Bytes text);
   Task<void> verify_lists(FileId file, ChunkRefs chunks);
   Result<ChunkRefs> stored_chunks(FileId file, ChunkRefs chunks, StoredVersionRef before,
                                   uint64_t* new_bytes);

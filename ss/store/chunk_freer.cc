@@ -189,7 +189,7 @@ Task<Status> ChunkFreer::note_named(FileId file, ChunkRefs entries, uint32_t lev
   co_return Status{};
 }
 
-// The newest first: so a list chunk comes before what it names.
+// A list chunk comes before what it names: that is older, unless it was damaged and stored anew.
 Task<Result<std::vector<ChunkRow>>> ChunkFreer::unnamed_chunks(FileId file) {
   std::vector<ChunkRow> unnamed;
   for (std::optional<ChunkHash> after;;) {
@@ -202,7 +202,8 @@ Task<Result<std::vector<ChunkRow>>> ChunkFreer::unnamed_chunks(FileId file) {
     auto turn = yield_now(env_);
     co_await turn;
   }
-  std::ranges::sort(unnamed, std::greater(), &ChunkRow::lsn);
+  auto order = [](const ChunkRow& row) { return std::pair(may_be_list(row.size), row.lsn); };
+  std::ranges::sort(unnamed, std::greater(), order);
   co_return unnamed;
 }
 

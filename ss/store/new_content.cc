@@ -46,15 +46,13 @@ Task<Result<VersionInfo>> Changes::append(Change change, Bytes bytes) {
     if (!before) co_return fail(Code::kNotFound, name_of(change.file) + ": no such file");
     if (before->deleted()) co_return fail(Code::kNotFound, name_of(change.file) + ": deleted");
     CO_RETURN_IF_ERROR(has_content(before));
-    Bytes added = bytes;
-    if (change.typed) {
-      CO_ASSIGN_OR_RETURN(added, co_await typed_text_.behind(before, change.encoding, std::move(added)));
-    }
-    CO_ASSIGN_OR_RETURN(Content content, co_await appended_content(before, std::move(added)));
+    auto building = change.typed ? typed_content(before, change.encoding, bytes) : appended_content(before, bytes);
+    Result<Content> content = co_await building;
     CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
-    // Somebody else's change came first: append behind that one.
+    // Somebody else's change came first, or the disk refused `before`: append behind what is there now.
     if (!unchanged) continue;
-    co_return co_await submit(std::move(change), std::move(content), std::move(turn));
+    CO_RETURN_IF_ERROR(content);
+    co_return co_await submit(std::move(change), *std::move(content), std::move(turn));
   }
 }
 
@@ -103,6 +101,11 @@ Task<Result<Changes::Content>> Changes::appended_content(StoredVersionRef before
     content.fresh = co_await contents_.hash_chunks(std::move(tail));
   }
   co_return content;
+}
+
+Task<Result<Changes::Content>> Changes::typed_content(StoredVersionRef before, std::string encoding, Bytes text) {
+  CO_ASSIGN_OR_RETURN(Bytes bytes, co_await typed_text_.behind(before, std::move(encoding), std::move(text)));
+  co_return co_await appended_content(std::move(before), std::move(bytes));
 }
 
 Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::NewChunk is_new) {
