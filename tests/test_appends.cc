@@ -84,6 +84,26 @@ TEST_F(AppendsToAStore, TextIsAppendedAlthoughWhatItLookedAtWasRefused) {
   EXPECT_TRUE(ss_.get(1) == text + "words");
 }
 
+Task<Status> take_a_second(Env* env, wire::VersionRecord) {
+  co_await sleep_for(*env, 1s);
+  co_return Status{};
+}
+
+TEST_F(AppendsToAStore, ThoseOfSeveralHugeFilesAreCarriedSideBySide) {
+  std::vector<wire::VersionRecord> versions(8);
+  for (size_t n = 0; n < versions.size(); ++n) {
+    versions[n].set_file_id(n + 1);
+    versions[n].set_kind(wire::CHANGE_APPEND);
+    versions[n].set_size_bytes(1 << 30);
+    versions[n].add_chunks();
+  }
+  Env& env = ss_.process().env();
+  const Instant began = world_.now();
+  ASSERT_TRUE(
+      ss_.await(carry_all(&env.executor, versions_in(versions), std::bind_front(take_a_second, &env))));
+  EXPECT_LT(world_.now() - began, 2s);
+}
+
 Task<Status> carry_unless_it_names(Bytes hash, wire::VersionRecord version) {
   for (const auto& chunk : version.chunks()) {
     if (chunk.hash() == hash) co_return fail(Code::kCorrupt, "damaged");

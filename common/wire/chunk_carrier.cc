@@ -147,7 +147,9 @@ size_t row_in(Versions versions) {
   for (uint64_t bytes = 0; count < versions.size(); ++count) {
     const wire::VersionRecord &before = *versions[count - 1], &next = *versions[count];
     bytes += bytes_to_carry(next, &before);
-    if (next.kind() != wire::CHANGE_APPEND || next.list_level() != before.list_level() || bytes > kBytesTogether) break;
+    if (next.kind() != wire::CHANGE_APPEND || next.list_level() != before.list_level() ||
+        bytes > kBytesTogether)
+      break;
   }
   return count;
 }
@@ -212,8 +214,11 @@ Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::Version
   TaskGroup tasks(*executor);
   for (auto first = versions.begin(), end = first; first != versions.end(); first = end) {
     uint64_t weight = CarriedFiles::kFileBytesMin;
-    for (; end != versions.end() && (*end)->file_id() == (*first)->file_id(); ++end)
-      weight = std::max(weight, (*end)->size_bytes());
+    for (; end != versions.end() && (*end)->file_id() == (*first)->file_id(); ++end) {
+      // Most of these leave their file as it was.
+      const bool little = (*end)->kind() == wire::CHANGE_APPEND || (*end)->kind() == wire::CHANGE_EDIT;
+      weight = std::max(weight, std::min((*end)->size_bytes(), little ? kChunkSizeMax : UINT64_MAX));
+    }
     co_await files.room.acquire(weight);
     tasks.spawn(files.file({first, end}, weight));
   }

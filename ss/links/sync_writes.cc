@@ -311,7 +311,7 @@ Task<void> SyncWrites::push(Epoch epoch, std::vector<FileId> files, bool alone) 
 }
 
 Task<void> SyncWrites::push_big(Epoch epoch, FileId file) {
-  const uint64_t size = std::max(files_.at(file).size_bytes, kInlineSizeMax);
+  const uint64_t size = files_.at(file).push_bytes;
   const Instant began = env_.clock.now();
   ++big_pushes_;
   big_bytes_ += size;
@@ -352,6 +352,17 @@ Task<void> SyncWrites::wake_after(Duration delay) {
   work_.notify_all();
 }
 
+// About. Of a file that has only grown it is what was added.
+uint64_t SyncWrites::bytes_to_push(const wire::FetchedFile& file) const {
+  uint64_t bytes = file.versions().rbegin()->size_bytes();
+  auto appends = [](const wire::VersionRecord& version) { return version.kind() == wire::CHANGE_APPEND; };
+  if (std::ranges::all_of(file.versions(), appends)) {
+    const auto before = store_->info(FileId{file.file_id()}, from_wire(file.versions(0).parent()));
+    if (before) bytes -= std::min(bytes, before->size_bytes);
+  }
+  return std::max(bytes, kInlineSizeMax);
+}
+
 Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool alone) {
   wire::FetchRequest fetch;
   // Files of which the second holder lacks many versions add more than was thought.
@@ -382,7 +393,10 @@ Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool al
       continue;
     }
     if (!alone && std::ranges::any_of(file.versions(), is_big)) {
-      if (auto at = files_.find(files[i]); at != files_.end()) at->second.big = true;
+      if (auto at = files_.find(files[i]); at != files_.end()) {
+        at->second.big = true;
+        at->second.push_bytes = bytes_to_push(file);
+      }
       continue;
     }
     Pushed one{.file = files[i], .first = versions.size(), .versions = {}};

@@ -116,7 +116,8 @@ class SyncWrites {
     Lsn settled = kNoLsn;   // What is sync and below is held twice,
     Version settled_with;   // as was seen when this was held.
     bool pushing = false;
-    bool big = false;       // Its versions do not travel with others.
+    bool big = false;       // Its versions do not travel with others,
+    uint64_t push_bytes = 0;  // and are about so much.
     Instant not_before{};   // No push before.
     Duration retry = std::chrono::milliseconds(10);
     std::string holder;
@@ -139,6 +140,7 @@ class SyncWrites {
   std::optional<FileId> take_big();
   Task<void> push(Epoch epoch, std::vector<FileId> files, bool alone);
   Task<void> push_big(Epoch epoch, FileId file);
+  uint64_t bytes_to_push(const wire::FetchedFile& file) const;
   Task<void> push_once(Epoch epoch, std::vector<FileId> files, bool alone);
   void take_answer(const Pushed& pushed, const SecondHolders::Answer& answer);
   void put_off(FileId file, const std::string& why);

@@ -46,7 +46,8 @@ Task<Result<VersionInfo>> Changes::append(Change change, Bytes bytes) {
     if (!before) co_return fail(Code::kNotFound, name_of(change.file) + ": no such file");
     if (before->deleted()) co_return fail(Code::kNotFound, name_of(change.file) + ": deleted");
     CO_RETURN_IF_ERROR(has_content(before));
-    auto building = change.typed ? typed_content(before, change.encoding, bytes) : appended_content(before, bytes);
+    auto building =
+        change.typed ? typed_content(before, change.encoding, bytes) : appended_content(before, bytes);
     Result<Content> content = co_await building;
     CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
     // Somebody else's change came first, or the disk refused `before`: append behind what is there now.
@@ -103,7 +104,8 @@ Task<Result<Changes::Content>> Changes::appended_content(StoredVersionRef before
   co_return content;
 }
 
-Task<Result<Changes::Content>> Changes::typed_content(StoredVersionRef before, std::string encoding, Bytes text) {
+Task<Result<Changes::Content>> Changes::typed_content(StoredVersionRef before, std::string encoding,
+                                                      Bytes text) {
   CO_ASSIGN_OR_RETURN(Bytes bytes, co_await typed_text_.behind(before, std::move(encoding), std::move(text)));
   co_return co_await appended_content(std::move(before), std::move(bytes));
 }

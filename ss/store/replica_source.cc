@@ -269,7 +269,8 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
   if (request.for_repair()) co_return bytes;
   if (!bytes && bytes.error().code == Code::kCorrupt) note_unreadable(file, version, hash);
   // Whichever version it was asked for in vain.
-  for (auto at = unreadable_.lower_bound({file, {}}); bytes && at != unreadable_.end() && at->first.first == file;)
+  for (auto at = unreadable_.lower_bound({file, {}});
+       bytes && at != unreadable_.end() && at->first.first == file;)
     at = at->second.chunk == hash ? unreadable_.erase(at) : std::next(at);
   co_return bytes;
 }
