@@ -518,11 +518,7 @@ TEST_F(CatalogueReplayTest, ACrashBetweenBatchesConverges) {
     for (size_t i = 0; i < crash_after; ++i) apply_at(i + 2, log_[i]);
     if (crash_after % 2 == 0) EXPECT_TRUE(catalogue_->commit());
     if (crash_after == 50) EXPECT_TRUE(world_.await(*process_, catalogue_->make_durable()));
-    world_.power_cut(host_);
-    catalogue_.reset();
-    world_.power_on(host_);
-    process_ = &world_.start(host_, "nm");
-    open(path_);
+    cut_power();
     EXPECT_LE(catalogue_->applied_index(), crash_after + 1);
     if (crash_after == 50) EXPECT_EQ(catalogue_->applied_index(), 51u);
     for (size_t i = 0; i < log_.size(); ++i) {

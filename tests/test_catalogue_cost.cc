@@ -78,6 +78,19 @@ TEST_F(CatalogueCost, HintsOfOneFileExpireAsCheaplyAsTheyCame) {
   EXPECT_EQ(hints(), 999u);
 }
 
+TEST_F(CatalogueCost, AFullDiskDoesNotCountTheHintsAgain) {
+  const uint64_t e = make_pair(), f = file_far_ahead(e);
+  done(hints_of(f, e, 2, kMany - 1, false));
+  const uint64_t instructions = cost([&] {
+    done(hints_of(f, e, kMany, kMany, false));
+    host_.disk.set_quota(1);
+    EXPECT_FALSE(catalogue_->commit());
+  });
+  EXPECT_LT(instructions, kMany);
+  EXPECT_EQ(hints(), kMany - 1);
+  EXPECT_EQ(catalogue_->lag(server("ss1_backup").id).jobs, 1u);
+}
+
 TEST_F(CatalogueCost, WhatOthersHaveDeletedCostsAUserNothing) {
   const uint64_t e = make_pair();
   auto look = [&] {

@@ -68,21 +68,23 @@ TEST_F(OwedNamesTest, NoneIsLostByARestartOrByAWholePartAtOnce) {
   EXPECT_EQ(carried_, names_);
 }
 
-// The log has what the catalogue had not committed.
-TEST_F(OwedNamesTest, TheSameJobsAreMadeAgainFromTheLog) {
+// The database is durable up to any of the commands, and perhaps has the next one. The log has the rest.
+TEST_F(OwedNamesTest, APowerCutAnywhereAmidThePartsChangesNoJob) {
   make_names(50);
+  const size_t first = log_.size();
   comes(kStoreB);
-  for (int i = 0; i < 5; ++i) carry(3);
+  for (int i = 0; i < 10; ++i) carry(3);
   const std::string before = content();
-  open("/nm/other.db");
-  for (size_t i = 0; i < log_.size(); ++i) {
-    apply_at(i + 2, log_[i]);
-    if (i == 52) content();
+  for (size_t durable = first; durable < log_.size(); ++durable) {
+    open("/nm/cut" + std::to_string(durable) + ".db");
+    for (size_t i = 0; i < durable; ++i) apply_at(i + 2, log_[i]);
+    ASSERT_TRUE(world_.await(*process_, catalogue_->make_durable()));
+    apply_at(durable + 2, log_[durable]);
+    ASSERT_TRUE(catalogue_->commit());
+    cut_power();
+    for (size_t i = 0; i < log_.size(); ++i) apply_at(i + 2, log_[i]);
+    EXPECT_EQ(content(), before) << durable;
   }
-  open("/nm/other.db");  // Without a commit.
-  ASSERT_LT(catalogue_->applied_index(), log_.size() + 1);
-  for (size_t i = 0; i < log_.size(); ++i) apply_at(i + 2, log_[i]);
-  EXPECT_EQ(content(), before);
   while (carry(3)) continue;
   EXPECT_EQ(carried_, names_);
 }

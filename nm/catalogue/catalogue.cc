@@ -275,7 +275,7 @@ Status Catalogue::commit_once() {
   if (!store_->in_transaction()) return {};
   store_->write_back();
   if (store_->error()) return std::unexpected(*store_->error());
-  RETURN_IF_ERROR(store_->db().commit());
+  RETURN_IF_ERROR(store_->commit());
   uncommitted_.clear();
   return {};
 }

@@ -252,6 +252,12 @@ void CatalogueStore::run(SqliteStatement& statement) {
   if (!error_) note(statement.run());
 }
 
+Status CatalogueStore::commit() {
+  RETURN_IF_ERROR(db_->commit());
+  stored_totals_ = {lags, hint_totals};
+  return {};
+}
+
 void CatalogueStore::rollback() {
   forget_waiting();
   db_->rollback();
@@ -273,13 +279,34 @@ Status CatalogueStore::reload() {
   for (auto& [id, server] : servers) server.id = kNoServer;
   for (auto& [id, pair] : pairs) pair.id = PairId{};
   retired_stores.clear();
-  lags.clear();
   RETURN_IF_ERROR(load());
   std::erase_if(servers, [](const auto& one) { return one.second.id == kNoServer; });
   std::erase_if(pairs, [](const auto& one) { return one.second.id == PairId{}; });
   stored_servers_ = servers;
   stored_pairs_ = pairs;
   return {};
+}
+
+void CatalogueStore::load_totals() {
+  if (stored_totals_) {
+    lags = stored_totals_->lags;
+    hint_totals = stored_totals_->hints;
+    return;
+  }
+  auto lag = db_->statement("SELECT target, count(*), sum(kind != 4), sum(bytes) FROM jobs GROUP BY target");
+  while (step(lag)) {
+    lags[ServerId{lag.column_uint64(0)}] = {
+        .jobs = lag.column_uint64(1), .files = lag.column_uint64(2), .bytes = lag.column_uint64(3)};
+  }
+  auto hints = db_->statement(
+      "SELECT target, count(*), sum(bytes), sum(sync), sum(sync * bytes) FROM hints GROUP BY target");
+  while (step(hints)) {
+    hint_totals[ServerId{hints.column_uint64(0)}] = {.hints = hints.column_uint64(1),
+                                                     .bytes = hints.column_uint64(2),
+                                                     .sync_hints = hints.column_uint64(3),
+                                                     .sync_bytes = hints.column_uint64(4)};
+  }
+  if (!error_) stored_totals_ = {lags, hint_totals};
 }
 
 Status CatalogueStore::load() {
@@ -349,11 +376,7 @@ Status CatalogueStore::load() {
   }
   auto retired = db_->statement("SELECT store_id, server FROM retired_stores");
   while (step(retired)) retired_stores[std::string(retired.column_bytes(0))] = retired.column_bytes(1);
-  auto lag = db_->statement("SELECT target, count(*), sum(kind != 4), sum(bytes) FROM jobs GROUP BY target");
-  while (step(lag)) {
-    lags[ServerId{lag.column_uint64(0)}] = {
-        .jobs = lag.column_uint64(1), .files = lag.column_uint64(2), .bytes = lag.column_uint64(3)};
-  }
+  load_totals();
   jobs_.load(count_jobs());
   RETURN_IF_ERROR(load_durability());
   load_moves();

@@ -99,6 +99,8 @@ class CatalogueStore {
   }
   bool in_transaction() const { return db_->in_transaction(); }
   Status begin() { return db_->begin(); }
+  // Behind write_back().
+  Status commit();
   // What stands in memory goes with the transaction; reload() then.
   void rollback();
   CacheCounts cache_counts() const { return db_->cache_counts(); }
@@ -322,6 +324,7 @@ class CatalogueStore {
   PairId home_of(const Node& node) const;
   void load_moves();
   void load_growth();
+  void load_totals();
   void write_back_moves();
   void count_job(const Job& job, int by);
   void count_hint(const Hint& hint, int by);
@@ -359,6 +362,12 @@ class CatalogueStore {
   std::map<ServerId, Server> stored_servers_;
   std::map<PairId, Pair> stored_pairs_;
   std::map<std::string, std::string> stored_retired_;
+  // As of the last commit: a full disk rolls back each second, and there may be millions of rows to count.
+  struct Totals {
+    std::map<ServerId, Lag> lags;
+    std::map<ServerId, HintTotals> hints;
+  };
+  std::optional<Totals> stored_totals_;
   // Whoever looked at one before it was erased still may.
   std::vector<std::map<ServerId, Server>::node_type> gone_servers_;
   std::vector<std::map<PairId, Pair>::node_type> gone_pairs_;

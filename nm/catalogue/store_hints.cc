@@ -31,19 +31,10 @@ Hint hint_of(const SqliteStatement& row) {
 Status CatalogueStore::load_durability() {
   durabilities.clear();
   unfilled.clear();
-  hint_totals.clear();
   auto durability = db_->statement("SELECT folder, durability FROM durabilities");
   while (step(durability)) durabilities[FileId{durability.column_uint64(0)}] = static_cast<uint8_t>(durability.column_uint64(1));
   auto server = db_->statement("SELECT server FROM unfilled");
   while (step(server)) unfilled.insert(ServerId{server.column_uint64(0)});
-  auto hints = db_->statement(
-      "SELECT target, count(*), sum(bytes), sum(sync), sum(sync * bytes) FROM hints GROUP BY target");
-  while (step(hints)) {
-    hint_totals[ServerId{hints.column_uint64(0)}] = {.hints = hints.column_uint64(1),
-                                                     .bytes = hints.column_uint64(2),
-                                                     .sync_hints = hints.column_uint64(3),
-                                                     .sync_bytes = hints.column_uint64(4)};
-  }
   if (error_) return std::unexpected(*error_);
   return {};
 }

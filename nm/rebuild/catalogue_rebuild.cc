@@ -172,7 +172,7 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   if (summary_.onto) tell_event("restored", summary_.to_string());
   store_->write_back();
   if (store_->error()) co_return std::unexpected(*store_->error());
-  CO_RETURN_IF_ERROR(store_->db().commit());
+  CO_RETURN_IF_ERROR(store_->commit());
   CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
   co_return summary_;
 }
@@ -265,7 +265,7 @@ Status CatalogueRebuild::for_each_object(bool in_steps, const EachObject& each) 
       each(all);
       all.clear();
       if (in_steps && ++done % kInTransaction == 0) {
-        RETURN_IF_ERROR(store_->db().commit());
+        RETURN_IF_ERROR(store_->commit());
         RETURN_IF_ERROR(store_->db().begin());
       }
     }

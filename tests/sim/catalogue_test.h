@@ -61,6 +61,15 @@ class CatalogueTest : public testing::Test {
     return text;
   }
 
+  // And opens what is left.
+  void cut_power() {
+    world_.power_cut(host_);
+    catalogue_.reset();
+    world_.power_on(host_);
+    process_ = &world_.start(host_, "nm");
+    open(path_);
+  }
+
   CommandOutcome apply_at(uint64_t index, const Bytes& command) {
     CommandOutcome outcome;
     EXPECT_TRUE(outcome.ParseFromString(catalogue_->apply(index, command)));
