@@ -121,7 +121,8 @@ TEST_F(PartitionCopies, BringDeletedFilesInFewRoundTrips) {
 
 TEST_F(PartitionCopies, BringTheAppendsOfABigFileInFewRoundTrips) {
   begin({}, 5 << 20);
-  for (int n = 0; n < 100; ++n) run("APPEND /a x");
+  SimClient& alice = cluster_.client("alice");
+  for (int n = 0; n < 100; ++n) ASSERT_TRUE(*alice.await(alice.session().append("/a", "x"), 1min));
   world_.net().set_link("nm", "ss2", {.latency_min = 50ms, .latency_max = 50ms});
   const Instant began = world_.now();
   EXPECT_EQ(move("ss2", 1min), "ss2");
