@@ -6,6 +6,7 @@
 #include <filesystem>
 #include <fstream>
 #include <memory>
+#include <map>
 #include <set>
 
 #include "bench/at_scale.h"
@@ -37,7 +38,7 @@ struct Program {
   std::string scratch;       // A folder on the disk that the baselines are measured on.
   std::vector<std::string> operations;
   bool keep = false;
-  bool baseline = true;      // Measured beside put and get.
+  bool baseline = true;      // Measured beside put, get and append.
   bool failed = false;
 };
 
@@ -51,11 +52,25 @@ double plain(const Program& program) {
   return recorder.operations_per_s();
 }
 
+double appends(const Program& program) {
+  const Options& options = program.options;
+  Recorder recorder = raw_appends(program.scratch, options.clients, options.size_bytes, options.time, /*together=*/false);
+  JsonLine().text("op", "baseline-appends").number("clients", options.clients).number("size", options.size_bytes).recorder(recorder).print();
+  return recorder.operations_per_s();
+}
+
 double loopback(const Program& program) {
   Recorder recorder = loopback_round_trips(program.options.clients, program.options.time);
   JsonLine().text("op", "baseline-loopback").number("clients", program.options.clients).number("size", 1).recorder(recorder).print();
   return recorder.operations_per_s();
 }
+
+struct Baseline {
+  const char* name;
+  double (*measure)(const Program&);
+};
+const std::map<std::string, Baseline> kBeside = {
+    {"put", {"plain", plain}}, {"get", {"loopback", loopback}}, {"append", {"appends", appends}}};
 
 struct CopySeconds {
   double copy_twice;
@@ -178,11 +193,10 @@ Task<void> run(Env& env, Program* program) {
       if (status) status = co_await cluster->small("get");
       if (status) print_ratio("get-beside-writers", "get", cluster->operations_per_s() / without);
     } else {
-      double baseline = 0;
-      if (program->baseline && operation == "put") baseline = plain(*program);
-      if (program->baseline && operation == "get") baseline = loopback(*program);
+      const auto beside = program->baseline ? kBeside.find(operation) : kBeside.end();
+      const double baseline = beside == kBeside.end() ? 0 : beside->second.measure(*program);
       status = co_await cluster->small(operation);
-      if (status && baseline > 0) print_ratio(operation, operation == "put" ? "plain" : "loopback", cluster->operations_per_s() / baseline);
+      if (status && baseline > 0) print_ratio(operation, beside->second.name, cluster->operations_per_s() / baseline);
     }
     if (!status) {
       fmt::print(stderr, "error: {}: {}\n", operation, status.error().to_string());
