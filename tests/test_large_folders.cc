@@ -61,6 +61,17 @@ TEST_F(LargeFolders, SmallFoldersAreGivenManyAtOnce) {
   EXPECT_LT(cluster_.catalogue()->applied_index() - before, 30u);
 }
 
+TEST_F(LargeFolders, ManyRemovedFoldersShareTheirSyncs) {
+  fill(400, 1);
+  world_.host("alice").disk.put("/other/f", "x");
+  perform("SYNC --delete /other /t");
+  const uint64_t before = world_.host("nm").disk.calls(DiskCall::kSync);
+  perform("PURGE");
+  EXPECT_LT(world_.host("nm").disk.calls(DiskCall::kSync) - before, 200u);
+  perform("WAIT");
+  EXPECT_EQ(cluster_.digest("ss1_backup")->files(), 1u);
+}
+
 TEST_F(LargeFolders, AnyNameIsCompleted) {
   fill(1, 1200);
   EXPECT_EQ(complete("READ /t/0/f1199").text, "/t/0/f1199 ");

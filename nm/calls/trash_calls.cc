@@ -18,6 +18,7 @@ using namespace std::chrono_literals;
 constexpr Duration kTrashLookedAtEvery = 500ms;
 constexpr uint32_t kFilesAtOnce = 500;
 constexpr uint32_t kFoldersAtOnce = 500;
+constexpr uint32_t kEmptiedAtOnce = 64;  // Folders; each takes a call to every pair that has files of it.
 // For each part of its time that this takes, so many are left to others; and with somebody waiting for the
 // space.
 constexpr int kLeftToOthers = 4;
@@ -71,11 +72,28 @@ Task<bool> TrashCalls::empty_some() {
     auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce);
     if (!over.empty()) (void)co_await forget_folders(std::move(over));
   }
-  Catalogue::Trash trash = catalogue_->trash(kFilesAtOnce, stuck_);
-  if (trash.empty()) {
+  // Small folders go side by side, and share their syncs.
+  uint64_t gone = 0;
+  TaskGroup emptying(env_.executor);
+  std::optional<FileId> last = stuck_;
+  for (uint32_t nodes = 0, folders = 0; nodes < kFilesAtOnce && folders < kEmptiedAtOnce; ++folders) {
+    Catalogue::Trash trash = catalogue_->trash(kFilesAtOnce - nodes, last);
+    if (trash.empty()) break;
+    last = trash.folder;
+    nodes += static_cast<uint32_t>(trash.nodes.size());
+    emptying.spawn(empty(std::move(trash), &gone));
+  }
+  if (last == stuck_) {
     stuck_.reset();
     co_return false;
   }
+  co_await emptying.join();
+  in_vain_ = gone == 0;
+  if (in_vain_) stuck_ = last;
+  co_return true;
+}
+
+Task<void> TrashCalls::empty(Catalogue::Trash trash, uint64_t* gone) {
   std::vector<Node> files;
   wire::Command names;
   for (Node& node : trash.nodes) {
@@ -85,20 +103,17 @@ Task<bool> TrashCalls::empty_some() {
       names.mutable_purge_nodes()->add_object_ids(number(node.id));
     }
   }
-  uint64_t gone = 0;
   if (!files.empty()) {
     auto deleting = delete_files(std::move(files), trash.purged, trash.folder);
-    gone = (co_await deleting).size.files;
+    const Gone deleted = co_await deleting;
+    *gone += deleted.size.files;
   }
   if (names.purge_nodes().object_ids_size() > 0) {
     names.mutable_purge_nodes()->set_removed_folder(number(trash.folder));
     auto purged = co_await proposer_->propose(std::move(names));
-    if (purged) gone += purged->count();
+    if (purged) *gone += purged->count();
     failover_->wake_workers();
   }
-  in_vain_ = gone == 0;
-  if (in_vain_) stuck_ = trash.folder;
-  co_return true;
 }
 
 Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool purged, FileId folder) {

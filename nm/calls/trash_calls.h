@@ -12,13 +12,13 @@
 #include "common/env/task.h"
 #include "common/wire/progress.h"
 #include "common/wire/understudy.pb.h"
+#include "nm/catalogue/catalogue.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/catalogue/types.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
 
-class Catalogue;
 class FailoverDriver;
 
 class TrashCalls {
@@ -50,6 +50,8 @@ class TrashCalls {
   Task<Status> forget_folders(std::vector<FileId> folders);
   // True: there is more to do at once.
   Task<bool> empty_some();
+  // Adds to `gone` how many names went.
+  Task<void> empty(Catalogue::Trash trash, uint64_t* gone);
 
   Env& env_;
   Catalogue* catalogue_;
@@ -57,7 +59,7 @@ class TrashCalls {
   ServerLinks* links_;
   FailoverDriver* failover_;
   Retention retention_;
-  std::optional<FileId> stuck_;  // Of that folder nothing goes now.
+  std::optional<FileId> stuck_;  // Of the folders up to that one nothing goes now.
   Instant hurry_until_{};        // Somebody waits for the space.
   bool in_vain_ = false;         // Nothing went the last time.
   bool behind_ = false;
