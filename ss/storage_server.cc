@@ -86,7 +86,6 @@ Task<void> StorageServer::run() {
     store_->set_partner(nullptr);
     auto closed = co_await store_->close();
     if (result_ && !closed) result_ = closed;
-    // For people and scripts; nothing depends on them.
     for (const char* note : {"/pid", "/address"}) (void)env_.disk.remove(options_.folder + note);
   }
 }

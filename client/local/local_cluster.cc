@@ -502,6 +502,8 @@ Result<std::vector<std::string>> stop_cluster(const std::string& folder, Duratio
       }
       std::this_thread::sleep_for(5ms);
     }
+    // It removes its `pid` a moment before it lets go of the folder.
+    (void)wait_for_folder(data / name);
     stopped.push_back(name);
   }
   return stopped;
