@@ -125,6 +125,16 @@ TEST_F(AppendsToAStore, OfARowThatCannotBeCarriedTheFirstDamagedOneIsNamed) {
   EXPECT_EQ(failed->begin()->first, versions[3]);
 }
 
+TEST_F(AppendsToAStore, NoneBuildsOnAChunkThatHasRottedUnnoticed) {
+  const Bytes piece = some_bytes(1, 100'000);
+  ss_.put(1, piece);
+  const std::string log = "/data/segments/0000000000000000.log";
+  ASSERT_TRUE(ss_.disk().flip_bit(log, ss_.disk().peek(log)->find(piece)));
+  ss_.put(1, "");
+  ss_.append(1, piece);
+  EXPECT_TRUE(ss_.get(1) == piece);
+}
+
 // A read error passes, and the chunk is then fetched for a row, without a version.
 TEST_F(AppendsToAStore, OneThatCanBeReadAgainIsNotGivenUp) {
   ss_.put(1, some_bytes(1, 200'000));

@@ -74,15 +74,15 @@ Task<Result<std::vector<ChunkRefs>>> Changes::spine_of(StoredVersionRef version)
   co_return spine;
 }
 
-// The content of `before` (null: nothing) with `bytes` behind it. The last chunks of `before` are written
+// The content of `before` with `bytes` behind it. The last chunks of `before` are written
 // again while they are no larger than what comes behind them, so those that appends leave
 // at the end are as few as the digits of its size.
 Task<Result<Changes::Content>> Changes::appended_content(StoredVersionRef before, Bytes bytes) {
   Content content;
   Bytes tail = std::move(bytes);
-  if (before && before->is_inline()) {
+  if (before->is_inline()) {
     tail = before->inline_content + tail;
-  } else if (before) {
+  } else {
     CO_ASSIGN_OR_RETURN(content.spine, co_await spine_of(before));
     content.spine_bytes = before->record().size_bytes();
     ChunkRefs& last = content.spine[0];
@@ -100,6 +100,8 @@ Task<Result<Changes::Content>> Changes::appended_content(StoredVersionRef before
     content.inline_content = std::move(tail);
   } else {
     content.fresh = co_await contents_.hash_chunks(std::move(tail));
+    for (const HashedChunk& chunk : content.fresh)
+      co_await contents_.verify_stored(before->file(), chunk.ref());
   }
   co_return content;
 }
