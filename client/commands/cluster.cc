@@ -397,7 +397,7 @@ Task<Status> run_wait(Shell* shell, Command command) {
   }
   Instant begun = shell->env.clock.now();
   Instant progressed = begun;
-  uint64_t left = UINT64_MAX;
+  uint64_t left = UINT64_MAX, taken_lsn = 0;
   std::string damage;
   for (;;) {
     Instant now = shell->env.clock.now();
@@ -413,6 +413,8 @@ Task<Status> run_wait(Shell* shell, Command command) {
     now = shell->env.clock.now();
     if (reply.bytes_left() + reply.files_left() < left) progressed = now;
     left = reply.bytes_left() + reply.files_left();
+    if (reply.taken_lsn() != 0 && std::exchange(taken_lsn, reply.taken_lsn()) != reply.taken_lsn()) progressed = now;
+    if (!limit) until = progressed + shell->session.options().timeout;
     if (now >= until && reply.files_left() == 0) {
       co_return fail(Code::kUnavailable, "WAIT ran out: " + reply.why() + "; see STATUS");
     }

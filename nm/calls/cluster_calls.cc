@@ -26,9 +26,7 @@ namespace {
 constexpr uint32_t kEventsMax = 1000;
 constexpr uint32_t kReadersTold = 20;
 constexpr int64_t kLostShownUs = int64_t{7 * 24 * 3600} * 1'000'000;
-constexpr uint64_t kDiskFullBytes = 17 << 20;  // A storage server's reserve, and a little.
-constexpr auto kLookAgain = std::chrono::milliseconds(100);  // A server that did not answer may do so by itself.
-constexpr auto kWaitMax = std::chrono::seconds(10);
+constexpr auto kEventsWaitMax = std::chrono::seconds(10);
 // STATUS is for times of trouble, too: it does not wait long for a server that hangs.
 constexpr auto kTellWithin = std::chrono::milliseconds(700);
 
@@ -200,7 +198,7 @@ wire::StatusReply ClusterCalls::known_status() {
 }
 
 Task<wire::EventsReply> ClusterCalls::events(wire::EventsRequest request) {
-  Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kWaitMax);
+  Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kEventsWaitMax);
   Instant end = env_.clock.now() + patience;
   while (request.wait() && waits_ && catalogue_->last_event() <= request.after() && env_.clock.now() < end) {
     co_await wait_until(env_, {&catalogue_->applied(), &waits_no_more_}, end);
@@ -215,115 +213,6 @@ Task<wire::EventsReply> ClusterCalls::events(wire::EventsRequest request) {
   }
   reply.set_more(rows.size() == limit);
   co_return reply;
-}
-
-Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
-  Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kWaitMax);
-  Instant end = env_.clock.now() + patience;
-  FileId scope = kRootFolder;
-  std::vector<PairId> pairs;
-  bool file = false;
-  if (!request.path().empty() && request.path() != "/") {
-    auto node = catalogue_->find(request.path());
-    if (!node) co_return std::unexpected(node.error());
-    scope = node->id;
-    file = node->kind == NodeKind::kFile;
-    if (file) pairs.push_back(node->pair);
-  }
-  if (!file) {
-    for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
-  }
-  wire::WaitReply all;
-  all.set_done(true);
-  for (PairId id : pairs) {
-    auto one = co_await wait_for_pair(id, scope, end);
-    if (!one) co_return std::unexpected(one.error());
-    if (all.done() && !one->done()) all.clear_why();
-    all.set_done(all.done() && one->done());
-    all.set_files_left(all.files_left() + one->files_left());
-    all.set_bytes_left(all.bytes_left() + one->bytes_left());
-    if (all.why().empty() && all.done() == one->done()) all.set_why(one->why());
-  }
-  co_return all;
-}
-
-Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scope, Instant end) {
-  wire::WaitReply reply;
-  Lsn mark = kNoLsn;
-  Epoch marked_under = kNoEpoch;
-  bool marked = false;
-  while (true) {
-    const Instant looking = env_.clock.now();
-    const uint64_t seen = catalogue_->applied_index();
-    const auto [pair, acting, other] = catalogue_->halves(id);
-    if (pair == nullptr) {
-      // It has retired, and all that it had is elsewhere, on two machines.
-      reply.set_done(true);
-      reply.clear_why();
-      co_return reply;
-    }
-    std::string other_name = other == nullptr ? "" : other->name;
-    if (acting == nullptr || !failover_->monitor().serving(pair->name)) {
-      reply.set_why(pair->name + " has no acting primary");
-    } else if (!marked || marked_under != pair->epoch) {
-      // All that is committed by now is announced, and so in the queue, up to the mark.
-      ServerId acting_id = acting->id;
-      Epoch epoch = pair->epoch;
-      std::string name = acting->name;
-      Duration patience = std::clamp<Duration>(end - env_.clock.now(), std::chrono::milliseconds(100), kServerCallTimeout);
-      auto flushed = co_await call_server<wire::FlushReply>(links_, name, wire::FLUSH, wire::FlushRequest(), patience);
-      const Pair* now = catalogue_->pair(id);
-      if (flushed && now != nullptr && now->epoch == epoch && now->acting == acting_id) {
-        mark = Lsn{flushed->announced_lsn()};
-        marked = true;
-        marked_under = epoch;
-        continue;
-      }
-      reply.set_why(name + " has not announced all of its versions");
-    } else {
-      Lag at_primary = catalogue_->jobs_left(acting->id, Lsn{UINT64_MAX}, scope);
-      if (other == nullptr) {
-        reply.set_why(pair->name + " has no backup yet");
-      } else if (at_primary.files > 0 || at_primary.cut_short) {
-        reply.set_files_left(at_primary.files);
-        reply.set_bytes_left(at_primary.bytes);
-        reply.set_why("the newest versions are only on " + other_name);
-      } else {
-        Lag left = catalogue_->jobs_left(other->id, mark, scope);
-        reply.set_files_left(left.jobs);
-        reply.set_bytes_left(left.bytes);
-        const ServerLink* link = links_->find(other_name);
-        const auto* beat = link == nullptr ? nullptr : &link->last_heartbeat;
-        bool full = beat && (beat->disk_free_bytes() < kDiskFullBytes || beat->reserve_bytes() < beat->reserve_wanted_bytes());
-        const RefusedJobs& refused = failover_->worker(other_name)->refused();
-        reply.set_why(other_name + (link == nullptr      ? " is away"
-                                    : full               ? " has no disk space left"
-                                    : refused.size() > 0 ? " does not take all of it: " + refused.why()
-                                                         : " is catching up"));
-        // Nothing queued proves nothing while the half has not been compared.
-        if (left.jobs == 0 && !left.cut_short && other->in_sync && links_->peer(other_name)) {
-          reply.set_done(true);
-          reply.clear_why();
-          // What was damaged before it was copied ends its job too (docs/disk.md).
-          for (const std::string& half : {other_name, acting->name}) {
-            const ServerLink* told = links_->find(half);
-            if (told != nullptr && told->last_heartbeat.scrub().damaged() > 0)
-              reply.set_why(half + " holds damage that is not repaired; EVENTS says whether a content is lost");
-          }
-          co_return reply;
-        }
-      }
-    }
-    const Instant now = env_.clock.now();
-    if (now >= end || !waits_) co_return reply;
-    // Looking through a long queue takes a tenth of the time at most.
-    if (now > looking) {
-      auto pause = sleep_for(env_, 10 * (now - looking));
-      co_await pause;
-    }
-    if (catalogue_->applied_index() != seen) continue;
-    co_await wait_until(env_, {&catalogue_->applied(), &failover_->changed()}, std::min<Instant>(end, now + kLookAgain));
-  }
 }
 
 Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest request, std::string user) {

@@ -1,6 +1,7 @@
 // What clients ask of the cluster: STATUS, EVENTS, WAIT, EXPLAIN, LOCKS, REPLACE.
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 
@@ -42,6 +43,7 @@ class ClusterCalls {
     waits_no_more_.notify_all();
   }
   Task<wire::EventsReply> events(wire::EventsRequest request);
+  // wait_calls.cc.
   Task<Result<wire::WaitReply>> wait(wire::WaitRequest request);
   Task<Result<wire::ExplainReply>> explain(wire::ExplainRequest request, std::string user);
   // Who writes which sentence, or the end of that; lock_calls.cc.
@@ -68,8 +70,21 @@ class ClusterCalls {
   Task<void> ask_to_tell(PairId pair, std::set<PairId>* told);
   wire::PairStatus pair_status(const Pair& pair);
   wire::MemberStatus member_status(const Pair& pair, const Server& server);
+  // All that a pair had acknowledged at some moment stands before this position of its acting primary's log.
+  struct Mark {
+    Epoch under = kNoEpoch;  // kNoEpoch: there is none yet.
+    Lsn lsn{};
+  };
+  using Marks = std::map<PairId, Mark>;
+  // Between two calls of one WAIT.
+  struct Waiter {
+    Marks marks;
+    Instant until{};
+  };
+  Marks take_marks(uint64_t token);
+  uint64_t keep_marks(Marks marks);
   // What one pair still has to bring to its other half, after its primary announced all.
-  Task<Result<wire::WaitReply>> wait_for_pair(PairId pair, FileId scope, Instant end);
+  Task<Result<wire::WaitReply>> wait_for_pair(PairId pair, FileId scope, Instant end, Mark* mark);
 
   Env& env_;
   NameNodeFacts facts_;
@@ -78,6 +93,7 @@ class ClusterCalls {
   ServerLinks* links_;
   FailoverDriver* failover_;
   NamespaceCalls* names_;
+  std::map<uint64_t, Waiter> waiters_;  // By token.
   bool waits_ = true;
   Notifier waits_no_more_;
 };

@@ -31,6 +31,13 @@ constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
 Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job.to : Version{}; }
 
+// The first of many versions: the job goes on behind them, and whoever waited for these only is done.
+void cut_job(Job* job, Version upto, const wire::FetchedPart& part) {
+  job->to = upto;
+  job->newest_lsn = Lsn{part.lsn()} < job->newest_lsn ? Lsn{part.lsn()} : kNoLsn;
+  job->bytes = part.bytes();
+}
+
 }  // namespace
 
 ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer,
@@ -340,11 +347,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
     if (!upto) continue;
     Job brought = jobs[i];
     const bool partial = upto != brought.to;
-    if (partial) {
-      brought.to = upto;
-      brought.newest_lsn = kNoLsn;
-      brought.bytes = 0;
-    }
+    if (partial) cut_job(&brought, upto, file.part());
     done(brought, partial);
     progress = true;
   }
@@ -396,10 +399,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
     wire::FetchedFile& file = *fetched->mutable_files(static_cast<int>(i));
     if (file.outcome() == wire::FetchedFile::NOT_YET) {
       if (file.versions_size() == 0) continue;
-      // The first of many versions: the job goes on behind them, with as much to wait for as before.
-      jobs[i].to = from_wire(file.versions(file.versions_size() - 1).version());
-      jobs[i].newest_lsn = kNoLsn;
-      jobs[i].bytes = 0;
+      cut_job(&jobs[i], from_wire(file.versions(file.versions_size() - 1).version()), file.part());
       carried[i] = Carried::kPart;
     } else if (file.outcome() != wire::FetchedFile::OK) {
       carried[i] = Carried::kMisfit;

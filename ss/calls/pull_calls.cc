@@ -86,11 +86,13 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     auto* pulled = reply.add_files();
     pulled->set_file_id(file.file_id());
     pulled->set_fetched(file.outcome());
+    if (file.has_part()) *pulled->mutable_part() = file.part();
     if (named != nullptr) named->push_back(0);
     for (auto& version : *file.mutable_versions()) {
       if (const auto at = failed.find(&version); at != failed.end()) {
         if (at->second.code != Code::kUnavailable || state_->env.clock.now() < until) co_return std::unexpected(at->second);
         pulled->set_fetched(wire::FetchedFile::NOT_YET);
+        pulled->clear_part();
         break;
       }
       if (named != nullptr) named->back() = version.name().meta_version();
@@ -111,6 +113,8 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     *pulled->mutable_applied() = outcome;
     if (outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY) {
       *pulled->mutable_upto() = versions[static_cast<size_t>(i)];
+    } else {
+      pulled->clear_part();
     }
   }
   reply.set_lsn(applied.lsn());

@@ -89,6 +89,7 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
     auto outcome = row->aside || fetching->for_repair ? fetch_back(from, *row, &fetched, fetching)
                                                       : fetch_line(from, *row, &fetched, fetching);
     CO_ASSIGN_OR_RETURN(auto ended, co_await outcome);
+    if (ended == wire::FetchedFile::OK) fetched.clear_part();
     // What was found stays good; whoever asks for the rest is told then.
     fetched.set_outcome(
         ended != wire::FetchedFile::OK && fetched.versions_size() > 0 ? wire::FetchedFile::NOT_YET : ended);
@@ -133,6 +134,9 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_line(Version from,
       if (row.parent != at) onto = at;
       CO_RETURN_IF_ERROR(co_await add_fetched(row, onto, fetched, fetching));
       at = row.version;
+      wire::FetchedPart* part = fetched->mutable_part();
+      part->set_bytes(part->bytes() + row.new_bytes);
+      part->set_lsn(row.originated && at.epoch == to.version.epoch ? number(row.end) : 0);
     }
     auto turn = yield_now(env_);
     co_await turn;

@@ -1,0 +1,153 @@
+// WAIT: until both halves hold what was acknowledged when it began.
+#include <algorithm>
+
+#include "common/base/bounded_time.h"
+#include "common/env/wait_until.h"
+#include "nm/calls/cluster_calls.h"
+#include "nm/catalogue/catalogue.h"
+#include "nm/failover/failover_driver.h"
+#include "nm/replication/replication_worker.h"
+#include "nm/servers/server_calls.h"
+
+namespace understudy {
+namespace {
+
+constexpr uint64_t kDiskFullBytes = 17 << 20;  // A storage server's reserve, and a little.
+constexpr auto kLookAgain =
+    std::chrono::milliseconds(100);  // A server that did not answer may do so by itself.
+constexpr auto kSliceMax = std::chrono::seconds(10);
+// Whoever finds its marks forgotten gets new ones, and waits for more.
+constexpr auto kMarksKeptFor = std::chrono::minutes(1);
+constexpr size_t kWaitersMax = 4096;
+
+}  // namespace
+
+ClusterCalls::Marks ClusterCalls::take_marks(uint64_t token) {
+  auto waiter = waiters_.extract(token);
+  return waiter ? std::move(waiter.mapped().marks) : Marks();
+}
+
+uint64_t ClusterCalls::keep_marks(Marks marks) {
+  const Instant now = env_.clock.now();
+  std::erase_if(waiters_, [now](const auto& one) { return one.second.until < now; });
+  if (waiters_.size() >= kWaitersMax) return 0;
+  const uint64_t token = env_.random.next() | 1;
+  waiters_[token] = {std::move(marks), now + kMarksKeptFor};
+  return token;
+}
+
+Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
+  Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kSliceMax);
+  Instant end = env_.clock.now() + patience;
+  FileId scope = kRootFolder;
+  std::vector<PairId> pairs;
+  bool file = false;
+  if (!request.path().empty() && request.path() != "/") {
+    auto node = catalogue_->find(request.path());
+    if (!node) co_return std::unexpected(node.error());
+    scope = node->id;
+    file = node->kind == NodeKind::kFile;
+    if (file) pairs.push_back(node->pair);
+  }
+  if (!file) {
+    for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
+  }
+  wire::WaitReply all;
+  all.set_done(true);
+  Marks marks = take_marks(request.token());
+  for (PairId id : pairs) {
+    auto one = co_await wait_for_pair(id, scope, end, &marks[id]);
+    if (!one) co_return std::unexpected(one.error());
+    if (all.done() && !one->done()) all.clear_why();
+    all.set_done(all.done() && one->done());
+    all.set_files_left(all.files_left() + one->files_left());
+    all.set_bytes_left(all.bytes_left() + one->bytes_left());
+    if (!one->done()) all.set_taken_lsn(all.taken_lsn() + one->taken_lsn());
+    if (all.why().empty() && all.done() == one->done()) all.set_why(one->why());
+  }
+  if (!all.done()) all.set_token(keep_marks(std::move(marks)));
+  co_return all;
+}
+
+Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scope, Instant end, Mark* mark) {
+  wire::WaitReply reply;
+  while (true) {
+    const Instant looking = env_.clock.now();
+    const uint64_t seen = catalogue_->applied_index();
+    const auto [pair, acting, other] = catalogue_->halves(id);
+    if (pair == nullptr) {
+      // It has retired, and all that it had is elsewhere, on two machines.
+      reply.set_done(true);
+      reply.clear_why();
+      co_return reply;
+    }
+    std::string other_name = other == nullptr ? "" : other->name;
+    if (acting == nullptr || !failover_->monitor().serving(pair->name)) {
+      reply.set_why(pair->name + " has no acting primary");
+    } else if (mark->under != pair->epoch) {
+      // All that is committed by now is announced, and so in the queue, up to the mark.
+      ServerId acting_id = acting->id;
+      Epoch epoch = pair->epoch;
+      std::string name = acting->name;
+      Duration patience =
+          std::clamp<Duration>(end - env_.clock.now(), std::chrono::milliseconds(100), kServerCallTimeout);
+      auto flushed =
+          co_await call_server<wire::FlushReply>(links_, name, wire::FLUSH, wire::FlushRequest(), patience);
+      const Pair* now = catalogue_->pair(id);
+      if (flushed && now != nullptr && now->epoch == epoch && now->acting == acting_id) {
+        *mark = {epoch, Lsn{flushed->announced_lsn()}};
+        continue;
+      }
+      reply.set_why(name + " has not announced all of its versions");
+    } else {
+      Lag at_primary = catalogue_->jobs_left(acting->id, Lsn{UINT64_MAX}, scope);
+      if (other == nullptr) {
+        reply.set_why(pair->name + " has no backup yet");
+      } else if (at_primary.files > 0 || at_primary.cut_short) {
+        reply.set_files_left(at_primary.files);
+        reply.set_bytes_left(at_primary.bytes);
+        reply.set_why("the newest versions are only on " + other_name);
+      } else {
+        Lag left = catalogue_->jobs_left(other->id, mark->lsn, scope);
+        reply.set_files_left(left.jobs);
+        reply.set_bytes_left(left.bytes);
+        const ServerLink* link = links_->find(other_name);
+        const auto* beat = link == nullptr ? nullptr : &link->last_heartbeat;
+        bool full = beat && (beat->disk_free_bytes() < kDiskFullBytes ||
+                             beat->reserve_bytes() < beat->reserve_wanted_bytes());
+        const RefusedJobs& refused = failover_->worker(other_name)->refused();
+        // A job ends only when all of a file has come. Beside one that is refused, others go on for ever.
+        reply.set_taken_lsn(beat && !full && refused.size() == 0 ? beat->log_end_lsn() : 0);
+        reply.set_why(other_name + (link == nullptr      ? " is away"
+                                    : full               ? " has no disk space left"
+                                    : refused.size() > 0 ? " does not take all of it: " + refused.why()
+                                                         : " is catching up"));
+        // Nothing queued proves nothing while the half has not been compared.
+        if (left.jobs == 0 && !left.cut_short && other->in_sync && links_->peer(other_name)) {
+          reply.set_done(true);
+          reply.clear_why();
+          // What was damaged before it was copied ends its job too (docs/disk.md).
+          for (const std::string& half : {other_name, acting->name}) {
+            const ServerLink* told = links_->find(half);
+            if (told != nullptr && told->last_heartbeat.scrub().damaged() > 0)
+              reply.set_why(half +
+                            " holds damage that is not repaired; EVENTS says whether a content is lost");
+          }
+          co_return reply;
+        }
+      }
+    }
+    const Instant now = env_.clock.now();
+    if (now >= end || !waits_) co_return reply;
+    // Looking through a long queue takes a tenth of the time at most.
+    if (now > looking) {
+      auto pause = sleep_for(env_, 10 * (now - looking));
+      co_await pause;
+    }
+    if (catalogue_->applied_index() != seen) continue;
+    co_await wait_until(env_, {&catalogue_->applied(), &failover_->changed()},
+                        std::min<Instant>(end, now + kLookAgain));
+  }
+}
+
+}  // namespace understudy
