@@ -58,10 +58,10 @@ TEST_F(CatalogueTest, AnnouncementsBecomeJobsAndCoalesce) {
   EXPECT_EQ(job.from, (Version{Epoch{e}, 1}));
   EXPECT_EQ(job.kind, JobKind::kWrite);
   auto backup = server("ss1_backup").id;
-  EXPECT_EQ(catalogue_->jobs_left(backup, Lsn{50}, kRootFolder).jobs, 0u);
-  EXPECT_EQ(catalogue_->jobs_left(backup, Lsn{150}, kRootFolder).jobs, 1u);
-  EXPECT_EQ(catalogue_->jobs_left(backup, Lsn{150}, FileId{f}).jobs, 1u);
-  EXPECT_EQ(catalogue_->jobs_left(backup, Lsn{150}, FileId{g}).jobs, 0u);
+  EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{50}}, kRootFolder).jobs, 0u);
+  EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{150}}, kRootFolder).jobs, 1u);
+  EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{150}}, FileId{f}).jobs, 1u);
+  EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{150}}, FileId{g}).jobs, 0u);
   auto before = catalogue_->lag(backup);
   content();  // Counted anew from the database.
   EXPECT_EQ(catalogue_->lag(backup).bytes, before.bytes);
@@ -129,10 +129,10 @@ TEST_F(CatalogueTest, WhatIsNotLookedAtIsNotSaidToBeGone) {
   auto a = announce("ss1", e, 0, 100);
   add_item(a, f, 1, 0, 50);
   done(a);
-  Lag left = catalogue_->jobs_left(server("ss1_backup").id, Lsn{100}, FileId{folder_b});
+  Lag left = catalogue_->jobs_left(server("ss1_backup").id, {Lsn{100}}, FileId{folder_b});
   EXPECT_EQ(left.jobs, 0u);
   EXPECT_TRUE(left.cut_short);
-  EXPECT_FALSE(catalogue_->jobs_left(server("ss1").id, Lsn{100}, FileId{folder_b}).cut_short);
+  EXPECT_FALSE(catalogue_->jobs_left(server("ss1").id, {Lsn{100}}, FileId{folder_b}).cut_short);
 }
 
 TEST_F(CatalogueTest, JobsOfNamesAloneAreFoundAmongAnyNumberOfVersions) {

@@ -72,6 +72,37 @@ TEST_F(LargeFolders, ManyRemovedFoldersShareTheirSyncs) {
   EXPECT_EQ(cluster_.digest("ss1_backup")->files(), 1u);
 }
 
+TEST_F(LargeFolders, AFolderOnAPairThatIsAwayHoldsUpNoOther) {
+  fill(1, 499);
+  for (const char* half : {"ss2", "ss2_backup"}) cluster_.start(half);
+  world_.run_for(5s);
+  perform("SETPLACE / ss2");
+  for (const char* line : {"PUT -r /t /u", "PUT -r /t /v", "PUT -r /t /w", "WAIT"}) perform(line);
+  for (const char* name : {"/t", "/u", "/v", "/w"}) perform(std::string("DELETEFOLDER -r ") + name);
+  for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));
+  world_.run_for(5s);
+  const uint64_t before = cluster_.catalogue()->applied_index();
+  output("PURGE");
+  world_.run_for(10s);
+  EXPECT_EQ(cluster_.digest("ss2")->files(), 0u);
+  EXPECT_LT(cluster_.catalogue()->applied_index() - before, 200u);
+}
+
+TEST_F(LargeFolders, WhatIsDeletedDuringAPurgeCanComeBack) {
+  fill(1, 3000);
+  world_.host("alice").disk.put("/other/0/f", "x");
+  perform("SYNC --delete /other /t");
+  put("/file", "precious");
+  slow_log(100ms);
+  CommandRun& purging = cluster_.client("alice").begin("PURGE -a");
+  world_.run_for(150ms);
+  for (const char* line : {"DELETE /file", "DELETEFOLDER -r /t"}) output(line, "admin");
+  ASSERT_FALSE(purging.ended());
+  ASSERT_TRUE(world_.run_until([&] { return purging.ended(); }, 1min));
+  for (const char* line : {"UNDELETE /file", "UNDELETE /t"}) perform(line);
+  EXPECT_EQ(read("alice", "/file"), "precious");
+}
+
 TEST_F(LargeFolders, AnyNameIsCompleted) {
   fill(1, 1200);
   EXPECT_EQ(complete("READ /t/0/f1199").text, "/t/0/f1199 ");

@@ -50,7 +50,7 @@ TEST_F(OwedNamesTest, AllComeInPartsBeforeWhatIsQueuedLater) {
   const ServerId target = server("ss1_backup").id;
   EXPECT_GE(catalogue_->lag(target).jobs, 90u);  // Links are not counted.
   EXPECT_EQ(catalogue_->names_settled(), 0u);
-  EXPECT_TRUE(catalogue_->jobs_left(target, kNoLsn, catalogue_->find("/50")->id).cut_short);
+  EXPECT_TRUE(catalogue_->jobs_left(target, {kNoLsn}, catalogue_->find("/50")->id).cut_short);
   done(folder("/later"));
   done(move("/50", "/moved"));
   do {
@@ -58,7 +58,7 @@ TEST_F(OwedNamesTest, AllComeInPartsBeforeWhatIsQueuedLater) {
   } while (carry(3));
   EXPECT_EQ(carried_, names_);
   EXPECT_EQ(catalogue_->lag(target).jobs, 1u);
-  EXPECT_FALSE(catalogue_->jobs_left(target, kNoLsn, kRootFolder).cut_short);
+  EXPECT_FALSE(catalogue_->jobs_left(target, {kNoLsn}, kRootFolder).cut_short);
 }
 
 TEST_F(OwedNamesTest, NoneIsLostByARestartOrByAWholePartAtOnce) {

@@ -129,6 +129,20 @@ TEST_F(PartitionCopies, BringTheAppendsOfABigFileInFewRoundTrips) {
   EXPECT_LT(world_.now() - began, 5s);
 }
 
+Task<void> overwrite_each_second(Env* env, client::Session* session) {
+  for (uint64_t n = 2;; ++n) {
+    EXPECT_TRUE(co_await session->put("/a", noise(1 << 20, n), {}));
+    co_await sleep_for(*env, 1s);
+  }
+}
+
+TEST_F(PartitionCopies, EndAlthoughRetentionIsFasterThanTheirRate) {
+  begin({"--move-rate", "400000", "--retain-versions", "1"}, 1 << 20);
+  SimClient& alice = cluster_.client("alice");
+  alice.spawn(overwrite_each_second(&alice.env(), &alice.session()));
+  EXPECT_EQ(move("ss2", 2min), "ss2");
+}
+
 TEST_F(PartitionCopies, LeaveTheLastRoomOfADiskToUsers) {
   begin({}, 1 << 20);
   world_.host("ss2_backup").disk.set_quota(60 << 20);

@@ -1,4 +1,5 @@
-// WAIT waits for what was written before it, and for as long as that is being copied.
+// Whoever waits for the other half waits for what was written before, and for as long as that is being
+// copied: WAIT, a sync write, a hand-over and a return.
 #include "ss/serving/server_state.h"
 #include "ss/storage_server.h"
 #include "tests/slow_lines.h"
@@ -20,20 +21,35 @@ class Waits : public testing::WithParamInterface<std::string>, public SlowLines 
       co_await sleep_for(*env, 20ms);
     }
   }
-  uint64_t bytes_behind() { return cluster_.status()->pairs(0).members(1).job_bytes(); }
+  static Task<void> keep_making_folders(client::Session* session) {
+    for (int n = 0;; ++n) {
+      wire::CreateFolderRequest request;
+      request.set_path("/" + std::to_string(n));
+      EXPECT_TRUE(co_await session->change(wire::CREATE_FOLDER, request));
+    }
+  }
+  // It takes the backup about so long to get it.
+  void put_big(std::chrono::seconds copying) {
+    slow_down_the_backup(500'000);
+    world_.host("alice").disk.put("/big", some_bytes(1, copying.count() * 500'000));
+    end(begin("PUT /big /big"));
+  }
+  void overwrite(uint64_t times, size_t size = 50'000) {
+    SimClient& bob = cluster_.client("bob");
+    for (uint64_t n = 0; n < times; ++n)
+      ASSERT_TRUE(*bob.await(bob.session().put("/busy", some_bytes(n, size), {}), 1min));
+  }
+  wire::PairStatus pair() { return cluster_.status()->pairs(0); }
+  uint64_t bytes_behind() { return pair().members(1).job_bytes(); }
 };
 
 TEST_P(Waits, OneFileMayTakeLongerThanTheTimeout) {
-  slow_down_the_backup(200'000);
-  world_.host("alice").disk.put("/big", some_bytes(1, 16 << 20));
-  end(begin("PUT /big /big"));
-  EXPECT_GT(end(begin("WAIT")), 1min);
+  put_big(45s);
+  EXPECT_GT(end(begin("WAIT")), 40s);
 }
 
 TEST_P(Waits, ItRunsOutWhenNothingMoves) {
-  slow_down_the_backup(200'000);
-  world_.host("alice").disk.put("/big", some_bytes(1, 16 << 20));
-  end(begin("PUT /big /big"));
+  put_big(45s);
   const CommandRun& waiting = begin("WAIT");
   world_.run_for(10s);
   world_.kill(*world_.find_process("ss1_backup"));
@@ -57,13 +73,118 @@ TEST_P(Waits, ItDoesNotWaitForWhatIsWrittenBehindIt) {
 
 TEST_P(Waits, StatusCountsDownWhileALongPastIsCopied) {
   slow_down_the_backup(1'000'000);
-  SimClient& bob = cluster_.client("bob");
-  for (uint64_t n = 0; n < 400; ++n)
-    ASSERT_TRUE(*bob.await(bob.session().put("/busy", some_bytes(n, 50'000), {}), 1min));
+  overwrite(400);
   const uint64_t before = bytes_behind();
   world_.run_for(12s);
   EXPECT_GT(bytes_behind(), 0u);
   EXPECT_LT(bytes_behind(), before - 7'000'000);
+}
+
+TEST_P(Waits, ItDoesNotWaitForNamesThatAreMadeBehindIt) {
+  world_.net().set_link("nm", "ss1_backup", {.latency_min = 50ms, .latency_max = 50ms});
+  SimClient& bob = cluster_.client("bob");
+  bob.spawn(keep_making_folders(&bob.session()));
+  world_.run_for(1s);
+  const CommandRun& waiting = begin("WAIT 3s");
+  EXPECT_LT(end(waiting), 1s);
+}
+
+// The job is worked out anew, and nothing behind the damage can be copied until that is given up.
+TEST_P(Waits, ItIsNotDoneWhileADamagedChunkHoldsUpLaterVersions) {
+  slow_down_the_backup(2'000'000);
+  world_.host("alice").disk.put("/ahead", some_bytes(2, 3'000'000));
+  end(begin("PUT /ahead /busy"));
+  overwrite(1, 100'000);
+  SimDisk& disk = world_.host("ss1").disk;
+  const std::string log = "/data/segments/0000000000000000.log";
+  ASSERT_TRUE(disk.flip_bit(log, disk.peek(log)->find(some_bytes(0, 100'000))));
+  overwrite(3);
+  const CommandRun& waiting = begin("WAIT");
+  world_.run_for(100ms);
+  overwrite(120);
+  world_.run_for(10s);
+  EXPECT_FALSE(waiting.ended()) << waiting.output();
+  end(waiting);
+}
+
+TEST_P(Waits, ASyncWriteOutlastsTheCopyOfItsFilesPast) {
+  slow_down_the_backup(500'000);
+  overwrite(500);
+  SimClient& sam = cluster_.client("sync-sam");
+  const Instant began = world_.now();
+  const auto done = sam.await(sam.session().put("/busy", "last", {}), 5min).value();
+  EXPECT_TRUE(done) << done.error().message;
+  EXPECT_GT(world_.now() - began, 35s);
+}
+
+TEST_P(Waits, WritersAreNotHeldUpWhileAHandOverIsFarOff) {
+  put_big(20s);
+  const uint64_t epoch = pair().epoch();
+  const CommandRun& promoting = cluster_.client("admin").begin("PROMOTE ss1");
+  world_.run_for(15s);
+  EXPECT_EQ(pair().epoch(), epoch);
+  end(promoting);
+  EXPECT_EQ(pair().acting_primary(), "ss1_backup");
+}
+
+TEST_P(Waits, AStopHandsOverWhenTheLastFileHasArrived) {
+  put_big(4s);  // Longer than one attempt lasts.
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  world_.run_for(20s);
+  end(begin("GET /big /back"));
+  EXPECT_TRUE(world_.host("alice").disk.peek("/back") == world_.host("alice").disk.peek("/big"));
+}
+
+TEST_P(Waits, APromotionOutlastsALongReturn) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  put_big(45s);
+  cluster_.start("ss1_backup");
+  world_.run_for(2s);
+  EXPECT_GT(end(cluster_.client("admin").begin("PROMOTE ss1")), 40s);
+}
+
+TEST_P(Waits, AReturnEndsBesideAFileThatIsWrittenFasterThanItIsCopied) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  slow_down_the_backup(1'500'000);
+  SimClient& bob = cluster_.client("bob");
+  bob.spawn(keep_overwriting(&bob.env(), &bob.session()));
+  world_.run_for(5s);
+  cluster_.start("ss1_backup");
+  world_.run_for(20s);
+  EXPECT_TRUE(pair().members(1).in_sync());
+}
+
+TEST_P(Waits, ItOutlastsTheRescueOfABigFile) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  put_big(45s);
+  world_.run_for(1s);
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1_backup");
+  world_.run_for(5s);
+  cluster_.start("ss1");
+  EXPECT_GT(end(begin("WAIT")), 40s);
+}
+
+TEST_P(Waits, RescuedAppendsCountWithWhatTheyAdded) {
+  overwrite(1, 1'000'000);
+  end(begin("WAIT"));
+  world_.kill(*world_.find_process("ss1_backup"));
+  SimClient& bob = cluster_.client("bob");
+  for (int n = 0; n < 100; ++n) ASSERT_TRUE(*bob.await(bob.session().append("/busy", "x"), 1min));
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1_backup");
+  world_.run_for(5s);
+  answers_.clear();
+  cluster_.start("ss1");
+  uint64_t most = 0;
+  for (int look = 0; look < 500; ++look) {
+    world_.run_for(5ms);
+    most = std::max(most, pair().members(0).job_bytes());
+  }
+  EXPECT_EQ(bob.await(bob.session().stat("/busy", false), 1min).value().value().size_bytes(), 1'000'100u);
+  EXPECT_LT(most, 1'000'000u);
+  EXPECT_LT(answers_[wire::MISSING_CHUNKS], 150u);
 }
 
 INSTANTIATE_TEST_SUITE_P(Paths, Waits, testing::Values("relay", "direct"));

@@ -34,15 +34,17 @@ Task<Status> force(Shell* shell, Command command) {
 // Asks until the move is done. It goes on without us: who acts is committed first.
 Task<Result<wire::MovePrimaryReply>> move_primary(Shell* shell, wire::MovePrimaryRequest request) {
   *request.mutable_request() = shell->session.next_request();
-  Instant begun = shell->env.clock.now();
-  for (;;) {
-    Duration left = begun + shell->session.options().timeout - shell->env.clock.now();
+  Instant progressed = shell->env.clock.now();
+  for (uint64_t taken_lsn = 0;;) {
+    Duration left = progressed + shell->session.options().timeout - shell->env.clock.now();
     Duration patience = std::clamp<Duration>(left, 0ms, 1s);
     request.set_wait_ms(static_cast<uint32_t>(std::chrono::duration_cast<std::chrono::milliseconds>(patience).count()));
     auto asking = shell->session.ask<wire::MovePrimaryReply>(wire::MOVE_PRIMARY, request.SerializeAsString(), patience);
     CO_ASSIGN_OR_RETURN(wire::MovePrimaryReply reply, co_await asking);
     if (reply.done()) co_return reply;
-    if (left <= 0ms) {
+    if (reply.taken_lsn() != 0 && std::exchange(taken_lsn, reply.taken_lsn()) != reply.taken_lsn()) {
+      progressed = shell->env.clock.now();
+    } else if (left <= 0ms) {
       co_return fail(Code::kUnavailable, fmt::format("{} does not act yet: {}; it will as soon as it can, see STATUS",
                                                      request.to() == wire::MovePrimaryRequest::HOME ? reply.pair() : "the other half",
                                                      reply.why()));

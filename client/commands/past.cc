@@ -83,6 +83,7 @@ Task<Status> run_undelete(Shell* shell, Command command) {
 
 Task<Status> run_purge(Shell* shell, Command command) {
   uint64_t files = 0, bytes = 0, left = UINT64_MAX;
+  int64_t before_us = 0;
   std::string waits_for;
   Instant moved = shell->env.clock.now();
   // What is being written in, or has no acting primary, goes when it can: nobody waits for that.
@@ -90,9 +91,11 @@ Task<Status> run_purge(Shell* shell, Command command) {
     wire::PurgeRequest request;
     *request.mutable_request() = shell->session.next_request();
     request.set_all(command.has("-a"));
+    request.set_before_us(before_us);
     auto purging = shell->session.ask<wire::PurgeReply>(wire::PURGE, request.SerializeAsString());
     CO_ASSIGN_OR_RETURN(auto reply, co_await purging);
     if (reply.files() > 0 || reply.left() < left) moved = shell->env.clock.now();
+    before_us = reply.before_us();
     files += reply.files();
     bytes += reply.bytes();
     left = reply.left();

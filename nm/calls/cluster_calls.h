@@ -70,10 +70,10 @@ class ClusterCalls {
   Task<void> ask_to_tell(PairId pair, std::set<PairId>* told);
   wire::PairStatus pair_status(const Pair& pair);
   wire::MemberStatus member_status(const Pair& pair, const Server& server);
-  // All that a pair had acknowledged at some moment stands before this position of its acting primary's log.
+  // All that a pair had acknowledged at some moment is queued by then.
   struct Mark {
     Epoch under = kNoEpoch;  // kNoEpoch: there is none yet.
-    Lsn lsn{};
+    QueuedBy queued;
   };
   using Marks = std::map<PairId, Mark>;
   // Between two calls of one WAIT.

@@ -1,6 +1,7 @@
 #include "nm/calls/trash_calls.h"
 
 #include <algorithm>
+#include <deque>
 #include <map>
 #include <utility>
 
@@ -73,23 +74,24 @@ Task<bool> TrashCalls::empty_some() {
     if (!over.empty()) (void)co_await forget_folders(std::move(over));
   }
   // Small folders go side by side, and share their syncs.
-  uint64_t gone = 0;
+  std::deque<std::pair<FileId, uint64_t>> gone;
   TaskGroup emptying(env_.executor);
   std::optional<FileId> last = stuck_;
-  for (uint32_t nodes = 0, folders = 0; nodes < kFilesAtOnce && folders < kEmptiedAtOnce; ++folders) {
+  for (uint32_t nodes = 0; nodes < kFilesAtOnce && gone.size() < kEmptiedAtOnce;) {
     Catalogue::Trash trash = catalogue_->trash(kFilesAtOnce - nodes, last);
     if (trash.empty()) break;
     last = trash.folder;
     nodes += static_cast<uint32_t>(trash.nodes.size());
-    emptying.spawn(empty(std::move(trash), &gone));
+    gone.emplace_back(trash.folder, 0);
+    emptying.spawn(empty(std::move(trash), &gone.back().second));
   }
-  if (last == stuck_) {
+  if (gone.empty()) {
     stuck_.reset();
     co_return false;
   }
   co_await emptying.join();
-  in_vain_ = gone == 0;
-  if (in_vain_) stuck_ = last;
+  for (; !gone.empty() && gone.front().second == 0; gone.pop_front()) stuck_ = gone.front().first;
+  in_vain_ = gone.empty();
   co_return true;
 }
 
@@ -159,8 +161,9 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
   const std::string owner = request.all() ? "" : user;
   hurry_until_ = env_.clock.now() + kHurry;
   wire::PurgeReply reply;
+  reply.set_before_us(request.before_us() > 0 ? request.before_us() : catalogue_->time_us() + 1);
   for (bool more = true; more; progress.made(env_)) {
-    auto folders = catalogue_->removed_folders(INT64_MAX, owner, kFoldersAtOnce);
+    auto folders = catalogue_->removed_folders(reply.before_us(), owner, kFoldersAtOnce);
     if (folders.empty()) break;
     more = folders.size() == kFoldersAtOnce;
     if (co_await forget_folders(std::move(folders))) continue;
@@ -168,7 +171,7 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
     break;
   }
   std::set<std::string> unreachable;
-  int64_t after_us = 0;
+  int64_t after_us = reply.before_us();  // Newest first.
   FileId after_id = kNoFile;
   while (true) {
     auto page = catalogue_->deleted(after_us, after_id, owner, kFilesAtOnce);

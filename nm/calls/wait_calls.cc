@@ -95,20 +95,23 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
           co_await call_server<wire::FlushReply>(links_, name, wire::FLUSH, wire::FlushRequest(), patience);
       const Pair* now = catalogue_->pair(id);
       if (flushed && now != nullptr && now->epoch == epoch && now->acting == acting_id) {
-        *mark = {epoch, Lsn{flushed->announced_lsn()}};
+        *mark = {epoch,
+                 {Lsn{flushed->announced_lsn()}, catalogue_->last_job_sequence(), catalogue_->time_us()}};
         continue;
       }
       reply.set_why(name + " has not announced all of its versions");
     } else {
-      Lag at_primary = catalogue_->jobs_left(acting->id, Lsn{UINT64_MAX}, scope);
+      Lag at_primary = catalogue_->jobs_left(acting->id, {}, scope);
       if (other == nullptr) {
         reply.set_why(pair->name + " has no backup yet");
       } else if (at_primary.files > 0 || at_primary.cut_short) {
         reply.set_files_left(at_primary.files);
         reply.set_bytes_left(at_primary.bytes);
         reply.set_why("the newest versions are only on " + other_name);
+        const bool come_back = failover_->returning().progress(other_name) != nullptr;
+        reply.set_taken_lsn(come_back ? links_->taken_lsn(acting->name) : 0);
       } else {
-        Lag left = catalogue_->jobs_left(other->id, mark->lsn, scope);
+        Lag left = catalogue_->jobs_left(other->id, mark->queued, scope);
         reply.set_files_left(left.jobs);
         reply.set_bytes_left(left.bytes);
         const ServerLink* link = links_->find(other_name);
@@ -117,7 +120,7 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
                              beat->reserve_bytes() < beat->reserve_wanted_bytes());
         const RefusedJobs& refused = failover_->worker(other_name)->refused();
         // A job ends only when all of a file has come. Beside one that is refused, others go on for ever.
-        reply.set_taken_lsn(beat && !full && refused.size() == 0 ? beat->log_end_lsn() : 0);
+        reply.set_taken_lsn(!full && refused.size() == 0 ? links_->taken_lsn(other_name) : 0);
         reply.set_why(other_name + (link == nullptr      ? " is away"
                                     : full               ? " has no disk space left"
                                     : refused.size() > 0 ? " does not take all of it: " + refused.why()

@@ -378,7 +378,7 @@ class Catalogue {
   Lag lag(ServerId target);
   // What of a target's jobs is at or before `mark` and in `scope`: a file, a folder with all
   // in it, or kRootFolder for everything. Looks at 20,000 jobs at most, counts those, and says so.
-  Lag jobs_left(ServerId target, Lsn mark, FileId scope);
+  Lag jobs_left(ServerId target, QueuedBy mark, FileId scope);
 
   // For metrics: pages of the database, and folders on the way of a path.
   CacheCounts page_counts() const { return store_->cache_counts(); }

@@ -172,10 +172,11 @@ Lag Catalogue::lag(ServerId target) {
   return lag;
 }
 
-Lag Catalogue::jobs_left(ServerId target, Lsn mark, FileId scope) {
+Lag Catalogue::jobs_left(ServerId target, QueuedBy mark, FileId scope) {
   Lag left;
   auto count = [&](const Job& job) {
-    if (job.oldest_lsn > mark) return;
+    if (job.oldest_lsn > mark.lsn) return;
+    if (!job.to && job.sequence > mark.sequence && job.created_us > mark.time_us) return;
     ++left.jobs;
     left.files += job.kind == JobKind::kMetadata ? 0 : 1;
     left.bytes += job.bytes;

@@ -223,6 +223,13 @@ struct LostVersion {
   int64_t time_us = 0;
 };
 
+// A moment in a queue. A job that goes on behind the others keeps its time, and one in another's stead its place.
+struct QueuedBy {
+  Lsn lsn{UINT64_MAX};  // Of versions, in the acting primary's log.
+  uint64_t sequence = UINT64_MAX;
+  int64_t time_us = INT64_MAX;
+};
+
 struct Lag {
   uint64_t jobs = 0;
   uint64_t files = 0;         // Jobs that bring a version or a removal.

@@ -278,13 +278,21 @@ void FailoverDriver::move_wanted(const std::string& pair) {
 
 Task<void> FailoverDriver::hand_over_before_stop(std::string name, Incarnation incarnation) {
   perform(monitor_.stopping(name, incarnation, env_.clock.now()));
-  for (;;) {
+  for (std::optional<uint64_t> taken_before;;) {
     const auto [server, pair, partner, acting] = catalogue_->half(name);
     if (pair == nullptr || server->incarnation != incarnation) co_return;
     const bool acts = acting == server;
     // The other one is taking over, or is not there to do it.
     const bool taken_over = !acts && (monitor_.serving(pair->name) || acting == nullptr || !is_alive(acting->name));
-    if (taken_over || (acts && !monitor_.handing_over(pair->name) && monitor_.serving(pair->name))) co_return;
+    if (taken_over) co_return;
+    const uint64_t taken = partner != nullptr && partner->in_sync ? links_->taken_lsn(partner->name) : 0;
+    if (!taken_before) taken_before = taken;
+    if (acts && !monitor_.handing_over(pair->name) && monitor_.serving(pair->name)) {
+      // Again, for as long as the other one gets on. It would act without what it lacks.
+      if (taken == 0 || std::exchange(*taken_before, taken) == taken) co_return;
+      move_wanted(pair->name);
+      continue;
+    }
     auto changed = changed_.wait();
     co_await changed;
   }
@@ -302,6 +310,7 @@ Task<void> FailoverDriver::handle_leave(wire::LeaveRequest request) {
   }
   leaving_.insert(request.server());
   perform(monitor_.died(request.server(), request.incarnation(), env_.clock.now()));
+  changed_.notify_all();
 }
 
 void FailoverDriver::connection_lost(const std::string& server, const Peer* peer) {

@@ -2,14 +2,10 @@
 
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/backlog.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
-namespace {
-
-constexpr uint64_t kFewJobs = 64;
-
-}  // namespace
 
 Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
   const Server* target = catalogue_->server(to);
@@ -30,9 +26,11 @@ Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
     if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, from + " has not heard of all names");
     co_await wait_until(env_, {&catalogue_->applied()}, end);
   }
-  while (catalogue_->lag(id).jobs > kFewJobs) {
-    if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, "too many jobs are waiting");
-    co_await wait_until(env_, {&catalogue_->applied()}, end);
+  // If what is queued now takes no longer than this, neither should what is queued by then.
+  for (Backlog backlog(catalogue_, id); !backlog.is_done();) {
+    if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, to + " is too far behind");
+    if (!links_->peer(from) || !links_->peer(to)) co_return fail(Code::kUnavailable, "a half went away");
+    co_await wait_until(env_, {&catalogue_->applied(), changed_}, end);
   }
   co_return Status{};
 }

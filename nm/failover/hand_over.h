@@ -19,7 +19,7 @@ class HandOver {
   HandOver(Env& env, Duration patience, Catalogue* catalogue, ServerLinks* links, Notifier* changed)
       : env_(env), patience_(patience), catalogue_(catalogue), links_(links), changed_(changed) {}
 
-  // While writes go on, so that they wait for the last few jobs only.
+  // While writes go on, so that they wait for the last of it only.
   Task<Status> nearly_catch_up(std::string from, std::string to);
   Task<Status> drain(std::string from, std::string to, Epoch epoch);
 

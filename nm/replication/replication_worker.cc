@@ -587,7 +587,9 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   wire::Command command;
   auto* add = command.mutable_add_jobs();
   add->set_target(target_);
+  cut_job(&job, job.to, {});  // Nothing of it was carried.
   *add->add_done() = as_done(job);
+  add->mutable_done(0)->set_partial(true);
   auto* fresh = add->add_items();
   fresh->set_object_id(number(job.object));
   fresh->set_kind(here->deleted() ? wire::JOB_DELETE : wire::JOB_SYNC);

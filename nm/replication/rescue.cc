@@ -4,6 +4,7 @@
 
 #include "common/base/log.h"
 #include "common/base/recovered.h"
+#include "common/wire/chunk_carrier.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/replication_worker.h"
 
@@ -130,12 +131,14 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, Records 
     }
   }
   // The older ones are hidden for a while only, so no chunks travel in that time.
+  std::vector<const wire::VersionRecord*> ahead;
   for (size_t i = 0; i < versions.size() && contents > 1; ++i) {
-    if (plan.came[i] || !is_big(versions[i]) || versions[i].trimmed()) continue;
-    Status carried = co_await worker_of_(source)->carry_big(target_, versions[i]);
-    if (carried) continue;
+    if (!plan.came[i] && !versions[i].trimmed()) ahead.push_back(&versions[i]);
+  }
+  auto carrying = carry_all(executor_, std::move(ahead), std::bind_front(&ReplicationWorker::carry_big, worker_of_(source), target_));
+  // Of any other error: what stands before that version still comes.
+  if (const Status carried = co_await carrying; !carried) {
     if (Error why = as_passing(carried.error()); why.code == Code::kUnavailable) co_return std::unexpected(std::move(why));
-    break;  // What stands before it still comes.
   }
   for (size_t i = 0; i < versions.size(); ++i) {
     const Version version = from_wire(versions[i].version());

@@ -30,8 +30,8 @@ class Rescue {
   using WorkerOf = std::function<ReplicationWorker*(const std::string& server)>;
 
   // All pointers outlive it. `target`: the returning half.
-  Rescue(std::string target, Catalogue* catalogue, ServerLinks* links, WorkerOf worker_of)
-      : target_(std::move(target)), catalogue_(catalogue), links_(links), worker_of_(std::move(worker_of)) {}
+  Rescue(Executor* executor, std::string target, Catalogue* catalogue, ServerLinks* links, WorkerOf worker_of)
+      : executor_(executor), target_(std::move(target)), catalogue_(catalogue), links_(links), worker_of_(std::move(worker_of)) {}
 
   struct Ahead {
     FileId file = kNoFile;
@@ -83,6 +83,7 @@ class Rescue {
                            std::unique_ptr<LineWindow::Share> share, Status* reached);
   Result<uint64_t> epoch() const;
 
+  Executor* executor_;
   std::string target_;
   Catalogue* catalogue_;
   ServerLinks* links_;

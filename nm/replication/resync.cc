@@ -64,19 +64,20 @@ Resync::Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* pro
       proposer_(proposer),
       links_(links),
       worker_(worker_of(target_)),
-      rescue_(target_, catalogue, links, worker_of) {}
+      rescue_(&env.executor, target_, catalogue, links, worker_of) {}
 
 Task<Status> Resync::run() {
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
   if (acting == nullptr || acting->name == target_) co_return fail(Code::kUnavailable, "nobody to compare with");
   std::string source = acting->name;
   incarnation_ = server->incarnation;
+  const ServerId target_id = server->id;
   // What moved away or came with a move is settled first: only then do both halves list what is the pair's.
   if (!catalogue_->places().empty() || !catalogue_->moves().empty()) {
     CO_RETURN_IF_ERROR(co_await order_partitions(catalogue_, links_, source));
     CO_RETURN_IF_ERROR(co_await order_partitions(catalogue_, links_, target_));
   }
-  uint64_t last_sequence = 0;
+  std::optional<Backlog> backlog;
   {
     Paused paused(worker_);
     co_await worker_->idle();
@@ -85,9 +86,9 @@ Task<Status> Resync::run() {
     CO_RETURN_IF_ERROR(co_await rescue_.even_out(env_, &rescued_, source));
     CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
     worker_->set_compared(true);
-    last_sequence = catalogue_->last_job_sequence();
+    backlog.emplace(catalogue_, target_id);
   }
-  co_return co_await until_jobs_done(last_sequence);
+  co_return co_await until_jobs_done(*std::move(backlog));
 }
 
 // Its partition has left, or what is here of it is an old copy, and the halves are yet to let go of it.
@@ -309,7 +310,7 @@ std::optional<Duration> ResyncProgress::time_left(Instant now) const {
   return Duration(static_cast<int64_t>(std::max(at_pace(files_total, files_left), at_pace(bytes_total, bytes_left))));
 }
 
-Task<Status> Resync::until_jobs_done(uint64_t last_sequence) {
+Task<Status> Resync::until_jobs_done(Backlog backlog) {
   progress_.began = env_.clock.now();
   while (true) {
     const Server* server = catalogue_->server(target_);
@@ -323,8 +324,7 @@ Task<Status> Resync::until_jobs_done(uint64_t last_sequence) {
     progress_.bytes_total = std::max(progress_.bytes_total, lag.bytes);
     progress_.bytes_left = lag.bytes - std::min(lag.bytes, worker_->carried_bytes());
     progress_.files_total = std::max(progress_.files_total, progress_.files_left);
-    auto oldest = catalogue_->jobs(server->id, 0, 1);
-    if (oldest.empty() || oldest.front().sequence > last_sequence) co_return Status{};
+    if (backlog.is_done()) co_return Status{};
     co_await wait_until(env_, {&worker_->jobs_ended()}, env_.clock.now() + kLookAgain);
   }
 }

@@ -15,6 +15,7 @@
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/core/compare_halves.h"
+#include "nm/replication/backlog.h"
 #include "nm/replication/rescue.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_links.h"
@@ -56,7 +57,7 @@ class Resync {
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
   void sum_up_rescued(wire::Command* command);
-  Task<Status> until_jobs_done(uint64_t last_sequence);
+  Task<Status> until_jobs_done(Backlog backlog);
 
   Env& env_;
   std::string target_;

@@ -49,6 +49,11 @@ class ServerLinks {
     link->last_heartbeat = heartbeat;
     damaged_[link->server] = heartbeat.scrub().damaged() > 0;
   }
+  // The end of its log at its last heartbeat, which moves while it takes something. 0: it is not here.
+  uint64_t taken_lsn(const std::string& server) {
+    const ServerLink* link = find(server);
+    return link == nullptr ? 0 : link->last_heartbeat.log_end_lsn();
+  }
   // In the last heartbeat that came from it, also if it has gone since.
   bool told_of_damage(const std::string& server) const {
     return damaged_.contains(server) && damaged_.at(server);

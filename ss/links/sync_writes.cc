@@ -366,7 +366,7 @@ uint64_t SyncWrites::bytes_to_push(const wire::FetchedFile& file) const {
 Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool alone) {
   wire::FetchRequest fetch;
   // Files of which the second holder lacks many versions add more than was thought.
-  fetch.set_bytes_max(alone || !backlog_ ? kPushBytes : kFullPushBytes * 3 / 2);
+  fetch.set_bytes_max(alone ? kPushBytes : std::max(backlog_ ? 0 : budget_.bytes, kFullPushBytes * 3 / 2));
   for (FileId id : files) {
     auto at = files_.find(id);
     if (at == files_.end()) co_return;  // The epoch ended.
@@ -441,6 +441,7 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
       return put_off(pushed.file, outcome.text());
     }
     const auto& [version, checkpoint] = pushed.versions[i];
+    if (outcome.outcome() == wire::ApplyOutcome::APPLIED) sent_at_ = file.sent_at = env_.clock.now();
     file.from = version;
     if (version <= file.held) continue;
     file.held = version;

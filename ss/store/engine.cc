@@ -23,7 +23,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       read_pins_(env),
       reader_(core_, contents_, versions_, read_pins_),
       changes_(core_, contents_, versions_),
-      source_(core_, contents_),
+      source_(core_, contents_, read_pins_),
       target_(core_, contents_),
       inventory_(core_, versions_),
       moved_(core_),

@@ -194,7 +194,9 @@ Task<Result<VersionInfo>> Changes::rescue(Change change, wire::Brought brought) 
   *record.mutable_chunks() = std::move(*brought.mutable_chunks());
   record.set_list_level(brought.list_level());
   record.set_size_bytes(size);
-  co_return co_await submit(std::move(change), {.same = std::move(content), .new_bytes = size});
+  const auto newest = versions_.info(file, {});
+  const uint64_t old = change.kind == wire::CHANGE_APPEND && newest ? std::min(size, newest->size_bytes) : 0;
+  co_return co_await submit(std::move(change), {.same = std::move(content), .new_bytes = size - old});
 }
 
 }  // namespace understudy

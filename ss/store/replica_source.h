@@ -7,12 +7,14 @@
 #include <vector>
 
 #include "ss/store/contents.h"
+#include "ss/store/read_pins.h"
 
 namespace understudy {
 
 class ReplicaSource {
  public:
-  ReplicaSource(StoreCore& core, Contents& contents) : core_(core), env_(core.env()), contents_(contents) {}
+  ReplicaSource(StoreCore& core, Contents& contents, ReadPins& pins)
+      : core_(core), env_(core.env()), contents_(contents), pins_(pins) {}
 
   // As FileStore has them.
   Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request);
@@ -24,6 +26,8 @@ class ReplicaSource {
     bool for_repair = false;
     bool headers_only = false;
     bool alone = false;
+    // Retention waits for the other half, but not for a move, which asks for all up to the newest.
+    bool pinned = false;
     uint64_t bytes_max = 0;
     uint64_t bytes_used = 0;
   };
@@ -50,6 +54,7 @@ class ReplicaSource {
   StoreCore& core_;
   Env& env_;
   Contents& contents_;
+  ReadPins& pins_;
   std::map<std::pair<FileId, Version>, Unreadable> unreadable_;  // What another half asked for in vain.
 };
 
