@@ -58,7 +58,8 @@ TEST_F(CatalogueTest, AnnouncementsBecomeJobsAndCoalesce) {
   EXPECT_EQ(job.from, (Version{Epoch{e}, 1}));
   EXPECT_EQ(job.kind, JobKind::kWrite);
   auto backup = server("ss1_backup").id;
-  EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{50}}, kRootFolder).jobs, 0u);
+  EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{50}, 0, 0}, kRootFolder).jobs, 0u);
+  EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{50}, job.sequence, 0}, kRootFolder).jobs, 1u) << "its name is older";
   EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{150}}, kRootFolder).jobs, 1u);
   EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{150}}, FileId{f}).jobs, 1u);
   EXPECT_EQ(catalogue_->jobs_left(backup, {Lsn{150}}, FileId{g}).jobs, 0u);
@@ -129,10 +130,10 @@ TEST_F(CatalogueTest, WhatIsNotLookedAtIsNotSaidToBeGone) {
   auto a = announce("ss1", e, 0, 100);
   add_item(a, f, 1, 0, 50);
   done(a);
-  Lag left = catalogue_->jobs_left(server("ss1_backup").id, {Lsn{100}}, FileId{folder_b});
+  Lag left = catalogue_->jobs_left(server("ss1_backup").id, {Lsn{100}, 0, 0}, FileId{folder_b});
   EXPECT_EQ(left.jobs, 0u);
   EXPECT_TRUE(left.cut_short);
-  EXPECT_FALSE(catalogue_->jobs_left(server("ss1").id, {Lsn{100}}, FileId{folder_b}).cut_short);
+  EXPECT_FALSE(catalogue_->jobs_left(server("ss1").id, {Lsn{100}, 0, 0}, FileId{folder_b}).cut_short);
 }
 
 TEST_F(CatalogueTest, JobsOfNamesAloneAreFoundAmongAnyNumberOfVersions) {

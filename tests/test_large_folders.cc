@@ -73,7 +73,7 @@ TEST_F(LargeFolders, ManyRemovedFoldersShareTheirSyncs) {
 }
 
 TEST_F(LargeFolders, AFolderOnAPairThatIsAwayHoldsUpNoOther) {
-  fill(1, 499);
+  fill(1, 495);
   for (const char* half : {"ss2", "ss2_backup"}) cluster_.start(half);
   world_.run_for(5s);
   perform("SETPLACE / ss2");

@@ -127,6 +127,29 @@ TEST_P(Waits, WritersAreNotHeldUpWhileAHandOverIsFarOff) {
   EXPECT_EQ(pair().acting_primary(), "ss1_backup");
 }
 
+TEST_P(Waits, AHandOverStopsAWriterWhoIsFasterThanTheCopy) {
+  slow_down_the_backup(600'000);
+  SimClient& bob = cluster_.client("bob");
+  bob.spawn(keep_overwriting(&bob.env(), &bob.session()));
+  ASSERT_TRUE(world_.run_until([&] { return answers_[wire::PUT] >= 20; }, 10s));
+  EXPECT_LT(end(cluster_.client("admin").begin("PROMOTE ss1")), 4s);
+}
+
+TEST_P(Waits, APromotionRunsOutWhenTheReturningHalfHasNoRoom) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  overwrite(1, 1'000'000);
+  world_.host("ss1_backup").disk.leave_free(500'000);
+  cluster_.start("ss1_backup");
+  SimClient& bob = cluster_.client("bob");
+  world_.net().set_link("bob", "nm", {.latency_min = 200ms, .latency_max = 200ms});
+  bob.spawn(keep_making_folders(&bob.session()));
+  world_.run_for(2s);
+  const CommandRun& promoting = cluster_.client("admin").begin("PROMOTE ss1");
+  ASSERT_TRUE(world_.run_until([&] { return promoting.ended(); }, 40s));
+  EXPECT_EQ(promoting.status(), 3) << promoting.output();
+}
+
 TEST_P(Waits, AStopHandsOverWhenTheLastFileHasArrived) {
   put_big(4s);  // Longer than one attempt lasts.
   ASSERT_TRUE(cluster_.stop("ss1"));

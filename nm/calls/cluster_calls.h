@@ -81,6 +81,9 @@ class ClusterCalls {
     Marks marks;
     Instant until{};
   };
+  // Changes while the half takes something: a job ends only when all of a file has come. 0: it refuses a job, and
+  // may take others for ever.
+  uint64_t progress_of(const std::string& half);
   Marks take_marks(uint64_t token);
   uint64_t keep_marks(Marks marks);
   // What one pair still has to bring to its other half, after its primary announced all.

@@ -92,7 +92,7 @@ Task<Result<wire::MovePrimaryReply>> ClusterCalls::move_primary(wire::MovePrimar
       reply.set_why(target->name + " is not running");
     } else {
       reply.set_why(target->name + (target->in_sync ? " is taking over" : " is not in sync yet"));
-      if (!target->in_sync) reply.set_taken_lsn(links_->taken_lsn(target->name));
+      if (!target->in_sync) reply.set_taken_lsn(progress_of(target->name));
     }
     if (env_.clock.now() >= end || !waits_) co_return reply;
     co_await wait_until(env_, {&catalogue_->applied(), &failover_->changed(), &waits_no_more_}, end);

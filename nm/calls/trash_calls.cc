@@ -27,6 +27,7 @@ constexpr int kLeftInAHurry = 1;
 constexpr Duration kHurry = 5s;
 constexpr uint64_t kOwedMax = 4 * kFilesAtOnce;
 constexpr Duration kInStepWithin = 1s;
+constexpr Duration kStuckTriedAgain = 10s;
 constexpr Duration kLookForRoom = 100ms;
 
 }  // namespace
@@ -73,6 +74,8 @@ Task<bool> TrashCalls::empty_some() {
     auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce);
     if (!over.empty()) (void)co_await forget_folders(std::move(over));
   }
+  if (env_.clock.now() >= from_the_first_at_) stuck_.reset();
+  if (!stuck_) from_the_first_at_ = env_.clock.now() + kStuckTriedAgain;
   // Small folders go side by side, and share their syncs.
   std::deque<std::pair<FileId, uint64_t>> gone;
   TaskGroup emptying(env_.executor);

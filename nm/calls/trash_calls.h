@@ -60,6 +60,7 @@ class TrashCalls {
   FailoverDriver* failover_;
   Retention retention_;
   std::optional<FileId> stuck_;  // Of the folders up to that one nothing goes now.
+  Instant from_the_first_at_{};  // Then they are tried again, although others keep coming.
   Instant hurry_until_{};        // Somebody waits for the space.
   bool in_vain_ = false;         // Nothing went the last time.
   bool behind_ = false;

@@ -20,7 +20,18 @@ constexpr auto kSliceMax = std::chrono::seconds(10);
 constexpr auto kMarksKeptFor = std::chrono::minutes(1);
 constexpr size_t kWaitersMax = 4096;
 
+bool is_full(const ServerLink* link) {
+  if (link == nullptr) return false;
+  const wire::HeartbeatRequest& beat = link->last_heartbeat;
+  return beat.disk_free_bytes() < kDiskFullBytes || beat.reserve_bytes() < beat.reserve_wanted_bytes();
+}
+
 }  // namespace
+
+uint64_t ClusterCalls::progress_of(const std::string& half) {
+  const bool stuck = is_full(links_->find(half)) || failover_->worker(half)->refused().size() > 0;
+  return stuck ? 0 : links_->taken_lsn(half);
+}
 
 ClusterCalls::Marks ClusterCalls::take_marks(uint64_t token) {
   auto waiter = waiters_.extract(token);
@@ -115,12 +126,9 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
         reply.set_files_left(left.jobs);
         reply.set_bytes_left(left.bytes);
         const ServerLink* link = links_->find(other_name);
-        const auto* beat = link == nullptr ? nullptr : &link->last_heartbeat;
-        bool full = beat && (beat->disk_free_bytes() < kDiskFullBytes ||
-                             beat->reserve_bytes() < beat->reserve_wanted_bytes());
+        const bool full = is_full(link);
         const RefusedJobs& refused = failover_->worker(other_name)->refused();
-        // A job ends only when all of a file has come. Beside one that is refused, others go on for ever.
-        reply.set_taken_lsn(!full && refused.size() == 0 ? links_->taken_lsn(other_name) : 0);
+        reply.set_taken_lsn(progress_of(other_name));
         reply.set_why(other_name + (link == nullptr      ? " is away"
                                     : full               ? " has no disk space left"
                                     : refused.size() > 0 ? " does not take all of it: " + refused.why()

@@ -175,8 +175,9 @@ Lag Catalogue::lag(ServerId target) {
 Lag Catalogue::jobs_left(ServerId target, QueuedBy mark, FileId scope) {
   Lag left;
   auto count = [&](const Job& job) {
-    if (job.oldest_lsn > mark.lsn) return;
-    if (!job.to && job.sequence > mark.sequence && job.created_us > mark.time_us) return;
+    const bool for_versions = job.to && job.oldest_lsn <= mark.lsn;
+    const bool for_name = (!job.to || job.meta_version != 0) && (job.sequence <= mark.sequence || job.created_us <= mark.time_us);
+    if (!for_versions && !for_name) return;
     ++left.jobs;
     left.files += job.kind == JobKind::kMetadata ? 0 : 1;
     left.bytes += job.bytes;

@@ -6,6 +6,19 @@
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
+namespace {
+
+constexpr uint64_t kFewJobs = 64;
+
+}  // namespace
+
+// No failover begins while a hand-over lasts.
+Status HandOver::both_there(const std::string& from, const std::string& to) {
+  for (const std::string* half : {&from, &to}) {
+    if (!links_->peer(*half)) return fail(Code::kUnavailable, *half + " went away");
+  }
+  return {};
+}
 
 Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
   const Server* target = catalogue_->server(to);
@@ -24,12 +37,16 @@ Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
   };
   while (has_to_hear()) {
     if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, from + " has not heard of all names");
-    co_await wait_until(env_, {&catalogue_->applied()}, end);
+    CO_RETURN_IF_ERROR(both_there(from, to));
+    co_await wait_until(env_, {&catalogue_->applied(), changed_}, end);
   }
-  // If what is queued now takes no longer than this, neither should what is queued by then.
-  for (Backlog backlog(catalogue_, id); !backlog.is_done();) {
+  // If what is queued now takes no longer than this, neither should what is queued by then. Unless a few
+  // files are written faster than they are copied: then the sooner their writers wait, the shorter.
+  const uint64_t bytes = catalogue_->lag(id).bytes;
+  auto grows = [bytes](const Lag& lag) { return lag.jobs <= kFewJobs && lag.bytes > bytes + bytes / 4; };
+  for (Backlog backlog(catalogue_, id); !backlog.is_done() && !grows(catalogue_->lag(id));) {
     if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, to + " is too far behind");
-    if (!links_->peer(from) || !links_->peer(to)) co_return fail(Code::kUnavailable, "a half went away");
+    CO_RETURN_IF_ERROR(both_there(from, to));
     co_await wait_until(env_, {&catalogue_->applied(), changed_}, end);
   }
   co_return Status{};
@@ -45,9 +62,8 @@ Task<Status> HandOver::drain(std::string from, std::string to, Epoch epoch) {
   if (!drained) co_return std::unexpected(drained.error());
   const Instant end = env_.clock.now() + patience_;
   while (catalogue_->lag(id).jobs > 0) {
-    if (env_.clock.now() >= end || !links_->peer(to)) {
-      co_return fail(Code::kUnavailable, to + " did not catch up");
-    }
+    if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, to + " did not catch up");
+    CO_RETURN_IF_ERROR(both_there(from, to));
     co_await wait_until(env_, {&catalogue_->applied(), changed_}, end);
   }
   co_return Status{};

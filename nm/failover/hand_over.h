@@ -24,6 +24,8 @@ class HandOver {
   Task<Status> drain(std::string from, std::string to, Epoch epoch);
 
  private:
+  Status both_there(const std::string& from, const std::string& to);
+
   Env& env_;
   Duration patience_;
   Catalogue* catalogue_;

@@ -1,4 +1,5 @@
-// Versions that somebody reads piece by piece, and that are to stay until the end is read.
+// Versions that somebody reads piece by piece, or that a move has fetched, and that are to stay until the end
+// is read.
 #pragma once
 
 #include <map>
@@ -15,23 +16,49 @@ class ReadPins {
 
   void pin(FileId file, Version version) {
     const Instant now = env_.clock.now();
-    if (pins_.size() >= kPinsMax) {
+    if (pins_.size() >= kPinsMax && !pins_.contains({file, version})) {
       std::erase_if(pins_, [now](const auto& pin) { return pin.second < now; });
       if (pins_.size() >= kPinsMax) return;
     }
     pins_[{file, version}] = now + kPinned;
   }
+  // For a move, in place of those that it fetched of the file before.
+  void pin_moving(FileId file, Version first, Version last) {
+    const Instant now = env_.clock.now();
+    if (now >= sweep_at_) {
+      std::erase_if(moving_, [now](const auto& one) { return one.second.until < now; });
+      sweep_at_ = now + kPinned;
+    }
+    moving_[file] = {first, last, now + kPinned};
+  }
+  // While one of them is carried, all stay.
+  void renew_moving(FileId file, Version version) {
+    if (is_moving(file, version)) moving_[file].until = env_.clock.now() + kPinned;
+  }
   bool is_read(FileId file, Version version) const {
+    if (is_moving(file, version)) return true;
     auto found = pins_.find({file, version});
     return found != pins_.end() && found->second >= env_.clock.now();
   }
 
  private:
+  struct Moving {
+    Version first, last;
+    Instant until{};
+  };
+  bool is_moving(FileId file, Version version) const {
+    auto found = moving_.find(file);
+    if (found == moving_.end() || found->second.until < env_.clock.now()) return false;
+    return found->second.first <= version && version <= found->second.last;
+  }
+
   static constexpr Duration kPinned = std::chrono::minutes(2);
   static constexpr size_t kPinsMax = 1 << 16;
 
   Env& env_;
   std::map<std::pair<FileId, Version>, Instant> pins_;
+  std::map<FileId, Moving> moving_;
+  Instant sweep_at_{};
 };
 
 }  // namespace understudy

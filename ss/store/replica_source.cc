@@ -94,6 +94,10 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
     fetched.set_outcome(
         ended != wire::FetchedFile::OK && fetched.versions_size() > 0 ? wire::FetchedFile::NOT_YET : ended);
   }
+  // Retention waits for the other half, but not for a move, which asks for all up to the newest.
+  const auto& versions = fetched.versions();
+  if (!to && !fetching->headers_only && std::ranges::any_of(versions, is_big))
+    pins_.pin_moving(file, from_wire(versions.begin()->version()), from_wire(versions.rbegin()->version()));
   co_return fetched;
 }
 
@@ -218,7 +222,6 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   const bool header = row.trimmed || fetching->headers_only;
   fetching->bytes_used +=
       header ? 1024 + 48 * static_cast<uint64_t>(version->record().chunks_size()) : version->memory_bytes();
-  if (fetching->pinned && for_copy && !header && !version->is_inline()) pins_.pin(row.file, row.version);
   auto* record = fetched->add_versions();
   *record = fetching->headers_only ? version->record() : version->to_wire();
   if (row.trimmed) strip_content(*record);
@@ -235,7 +238,6 @@ Task<Result<wire::FetchReply>> ReplicaSource::fetch(wire::FetchRequest request) 
   fetching.bytes_max = std::min(request.bytes_max() ? request.bytes_max() : kFetchBytesMax, kFetchBytesMax);
   for (const auto& item : request.items()) {
     fetching.alone = item.alone();
-    fetching.pinned = !from_wire(item.to());
     auto file = co_await fetch_file(item, &fetching);
     const bool one_of_many = !file && file.error().code == Code::kCorrupt && request.items_size() > 1;
     if (one_of_many) {
@@ -254,7 +256,7 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
   ChunkHash hash;
   if (!parse_chunk_hash(request.hash(), hash)) co_return fail(Code::kInvalid, "no chunk hash");
   const Version version = from_wire(request.version());
-  if (pins_.is_read(file, version)) pins_.pin(file, version);
+  pins_.renew_moving(file, version);
   CO_ASSIGN_OR_RETURN(auto place, contents_.place_of(file, hash));
   if (!place && !request.for_repair()) {
     // Lost where the log was damaged. Another pair may be asking, while the other half has it.

@@ -26,8 +26,6 @@ class ReplicaSource {
     bool for_repair = false;
     bool headers_only = false;
     bool alone = false;
-    // Retention waits for the other half, but not for a move, which asks for all up to the newest.
-    bool pinned = false;
     uint64_t bytes_max = 0;
     uint64_t bytes_used = 0;
   };
