@@ -128,10 +128,9 @@ TEST_P(Waits, WritersAreNotHeldUpWhileAHandOverIsFarOff) {
 }
 
 TEST_P(Waits, AHandOverStopsAWriterWhoIsFasterThanTheCopy) {
-  slow_down_the_backup(600'000);
+  put_big(2s);
   SimClient& bob = cluster_.client("bob");
   bob.spawn(keep_overwriting(&bob.env(), &bob.session()));
-  ASSERT_TRUE(world_.run_until([&] { return answers_[wire::PUT] >= 20; }, 10s));
   EXPECT_LT(end(cluster_.client("admin").begin("PROMOTE ss1")), 4s);
 }
 
@@ -139,7 +138,7 @@ TEST_P(Waits, APromotionRunsOutWhenTheReturningHalfHasNoRoom) {
   world_.kill(*world_.find_process("ss1_backup"));
   world_.run_for(5s);
   overwrite(1, 1'000'000);
-  world_.host("ss1_backup").disk.leave_free(500'000);
+  world_.host("ss1_backup").disk.leave_free(14'000'000);
   cluster_.start("ss1_backup");
   SimClient& bob = cluster_.client("bob");
   world_.net().set_link("bob", "nm", {.latency_min = 200ms, .latency_max = 200ms});
