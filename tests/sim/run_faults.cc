@@ -464,6 +464,7 @@ void RunFaults::force_who_is_left(const std::string& lost) {
     const Catalogue* catalogue = cluster_.catalogue();
     if (catalogue == nullptr) return false;
     const auto [server, pair, partner, acting] = catalogue->half(lost);
+    if (pair == nullptr) return true;  // It has retired.
     request.set_pair(pair->name);
     return server->in_sync || partner->in_sync;
   };
