@@ -143,6 +143,27 @@ TEST_F(PartitionCopies, EndAlthoughRetentionIsFasterThanTheirRate) {
   EXPECT_EQ(move("ss2", 2min), "ss2");
 }
 
+// The reader knows only the folder, and the server at which it found the file there.
+TEST_F(PartitionCopies, HideNoFileFromWhoeverReadItByNameWhileTheNameNodeIsAway) {
+  cluster_.start("nm");
+  start_pair("ss1", 1);
+  run("SETPLACE / ss1");
+  for (const char* name : {"/d/a", "/d/b", "/d/c"}) world_.host("alice").disk.put(name, name);
+  run("PUT -r /d /d");
+  run("WAIT");
+  SimClient& bob = cluster_.client("bob");
+  auto read = [&bob](const char* path) {
+    const auto answer = bob.await(bob.session().read(path, {.length = 100}), 1min).value();
+    return answer ? answer->bytes : Bytes(code_name(answer.error().code));
+  };
+  for (const char* name : {"/d/a", "/d/b", "/d/c"}) ASSERT_EQ(read(name), name);
+  start_pair("ss2", 2);
+  ASSERT_EQ(move("ss2", 1min, "/d/c"), "ss2");
+  world_.run_for(2s);
+  world_.net().partition("bob", "nm");
+  EXPECT_EQ(read("/d/c"), "UNAVAILABLE");
+}
+
 TEST_F(PartitionCopies, LeaveTheLastRoomOfADiskToUsers) {
   begin({}, 1 << 20);
   world_.host("ss2_backup").disk.set_quota(60 << 20);

@@ -1,6 +1,7 @@
 #include "client/session/halves.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "client/session/calls.h"
 #include "client/session/patience.h"
@@ -156,6 +157,12 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
       }
     }
     Error& error = outcome.result.error();
+    if (error.code == Code::kNotFound && is_by_name(answer.location) &&
+        std::exchange(question.by_name, false)) {
+      // The file may have moved to another pair: only a name node knows that there is none.
+      locations_->doubt(path, error.code);
+      continue;
+    }
     bool stale_path = error.code == Code::kNotFound && was_known && !looked_afresh;
     if (!may_pass(error.code) && !stale_path) {
       auto wording = locations_->refusal(std::move(error), path, answer.location);

@@ -13,8 +13,8 @@ namespace understudy {
 namespace {
 
 constexpr uint64_t kDiskFullBytes = 17 << 20;  // A storage server's reserve, and a little.
-constexpr auto kLookAgain =
-    std::chrono::milliseconds(100);  // A server that did not answer may do so by itself.
+// A server that did not answer may do so by itself.
+constexpr auto kLookAgain = std::chrono::milliseconds(100);
 constexpr auto kSliceMax = std::chrono::seconds(10);
 // Whoever finds its marks forgotten gets new ones, and waits for more.
 constexpr auto kMarksKeptFor = std::chrono::minutes(1);
