@@ -39,6 +39,15 @@ class Waits : public testing::WithParamInterface<std::string>, public SlowLines 
     for (uint64_t n = 0; n < times; ++n)
       ASSERT_TRUE(*bob.await(bob.session().put("/busy", some_bytes(n, size), {}), 1min));
   }
+  Version newest_version() {
+    SimClient& bob = cluster_.client("bob");
+    return from_wire(bob.await(bob.session().stat("/busy", false), 1min).value().value().version());
+  }
+  bool backup_has(Version version) {
+    SimClient& bob = cluster_.client("bob");
+    const FileId file{bob.await(bob.session().look_up("/busy", true), 1min).value().value().file_id()};
+    return cluster_.server("ss1_backup")->state()->store->info(file, version).has_value();
+  }
   wire::PairStatus pair() { return cluster_.status()->pairs(0); }
   uint64_t bytes_behind() { return pair().members(1).job_bytes(); }
 };
@@ -63,12 +72,11 @@ TEST_P(Waits, ItDoesNotWaitForWhatIsWrittenBehindIt) {
   SimClient& bob = cluster_.client("bob");
   bob.spawn(keep_overwriting(&bob.env(), &bob.session()));
   world_.run_for(20s);
-  const auto newest = bob.await(bob.session().stat("/busy", false), 1min).value().value();
+  const Version newest = newest_version();
   const CommandRun& waiting = begin("WAIT");
   ASSERT_TRUE(world_.run_until([&] { return waiting.ended(); }, 30s));
   EXPECT_EQ(waiting.status(), 0) << waiting.output();
-  const FileId file{bob.await(bob.session().look_up("/busy", true), 1min).value().value().file_id()};
-  EXPECT_TRUE(cluster_.server("ss1_backup")->state()->store->info(file, from_wire(newest.version())));
+  EXPECT_TRUE(backup_has(newest));
 }
 
 TEST_P(Waits, StatusCountsDownWhileALongPastIsCopied) {
@@ -77,7 +85,7 @@ TEST_P(Waits, StatusCountsDownWhileALongPastIsCopied) {
   const uint64_t before = bytes_behind();
   world_.run_for(12s);
   EXPECT_GT(bytes_behind(), 0u);
-  EXPECT_LT(bytes_behind(), before - 7'000'000);
+  EXPECT_LT(bytes_behind() + 7'000'000, before);
 }
 
 TEST_P(Waits, ItDoesNotWaitForNamesThatAreMadeBehindIt) {
@@ -175,6 +183,21 @@ TEST_P(Waits, AReturnEndsBesideAFileThatIsWrittenFasterThanItIsCopied) {
   cluster_.start("ss1_backup");
   world_.run_for(20s);
   EXPECT_TRUE(pair().members(1).in_sync());
+}
+
+TEST_P(Waits, AReturnEndsOnlyWhenAllOfALongPastHasCome) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  overwrite(300);
+  const Version newest = newest_version();
+  slow_down_the_backup(1'500'000);
+  const auto returns = [&] { return std::ranges::count(cluster_.events(), "in-sync", &wire::Event::kind); };
+  const auto before = returns();
+  cluster_.start("ss1_backup");
+  for (const Instant end = world_.now() + 1min; returns() == before && world_.now() < end;)
+    world_.run_for(100ms);
+  ASSERT_GT(returns(), before);
+  EXPECT_TRUE(backup_has(newest));
 }
 
 TEST_P(Waits, ItOutlastsTheRescueOfABigFile) {

@@ -70,24 +70,24 @@ class ClusterCalls {
   Task<void> ask_to_tell(PairId pair, std::set<PairId>* told);
   wire::PairStatus pair_status(const Pair& pair);
   wire::MemberStatus member_status(const Pair& pair, const Server& server);
-  // All that a pair had acknowledged at some moment is queued by then.
-  struct Mark {
+  // What a WAIT waits for at one pair: all that it had acknowledged when the WAIT began.
+  struct Goal {
     Epoch under = kNoEpoch;  // kNoEpoch: there is none yet.
     QueuedBy queued;
   };
-  using Marks = std::map<PairId, Mark>;
+  using Goals = std::map<PairId, Goal>;
   // Between two calls of one WAIT.
   struct Waiter {
-    Marks marks;
+    Goals goals;
     Instant until{};
   };
   // Changes while the half takes something: a job ends only when all of a file has come. 0: it refuses a job, and
   // may take others for ever.
   uint64_t progress_of(const std::string& half);
-  Marks take_marks(uint64_t token);
-  uint64_t keep_marks(Marks marks);
+  Goals take_goals(uint64_t token);
+  uint64_t keep_goals(Goals goals);
   // What one pair still has to bring to its other half, after its primary announced all.
-  Task<Result<wire::WaitReply>> wait_for_pair(PairId pair, FileId scope, Instant end, Mark* mark);
+  Task<Result<wire::WaitReply>> wait_for_pair(PairId pair, FileId scope, Instant end, Goal* goal);
 
   Env& env_;
   NameNodeFacts facts_;

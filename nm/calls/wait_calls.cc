@@ -16,8 +16,8 @@ constexpr uint64_t kDiskFullBytes = 17 << 20;  // A storage server's reserve, an
 // A server that did not answer may do so by itself.
 constexpr auto kLookAgain = std::chrono::milliseconds(100);
 constexpr auto kSliceMax = std::chrono::seconds(10);
-// Whoever finds its marks forgotten gets new ones, and waits for more.
-constexpr auto kMarksKeptFor = std::chrono::minutes(1);
+// Whoever finds its goals forgotten gets new ones, and waits for more.
+constexpr auto kGoalsKeptFor = std::chrono::minutes(1);
 constexpr size_t kWaitersMax = 4096;
 
 bool is_full(const ServerLink* link) {
@@ -33,17 +33,17 @@ uint64_t ClusterCalls::progress_of(const std::string& half) {
   return stuck ? 0 : links_->taken_lsn(half);
 }
 
-ClusterCalls::Marks ClusterCalls::take_marks(uint64_t token) {
+ClusterCalls::Goals ClusterCalls::take_goals(uint64_t token) {
   auto waiter = waiters_.extract(token);
-  return waiter ? std::move(waiter.mapped().marks) : Marks();
+  return waiter ? std::move(waiter.mapped().goals) : Goals();
 }
 
-uint64_t ClusterCalls::keep_marks(Marks marks) {
+uint64_t ClusterCalls::keep_goals(Goals goals) {
   const Instant now = env_.clock.now();
   std::erase_if(waiters_, [now](const auto& one) { return one.second.until < now; });
   if (waiters_.size() >= kWaitersMax) return 0;
   const uint64_t token = env_.random.next() | 1;
-  waiters_[token] = {std::move(marks), now + kMarksKeptFor};
+  waiters_[token] = {std::move(goals), now + kGoalsKeptFor};
   return token;
 }
 
@@ -65,9 +65,9 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   }
   wire::WaitReply all;
   all.set_done(true);
-  Marks marks = take_marks(request.token());
+  Goals goals = take_goals(request.token());
   for (PairId id : pairs) {
-    auto one = co_await wait_for_pair(id, scope, end, &marks[id]);
+    auto one = co_await wait_for_pair(id, scope, end, &goals[id]);
     if (!one) co_return std::unexpected(one.error());
     if (all.done() && !one->done()) all.clear_why();
     all.set_done(all.done() && one->done());
@@ -76,11 +76,11 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
     if (!one->done()) all.set_taken_lsn(all.taken_lsn() + one->taken_lsn());
     if (all.why().empty() && all.done() == one->done()) all.set_why(one->why());
   }
-  if (!all.done()) all.set_token(keep_marks(std::move(marks)));
+  if (!all.done()) all.set_token(keep_goals(std::move(goals)));
   co_return all;
 }
 
-Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scope, Instant end, Mark* mark) {
+Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scope, Instant end, Goal* goal) {
   wire::WaitReply reply;
   while (true) {
     const Instant looking = env_.clock.now();
@@ -95,8 +95,8 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
     std::string other_name = other == nullptr ? "" : other->name;
     if (acting == nullptr || !failover_->monitor().serving(pair->name)) {
       reply.set_why(pair->name + " has no acting primary");
-    } else if (mark->under != pair->epoch) {
-      // All that is committed by now is announced, and so in the queue, up to the mark.
+    } else if (goal->under != pair->epoch) {
+      // All that is committed by now is announced, and so in the queue, up to the goal.
       ServerId acting_id = acting->id;
       Epoch epoch = pair->epoch;
       std::string name = acting->name;
@@ -106,7 +106,7 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
           co_await call_server<wire::FlushReply>(links_, name, wire::FLUSH, wire::FlushRequest(), patience);
       const Pair* now = catalogue_->pair(id);
       if (flushed && now != nullptr && now->epoch == epoch && now->acting == acting_id) {
-        *mark = {epoch,
+        *goal = {epoch,
                  {Lsn{flushed->announced_lsn()}, catalogue_->last_job_sequence(), catalogue_->time_us()}};
         continue;
       }
@@ -122,7 +122,7 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
         const bool come_back = failover_->returning().progress(other_name) != nullptr;
         reply.set_taken_lsn(come_back ? links_->taken_lsn(acting->name) : 0);
       } else {
-        Lag left = catalogue_->jobs_left(other->id, mark->queued, scope);
+        Lag left = catalogue_->jobs_left(other->id, goal->queued, scope);
         reply.set_files_left(left.jobs);
         reply.set_bytes_left(left.bytes);
         const ServerLink* link = links_->find(other_name);

@@ -376,9 +376,9 @@ class Catalogue {
   std::vector<Job> jobs_of_partition(ServerId target, uint32_t partition) { return answered(store_->jobs_of_partition(target, partition)); }
   std::optional<Job> job(ServerId target, FileId object) { return answered(store_->job(target, object)); }
   Lag lag(ServerId target);
-  // What of a target's jobs is at or before `mark` and in `scope`: a file, a folder with all
+  // What of a target's jobs was queued by `then` and is in `scope`: a file, a folder with all
   // in it, or kRootFolder for everything. Looks at 20,000 jobs at most, counts those, and says so.
-  Lag jobs_left(ServerId target, QueuedBy mark, FileId scope);
+  Lag jobs_left(ServerId target, QueuedBy then, FileId scope);
 
   // For metrics: pages of the database, and folders on the way of a path.
   CacheCounts page_counts() const { return store_->cache_counts(); }

@@ -98,7 +98,7 @@ class PeopleStore {
   std::vector<AccessRow> access_list(FileId object, std::string_view after, uint32_t limit);
   void put_access(FileId object, const AccessRow& row);
   void erase_access(FileId object, std::string_view user);
-  // Some object in whose list that user or group stands.
+  // The first object from `from` on in whose list that user or group stands.
   std::optional<FileId> object_with(std::string_view user, std::optional<FileId> from);
 
   // What the folders above gave before their lists counted for all in them counts for the object, and what is in it, up

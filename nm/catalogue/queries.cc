@@ -172,11 +172,11 @@ Lag Catalogue::lag(ServerId target) {
   return lag;
 }
 
-Lag Catalogue::jobs_left(ServerId target, QueuedBy mark, FileId scope) {
+Lag Catalogue::jobs_left(ServerId target, QueuedBy then, FileId scope) {
   Lag left;
   auto count = [&](const Job& job) {
-    const bool for_versions = job.to && job.oldest_lsn <= mark.lsn;
-    const bool for_name = (!job.to || job.meta_version != 0) && (job.sequence <= mark.sequence || job.created_us <= mark.time_us);
+    const bool for_versions = job.to && job.oldest_lsn <= then.lsn;
+    const bool for_name = (!job.to || job.meta_version != 0) && (job.sequence <= then.sequence || job.created_us <= then.time_us);
     if (!for_versions && !for_name) return;
     ++left.jobs;
     left.files += job.kind == JobKind::kMetadata ? 0 : 1;

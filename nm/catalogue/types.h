@@ -223,7 +223,8 @@ struct LostVersion {
   int64_t time_us = 0;
 };
 
-// A moment in a queue. A job that goes on behind the others keeps its time, and one in another's stead its place.
+// A moment in a queue. Neither place nor time alone tells whether a job is older: a job that is queued again gets a new
+// place, and one that replaces another a new time.
 struct QueuedBy {
   Lsn lsn{UINT64_MAX};  // Of versions, in the acting primary's log.
   uint64_t sequence = UINT64_MAX;

@@ -31,7 +31,7 @@ constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
 Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job.to : Version{}; }
 
-// The first of many versions: the job goes on behind them, and whoever waited for these only is done.
+// To the part that was carried, so that whoever waits for later versions goes on waiting.
 void cut_job(Job* job, Version upto, const wire::FetchedPart& part) {
   job->to = upto;
   job->newest_lsn = Lsn{part.lsn()} < job->newest_lsn ? Lsn{part.lsn()} : kNoLsn;
