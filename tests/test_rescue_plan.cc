@@ -21,6 +21,12 @@ wire::VersionRecord record(uint64_t epoch, uint64_t counter, char what, uint64_t
 
 const Records kTarget = {record(1, 2, 'w', 7), record(1, 3, 'c', 8), record(1, 4, 'w', 9)};
 
+RescuePlan plan_rescue(const Records& source, const Records& target) {
+  RescuePlanner planner(target);
+  for (const auto& change : source) planner.see(change);
+  return planner.plan();
+}
+
 std::string text(const RescuePlan& plan) {
   std::string text = plan.bring ? "bring" : "beside";
   for (Version version : plan.came) text += " " + (version ? version.to_string() : "-");

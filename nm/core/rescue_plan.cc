@@ -5,30 +5,25 @@ namespace {
 
 bool is_checkpoint(const wire::VersionRecord& record) { return record.kind() == wire::CHANGE_CHECKPOINT; }
 
-bool same_request(const wire::VersionRecord& one, const wire::VersionRecord& other) {
-  return one.request().client() != 0 && one.request().client() == other.request().client() &&
-         one.request().sequence() == other.request().sequence();
-}
+RequestId request_of(const wire::VersionRecord& record) { return {record.request().client(), record.request().sequence()}; }
 
 }  // namespace
 
-RescuePlan plan_rescue(const std::vector<wire::VersionRecord>& source, const std::vector<wire::VersionRecord>& target) {
-  RescuePlan plan;
-  plan.bring = !target.empty() && target.back().kind() != wire::CHANGE_DELETE;
-  size_t next = 0;  // Of the target: what the source's next change of the content must be.
-  for (const auto& change : source) {
-    if (is_checkpoint(change)) continue;
-    while (next < target.size() && is_checkpoint(target[next])) ++next;
-    plan.bring = plan.bring && next < target.size() && same_request(change, target[next++]);
+RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
+  plan_.bring = !target.empty() && target.back().kind() != wire::CHANGE_DELETE;
+  plan_.came.resize(target.size());
+  for (size_t i = 0; i < target.size(); ++i) {
+    const RequestId request = request_of(target[i]);
+    if (request) made_by_.emplace(request, i);
+    if (!is_checkpoint(target[i])) contents_.push_back(request);
   }
-  for (const auto& version : target) {
-    Version came;
-    for (const auto& change : source) {
-      if (same_request(change, version)) came = {Epoch{change.version().epoch()}, change.version().counter()};
-    }
-    plan.came.push_back(came);
-  }
-  return plan;
+}
+
+void RescuePlanner::see(const wire::VersionRecord& change) {
+  const RequestId request = request_of(change);
+  if (!is_checkpoint(change)) plan_.bring = plan_.bring && request && next_ < contents_.size() && contents_[next_++] == request;
+  for (auto [same, end] = made_by_.equal_range(request); same != end; ++same)
+    plan_.came[same->second] = {Epoch{change.version().epoch()}, change.version().counter()};
 }
 
 }  // namespace understudy

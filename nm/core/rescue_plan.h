@@ -2,6 +2,7 @@
 // decision behind a rescue (nm/replication/rescue.h). Pure.
 #pragma once
 
+#include <map>
 #include <vector>
 
 #include "common/base/types.h"
@@ -18,10 +19,21 @@ struct RescuePlan {
   std::vector<Version> came;
 };
 
-// Both: what the half has behind the newest common version, oldest first.
-//
 // The file stood still at the acting primary if nothing happened there but checkpoints, which change no content,
 // and what an earlier rescue brought: versions under the requests that made the target's, in their order.
-RescuePlan plan_rescue(const std::vector<wire::VersionRecord>& source, const std::vector<wire::VersionRecord>& target);
+class RescuePlanner {
+ public:
+  // What the returning half has behind the newest common version, oldest first.
+  explicit RescuePlanner(const std::vector<wire::VersionRecord>& target);
+  // The same of the acting primary, one by one: that is all that was written during the absence.
+  void see(const wire::VersionRecord& change);
+  const RescuePlan& plan() const { return plan_; }
+
+ private:
+  RescuePlan plan_;
+  std::multimap<RequestId, size_t> made_by_;  // The target's versions.
+  std::vector<RequestId> contents_;           // Of those that are no checkpoints.
+  size_t next_ = 0;                           // Of these: what the acting primary's next change of the content must be.
+};
 
 }  // namespace understudy

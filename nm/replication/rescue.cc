@@ -11,7 +11,6 @@
 namespace understudy {
 namespace {
 
-constexpr uint64_t kFetchBytes = 4 << 20;
 constexpr uint32_t kFilesInPage = 2000;
 constexpr auto kSoon = std::chrono::milliseconds(300);  // A user waits meanwhile.
 constexpr int kAttempts = 3;  // The file may change at the acting primary while it is being brought.
@@ -36,57 +35,31 @@ Result<uint64_t> Rescue::epoch() const {
   return number(pair->epoch);
 }
 
-Task<Result<Rescue::Records>> Rescue::headers(std::string server, FileId file, Version from, Version to) {
-  Records all;
-  while (from != to) {
-    wire::FetchRequest fetch;
-    fetch.set_bytes_max(kFetchBytes);
-    fetch.set_headers_only(true);
-    auto* item = fetch.add_items();
-    item->set_file_id(number(file));
-    *item->mutable_from() = to_wire(from);
-    *item->mutable_to() = to_wire(to);
-    CO_ASSIGN_OR_RETURN(auto fetched, co_await call_server<wire::FetchReply>(links_, server, wire::FETCH, fetch));
-    if (fetched.files_size() != 1 || fetched.files(0).versions_size() == 0) {
-      co_return fail(Code::kConflict, "what only " + server + " has cannot be fetched");
-    }
-    for (auto& version : *fetched.mutable_files(0)->mutable_versions()) {
-      from = from_wire(version.version());
-      all.push_back(std::move(version));
-    }
+Task<Result<RescuePlan>> Rescue::make_plan(HeaderPages at_source, const VersionRecords* versions) {
+  RescuePlanner planner(*versions);
+  while (true) {
+    auto changes = co_await at_source.next();
+    if (!changes && changes.error().code == Code::kUnavailable) co_return std::unexpected(changes.error());
+    // A line with a gap is one that has changed.
+    if (!changes) co_return RescuePlan{.came = std::vector<Version>(versions->size())};
+    if (changes->empty()) co_return planner.plan();
+    for (const auto& change : *changes) planner.see(change);
   }
-  co_return all;
-}
-
-Task<Result<wire::VersionRecord>> Rescue::record(std::string server, FileId file, Version version) {
-  wire::FetchRequest fetch;
-  fetch.set_bytes_max(kFetchBytes);
-  auto* item = fetch.add_items();
-  item->set_file_id(number(file));
-  *item->mutable_to() = to_wire(version);
-  item->set_alone(true);
-  CO_ASSIGN_OR_RETURN(auto fetched, co_await call_server<wire::FetchReply>(links_, server, wire::FETCH, fetch));
-  if (fetched.files_size() != 1 || fetched.files(0).versions_size() != 1) {
-    co_return fail(Code::kNotFound, "version " + version.to_string() + " is not on " + server + " any more");
-  }
-  co_return std::move(*fetched.mutable_files(0)->mutable_versions(0));
 }
 
 Task<Status> Rescue::bring_back(std::string source, Ahead ahead) {
-  CO_ASSIGN_OR_RETURN(Records versions, co_await headers(target_, ahead.file, ahead.common, ahead.newest));
+  HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
+  CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await at_target.all());
   Version head = ahead.head;
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
-    auto changes = co_await headers(source, ahead.file, ahead.common, head);
-    if (!changes && changes.error().code == Code::kUnavailable) co_return std::unexpected(changes.error());
-    // A line with a gap is one that has changed.
-    RescuePlan plan{.came = std::vector<Version>(versions.size())};
-    if (changes) plan = plan_rescue(*changes, versions);
+    const HeaderPages at_source(links_, source, ahead.file, ahead.common, head);
+    CO_ASSIGN_OR_RETURN(RescuePlan plan, co_await make_plan(at_source, &versions));
     for (size_t i = 0; i < versions.size(); ++i) {
       if (plan.came[i]) fates_[{ahead.file, from_wire(versions[i].version())}] = fate_of(versions[i], plan.came[i]);
     }
     auto node = catalogue_->node(ahead.file);
     if (plan.bring && node && node->kind == NodeKind::kFile && node->state != NodeState::kDeleting) {
-      Status brought = co_await bring(source, *node, head, versions, std::move(plan));
+      Status brought = co_await bring(source, *node, head, &versions, std::move(plan));
       if (brought || brought.error().code == Code::kUnavailable) co_return brought;
       log_info("set aside without a rescue: " + brought.error().to_string());
     }
@@ -98,18 +71,26 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead) {
     if (now == head) break;
     head = now;
   }
+  Headers beside;
   for (const auto& header : versions) {
     const Version version = from_wire(header.version());
     if (fates_.contains({ahead.file, version})) continue;
     if (header.kind() == wire::CHANGE_DELETE) {
       fates_[{ahead.file, version}] = {.deletion = true};
-      continue;
+    } else {
+      beside.push_back(&header);
     }
-    CO_ASSIGN_OR_RETURN(auto whole, co_await record(target_, ahead.file, version));
-    CO_RETURN_IF_ERROR(co_await keep_beside(target_, source, std::move(whole)));
-    Fate fate = fate_of(header, {});
-    fate.kept_as = recovered_tag(header.time_us(), version);
-    fates_[{ahead.file, version}] = std::move(fate);
+  }
+  for (std::span left(beside); !left.empty();) {
+    CO_ASSIGN_OR_RETURN(VersionRecords some, co_await fetch_versions(links_, target_, left));
+    CO_ASSIGN_OR_RETURN(const size_t kept, co_await keep_beside(target_, source, std::move(some)));
+    for (const wire::VersionRecord* header : left.first(kept)) {
+      const Version version = from_wire(header->version());
+      Fate fate = fate_of(*header, {});
+      fate.kept_as = recovered_tag(header->time_us(), version);
+      fates_[{ahead.file, version}] = std::move(fate);
+    }
+    left = left.subspan(kept);
   }
   co_return Status{};
 }
@@ -118,58 +99,75 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead) {
 // made it: so a client that repeats one of them still gets one answer, and each checkpoint names
 // what it named. Nobody reads them before the newest is there: an older content would have
 // a newer number than what a session saw.
-Task<Status> Rescue::bring(std::string source, Node node, Version head, Records versions, RescuePlan plan) {
+Task<Status> Rescue::bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan) {
   std::map<Version, Version> came;
-  size_t last = versions.size();  // The newest content that is yet to come.
+  Headers to_come;
+  Version last;  // The newest content that is yet to come.
   size_t contents = 0;
-  for (size_t i = 0; i < versions.size(); ++i) {
+  for (size_t i = 0; i < versions->size(); ++i) {
+    const wire::VersionRecord& header = (*versions)[i];
     if (plan.came[i]) {
-      came[from_wire(versions[i].version())] = plan.came[i];
-    } else if (versions[i].kind() != wire::CHANGE_CHECKPOINT) {
-      last = i;
-      ++contents;
+      came[from_wire(header.version())] = plan.came[i];
+      continue;
     }
+    to_come.push_back(&header);
+    if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
+    last = from_wire(header.version());
+    ++contents;
   }
   // The older ones are hidden for a while only, so no chunks travel in that time.
-  std::vector<const wire::VersionRecord*> ahead;
-  for (size_t i = 0; i < versions.size() && contents > 1; ++i) {
-    if (!plan.came[i] && !versions[i].trimmed()) ahead.push_back(&versions[i]);
-  }
+  Headers ahead = contents > 1 ? to_come : Headers();
+  std::erase_if(ahead, [](const auto* header) { return header->trimmed(); });
   auto carrying = carry_all(executor_, std::move(ahead), std::bind_front(&ReplicationWorker::carry_big, worker_of_(source), target_));
   // Of any other error: what stands before that version still comes.
   if (const Status carried = co_await carrying; !carried) {
     if (Error why = as_passing(carried.error()); why.code == Code::kUnavailable) co_return std::unexpected(std::move(why));
   }
-  for (size_t i = 0; i < versions.size(); ++i) {
-    const Version version = from_wire(versions[i].version());
-    if (plan.came[i]) continue;
-    const bool checkpoint = versions[i].kind() == wire::CHANGE_CHECKPOINT;
-    CO_ASSIGN_OR_RETURN(auto whole, co_await record(target_, node.id, version));
-    if (whole.trimmed()) co_return fail(Code::kNotFound, "the content of version " + version.to_string() + " is gone");
-    if (auto target = came.find(from_wire(whole.undo_target())); target != came.end()) {
-      *whole.mutable_undo_target() = to_wire(target->second);
-    }
-    std::string tag = whole.tag();
-    if (checkpoint) {
-      auto named = co_await bring_checkpoint(source, node, head, whole);
-      if (!named && named.error().code == Code::kExists) {
-        // Somebody gave that name to another content since.
-        tag = recovered_tag(whole.time_us(), version);
-        whole.set_tag(tag);
-        named = co_await bring_checkpoint(source, node, head, std::move(whole));
+  for (std::span left(to_come); !left.empty();) {
+    CO_ASSIGN_OR_RETURN(VersionRecords fetched, co_await fetch_versions(links_, target_, left));
+    CO_ASSIGN_OR_RETURN(VersionRecords some, co_await with_chunks(target_, source, std::move(fetched)));
+    left = left.subspan(some.size());
+    for (wire::VersionRecord& whole : some) {
+      const Version version = from_wire(whole.version());
+      if (whole.trimmed()) co_return fail(Code::kNotFound, "the content of version " + version.to_string() + " is gone");
+      if (auto target = came.find(from_wire(whole.undo_target())); target != came.end()) {
+        *whole.mutable_undo_target() = to_wire(target->second);
       }
-      if (!named) co_return std::unexpected(as_passing(named.error()));
-      head = *named;
-    } else {
-      auto brought = co_await bring_version(source, node, head, std::move(whole), i < last);
-      if (!brought) co_return std::unexpected(as_passing(brought.error()));
-      head = came[version] = *brought;
+      const bool is_content = whole.kind() != wire::CHANGE_CHECKPOINT;
+      auto fate = co_await bring_one(source, node, head, std::move(whole), version < last);
+      if (!fate) co_return std::unexpected(as_passing(fate.error()));
+      head = fate->as;
+      if (is_content) came[version] = head;
+      fates_[{node.id, version}] = *std::move(fate);
     }
-    Fate fate = fate_of(versions[i], head);
-    if (checkpoint) fate.kept_as = tag;
-    fates_[{node.id, version}] = std::move(fate);
   }
   co_return Status{};
+}
+
+Task<Result<Fate>> Rescue::bring_one(std::string source, Node node, Version expected, wire::VersionRecord record, bool more_follow) {
+  Fate fate = fate_of(record, {});
+  if (record.kind() != wire::CHANGE_CHECKPOINT) {
+    CO_ASSIGN_OR_RETURN(fate.as, co_await bring_version(source, node, expected, std::move(record), more_follow));
+    co_return fate;
+  }
+  auto named = co_await bring_checkpoint(source, node, expected, record);
+  if (!named && named.error().code == Code::kExists) {
+    // Somebody gave that name to another content since.
+    fate.kept_as = recovered_tag(record.time_us(), from_wire(record.version()));
+    record.set_tag(fate.kept_as);
+    named = co_await bring_checkpoint(source, node, expected, std::move(record));
+  }
+  CO_ASSIGN_OR_RETURN(fate.as, std::move(named));
+  co_return fate;
+}
+
+Task<Result<VersionRecords>> Rescue::with_chunks(std::string from, std::string to, VersionRecords records) {
+  auto carrying = carry_files(executor_, versions_in(records), std::bind_front(&ReplicationWorker::carry_big, worker_of_(to), from));
+  const NotCarried failed = co_await carrying;
+  const auto end = std::ranges::find_if(records, [&](const auto& record) { return failed.contains(&record); });
+  if (end == records.begin()) co_return std::unexpected(as_passing(failed.at(&*end)));
+  records.erase(end, records.end());
+  co_return records;
 }
 
 Task<Result<Version>> Rescue::bring_checkpoint(std::string source, Node node, Version expected, wire::VersionRecord record) {
@@ -188,7 +186,6 @@ Task<Result<Version>> Rescue::bring_checkpoint(std::string source, Node node, Ve
 
 Task<Result<Version>> Rescue::bring_version(std::string source, Node node, Version expected, wire::VersionRecord record,
                                             bool more_follow) {
-  if (is_big(record)) CO_RETURN_IF_ERROR(co_await worker_of_(source)->carry_big(target_, record));
   CO_ASSIGN_OR_RETURN(uint64_t under, epoch());
   wire::PutRequest put;
   put.set_file_id(number(node.id));
@@ -223,12 +220,15 @@ Task<Result<wire::VersionReply>> Rescue::put(std::string source, wire::PutReques
 }
 
 // The newest content of a line; none: there is none, or it was trimmed.
-static Version newest_content(const std::vector<wire::VersionRecord>& line) {
-  for (auto record = line.rbegin(); record != line.rend(); ++record) {
-    if (record->kind() == wire::CHANGE_DELETE || record->kind() == wire::CHANGE_CHECKPOINT) continue;
-    return record->trimmed() ? Version{} : from_wire(record->version());
+static Task<Result<Version>> newest_content(HeaderPages line) {
+  for (Version newest;;) {
+    CO_ASSIGN_OR_RETURN(const VersionRecords page, co_await line.next());
+    if (page.empty()) co_return newest;
+    for (const auto& record : page) {
+      if (record.kind() == wire::CHANGE_DELETE || record.kind() == wire::CHANGE_CHECKPOINT) continue;
+      newest = record.trimmed() ? Version{} : from_wire(record.version());
+    }
   }
-  return {};
 }
 
 Task<Result<Rescue::Deleted>> Rescue::find_deleted(std::string source, FileId file, Version deleted) {
@@ -246,18 +246,16 @@ Task<Result<Rescue::Deleted>> Rescue::find_deleted(std::string source, FileId fi
   own.deleted = other.deleted = false;
   const HalvesPlan plan = compare_halves(own, other);
   if (!plan.set_aside) co_return found;
-  CO_ASSIGN_OR_RETURN(auto line, co_await headers(target_, file, plan.keep, other.head));
-  Version newest = plan.keep;
-  if (plan.job) {
-    CO_ASSIGN_OR_RETURN(auto changes, co_await headers(source, file, plan.keep, own.head));
-    newest = std::max(newest, newest_content(changes));
-  }
-  if (const Version content = newest_content(line); content > newest) found.from = target_, found.version = content;
+  const HeaderPages at_target(links_, target_, file, plan.keep, other.head);
+  const HeaderPages at_source(links_, source, file, plan.keep, plan.job ? own.head : plan.keep);
+  CO_ASSIGN_OR_RETURN(const Version content, co_await newest_content(at_target));
+  CO_ASSIGN_OR_RETURN(const Version changed, co_await newest_content(at_source));
+  if (content > std::max(plan.keep, changed)) found.from = target_, found.version = content;
   co_return found;
 }
 
 Task<Result<wire::VersionReply>> Rescue::undelete(std::string source, Deleted found, wire::UndeleteFileRequest request) {
-  CO_ASSIGN_OR_RETURN(auto record, co_await this->record(found.from, FileId{request.file_id()}, found.version));
+  CO_ASSIGN_OR_RETURN(auto record, co_await fetch_version(links_, found.from, FileId{request.file_id()}, found.version));
   if (is_big(record)) CO_RETURN_IF_ERROR(co_await worker_of_(source)->carry_big(found.from, record));
   wire::PutRequest put;
   put.set_file_id(request.file_id());
@@ -280,18 +278,15 @@ Task<Result<wire::VersionReply>> Rescue::undelete(std::string source, Deleted fo
 }
 
 // Not in the line of the head: nobody sees it who does not ask for it by its number or name.
-Task<Status> Rescue::keep_beside(std::string from, std::string to, wire::VersionRecord record) {
-  if (is_big(record)) {
-    Status carried = co_await worker_of_(to)->carry_big(from, record);
-    if (!carried) co_return std::unexpected(as_passing(carried.error()));
-  }
+Task<Result<size_t>> Rescue::keep_beside(std::string from, std::string to, VersionRecords records) {
+  CO_ASSIGN_OR_RETURN(VersionRecords some, co_await with_chunks(from, to, std::move(records)));
   CO_ASSIGN_OR_RETURN(uint64_t under, epoch());
   wire::KeepAsideRequest request;
   request.set_epoch(under);
-  *request.add_versions() = std::move(record);
+  for (auto& record : some) *request.add_versions() = std::move(record);
   auto kept = co_await call_server<wire::KeepAsideReply>(links_, to, wire::KEEP_ASIDE, request);
   if (!kept) co_return std::unexpected(as_passing(kept.error()));
-  co_return Status{};
+  co_return some.size();
 }
 
 Task<Result<Rescue::AsideFiles>> Rescue::list_aside(std::string server) {
@@ -311,12 +306,17 @@ Task<Result<Rescue::AsideFiles>> Rescue::list_aside(std::string server) {
 Task<void> Rescue::copy_aside_of(std::string from, std::string to, FileId file, std::vector<Version> versions,
                                  std::unique_ptr<LineWindow::Share> share, Status* reached) {
   for (Version version : versions) {
-    auto whole = co_await record(from, file, version);
-    Status copied = whole ? co_await keep_beside(from, to, *std::move(whole)) : std::unexpected(whole.error());
+    auto whole = co_await fetch_version(links_, from, file, version);
+    Result<size_t> copied = 0;
+    if (whole) {
+      copied = co_await keep_beside(from, to, VersionRecords(1, *whole));
+    } else {
+      copied = std::unexpected(whole.error());
+    }
     if (copied) continue;
     share->failed();
     if (copied.error().code == Code::kUnavailable) {
-      *reached = std::move(copied);
+      *reached = std::unexpected(copied.error());
       co_return;
     }
     // It is readable where it is; a later comparison tries again.
@@ -329,7 +329,9 @@ Task<Status> Rescue::copy_aside(Env& env, LineWindow* line, std::string from, st
   Status reached;
   TaskGroup copying(env.executor);
   for (auto& [file, versions] : has) {
-    std::erase_if(versions, [&](Version version) { return std::ranges::count(known[file], version) > 0; });
+    std::vector<Version>& there = known[file];
+    std::ranges::sort(there);
+    std::erase_if(versions, [&](Version version) { return std::ranges::binary_search(there, version); });
     if (versions.empty()) continue;
     auto share = co_await line->take(kBytesGuess);
     if (!reached) break;

@@ -16,6 +16,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/core/rescue_plan.h"
+#include "nm/replication/version_pages.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_links.h"
 
@@ -62,21 +63,24 @@ class Rescue {
   Task<Result<wire::VersionReply>> undelete(std::string source, Deleted found, wire::UndeleteFileRequest request);
 
  private:
-  using Records = std::vector<wire::VersionRecord>;
+  using Headers = std::vector<const wire::VersionRecord*>;
   using AsideFiles = std::map<uint64_t, std::vector<Version>>;
 
-  // (from, to] of a file, oldest first, without their inline contents.
-  Task<Result<Records>> headers(std::string server, FileId file, Version from, Version to);
-  Task<Result<wire::VersionRecord>> record(std::string server, FileId file, Version version);
+  // `versions` outlives it, here and below.
+  Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions);
   // CONFLICT: the file changed at the source meanwhile.
-  Task<Status> bring(std::string source, Node node, Version head, Records versions, RescuePlan plan);
+  Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan);
+  // Its fate tells as what it came.
+  Task<Result<Fate>> bring_one(std::string source, Node node, Version expected, wire::VersionRecord record, bool more_follow);
+  // Some from the first on, and at least that one, whose chunks `to` has by then.
+  Task<Result<VersionRecords>> with_chunks(std::string from, std::string to, VersionRecords records);
   Task<Result<Version>> bring_version(std::string source, Node node, Version expected, wire::VersionRecord record,
                                       bool more_follow);
   // With what the record holds, or names and was carried there before.
   Task<Result<wire::VersionReply>> put(std::string source, wire::PutRequest put, wire::VersionRecord record);
   Task<Result<Version>> bring_checkpoint(std::string source, Node node, Version expected, wire::VersionRecord record);
-  // One version beside the line of `to`, with its chunks.
-  Task<Status> keep_beside(std::string from, std::string to, wire::VersionRecord record);
+  // Beside the line of `to`, with their chunks: how many from the first on, and at least that one.
+  Task<Result<size_t>> keep_beside(std::string from, std::string to, VersionRecords records);
   Task<Result<AsideFiles>> list_aside(std::string server);
   Task<Status> copy_aside(Env& env, LineWindow* line, std::string from, std::string to, AsideFiles has, AsideFiles known);
   Task<void> copy_aside_of(std::string from, std::string to, FileId file, std::vector<Version> versions,

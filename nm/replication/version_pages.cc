@@ -1,0 +1,90 @@
+#include "nm/replication/version_pages.h"
+
+#include <algorithm>
+#include <iterator>
+
+#include "common/wire/convert.h"
+#include "nm/servers/server_calls.h"
+
+namespace understudy {
+namespace {
+
+constexpr uint64_t kHeaderPageBytes = 4 << 20;
+// Several files are read at once, over a line that may be slow.
+constexpr uint64_t kWholePageBytes = 256 << 10;
+constexpr int kWholeInPage = 256;
+
+void ask_for_version(wire::FetchRequest* fetch, FileId file, Version version) {
+  auto* item = fetch->add_items();
+  item->set_file_id(number(file));
+  *item->mutable_to() = to_wire(version);
+  item->set_alone(true);
+}
+
+}  // namespace
+
+Task<Result<VersionRecords>> HeaderPages::next() {
+  if (from_ == to_) co_return VersionRecords();
+  wire::FetchRequest fetch;
+  fetch.set_bytes_max(kHeaderPageBytes);
+  fetch.set_headers_only(true);
+  auto* item = fetch.add_items();
+  item->set_file_id(number(file_));
+  *item->mutable_from() = to_wire(from_);
+  *item->mutable_to() = to_wire(to_);
+  CO_ASSIGN_OR_RETURN(auto fetched,
+                      co_await call_server<wire::FetchReply>(links_, server_, wire::FETCH, fetch));
+  if (fetched.files_size() != 1 || fetched.files(0).versions_size() == 0)
+    co_return fail(Code::kConflict, "what only " + server_ + " has cannot be fetched");
+  auto& versions = *fetched.mutable_files(0)->mutable_versions();
+  from_ = from_wire(versions.rbegin()->version());
+  co_return VersionRecords(std::move_iterator(versions.begin()), std::move_iterator(versions.end()));
+}
+
+Task<Result<VersionRecords>> HeaderPages::all() {
+  VersionRecords all;
+  while (true) {
+    CO_ASSIGN_OR_RETURN(VersionRecords page, co_await next());
+    if (page.empty()) co_return all;
+    std::ranges::move(page, std::back_inserter(all));
+  }
+}
+
+Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string server, FileId file,
+                                                Version version) {
+  wire::FetchRequest fetch;
+  ask_for_version(&fetch, file, version);
+  CO_ASSIGN_OR_RETURN(auto fetched,
+                      co_await call_server<wire::FetchReply>(links, server, wire::FETCH, fetch));
+  if (fetched.files_size() != 1 || fetched.files(0).versions_size() != 1)
+    co_return fail(Code::kNotFound, "version " + version.to_string() + " is not on " + server + " any more");
+  co_return std::move(*fetched.mutable_files(0)->mutable_versions(0));
+}
+
+Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server,
+                                            std::span<const wire::VersionRecord* const> headers) {
+  const FileId file{headers.front()->file_id()};
+  wire::FetchRequest fetch;
+  uint64_t bytes = 0;
+  for (const wire::VersionRecord* header : headers) {
+    if (bytes >= kWholePageBytes || fetch.items_size() == kWholeInPage) break;
+    bytes += header->ByteSizeLong() + (is_big(*header) ? 0 : header->size_bytes());
+    ask_for_version(&fetch, file, from_wire(header->version()));
+  }
+  VersionRecords some;
+  if (fetch.items_size() > 1) {
+    auto fetched = co_await call_server<wire::FetchReply>(links, server, wire::FETCH, fetch);
+    if (!fetched && fetched.error().code == Code::kUnavailable) co_return std::unexpected(fetched.error());
+    for (int i = 0; fetched && i < std::min(fetched->files_size(), fetch.items_size()); ++i) {
+      if (fetched->files(i).versions_size() != 1) break;
+      some.push_back(std::move(*fetched->mutable_files(i)->mutable_versions(0)));
+    }
+  }
+  if (!some.empty()) co_return some;
+  // Asked for alone, it is told what is wrong with it.
+  CO_ASSIGN_OR_RETURN(some.emplace_back(),
+                      co_await fetch_version(links, server, file, from_wire(headers.front()->version())));
+  co_return some;
+}
+
+}  // namespace understudy

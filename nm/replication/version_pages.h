@@ -1,0 +1,43 @@
+// Reads the versions of one file at a storage server, some at a time: a log that is appended to has millions.
+#pragma once
+
+#include <span>
+#include <string>
+#include <utility>
+#include <vector>
+
+#include "common/env/task.h"
+#include "common/wire/understudy.pb.h"
+#include "nm/servers/server_links.h"
+
+namespace understudy {
+
+using VersionRecords = std::vector<wire::VersionRecord>;
+
+// (from, to] of a file, oldest first, without inline contents.
+class HeaderPages {
+ public:
+  // `links` outlives it.
+  HeaderPages(ServerLinks* links, std::string server, FileId file, Version from, Version to)
+      : links_(links), server_(std::move(server)), file_(file), from_(from), to_(to) {}
+
+  // Empty: there are no more. CONFLICT: the line has a gap.
+  Task<Result<VersionRecords>> next();
+  Task<Result<VersionRecords>> all();
+
+ private:
+  ServerLinks* links_;
+  std::string server_;
+  FileId file_;
+  Version from_;
+  Version to_;
+};
+
+// With its inline content, wherever it stands. NOT_FOUND: it is not there any more.
+Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string server, FileId file,
+                                                Version version);
+// The same of some from the first on, and at least of that one. `headers` outlive it.
+Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server,
+                                            std::span<const wire::VersionRecord* const> headers);
+
+}  // namespace understudy
