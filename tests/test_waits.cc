@@ -66,6 +66,17 @@ TEST_P(Waits, ItRunsOutWhenNothingMoves) {
   EXPECT_EQ(waiting.status(), 3);
 }
 
+TEST_P(Waits, ASmallFilePassesBigOnes) {
+  slow_down_the_backup(1'000'000);
+  for (uint64_t n = 0; n < 3; ++n) {
+    world_.host("alice").disk.put("/big", some_bytes(n, 24'000'000));
+    end(begin(fmt::format("PUT /big /big{}", n)));
+  }
+  world_.run_for(15s);  // What the uploads sent ahead has left the line by then.
+  overwrite(1, 200'000);
+  EXPECT_LT(end(begin("WAIT /busy")), 4s);
+}
+
 // More is written than the line carries, so the file's job never ends.
 TEST_P(Waits, ItDoesNotWaitForWhatIsWrittenBehindIt) {
   slow_down_the_backup(1'500'000);

@@ -35,7 +35,14 @@ class Carrier {
       co_await window.slots.acquire(slots);
       if (!window.status) break;
       co_await target_->ready_for(ref.size);
-      window.tasks.spawn(Window::one(&window, chunk(ref, level, &window.status), slots));
+      // One at a time waits for the line, so that a short list does not stand behind all of a long one.
+      std::unique_ptr<LineWindow::Share> share;
+      if (level == 0 && at_once_.line != nullptr) share = co_await at_once_.line->take(ref.size);
+      if (!window.status) {
+        if (share) share->went_unused();
+        break;
+      }
+      window.tasks.spawn(Window::one(&window, chunk(ref, level, std::move(share)), slots));
     }
     co_await window.tasks.join();
     co_return window.status;
@@ -111,15 +118,10 @@ class Carrier {
     }
   };
 
-  Task<Status> chunk(ChunkRefInfo ref, uint32_t level, const Status* so_far) {
-    std::unique_ptr<LineWindow::Share> share;
-    if (level == 0 && at_once_.line != nullptr) share = co_await at_once_.line->take(ref.size);
-    if (share && !*so_far) {
-      share->went_unused();
-      co_return *so_far;
-    }
+  Task<Status> chunk(ChunkRefInfo ref, uint32_t level, std::unique_ptr<LineWindow::Share> share) {
     Status carried = co_await fetch_and_store(ref, level);
     if (share && !carried) share->failed();
+    share.reset();
     co_return carried;
   }
 
@@ -172,7 +174,7 @@ struct CarriedFiles {
   static constexpr uint64_t kBytesAtOnce = 16 << 20, kFileBytesMin = 256 << 10;
 
   Task<void> file(Versions versions, uint64_t weight) {
-    for (bool together = rows == Rows::kTogether; !versions.empty();) {
+    for (bool together = true; !versions.empty();) {
       const size_t count = together ? row_in(versions) : 1;
       const wire::VersionRecord all = count > 1 ? as_one(versions.first(count)) : wire::VersionRecord();
       const wire::VersionRecord* next = count > 1 ? &all : versions.front();
@@ -191,7 +193,6 @@ struct CarriedFiles {
     room.release(weight);
   }
 
-  Rows rows;
   CarryVersion carry;
   Semaphore room;
   Status reached;
@@ -207,10 +208,9 @@ uint64_t bytes_to_carry(const wire::VersionRecord& version, const wire::VersionR
 }
 
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
-                             CarryVersion carry, Rows rows) {
+                             CarryVersion carry) {
   std::erase_if(versions, [](const auto* version) { return !is_big(*version); });
-  CarriedFiles files{
-      .rows = rows, .carry = std::move(carry), .room = Semaphore(*executor, CarriedFiles::kBytesAtOnce)};
+  CarriedFiles files{.carry = std::move(carry), .room = Semaphore(*executor, CarriedFiles::kBytesAtOnce)};
   TaskGroup tasks(*executor);
   for (auto first = versions.begin(), end = first; first != versions.end(); first = end) {
     uint64_t weight = CarriedFiles::kFileBytesMin;

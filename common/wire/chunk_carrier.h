@@ -80,9 +80,8 @@ using NotCarried = std::map<const wire::VersionRecord*, Error>;  // Never iterat
 //
 // Appends in a row add little each, and would take several round trips each. So `carry` is first
 // given one record with the chunks of them all. Only if that fails do they go one by one, to tell which.
-enum class Rows : uint8_t { kTogether, kOneByOne };
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
-                             CarryVersion carry, Rows rows = Rows::kTogether);
+                             CarryVersion carry);
 // The error of the first that fails.
 Task<Status> carry_all(Executor* executor, std::vector<const wire::VersionRecord*> versions,
                        CarryVersion carry);

@@ -405,7 +405,11 @@ class Catalogue {
   };
   FolderDurability durability_of(const Node& node);
   uint8_t durability_set_for(FileId folder) const;
-  std::vector<Hint> hints(ServerId target, FileId object) { return answered(store_->hints(target, object)); }
+  // In order of versions, from that one on.
+  std::vector<Hint> hints(ServerId target, FileId object, Version from = {}, size_t limit = SIZE_MAX) {
+    return answered(store_->hints(target, object, from, {}, limit));
+  }
+  bool has_hints(ServerId target, FileId object) { return !hints(target, object, {}, 1).empty(); }
   HintTotals hint_totals(ServerId target) const;
   uint64_t hint_bytes() const;
   int64_t oldest_hint_us(ServerId target) { return answered(store_->oldest_hint_us(target)); }

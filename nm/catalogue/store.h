@@ -235,7 +235,8 @@ class CatalogueStore {
   void set_durability(FileId folder, uint8_t durability);  // 0: not set any more.
   void set_unfilled(ServerId server, bool now);
   // In order of versions; `from` and `upto` are included.
-  std::vector<Hint> hints(ServerId target, FileId object, Version from = {}, std::optional<Version> upto = {});
+  std::vector<Hint> hints(ServerId target, FileId object, Version from = {}, std::optional<Version> upto = {},
+                          size_t limit = SIZE_MAX);
   std::optional<Hint> last_hint(ServerId target, FileId object, bool promised);
   std::vector<Hint> old_hints(ServerId target, int64_t created_before_us, uint32_t limit);
   int64_t oldest_hint_us(ServerId target);

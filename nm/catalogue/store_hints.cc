@@ -60,13 +60,13 @@ void CatalogueStore::set_unfilled(ServerId server, bool now) {
   now ? (void)unfilled.insert(server) : (void)unfilled.erase(server);
 }
 
-std::vector<Hint> CatalogueStore::hints(ServerId target, FileId object, Version from, std::optional<Version> upto) {
+std::vector<Hint> CatalogueStore::hints(ServerId target, FileId object, Version from, std::optional<Version> upto, size_t limit) {
   static const std::string sql = fmt::format(
       "SELECT {} FROM hints WHERE target = ?1 AND object = ?2 AND (epoch, counter) >= (?3, ?4) ORDER BY epoch, counter", kHintColumns);
   auto find = db_->statement(sql);
   find.bind(number(target)).bind(number(object)).bind(number(from.epoch)).bind(from.counter);
   std::vector<Hint> found;
-  while (step(find)) {
+  while (found.size() < limit && step(find)) {
     const Hint hint = hint_of(find);
     if (upto && hint.version > *upto) break;
     found.push_back(hint);

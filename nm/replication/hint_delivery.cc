@@ -8,6 +8,7 @@
 #include "nm/replication/hinted_chunks.h"
 #include "nm/replication/job_pages.h"
 #include "nm/replication/missing_versions.h"
+#include "nm/replication/queue_jobs.h"
 #include "nm/replication/remote_hints.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
@@ -17,6 +18,11 @@ namespace {
 
 constexpr uint64_t kBytesAtOnce = 4 << 20;
 constexpr uint32_t kJobsAtOnce = 256;
+constexpr size_t kHintsReadAtOnce = 32;
+constexpr uint64_t kRecordBytesGuess = 64 << 10;  // The rest of a larger hint is in chunks.
+// Of one call of bring().
+constexpr size_t kHintsInCall = 2048;
+constexpr uint64_t kHintBytesInCall = 32 << 20;
 
 bool taken(const wire::ApplyOutcome& outcome) {
   return outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY;
@@ -31,27 +37,43 @@ Status none_refused(const std::string& target, const std::vector<HintDelivery::D
   return {};
 }
 
+Status none_left_out(const std::vector<HintDelivery::Done>& done) {
+  for (const auto& one : done) RETURN_IF_ERROR(one.keeper);
+  return {};
+}
+
+void is_of_no_use(const std::string& target, const Hint& hint, const Error& why, HintDelivery::Done* done) {
+  log_warning("a hint for " + target + " is of no use: " + why.to_string());
+  done->diverged = true;  // Nothing behind it fits either.
+  done->refused = why.code == Code::kNoSpace ? why.message : "";
+  done->promised = hint.sync;
+}
+
+// What is left for the next call.
+std::vector<Job> going_on(std::vector<Job> jobs, const std::vector<HintDelivery::Done>& done) {
+  std::vector<Job> rest;
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    if (!done[i].goes_on) continue;
+    if (done[i].upto) jobs[i].from = done[i].upto;
+    jobs[i].bytes -= std::min(jobs[i].bytes, done[i].bytes);
+    rest.push_back(jobs[i]);
+  }
+  return rest;
+}
+
 }  // namespace
 
 // The hints of a job from what the target has on, without a gap.
-std::vector<Hint> HintDelivery::chain(ServerId target, const Job& job) {
+std::vector<Hint> HintDelivery::chain(ServerId target, const Job& job, size_t limit) {
   std::vector<Hint> usable;
   Version behind = job.from;
-  for (const Hint& hint : catalogue_->hints(target, job.object)) {
+  for (const Hint& hint : catalogue_->hints(target, job.object, behind, limit + 1)) {
     if (hint.version <= behind) continue;
-    if (hint.parent != behind || hint.version > job.to) break;
+    if (hint.parent != behind || hint.version > job.to || usable.size() == limit) break;
     behind = hint.version;
     usable.push_back(hint);
   }
   return usable;
-}
-
-Task<Status> HintDelivery::carry_hint(std::string target, const Read* hint) {
-  HintReader* keeper = places_->reader(hint->wanted.hint.name_node);
-  if (keeper == nullptr) co_return std::unexpected(keeper_is_away(target));
-  HintedChunks from(keeper, hint->wanted.hint.sync, hint->record);
-  ServerChunks to(links_, target, hint->record.version());
-  co_return co_await carry_chunks(&env_.executor, &from, &to, hint->record.version(), {.lists = 1, .line = &lines_.at(target).chunks});
 }
 
 Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string target, std::vector<Job> jobs, ServerId kept_for) {
@@ -59,88 +81,128 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   if (pair == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   std::vector<Done> done(jobs.size());
   std::vector<Wanted> wanted;
+  uint64_t bytes = 0;
   for (size_t i = 0; i < jobs.size(); ++i) {
     if (!jobs[i].to) continue;
-    for (const Hint& hint : chain(kept_for == kNoServer ? server->id : kept_for, jobs[i])) {
-      if (places_->reader(hint.name_node) == nullptr) break;
+    // One more than fits tells that there are more.
+    for (const Hint& hint : chain(kept_for == kNoServer ? server->id : kept_for, jobs[i], kHintsInCall - wanted.size() + 1)) {
+      if (places_->reader(hint.name_node) == nullptr) {
+        if (hint.sync) done[i].keeper = places_->check_there(hint.name_node);
+        break;
+      }
+      done[i].goes_on = wanted.size() == kHintsInCall || bytes >= kHintBytesInCall;
+      if (done[i].goes_on) break;
       wanted.push_back({i, hint});
+      bytes += hint.bytes;
     }
   }
-  const std::string pair_name = pair->name;
-  const uint64_t epoch = number(pair->epoch);
-  LineBudget* budget = &lines_.try_emplace(target, env_).first->second.apply;
-  auto is_of_no_use = [&](const Wanted& one, const Error& why) {
-    log_warning("a hint for " + target + " is of no use: " + why.to_string());
-    done[one.job].diverged = true;  // Nothing behind it fits either.
-    done[one.job].refused = why.code == Code::kNoSpace ? why.message : "";
-    done[one.job].promised = one.hint.sync;
-  };
-  for (size_t at = 0; at < wanted.size();) {
-    wire::ApplyRequest apply;
-    apply.set_epoch(epoch);
-    apply.set_pair(pair_name);
-    std::vector<Read> read;
-    uint64_t bytes = 0, in_call = 0;
-    for (; at < wanted.size() && bytes < kBytesAtOnce && in_call < budget->bytes; ++at) {
-      const Wanted one = wanted[at];
-      if (done[one.job].diverged) continue;
-      HintReader* keeper = places_->reader(one.hint.name_node);
-      if (keeper == nullptr) co_return std::unexpected(keeper_is_away(target));
-      auto hint = co_await keeper->version(one.hint.sync, one.hint.lsn);
-      if (!hint && hint.error().code == Code::kUnavailable) co_return std::unexpected(hint.error());
-      if (!hint) {
-        is_of_no_use(one, hint.error());
-        continue;
-      }
-      bytes += one.hint.bytes;
-      in_call += hint->version().ByteSizeLong();
-      read.push_back({one, *std::move(hint)});
-    }
-    std::vector<const wire::VersionRecord*> versions;
-    for (const Read& hint : read) versions.push_back(&hint.record.version());
-    auto carry = [&](const wire::VersionRecord& version) {
-      return carry_hint(target, read.data() + (std::ranges::find(versions, &version) - versions.begin()));
-    };
-    const NotCarried failed = co_await carry_files(&env_.executor, versions, carry, Rows::kOneByOne);
-    std::vector<Wanted> sent;
-    std::optional<size_t> cut_short;  // A job.
-    for (auto& [one, record] : read) {
-      if (cut_short == one.job) continue;
-      if (const auto why = failed.find(&record.version()); why != failed.end()) {
-        if (why->second.code == Code::kUnavailable) co_return std::unexpected(why->second);
-        is_of_no_use(one, why->second);
-        cut_short = one.job;
-        continue;
-      }
-      *apply.add_items()->mutable_version() = std::move(*record.mutable_version());
-      sent.push_back(one);
-    }
-    if (sent.empty()) continue;
-    const Instant left = env_.clock.now();
-    auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, apply);
-    budget->carried(in_call, env_.clock.now() - left, applied && in_call >= budget->bytes);
-    if (!applied) co_return std::unexpected(applied.error());
-    if (applied->outcomes_size() != apply.items_size()) co_return fail(Code::kInternal, "an answer with other versions");
-    cut_short.reset();
-    for (int i = 0; i < applied->outcomes_size(); ++i) {
-      const Wanted& wanted_one = sent[static_cast<size_t>(i)];
-      Done& one = done[wanted_one.job];
-      if (cut_short == wanted_one.job) continue;
-      if (taken(applied->outcomes(i))) {
-        one.upto = wanted_one.hint.version;
-        ++delivered_[target].hints;
-        delivered_[target].bytes += wanted_one.hint.bytes;
-      } else {
-        log_info("a hint for " + target + " is not taken: " + applied->outcomes(i).text());
-        one.diverged = true;
-        one.head = from_wire(applied->outcomes(i).head());
-        one.refused = applied->outcomes(i).outcome() == wire::ApplyOutcome::REFUSED ? applied->outcomes(i).text() : "";
-        one.promised = wanted_one.hint.sync;
-        cut_short = wanted_one.job;
-      }
-    }
+  wire::ApplyRequest request;
+  request.set_epoch(number(pair->epoch));
+  request.set_pair(pair->name);
+  const LineBudget* budget = &lines_.try_emplace(target, env_).first->second.apply;
+  for (std::span<const Wanted> left(wanted); !left.empty();) {
+    std::vector<Read> read = co_await read_some(&left, &done, budget->bytes);
+    CO_RETURN_IF_ERROR(co_await apply(target, request, std::move(read), &done));
   }
+  for (Done& one : done) one.goes_on = one.goes_on && !one.diverged;
   co_return done;
+}
+
+Task<void> HintDelivery::read_hint(Read* hint) {
+  const Hint where = hint->wanted.hint;
+  if (HintReader* keeper = places_->reader(where.name_node)) hint->record = co_await keeper->version(where.sync, where.lsn);
+}
+
+Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done,
+                                                              uint64_t bytes_in_call) {
+  std::vector<Read> read;
+  uint64_t bytes = 0, in_call = 0;
+  for (bool well = true; well && !wanted->empty() && bytes < kBytesAtOnce && in_call < bytes_in_call;) {
+    const size_t first = read.size();
+    for (uint64_t about = in_call; !wanted->empty() && read.size() - first < kHintsReadAtOnce; *wanted = wanted->subspan(1)) {
+      if (bytes >= kBytesAtOnce || about >= bytes_in_call) break;
+      const Wanted& one = wanted->front();
+      if ((*done)[one.job].diverged) continue;
+      read.push_back({one, fail(Code::kUnavailable, "the name node that keeps it is away")});
+      bytes += one.hint.bytes;
+      about += std::min<uint64_t>(one.hint.bytes, kRecordBytesGuess);
+    }
+    TaskGroup reading(env_.executor);
+    for (size_t i = first; i < read.size(); ++i) reading.spawn(read_hint(&read[i]));
+    co_await reading.join();
+    for (size_t i = first; i < read.size(); ++i) {
+      well = well && read[i].record;
+      if (well) in_call += read[i].record->version().ByteSizeLong();
+    }
+  }
+  co_return read;
+}
+
+Task<Status> HintDelivery::carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, wire::VersionRecord version) {
+  ServerChunks to(links_, target, version);
+  const ChunksAtOnce at_once{.lists = 1, .line = &lines_.at(target).chunks};
+  co_return co_await carry_chunks(&env_.executor, &files->at(version.file_id()), &to, version, at_once);
+}
+
+Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done) {
+  std::map<uint64_t, HintedChunks> files;
+  std::vector<const wire::VersionRecord*> versions;
+  std::optional<size_t> cut_short;  // A job.
+  for (const auto& [one, record] : read) {
+    if (cut_short == one.job) continue;
+    HintReader* keeper = places_->reader(one.hint.name_node);
+    if (keeper == nullptr || (!record && record.error().code == Code::kUnavailable)) co_return std::unexpected(keeper_is_away(target));
+    if (!record) {
+      cut_short = one.job;
+      continue;
+    }
+    files[record->version().file_id()].add(keeper, one.hint.sync, *record);
+    versions.push_back(&record->version());
+  }
+  const NotCarried failed = co_await carry_files(&env_.executor, versions, std::bind_front(&HintDelivery::carry_hint, this, target, &files));
+  std::vector<Wanted> sent;
+  cut_short.reset();
+  for (auto& [one, record] : read) {
+    if (cut_short == one.job) continue;
+    if (!record || failed.contains(&record->version())) {
+      const Error& why = record ? failed.at(&record->version()) : record.error();
+      if (why.code == Code::kUnavailable) co_return std::unexpected(why);
+      is_of_no_use(target, one.hint, why, &(*done)[one.job]);
+      cut_short = one.job;
+      continue;
+    }
+    *request.add_items()->mutable_version() = std::move(*record->mutable_version());
+    sent.push_back(one);
+  }
+  if (sent.empty()) co_return Status{};
+  const Instant left = env_.clock.now();
+  const uint64_t in_call = request.ByteSizeLong();
+  auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, request);
+  LineBudget& budget = lines_.at(target).apply;
+  budget.carried(in_call, env_.clock.now() - left, applied && in_call >= budget.bytes);
+  if (!applied) co_return std::unexpected(applied.error());
+  if (applied->outcomes_size() != request.items_size()) co_return fail(Code::kInternal, "an answer with other versions");
+  cut_short.reset();
+  for (int i = 0; i < applied->outcomes_size(); ++i) {
+    const Wanted& wanted = sent[static_cast<size_t>(i)];
+    const wire::ApplyOutcome& outcome = applied->outcomes(i);
+    Done& one = (*done)[wanted.job];
+    if (cut_short == wanted.job) continue;
+    if (taken(outcome)) {
+      one.upto = wanted.hint.version;
+      one.bytes += wanted.hint.bytes;
+      ++delivered_[target].hints;
+      delivered_[target].bytes += wanted.hint.bytes;
+    } else {
+      log_info("a hint for " + target + " is not taken: " + outcome.text());
+      one.diverged = true;
+      one.head = from_wire(outcome.head());
+      one.refused = outcome.outcome() == wire::ApplyOutcome::REFUSED ? outcome.text() : "";
+      one.promised = wanted.hint.sync;
+      cut_short = wanted.job;
+    }
+  }
+  co_return Status{};
 }
 
 // Whether all are there that keep something that was promised to `kept_for`.
@@ -159,7 +221,7 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::
   CO_RETURN_IF_ERROR(none_refused(target, done));
   std::vector<std::pair<Job, Version>> diverged;  // With the head that is there instead.
   for (size_t i = 0; i < jobs.size(); ++i) {
-    if (done[i].diverged && !done[i].upto && !catalogue_->hints(id, jobs[i].object).empty()) diverged.emplace_back(jobs[i], done[i].head);
+    if (done[i].diverged && !done[i].upto && catalogue_->has_hints(id, jobs[i].object)) diverged.emplace_back(jobs[i], done[i].head);
   }
   if (diverged.empty()) co_return done;
   for (const auto& one : diverged) {
@@ -186,16 +248,19 @@ Task<Status> HintDelivery::restore(std::string target) {
     std::vector<Job> page = co_await pages.next();
     if (page.empty()) break;
     // Of a deleted file what was promised two machines, so that it can be undeleted.
-    auto nothing = [&](const Job& job) { return job.kind == JobKind::kDelete && catalogue_->hints(id, job.object).empty(); };
+    auto nothing = [&](const Job& job) { return job.kind == JobKind::kDelete && !catalogue_->has_hints(id, job.object); };
     std::erase_if(page, [&](const Job& job) { return !job.to || nothing(job); });
     if (page.empty()) continue;
     if (keepers) keepers = check_keepers(id, page);
-    auto done = co_await bring_past_own(target, id, page);
-    if (!done) co_return std::unexpected(done.error());
-    for (size_t i = 0; i < page.size(); ++i) {
-      all = all && ((*done)[i].upto == page[i].to || page[i].kind == JobKind::kDelete);
+    while (!page.empty()) {
+      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, page));
+      for (size_t i = 0; i < page.size(); ++i) {
+        all = all && (done[i].goes_on || done[i].upto == page[i].to || page[i].kind == JobKind::kDelete);
+      }
+      if (keepers) keepers = none_left_out(done);
+      CO_RETURN_IF_ERROR(co_await end_jobs(target, page, done));
+      page = going_on(std::move(page), done);
     }
-    CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(page), *std::move(done)));
   }
   CO_RETURN_IF_ERROR(keepers);
   // More may have been queued behind a page meanwhile.
@@ -230,9 +295,12 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
     }
     if (jobs.empty()) continue;
     CO_RETURN_IF_ERROR(check_keepers(id, jobs));
-    CO_ASSIGN_OR_RETURN(auto done, co_await bring_past_own(target, id, jobs));
-    CO_RETURN_IF_ERROR(check_keepers(id, jobs));  // One may have gone while something was set aside.
-    CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(jobs), std::move(done)));
+    while (!jobs.empty()) {
+      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, jobs));
+      CO_RETURN_IF_ERROR(none_left_out(done));
+      CO_RETURN_IF_ERROR(co_await end_jobs(target, jobs, done));
+      jobs = going_on(std::move(jobs), done);
+    }
   }
 }
 
@@ -244,14 +312,13 @@ Task<Status> HintDelivery::bring_what_it_lost(std::string target) {
   for (size_t at = 0; at < missing.size(); at += kJobsAtOnce) {
     const auto some = std::span(missing).subspan(at, std::min<size_t>(kJobsAtOnce, missing.size() - at));
     std::vector<Job> jobs(some.begin(), some.end());
-    for (const Job& job : jobs) {
-      for (const Hint& hint : chain(kept_for, job)) {
-        if (hint.sync) CO_RETURN_IF_ERROR(places_->check_there(hint.name_node));
-      }
+    while (!jobs.empty()) {
+      CO_ASSIGN_OR_RETURN(const auto done, co_await bring(target, jobs, kept_for));
+      CO_RETURN_IF_ERROR(none_left_out(done));
+      CO_RETURN_IF_ERROR(none_refused(target, done, /*only_promised=*/true));
+      CO_RETURN_IF_ERROR(co_await end_jobs(target, jobs, done));  // It may have some from before.
+      jobs = going_on(std::move(jobs), done);
     }
-    CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs, kept_for));
-    CO_RETURN_IF_ERROR(none_refused(target, done, /*only_promised=*/true));
-    CO_RETURN_IF_ERROR(co_await end_jobs(target, std::move(jobs), std::move(done)));  // It may have some from before.
   }
   co_return Status{};
 }
@@ -275,9 +342,7 @@ Task<Status> HintDelivery::set_aside(std::string target, std::vector<std::pair<J
   told.mutable_add_events();
   for (const auto& file : reply->files()) add_set_aside_events(*catalogue_, target, file, {}, &told);
   if (told.events_size() == 0) co_return Status{};
-  auto noted = co_await proposer_->propose(std::move(told));
-  if (!noted) co_return std::unexpected(noted.error());
-  co_return Status{};
+  co_return co_await propose_with_events(proposer_, std::move(told));
 }
 
 Task<Status> HintDelivery::end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done) {
@@ -291,7 +356,7 @@ Task<Status> HintDelivery::end_jobs(std::string target, std::vector<Job> jobs, s
     *item->mutable_to() = to_wire(done[i].upto);
     const bool whole = done[i].upto == jobs[i].to;
     item->set_newest_lsn(whole ? number(jobs[i].newest_lsn) : 0);
-    item->set_bytes(whole ? jobs[i].bytes : 0);
+    item->set_bytes(whole ? jobs[i].bytes : done[i].bytes);
     item->set_partial(!whole);
   }
   if (jobs_done->items_size() == 0) co_return Status{};

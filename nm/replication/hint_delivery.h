@@ -10,6 +10,7 @@
 #pragma once
 
 #include <map>
+#include <span>
 #include <string>
 #include <utility>
 #include <vector>
@@ -26,6 +27,7 @@
 namespace understudy {
 
 class Catalogue;
+class HintedChunks;
 class HintPlaces;
 
 class HintDelivery {
@@ -36,11 +38,15 @@ class HintDelivery {
 
   struct Done {
     Version upto;            // The target has it durably up to here by hints; {}: none was of use.
+    uint64_t bytes = 0;      // Of those hints.
+    bool goes_on = false;    // It has more hints, which are for the next call.
     bool diverged = false;   // Its newest version is not what it confirmed,
     Version head;            // but this; {}: not known.
     std::string refused;     // Why the target takes nothing now: its disk is full, say.
     bool promised = false;   // The first hint that it did not take is a promised one.
+    Status keeper;           // Why a promised hint was left out: its name node is away.
   };
+  // A call brings some thousand hints at most: one command ends them, and what follows is not begun anew after a failure.
   // As many as jobs. UNAVAILABLE: the target does not answer. `kept_for`: whose hints, if not its own.
   Task<Result<std::vector<Done>>> bring(std::string target, std::vector<Job> jobs, ServerId kept_for = kNoServer);
 
@@ -78,10 +84,15 @@ class HintDelivery {
   };
   struct Read {
     Wanted wanted;
-    wire::HintRecord record;
+    Result<wire::HintRecord> record;
   };
-  Task<Status> carry_hint(std::string target, const Read* hint);
-  std::vector<Hint> chain(ServerId target, const Job& job);
+  // Pointers outlive the call, here and below.
+  Task<void> read_hint(Read* hint);
+  // From the first on, for one APPLY. Those of jobs that have diverged are passed over.
+  Task<std::vector<Read>> read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done, uint64_t bytes_in_call);
+  Task<Status> carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, wire::VersionRecord version);
+  Task<Status> apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done);
+  std::vector<Hint> chain(ServerId target, const Job& job, size_t limit);
   Status check_keepers(ServerId kept_for, const std::vector<Job>& jobs);
   Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs);
   Task<Status> try_what_partner_lost(std::string target);

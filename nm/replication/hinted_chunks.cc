@@ -7,33 +7,38 @@
 
 namespace understudy {
 
-HintedChunks::HintedChunks(HintReader* store, bool sync, const wire::HintRecord& hint) : store_(store), sync_(sync) {
-  const auto refs = chunks_of(hint.version());
-  if (!refs) return;  // Whoever carries them finds the same.
-  for (size_t i = 0; i < refs->size() && i < static_cast<size_t>(hint.chunk_lsns_size()); ++i) {
-    Lsn& place = places_[(*refs)[i].hash];
-    place = std::max(place, Lsn{hint.chunk_lsns(static_cast<int>(i))});
+namespace {
+
+constexpr size_t kListsRemembered = 16;
+
+}  // namespace
+
+void HintedChunks::add(HintReader* store, bool sync, const wire::HintRecord& hint) {
+  // Of a record that names no chunks whoever carries them finds the same.
+  if (const auto refs = chunks_of(hint.version())) note(*refs, hint.chunk_lsns(), {store, sync, kNoLsn});
+}
+
+void HintedChunks::note(const ChunkRefs& chunks, const google::protobuf::RepeatedField<uint64_t>& lsns, Place where) {
+  for (int i = 0; i < lsns.size() && static_cast<size_t>(i) < chunks.size(); ++i) {
+    where.lsn = Lsn{lsns[i]};
+    if (where.lsn != kNoLsn) places_.emplace(chunks[static_cast<size_t>(i)].hash, where);
   }
 }
 
 Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
-  const auto place = places_.find(ref.hash);
-  if (place == places_.end() || place->second == kNoLsn) {
-    co_return fail(Code::kNotFound, "a chunk that the target was taken to have");
-  }
-  CO_ASSIGN_OR_RETURN(auto chunk, co_await store_->chunk(sync_, place->second, Bytes(ref.hash.view())));
+  if (!places_.contains(ref.hash)) co_return fail(Code::kNotFound, "a chunk that the target was taken to have");
+  const Place place = places_.at(ref.hash);
+  CO_ASSIGN_OR_RETURN(auto chunk, co_await place.store->chunk(place.sync, place.lsn, Bytes(ref.hash.view())));
   if (level > 0) {
     CO_ASSIGN_OR_RETURN(const ChunkRefs below, parse_list(chunk.bytes, level - 1));
-    for (size_t i = 0; i < below.size() && i < static_cast<size_t>(chunk.head.below_size()); ++i) {
-      Lsn& at = places_[below[i].hash];
-      at = std::max(at, Lsn{chunk.head.below(static_cast<int>(i))});
-    }
+    note(below, chunk.head.below(), place);
   }
   co_return std::move(chunk.bytes);
 }
 
 Task<Result<wire::VersionRecord>> HintWriter::record_before(wire::VersionRecord version) {
   if (!from_wire(version.parent())) co_return wire::VersionRecord();
+  if (last_.file_id() == version.file_id() && from_wire(last_.version()) == from_wire(version.parent())) co_return std::move(last_);
   wire::FetchRequest request;
   request.set_headers_only(true);
   auto* item = request.add_items();
@@ -49,6 +54,7 @@ Task<Result<wire::VersionRecord>> HintWriter::record_before(wire::VersionRecord 
 Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   file_id_ = version.file_id();
   before_ = {};
+  last_lists_ = std::exchange(lists_, {});
   CO_ASSIGN_OR_RETURN(before_.record, co_await record_before(version));
   before_.level = before_.record.list_level();
   CO_ASSIGN_OR_RETURN(const ChunkRefs top_before, chunks_of(before_.record));
@@ -60,6 +66,7 @@ Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   std::vector<Lsn> places;
   places.reserve(top.size());
   for (const ChunkRefInfo& ref : top) places.push_back(place_of(ref.hash, version.list_level()));
+  last_ = std::move(version);
   co_return places;
 }
 
@@ -82,7 +89,10 @@ Task<Status> HintWriter::look_before(uint32_t level) {
     for (const auto& [hash, list] : lists) {
       // Only what is under other lists can be of use further down.
       if (before_.shared.contains(hash)) continue;
-      CO_ASSIGN_OR_RETURN(const Bytes bytes, co_await from.chunk(list, before_.level));
+      Bytes bytes = last_lists_.contains(hash) ? last_lists_.at(hash) : Bytes();
+      if (bytes.empty()) {
+        CO_ASSIGN_OR_RETURN(bytes, co_await from.chunk(list, before_.level));
+      }
       CO_ASSIGN_OR_RETURN(const ChunkRefs entries, parse_list(bytes, before_.level - 1));
       for (const ChunkRefInfo& entry : entries) below.emplace(entry.hash, entry);
     }
@@ -115,6 +125,8 @@ Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   if (level > 0) {
     CO_ASSIGN_OR_RETURN(const ChunkRefs below, parse_list(bytes, level - 1));
     for (const ChunkRefInfo& one : below) head.add_below(number(place_of(one.hash, level - 1)));
+    if (lists_.size() == kListsRemembered) lists_.clear();  // What an append changes comes last.
+    lists_[ref.hash] = bytes;
   }
   co_await store_->room(sync_);
   const Lsn lsn = store_->append_chunk(sync_, std::move(head), std::move(bytes));

@@ -16,18 +16,23 @@
 
 namespace understudy {
 
-// On the way out: the chunks that one hint names.
+// On the way out: the chunks that some hints of one file name.
 class HintedChunks final : public ChunkSource {
  public:
-  // `store` outlives it.
-  HintedChunks(HintReader* store, bool sync, const wire::HintRecord& hint);
+  // Oldest first. `store` outlives it.
+  void add(HintReader* store, bool sync, const wire::HintRecord& hint);
   // NOT_FOUND: the target was taken to have it.
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override;
 
  private:
-  HintReader* store_;
-  bool sync_;
-  std::map<ChunkHash, Lsn> places_;  // As far as lists were read.
+  struct Place {
+    HintReader* store;
+    bool sync;
+    Lsn lsn;
+  };
+  void note(const ChunkRefs& chunks, const google::protobuf::RepeatedField<uint64_t>& lsns, Place where);
+
+  std::map<ChunkHash, Place> places_;  // As far as lists were read.
 };
 
 // On the way in. One object for the versions of one call; a chunk that several of them name is stored once.
@@ -72,6 +77,10 @@ class HintWriter final : private ChunkTarget {
   };
   uint64_t file_id_ = 0;
   Before before_;
+  // The version that was kept last, and those of its lists that were stored: the next one goes onto it, mostly.
+  wire::VersionRecord last_;
+  std::map<ChunkHash, Bytes> last_lists_;
+  std::map<ChunkHash, Bytes> lists_;  // Of the one that is being kept.
 };
 
 }  // namespace understudy

@@ -96,7 +96,7 @@ bool is_only_on_partner(Catalogue* catalogue, const std::string& name, const wir
 
 bool partner_has_hints(Catalogue* catalogue, const std::string& name, const wire::NewJob& missing) {
   const Server* partner = catalogue->half(name).partner;
-  return partner != nullptr && !catalogue->hints(partner->id, FileId{missing.object_id()}).empty();
+  return partner != nullptr && catalogue->has_hints(partner->id, FileId{missing.object_id()});
 }
 
 // Without a proposer they are only counted. `counted` outlives it, and gets those that count.

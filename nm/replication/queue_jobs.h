@@ -1,5 +1,5 @@
-// Jobs into the name node's log, a thousand in one command: a million of them would be more than the log
-// takes, and hold everybody up.
+// Jobs and events into the name node's log, some at a time: a million in one command would be more than the
+// log takes, and hold everybody up.
 #pragma once
 
 #include <string>
@@ -13,5 +13,7 @@ namespace understudy {
 using NewJobs = google::protobuf::RepeatedPtrField<wire::NewJob>;
 
 Task<Status> queue_jobs(Proposer* proposer, std::string target, NewJobs jobs);
+// Of many events most go ahead of the command.
+Task<Status> propose_with_events(Proposer* proposer, wire::Command command);
 
 }  // namespace understudy

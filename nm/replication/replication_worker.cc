@@ -10,6 +10,7 @@
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/old_copies.h"
+#include "nm/replication/queue_jobs.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
 #include "common/wire/durability.pb.h"
@@ -22,12 +23,16 @@ constexpr uint64_t kBatchBytes = 4 << 20;
 // With their chunks. Each batch leaves a long line idle for some round trips.
 constexpr LineBudget kJobBytes{kBatchBytes, kBatchBytes, 16 << 20, std::chrono::seconds(1)};
 constexpr size_t kBatchesAtOnce = 2;
+// While each of them is busy with a big file, jobs up to this size have a batch of their own.
+constexpr uint64_t kPassingJobBytes = 1 << 20;
 // Jobs that cannot be carried now are passed over, so many pages in one turn.
 constexpr int kPagesInTurn = 4;
 constexpr auto kRestBehindPages = std::chrono::milliseconds(10);
 constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
+
+bool is_big_batch(const std::vector<Job>& jobs) { return jobs.front().bytes > kJobBytes.bytes_max; }
 
 Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job.to : Version{}; }
 
@@ -51,6 +56,8 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       direct_(direct),
       changed_(env.executor),
       finished_(env.executor),
+      in_order_{.job_bytes_max = UINT64_MAX},
+      passing_{.job_bytes_max = kPassingJobBytes},
       resync_rate_(env),
       chunks_(env, LineBudget::among_servers(UINT64_MAX)),
       batch_(LineBudget::among_servers(kBatchBytes)),
@@ -58,7 +65,7 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       tasks_(env.executor) {}
 
 void ReplicationWorker::wake() {
-  woken_ = true;
+  in_order_.woken = passing_.woken = true;
   changed_.notify_all();
 }
 
@@ -68,39 +75,50 @@ void ReplicationWorker::pause(bool paused) {
 }
 
 Task<void> ReplicationWorker::idle() {
-  while (batches_ > 0) {
+  while (in_order_.batches + passing_.batches > 0) {
     auto finished = finished_.wait();
     co_await finished;
   }
 }
 
+// nullptr: no batch is to be begun now.
+ReplicationWorker::Lane* ReplicationWorker::lane_to_fill() {
+  if (paused_ > 0 || !links_->peer(target_)) return nullptr;
+  const bool held_up = big_batches_ == kBatchesAtOnce && passing_.batches == 0;
+  Lane* lane = in_order_.batches < kBatchesAtOnce ? &in_order_ : held_up ? &passing_ : nullptr;
+  return lane != nullptr && (lane->woken || lane->after != 0) ? lane : nullptr;
+}
+
 Task<void> ReplicationWorker::run() {
   while (true) {
-    while ((!woken_ && look_.after == 0) || paused_ > 0 || batches_ >= kBatchesAtOnce || !links_->peer(target_)) {
+    Lane* lane = lane_to_fill();
+    if (lane == nullptr) {
       auto changed = changed_.wait();
       co_await changed;
-    }
-    if (look_.after == 0) {
-      woken_ = false;
-      look_.upto = catalogue_->last_job_sequence();
-    }
-    std::vector<Job> batch = take_batch();
-    if (look_.after >= look_.upto) look_.after = 0;
-    if (batch.empty()) {
-      if (look_.after != 0) co_await sleep_for(env_, kRestBehindPages);
       continue;
     }
-    for (const Job& job : batch) under_way_.insert(job.object);
-    ++batches_;
-    woken_ = true;  // There may be more behind this batch.
-    tasks_.spawn(carry(std::move(batch)));
+    if (lane->after == 0) {
+      lane->woken = false;
+      lane->upto = catalogue_->last_job_sequence();
+    }
+    std::vector<Job> batch = take_batch(lane);
+    if (lane->after >= lane->upto) lane->after = 0;
+    if (batch.empty()) {
+      if (lane->after != 0) co_await sleep_for(env_, kRestBehindPages);
+      continue;
+    }
+    for (const Job& job : batch) under_way_.emplace(job.object, 0);
+    ++lane->batches;
+    big_batches_ += is_big_batch(batch);
+    lane->woken = true;  // There may be more behind this batch.
+    tasks_.spawn(carry(lane, std::move(batch)));
   }
 }
 
 // The next jobs in order that no batch has, marked as under way by the caller.
-std::vector<Job> ReplicationWorker::take_batch() {
+std::vector<Job> ReplicationWorker::take_batch(Lane* lane) {
   std::vector<Job> batch;
-  uint64_t after = std::exchange(look_.after, 0);
+  uint64_t after = std::exchange(lane->after, 0);
   const bool goes_on = after != 0;
   const Server* server = catalogue_->server(target_);
   if (server == nullptr) return batch;
@@ -119,22 +137,29 @@ std::vector<Job> ReplicationWorker::take_batch() {
     if (page.empty()) return batch;
     after = page.back().sequence;
     for (Job& job : page) {
+      if (job.bytes > lane->job_bytes_max) continue;
       if (under_way_.contains(job.object) || refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job))) continue;
       if (job.to && !is_purge(job) && (names_only || (target_acts && job.kind != JobKind::kDelete))) {
         // The row stays; the name that goes with it can be brought.
         if (job.meta_version == 0) continue;
         job.to = Version{};
       }
-      if (!batch.empty() && (bytes + job.bytes > job_bytes_.bytes || batch.size() == kJobsInBatch)) {
-        if (goes_on) look_.after = batch.back().sequence;
+      if (!batch.empty() && (bytes + job.bytes > std::min(job_bytes_.bytes, lane->job_bytes_max) || batch.size() == kJobsInBatch)) {
+        if (goes_on) lane->after = batch.back().sequence;
         return batch;
       }
       bytes += job.bytes;
       batch.push_back(std::move(job));
     }
   }
-  look_.after = after;
+  lane->after = after;
   return batch;
+}
+
+uint64_t ReplicationWorker::carried_bytes() const {
+  uint64_t bytes = 0;
+  for (const auto& [object, carried] : under_way_) bytes += carried;
+  return bytes;
 }
 
 std::string ReplicationWorker::acting_half() const {
@@ -142,7 +167,7 @@ std::string ReplicationWorker::acting_half() const {
   return acting == nullptr ? "" : acting->name;
 }
 
-Task<void> ReplicationWorker::carry(std::vector<Job> jobs) {
+Task<void> ReplicationWorker::carry(Lane* lane, std::vector<Job> jobs) {
   std::string source = acting_half();
   std::vector<Job> names, versions;
   std::vector<FileId> old_copies;
@@ -172,7 +197,7 @@ Task<void> ReplicationWorker::carry(std::vector<Job> jobs) {
       if (!job.to) done(job);
     }
   }
-  job_bytes_.carried(bytes, env_.clock.now() - began, ok && bytes > job_bytes_.bytes / 4);
+  if (lane == &in_order_) job_bytes_.carried(bytes, env_.clock.now() - began, ok && bytes > job_bytes_.bytes / 4);
   co_await commit_done();
   for (const Job& job : jobs) under_way_.erase(job.object);
   if (!ok) {
@@ -180,7 +205,8 @@ Task<void> ReplicationWorker::carry(std::vector<Job> jobs) {
     auto pause = sleep_for(env_, kRetryAfter);
     co_await pause;
   }
-  if (--batches_ == 0) carried_bytes_ = 0;
+  --lane->batches;
+  big_batches_ -= is_big_batch(jobs);
   finished_.notify_all();
   wake();
 }
@@ -199,7 +225,6 @@ void ReplicationWorker::done(const Job& job, bool partial) {
   refused_.taken(job.object);
   done_.push_back(as_done(job));
   done_.back().set_partial(partial);
-  carried_bytes_ -= std::min(carried_bytes_, job.bytes);
 }
 
 void ReplicationWorker::confirm(uint64_t lsn) {
@@ -284,12 +309,17 @@ Task<Result<std::vector<Job>>> ReplicationWorker::carry_hinted(std::vector<Job> 
   if (!brought) co_return std::unexpected(brought.error());
   std::vector<Job> rest;
   for (size_t i = 0; i < jobs.size(); ++i) {
-    Version upto = (*brought)[i].upto;
-    if (upto == jobs[i].to) {
-      done(jobs[i]);
-    } else {
-      if (upto) jobs[i].from = upto;
-      rest.push_back(std::move(jobs[i]));
+    const HintDelivery::Done& hinted = (*brought)[i];
+    Job& job = jobs[i];
+    if (hinted.upto == job.to) {
+      done(job);
+    } else if (!hinted.goes_on) {
+      if (hinted.upto) job.from = hinted.upto;
+      rest.push_back(job);
+    } else if (hinted.upto) {
+      cut_job(&job, hinted.upto, {});
+      job.bytes = hinted.bytes;
+      done(job, /*partial=*/true);
     }
   }
   co_return rest;
@@ -506,14 +536,14 @@ Task<void> ReplicationWorker::offer_again(wire::Command told) {
 class ReplicationWorker::Receiving final : public ServerChunks {
  public:
   Receiving(ReplicationWorker* worker, const wire::VersionRecord& version)
-      : ServerChunks(worker->links_, worker->target_, version), worker_(worker) {}
+      : ServerChunks(worker->links_, worker->target_, version), worker_(worker), file_{version.file_id()} {}
 
   Task<void> ready_for(uint64_t bytes) override { return worker_->pace(bytes); }
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
     const uint64_t size = bytes.size();
     auto storing = ServerChunks::store(ref, level, std::move(bytes));
     CO_RETURN_IF_ERROR(co_await storing);
-    worker_->carried_bytes_ += size;
+    if (auto carried = worker_->under_way_.find(file_); carried != worker_->under_way_.end()) carried->second += size;
     co_return Status{};
   }
 
@@ -526,6 +556,7 @@ class ReplicationWorker::Receiving final : public ServerChunks {
 
  private:
   ReplicationWorker* worker_;
+  FileId file_;
 };
 
 Task<Status> ReplicationWorker::carry_big(std::string source, wire::VersionRecord version) {
@@ -565,7 +596,7 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
     wire::Command told;
     told.mutable_add_events();
     for (const auto& file : reply->files()) add_set_aside_events(*catalogue_, target_, file, {}, &told);
-    (void)co_await proposer_->propose(std::move(told));
+    (void)co_await propose_with_events(proposer_, std::move(told));
   }
   // Before the job ends, which is all that tells of it.
   if (job.kind != JobKind::kDelete && catalogue_->node(job.object) && lost_on_both(*here, *there, job.to)) {

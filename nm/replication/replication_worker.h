@@ -3,13 +3,12 @@
 //
 // One worker for each server of the cluster. It takes jobs in order of queueing;
 // jobs of different objects are independent, so a few batches are under way at
-// once. A job ends by JobsDone in the log; until then it is done again after any
+// once, and small jobs pass big ones. A job ends by JobsDone in the log; until then it is done again after any
 // failure, which its target answers with "already".
 #pragma once
 
 #include <map>
 #include <memory>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -45,7 +44,7 @@ class ReplicationWorker {
   // Something of that partition is on its way to the target.
   bool carries(uint32_t partition) const {
     auto first = under_way_.lower_bound(FileId{uint64_t{partition} << kPartitionShift});
-    return first != under_way_.end() && partition_of(*first) == partition;
+    return first != under_way_.end() && partition_of(first->first) == partition;
   }
   // Speaks when some of its jobs have ended, or a batch has.
   Notifier& jobs_ended() { return finished_; }
@@ -58,16 +57,26 @@ class ReplicationWorker {
   // What it did not take, and is offered again later.
   const RefusedJobs& refused() const { return refused_; }
   // Chunks that the target got of jobs that are yet to end.
-  uint64_t carried_bytes() const { return carried_bytes_; }
+  uint64_t carried_bytes() const;
   // While the target is not in sync, it gets so many bytes a second; 0: as many as it takes.
   void set_resync_rate(uint64_t bytes_per_s) { resync_rate_.set(bytes_per_s); }
   // The chunks of a version that the target lacks, from the source.
   Task<Status> carry_big(std::string source, wire::VersionRecord version);
 
  private:
-  std::vector<Job> take_batch();
+  // Batches that take their jobs by one rule.
+  struct Lane {
+    uint64_t job_bytes_max;
+    size_t batches = 0;  // Under way.
+    bool woken = false;
+    // A look through the queue that takes several turns goes on behind `after`. 0: the next begins with the first job.
+    uint64_t after = 0;
+    uint64_t upto = 0;
+  };
+  Lane* lane_to_fill();
+  std::vector<Job> take_batch(Lane* lane);
   std::string acting_half() const;
-  Task<void> carry(std::vector<Job> jobs);
+  Task<void> carry(Lane* lane, std::vector<Job> jobs);
   Task<bool> carry_versions(std::string source, std::vector<Job> jobs);
   Task<bool> pull_versions(std::string source, std::vector<Job> jobs, bool* unreachable);
   Task<Result<std::vector<Job>>> carry_hinted(std::vector<Job> jobs);
@@ -96,18 +105,14 @@ class ReplicationWorker {
   std::string relayed_why_;
   Notifier changed_;
   Notifier finished_;
-  bool woken_ = false;
-  // A look through the queue that takes several turns goes on behind `after`. 0: the next begins with the first job.
-  struct Look {
-    uint64_t after = 0;
-    uint64_t upto = 0;
-  } look_;
+  Lane in_order_;
+  Lane passing_;
+  size_t big_batches_ = 0;  // Of those in order: that consist of one job with more bytes than a batch ever has.
   int paused_ = 0;  // By so many.
   bool compared_ = false;
-  uint64_t carried_bytes_ = 0;
   ByteRate resync_rate_;
-  std::set<FileId> under_way_;   // Objects in a batch, until their JobsDone is committed.
-  size_t batches_ = 0;
+  // Objects in a batch, until their JobsDone is committed, with the bytes of the chunks that were carried.
+  std::map<FileId, uint64_t> under_way_;
   std::vector<wire::JobDone> done_;
   // How far the target's log was durable at its last answer.
   struct Confirmed {

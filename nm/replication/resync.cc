@@ -25,7 +25,8 @@ namespace {
 constexpr uint32_t kFilesCompared = 2000;
 constexpr uint64_t kRescuedBytesMin = 16 << 10;
 constexpr uint64_t kRescuesNamed = 2000;
-constexpr int kSetAsideInCall = 500;  // Files. Their events are one entry of the log.
+constexpr int kSetAsideInCall = 500;  // Files.
+constexpr auto kShortRound = std::chrono::milliseconds(500);
 constexpr auto kLookAgain = std::chrono::milliseconds(200);  // What goes without the worker: a connection, a deleted file's jobs.
 
 // The versions of `done` that `listed` does not name.
@@ -88,7 +89,15 @@ Task<Status> Resync::run() {
     worker_->set_compared(true);
     backlog.emplace(catalogue_, target_id);
   }
-  co_return co_await until_jobs_done(*std::move(backlog));
+  progress_.began = env_.clock.now();
+  // Sync writes go on with hints meanwhile, and wait while the last of these are brought. So there are to be few.
+  for (Duration before = Duration::max();; backlog.emplace(catalogue_, target_id)) {
+    const Instant began = env_.clock.now();
+    CO_RETURN_IF_ERROR(co_await until_jobs_done(*backlog));
+    const Duration took = env_.clock.now() - began;
+    if (took < kShortRound || took >= before || catalogue_->hint_totals(target_id).sync_hints == 0) co_return Status{};
+    before = took;
+  }
 }
 
 // Its partition has left, or what is here of it is an old copy, and the halves are yet to let go of it.
@@ -270,8 +279,7 @@ Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, w
   listed.mutable_add_events();
   for (const auto& [id, file] : diverged) add_set_aside_events(*catalogue_, target_, file, rescue_.fates(), &listed);
   sum_up_rescued(&listed);
-  auto noted = co_await proposer_->propose(std::move(listed));
-  if (!noted) co_return std::unexpected(noted.error());
+  CO_RETURN_IF_ERROR(co_await propose_with_events(proposer_, std::move(listed)));
   auto done = co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside);
   if (!done) co_return std::unexpected(done.error());
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
@@ -294,9 +302,7 @@ Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, w
   }
   sum_up_rescued(&settled);
   if (settled.jobs_done().items_size() == 0) settled.mutable_add_events();
-  auto outcome = co_await proposer_->propose(std::move(settled));
-  if (!outcome) co_return std::unexpected(outcome.error());
-  co_return Status{};
+  co_return co_await propose_with_events(proposer_, std::move(settled));
 }
 
 std::optional<Duration> ResyncProgress::time_left(Instant now) const {
@@ -311,7 +317,6 @@ std::optional<Duration> ResyncProgress::time_left(Instant now) const {
 }
 
 Task<Status> Resync::until_jobs_done(Backlog backlog) {
-  progress_.began = env_.clock.now();
   while (true) {
     const Server* server = catalogue_->server(target_);
     // A new start of it is compared anew, and gets nothing before.
