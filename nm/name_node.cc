@@ -160,6 +160,7 @@ Task<Status> NameNode::run() {
     roles_.spawn(keep_role());
     roles_.spawn(ask_until_member());
     if (authority_) roles_.spawn(keep_authority());
+    roles_.spawn(keep_levels());
     roles_.spawn(let_go_of_hints());
     roles_.spawn(copies_->run());
     roles_.spawn(ages_.keep());
@@ -253,7 +254,8 @@ Status NameNode::claim_folder() {
   constexpr std::string_view kLeftBehind[] = {"lock", "pid", "pid.new", "address", "address.new", "log", "audit", "stderr",
                                               "raft", "lost+found", "authority.pem", "authority.pem.new", "ca.pem", "ca.pem.new",
                                               "join-token", "join-token.new", "name-node-token", "name-node-token.new",
-                                              "member", "member.new", "catalogue.incoming", "copies", "clocks", "clocks.new"};
+                                              "member", "member.new", "catalogue.incoming", "copies", "clocks", "clocks.new",
+                                              "levels", "levels.new"};
   // A rebuilding that did not come to its end.
   constexpr std::string_view kRebuilding[] = {"catalogue.new", "catalogue.new-wal", "catalogue.new-shm", "rebuild.db",
                                               "rebuild.db-wal", "rebuild.db-shm"};
@@ -352,6 +354,7 @@ Task<Status> NameNode::open() {
   forget_incoming();
   if (!copy_noticed_) reserve_.open();
   co_await ages_.open();
+  co_await levels_.open();
   CO_ASSIGN_OR_RETURN(me_, co_await read_member_file(env_, options_.folder));
   const bool fresh = !env_.disk.info(options_.folder + "/" + kCatalogueFile);
   if (fresh && !options_.join.empty()) CO_RETURN_IF_ERROR(co_await join(me_.id != MemberIdentity().id));

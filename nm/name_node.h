@@ -31,6 +31,7 @@
 #include "nm/failover/durability_settings.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/servers/server_links.h"
+#include "nm/raft/known_levels.h"
 #include "nm/raft/member_file.h"
 #include "nm/access/sessions.h"
 
@@ -251,6 +252,7 @@ class NameNode : public Proposer {
   Task<Status> open_authority();
   Task<Status> follow_authority();
   Task<void> keep_authority();
+  Task<void> keep_levels();
   Task<void> let_go_of_hints();
 
   Env& env_;
@@ -265,7 +267,7 @@ class NameNode : public Proposer {
   Bytes told_leadership_;
   LatestConnections latest_;
   std::map<raft::MemberId, std::string> machines_;  // Of the other name nodes.
-  std::map<raft::MemberId, uint32_t> commands_known_;  // By the others, as they said when they came.
+  KnownLevels levels_{env_, options_.folder};
   Instant keeps_lead_until_{};  // Whatever sync writes want.
   Semaphore opening_hints_;
   bool copy_noticed_ = false;   // Names are to be taken over from the storage servers before anything goes on.

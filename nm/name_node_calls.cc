@@ -253,7 +253,7 @@ Status NameNode::greet_member(const wire::HelloRequest& request, Session* sessio
   }
   session->member = other.member();
   machines_[other.member()] = other.machine();
-  commands_known_[other.member()] = other.commands();
+  levels_.heard(other.member(), other.commands());
   members_->arrived(other.member(), session->peer);
   if (group_) group_->moved(other.member(), other.address(), session->peer->address());
   return {};

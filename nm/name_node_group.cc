@@ -34,6 +34,7 @@ constexpr char kRemovedNote[] = "/removed";  // Its folder is of no more use.
 constexpr Duration kFetchAgainMax = std::chrono::seconds(30);
 constexpr Duration kLookAtHintsEvery = std::chrono::seconds(5);
 constexpr Duration kLookAtAuthorityEvery = std::chrono::milliseconds(500);
+constexpr Duration kLookAtLevelsEvery = std::chrono::seconds(1);
 constexpr Duration kAskIfMemberEvery = std::chrono::seconds(2);
 constexpr Duration kOthersWithin = std::chrono::seconds(1);
 constexpr Duration kLeadsAtLeast = std::chrono::seconds(1);
@@ -230,9 +231,18 @@ wire::HelloRequest NameNode::member_hello() const {
 
 bool NameNode::all_know(uint32_t commands) const {
   return std::ranges::all_of(raft_->raft().membership(), [&](const raft::Member& member) {
-    auto known = commands_known_.find(member.id);
-    return member.id == me_.id || (known != commands_known_.end() && known->second >= commands);
+    return member.id == me_.id || levels_.knows(member.id, commands);
   });
+}
+
+Task<void> NameNode::keep_levels() {
+  LogOnce keeping("noting which commands the other name nodes know");
+  while (true) {
+    auto pause = sleep_for(env_, kLookAtLevelsEvery);
+    co_await pause;
+    auto keep = levels_.keep(raft_->raft().membership());
+    keeping.heard(co_await keep);
+  }
 }
 
 wire::Leadership NameNode::leadership() const {
