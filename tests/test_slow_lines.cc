@@ -165,5 +165,14 @@ TEST_P(PowerCutAmidATree, LosesNothing) {
 INSTANTIATE_TEST_SUITE_P(At, PowerCutAmidATree,
                          testing::Combine(testing::Values("nm", "ss1", "ss1_backup"), testing::Bool()));
 
+TEST_F(SlowLines, OfARangeNoMoreTravels) {
+  world_.host("alice").disk.put("/big", some_bytes(1, 3'000'000));
+  end(begin("PUT /big /big"));
+  const CommandRun& reading = begin("READ /big --range 1000-1099");
+  end(reading);
+  EXPECT_TRUE(reading.output() == some_bytes(1, 3'000'000).substr(1000, 100));
+  EXPECT_EQ(read_bytes_, 100u);
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -79,8 +79,10 @@ Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, Fi
 Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions options, Sink* sink) {
   for (int restarts = 0;; ++restarts) {
     uint64_t from = options.first.value_or(0);
+    const uint64_t more = options.last && *options.last >= from ? *options.last - from : UINT64_MAX;
+    const auto length = static_cast<uint32_t>(std::min<uint64_t>(more, kChunkSizeMax - 1) + 1);
     auto reading =
-        read(path, {from, kChunkSizeMax, options.version, kNoFile, sink->takes_hashes() && !options.last});
+        read(path, {from, length, options.version, kNoFile, sink->takes_hashes() && !options.last});
     auto start = co_await reading;
     if (!start) co_return start;
     bool ranged = options.first || options.last;
