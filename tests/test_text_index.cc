@@ -47,6 +47,14 @@ class TextIndexTest : public testing::Test {
   std::unique_ptr<TextIndex> index_;
 };
 
+TEST_F(TextIndexTest, BinaryDataIsKnownByItsBeginning) {
+  store_.put(kFile, some_bytes(1, 1'000'000));
+  for (uint64_t n = 2; n < 20; ++n) store_.append(kFile, some_bytes(n, 1'000'000));
+  const uint64_t before = store_.disk().calls(sim::DiskCall::kRead);
+  EXPECT_TRUE(store_.await(index_->style(FileId{kFile}, head(), 19'000'000)).value().is_binary());
+  EXPECT_LT(store_.disk().calls(sim::DiskCall::kRead) - before, 10u);
+}
+
 // Sentences of all lengths, with every kind of end and blank.
 Bytes long_text(size_t size) {
   Bytes text;

@@ -60,7 +60,7 @@ Task<Result<EditSessions::Opened>> EditSessions::place_again(VersionInfo head, w
   }
   const bool followed = !opened.place.at_end && opened.place.span.end() < head.size_bytes;
   if (followed && opened.place.closed) {
-    CO_ASSIGN_OR_RETURN(TextStyle style, co_await index_->style(file, head.version));
+    CO_ASSIGN_OR_RETURN(TextStyle style, co_await index_->style(file, head.version, head.size_bytes));
     CO_ASSIGN_OR_RETURN(Bytes next, co_await store_->read(file, head.version, opened.place.span.end(), kCharacterSizeMax));
     if (first_character(style.encoding(), next).closes()) {
       co_return fail(Code::kConflict, "sentence " + std::to_string(sentence) + " was prolonged meanwhile; WRITE it again");
@@ -100,7 +100,7 @@ Task<Result<wire::EditOpenReply>> EditSessions::open(ConnectionId owner, wire::E
     co_return fail(Code::kUnavailable, "too many sentences are open; try again later");
   }
   CO_ASSIGN_OR_RETURN(VersionInfo head, store_->info(file, {}));
-  CO_ASSIGN_OR_RETURN(TextStyle style, co_await index_->style(file, head.version));
+  CO_ASSIGN_OR_RETURN(TextStyle style, co_await index_->style(file, head.version, head.size_bytes));
   CO_RETURN_IF_ERROR(style.check());
   CO_RETURN_IF_ERROR(style.say(request.encoding()));
   auto placing = from_wire(request.version()) ? place_again(head, request) : place_in(file, head.version, request.sentence());

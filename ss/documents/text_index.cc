@@ -171,9 +171,9 @@ Task<Result<TextIndex::Description>> TextIndex::describe(FileId file, Version ve
   co_return Description{text->counts, text->style};
 }
 
-Task<Result<TextStyle>> TextIndex::style(FileId file, Version version) {
-  CO_ASSIGN_OR_RETURN(TextRef text, co_await this->text(file, version));
-  co_return text->style;
+Task<Result<TextStyle>> TextIndex::style(FileId file, Version version, uint64_t size_bytes) {
+  CO_ASSIGN_OR_RETURN(const Description described, co_await describe(file, version, size_bytes));
+  co_return described.style;
 }
 
 Task<Result<bool>> TextIndex::counted_as_before(FileId file, Version version) {

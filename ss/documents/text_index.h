@@ -37,7 +37,7 @@ class TextIndex {
   };
   Task<Result<Description>> describe(FileId file, Version version, uint64_t size_bytes);
   // Whether it is text, and how to write in it.
-  Task<Result<TextStyle>> style(FileId file, Version version);
+  Task<Result<TextStyle>> style(FileId file, Version version, uint64_t size_bytes);
   // Its sentences are the same to a server that knows only '.', '!' and '?', and no encoding but its own.
   Task<Result<bool>> counted_as_before(FileId file, Version version);
   // How a scan of the whole version ends.
