@@ -118,6 +118,14 @@ struct NameNode::Calls {
     co_return co_await answering;
   }
 
+  // For what depends on which servers are there.
+  template <auto kMethod>
+  static Task<Result<Reply>> with_servers_heard(NameNode* node, Session* session, Bytes message) {
+    co_await node->failover_->until_servers_are_heard();
+    auto answering = by<kMethod>(node, session, std::move(message));
+    co_return co_await answering;
+  }
+
   static Task<Result<Reply>> announce(NameNode* node, Session* session, Bytes message) {
     ToldContents contents = take_contents(message, std::exchange(session->body, {}));
     return with(node, &NameNode::announce, std::move(message), session, std::move(contents));
@@ -176,12 +184,12 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::EXPLAIN, Asker::kNames, by<&NameNode::explain>},
     {wire::LOCKS, Asker::kUser, by<&ClusterCalls::locks>},
     {wire::PROMOTE, Asker::kAdministrator, by<&ForcedPromotion::promote>},
-    {wire::MOVE_PRIMARY, Asker::kAdministrator, by<&ClusterCalls::move_primary>},
-    {wire::REPLACE, Asker::kAdministrator, by<&ClusterCalls::replace>},
-    {wire::BALANCE, Asker::kAdministrator, by<&Balancer::balance>},
-    {wire::RETIRE, Asker::kAdministrator, by<&Balancer::retire>},
+    {wire::MOVE_PRIMARY, Asker::kAdministrator, with_servers_heard<&ClusterCalls::move_primary>},
+    {wire::REPLACE, Asker::kAdministrator, with_servers_heard<&ClusterCalls::replace>},
+    {wire::BALANCE, Asker::kAdministrator, with_servers_heard<&Balancer::balance>},
+    {wire::RETIRE, Asker::kAdministrator, with_servers_heard<&Balancer::retire>},
     {wire::BACKUP, Asker::kAdministrator, by<&NameNode::backup>},
-    {wire::MOVE_PARTITION, Asker::kAdministrator, by<&PartitionMoves::move_partition>},
+    {wire::MOVE_PARTITION, Asker::kAdministrator, with_servers_heard<&PartitionMoves::move_partition>},
     // People.
     {wire::LOGIN, Asker::kAnybody, by<&NameNode::login>},
     {wire::LOGOUT, Asker::kUser, by<&NameNode::logout>},

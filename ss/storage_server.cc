@@ -214,7 +214,7 @@ Task<void> StorageServer::drain(Epoch epoch, Promise<Unit> done) {
 Task<void> StorageServer::shut_down() {
   // Half of the time for the partner to take over, so that there is some left to end alone.
   const Instant end = env_.clock.now() + options_.stop_limit;
-  if (state_->fence.serving() != kNoEpoch && link_->registered()) {
+  if (state_->fence.serving() != kNoEpoch) {
     auto handed_over = co_await link_->ask_for_hand_over(options_.stop_limit / 2);
     if (!handed_over) log_warning("stopping without a hand-over: " + handed_over.error().to_string());
   }

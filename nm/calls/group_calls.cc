@@ -110,7 +110,7 @@ Task<Result<wire::JoinNameNodesReply>> GroupCalls::join(wire::JoinNameNodesReque
             ? "a further name node shows a token: give --join-token FILE, a copy of name-node-token in "
               "the first one's data folder"
             : "that token lets no name node join: it has expired, was revoked, or is a storage server's; "
-              "name-node-token in a name node's data folder is fresh");
+              "name-node-token in the leader's data folder is fresh");
   }
   auto there = peer.lock();
   if (!there) co_return fail(Code::kUnavailable, "it has left");

@@ -271,6 +271,23 @@ bool FailoverDriver::is_alive(const std::string& server) const {
   return state == MemberState::kAlive || state == MemberState::kReturning;
 }
 
+bool FailoverDriver::is_unheard(const Server& server) const {
+  if (server.failed && !is_alive(server.name)) return false;
+  const Pair* pair = catalogue_->pair(server.pair);
+  const bool is_to_serve = pair != nullptr && pair->acting == server.id && server.in_sync;
+  return links_->taken_lsn(server.name) == 0 || (is_to_serve && !monitor_.serving(pair->name));
+}
+
+Task<void> FailoverDriver::until_servers_are_heard() {
+  constexpr Duration kHeardWithin = std::chrono::seconds(3), kLookAgain = std::chrono::milliseconds(20);
+  const Instant end = began_ + std::min(kHeardWithin, monitor_.settings().failure_timeout);
+  auto unheard = [this](const auto& one) { return is_unheard(one.second); };
+  while (env_.clock.now() < end && std::ranges::any_of(catalogue_->servers(), unheard)) {
+    auto pause = sleep_for(env_, kLookAgain);
+    co_await pause;
+  }
+}
+
 void FailoverDriver::move_wanted(const std::string& pair) {
   update_facts();
   perform(monitor_.move_wanted(pair, env_.clock.now()));
@@ -278,6 +295,7 @@ void FailoverDriver::move_wanted(const std::string& pair) {
 
 Task<void> FailoverDriver::hand_over_before_stop(std::string name, Incarnation incarnation) {
   perform(monitor_.stopping(name, incarnation, env_.clock.now()));
+  co_await until_servers_are_heard();
   for (std::optional<uint64_t> taken_before;;) {
     const auto [server, pair, partner, acting] = catalogue_->half(name);
     if (pair == nullptr || server->incarnation != incarnation) co_return;

@@ -90,12 +90,15 @@ class FailoverDriver {
   }
   // STALE_EPOCH: the last acting primary may still hold its lease.
   Status lease_is_over(const std::string& pair) const;
+  // A name node that has just begun to lead knows of no server whether it is there. Waits some seconds at most.
+  Task<void> until_servers_are_heard();
   // Someone serves, an epoch began, a server came or went.
   Notifier& changed() { return changed_; }
 
  private:
   Task<void> note_lease();
   void update_facts();
+  bool is_unheard(const Server& server) const;
   void perform(Effects effects);
   Task<void> begin_epoch(Effect effect, bool forced);
   std::string why_not(const Server& before) const;
@@ -112,6 +115,7 @@ class FailoverDriver {
   Proposer* proposer_;
   ServerLinks* links_;
   PairMonitor monitor_;
+  Instant began_ = env_.clock.now();
   FailoverMetrics metrics_;
   Notifier changed_;
   ReplicationWorkers workers_;

@@ -30,17 +30,27 @@ class HintPlaces::Remote final : public HintReader {
     co_return Chunk{std::move(head), std::move(answer.body)};
   }
 
+  // Its connection may stand for ever. One that is merely slow is heard from again.
+  bool hangs() {
+    unanswered_ = unanswered_ && !links_->answers(keeper_);
+    return unanswered_;
+  }
+
  private:
   Task<Result<Reply>> ask(bool sync, Lsn lsn, Bytes hash) {
     wire::ReadHintRequest request;
     request.set_sync(sync);
     request.set_lsn(number(lsn));
     request.set_hash(std::move(hash));
-    return links_->ask(keeper_, wire::READ_HINT, request.SerializeAsString(), kHintTimeout);
+    auto asking = links_->ask(keeper_, wire::READ_HINT, request.SerializeAsString(), kHintTimeout);
+    auto answer = co_await asking;
+    unanswered_ = !answer && answer.error().code == Code::kUnavailable;
+    co_return answer;
   }
 
   MemberLinks* links_;
   raft::MemberId keeper_;
+  bool unanswered_ = false;  // The last call.
 };
 
 HintPlaces::HintPlaces(raft::MemberId self, HintStore* own, MemberLinks* links)
@@ -53,7 +63,7 @@ HintReader* HintPlaces::reader(raft::MemberId keeper) {
   if (links_ == nullptr || !links_->reaches(keeper)) return nullptr;
   auto& remote = remote_[keeper];
   if (!remote) remote = std::make_unique<Remote>(links_, keeper);
-  return remote.get();
+  return remote->hangs() ? nullptr : remote.get();
 }
 
 Status HintPlaces::check_there(raft::MemberId keeper) {

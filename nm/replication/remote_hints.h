@@ -21,7 +21,7 @@ class HintPlaces {
   HintPlaces(raft::MemberId self, HintStore* own, MemberLinks* links);
   ~HintPlaces();
 
-  // nullptr: that name node is not in reach.
+  // nullptr: that name node is not in reach, or hangs.
   HintReader* reader(raft::MemberId keeper);
   // UNAVAILABLE, and what to do, if that name node is a member and not in reach.
   Status check_there(raft::MemberId keeper);

@@ -431,7 +431,20 @@ Task<Result<Reply>> NameNodeLink::ask(uint16_t type, Bytes message, Duration tim
 
 Task<Status> NameNodeLink::leave() { return say_goodbye(false, 2s); }
 
-Task<Status> NameNodeLink::ask_for_hand_over(Duration limit) { return say_goodbye(true, limit); }
+// The name node may be starting anew, or another one taking the lead.
+Task<Status> NameNodeLink::ask_for_hand_over(Duration limit) {
+  constexpr Duration kLeaderWithin = std::chrono::seconds(2), kLookAgain = std::chrono::milliseconds(20);
+  const Instant end = state_->env.clock.now() + limit;
+  for (Instant asked = state_->env.clock.now();;) {
+    const bool asks = registered_;
+    Status done = co_await say_goodbye(true, end - state_->env.clock.now());
+    if (asks) asked = state_->env.clock.now();
+    const bool passes = !done && (done.error().code == Code::kUnavailable || done.error().code == Code::kMoved);
+    if (!passes || state_->env.clock.now() + kLookAgain >= std::min(end, asked + kLeaderWithin)) co_return done;
+    auto pause = sleep_for(state_->env, kLookAgain);
+    co_await pause;
+  }
+}
 
 Task<Status> NameNodeLink::say_goodbye(bool hand_over, Duration limit) {
   if (!peer_ || !registered_) co_return fail(Code::kUnavailable, "not connected to a name node");
