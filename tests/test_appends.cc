@@ -43,28 +43,6 @@ TEST_F(AppendsToAStore, ThoseThatComeAtOnceShareSyncs) {
   EXPECT_TRUE(ss_.get(1) == content);
 }
 
-TEST_F(AppendsToAStore, AShortLogIsNotWrittenWholeForEachLine) {
-  ss_.put(1, "");
-  Bytes content;
-  for (int n = 0; n < 600; ++n) {
-    ss_.append(1, line(n));
-    content += line(n);
-  }
-  EXPECT_TRUE(ss_.get(1) == content);
-  EXPECT_LT(ss_->space().stored(), 5'000'000u);
-}
-
-TEST_F(AppendsToAStore, AllOfAShortLogTellsItsEncoding) {
-  ss_.put(1, Bytes(30'000, 'a'));
-  for (const Bytes& piece : {line(1), Bytes(10'000, 'b') + "gr\xfcn", Bytes(5'000, 'c')})
-    ss_.append(1, piece);
-  Change typed = ss_.change(1);
-  typed.typed = true;
-  const Bytes before = ss_.get(1);
-  (void)ss_.await(ss_->append(typed, "\xc3\xa4"));
-  EXPECT_FALSE(ss_.get(1).substr(before.size()).contains("\xc3\xa4"));
-}
-
 // It is hashed aside, and each of them could be ready first.
 TEST_F(AppendsToAStore, ShortOnesDoNotOvertakeALongOne) {
   Bytes content = some_bytes(1, 200'000);

@@ -11,8 +11,6 @@ namespace {
 // Of a file that grows by little: smaller chunks at its end are written again with what
 // comes behind them, so that there are never many.
 constexpr uint32_t kTailChunkMin = 4 << 10;
-// What stands inline is written whole by each append.
-constexpr uint64_t kAppendedInlineMax = 16 << 10;
 
 }  // namespace
 
@@ -97,7 +95,7 @@ Task<Result<Changes::Content>> Changes::appended_content(StoredVersionRef before
       last.pop_back();
     }
   }
-  if (content.spine_bytes == 0 && tail.size() <= kAppendedInlineMax) {
+  if (content.spine_bytes == 0 && tail.size() <= kInlineSizeMax) {
     content.spine = {{}};
     content.inline_content = std::move(tail);
   } else {

@@ -15,21 +15,13 @@ Task<Result<Bytes>> TypedText::behind(StoredVersionRef before, std::string encod
   PartSummary beginning;
   if (before->is_inline()) {
     beginning = PartSummary::of_first(before->inline_content);
-  } else if (size_bytes <= kInlineSizeMax) {
-    CO_ASSIGN_OR_RETURN(const ChunkRefs chunks, co_await contents_.all_chunks(before));
-    Bytes whole;
-    for (const ChunkRefInfo& chunk : chunks) {
-      CO_ASSIGN_OR_RETURN(const Bytes piece, co_await contents_.read_chunk(before->file(), chunk));
-      whole += piece;
-    }
-    beginning = PartSummary::of_first(whole);
-  } else {
+  } else if (size_bytes > 0) {
     CO_ASSIGN_OR_RETURN(ChunkRun first, co_await contents_.chunk_run(before, 0, 1));
     CO_ASSIGN_OR_RETURN(beginning, co_await beginning_of(before->file(), first.chunks[0]));
   }
   TextTraits traits = beginning.whole.traits();
   const bool ascii = std::ranges::none_of(text, [](char c) { return static_cast<uint8_t>(c) >= 0x80; });
-  if (size_bytes > kInlineSizeMax && !ascii && beginning.form.encoding == Encoding::kUtf8) {
+  if (!before->is_inline() && size_bytes > 0 && !ascii && beginning.form.encoding == Encoding::kUtf8) {
     CO_ASSIGN_OR_RETURN(ChunkRun last, co_await contents_.chunk_run(before, size_bytes - 1, size_bytes));
     CO_ASSIGN_OR_RETURN(Bytes end, co_await contents_.read_chunk(before->file(), last.chunks[0]));
     const auto tail = PartSummary::of(
