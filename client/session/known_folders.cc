@@ -119,7 +119,8 @@ void KnownFolders::ended(const std::string& path, Start start, End end, uint64_t
     folder.pause = {};
     if (found_.size() > kFoundMax) found_.clear();
     found_[path] = {folder.way, file_id, now};
-  } else if (now >= folder.not_before && --folder.credit < 0) {  // Those that were under way together count once.
+  } else if (now >= folder.not_before && --folder.credit < 0) {
+    // What else was under way fails within this pause, and does not lengthen it.
     folder.credit = 0;
     folder.pause = std::clamp(folder.pause * 2, kPauseMin, kPauseMax);
     folder.not_before = now + folder.pause;

@@ -275,7 +275,8 @@ bool FailoverDriver::is_unheard(const Server& server) const {
   if (server.failed && !is_alive(server.name)) return false;
   const Pair* pair = catalogue_->pair(server.pair);
   const bool is_to_serve = pair != nullptr && pair->acting == server.id && server.in_sync;
-  return links_->taken_lsn(server.name) == 0 || (is_to_serve && !monitor_.serving(pair->name));
+  if (!monitor_.heartbeat_age(server.name, env_.clock.now())) return true;
+  return is_alive(server.name) && is_to_serve && !monitor_.serving(pair->name);
 }
 
 Task<void> FailoverDriver::until_servers_are_heard() {

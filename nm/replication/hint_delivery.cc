@@ -84,13 +84,14 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   uint64_t bytes = 0;
   for (size_t i = 0; i < jobs.size(); ++i) {
     if (!jobs[i].to) continue;
-    // One more than fits tells that there are more.
-    for (const Hint& hint : chain(kept_for == kNoServer ? server->id : kept_for, jobs[i], kHintsInCall - wanted.size() + 1)) {
+    // Each job gets at least one, so that none waits for another. One more than fits tells that there are more.
+    const size_t first = wanted.size(), room = first < kHintsInCall ? kHintsInCall - first : 1;
+    for (const Hint& hint : chain(kept_for == kNoServer ? server->id : kept_for, jobs[i], room + 1)) {
       if (places_->reader(hint.name_node) == nullptr) {
         if (hint.sync) done[i].keeper = places_->check_there(hint.name_node);
         break;
       }
-      done[i].goes_on = wanted.size() == kHintsInCall || bytes >= kHintBytesInCall;
+      done[i].goes_on = wanted.size() == first + room || (wanted.size() > first && bytes >= kHintBytesInCall);
       if (done[i].goes_on) break;
       wanted.push_back({i, hint});
       bytes += hint.bytes;
@@ -99,9 +100,9 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   wire::ApplyRequest request;
   request.set_epoch(number(pair->epoch));
   request.set_pair(pair->name);
-  const LineBudget* budget = &lines_.try_emplace(target, env_).first->second.apply;
+  Line* line = &lines_.try_emplace(target, env_).first->second;
   for (std::span<const Wanted> left(wanted); !left.empty();) {
-    std::vector<Read> read = co_await read_some(&left, &done, budget->bytes);
+    std::vector<Read> read = co_await read_some(&left, &done, line);
     CO_RETURN_IF_ERROR(co_await apply(target, request, std::move(read), &done));
   }
   for (Done& one : done) one.goes_on = one.goes_on && !one.diverged;
@@ -114,12 +115,13 @@ Task<void> HintDelivery::read_hint(Read* hint) {
 }
 
 Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done,
-                                                              uint64_t bytes_in_call) {
+                                                              Line* line) {
+  const uint64_t bytes_in_call = line->apply.bytes;
   std::vector<Read> read;
   uint64_t bytes = 0, in_call = 0;
   for (bool well = true; well && !wanted->empty() && bytes < kBytesAtOnce && in_call < bytes_in_call;) {
     const size_t first = read.size();
-    for (uint64_t about = in_call; !wanted->empty() && read.size() - first < kHintsReadAtOnce; *wanted = wanted->subspan(1)) {
+    for (uint64_t about = in_call; !wanted->empty() && read.size() - first < line->reads_at_once; *wanted = wanted->subspan(1)) {
       if (bytes >= kBytesAtOnce || about >= bytes_in_call) break;
       const Wanted& one = wanted->front();
       if ((*done)[one.job].diverged) continue;
@@ -127,9 +129,13 @@ Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wa
       bytes += one.hint.bytes;
       about += std::min<uint64_t>(one.hint.bytes, kRecordBytesGuess);
     }
+    const Instant began = env_.clock.now();
     TaskGroup reading(env_.executor);
     for (size_t i = first; i < read.size(); ++i) reading.spawn(read_hint(&read[i]));
     co_await reading.join();
+    const bool quick = env_.clock.now() - began < line->apply.quick;
+    const size_t count = read.size() - first;
+    line->reads_at_once = std::clamp<size_t>(quick ? line->reads_at_once + count : count / 2, 1, kHintsReadAtOnce);
     for (size_t i = first; i < read.size(); ++i) {
       well = well && read[i].record;
       if (well) in_call += read[i].record->version().ByteSizeLong();

@@ -81,6 +81,7 @@ class HintDelivery {
     LineWindow chunks;
     Semaphore restoring;
     LineBudget apply = LineBudget::among_servers(4 << 20);
+    size_t reads_at_once = 1;  // The line to their name node may be slow too.
   };
   struct Read {
     Wanted wanted;
@@ -89,7 +90,7 @@ class HintDelivery {
   // Pointers outlive the call, here and below.
   Task<void> read_hint(Read* hint);
   // From the first on, for one APPLY. Those of jobs that have diverged are passed over.
-  Task<std::vector<Read>> read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done, uint64_t bytes_in_call);
+  Task<std::vector<Read>> read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done, Line* line);
   Task<Status> carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, wire::VersionRecord version);
   Task<Status> apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done);
   std::vector<Hint> chain(ServerId target, const Job& job, size_t limit);

@@ -43,7 +43,7 @@ struct NameNodeLink::Connected {
   // Destroying the tasks first: they use the peer.
   ~Connected() {
     tasks.cancel();
-    link_->registered_ = false;
+    link_->end_registration();
     link_->second_copies_->set_name_node(nullptr);
     link_->heartbeats_in_flight_ = 0;
     link_->heartbeat_due_.reset();
@@ -204,7 +204,7 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
       auto changed = changed_.wait();
       co_await changed;
     }
-    registered_ = false;
+    end_registration();
     second_copies_->set_name_node(nullptr);
     if (announcer_->confirmed() > confirmed) again_after = kAgainMin;
   }
@@ -431,18 +431,20 @@ Task<Result<Reply>> NameNodeLink::ask(uint16_t type, Bytes message, Duration tim
 
 Task<Status> NameNodeLink::leave() { return say_goodbye(false, 2s); }
 
+void NameNodeLink::end_registration() {
+  if (std::exchange(registered_, false)) registered_until_ = state_->env.clock.now();
+}
+
 // The name node may be starting anew, or another one taking the lead.
 Task<Status> NameNodeLink::ask_for_hand_over(Duration limit) {
   constexpr Duration kLeaderWithin = std::chrono::seconds(2), kLookAgain = std::chrono::milliseconds(20);
-  const Instant end = state_->env.clock.now() + limit;
-  for (Instant asked = state_->env.clock.now();;) {
-    const bool asks = registered_;
-    Status done = co_await say_goodbye(true, end - state_->env.clock.now());
-    if (asks) asked = state_->env.clock.now();
-    const bool passes = !done && (done.error().code == Code::kUnavailable || done.error().code == Code::kMoved);
-    if (!passes || state_->env.clock.now() + kLookAgain >= std::min(end, asked + kLeaderWithin)) co_return done;
-    auto pause = sleep_for(state_->env, kLookAgain);
+  Env& env = state_->env;
+  for (const Instant end = env.clock.now() + limit;;) {
+    Status done = co_await say_goodbye(true, end - env.clock.now());
+    if (done || (done.error().code != Code::kUnavailable && done.error().code != Code::kMoved)) co_return done;
+    auto pause = sleep_for(env, kLookAgain);
     co_await pause;
+    if (env.clock.now() >= (registered_ ? end : std::min(end, registered_until_ + kLeaderWithin))) co_return done;
   }
 }
 

@@ -45,6 +45,7 @@ class NameNodeLink : public PeerHandler {
 
  private:
   struct Connected;
+  void end_registration();
   Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes message, Bytes body) override;
   void closed(Peer* peer) override;
   void heard(const wire::Leadership& told);
@@ -86,6 +87,7 @@ class NameNodeLink : public PeerHandler {
 
   std::unique_ptr<Peer> peer_;
   bool registered_ = false;
+  Instant registered_until_{};
   bool ever_registered_ = false;
   bool lost_ = false;             // The connection is of no more use.
   bool register_again_ = false;
