@@ -96,11 +96,11 @@ TEST_F(LongPasts, ARescueFetchesManyAtOnce) {
   expect_all_lines();
 }
 
-// Each is named by an event that has the path three times, and together they are more than a command may
+// Each is named by an event that has its long path, and together they are more than a command may
 // have.
 TEST_F(LongPasts, ThoseOfAFileThatWentOnAreKeptBesideAndNamed) {
   path_.clear();
-  for (int n = 0; n < 16; ++n) end(begin("CREATEFOLDER " + (path_ += "/" + std::string(250, 'd'))));
+  for (int n = 0; n < 30; ++n) end(begin("CREATEFOLDER " + (path_ += "/" + std::string(250, 'd'))));
   path_ += "/log";
   lose_the_backup();
   append("bob", 1'500);
