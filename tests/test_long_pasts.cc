@@ -68,7 +68,7 @@ TEST_F(LongPasts, HintsAreHandedOffInRowsAndEndedInParts) {
   for (const Instant end = world_.now() + 1min; !backup().in_sync() && world_.now() < end;
        world_.run_for(10ms))
     hints_left.insert(backup().hints());
-  EXPECT_NE(hints_left.upper_bound(0), hints_left.find(kLines));
+  EXPECT_TRUE(std::ranges::any_of(hints_left, [](uint64_t left) { return left > 0 && left < kLines; }));
   EXPECT_LT(answers_[wire::MISSING_CHUNKS], kLines / 10u);
   EXPECT_EQ(answers_[wire::FETCH], 0u);
   kill("ss1");

@@ -82,43 +82,43 @@ Task<void> ReplicationWorker::idle() {
 }
 
 // nullptr: no batch is to be begun now.
-ReplicationWorker::Lane* ReplicationWorker::lane_to_fill() {
+ReplicationWorker::Intake* ReplicationWorker::intake_to_fill() {
   if (paused_ > 0 || !links_->peer(target_)) return nullptr;
   const bool held_up = big_batches_ == kBatchesAtOnce && passing_.batches == 0;
-  Lane* lane = in_order_.batches < kBatchesAtOnce ? &in_order_ : held_up ? &passing_ : nullptr;
-  return lane != nullptr && (lane->woken || lane->after != 0) ? lane : nullptr;
+  Intake* intake = in_order_.batches < kBatchesAtOnce ? &in_order_ : held_up ? &passing_ : nullptr;
+  return intake != nullptr && (intake->woken || intake->after != 0) ? intake : nullptr;
 }
 
 Task<void> ReplicationWorker::run() {
   while (true) {
-    Lane* lane = lane_to_fill();
-    if (lane == nullptr) {
+    Intake* intake = intake_to_fill();
+    if (intake == nullptr) {
       auto changed = changed_.wait();
       co_await changed;
       continue;
     }
-    if (lane->after == 0) {
-      lane->woken = false;
-      lane->upto = catalogue_->last_job_sequence();
+    if (intake->after == 0) {
+      intake->woken = false;
+      intake->upto = catalogue_->last_job_sequence();
     }
-    std::vector<Job> batch = take_batch(lane);
-    if (lane->after >= lane->upto) lane->after = 0;
+    std::vector<Job> batch = take_batch(intake);
+    if (intake->after >= intake->upto) intake->after = 0;
     if (batch.empty()) {
-      if (lane->after != 0) co_await sleep_for(env_, kRestBehindPages);
+      if (intake->after != 0) co_await sleep_for(env_, kRestBehindPages);
       continue;
     }
     for (const Job& job : batch) under_way_.emplace(job.object, 0);
-    ++lane->batches;
+    ++intake->batches;
     big_batches_ += is_big_batch(batch);
-    lane->woken = true;  // There may be more behind this batch.
-    tasks_.spawn(carry(lane, std::move(batch)));
+    intake->woken = true;  // There may be more behind this batch.
+    tasks_.spawn(carry(intake, std::move(batch)));
   }
 }
 
 // The next jobs in order that no batch has, marked as under way by the caller.
-std::vector<Job> ReplicationWorker::take_batch(Lane* lane) {
+std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
   std::vector<Job> batch;
-  uint64_t after = std::exchange(lane->after, 0);
+  uint64_t after = std::exchange(intake->after, 0);
   const bool goes_on = after != 0;
   const Server* server = catalogue_->server(target_);
   if (server == nullptr) return batch;
@@ -137,22 +137,22 @@ std::vector<Job> ReplicationWorker::take_batch(Lane* lane) {
     if (page.empty()) return batch;
     after = page.back().sequence;
     for (Job& job : page) {
-      if (job.bytes > lane->job_bytes_max) continue;
+      if (job.bytes > intake->job_bytes_max) continue;
       if (under_way_.contains(job.object) || refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job))) continue;
       if (job.to && !is_purge(job) && (names_only || (target_acts && job.kind != JobKind::kDelete))) {
         // The row stays; the name that goes with it can be brought.
         if (job.meta_version == 0) continue;
         job.to = Version{};
       }
-      if (!batch.empty() && (bytes + job.bytes > std::min(job_bytes_.bytes, lane->job_bytes_max) || batch.size() == kJobsInBatch)) {
-        if (goes_on) lane->after = batch.back().sequence;
+      if (!batch.empty() && (bytes + job.bytes > std::min(job_bytes_.bytes, intake->job_bytes_max) || batch.size() == kJobsInBatch)) {
+        if (goes_on) intake->after = batch.back().sequence;
         return batch;
       }
       bytes += job.bytes;
       batch.push_back(std::move(job));
     }
   }
-  lane->after = after;
+  intake->after = after;
   return batch;
 }
 
@@ -167,7 +167,7 @@ std::string ReplicationWorker::acting_half() const {
   return acting == nullptr ? "" : acting->name;
 }
 
-Task<void> ReplicationWorker::carry(Lane* lane, std::vector<Job> jobs) {
+Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
   std::string source = acting_half();
   std::vector<Job> names, versions;
   std::vector<FileId> old_copies;
@@ -197,7 +197,7 @@ Task<void> ReplicationWorker::carry(Lane* lane, std::vector<Job> jobs) {
       if (!job.to) done(job);
     }
   }
-  if (lane == &in_order_) job_bytes_.carried(bytes, env_.clock.now() - began, ok && bytes > job_bytes_.bytes / 4);
+  if (intake == &in_order_) job_bytes_.carried(bytes, env_.clock.now() - began, ok && bytes > job_bytes_.bytes / 4);
   co_await commit_done();
   for (const Job& job : jobs) under_way_.erase(job.object);
   if (!ok) {
@@ -205,7 +205,7 @@ Task<void> ReplicationWorker::carry(Lane* lane, std::vector<Job> jobs) {
     auto pause = sleep_for(env_, kRetryAfter);
     co_await pause;
   }
-  --lane->batches;
+  --intake->batches;
   big_batches_ -= is_big_batch(jobs);
   finished_.notify_all();
   wake();

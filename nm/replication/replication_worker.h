@@ -65,7 +65,7 @@ class ReplicationWorker {
 
  private:
   // Batches that take their jobs by one rule.
-  struct Lane {
+  struct Intake {
     uint64_t job_bytes_max;
     size_t batches = 0;  // Under way.
     bool woken = false;
@@ -73,10 +73,10 @@ class ReplicationWorker {
     uint64_t after = 0;
     uint64_t upto = 0;
   };
-  Lane* lane_to_fill();
-  std::vector<Job> take_batch(Lane* lane);
+  Intake* intake_to_fill();
+  std::vector<Job> take_batch(Intake* intake);
   std::string acting_half() const;
-  Task<void> carry(Lane* lane, std::vector<Job> jobs);
+  Task<void> carry(Intake* intake, std::vector<Job> jobs);
   Task<bool> carry_versions(std::string source, std::vector<Job> jobs);
   Task<bool> pull_versions(std::string source, std::vector<Job> jobs, bool* unreachable);
   Task<Result<std::vector<Job>>> carry_hinted(std::vector<Job> jobs);
@@ -105,8 +105,8 @@ class ReplicationWorker {
   std::string relayed_why_;
   Notifier changed_;
   Notifier finished_;
-  Lane in_order_;
-  Lane passing_;
+  Intake in_order_;
+  Intake passing_;
   size_t big_batches_ = 0;  // Of those in order: that consist of one job with more bytes than a batch ever has.
   int paused_ = 0;  // By so many.
   bool compared_ = false;
