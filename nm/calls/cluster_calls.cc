@@ -16,6 +16,7 @@
 #include "nm/calls/prospects.h"
 #include "nm/replication/job_pages.h"
 #include "nm/replication/hint_delivery.h"
+#include "nm/replication/remote_hints.h"
 #include "nm/replication/replication_worker.h"
 #include "nm/servers/server_calls.h"
 #include "nm/access/sessions.h"
@@ -37,9 +38,9 @@ int64_t milliseconds_of(Duration duration) {
 }  // namespace
 
 ClusterCalls::ClusterCalls(Env& env, const NameNodeFacts& facts, Catalogue* catalogue, Proposer* proposer,
-                           ServerLinks* links, FailoverDriver* failover, NamespaceCalls* names)
+                           ServerLinks* links, FailoverDriver* failover, NamespaceCalls* names, HintPlaces* hints)
     : env_(env), facts_(facts), catalogue_(catalogue), proposer_(proposer), links_(links), failover_(failover), names_(names),
-      waits_no_more_(env.executor) {}
+      hints_(hints), waits_no_more_(env.executor) {}
 
 wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& server) {
   wire::MemberStatus status;
@@ -297,8 +298,9 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   telling.spawn(Progress::all_the_time(env_, progress));
   // Versions that wait for the other half, and that only this one has.
   const Server* left = links_->peer(request.server()) ? nullptr : catalogue_->half(request.server()).partner;
-  SomeFiles alone;
-  if (left != nullptr) alone = co_await only_elsewhere(left->id);
+  Lacking lacks;
+  if (left != nullptr) lacks = co_await lacking(left->id);
+  const SomeFiles& alone = lacks.alone;
   if (links_->peer(request.server())) {
     co_return fail(Code::kConflict, request.server() + " is connected and well; stop it first if its place is to be taken");
   }
@@ -313,6 +315,11 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
                                                 "them up with REPLACE {} --force",
                                                 request.server(), awaited > 0 ? counted(known, "file") : named(alone),
                                                 unannounced ? ", and perhaps more that it never announced" : "", request.server()));
+  }
+  if (lacks.far.count > 0 && !request.force()) {
+    co_return fail(Code::kConflict, fmt::format("{0}: beside its disk only {1}, which is away, has the newest version of {2}; start one of "
+                                                "them, or count on {1} alone with REPLACE {0} --force",
+                                                request.server(), lacks.keeper, named(lacks.far)));
   }
   const bool both_have_disks = other != nullptr && !server->store_id.empty() && !other->store_id.empty();
   if (both_have_disks && links_->told_of_damage(other_name) && !request.force()) {
@@ -352,15 +359,31 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
 }
 
 // The version jobs of a half that no hint would bring.
-Task<ClusterCalls::SomeFiles> ClusterCalls::only_elsewhere(ServerId half) {
+void ClusterCalls::SomeFiles::add(FileId file) {
   constexpr size_t kNamed = 3;
-  SomeFiles found;
+  if (++count <= kNamed) first.push_back(file);
+}
+
+Task<ClusterCalls::Lacking> ClusterCalls::lacking(ServerId half) {
+  Lacking found;
+  std::set<uint64_t> away;
+  for (const uint64_t keeper : catalogue_->hint_keepers()) {
+    if (!hints_->away(keeper).empty()) away.insert(keeper);
+  }
   for (JobPages pages(env_, catalogue_, half);;) {
     const std::vector<Job> page = co_await pages.next();
     if (page.empty()) co_return found;
     for (const Job& job : page) {
-      if (!job.to || job.kind == JobKind::kDelete || catalogue_->held_with_hints(half, job.object, false) >= job.to) continue;
-      if (++found.count <= kNamed) found.first.push_back(job.object);
+      if (!job.to || job.kind == JobKind::kDelete) continue;
+      if (catalogue_->held_with_hints(half, job.object, false) < job.to) {
+        found.alone.add(job.object);
+      } else if (!away.empty()) {
+        const std::vector<Hint> hints = catalogue_->hints(half, job.object);
+        const auto far = std::ranges::find_if(hints, [&](const Hint& hint) { return away.contains(hint.name_node); });
+        if (far == hints.end()) continue;
+        found.far.add(job.object);
+        found.keeper = hints_->away(far->name_node);
+      }
     }
   }
 }

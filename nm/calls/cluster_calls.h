@@ -19,6 +19,7 @@ namespace understudy {
 
 class Catalogue;
 class FailoverDriver;
+class HintPlaces;
 class NamespaceCalls;
 
 struct NameNodeFacts {
@@ -32,7 +33,7 @@ class ClusterCalls {
  public:
   // All pointers outlive it.
   ClusterCalls(Env& env, const NameNodeFacts& facts, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-               FailoverDriver* failover, NamespaceCalls* names);
+               FailoverDriver* failover, NamespaceCalls* names, HintPlaces* hints);
 
   Task<wire::StatusReply> status();
   // As far as the name node knows without asking anybody: what an acting primary has not announced yet is not in it.
@@ -63,8 +64,15 @@ class ClusterCalls {
   struct SomeFiles {
     uint64_t count = 0;
     std::vector<FileId> first;
+    void add(FileId file);
   };
-  Task<SomeFiles> only_elsewhere(ServerId half);
+  // Of which `half` lacks the newest version.
+  struct Lacking {
+    SomeFiles alone;     // Only its partner has it.
+    SomeFiles far;       // Hints have it too, but not without a name node that is away:
+    std::string keeper;  // this one, among others.
+  };
+  Task<Lacking> lacking(ServerId half);
   std::string named(const SomeFiles& files);
   // The pair's acting primary tells what it acknowledged; then the pair is in `told`.
   Task<void> ask_to_tell(PairId pair, std::set<PairId>* told);
@@ -96,6 +104,7 @@ class ClusterCalls {
   ServerLinks* links_;
   FailoverDriver* failover_;
   NamespaceCalls* names_;
+  HintPlaces* hints_;
   std::map<uint64_t, Waiter> waiters_;  // By token.
   bool waits_ = true;
   Notifier waits_no_more_;

@@ -23,6 +23,8 @@ class HintPlaces {
 
   // nullptr: that name node is not in reach, or hangs.
   HintReader* reader(raft::MemberId keeper);
+  // Its name if that name node is a member and not in reach.
+  std::string away(raft::MemberId keeper);
   // UNAVAILABLE, and what to do, if that name node is a member and not in reach.
   Status check_there(raft::MemberId keeper);
 
