@@ -438,6 +438,13 @@ inline Task<void> open_folders(EnvWorld* world) {
     CO_ASSERT_OK(file);
     EXPECT_EQ(0600u, (*inner)->info("new")->mode);
     CO_ASSERT_OK(co_await (*file)->write(0, pieces("bytes"), Sync::kNo));
+    auto again = (*inner)->open_file("new");
+    CO_ASSERT_OK(again);
+    EXPECT_EQ("bytes", (co_await (*again)->read(0, 9)).value());
+    CO_ASSERT_OK((*inner)->make_link("new", "way"));
+    EXPECT_EQ(Code::kInvalid, (*inner)->open_file("way").error().code);
+    CO_ASSERT_OK((*inner)->remove("way"));
+    EXPECT_EQ(Code::kInvalid, folder.open_file("in").error().code);
     CO_ASSERT_OK((*file)->set_attributes({0, FileTime{1}}));
     EXPECT_EQ(Code::kExists, (*inner)->make_file("new").error().code);
   }

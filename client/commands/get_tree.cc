@@ -66,6 +66,18 @@ struct Deeper {
   Attributes attributes;
 };
 
+// Whatever the file has at the moment, also while somebody writes it.
+class OpenSource : public Source {
+ public:
+  explicit OpenSource(std::unique_ptr<File> file) : file_(std::move(file)) {}
+  Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override {
+    co_return co_await file_->read(offset, size);
+  }
+
+ private:
+  std::unique_ptr<File> file_;
+};
+
 // Makes its file when the first bytes are here: far more are asked for than may be open.
 class LateSink : public Sink {
  public:
@@ -83,12 +95,23 @@ class LateSink : public Sink {
     co_return co_await to->write(std::move(bytes));
   }
   Status restart() override { return file_ ? file_->restart() : Status{}; }
+  uint64_t replaced_size() override {
+    const auto info = place_->folder->info(name_);
+    return info && info->kind == FileInfo::Kind::kFile ? info->size_bytes : 0;
+  }
+  Task<Source*> replaced() override {
+    if (replaced_ || !co_await file()) co_return replaced_.get();
+    if (auto opened = place_->folder->open_file(name_))
+      replaced_ = std::make_unique<OpenSource>(*std::move(opened));
+    co_return replaced_.get();
+  }
 
  private:
   Place* place_;
   std::string name_;
   std::optional<SemaphoreTurn> turn_;
   std::unique_ptr<FileSink> file_;
+  std::unique_ptr<Source> replaced_;
 };
 
 // OK if the error is that its name is gone from the store since it was listed. What was lost with a disk has

@@ -205,7 +205,7 @@ Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string
   co_await tree_.open_files.acquire(1);
   const SemaphoreTurn turn(&tree_.open_files);
   if (tree_.stopped) co_return Status{};
-  auto putting = put_whole_file(shell_, &tree_, std::move(local), std::move(remote));
+  auto putting = put_whole_file(shell_, &tree_, std::move(local), std::move(remote), {.likely_same = true});
   co_return co_await putting;
 }
 
@@ -296,7 +296,8 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_return;
   }
   auto spawning =
-      tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote), Tree::weight(info.size_bytes));
+      tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote, {.likely_same = sized_alike}),
+                  Tree::weight(info.size_bytes));
   co_await spawning;
 }
 

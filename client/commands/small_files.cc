@@ -11,9 +11,11 @@ constexpr uint64_t kTogetherWeight = Tree::kRoom / 6;
 
 }  // namespace
 
-Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::string remote) {
+Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::string remote,
+                            UploadOptions options) {
   bool changed = false;
-  auto putting = put_local_file(shell, local, std::move(remote), {}, /*whole=*/true, &changed);
+  auto putting =
+      put_local_file(shell, local, std::move(remote), std::move(options), /*whole=*/true, &changed);
   auto reply = co_await putting;
   if (!reply) co_return tree->unless_vanished_here(local, std::unexpected(std::move(reply).error()));
   tree->moved(reply->size_bytes());

@@ -10,11 +10,12 @@
 namespace understudy::client {
 
 // With its attributes; counted in `tree`.
-Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::string remote);
+Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::string remote,
+                            UploadOptions options = {});
 
 class SmallFiles {
  public:
-  static constexpr uint64_t kSizeMax = 64 << 10;  // Larger ones go by themselves.
+  static constexpr uint64_t kSizeMax = kUnchunkedMax;  // Larger ones go by themselves.
 
   // Both outlive it.
   SmallFiles(Shell* shell, Tree* tree) : shell_(shell), tree_(tree) {}

@@ -23,7 +23,8 @@ struct Tree {
   // Each read counts alike. A long line needs many under way, and a narrow one or a slow disk few.
   static constexpr uint64_t kRead = 4096;
   static constexpr LineBudget kReads{256 * kRead, 64 * kRead, kRoom* kRead, std::chrono::milliseconds(400)};
-  // Of files. The rest of what may be open is for folders and connections.
+  // Of files, each perhaps with the one that it replaces. The rest of what may be open is for folders and
+  // connections.
   static uint64_t open_max(Env& env) { return std::clamp<uint64_t>(folders_of(env).open_max() / 6, 1, 64); }
 
   Tree(Shell* shell, std::string what)

@@ -14,7 +14,7 @@ namespace understudy::client {
 class ChunkedSource {
  public:
   // `source` outlives it.
-  ChunkedSource(Env& env, Source* source) : env_(env), source_(source) {}
+  ChunkedSource(Env& env, Source* source, uint64_t from = 0) : env_(env), source_(source), read_to_(from) {}
   // The next chunks in order, about kPart of them; none at the end. After an error, nothing more.
   Task<Result<std::vector<Bytes>>> next();
 
@@ -26,7 +26,7 @@ class ChunkedSource {
 
   Env& env_;
   Source* source_;
-  uint64_t read_to_ = 0;
+  uint64_t read_to_;
   bool began_ = false;
   bool at_end_ = false;
   Bytes part_;  // Read, and not cut yet.

@@ -1,6 +1,7 @@
 // Downloads: a window of range reads under way, written in order.
 #include <deque>
 
+#include "client/session/replaced_file.h"
 #include "client/session/session.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/path.h"
@@ -12,17 +13,6 @@ namespace {
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
 
-// The range reads of a download under way.
-struct Fetching {
-  explicit Fetching(Session* session)
-      : session(session), changed(session->env().executor), tasks(session->env().executor) {}
-  Session* session;
-  Notifier changed;
-  std::deque<std::optional<Result<ReadAnswer>>> window;  // In file order.
-  uint64_t first = 0;                                    // Which chunk window.front() is.
-  TaskGroup tasks;                                       // Last: its tasks use the rest.
-};
-
 uint64_t range_size(const ReadAnswer& answer) {
   return answer.hashed ? answer.hashed->size : answer.bytes.size();
 }
@@ -31,47 +21,111 @@ Task<Status> write_range(ReadAnswer* answer, Sink* sink) {
   return answer->hashed ? sink->write_hashed(*answer->hashed) : sink->write(std::move(answer->bytes));
 }
 
-Task<void> fetch_chunk(std::string path, uint64_t index, ReadWant want, LineWindow* line,
-                       Fetching* fetching) {
-  const auto share = co_await line->take(want.length);
-  auto reading = fetching->session->read(std::move(path), want);
-  auto answer = co_await reading;
-  if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
-  if (answer && answer->hashed) share->went_unused();
-  fetching->window[index - fetching->first].emplace(std::move(answer));
-  fetching->changed.notify_all();
-}
+// The ranges of one version, one behind the other, that are under way or wait for those before them.
+class Window {
+ public:
+  // `written`: is told of each range when the sink has it.
+  Window(Session* session, LineWindow* line, std::string path, ReadWant next, Sink* sink, Progress written)
+      : session_(session),
+        line_(line),
+        path_(std::move(path)),
+        next_(next),
+        sink_(sink),
+        written_(std::move(written)),
+        changed_(session->env().executor),
+        tasks_(session->env().executor) {}
 
-Task<Status> fetch_rest(Session* session, LineWindow* line, std::string path, FileId file, Version version,
-                        uint64_t from, uint64_t to, Sink* sink, DownloadOptions options) {
-  Fetching fetching(session);
-  uint64_t asked = from;
-  uint64_t written = from;
-  while (written < to) {
-    while (asked < to && fetching.window.size() < kWindowChunks) {
-      uint32_t length = static_cast<uint32_t>(std::min<uint64_t>(kChunkSizeMax, to - asked));
-      uint64_t index = fetching.first + fetching.window.size();
-      fetching.window.emplace_back();
-      fetching.tasks.spawn(
-          fetch_chunk(path, index, {asked, length, version, file, sink->takes_hashes()}, line, &fetching));
-      asked += length;
+  // Where the next range begins.
+  uint64_t at() const { return next_.offset; }
+  // The next range, from the server unless its bytes are given. It waits for room.
+  Task<Status> add(uint32_t size, std::optional<Bytes> bytes = std::nullopt) {
+    CO_RETURN_IF_ERROR(co_await write_until(kWindowChunks * kChunkSizeMax - size));
+    Range& range = ranges_.emplace_back(size);
+    next_.length = size;
+    if (bytes) {
+      range.answer.emplace(ReadAnswer{.bytes = *std::move(bytes)});
+    } else {
+      tasks_.spawn(fetch(next_, &range));
     }
-    while (!fetching.window.front()) {
-      auto changed = fetching.changed.wait();
-      co_await changed;
+    next_.offset += size;
+    bytes_ += size;
+    co_return Status{};
+  }
+  // Of the chunks from at() on; none if the server does not tell.
+  Task<Result<std::vector<HashedRange>>> list() {
+    CO_ASSIGN_OR_RETURN(ReadAnswer page,
+                        co_await session_->read(path_, {at(), 1, next_.version, next_.file, false, true}));
+    co_return std::move(page.chunks);
+  }
+  Task<Status> finish() { return write_until(0); }
+
+ private:
+  struct Range {
+    uint32_t size = 0;
+    std::optional<Result<ReadAnswer>> answer;
+  };
+
+  Task<void> fetch(ReadWant want, Range* range) {
+    const auto share = co_await line_->take(want.length);
+    auto answer = co_await session_->read(path_, want);
+    if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
+    if (answer && answer->hashed) share->went_unused();
+    range->answer.emplace(std::move(answer));
+    changed_.notify_all();
+  }
+  Task<Status> write_until(uint64_t bytes_left) {
+    while (bytes_ > bytes_left) {
+      while (!ranges_.front().answer) co_await changed_.wait();
+      const uint32_t size = ranges_.front().size;
+      CO_ASSIGN_OR_RETURN(ReadAnswer answer, std::move(*ranges_.front().answer));
+      ranges_.pop_front();
+      bytes_ -= size;
+      if (range_size(answer) != size) co_return fail(Code::kInternal, "a server answered with a short read");
+      CO_RETURN_IF_ERROR(co_await write_range(&answer, sink_));
+      written_(at() - bytes_);
     }
-    Result<ReadAnswer> answer = *std::move(fetching.window.front());
-    fetching.window.pop_front();
-    ++fetching.first;
-    if (!answer) co_return std::unexpected(std::move(answer).error());
-    uint64_t wanted = std::min<uint64_t>(kChunkSizeMax, to - written);
-    if (range_size(*answer) != wanted) co_return fail(Code::kInternal, "a server answered with a short read");
-    written += wanted;
-    auto writing = write_range(&*answer, sink);
-    CO_RETURN_IF_ERROR(co_await writing);
-    if (options.progress) options.progress(written - options.first.value_or(0));
+    co_return Status{};
+  }
+
+  Session* session_;
+  LineWindow* line_;
+  std::string path_;
+  ReadWant next_;
+  Sink* sink_;
+  Progress written_;
+  std::deque<Range> ranges_;
+  uint64_t bytes_ = 0;  // Of ranges_.
+  Notifier changed_;
+  TaskGroup tasks_;  // Last: its tasks use the rest.
+};
+
+// As far as the server lists chunks; `chunks` are the first of them.
+Task<Status> add_changes(Window* window, ReplacedFile* replaced, std::vector<HashedRange> chunks,
+                         uint64_t to) {
+  while (!chunks.empty()) {
+    for (const HashedRange& chunk : chunks) {
+      if (chunk.size > to - window->at()) co_return std::unexpected(garbled());
+      auto bytes = co_await replaced->next(chunk);
+      CO_RETURN_IF_ERROR(co_await window->add(chunk.size, std::move(bytes)));
+    }
+    if (window->at() == to) break;
+    CO_ASSIGN_OR_RETURN(chunks, co_await window->list());
   }
   co_return Status{};
+}
+
+Task<Status> fetch_rest(Env* env, Window* window, std::vector<HashedRange> chunks, uint64_t to, Sink* sink) {
+  Source* source = nullptr;
+  if (!chunks.empty()) source = co_await sink->replaced();
+  if (source != nullptr) {
+    ReplacedFile replaced(*env, source, sink->replaced_size(), to);
+    CO_RETURN_IF_ERROR(co_await add_changes(window, &replaced, std::move(chunks), to));
+  }
+  while (window->at() < to) {
+    const auto size = static_cast<uint32_t>(std::min<uint64_t>(kChunkSizeMax, to - window->at()));
+    CO_RETURN_IF_ERROR(co_await window->add(size));
+  }
+  co_return co_await window->finish();
 }
 
 }  // namespace
@@ -81,11 +135,11 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     uint64_t from = options.first.value_or(0);
     const uint64_t more = options.last && *options.last >= from ? *options.last - from : UINT64_MAX;
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(more, kChunkSizeMax - 1) + 1);
-    auto reading =
-        read(path, {from, length, options.version, kNoFile, sink->takes_hashes() && !options.last});
+    const bool ranged = options.first || options.last;
+    auto reading = read(path, {from, length, options.version, kNoFile, sink->takes_hashes() && !options.last,
+                               !ranged && sink->replaced_size() > kUnchunkedMax});
     auto start = co_await reading;
     if (!start) co_return start;
-    bool ranged = options.first || options.last;
     uint64_t last = options.last.value_or(start->size_bytes == 0 ? 0 : start->size_bytes - 1);
     if (ranged && (from >= start->size_bytes || last >= start->size_bytes)) {
       co_return fail(Code::kOutOfRange, printable(path) + " has " + std::to_string(start->size_bytes) +
@@ -102,9 +156,12 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
       if (options.progress) options.progress(got);
     }
     if (status && got < to - from) {
-      auto fetching = fetch_rest(this, links_.line_from(start->server), path, start->file, start->version,
-                                 from + got, to, sink, options);
-      status = co_await fetching;
+      Window window(this, links_.line_from(start->server), path,
+                    {from + got, 0, start->version, start->file, sink->takes_hashes()}, sink,
+                    [&](uint64_t written) {
+                      if (options.progress) options.progress(written - from);
+                    });
+      status = co_await fetch_rest(&env_, &window, std::exchange(start->chunks, {}), to, sink);
     }
     start->bytes.clear();
     if (status) co_return start;

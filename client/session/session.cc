@@ -23,6 +23,11 @@ ReadAnswer read_answer(const wire::ReadReply& reply) {
   answer.linearizable = reply.linearizable();
   answer.newer_waits = reply.newer_waits();
   if (ChunkHash hash; reply.hashed_bytes() <= kChunkSizeMax && parse_chunk_hash(reply.hash(), hash)) answer.hashed = {reply.hashed_bytes(), hash};
+  for (const wire::ChunkRef& chunk : reply.chunks()) {
+    ChunkHash hash;
+    if (chunk.size() == 0 || chunk.size() > kChunkSizeMax || !parse_chunk_hash(chunk.hash(), hash)) break;
+    answer.chunks.push_back({chunk.size(), hash});
+  }
   return answer;
 }
 
@@ -297,7 +302,7 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
   auto reading = source->read(0, kChunkSizeMax);
   auto first = co_await reading;
   if (!first) co_return std::unexpected(std::move(first).error());
-  if (first->size() < kChunkSizeMax) {
+  if (first->size() < kChunkSizeMax && !(options.likely_same && first->size() > kUnchunkedMax)) {
     auto small =
         options.append ? append(path, *std::move(first)) : put(path, *std::move(first), options.attributes);
     auto done = co_await small;
@@ -334,6 +339,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   range.set_offset(want.offset);
   range.set_length(want.length);
   range.set_hashed(want.hashed);
+  range.set_listed(want.listed);
   if (!want.version) {
     auto asking = ask_by_name<wire::ReadReply>(path, wire::READ, range, question.patience);
     if (auto found = co_await asking) {

@@ -44,6 +44,7 @@ struct ReadWant {
   Version version{};    // {0,0}: the newest.
   FileId file = kNoFile;  // If set: NOT_FOUND when another one has the name.
   bool hashed = false;  // A hash will do.
+  bool listed = false;  // The names of the chunks from there on will do.
 };
 
 struct ReadAnswer {
@@ -59,6 +60,7 @@ struct ReadAnswer {
   Version
       lost{};  // Not none: this session saw it, and it went with a disk that was given up; this one is older.
   std::optional<HashedRange> hashed;  // In place of the bytes.
+  std::vector<HashedRange> chunks;    // The same, one behind the other.
 };
 
 class Session {

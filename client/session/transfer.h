@@ -16,6 +16,7 @@ namespace understudy::client {
 
 inline constexpr uint32_t kWindowChunks = 8;    // Of a download, of kChunkSizeMax each.
 inline constexpr uint32_t kStagedAtOnce = 24;  // Of an upload, of any size up to that.
+inline constexpr uint32_t kUnchunkedMax = 64 << 10;  // A smaller file is stored, and travels, in one piece.
 
 // What of a mode comes to a local file: nobody's upload is run with whoever fetched it as its user.
 inline constexpr uint32_t kModeTaken = 0777;
@@ -44,6 +45,10 @@ class Sink {
   // One that only compares needs no bytes. It gets them all the same from an older server.
   virtual bool takes_hashes() const { return false; }
   virtual Task<Status> write_hashed(HashedRange) { co_return fail(Code::kInternal, "a hash in place of bytes"); }
+  // Of the content that it replaces. What that has of the new one does not travel.
+  virtual uint64_t replaced_size() { return 0; }
+  // Null if it cannot be read. It lives as long as the sink.
+  virtual Task<Source*> replaced() { co_return nullptr; }
 };
 
 using Progress = std::function<void(uint64_t done_bytes)>;
@@ -52,6 +57,7 @@ struct UploadOptions {
   Attributes attributes;
   bool append = false;
   Progress progress;
+  bool likely_same = false;  // As what the store has: it is worth asking before a small file is sent.
 };
 
 struct DownloadOptions {

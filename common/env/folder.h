@@ -36,6 +36,8 @@ class Folder {
   virtual Status make_folder(const std::string& name) = 0;  // EXISTS.
   // A new one, which nobody else can open before it gets another mode. EXISTS.
   virtual Result<std::unique_ptr<LocalFile>> make_file(const std::string& name) = 0;
+  // For reading. INVALID if it is anything else than a plain file.
+  virtual Result<std::unique_ptr<LocalFile>> open_file(const std::string& name) = 0;
   virtual Status make_link(const std::string& target, const std::string& name) = 0;  // EXISTS.
   virtual Status set_link_time(const std::string& name, const FileTime& time) = 0;
   virtual Status rename(const std::string& from, const std::string& to) = 0;  // Replaces what is no folder.

@@ -85,6 +85,17 @@ class UvFolder final : public Folder {
     return make_uv_file(loop_, disk_, std::make_shared<Descriptor>(number, path_of(name)));
   }
 
+  Result<std::unique_ptr<LocalFile>> open_file(const std::string& name) override {
+    // A pipe would wait for a writer.
+    const int number = open_at(folder_.number, name.c_str(), O_RDONLY | O_NONBLOCK | O_NOCTTY);
+    if (number < 0 && errno != ELOOP) return error(name);
+    auto file = number < 0 ? nullptr : std::make_shared<Descriptor>(number, path_of(name));
+    struct stat about;
+    if (!file || fstat(number, &about) != 0 || !S_ISREG(about.st_mode))
+      return fail(Code::kInvalid, path_of(name) + " is no plain file");
+    return make_uv_file(loop_, disk_, std::move(file));
+  }
+
   Status make_link(const std::string& target, const std::string& name) override {
     return done(symlinkat(target.c_str(), folder_.number, name.c_str()), name);
   }

@@ -407,13 +407,8 @@ Task<Result<Reply>> ClientCalls::stage_known(wire::StageKnownRequest request, As
   const uint64_t size = std::min<uint64_t>(request.size(), kChunkSizeMax);
   co_await state_->staging.acquire(size);
   StagingRoom room(&state_->staging, size);
-  wire::FetchChunkRequest fetch;
-  fetch.set_file_id(request.file_id());
-  fetch.set_hash(request.hash());
-  fetch.set_for_repair(true);  // That it is missing says nothing of the disk.
-  auto bytes = co_await state_->store->fetch_chunk(std::move(fetch));
-  if (!bytes || bytes->size() != request.size()) co_return fail(Code::kNotFound, "the file has no such chunk; send it");
-  CO_ASSIGN_OR_RETURN(auto chunk, co_await state_->store->stage(file, *std::move(bytes)));
+  const ChunkRefInfo chunk{hash, request.size()};
+  CO_RETURN_IF_ERROR(co_await state_->store->stage_known(file, chunk));
   wire::StageReply reply;
   reply.set_staged(state_->uploads.add(file, request.upload_id(), request.index(), chunk));
   co_return make_reply(reply);
@@ -540,11 +535,19 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   uint64_t size = std::min<uint64_t>(
       {request.length(), kChunkSizeMax, version.size_bytes - request.offset()});
   Reply reply;
-  if (size > 0) {
+  wire::ReadReply message;
+  if (request.listed() && size > 0) {
+    CO_ASSIGN_OR_RETURN(const ChunkRefs chunks, co_await state_->store->chunks_from(file, version.version, request.offset()));
+    for (const ChunkRefInfo& chunk : chunks) {
+      wire::ChunkRef* listed = message.add_chunks();
+      listed->set_hash(Bytes(chunk.hash.view()));
+      listed->set_size(chunk.size);
+    }
+  }
+  if (size > 0 && message.chunks().empty()) {
     CO_ASSIGN_OR_RETURN(reply.body, co_await state_->store->read(file, version.version, request.offset(),
                                                                  static_cast<uint32_t>(size)));
   }
-  wire::ReadReply message;
   if (request.hashed()) {
     message.set_hashed_bytes(static_cast<uint32_t>(reply.body.size()));
     const ChunkHash hash = co_await hash_aside(state_->env, std::exchange(reply.body, {}));

@@ -35,6 +35,7 @@ class Changes {
   Task<Result<VersionInfo>> checkpoint(Change change);
   Task<Result<VersionInfo>> revert(Change change);
   Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, FileStore::NewChunk is_new);
+  Task<Status> stage_known(FileId file, ChunkRefInfo chunk);
   void unpin(FileId file, const ChunkRefs& chunks);
   Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append);
   Task<Result<VersionInfo>> rescue(Change change, wire::Brought brought);

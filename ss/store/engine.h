@@ -64,6 +64,9 @@ class StoreEngine final : public FileStore {
   Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, NewChunk is_new) override {
     return changes_.stage(file, std::move(content), std::move(is_new));
   }
+  Task<Status> stage_known(FileId file, ChunkRefInfo chunk) override {
+    return changes_.stage_known(file, chunk);
+  }
   void unpin(FileId file, const ChunkRefs& chunks) override { changes_.unpin(file, chunks); }
   Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append) override {
     const FileId file = change.file;
@@ -79,6 +82,9 @@ class StoreEngine final : public FileStore {
   Result<VersionInfo> info(FileId file, Version version) override { return versions_.info(file, version); }
   Task<Result<Bytes>> read(FileId file, Version version, uint64_t offset, uint32_t size) override {
     return reader_.read(file, version, offset, size);
+  }
+  Task<Result<ChunkRefs>> chunks_from(FileId file, Version version, uint64_t offset) override {
+    return reader_.chunks_from(file, version, offset);
   }
   Result<FileId> file_named(FileId folder, std::string_view name) override {
     return versions_.file_named(folder, name);

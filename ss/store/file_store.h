@@ -151,6 +151,8 @@ class FileStore {
   // `is_new` is shown one that the file does not have yet.
   using NewChunk = std::function<void(const ChunkHash&, BytesView)>;
   virtual Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, NewChunk is_new = {}) = 0;
+  // The same of one that the file has, if that can be read here; else NOT_FOUND.
+  virtual Task<Status> stage_known(FileId file, ChunkRefInfo chunk) = 0;
   virtual void unpin(FileId file, const ChunkRefs& chunks) = 0;
   // A version of chunks that are pinned or belong to the file; behind the newest version if `append`.
   virtual Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append) = 0;
@@ -166,6 +168,8 @@ class FileStore {
   // NOT_FOUND: no such file or version.
   virtual Result<VersionInfo> info(FileId file, Version version) = 0;
   virtual Task<Result<Bytes>> read(FileId file, Version version, uint64_t offset, uint32_t size) = 0;
+  // A page of the version's own chunks, from the one that begins at `offset`; none if none does. It stays as for read().
+  virtual Task<Result<ChunkRefs>> chunks_from(FileId file, Version version, uint64_t offset) = 0;
   // The file of that name in a folder, as far as this server was told of names. NOT_FOUND: it may be elsewhere.
   virtual Result<FileId> file_named(FileId folder, std::string_view name) = 0;
   // The same of the folder that `way` ("a/b") leads to from `top`; its meta_version is the greatest on the way.

@@ -134,6 +134,21 @@ Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::N
   co_return info;
 }
 
+Task<Status> Changes::stage_known(FileId file, ChunkRefInfo chunk) {
+  CO_RETURN_IF_ERROR(core_.has_room());
+  CO_ASSIGN_OR_RETURN(const auto place, contents_.whole_place_of(file, chunk.hash));
+  if (place && place->size == chunk.size) {
+    const auto bytes = co_await contents_.read_chunk_here(file, chunk, Through::kPastCache);
+    // It may have been freed meanwhile.
+    CO_ASSIGN_OR_RETURN(const auto still, contents_.whole_place_of(file, chunk.hash));
+    if (bytes && still && still->lsn == place->lsn) {
+      core_.pins().pin(file, chunk.hash, *place);
+      co_return Status{};
+    }
+  }
+  co_return fail(Code::kNotFound, "the file has no such chunk; send it");
+}
+
 void Changes::unpin(FileId file, const ChunkRefs& chunks) {
   for (const auto& chunk : chunks) core_.pins().unpin(file, chunk.hash);
 }

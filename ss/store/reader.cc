@@ -5,6 +5,13 @@
 #include <algorithm>
 
 namespace understudy {
+namespace {
+
+// A page of chunks: some 850 of the usual size, which a slow disk copies well within the time of a pin.
+constexpr uint64_t kListedBytesMax = 256 << 20;
+constexpr size_t kListedMax = 4096;
+
+}  // namespace
 
 Reader::Reader(StoreCore& core, Contents& contents, Versions& versions, ReadPins& pins)
     : contents_(contents),
@@ -14,7 +21,7 @@ Reader::Reader(StoreCore& core, Contents& contents, Versions& versions, ReadPins
         return contents.read_chunk(file, ref, through);
       }) {}
 
-Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, uint32_t size) {
+Task<Result<StoredVersionRef>> Reader::open(FileId file, Version version, uint64_t offset, uint64_t size) {
   CO_ASSIGN_OR_RETURN(VersionRow row, versions_.durable_row(file, version));
   if (row.deleted()) co_return fail(Code::kNotFound, name_of(file) + ": deleted");
   if (row.trimmed) co_return std::unexpected(versions_.content_gone(row));
@@ -25,10 +32,22 @@ Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, 
   }
   auto loaded = co_await contents_.load(row.lsn, row.size_bytes);
   if (!loaded) co_return fail(loaded.error().code, name_of(file) + ": " + loaded.error().message);
-  const StoredVersionRef stored = *std::move(loaded);
-  const uint64_t end = std::min(row.size_bytes, offset + size);
+  co_return loaded;
+}
+
+Task<Result<ChunkRefs>> Reader::chunks_from(FileId file, Version version, uint64_t offset) {
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await open(file, version, offset, 0));
+  CO_ASSIGN_OR_RETURN(ChunkRun run, co_await contents_.chunk_run(stored, offset, offset + kListedBytesMax));
+  run.chunks.resize(run.begin == offset ? std::min(run.chunks.size(), kListedMax) : 0);
+  co_return std::move(run.chunks);
+}
+
+Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, uint32_t size) {
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await open(file, version, offset, size));
+  const uint64_t size_bytes = stored->record().size_bytes();
+  const uint64_t end = std::min(size_bytes, offset + size);
   if (stored->is_inline()) co_return stored->inline_content.substr(offset, end - offset);
-  const ReadAhead::Advice advice = read_ahead_.reading(file, row.version, offset, end, row.size_bytes);
+  const ReadAhead::Advice advice = read_ahead_.reading(file, stored->version(), offset, end, size_bytes);
   CO_ASSIGN_OR_RETURN(ChunkRun run, co_await contents_.chunk_run(stored, offset, advice.upto));
   uint64_t begin_of_chunk = run.begin;
   for (const auto& ref : run.chunks) {

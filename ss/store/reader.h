@@ -12,9 +12,13 @@ class Reader {
  public:
   Reader(StoreCore& core, Contents& contents, Versions& versions, ReadPins& pins);
   Task<Result<Bytes>> read(FileId file, Version version, uint64_t offset, uint32_t size);
+  Task<Result<ChunkRefs>> chunks_from(FileId file, Version version, uint64_t offset);
   const CacheCounts& cache_counts() const { return read_ahead_.counts(); }
 
  private:
+  // For a reader of `size` bytes from `offset` on: unless that is all of it, it is pinned.
+  Task<Result<StoredVersionRef>> open(FileId file, Version version, uint64_t offset, uint64_t size);
+
   Contents& contents_;
   Versions& versions_;
   ReadPins& pins_;

@@ -227,6 +227,12 @@ class SimFolder final : public Folder {
     inode->mode = 0600;
     return std::make_unique<SimFile>(world_, process_, std::move(inode), in(name), true);
   }
+  Result<std::unique_ptr<LocalFile>> open_file(const std::string& name) override {
+    ASSIGN_OR_RETURN(const FileInfo about, info(name));
+    if (about.kind != FileInfo::Kind::kFile) return fail(Code::kInvalid, in(name) + " is no plain file");
+    ASSIGN_OR_RETURN(InodeRef inode, process_.host().disk.open(in(name), OpenMode::kRead));
+    return std::make_unique<SimFile>(world_, process_, std::move(inode), in(name), false);
+  }
   Status make_link(const std::string& target, const std::string& name) override { return view().make_link(target, in(name)); }
   Status set_link_time(const std::string& name, const FileTime& time) override {
     return set_known(in(name), {{}, time});

@@ -1,0 +1,76 @@
+#include "client/session/replaced_file.h"
+
+#include <bit>
+#include <cstring>
+
+#include "common/env/aside.h"
+
+namespace understudy::client {
+namespace {
+
+// How far beyond its expected place a chunk is searched for: so far, and further the longer nothing is found.
+// A file with few changes is thus read once, and the line is not idle while one with many is searched.
+constexpr uint64_t kAhead = 4 << 20;
+constexpr uint64_t kAheadPerMissed = 8;
+
+uint64_t key_of(const ChunkHash& hash) {
+  uint64_t key = 0;
+  std::memcpy(&key, hash.bytes.data(), sizeof key);
+  return key;
+}
+
+}  // namespace
+
+ReplacedFile::ReplacedFile(Env& env, Source* source, uint64_t size_bytes, uint64_t new_size_bytes)
+    : env_(env),
+      source_(source),
+      size_bytes_(size_bytes),
+      shrunk_(size_bytes - std::min(size_bytes, new_size_bytes)) {}
+
+Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk) {
+  std::optional<Bytes> bytes;
+  // Chunks that APPEND made are found in no other way. Ever more seldom, for a file that is all new.
+  if (missed_ == 0 || std::has_single_bit(missed_)) bytes = co_await take(expected_, chunk);
+  if (!bytes) {
+    const auto place =
+        co_await search(chunk.hash, expected_ + shrunk_ + kAhead + kAheadPerMissed * missed_bytes_);
+    if (place) bytes = co_await take(*place, chunk);
+    if (bytes) expected_ = *place;
+  }
+  if (bytes) places_.try_emplace(key_of(chunk.hash), expected_);
+  expected_ += chunk.size;
+  missed_ = bytes ? 0 : missed_ + 1;
+  missed_bytes_ = bytes ? 0 : missed_bytes_ + chunk.size;
+  co_return bytes;
+}
+
+Task<std::optional<Bytes>> ReplacedFile::take(uint64_t offset, HashedRange chunk) {
+  if (offset + chunk.size > size_bytes_) co_return std::nullopt;
+  auto bytes = co_await source_->read(offset, chunk.size);
+  if (!bytes || co_await hash_aside(env_, *bytes) != chunk.hash) co_return std::nullopt;
+  co_return *std::move(bytes);
+}
+
+Task<std::optional<uint64_t>> ReplacedFile::search(ChunkHash hash, uint64_t upto) {
+  if (!cutting_ || (missed_ == 0 && cut_to_ < expected_)) {
+    cut_to_ = expected_;
+    cutting_.emplace(env_, source_, cut_to_);
+  }
+  while (!places_.contains(key_of(hash)) && cut_to_ < std::min(upto, size_bytes_)) {
+    auto chunks = co_await cutting_->next();
+    if (!chunks || chunks->empty()) {
+      cut_to_ = size_bytes_;
+      break;
+    }
+    for (Bytes& chunk : *chunks) {
+      const uint64_t place = std::exchange(cut_to_, cut_to_ + chunk.size());
+      const ChunkHash its = co_await hash_aside(env_, std::move(chunk));
+      places_.try_emplace(key_of(its), place);
+    }
+  }
+  const auto found = places_.find(key_of(hash));
+  if (found == places_.end()) co_return std::nullopt;
+  co_return found->second;
+}
+
+}  // namespace understudy::client

@@ -1,0 +1,38 @@
+// Finds the chunks of a download in the local file that it replaces. Whatever it hands out has the chunk's
+// hash, so the file may be anything, and may be written meanwhile.
+//
+// A chunk is looked for behind the one before it. If it is not there, the file is cut by its content from
+// there on, as the store's was (docs/decisions/0012-content-defined-chunks.md).
+#pragma once
+
+#include <optional>
+#include <unordered_map>
+
+#include "client/session/chunked_source.h"
+
+namespace understudy::client {
+
+class ReplacedFile {
+ public:
+  // `source` has `size_bytes`, and outlives it.
+  ReplacedFile(Env& env, Source* source, uint64_t size_bytes, uint64_t new_size_bytes);
+  // Asked for each chunk of the new content in turn. Nothing: it has to travel.
+  Task<std::optional<Bytes>> next(HashedRange chunk);
+
+ private:
+  Task<std::optional<Bytes>> take(uint64_t offset, HashedRange chunk);
+  Task<std::optional<uint64_t>> search(ChunkHash hash, uint64_t upto);
+
+  Env& env_;
+  Source* source_;
+  const uint64_t size_bytes_;
+  const uint64_t shrunk_;  // So much was taken out somewhere, at the least.
+  uint64_t expected_ = 0;  // Where the next chunk is if nothing was put in or taken out.
+  uint64_t missed_ = 0;    // Chunks since the last one that was found.
+  uint64_t missed_bytes_ = 0;
+  std::optional<ChunkedSource> cutting_;
+  uint64_t cut_to_ = 0;
+  std::unordered_map<uint64_t, uint64_t> places_;  // By the beginning of a hash; 130 bytes for each MiB.
+};
+
+}  // namespace understudy::client

@@ -1,0 +1,158 @@
+// A file that both sides have had, on a simulated cluster: only what the other side lacks travels.
+#include <sys/stat.h>
+
+#include <filesystem>
+
+#include "common/env/folder.h"
+#include "common/uv/uv_runtime.h"
+#include "tests/one_pair_fixture.h"
+#include "tests/sim/some_bytes.h"
+
+namespace understudy::sim {
+namespace {
+
+constexpr size_t kMiB = 1 << 20;
+constexpr uint64_t kNoContent = 40 << 10;  // Calls, and the names of chunks.
+
+class ChangedPartsTest : public OnePair {
+ protected:
+  void SetUp() override {
+    start();
+    cluster_.client("alice");
+  }
+  SimDisk& disk() { return world_.host("alice").disk; }
+  void file(const std::string& path, Bytes content) {
+    disk().put(path, std::move(content));
+    touch(path);
+  }
+  void touch(const std::string& path) {
+    Env& env = cluster_.client("alice").env();
+    EXPECT_TRUE(env.disk.set_attributes(path, 0644, env.clock.wall()));
+    world_.run_for(1s);
+  }
+  void store(const Bytes& content) {
+    file("/in/f", content);
+    perform("PUT -r /in /t");
+    perform("WAIT");
+  }
+  // The bytes between all machines.
+  uint64_t carried_by(const std::string& line) {
+    const uint64_t before = world_.net().bytes_delivered();
+    perform(line);
+    return world_.net().bytes_delivered() - before;
+  }
+  uint64_t carried_onto(Bytes older, const Bytes& wanted) {
+    file("/out/f", std::move(older));
+    const uint64_t carried = carried_by("GET -r /t /out");
+    EXPECT_TRUE(disk().peek("/out/f") == wanted);
+    return carried;
+  }
+  // Has the first range of /t/f by then, and goes on for some seconds.
+  CommandRun& begin_slow_get() {
+    for (const char* half : {"ss1", "ss1_backup"})
+      world_.net().set_link(half, "alice", {.bytes_per_second = 4 * kMiB});
+    const int64_t reads = answers_[wire::READ];
+    CommandRun& getting = cluster_.client("alice").begin("GET -r /t /out");
+    EXPECT_TRUE(world_.run_until([&] { return answers_[wire::READ] > reads + 1; }, 10s));
+    return getting;
+  }
+  void expect_got(CommandRun& getting, const Bytes& wanted) {
+    EXPECT_FALSE(getting.ended());
+    ASSERT_TRUE(world_.run_until([&] { return getting.ended(); }, 60s));
+    EXPECT_EQ(getting.status(), 0) << getting.output();
+    EXPECT_TRUE(disk().peek("/out/f") == wanted);
+  }
+};
+
+TEST_F(ChangedPartsTest, OnlyTheChangedPartsComeBack) {
+  const Bytes content = some_bytes(1, 24 * kMiB), other = some_bytes(2, 12 * kMiB);
+  store(content);
+  EXPECT_LT(carried_onto(content, content), kNoContent);
+  EXPECT_LT(carried_onto(content + other, content), kNoContent);
+  EXPECT_LT(carried_onto(Bytes(content).replace(5 * kMiB, 5, "12345"), content), 2 * kMiB);
+  EXPECT_LT(carried_onto(Bytes(content).erase(5 * kMiB, 7), content), 2 * kMiB);
+  EXPECT_LT(carried_onto(Bytes(content).insert(5 * kMiB, other), content), 2 * kMiB);
+  EXPECT_LT(carried_onto(content.substr(0, 22 * kMiB), content), 4 * kMiB);
+  // A log that lost its beginning and grew at its end.
+  EXPECT_LT(carried_onto(other + content.substr(0, 12 * kMiB), content), 15 * kMiB);
+  EXPECT_GT(carried_onto(other, content), content.size());
+}
+
+TEST_F(ChangedPartsTest, WhatWasAppendedIsNotCutByItsContentAndIsFoundToo) {
+  for (const char* line : {"CREATEFOLDER /t", "CREATE /t/f"}) perform(line);
+  SimClient& alice = cluster_.client("alice");
+  Bytes log;
+  for (uint64_t i = 0; i < 100; ++i) {
+    const Bytes more = some_bytes(i, 50'000);
+    ASSERT_TRUE(*alice.await(alice.session().append("/t/f", more), 10s));
+    log += more;
+  }
+  perform("WAIT");
+  EXPECT_LT(carried_onto(log.substr(0, log.size() - 100'000), log), 400'000);
+  EXPECT_LT(carried_onto(Bytes(log).replace(kMiB, 1, "xx", 1), log), 500'000);
+}
+
+TEST_F(ChangedPartsTest, AFileOfMoreChunksThanOneAnswerNames) {
+  Bytes content = some_bytes(1, kMiB);
+  content.resize(260 * kMiB, 'x');
+  content += some_bytes(2, 2 * kMiB);
+  store(content);
+  disk().put("/in/f", "");
+  EXPECT_LT(carried_onto(content, content), kNoContent);
+}
+
+TEST_F(ChangedPartsTest, ATouchedFileTravelsNeitherWay) {
+  for (const size_t size : {100'000, 900'000, 3'000'000})
+    file("/in/" + std::to_string(size), some_bytes(size, size));
+  for (const char* line : {"SYNC /in /t", "SYNC --back /t /out", "WAIT"}) perform(line);
+  for (const char* path : {"/in/100000", "/in/900000", "/in/3000000"}) touch(path);
+  EXPECT_LT(carried_by("SYNC /in /t") + carried_by("WAIT"), kNoContent);
+  EXPECT_LT(carried_by("SYNC --back /t /out"), kNoContent);
+  Disk& local = cluster_.client("alice").env().disk;
+  for (const std::string name : {"/100000", "/900000", "/3000000"}) {
+    EXPECT_TRUE(disk().peek("/out" + name) == disk().peek("/in" + name)) << name;
+    EXPECT_EQ(local.info("/out" + name)->modified, local.info("/in" + name)->modified) << name;
+  }
+}
+
+TEST_F(ChangedPartsTest, TheReplacedFileMayBeWrittenMeanwhile) {
+  const Bytes known = some_bytes(1, 3 * kMiB), content = some_bytes(2, 20 * kMiB) + known;
+  store(content);
+  file("/out/f", known);
+  CommandRun& getting = begin_slow_get();
+  std::ranges::reverse(disk().find("/out/f")->content);  // Its chunks are known by now.
+  expect_got(getting, content);
+}
+
+TEST_F(ChangedPartsTest, TheOtherHalfGoesOn) {
+  const Bytes known = some_bytes(1, 3 * kMiB), content = some_bytes(2, 20 * kMiB) + known;
+  store(content);
+  file("/out/f", known);
+  CommandRun& getting = begin_slow_get();
+  world_.power_cut(world_.host("ss1"));
+  expect_got(getting, content);
+}
+
+TEST_F(ChangedPartsTest, ChunksAreNamedOnlyFromWhereOneBegins) {
+  const Bytes content = some_bytes(1, 2 * kMiB);
+  store(content);
+  SimClient& alice = cluster_.client("alice");
+  const auto answer =
+      **alice.await(alice.session().read("/t/f", {.offset = 1, .length = 9, .listed = true}), 10s);
+  EXPECT_TRUE(answer.chunks.empty());
+  EXPECT_EQ(answer.bytes, content.substr(1, 9));
+}
+
+TEST(RealFolderTest, APipeInThePlaceOfAFileIsNotWaitedFor) {
+  std::string path = std::filesystem::temp_directory_path() / "understudy-pipe-XXXXXX";
+  ASSERT_NE(mkdtemp(path.data()), nullptr);
+  ASSERT_EQ(mkfifo((path + "/pipe").c_str(), 0600), 0);
+  UvRuntime runtime;
+  const auto opened = folders_of(runtime.env()).open_folder(path).value()->open_file("pipe");
+  std::filesystem::remove_all(path);
+  ASSERT_FALSE(opened);
+  EXPECT_EQ(opened.error().code, Code::kInvalid);
+}
+
+}  // namespace
+}  // namespace understudy::sim
