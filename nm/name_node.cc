@@ -204,7 +204,6 @@ void NameNode::close_parts() {
   moves_.reset();
   balancer_.reset();
   halves_.reset();
-  full_disks_.reset();
   scrub_.reset();
   trash_.reset();
   names_.reset();
@@ -293,6 +292,7 @@ Task<Status> NameNode::open_log() {
   if (!catalogue) co_return std::unexpected(with_way_back(catalogue.error()));
   catalogue_ = *std::move(catalogue);
   catalogue_->set_ages(&ages_);
+  full_disks_ = std::make_unique<FullDisks>(catalogue_.get());
   if (catalogue_->log_begins_anew()) CO_RETURN_IF_ERROR(co_await begin_log_anew());
 
   members_ = std::make_unique<MemberLinks>(
@@ -419,7 +419,6 @@ Task<Status> NameNode::lead() {
   trash_ = std::make_unique<TrashCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), options_.retention);
   marks_ = std::make_unique<MarkTeller>(env_, catalogue_.get(), &links_);
   people_ = std::make_unique<PeopleCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), sessions_.get(), marks_.get());
-  full_disks_ = std::make_unique<FullDisks>(catalogue_.get());
   read_notes_ = std::make_unique<ReadNotes>(env_, this);
   halves_ = std::make_unique<HalvesKeeper>(env_, options_.compare_interval, catalogue_.get(), this, &links_, failover_.get());
   moves_ = std::make_unique<PartitionMoves>(env_, options_.move_bytes_per_s, options_.durability.direct, catalogue_.get(), this, &links_, failover_.get());

@@ -25,6 +25,7 @@
 #include "nm/rebuild/member_copies.h"
 #include "nm/replication/hint_store.h"
 #include "nm/replication/remote_hints.h"
+#include "nm/servers/full_disks.h"
 
 namespace understudy {
 namespace {
@@ -283,13 +284,15 @@ Task<Status> NameNode::until_somebody_leads() {
 Error NameNode::nobody_leads() const {
   const auto members = name_node_members(raft_->raft().membership());
   size_t voters = 0, there = 0;
-  std::string away;
+  std::string away, full;
   for (const NameNodeMember& member : members) {
     if (member.role != raft::Role::kVoter) continue;
     ++voters;
     const bool here = member.id == me_.id || members_->answers(member.id);
     there += here;
     if (!here) away += (away.empty() ? "" : ", ") + member.name();
+    // One that cannot store its vote says nothing.
+    if (!here && members_->reaches(member.id) && full_disks_->contains(member.name())) full = member.name();
   }
   if (voters < 2) {
     const bool lone = raft::is_voter(raft_->raft().membership(), me_.id);
@@ -298,8 +301,9 @@ Error NameNode::nobody_leads() const {
   }
   if (there > voters / 2) return {Code::kUnavailable, "the name nodes are choosing a leader"};
   return {Code::kUnavailable,
-          fmt::format("no majority of the {} name nodes is there: {} cannot be reached; start {}", voters,
-                      away, voters - there > 1 ? fmt::format("{} of them", voters / 2 + 1 - there) : "it")};
+          fmt::format("no majority of the {} name nodes is there: {} cannot be reached; start {}{}", voters,
+                      away, voters - there > 1 ? fmt::format("{} of them", voters / 2 + 1 - there) : "it",
+                      full.empty() ? "" : ", or make room on the full disk of " + full)};
 }
 
 // MOVED to who knows what that means here: nothing was done. Programs of before go on to the next address on
@@ -337,7 +341,7 @@ raft::MemberId NameNode::heir_elsewhere() const {
     auto machine = machines_.find(one.member.id);
     if (one.member.role != raft::Role::kVoter || machine == machines_.end() || machine->second == own)
       continue;
-    if (one.low || one.answered_at + kOthersWithin < env_.clock.now()) continue;
+    if (one.low() || one.answered_at + kOthersWithin < env_.clock.now()) continue;
     heir = one.member.id;
     if (!with_lone_halves.contains(machine->second)) break;
   }

@@ -245,27 +245,31 @@ TEST_F(RaftTest, ALeaderWhoseDiskHangsHandsOver) {
 
 TEST_F(RaftTest, TheLeaderRefusesWhileMostDisksAreFull) {
   Begin(3);
-  for (MemberId id : {2, 3}) At(id).low(true);
+  for (MemberId id : {2, 3}) At(id).room(Room::kLow);
   group_.pass(milliseconds(200));
   const auto command = std::make_shared<const Bytes>("command");
   EXPECT_EQ(Refusal(At(1).submit({command})), Code::kNoSpace);
+  EXPECT_TRUE(At(1).submit({command}, Raft::Need::kFreeing));
+  for (MemberId id : {2, 3}) At(id).room(Room::kSpent);
+  group_.pass(milliseconds(200));
+  EXPECT_EQ(Refusal(At(1).submit({command}, Raft::Need::kFreeing)), Code::kNoSpace);
   EXPECT_TRUE(At(1).submit({command}, Raft::Need::kUrgent));
-  At(3).low(false);
+  At(3).room(Room::kEnough);
   group_.pass(milliseconds(200));
   EXPECT_TRUE(group_.submit(1));
 }
 
 TEST_F(RaftTest, AFullLeaderHandsOverToOneThatHasRoom) {
   Begin(3);
-  At(1).low(true);
-  At(2).low(true);
+  At(1).room(Room::kLow);
+  At(2).room(Room::kLow);
   group_.pass(milliseconds(500));
   EXPECT_EQ(group_.leader(), 3u);
 }
 
 TEST_F(RaftTest, AloneWithAFullDiskItIsReadAllTheSame) {
   Begin(1);
-  At(1).low(true);
+  At(1).room(Room::kLow);
   EXPECT_EQ(Refusal(At(1).submit({std::make_shared<const Bytes>("command")})), Code::kNoSpace);
   EXPECT_TRUE(group_.read(1));
   EXPECT_EQ(Host(1).reads_answered, 1u);

@@ -228,7 +228,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
                                .count("raft_index", node.raft_index()).count("disk_free_bytes", node.disk_free_bytes())
                                .count("reserve_bytes", node.reserve_bytes()).count("reserve_wanted_bytes", node.reserve_wanted_bytes())
                                .text("program_version", node.program_version()).text("name", node.name())
-                               .truth("votes", node.votes()).number("silent_ms", node.silent_ms()));
+                               .truth("votes", node.votes()).number("silent_ms", node.silent_ms()).truth("disk_low", node.disk_low()));
     }
     for (const auto& pair : status.pairs()) {
       std::vector<Json> members;
@@ -274,6 +274,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     if (node.raft_index() > 0) line += fmt::format(", log index {}", node.raft_index());
     if (node.silent_ms() < 0 || node.silent_ms() > 2000) line += ", away";
     line += reserve_words(node.reserve_bytes(), node.reserve_wanted_bytes(), node.disk_free_bytes());
+    if (node.disk_low() && !node.leader()) line += "; DISK FULL, make room";
     if (status.name_nodes_size() == 1) line += "; alone: a single point of failure";
     shell->out.line(line);
   }

@@ -171,6 +171,9 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     if (outcome.sent && code != Code::kStaleEpoch && code != Code::kMoved) waiting.was_sent();
     std::string reason = std::move(outcome.result.error().message);
     if (names_the_missing(reason)) missing = reason;
+    if (code == Code::kMoved && !leader_.empty() && reason.ends_with(leader_) &&
+        !links_->connected_to(leader_))
+      reason += ", which cannot be reached from here";
     if (!missing.empty() && !outcome.sent) reason = missing;
     // Users know servers by their names, and this one by none.
     if (!outcome.sent) reason = "no name node: " + reason;

@@ -227,9 +227,9 @@ Task<void> GroupCalls::tell_of_disks() {
   for (const auto& one : raft_->raft().progress()) {
     if (one.member.id == facts_.self.id || one.answered_at <= leads_since_) continue;
     const std::string name = name_node_member(one.member).name();
-    if (one.low == full_disks_->contains(name)) continue;
-    const std::string kind = one.low ? "disk-full" : "disk-has-room";
-    const std::string text = one.low ? ": the disk is full; make room" : ": the disk has room";
+    if (one.low() == full_disks_->contains(name)) continue;
+    const std::string kind = one.low() ? "disk-full" : "disk-has-room";
+    const std::string text = one.low() ? ": the disk is full; make room" : ": the disk has room";
     co_await tell(kind, name, name + text);
   }
 }
@@ -286,25 +286,30 @@ wire::ListNameNodesReply GroupCalls::list(const wire::ListNameNodesRequest&) {
                              ? -1
                              : whole_ms(now - progress.answered_at));
     entry->set_filling(progress.fetching);
-    entry->set_disk_low(progress.low);
+    entry->set_disk_low(progress.low());
     entry->set_promised_hints(catalogue_->promised_hints(member.id));
   }
   return reply;
 }
 
 std::string GroupCalls::what_if() const {
-  size_t voters = 0, there = 0;
+  size_t voters = 0, there = 0, with_room = 0;
   for (const auto& progress : raft_->raft().progress()) {
     if (progress.member.role != raft::Role::kVoter) continue;
     ++voters;
-    there += progress.member.id != facts_.self.id && answers(progress.member.id);
+    if (progress.member.id == facts_.self.id || !answers(progress.member.id)) continue;
+    ++there;
+    with_room += progress.room != raft::Room::kSpent;
   }
   const std::string name = facts_.self.name();
   if (voters == 1)
     return "if " + name +
            " dies: this file is read and written for some seconds more, then everybody waits until it is "
            "back";
-  if (there > voters / 2) return "if " + name + " dies: another name node leads within a second";
+  if (with_room > voters / 2) return "if " + name + " dies: another name node leads within a second";
+  if (there > voters / 2)
+    return "if " + name +
+           " dies: everybody may have to wait, because the disk of another name node is full; see NAMENODES";
   return "if " + name +
          " dies: everybody waits, because too few of the other name nodes are there; see NAMENODES";
 }
@@ -316,6 +321,7 @@ void GroupCalls::describe(wire::StatusReply* status) {
     node->set_name(entry.name());
     node->set_votes(entry.votes());
     node->set_silent_ms(entry.silent_ms());
+    node->set_disk_low(entry.disk_low());
     if (entry.leader()) continue;
     node->set_id(std::strtoull(entry.name().c_str() + 2, nullptr, 10));
     node->set_address(entry.address());
@@ -397,6 +403,13 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
   const auto there = co_await call_roll();
   if (wanted.role == raft::Role::kVoter && !there.contains(wanted.id))
     co_return fail(Code::kStaleEpoch, name + " does not answer, so it cannot lead; start it");
+  const auto all = raft_->raft().progress();
+  auto is_low = [&](raft::MemberId id) {
+    return std::ranges::any_of(all, [id](const auto& one) { return one.member.id == id && one.low(); });
+  };
+  if (is_low(wanted.id) && !is_low(facts_.self.id))
+    co_return fail(Code::kNoSpace,
+                   name + ": its disk is full, so it would pass the lead on at once; make room");
   auto handing_over = raft_->transfer(wanted.id);
   CO_RETURN_IF_ERROR(co_await handing_over);
   co_return reply;

@@ -319,7 +319,8 @@ Task<Status> Catalogue::make_durable() {
   // slow it grows instead: what is to be durable is, and nobody is to stand behind a sync.
   auto write_ahead = env_.disk.info(store_->db().path() + "-wal");
   const bool long_enough = write_ahead && write_ahead->size_bytes > kWriteAheadMax;
-  if (!slow || long_enough) CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
+  const bool no_room = env_.disk.reserve() != nullptr && env_.disk.reserve()->drawn();
+  if (!slow || long_enough || no_room) CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
   co_return co_await sync_folder_aside(env_, folder_of(store_->db().path()));
 }
 

@@ -21,6 +21,13 @@ std::unexpected<Error> disk_is_full() {
 }
 std::unexpected<Error> is_stopping() { return fail(Code::kUnavailable, "this name node is stopping"); }
 
+raft::Raft::Need need_of(Reserve reserve) {
+  using Need = raft::Raft::Need;
+  return reserve == Reserve::kNone   ? Need::kNormal
+         : reserve == Reserve::kHalf ? Need::kFreeing
+                                     : Need::kUrgent;
+}
+
 RaftDiskOptions disk_options(const RaftNodeOptions& options) {
   return {.folder = options.folder,
           .self = {.id = options.id, .role = raft::Role::kVoter, .address = options.address},
@@ -155,7 +162,9 @@ void RaftNode::look_at_space() {
   if (space_checked_at_ != Instant{} && now < space_checked_at_ + kSpaceCheckedEvery) return;
   space_checked_at_ = now;
   space_ = env_.disk.space(options_.folder);
-  raft_->low(disk_->is_full() || !check_space(Reserve::kNone));
+  raft_->room(check_space(Reserve::kNone)   ? raft::Room::kEnough
+              : check_space(Reserve::kHalf) ? raft::Room::kLow
+                                            : raft::Room::kSpent);
 }
 
 Status RaftNode::check_space(Reserve use) {
@@ -185,9 +194,7 @@ Task<void> RaftNode::take_proposals() {
     co_await yield_now(env_);
     for (auto& proposal : std::exchange(queue_, {})) {
       const uint64_t bytes = proposal.command->size();
-      const auto need =
-          proposal.reserve == Reserve::kNone ? raft::Raft::Need::kNormal : raft::Raft::Need::kUrgent;
-      auto place = raft_->submit({std::move(proposal.command)}, need);
+      auto place = raft_->submit({std::move(proposal.command)}, need_of(proposal.reserve));
       if (place) {
         waiting_.push_back({*place, bytes, proposal.promise});
       } else {

@@ -6,8 +6,8 @@
 // already waits for room, with its outcome unknown to who asked. Any other failure of the disk goes to
 // `fatal`.
 //
-// After 10,000 entries or 64 MiB of log a snapshot is taken: the database is made
-// durable, and the log and its memory shrink.
+// After 10,000 entries or 64 MiB of log a snapshot is taken, on a nearly full disk sooner: the database is
+// made durable, and the log and its memory shrink.
 #pragma once
 
 #include <deque>

@@ -45,7 +45,8 @@ struct Encoder {
     body->set_hint_index(answer.hint_index);
     body->set_hint_term(answer.hint_term);
     body->set_fetching(answer.fetching);
-    body->set_low(answer.low);
+    body->set_low(answer.room != raft::Room::kEnough);
+    body->set_spent(answer.room == raft::Room::kSpent);
   }
   void operator()(const raft::SnapshotOffer& offer) const {
     out->mutable_offer()->set_round(offer.round);
@@ -121,7 +122,9 @@ Result<raft::Message> decode_raft(BytesView bytes) {
                                         .hint_index = answer.hint_index(),
                                         .hint_term = answer.hint_term(),
                                         .fetching = answer.fetching(),
-                                        .low = answer.low()};
+                                        .room = answer.spent() ? raft::Room::kSpent
+                                                : answer.low() ? raft::Room::kLow
+                                                               : raft::Room::kEnough};
       break;
     }
     case Body::kOffer:

@@ -12,8 +12,8 @@ namespace understudy {
 namespace {
 
 constexpr uint32_t kPieceSize = 1 << 20;
-constexpr Duration kPieceTimeout = std::chrono::seconds(10);
-constexpr Duration kCopyTimeout = std::chrono::minutes(10);  // To make one of a large catalogue.
+constexpr Duration kPieceTimeout = std::chrono::seconds(50);  // A line of 200 kbit/s will do.
+constexpr Duration kCopyTimeout = std::chrono::minutes(10);   // To make one of a large catalogue.
 constexpr Duration kLeftAfter = std::chrono::minutes(1);
 constexpr Duration kLookEvery = std::chrono::seconds(10);
 constexpr const char* kDatabaseParts[] = {"", "-wal", "-shm", "-journal"};

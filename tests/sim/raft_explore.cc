@@ -59,7 +59,7 @@ uint64_t digest_of(const Message& message) {
   }
   if (const auto* answer = std::get_if<AppendAnswer>(&message.body)) {
     digest.add(answer->match, answer->refused, answer->previous_index, answer->hint_index, answer->hint_term,
-               answer->fetching, answer->low);
+               answer->fetching, static_cast<int>(answer->room));
   }
   if (const auto* offer = std::get_if<SnapshotOffer>(&message.body)) digest.add(offer->log_begins_behind);
   return digest.value;

@@ -146,7 +146,8 @@ class Run {
       case 8: hung_[id] = group_.now + milliseconds(random_.from(50, 3'000)); break;
       case 9:
         if (!full_.insert(id).second) full_.erase(id);
-        if (group_.is_up(id)) group_.at(id).low(full_.contains(id)), group_.carry(id);
+        if (group_.is_up(id))
+          group_.at(id).room(full_.contains(id) ? raft::Room::kLow : raft::Room::kEnough), group_.carry(id);
         break;
     }
   }
@@ -214,7 +215,7 @@ class Run {
     arrives_ = disk_ = 50'000;
     for (auto& [id, host] : group_.hosts) {
       if (!group_.is_up(id)) group_.start(id);
-      if (full_.contains(id)) group_.at(id).low(false), group_.carry(id);
+      if (full_.contains(id)) group_.at(id).room(raft::Room::kEnough), group_.carry(id);
     }
     full_.clear();
   }

@@ -38,6 +38,9 @@ struct SnapshotOffer {
   uint64_t log_begins_behind = 0;
 };
 
+// On a member's disk. kLow: it is nearly full. kSpent: what is left is for what is urgent.
+enum class Room : uint8_t { kSpent, kLow, kEnough };
+
 // To an Append or a SnapshotOffer, at once, and again when more is durable.
 struct AppendAnswer {
   uint64_t round = 0;
@@ -47,7 +50,7 @@ struct AppendAnswer {
   uint64_t hint_index = 0;      // What follows the highest entry that may be alike.
   uint64_t hint_term = 0;
   bool fetching = false;  // A snapshot is being fetched or installed.
-  bool low = false;       // Its disk is nearly full.
+  Room room = Room::kEnough;
 };
 
 // Become leader now: an order of the one that leads.

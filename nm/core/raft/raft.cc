@@ -6,6 +6,7 @@ namespace understudy::raft {
 namespace {
 
 constexpr uint64_t kMessagesUnderWay = 4;
+constexpr int kSilencesAway = 5;  // A follower that is merely held up makes nothing be refused.
 constexpr const char* kNotLeader = "this name node is not the leader";
 
 // Entries that follow each other, and memberships that can be read.
@@ -17,6 +18,10 @@ bool is_sound(const Append& append) {
     term = entry.term;
   }
   return true;
+}
+
+const char* words_of(Room room) {
+  return room == Room::kEnough ? "" : room == Room::kLow ? " low" : " spent";
 }
 
 }  // namespace
@@ -85,6 +90,7 @@ void Raft::take_snapshot(Effects& effects) {
   const bool wanted = snapshot_wanted_ && applied_ >= *snapshot_wanted_;
   const uint64_t entries = applied_ - snapshot_index_;
   const bool due = entries >= settings_.snapshot_entries ||
+                   (room_ != Room::kEnough && entries >= settings_.snapshot_entries_low) ||
                    log_.bytes_between(snapshot_index_, applied_) >= settings_.snapshot_bytes;
   if (!wanted && (entries == 0 || !due)) return;
   if (wanted) snapshot_wanted_.reset();
@@ -140,7 +146,7 @@ void Raft::tell_leader(Effects& effects) {
   const uint64_t match = std::min(verified_, durable_);
   if (!answer_due_ && match <= told_match_) return;
   AppendAnswer answer{
-      .round = heard_round_, .match = match, .fetching = fetching_ || installing_, .low = low_};
+      .round = heard_round_, .match = match, .fetching = fetching_ || installing_, .room = room_};
   if (refused_) {
     answer.refused = true;
     answer.previous_index = refused_->previous_index;
@@ -342,7 +348,7 @@ void Raft::beat(Instant now) {
   transfer_told_ = false;
   // A leader whose disk is full or hangs cannot apply, and answers nobody.
   if (durable_ >= commit_) disk_kept_up_at_ = now;
-  if (transfer_to_ == kNobody && (low_ || disk_kept_up_at_ + settings_.election < now)) {
+  if (transfer_to_ == kNobody && (room_ != Room::kEnough || disk_kept_up_at_ + settings_.election < now)) {
     transfer_to_ = heir();
     transfer_until_ = now + silence_max();
   }
@@ -354,8 +360,8 @@ MemberId Raft::heir() const {
   MemberId best = kNobody;
   uint64_t match = 0;
   for (const auto& [id, peer] : peers_) {
-    if (!raft::is_voter(log_.membership(), id) || peer.low || peer.answered_at + silence_max() < now_ ||
-        peer.match < match)
+    if (!raft::is_voter(log_.membership(), id) || peer.room != Room::kEnough ||
+        peer.answered_at + silence_max() < now_ || peer.match < match)
       continue;
     best = id;
     match = peer.match;
@@ -486,7 +492,7 @@ void Raft::on(const Message& message, AppendAnswer& answer) {
   auto at = peers_.find(message.from);
   if (state_ != State::kLeader || at == peers_.end() || answer.match > log_.last_index()) return;
   Peer& peer = at->second;
-  peer.low = answer.low;
+  peer.room = answer.room;
   peer.fetching = answer.fetching;
   if (answer.round > peer.round) {
     peer.round = answer.round;
@@ -538,8 +544,6 @@ void Raft::cut_from(uint64_t index) {
   durable_ = std::min(durable_, index - 1);
   for (Writing& writing : writing_) writing.last = std::min(writing.last, index - 1);
 }
-
-void Raft::low(bool low) { low_ = low; }
 
 void Raft::taken(bool ok) {
   CHECK(taking_);
@@ -596,11 +600,23 @@ Place Raft::append(EntryKind kind, std::shared_ptr<const Bytes> bytes) {
   return place;
 }
 
+// What a voter that is away would have written is written by the others, so it counts as the fullest of them.
+Room Raft::room_of_most() const {
+  auto is_away = [this](const Peer& peer) { return peer.answered_at + kSilencesAway * silence_max() < now_; };
+  Room least = room_;
+  for (const auto& [id, peer] : peers_) {
+    if (peer.room < least && !is_away(peer) && raft::is_voter(log_.membership(), id)) least = peer.room;
+  }
+  return majority(room_, [&](const Peer& peer) { return is_away(peer) ? least : peer.room; });
+}
+
 Status Raft::may_submit(Need need) const {
   if (!leads_) return fail(Code::kUnavailable, kNotLeader);
   if (transfer_to_ != kNobody) return fail(Code::kUnavailable, "another name node takes over; try again");
-  if (need == Need::kUrgent || majority(low_ ? 0 : 1, [](const Peer& peer) { return peer.low ? 0 : 1; }) == 1)
-    return {};
+  const Room wanted = need == Need::kNormal    ? Room::kEnough
+                      : need == Need::kFreeing ? Room::kLow
+                                               : Room::kSpent;
+  if (room_of_most() >= wanted) return {};
   return fail(Code::kNoSpace, peers_.empty()
                                   ? "the name node's disk is full; free some space and try again"
                                   : "the disks of most name nodes are full; free some space and try again");
@@ -692,7 +708,7 @@ std::vector<Raft::Progress> Raft::progress() const {
   for (const Member& member : log_.membership()) {
     auto peer = peers_.find(member.id);
     if (member.id == id_) {
-      all.push_back({.member = member, .match = durable_, .answered_at = now_, .low = low_});
+      all.push_back({.member = member, .match = durable_, .answered_at = now_, .room = room_});
     } else if (peer == peers_.end()) {
       all.push_back({.member = member});
     } else {
@@ -701,7 +717,7 @@ std::vector<Raft::Progress> Raft::progress() const {
                      .match = known.match,
                      .answered_at = known.answered_at,
                      .fetching = known.fetching,
-                     .low = known.low});
+                     .room = known.room});
     }
   }
   return all;
@@ -734,7 +750,7 @@ std::string Raft::describe() const {
   text += fetching_ ? " fetching" : "";
   text += installing_ ? " installing" : "";
   text += removed_ ? " removed" : "";
-  text += low_ ? " low" : "";
+  text += words_of(room_);
   text += gave_way_in_ == vote_.term ? " gave-way" : "";
   if (state_ != State::kLeader && now_ < heard_at_ + silence_max()) text += " hears";
   for (MemberId id : votes_) add("vote", id);
@@ -745,7 +761,7 @@ std::string Raft::describe() const {
     text += peer.waiting ? " waiting" : "";
     text += peer.due ? " due" : "";
     text += peer.fetching ? " fetching" : "";
-    text += peer.low ? " low" : "";
+    text += words_of(peer.room);
   }
   if (transfer_to_ != kNobody) add("transfer", transfer_to_);
   if (reading_) add("reading", round_ - reading_->round);

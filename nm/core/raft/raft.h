@@ -12,7 +12,7 @@
 //  its first
 //    index and all behind it; it is durable before written(number), and so is then each one before it.
 //    Messages need not wait.
-//  - A full disk: the write waits and is tried again, for ever, and low(true) is told; nothing is taken back.
+//  - A full disk: the write waits and is tried again, for ever, and room() is told; nothing is taken back.
 //  Any other
 //    failure of a write or a save: no event; the process ends, and starts from what its disk has.
 //  - `apply` is carried out in order, before `reads`, `take` and `leadership` of the same effects are looked
@@ -60,6 +60,8 @@ struct Settings {
   Duration election = std::chrono::milliseconds(400);
   uint64_t snapshot_entries = 10'000;  // Applied since the last one: the next is taken.
   uint64_t snapshot_bytes = 64 << 20;
+  // On a nearly full disk: until a snapshot the database takes more space with each commit.
+  uint64_t snapshot_entries_low = 200;
   // Kept in front of a snapshot, so that who is a little late needs none; nothing is kept for a member that
   // is alone.
   uint64_t trailing_entries = 10'000;
@@ -147,16 +149,16 @@ class Raft {
   void lost(MemberId id, Instant now);
   void saved();
   void written(uint64_t number, Instant now);
-  // The disk is nearly full, or has room again. Leadership goes to a member that has room, if there is one.
-  void low(bool low);
+  // Leadership goes to a member that has enough, if this one has not.
+  void room(Room room) { room_ = room; }
   void taken(bool ok);
   [[nodiscard]] bool fetched(const Snapshot& snapshot);
   void fetch_failed();
   void installed(Instant now);
 
-  // ---- Wishes. An error changed nothing: UNAVAILABLE (not the leader), NO_SPACE (most voters are low), or
-  // as told ---- kUrgent: taken on low disks too.
-  enum class Need : uint8_t { kNormal, kUrgent };
+  // ---- Wishes. An error changed nothing: UNAVAILABLE (not the leader), NO_SPACE (most voters lack the
+  // room), or as told ---- kFreeing: taken on low disks too. kUrgent: on spent ones too.
+  enum class Need : uint8_t { kNormal, kFreeing, kUrgent };
   Result<Place> submit(std::vector<std::shared_ptr<const Bytes>> commands, Need need = Need::kNormal);
   // Adds a member or changes its role or address. One change at a time (UNAVAILABLE). A voter is a standby
   // first, until it has nearly everything (UNAVAILABLE). The leader stays a voter: it hands over first
@@ -191,7 +193,8 @@ class Raft {
     uint64_t match = 0;     // It has everything up to here, durably.
     Instant answered_at{};  // A message sent then was answered.
     bool fetching = false;
-    bool low = false;
+    Room room = Room::kEnough;
+    bool low() const { return room != Room::kEnough; }
   };
   // At the leader: of all members, itself too. Elsewhere empty.
   std::vector<Progress> progress() const;
@@ -213,7 +216,7 @@ class Raft {
     std::optional<uint64_t>
         fetches_behind;  // The snapshot that it was offered first, and fetches, has at least this.
     bool fetching = false;
-    bool low = false;
+    Room room = Room::kEnough;
   };
   struct Writing {
     uint64_t number;
@@ -264,6 +267,7 @@ class Raft {
 
   Place append(EntryKind kind, std::shared_ptr<const Bytes> bytes);
   void cut_from(uint64_t index);
+  Room room_of_most() const;
   Status may_submit(Need need) const;
   Result<Place> change_to(Membership membership);
   uint64_t keep_from(uint64_t snapshot_index) const;
@@ -290,7 +294,7 @@ class Raft {
   uint64_t durable_ = 0;  // and are durable up to here.
   uint64_t writes_ = 0;
   std::deque<Writing> writing_;
-  bool low_ = false;
+  Room room_ = Room::kEnough;
 
   uint64_t commit_ = 0;
   uint64_t applied_ = 0;

@@ -1,0 +1,86 @@
+// Name nodes whose disks somebody else has filled, on a simulated cluster: what goes on, and what is told.
+#include <gmock/gmock.h>
+
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+class FullNameNodes : public OnePair {
+ protected:
+  void begin(const std::vector<std::string>& followers, int reserve_mib, int files) {
+    const std::string reserve = std::to_string(reserve_mib << 20);
+    start({}, {"--reserve", reserve});
+    for (const std::string& name : followers) {
+      cluster_.start(name, {"--reserve", reserve});
+      world_.run_for(5s);
+    }
+    cluster_.client("alice");
+    for (int i = 0; i <= files; ++i) world_.host("alice").disk.put("/in/" + std::to_string(i), "x");
+    for (const char* line : {"PUT -r /in /t", "WAIT"}) perform(line);
+  }
+  void fill(const std::vector<std::string>& hosts) {
+    for (const std::string& host : hosts) world_.host(host).disk.leave_free(0);
+    world_.run_for(3s);
+  }
+  std::string says(const std::string& line) {
+    CommandRun& run = cluster_.client("alice").begin(line);
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 120s)) << line;
+    return run.output();
+  }
+  // One after the other, each with a commit of the catalogue. The first error, if there is one.
+  std::string delete_slowly(int files) {
+    for (int i = 1; i <= files; ++i) {
+      const std::string said = says("DELETE /t/" + std::to_string(i));
+      if (said.contains("error")) return said;
+      world_.run_for(250ms);
+    }
+    return "";
+  }
+  void expect_failover() {
+    world_.kill(*world_.find_process("ss1"));
+    EXPECT_THAT(says("APPEND /t/0 more"), HasSubstr("appended"));
+  }
+};
+
+TEST_F(FullNameNodes, TheReserveIsNotUsedUpByTheCataloguesCommits) {
+  begin({}, 16, 1000);
+  fill({"nm"});
+  EXPECT_EQ(delete_slowly(1000), "");
+}
+
+TEST_F(FullNameNodes, FollowersKeepWhatAFailoverNeeds) {
+  begin({"nm2", "nm3"}, 2, 1000);
+  fill({"nm2", "nm3"});
+  EXPECT_THAT(delete_slowly(1000), HasSubstr("the disks of most name nodes are full"));
+  expect_failover();
+}
+
+TEST_F(FullNameNodes, SoDoesOneThatIsNeededBecauseTheOtherIsAway) {
+  begin({"nm2", "nm3"}, 2, 1000);
+  world_.kill(*world_.find_process("nm2"));
+  fill({"nm3"});
+  EXPECT_THAT(says("CREATE /new"), HasSubstr("NO_SPACE"));
+  EXPECT_THAT(delete_slowly(1000), HasSubstr("the disks of most name nodes are full"));
+  expect_failover();
+}
+
+TEST_F(FullNameNodes, OneFullFollowerStopsNothingAndIsNamed) {
+  begin({"nm2", "nm3"}, 0, 1);
+  EXPECT_THAT(says("STATUS"), Not(HasSubstr("DISK FULL")));
+  fill({"nm3"});
+  for (int i = 0; i < 100; ++i) perform("CREATE /" + std::to_string(i));
+  EXPECT_THAT(says("STATUS"), HasSubstr("DISK FULL"));
+  EXPECT_THAT(says("EXPLAIN /t/0"), HasSubstr("the disk of another name node is full"));
+  EXPECT_THAT(says("NAMENODES --lead nm3"), HasSubstr("NO_SPACE: nm3: its disk is full"));
+  world_.kill(*world_.find_process("nm"));
+  EXPECT_THAT(says("CREATE /late"), HasSubstr("make room on the full disk of nm3"));
+  world_.host("nm3").disk.set_quota(std::nullopt);
+  perform("CREATE /later");
+}
+
+}  // namespace
+}  // namespace understudy::sim
