@@ -64,7 +64,7 @@ TEST_F(FullNameNodes, SoDoesOneThatIsNeededBecauseTheOtherIsAway) {
   world_.kill(*world_.find_process("nm2"));
   fill({"nm3"});
   EXPECT_THAT(says("CREATE /new"), HasSubstr("NO_SPACE"));
-  EXPECT_THAT(delete_slowly(1000), HasSubstr("the disks of most name nodes are full"));
+  EXPECT_THAT(delete_slowly(1000), HasSubstr("a name node's disk is full, and another one is away"));
   expect_failover();
 }
 

@@ -358,12 +358,12 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   co_return reply;
 }
 
-// The version jobs of a half that no hint would bring.
 void ClusterCalls::SomeFiles::add(FileId file) {
   constexpr size_t kNamed = 3;
   if (++count <= kNamed) first.push_back(file);
 }
 
+// The version jobs of a half that no hint would bring.
 Task<ClusterCalls::Lacking> ClusterCalls::lacking(ServerId half) {
   Lacking found;
   std::set<uint64_t> away;

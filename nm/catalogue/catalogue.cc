@@ -318,9 +318,10 @@ Task<Status> Catalogue::make_durable() {
   // Little is left by now; with nothing left at all the write-ahead log starts over. While the disk is
   // slow it grows instead: what is to be durable is, and nobody is to stand behind a sync.
   auto write_ahead = env_.disk.info(store_->db().path() + "-wal");
-  const bool long_enough = write_ahead && write_ahead->size_bytes > kWriteAheadMax;
-  const bool no_room = env_.disk.reserve() != nullptr && env_.disk.reserve()->drawn();
-  if (!slow || long_enough || no_room) CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
+  const DiskReserve* reserve = env_.disk.reserve();
+  const uint64_t size_max = reserve != nullptr && reserve->drawn() ? reserve->held_bytes() / 4 : kWriteAheadMax;
+  const bool long_enough = write_ahead && write_ahead->size_bytes > size_max;
+  if (!slow || long_enough) CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
   co_return co_await sync_folder_aside(env_, folder_of(store_->db().path()));
 }
 

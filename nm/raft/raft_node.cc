@@ -303,11 +303,12 @@ Task<void> RaftNode::take_snapshot(raft::TakeSnapshot take) {
 }
 
 Task<RaftNode::Hold> RaftNode::hold_snapshots() {
+  Hold hold(this);  // First: one snapshot may follow the other without a gap.
   while (taking_) {
     auto changed = work_.wait();
     co_await changed;
   }
-  co_return Hold(this);
+  co_return hold;
 }
 
 // ---- Time -----------------------------------------------------------------------------

@@ -66,13 +66,13 @@ HintReader* HintPlaces::reader(raft::MemberId keeper) {
   return remote->hangs() ? nullptr : remote.get();
 }
 
-std::string HintPlaces::away(raft::MemberId keeper) {
-  return links_ == nullptr || reader(keeper) != nullptr ? "" : links_->name_of(keeper);
+std::string HintPlaces::away(raft::MemberId keeper) const {
+  return links_ == nullptr || links_->answers(keeper) ? "" : links_->name_of(keeper);
 }
 
 Status HintPlaces::check_there(raft::MemberId keeper) {
-  const std::string name = away(keeper);
-  if (name.empty()) return {};
+  const std::string name = links_ == nullptr ? "" : links_->name_of(keeper);
+  if (name.empty() || reader(keeper) != nullptr) return {};
   return fail(
       Code::kUnavailable,
       name + " keeps acknowledged versions, and is away: start it, or give them up with NAMENODES --remove " +

@@ -23,8 +23,8 @@ class HintPlaces {
 
   // nullptr: that name node is not in reach, or hangs.
   HintReader* reader(raft::MemberId keeper);
-  // Its name if that name node is a member and not in reach.
-  std::string away(raft::MemberId keeper);
+  // Its name if that is another member, and silent.
+  std::string away(raft::MemberId keeper) const;
   // UNAVAILABLE, and what to do, if that name node is a member and not in reach.
   Status check_there(raft::MemberId keeper);
 

@@ -89,8 +89,10 @@ void Raft::take_snapshot(Effects& effects) {
   if (taking_ || installing_ || applied_ == snapshot_failed_at_) return;
   const bool wanted = snapshot_wanted_ && applied_ >= *snapshot_wanted_;
   const uint64_t entries = applied_ - snapshot_index_;
+  const uint64_t since_tried =
+      snapshot_failed_at_ < applied_ ? std::min(entries, applied_ - snapshot_failed_at_) : entries;
   const bool due = entries >= settings_.snapshot_entries ||
-                   (room_ != Room::kEnough && entries >= settings_.snapshot_entries_low) ||
+                   (room_ != Room::kEnough && since_tried >= settings_.snapshot_entries_low) ||
                    log_.bytes_between(snapshot_index_, applied_) >= settings_.snapshot_bytes;
   if (!wanted && (entries == 0 || !due)) return;
   if (wanted) snapshot_wanted_.reset();
@@ -617,6 +619,9 @@ Status Raft::may_submit(Need need) const {
                       : need == Need::kFreeing ? Room::kLow
                                                : Room::kSpent;
   if (room_of_most() >= wanted) return {};
+  if (majority(room_, [](const Peer& peer) { return peer.room; }) >= wanted)
+    return fail(Code::kNoSpace,
+                "a name node's disk is full, and another one is away; free some space or start that one");
   return fail(Code::kNoSpace, peers_.empty()
                                   ? "the name node's disk is full; free some space and try again"
                                   : "the disks of most name nodes are full; free some space and try again");
