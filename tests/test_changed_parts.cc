@@ -3,6 +3,7 @@
 
 #include <filesystem>
 
+#include "client/session/replaced_file.h"
 #include "common/env/folder.h"
 #include "common/uv/uv_runtime.h"
 #include "tests/one_pair_fixture.h"
@@ -76,6 +77,20 @@ TEST_F(ChangedPartsTest, OnlyTheChangedPartsComeBack) {
   // A log that lost its beginning and grew at its end.
   EXPECT_LT(carried_onto(other + content.substr(0, 12 * kMiB), content), 15 * kMiB);
   EXPECT_GT(carried_onto(other, content), content.size());
+}
+
+TEST_F(ChangedPartsTest, AHugeFileIsNotSearchedForTheSakeOfASmallOne) {
+  struct Endless : client::Source {
+    Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override {
+      read_to = std::max(read_to, offset + size);
+      co_return Bytes(size, 'x');
+    }
+    uint64_t read_to = 0;
+  } source;
+  SimClient& alice = cluster_.client("alice");
+  client::ReplacedFile replaced(alice.env(), &source, 1000 * kMiB, 200'000);
+  EXPECT_FALSE(alice.await(replaced.next({200'000, chunk_hash("another")}), 60s).value());
+  EXPECT_LT(source.read_to, 16 * kMiB);
 }
 
 TEST_F(ChangedPartsTest, WhatWasAppendedIsNotCutByItsContentAndIsFoundToo) {

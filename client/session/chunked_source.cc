@@ -46,10 +46,10 @@ struct ChunkedSource::Cutting {
 };
 
 Task<Status> ChunkedSource::read_part() {
-  auto reading = source_->read(read_to_, kPart);
+  auto reading = source_->read(read_to_, part_size_);
   CO_ASSIGN_OR_RETURN(part_, co_await reading);
   read_to_ += part_.size();
-  at_end_ = part_.size() < kPart;
+  at_end_ = part_.size() < part_size_;
   co_return Status{};
 }
 

@@ -14,18 +14,18 @@ namespace understudy::client {
 class ChunkedSource {
  public:
   // `source` outlives it.
-  ChunkedSource(Env& env, Source* source, uint64_t from = 0) : env_(env), source_(source), read_to_(from) {}
-  // The next chunks in order, about kPart of them; none at the end. After an error, nothing more.
+  ChunkedSource(Env& env, Source* source, uint64_t from = 0, uint32_t part_size = 4 << 20) : env_(env), source_(source), part_size_(part_size), read_to_(from) {}
+  // The next chunks in order, about a part of them; none at the end. After an error, nothing more.
   Task<Result<std::vector<Bytes>>> next();
 
  private:
-  static constexpr uint32_t kPart = 4 << 20;
   struct Cutting;
   Task<Status> read_part();
   void begin_cut(Bytes rest);
 
   Env& env_;
   Source* source_;
+  const uint32_t part_size_;
   uint64_t read_to_;
   bool began_ = false;
   bool at_end_ = false;

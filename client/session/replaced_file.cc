@@ -25,7 +25,8 @@ ReplacedFile::ReplacedFile(Env& env, Source* source, uint64_t size_bytes, uint64
     : env_(env),
       source_(source),
       size_bytes_(size_bytes),
-      shrunk_(size_bytes - std::min(size_bytes, new_size_bytes)) {}
+      shrunk_(std::min(size_bytes - std::min(size_bytes, new_size_bytes), kAheadPerMissed * new_size_bytes)) {
+}
 
 Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk) {
   std::optional<Bytes> bytes;
@@ -54,7 +55,7 @@ Task<std::optional<Bytes>> ReplacedFile::take(uint64_t offset, HashedRange chunk
 Task<std::optional<uint64_t>> ReplacedFile::search(ChunkHash hash, uint64_t upto) {
   if (!cutting_ || (missed_ == 0 && cut_to_ < expected_)) {
     cut_to_ = expected_;
-    cutting_.emplace(env_, source_, cut_to_);
+    cutting_.emplace(env_, source_, cut_to_, kChunkSizeMax);
   }
   while (!places_.contains(key_of(hash)) && cut_to_ < std::min(upto, size_bytes_)) {
     auto chunks = co_await cutting_->next();

@@ -36,7 +36,7 @@ Task<Result<StoredVersionRef>> Reader::open(FileId file, Version version, uint64
 }
 
 Task<Result<ChunkRefs>> Reader::chunks_from(FileId file, Version version, uint64_t offset) {
-  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await open(file, version, offset, 0));
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await open(file, version, offset, kChunkSizeMax));
   CO_ASSIGN_OR_RETURN(ChunkRun run, co_await contents_.chunk_run(stored, offset, offset + kListedBytesMax));
   run.chunks.resize(run.begin == offset ? std::min(run.chunks.size(), kListedMax) : 0);
   co_return std::move(run.chunks);
