@@ -49,6 +49,11 @@ by_user bash -c 'mkdir wide && cd wide && mkdir $(seq 300) && for n in *; do ech
 check 'many small folders are put' understudy PUT -r wide /wide
 check 'and come back to one who may have few files open' eval 'ulimit -n 64 && understudy GET -r /wide narrow && understudy SYNC --back --delete --checksum /wide narrow'
 check 'all of them' by_user diff -r wide narrow
+by_user bash -c 'cd wide && for n in *; do mkdir -p x/y/z/$((n / 25))/$n && head -c 70000 /dev/urandom >x/y/z/$((n / 25))/$n/file; done'
+check 'who can put larger files too' eval 'ulimit -n 56 && understudy SYNC wide /wide'
+by_user bash -c 'cp -r wide/x narrow'
+check 'and replace such files' eval 'ulimit -n 56 && understudy SYNC --back /wide narrow'
+check 'all of them again' by_user diff -r wide narrow
 
 # ---- What others have put in the way.
 printf 'key' | by_user tee home/.ssh/authorized_keys >/dev/null

@@ -79,6 +79,13 @@ TEST_F(ChangedPartsTest, OnlyTheChangedPartsComeBack) {
   EXPECT_GT(carried_onto(other, content), content.size());
 }
 
+TEST_F(ChangedPartsTest, ACopyOfSomethingFarBackDoesNotLoseThePlace) {
+  const Bytes older = some_bytes(1, 80 * kMiB);
+  const Bytes content = Bytes(older).replace(60 * kMiB, 8 * kMiB, older, 2 * kMiB, 8 * kMiB);
+  store(content);
+  EXPECT_LT(carried_onto(older, content), 3 * kMiB);
+}
+
 TEST_F(ChangedPartsTest, AHugeFileIsNotSearchedForTheSakeOfASmallOne) {
   struct Endless : client::Source {
     Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override {

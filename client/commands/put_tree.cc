@@ -202,9 +202,6 @@ Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string
     would_put(local, remote);
     co_return Status{};
   }
-  co_await tree_.open_files.acquire(1);
-  const SemaphoreTurn turn(&tree_.open_files);
-  if (tree_.stopped) co_return Status{};
   auto putting = put_whole_file(shell_, &tree_, std::move(local), std::move(remote), {.likely_same = true});
   co_return co_await putting;
 }

@@ -13,6 +13,9 @@ constexpr uint64_t kTogetherWeight = Tree::kRoom / 6;
 
 Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::string remote,
                             UploadOptions options) {
+  co_await tree->open_files.acquire(1);
+  const SemaphoreTurn turn(&tree->open_files);
+  if (tree->stopped) co_return Status{};
   bool changed = false;
   auto putting =
       put_local_file(shell, local, std::move(remote), std::move(options), /*whole=*/true, &changed);

@@ -25,7 +25,7 @@ struct Tree {
   static constexpr LineBudget kReads{256 * kRead, 64 * kRead, kRoom* kRead, std::chrono::milliseconds(400)};
   // Of files, each perhaps with the one that it replaces. The rest of what may be open is for folders and
   // connections.
-  static uint64_t open_max(Env& env) { return std::clamp<uint64_t>(folders_of(env).open_max() / 6, 1, 64); }
+  static uint64_t open_max(Env& env) { return std::clamp<uint64_t>(folders_of(env).open_max() / 8, 1, 64); }
 
   Tree(Shell* shell, std::string what)
       : shell(shell),

@@ -73,8 +73,9 @@ class Window {
     range->answer.emplace(std::move(answer));
     changed_.notify_all();
   }
+  // And whatever else is ready: it would only take memory.
   Task<Status> write_until(uint64_t bytes_left) {
-    while (bytes_ > bytes_left) {
+    while (bytes_ > bytes_left || (bytes_ > 0 && ranges_.front().answer)) {
       while (!ranges_.front().answer) co_await changed_.wait();
       const uint32_t size = ranges_.front().size;
       CO_ASSIGN_OR_RETURN(ReadAnswer answer, std::move(*ranges_.front().answer));

@@ -34,12 +34,13 @@ Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk) {
   if (missed_ == 0 || std::has_single_bit(missed_)) bytes = co_await take(expected_, chunk);
   if (!bytes) {
     const auto place =
-        co_await search(chunk.hash, expected_ + shrunk_ + kAhead + kAheadPerMissed * missed_bytes_);
+        co_await search(chunk.hash, furthest_ + shrunk_ + kAhead + kAheadPerMissed * missed_bytes_);
     if (place) bytes = co_await take(*place, chunk);
     if (bytes) expected_ = *place;
   }
   if (bytes) places_.try_emplace(key_of(chunk.hash), expected_);
   expected_ += chunk.size;
+  furthest_ = std::max(furthest_ + chunk.size, expected_);
   missed_ = bytes ? 0 : missed_ + 1;
   missed_bytes_ = bytes ? 0 : missed_bytes_ + chunk.size;
   co_return bytes;

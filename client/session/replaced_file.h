@@ -28,6 +28,7 @@ class ReplacedFile {
   const uint64_t size_bytes_;
   const uint64_t shrunk_;  // So much was taken out somewhere, as far as that is worth the search.
   uint64_t expected_ = 0;  // Where the next chunk is if nothing was put in or taken out.
+  uint64_t furthest_ = 0;  // The same if what was found further back were only copies.
   uint64_t missed_ = 0;    // Chunks since the last one that was found.
   uint64_t missed_bytes_ = 0;
   std::optional<ChunkedSource> cutting_;
