@@ -68,6 +68,19 @@ TEST_F(FullNameNodes, SoDoesOneThatIsNeededBecauseTheOtherIsAway) {
   expect_failover();
 }
 
+TEST_F(FullNameNodes, OneWithRoomIsElectedFirst) {
+  begin({"nm2", "nm3"}, 2, 1);
+  fill({"nm3"});
+  for (int i = 0; i < 10; ++i) {
+    const std::string killed = cluster_.leader();
+    world_.kill(*world_.find_process(killed));
+    ASSERT_TRUE(world_.run_until([&] { return !cluster_.leader().empty(); }, 5s));
+    EXPECT_NE(cluster_.leader(), "nm3");
+    cluster_.start(killed);
+    world_.run_for(5s);
+  }
+}
+
 TEST_F(FullNameNodes, OneFullFollowerStopsNothingAndIsNamed) {
   begin({"nm2", "nm3"}, 0, 1);
   EXPECT_THAT(says("STATUS"), Not(HasSubstr("DISK FULL")));

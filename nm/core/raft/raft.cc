@@ -397,7 +397,9 @@ void Raft::lost(MemberId id, Instant now) {
   now_ = std::max(now_, now);
   if (state_ != State::kFollower || id != leader_) return;
   heard_at_ = now_ - silence_max();
-  election_at_ = std::min(election_at_, now_ + spread() / 4);
+  // One without room lets the others go first: it would only pass the lead on.
+  const Duration modesty = room_ == Room::kEnough ? Duration{} : settings_.election / 2;
+  election_at_ = std::min(election_at_, now_ + modesty + spread() / 4);
 }
 
 void Raft::answer(const Message& message, decltype(Message::body) body) {

@@ -151,6 +151,7 @@ class Raft {
   void written(uint64_t number, Instant now);
   // Leadership goes to a member that has enough, if this one has not.
   void room(Room room) { room_ = room; }
+  Room room() const { return room_; }
   void taken(bool ok);
   [[nodiscard]] bool fetched(const Snapshot& snapshot);
   void fetch_failed();
