@@ -22,6 +22,7 @@
 #include "nm/failover/halves_keeper.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/failover/hint_keeper.h"
+#include "nm/failover/lead_mover.h"
 #include "nm/failover/registration.h"
 #include "nm/replication/hint_store.h"
 #include "nm/name_node_session.h"
@@ -34,6 +35,7 @@
 #include "nm/calls/read_notes.h"
 #include "nm/calls/trash_calls.h"
 #include "nm/raft/raft_node.h"
+#include "nm/servers/contacts.h"
 #include "nm/servers/full_disks.h"
 #include "nm/servers/mark_teller.h"
 #include "nm/rebuild/rebuild.h"
@@ -209,6 +211,7 @@ void NameNode::close_parts() {
   names_.reset();
   announcements_.reset();
   sync_.reset();
+  lead_mover_.reset();
   hints_.reset();
   forced_promotion_.reset();
   registration_.reset();
@@ -225,6 +228,7 @@ Task<Status> NameNode::close_log() {
   co_await raft_->close();
   roles_.cancel();  // What the log asked for meanwhile.
   members_.reset();
+  contacts_.reset();
   copies_.reset();
   hint_store_.reset();
   auto committed = install_ ? Status() : catalogue_->commit();  // One that is replaced needs no room.
@@ -299,6 +303,7 @@ Task<Status> NameNode::open_log() {
       env_, [this] { return member_hello(); },
       [this](raft::MemberId from, uint16_t type, Bytes message) { return from_member(from, type, std::move(message)); });
   members_->set_observer(observer_);
+  contacts_ = std::make_unique<Contacts>(env_, members_.get());
   RaftNodeOptions raft;
   raft.folder = options_.folder + "/raft";
   raft.id = me_.id;
@@ -412,7 +417,8 @@ Task<Status> NameNode::lead() {
                                         hint_store_.get(), delivery_.get());
   sync_ = std::make_unique<SyncCalls>(env_, options_.durability, me_.name(), catalogue_.get(), this, &links_, failover_.get(), hints_.get());
   announcements_ = std::make_unique<Announcements>(env_, catalogue_.get(), this, &links_, failover_.get());
-  sync_->on_wrong_machine([this] { return heir_elsewhere() != raft::kNobody; }, [this] { lead_elsewhere(); });
+  lead_mover_ = std::make_unique<LeadMover>(env_, catalogue_.get(), this, raft_.get(), &failover_->monitor(), contacts_.get(), &machines_);
+  sync_->on_wrong_machine([this] { return lead_mover_->can_lead_elsewhere(); }, [this] { lead_mover_->lead_elsewhere(); });
   names_ = std::make_unique<NamespaceCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), capabilities_.get(),
                                             options_.retention, options_.durability.sync);
   names_->set_second_copy_refusal([this](const std::string& server) { return sync_->second_copy(server).refusal(); });
@@ -437,6 +443,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(keep_house());
   tasks_.spawn(trash_->run());
   tasks_.spawn(group_->run());
+  tasks_.spawn(lead_mover_->run());
   tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, full_disks_->contains(me_.name())));
   tasks_.spawn(hints_->run());
   scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, options_.folder + "/" + kCatalogueFile, catalogue_.get(), raft_.get(), hint_store_.get(), this);

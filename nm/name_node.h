@@ -74,6 +74,7 @@ class Capabilities;
 class Catalogue;
 class ClusterAuthority;
 class ClusterCalls;
+class Contacts;
 class HintDelivery;
 class HintKeeper;
 class HintStore;
@@ -84,6 +85,7 @@ class GroupCalls;
 class FullDisks;
 class HalvesKeeper;
 class HintPlaces;
+class LeadMover;
 class MarkTeller;
 class MemberCopies;
 class MemberLinks;
@@ -240,9 +242,6 @@ class NameNode : public Proposer {
   Error nobody_leads() const;
   Error not_leading(const Session* session) const;
   Task<void> let_another_lead();
-  raft::MemberId heir_elsewhere() const;
-  void lead_elsewhere();
-  Task<void> hand_lead_to(raft::MemberId member);
   Task<Result<Reply>> from_member(raft::MemberId from, uint16_t type, Bytes message);
   Task<Status> open_hints();
   Task<void> fetch_all(raft::MemberId from);
@@ -268,7 +267,6 @@ class NameNode : public Proposer {
   LatestConnections latest_;
   std::map<raft::MemberId, std::string> machines_;  // Of the other name nodes.
   KnownLevels levels_{env_, options_.folder};
-  Instant keeps_lead_until_{};  // Whatever sync writes want.
   Semaphore opening_hints_;
   bool copy_noticed_ = false;   // Names are to be taken over from the storage servers before anything goes on.
   bool vouched_for_ = false;
@@ -295,6 +293,7 @@ class NameNode : public Proposer {
   std::unique_ptr<Catalogue> catalogue_;
   std::unique_ptr<ClusterAuthority> authority_;
   std::unique_ptr<MemberLinks> members_;
+  std::unique_ptr<Contacts> contacts_;
   std::unique_ptr<RaftNode> raft_;
   std::unique_ptr<MemberCopies> copies_;
   ServerLinks links_;
@@ -309,6 +308,7 @@ class NameNode : public Proposer {
   std::unique_ptr<Registration> registration_;
   std::unique_ptr<ForcedPromotion> forced_promotion_;
   std::unique_ptr<HintKeeper> hints_;
+  std::unique_ptr<LeadMover> lead_mover_;
   std::unique_ptr<SyncCalls> sync_;
   std::unique_ptr<Announcements> announcements_;
   std::unique_ptr<NamespaceCalls> names_;

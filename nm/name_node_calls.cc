@@ -32,6 +32,7 @@
 #include "common/wire/name_nodes.pb.h"
 #include "nm/calls/group_calls.h"
 #include "nm/raft/member_links.h"
+#include "nm/servers/contacts.h"
 #include "nm/servers/full_disks.h"
 
 namespace understudy {
@@ -300,6 +301,10 @@ Task<Result<wire::HelloReply>> NameNode::hello(wire::HelloRequest request, Sessi
   reply.set_name(me_.name());
   if (has_others()) *reply.mutable_leadership() = leadership();
   if (request.hears_leadership()) hearers_[session->number] = session;
+  if (request.role() == wire::HelloRequest::STORAGE_SERVER && is_server_name(request.name()) &&
+      session->peer->identity().may_be(PeerIdentity::Role::kStorageServer, request.name())) {
+    contacts_->greeted(request.name(), session->peer);
+  }
   co_return reply;
 }
 

@@ -4,7 +4,6 @@
 // A change of leader is a start for all the parts that decide something: they are made when this one begins
 // to lead, from what the log says, and gone when it ends.
 #include <algorithm>
-#include <set>
 
 #include "common/base/log.h"
 #include "common/base/log_once.h"
@@ -25,6 +24,7 @@
 #include "nm/rebuild/member_copies.h"
 #include "nm/replication/hint_store.h"
 #include "nm/replication/remote_hints.h"
+#include "nm/servers/contacts.h"
 #include "nm/servers/full_disks.h"
 
 namespace understudy {
@@ -38,7 +38,6 @@ constexpr Duration kLookAtAuthorityEvery = std::chrono::milliseconds(500);
 constexpr Duration kLookAtLevelsEvery = std::chrono::seconds(1);
 constexpr Duration kAskIfMemberEvery = std::chrono::seconds(2);
 constexpr Duration kOthersWithin = std::chrono::seconds(1);
-constexpr Duration kLeadsAtLeast = std::chrono::seconds(1);
 constexpr Duration kLeaderWithin = std::chrono::milliseconds(1500);  // Those who dial wait two seconds.
 
 using Fetched = Result<raft::Snapshot>;
@@ -177,7 +176,6 @@ Task<void> NameNode::keep_role() {
         co_return;
       }
       leading_ = led.has_value();
-      keeps_lead_until_ = env_.clock.now() + kLeadsAtLeast;
       // What clients sent while this one did not lead, and comes late, they have asked another one since.
       for (auto& [number, session] : hearers_) {
         if (session->role == wire::HelloRequest::CLIENT) session->peer->close();
@@ -299,7 +297,12 @@ Error NameNode::nobody_leads() const {
     return {Code::kUnavailable,
             me_.name() + (lone ? " is starting" : " is being filled by the other name nodes")};
   }
-  if (there > voters / 2) return {Code::kUnavailable, "the name nodes are choosing a leader"};
+  if (there > voters / 2) {
+    const bool spent = raft_->raft().room() == raft::Room::kSpent;
+    return {Code::kUnavailable,
+            "the name nodes are choosing a leader" +
+                (spent ? "; if that lasts, make room on the full disk of " + me_.name() : "")};
+  }
   return {Code::kUnavailable,
           fmt::format("no majority of the {} name nodes is there: {} cannot be reached; start {}{}", voters,
                       away, voters - there > 1 ? fmt::format("{} of them", voters / 2 + 1 - there) : "it",
@@ -320,42 +323,6 @@ Task<void> NameNode::let_another_lead() {
   if (!leading_ || !has_others()) co_return;
   auto handing_over = raft_->transfer(raft::kNobody);
   if (auto done = co_await handing_over; !done) log_info("stops while it leads: " + done.error().message);
-}
-
-Task<void> NameNode::hand_lead_to(raft::MemberId member) {
-  auto handing_over = raft_->transfer(member);
-  (void)co_await handing_over;
-}
-
-// A voter on another machine that answers. Best is one that can keep hints for all pairs: no storage server
-// beside it is without its partner.
-raft::MemberId NameNode::heir_elsewhere() const {
-  std::set<std::string> with_lone_halves;
-  for (const auto& [id, pair] : catalogue_->pairs()) {
-    const auto [same, acting, other] = catalogue_->halves(id);
-    if (acting != nullptr && other != nullptr && !other->in_sync) with_lone_halves.insert(acting->machine);
-  }
-  const std::string own = env_.processes.self().machine;
-  raft::MemberId heir = raft::kNobody;
-  for (const auto& one : raft_->raft().progress()) {
-    auto machine = machines_.find(one.member.id);
-    if (one.member.role != raft::Role::kVoter || machine == machines_.end() || machine->second == own)
-      continue;
-    if (one.low() || one.answered_at + kOthersWithin < env_.clock.now()) continue;
-    heir = one.member.id;
-    if (!with_lone_halves.contains(machine->second)) break;
-  }
-  return heir;
-}
-
-// A sync write waits: what this one would keep for a storage server that is away would stand on the machine
-// of the server that is left.
-void NameNode::lead_elsewhere() {
-  const raft::MemberId heir = heir_elsewhere();
-  if (heir == raft::kNobody || env_.clock.now() < keeps_lead_until_) return;
-  keeps_lead_until_ = env_.clock.now() + kLeadsAtLeast;
-  log_info("a name node on another machine is to lead: it has to hold what a storage server here writes");
-  roles_.spawn(hand_lead_to(heir));
 }
 
 // ---- What other name nodes ask ------------------------------------------------------------------
@@ -381,6 +348,10 @@ Task<Result<Reply>> NameNode::from_member(raft::MemberId from, uint16_t type, By
       CO_RETURN_IF_ERROR(co_await opening);
       auto reading = read_hint(hint_store_.get(), std::move(request));
       co_return co_await reading;
+    }
+    case wire::CONTACTS: {
+      CO_ASSIGN_OR_RETURN(auto request, parse_message<wire::ContactsRequest>(message));
+      co_return co_await contacts_->answer(std::move(request));
     }
     default:
       co_return fail(Code::kInvalid, "message type " + std::to_string(type) + " is not one among name nodes");

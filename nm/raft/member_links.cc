@@ -105,6 +105,11 @@ std::string MemberLinks::name_of(raft::MemberId member) const {
   return link == links_.end() ? "" : link->second->member.name();
 }
 
+raft::MemberId MemberLinks::named(const std::string& name) const {
+  auto link = std::ranges::find(links_, name, [](const auto& one) { return one.second->member.name(); });
+  return link == links_.end() ? raft::kNobody : link->first;
+}
+
 Task<Result<Reply>> MemberLinks::handle(Peer* peer, uint16_t type, Bytes message, Bytes) {
   for (const auto& [id, link] : links_) {
     if (link->peer.get() == peer) return heard_(id, type, std::move(message));

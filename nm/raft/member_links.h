@@ -49,6 +49,8 @@ class MemberLinks final : private PeerHandler {
   bool answers(raft::MemberId member) const;
   // "nm2"; empty: it is no member.
   std::string name_of(raft::MemberId member) const;
+  // kNobody: no other member has that name.
+  raft::MemberId named(const std::string& name) const;
 
   // Dropped where there is no connection: Raft says it again.
   void send(const raft::Message& message);

@@ -1,0 +1,46 @@
+// Whom this name node is in contact with, whether it leads or not. Every storage server keeps a connection to
+// every name node, to hear who leads; whether that still carries anything is tried when somebody asks.
+#pragma once
+
+#include <map>
+#include <memory>
+#include <set>
+#include <string>
+#include <vector>
+
+#include "common/wire/name_nodes.pb.h"
+#include "nm/raft/member_links.h"
+
+namespace understudy {
+
+class Contacts {
+ public:
+  using Names = std::set<std::string>;  // Of storage servers and name nodes.
+
+  // `members` outlives it.
+  Contacts(Env& env, MemberLinks* members) : env_(env), members_(members) {}
+
+  // That storage server said HELLO over this connection.
+  void greeted(const std::string& server, std::weak_ptr<Peer> peer);
+  // One that is turned away comes again and again, and may have no connection just now.
+  bool greeted_lately(const std::string& server) const;
+  // Those of them that answer within a second.
+  Task<Names> among(Names names);
+  // The same for another name node. None if it does not tell.
+  Task<Names> among(Names names, raft::MemberId member);
+  // What that one is answered.
+  Task<Result<Reply>> answer(wire::ContactsRequest request);
+
+ private:
+  struct Server {
+    Instant greeted_at;
+    std::vector<std::weak_ptr<Peer>> peers;
+  };
+  Task<void> try_member(raft::MemberId member, std::string name, Names* answered);
+
+  Env& env_;
+  MemberLinks* members_;
+  std::map<std::string, Server> servers_;
+};
+
+}  // namespace understudy

@@ -1,0 +1,117 @@
+// Three name nodes on a simulated cluster in which single lines are broken: who comes to lead.
+#include <gmock/gmock.h>
+
+#include "nm/name_node.h"
+#include "nm/raft/raft_node.h"
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+using ::testing::ElementsAre;
+using ::testing::IsEmpty;
+
+class LeadMoverTest : public OnePair {
+ protected:
+  void begin(const std::vector<std::string>& options = {}) {
+    start({}, options);
+    for (const char* name : {"nm2", "nm3"}) {
+      cluster_.start(name, options);
+      world_.run_for(5s);
+    }
+    for (const char* line : {"CREATE /f", "APPEND /f one", "WAIT"}) perform(line);
+    ASSERT_EQ(cluster_.leader(), "nm");
+    first_term_ = term();
+  }
+  void one_machine(const std::string& a, const std::string& b) { world_.host(b, world_.host(a).machine); }
+  void cut(const std::string& a, const std::string& b) { world_.net().partition(a, b); }
+  uint64_t term() const { return cluster_.name_nodes().at(cluster_.leader())->log()->term(); }
+  // Writers go on for a minute.
+  uint64_t changes_of_leader() {
+    for (int i = 0; i < 30; ++i) {
+      perform("APPEND /f more");
+      world_.run_for(2s);
+    }
+    return term() - first_term_;
+  }
+  std::vector<std::string> told() {
+    std::vector<std::string> texts;
+    for (const wire::Event& event : cluster_.events()) {
+      if (event.kind() == "line-broken") texts.push_back(event.text());
+    }
+    return texts;
+  }
+
+  uint64_t first_term_ = 0;
+};
+
+TEST_F(LeadMoverTest, ALeaderThatIsCutFromBothHalvesGivesWay) {
+  begin();
+  for (const char* half : {"ss1", "ss1_backup"}) cut("nm", half);
+  EXPECT_TRUE(world_.run_until([&] { return cluster_.leader() == "nm2"; }, 10s));
+  EXPECT_EQ(changes_of_leader(), 1u);
+  perform("WAIT");
+  EXPECT_THAT(told(),
+              ElementsAre("nm1 has no contact with ss1, ss1_backup, and nm2 has: that one is to lead; "
+                          "look at the network"));
+}
+
+TEST_F(LeadMoverTest, WhoLosesNobodyLeads) {
+  begin();
+  cut("nm", "ss1");
+  cut("nm2", "ss1_backup");
+  EXPECT_EQ(changes_of_leader(), 1u);
+  EXPECT_EQ(cluster_.leader(), "nm3");
+}
+
+TEST_F(LeadMoverTest, AClientBesideANameNodeThatIsCutOffIsServedAgain) {
+  begin();
+  for (const char* there : {"nm2", "alice"}) cut("nm", there);
+  perform("CREATE /new");
+  EXPECT_EQ(cluster_.leader(), "nm3");
+}
+
+TEST_F(LeadMoverTest, TheLeadStaysWhereNobodyIsBetterOff) {
+  begin();
+  cut("nm", "ss1");
+  for (const char* follower : {"nm2", "nm3"}) cut(follower, "ss1_backup");
+  EXPECT_EQ(changes_of_leader(), 0u);
+}
+
+TEST_F(LeadMoverTest, ThoseThatHangOrAreGoneMoveNothing) {
+  begin();
+  world_.pause(*world_.find_process("ss1"));
+  world_.power_cut(world_.host("nm3"));
+  EXPECT_EQ(changes_of_leader(), 0u);
+  EXPECT_THAT(told(), IsEmpty());
+}
+
+TEST_F(LeadMoverTest, NorDoesAServerThatTheLeaderTurnsAway) {
+  begin({"--reserve", "0"});
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  for (const char* follower : {"nm2", "nm3"}) world_.host(follower).disk.leave_free(0);
+  cluster_.start("ss1_backup");
+  world_.run_for(60s);
+  EXPECT_THAT(told(), IsEmpty());
+}
+
+TEST_F(LeadMoverTest, SyncWritesDoNotSendTheLeadToOneThatIsCutFromTheirServer) {
+  one_machine("nm", "ss1");
+  begin({"--durability", "sync"});
+  cut("nm2", "ss1");
+  world_.power_cut(world_.host("ss1_backup"));
+  EXPECT_EQ(changes_of_leader(), 1u);
+  EXPECT_EQ(cluster_.leader(), "nm3");
+}
+
+TEST_F(LeadMoverTest, NorDoesItComeBackForTheSakeOfANameNode) {
+  one_machine("nm", "ss1");
+  begin({"--durability", "sync"});
+  cut("nm2", "nm3");
+  world_.power_cut(world_.host("ss1_backup"));
+  EXPECT_EQ(changes_of_leader(), 1u);
+}
+
+}  // namespace
+}  // namespace understudy::sim
