@@ -3,6 +3,7 @@
 
 #include "nm/name_node.h"
 #include "nm/raft/raft_node.h"
+#include "ss/links/leader_watch.h"
 #include "tests/one_pair_fixture.h"
 
 namespace understudy::sim {
@@ -86,14 +87,32 @@ TEST_F(LeadMoverTest, ThoseThatHangOrAreGoneMoveNothing) {
   EXPECT_THAT(told(), IsEmpty());
 }
 
-TEST_F(LeadMoverTest, NorDoesAServerThatTheLeaderTurnsAway) {
-  begin({"--reserve", "0"});
-  world_.kill(*world_.find_process("ss1_backup"));
-  world_.run_for(5s);
-  for (const char* follower : {"nm2", "nm3"}) world_.host(follower).disk.leave_free(0);
-  cluster_.start("ss1_backup");
-  world_.run_for(60s);
-  EXPECT_THAT(told(), IsEmpty());
+// As ss1_backup it stays at the followers. It never registers at the leader, and comes there anew `every` so
+// often.
+Task<void> never_register(Env& env, Duration every, Duration stays) {
+  wire::HelloRequest hello;
+  hello.set_protocol_version(1);
+  hello.set_role(wire::HelloRequest::STORAGE_SERVER);
+  hello.set_name("ss1_backup");
+  LeaderWatch watch(env, hello, [](const wire::Leadership&) {});
+  const std::vector<Address> all = {"nm:7400", "nm2:7400", "nm3:7400"};
+  while (true) {
+    watch.watch(all, "");
+    co_await sleep_for(env, stays);
+    watch.watch(all, "nm:7400");
+    co_await sleep_for(env, every - stays);
+  }
+}
+
+TEST_F(LeadMoverTest, NorDoesAServerThatReachesTheLeaderAndIsNotTaken) {
+  begin();
+  for (const auto& times : {std::pair<Duration, Duration>{1h, 1h}, {2s, 50ms}}) {
+    world_.kill(*world_.find_process("ss1_backup"));
+    world_.start(
+        world_.host("ss1_backup"), "ss1_backup",
+        [every = times.first, stays = times.second](Env& env) { return never_register(env, every, stays); });
+    EXPECT_EQ(changes_of_leader(), 0u);
+  }
 }
 
 TEST_F(LeadMoverTest, SyncWritesDoNotSendTheLeadToOneThatIsCutFromTheirServer) {
