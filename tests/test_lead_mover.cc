@@ -72,6 +72,24 @@ TEST_F(LeadMoverTest, AClientBesideANameNodeThatIsCutOffIsServedAgain) {
   EXPECT_EQ(cluster_.leader(), "nm3");
 }
 
+TEST_F(LeadMoverTest, AnAdministratorMayKnowBetter) {
+  begin();
+  cut("nm", "nm2");
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.leader() == "nm3"; }, 10s));
+  perform("NAMENODES --lead nm1");
+  EXPECT_EQ(changes_of_leader(), 2u);
+}
+
+TEST_F(LeadMoverTest, NotAgainstAStorageServerThatIsCutOffWhichIsToldOnce) {
+  begin();
+  cut("nm", "ss1_backup");
+  for (int i = 0; i < 3; ++i) {
+    perform("NAMENODES --lead nm1");
+    ASSERT_TRUE(world_.run_until([&] { return cluster_.leader() == "nm2"; }, 10s));
+  }
+  EXPECT_EQ(told().size(), 1u);
+}
+
 TEST_F(LeadMoverTest, TheLeadStaysWhereNobodyIsBetterOff) {
   begin();
   cut("nm", "ss1");

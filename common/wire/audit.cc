@@ -192,7 +192,8 @@ std::string Audit::describe(uint16_t type, BytesView message) {
 
 void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, size_t body_bytes, const Result<Reply>& result,
                      Duration took) {
-  if (type == wire::RAFT) return;  // Name nodes among themselves, many a second; what comes of it is asked for elsewhere.
+  // Name nodes among themselves, every second or more often; what comes of it is asked for elsewhere.
+  if (type == wire::RAFT || (type == wire::CONTACTS && result)) return;
   Outcome outcome;
   if (!result) outcome.refusal = result.error();
   if (what.starts_with(kNext)) {

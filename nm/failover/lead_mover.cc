@@ -20,12 +20,14 @@ constexpr Duration kLookEvery = 1s;
 constexpr Duration kHeirAnsweredWithin = 1s;
 constexpr Duration kLeadsAtLeast = 1s;
 constexpr Duration kTryAgainAfter = 30s;  // No name is changed while a hand-over is tried.
+constexpr Duration kToldAgainAfter = 10min;
+constexpr uint32_t kEventsLookedAt = 1000;
 
 Task<void> store(Task<Contacts::Names> asking, Contacts::Names* names) { *names = co_await asking; }
 
 }  // namespace
 
-LeadMover::LeadMover(Env& env, const Catalogue* catalogue, Proposer* proposer, RaftNode* raft,
+LeadMover::LeadMover(Env& env, Catalogue* catalogue, Proposer* proposer, RaftNode* raft,
                      const PairMonitor* monitor, Contacts* contacts, const Machines* machines)
     : env_(env),
       catalogue_(catalogue),
@@ -34,6 +36,7 @@ LeadMover::LeadMover(Env& env, const Catalogue* catalogue, Proposer* proposer, R
       monitor_(monitor),
       contacts_(contacts),
       machines_(machines),
+      leads_since_(env.clock.now()),
       keeps_lead_until_(env.clock.now() + kLeadsAtLeast),
       tasks_(env.executor) {}
 
@@ -56,6 +59,9 @@ LeadMover::Heard LeadMover::heard() const {
   }
   for (const auto& one : raft_->raft().progress()) {
     if (one.member.id == raft_->raft().leader()) continue;
+    // Whoever handed the lead over had a reason: an administrator, say. A name node alone does not outweigh
+    // it.
+    if (raft_->raft().was_handed_the_lead() && one.answered_at < leads_since_) continue;
     (one.answered_at + silence > now ? heard.name_nodes : heard.missing).insert(name_of(one.member.id));
   }
   return heard;
@@ -113,8 +119,8 @@ Task<void> LeadMover::hand_over_to_first(std::vector<raft::MemberId> heirs) {
 
 // ---- For a broken line --------------------------------------------------------------------------
 
-// It is in contact with all whom this one is, and with more. So while the lines stay as they are, the lead
-// never comes back.
+// It is in contact with all whom this one is, and with more. So while the lines stay as they are, it does not
+// give the lead back for the same reason.
 Task<LeadMover::Heir> LeadMover::better_connected() {
   Heard heard = this->heard();
   if (heard.missing.empty()) co_return Heir();
@@ -130,10 +136,6 @@ Task<LeadMover::Heir> LeadMover::better_connected() {
   Heir best;
   for (Heir& heir : asked) {
     std::erase_if(heir.gained, [&](const std::string& name) { return own.contains(name); });
-    const bool gains_server = std::ranges::any_of(
-        heir.gained, [this](const std::string& name) { return catalogue_->server(name) != nullptr; });
-    // From there the next sync write would move the lead again.
-    if (!gains_server && beside_lone_half(heir.member)) continue;
     if (heir.gained.size() <= best.gained.size()) continue;
     Names kept = own;
     kept.insert(heard.servers.begin(), heard.servers.end());
@@ -142,6 +144,24 @@ Task<LeadMover::Heir> LeadMover::better_connected() {
     if (co_await contacts_->among(kept, heir.member) == kept) best = heir;
   }
   co_return best;
+}
+
+Task<bool> LeadMover::can_dial_all(Names names) {
+  for (const std::string& name : names) {
+    if (!co_await contacts_->can_dial(name)) co_return false;
+  }
+  co_return true;
+}
+
+// Sync writes may bring the lead back again and again.
+bool LeadMover::told_lately(const std::string& text) const {
+  const uint64_t last = catalogue_->last_event();
+  const auto events = catalogue_->events(last - std::min<uint64_t>(last, kEventsLookedAt), kEventsLookedAt);
+  return std::ranges::any_of(events, [&](const EventRow& row) {
+    wire::Event event;
+    return event.ParseFromString(row.content) && event.text() == text &&
+           catalogue_->now_us() - event.time_us() < kToldAgainAfter / 1us;
+  });
 }
 
 Task<void> LeadMover::hand_over(Heir heir) {
@@ -155,7 +175,7 @@ Task<void> LeadMover::hand_over(Heir heir) {
       fmt::format("{} has no contact with {}, and {} has: that one is to lead; look at the network", self,
                   fmt::join(heir.gained, ", "), name_of(heir.member)));
   log_warning(event->text());
-  (void)co_await proposer_->propose(std::move(command));
+  if (!told_lately(event->text())) (void)co_await proposer_->propose(std::move(command));
   (void)co_await raft_->transfer(heir.member);
 }
 
@@ -166,6 +186,7 @@ Task<void> LeadMover::run() {
     if (raft_->raft().membership().size() < 2) continue;
     Heir heir = co_await better_connected();
     if (std::exchange(before, heir.member) != heir.member || heir.member == raft::kNobody) continue;
+    if (co_await can_dial_all(heir.gained)) continue;
     co_await hand_over(std::move(heir));
     co_await sleep_for(env_, kTryAgainAfter);
   }

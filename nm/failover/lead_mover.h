@@ -21,8 +21,8 @@ class LeadMover {
   using Machines = std::map<raft::MemberId, std::string>;  // Of the other name nodes.
 
   // Made when this one begins to lead. All pointers outlive it.
-  LeadMover(Env& env, const Catalogue* catalogue, Proposer* proposer, RaftNode* raft,
-            const PairMonitor* monitor, Contacts* contacts, const Machines* machines);
+  LeadMover(Env& env, Catalogue* catalogue, Proposer* proposer, RaftNode* raft, const PairMonitor* monitor,
+            Contacts* contacts, const Machines* machines);
 
   // Until destroyed: looks for a name node that is in contact with somebody whom this one does not hear.
   Task<void> run();
@@ -47,16 +47,19 @@ class LeadMover {
   bool beside_lone_half(raft::MemberId member) const;
   Task<Heir> better_connected();
   Task<void> hand_over_to_first(std::vector<raft::MemberId> heirs);
+  Task<bool> can_dial_all(Names names);
+  bool told_lately(const std::string& text) const;
   Task<void> hand_over(Heir heir);
   std::string name_of(raft::MemberId member) const;
 
   Env& env_;
-  const Catalogue* catalogue_;
+  Catalogue* catalogue_;
   Proposer* proposer_;
   RaftNode* raft_;
   const PairMonitor* monitor_;
   Contacts* contacts_;
   const Machines* machines_;
+  const Instant leads_since_;
   Instant keeps_lead_until_;  // Whatever sync writes want.
   TaskGroup tasks_;
 };

@@ -110,6 +110,12 @@ raft::MemberId MemberLinks::named(const std::string& name) const {
   return link == links_.end() ? raft::kNobody : link->first;
 }
 
+Task<bool> MemberLinks::can_dial(raft::MemberId member) {
+  auto link = links_.find(member);
+  if (link == links_.end()) co_return false;
+  co_return (co_await env_.net.connect(link->second->member.address, kSilentAfter)).has_value();
+}
+
 Task<Result<Reply>> MemberLinks::handle(Peer* peer, uint16_t type, Bytes message, Bytes) {
   for (const auto& [id, link] : links_) {
     if (link->peer.get() == peer) return heard_(id, type, std::move(message));

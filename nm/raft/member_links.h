@@ -52,6 +52,9 @@ class MemberLinks final : private PeerHandler {
   // kNobody: no other member has that name.
   raft::MemberId named(const std::string& name) const;
 
+  // A new connection can be made. The one that stands may still pause for a break of the line that is over.
+  Task<bool> can_dial(raft::MemberId member);
+
   // Dropped where there is no connection: Raft says it again.
   void send(const raft::Message& message);
   Task<Result<Reply>> ask(raft::MemberId to, uint16_t type, Bytes message, Duration timeout);

@@ -26,9 +26,12 @@ class Contacts {
   bool greeted_lately(const std::string& server) const;
   // Those of them that answer within a second.
   Task<Names> among(Names names);
-  // The same for another name node. None if it does not tell.
+  // Those that answer that member. None if it does not tell.
   Task<Names> among(Names names, raft::MemberId member);
-  // What that one is answered.
+  // Whether that name node, which did not answer, takes a new connection. False for a storage server: that
+  // dials anew by itself.
+  Task<bool> can_dial(const std::string& name) { return members_->can_dial(members_->named(name)); }
+  // What another name node is answered.
   Task<Result<Reply>> answer(wire::ContactsRequest request);
 
  private:
