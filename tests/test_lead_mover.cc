@@ -97,6 +97,12 @@ TEST_F(LeadMoverTest, TheLeadStaysWhereNobodyIsBetterOff) {
   EXPECT_EQ(changes_of_leader(), 0u);
 }
 
+TEST_F(LeadMoverTest, ALineThatIsWholeAgainIsNotBlamed) {
+  begin();
+  world_.net().back_off("nm", "nm3", 15s);
+  EXPECT_EQ(changes_of_leader(), 0u);
+}
+
 TEST_F(LeadMoverTest, ThoseThatHangOrAreGoneMoveNothing) {
   begin();
   world_.pause(*world_.find_process("ss1"));

@@ -261,6 +261,13 @@ void SimNet::cut(const std::string& a, const std::string& b) {
   for (auto& socket : between) break_socket(socket, "connection reset");
 }
 
+void SimNet::back_off(const std::string& a, const std::string& b, Duration pause) {
+  for (auto& [id, socket] : sockets_) {
+    if (std::minmax(socket->host->name, socket->peer_host->name) != std::minmax(a, b)) continue;
+    socket->last_arrival = std::max(socket->last_arrival, world_.now() + pause);
+  }
+}
+
 // --- connecting
 
 Future<Result<std::unique_ptr<Connection>>> SimNet::connect(SimProcess& process, Address address, Duration timeout) {

@@ -54,6 +54,8 @@ class SimNet {
   void heal_all();
   // Resets every connection between the two.
   void cut(const std::string& a, const std::string& b);
+  // What is sent over the connections that stand between the two waits so long, as TCP does after losses.
+  void back_off(const std::string& a, const std::string& b, Duration pause);
   // Both directions.
   void set_link(const std::string& a, const std::string& b, LinkOptions options);
   void clear_link(const std::string& a, const std::string& b);
