@@ -109,6 +109,8 @@ TEST_F(LargeFolders, AnyNameIsCompleted) {
   EXPECT_EQ(complete("READ /t/0/f119").choices.size(), 10u);
   // The first page has only names that go on with a zero.
   EXPECT_EQ(complete("READ /t/0/f").text, "/t/0/f");
+  perform("CREATEFOLDER /t/0/last");
+  EXPECT_EQ(complete("CD /t/0/").text, "/t/0/last/");
 }
 
 }  // namespace

@@ -227,25 +227,31 @@ Task<Completion> Shell::complete(std::string line) {
   } else if (kind == ArgumentKind::kPath || kind == ArgumentKind::kFolder) {
     auto folder_path = path(typed_folder.empty() ? "." : typed_folder);
     if (!folder_path) co_return complete_word(line, found);
-    wire::ListFolderRequest request;
-    request.set_path(*folder_path);
-    request.set_after(start);
-    request.set_limit(500);
-    auto asking = session.ask<wire::EntriesReply>(wire::LIST_FOLDER, request.SerializeAsString());
-    auto page = co_await asking;
-    if (!page) co_return complete_word(line, found);
     auto offer_fitting = [&](const std::string& name, wire::NodeKind is) {
       if (is == wire::KIND_FOLDER || kind == ArgumentKind::kPath) offer(name, is == wire::KIND_FOLDER);
     };
-    // The page begins behind what is typed, which may be a whole name.
+    // The pages begin behind what is typed, which may be a whole name.
     if (auto typed = path(word); typed && !start.empty() && start != "." && start != "..") {
       auto looking = session.look_up(*typed, false);
       if (const auto there = co_await looking) offer_fitting(start, there->kind());
     }
-    for (const wire::Entry& entry : page->entries()) offer_fitting(entry.name(), entry.kind());
-    // What those on the page have in common, the next ones may lack.
-    if (page->more() && !page->entries().empty() && page->entries().rbegin()->name().starts_with(start) && !found.empty())
-      found.push_back({word + "…", false});
+    constexpr uint32_t kPage = 500;
+    wire::ListFolderRequest request;
+    request.set_path(*folder_path);
+    request.set_after(start);
+    request.set_limit(kPage);
+    // Folders may stand behind many files. Whoever types waits a second for them.
+    const Instant end = env.clock.now() + std::chrono::seconds(1);
+    bool more = false;
+    do {
+      auto page = co_await session.ask<wire::EntriesReply>(wire::LIST_FOLDER, request.SerializeAsString());
+      if (!page) co_return complete_word(line, {});
+      for (const wire::Entry& entry : page->entries()) offer_fitting(entry.name(), entry.kind());
+      more = page->more() && !page->entries().empty() && page->entries().rbegin()->name().starts_with(start);
+      if (more) request.set_after(page->entries().rbegin()->name());
+    } while (more && found.size() < kPage && env.clock.now() < end);
+    // What those on the pages have in common, the next ones may lack.
+    if (more && !found.empty()) found.push_back({word + "…", false});
   }
   co_return complete_word(line, found);
 }
