@@ -73,7 +73,7 @@ Task<Result<wire::NameRecord>> RelayedPartner::name(FileId object) {
 }
 
 void RelayedPartner::report(wire::Event event) {
-  log_warning(event.kind() + ": " + event.text());
+  (event.kind() == "compacted" ? log_info : log_warning)(event.kind() + ": " + event.text());
   if (events_.size() >= kEventsMax) events_.pop_front();
   events_.push_back(std::move(event));
   reported_.notify_all();
