@@ -27,10 +27,21 @@ class LeadMoverTest : public OnePair {
   void one_machine(const std::string& a, const std::string& b) { world_.host(b, world_.host(a).machine); }
   void cut(const std::string& a, const std::string& b) { world_.net().partition(a, b); }
   uint64_t term() const { return cluster_.name_nodes().at(cluster_.leader())->log()->term(); }
+  bool comes_to_lead(const std::string& name, Duration within) {
+    return world_.run_until([&] { return cluster_.leader() == name; }, within);
+  }
+  // /1/f is on the first of them, /2/f on the second.
+  void three_pairs() {
+    for (const char* name : {"ss2", "ss2_backup", "ss3", "ss3_backup"}) cluster_.start(name);
+    world_.run_for(20s);
+    for (const char* line : {"CREATEFOLDER /1", "SETPLACE /1 ss1", "CREATE /1/f", "CREATEFOLDER /2",
+                             "SETPLACE /2 ss2", "CREATE /2/f", "WAIT"})
+      perform(line);
+  }
   // Writers go on for a minute.
-  uint64_t changes_of_leader() {
-    for (int i = 0; i < 30; ++i) {
-      perform("APPEND /f more");
+  uint64_t changes_of_leader(const std::vector<std::string>& files = {"/f"}) {
+    for (size_t i = 0; i < 30; ++i) {
+      perform("APPEND " + files[i % files.size()] + " more");
       world_.run_for(2s);
     }
     return term() - first_term_;
@@ -49,7 +60,7 @@ class LeadMoverTest : public OnePair {
 TEST_F(LeadMoverTest, ALeaderThatIsCutFromBothHalvesGivesWay) {
   begin();
   for (const char* half : {"ss1", "ss1_backup"}) cut("nm", half);
-  EXPECT_TRUE(world_.run_until([&] { return cluster_.leader() == "nm2"; }, 10s));
+  EXPECT_TRUE(comes_to_lead("nm2", 10s));
   EXPECT_EQ(changes_of_leader(), 1u);
   perform("WAIT");
   EXPECT_THAT(told(),
@@ -75,19 +86,36 @@ TEST_F(LeadMoverTest, AClientBesideANameNodeThatIsCutOffIsServedAgain) {
 TEST_F(LeadMoverTest, AnAdministratorMayKnowBetter) {
   begin();
   cut("nm", "nm2");
-  ASSERT_TRUE(world_.run_until([&] { return cluster_.leader() == "nm3"; }, 10s));
+  ASSERT_TRUE(comes_to_lead("nm3", 10s));
   perform("NAMENODES --lead nm1");
   EXPECT_EQ(changes_of_leader(), 2u);
 }
 
-TEST_F(LeadMoverTest, NotAgainstAStorageServerThatIsCutOffWhichIsToldOnce) {
+TEST_F(LeadMoverTest, AgainstOneHalfThatHoldsForTenMinutes) {
   begin();
   cut("nm", "ss1_backup");
+  ASSERT_TRUE(comes_to_lead("nm2", 10s));
+  perform("NAMENODES --lead nm1");
+  EXPECT_FALSE(comes_to_lead("nm2", 9min));
+  EXPECT_TRUE(comes_to_lead("nm2", 2min));
+}
+
+TEST_F(LeadMoverTest, AgainstBothNotAtAllWhichIsToldOnce) {
+  begin();
+  for (const char* half : {"ss1", "ss1_backup"}) cut("nm", half);
   for (int i = 0; i < 3; ++i) {
     perform("NAMENODES --lead nm1");
-    ASSERT_TRUE(world_.run_until([&] { return cluster_.leader() == "nm2"; }, 10s));
+    ASSERT_TRUE(comes_to_lead("nm2", 10s));
   }
   EXPECT_EQ(told().size(), 1u);
+}
+
+TEST_F(LeadMoverTest, AServerThatStartsAndReachesOneFollowerIsTaken) {
+  begin();
+  world_.kill(*world_.find_process("ss1_backup"));
+  for (const char* name_node : {"nm", "nm2"}) cut(name_node, "ss1_backup");
+  cluster_.start("ss1_backup");
+  EXPECT_TRUE(comes_to_lead("nm3", 20s));
 }
 
 TEST_F(LeadMoverTest, TheLeadStaysWhereNobodyIsBetterOff) {
@@ -148,12 +176,24 @@ TEST_F(LeadMoverTest, SyncWritesDoNotSendTheLeadToOneThatIsCutFromTheirServer) {
   EXPECT_EQ(cluster_.leader(), "nm3");
 }
 
-TEST_F(LeadMoverTest, NorDoesItComeBackForTheSakeOfANameNode) {
+TEST_F(LeadMoverTest, SyncWritesAndABrokenLineDoNotTakeTurnsForEver) {
   one_machine("nm", "ss1");
   begin({"--durability", "sync"});
-  cut("nm2", "nm3");
-  world_.power_cut(world_.host("ss1_backup"));
-  EXPECT_EQ(changes_of_leader(), 1u);
+  three_pairs();
+  world_.kill(*world_.find_process("ss1_backup"));
+  cut("nm2", "ss2_backup");
+  cut("nm3", "ss3_backup");
+  EXPECT_LE(changes_of_leader({"/1/f"}), 3u);
+}
+
+TEST_F(LeadMoverTest, ToKeepHintsForAllPairsCountsMoreThanOneBrokenLine) {
+  one_machine("nm", "ss1");
+  one_machine("nm3", "ss2");
+  begin({"--durability", "sync"});
+  three_pairs();
+  for (const char* half : {"ss1_backup", "ss2_backup"}) world_.kill(*world_.find_process(half));
+  cut("nm2", "ss3_backup");
+  EXPECT_LE(changes_of_leader({"/1/f", "/2/f"}), 3u);
 }
 
 }  // namespace

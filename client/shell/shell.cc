@@ -245,7 +245,7 @@ Task<Completion> Shell::complete(std::string line) {
     bool more = false;
     do {
       auto page = co_await session.ask<wire::EntriesReply>(wire::LIST_FOLDER, request.SerializeAsString());
-      if (!page) co_return complete_word(line, {});
+      if (!page) break;
       for (const wire::Entry& entry : page->entries()) offer_fitting(entry.name(), entry.kind());
       more = page->more() && !page->entries().empty() && page->entries().rbegin()->name().starts_with(start);
       if (more) request.set_after(page->entries().rbegin()->name());

@@ -4,6 +4,7 @@
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <functional>
 
 #include "common/base/log.h"
 #include "common/wire/commands.pb.h"
@@ -19,11 +20,26 @@ using namespace std::chrono_literals;
 constexpr Duration kLookEvery = 1s;
 constexpr Duration kHeirAnsweredWithin = 1s;
 constexpr Duration kLeadsAtLeast = 1s;
-constexpr Duration kTryAgainAfter = 30s;  // No name is changed while a hand-over is tried.
-constexpr Duration kToldAgainAfter = 10min;
+// After a hand-over that failed. Each try stops all changes of names for a second.
+constexpr Duration kTryAgainAfter = 30s;
+// A lead that has come back was wanted here, by an administrator or by sync writes. So long it stays.
+constexpr Duration kStaysAgainstServer = 10min;
+constexpr Duration kStaysAgainstNameNode = 24h;
 constexpr uint32_t kEventsLookedAt = 1000;
+constexpr const char* kLineBroken = "line-broken";
 
-Task<void> store(Task<Contacts::Names> asking, Contacts::Names* names) { *names = co_await asking; }
+template <class T>
+Task<void> store(Task<T> asking, T* answer) {
+  *answer = co_await asking;
+}
+
+std::string first_of(const Contacts::Names& names) {
+  constexpr size_t kNamed = 3;
+  const size_t named = std::min(names.size(), kNamed);
+  const std::string text = fmt::format(
+      "{}", fmt::join(names.begin(), std::next(names.begin(), static_cast<ptrdiff_t>(named)), ", "));
+  return named == names.size() ? text : fmt::format("{} and {} more", text, names.size() - named);
+}
 
 }  // namespace
 
@@ -36,7 +52,6 @@ LeadMover::LeadMover(Env& env, Catalogue* catalogue, Proposer* proposer, RaftNod
       monitor_(monitor),
       contacts_(contacts),
       machines_(machines),
-      leads_since_(env.clock.now()),
       keeps_lead_until_(env.clock.now() + kLeadsAtLeast),
       tasks_(env.executor) {}
 
@@ -59,84 +74,89 @@ LeadMover::Heard LeadMover::heard() const {
   }
   for (const auto& one : raft_->raft().progress()) {
     if (one.member.id == raft_->raft().leader()) continue;
-    // Whoever handed the lead over had a reason: an administrator, say. A name node alone does not outweigh
-    // it.
-    if (raft_->raft().was_handed_the_lead() && one.answered_at < leads_since_) continue;
     (one.answered_at + silence > now ? heard.name_nodes : heard.missing).insert(name_of(one.member.id));
   }
   return heard;
 }
 
-// The other voters that answer and have room; those first that can keep hints for all pairs.
-std::vector<raft::MemberId> LeadMover::heirs() const {
-  std::vector<raft::MemberId> heirs;
+// The other voters that answer and have room.
+LeadMover::Heirs LeadMover::heirs() const {
+  Heirs heirs;
   for (const auto& one : raft_->raft().progress()) {
     const bool answers = one.answered_at + kHeirAnsweredWithin >= env_.clock.now();
     if (one.member.role == raft::Role::kVoter && machines_->contains(one.member.id) && answers && !one.low())
-      heirs.push_back(one.member.id);
+      heirs.push_back({one.member.id});
   }
-  std::ranges::sort(heirs, {}, [this](auto one) { return std::pair(beside_lone_half(one), name_of(one)); });
   return heirs;
 }
 
-// It cannot keep hints for that pair.
-bool LeadMover::beside_lone_half(raft::MemberId member) const {
-  return std::ranges::any_of(catalogue_->pairs(), [&](const auto& pair) {
-    const auto [same, acting, other] = catalogue_->halves(pair.first);
-    return acting != nullptr && other != nullptr && !other->in_sync &&
-           acting->machine == machines_->at(member);
-  });
+// Those that can keep hints for all pairs.
+LeadMover::Heirs LeadMover::best_first(Heirs heirs) const {
+  std::set<std::string> with_lone_halves;
+  for (const auto& [id, pair] : catalogue_->pairs()) {
+    const auto [same, acting, other] = catalogue_->halves(id);
+    if (acting != nullptr && other != nullptr && !other->in_sync) with_lone_halves.insert(acting->machine);
+  }
+  for (Heir& heir : heirs) heir.beside_lone_half = with_lone_halves.contains(machines_->at(heir.member));
+  std::ranges::sort(heirs, {},
+                    [this](const Heir& one) { return std::pair(one.beside_lone_half, name_of(one.member)); });
+  return heirs;
+}
+
+Task<LeadMover::Heirs> LeadMover::ask(Heirs heirs, Names names) {
+  TaskGroup asking(env_.executor);
+  for (Heir& heir : heirs) asking.spawn(store(contacts_->among(names, heir.member), &heir.contacts));
+  co_await asking.join();
+  co_return heirs;
 }
 
 // ---- For sync writes --------------------------------------------------------------------------
 
-std::vector<raft::MemberId> LeadMover::heirs_elsewhere() const {
-  auto all = heirs();
+LeadMover::Heirs LeadMover::heirs_elsewhere() const {
+  Heirs all = heirs();
   const std::string own = env_.processes.self().machine;
-  std::erase_if(all, [&](raft::MemberId member) { return machines_->at(member) == own; });
+  std::erase_if(all, [&](const Heir& one) { return machines_->at(one.member) == own; });
   return all;
 }
 
 void LeadMover::lead_elsewhere() {
-  auto heirs = heirs_elsewhere();
-  if (heirs.empty() || env_.clock.now() < keeps_lead_until_ || tasks_.size() > 0) return;
+  if (env_.clock.now() < keeps_lead_until_ || tasks_.size() > 0 || !can_lead_elsewhere()) return;
   keeps_lead_until_ = env_.clock.now() + kLeadsAtLeast;
   log_info("a name node on another machine is to lead: it has to hold what a storage server here writes");
-  tasks_.spawn(hand_over_to_first(std::move(heirs)));
+  Heirs heirs = best_first(heirs_elsewhere());
+  if (!heirs.front().beside_lone_half) std::erase_if(heirs, std::mem_fn(&Heir::beside_lone_half));
+  tasks_.spawn(hand_over_to_one_of(std::move(heirs)));
 }
 
 // One that is cut from a storage server would give the lead back.
-Task<void> LeadMover::hand_over_to_first(std::vector<raft::MemberId> heirs) {
+Task<void> LeadMover::hand_over_to_one_of(Heirs heirs) {
   const Names servers = heard().servers;
-  raft::MemberId first = heirs.front();
-  for (const raft::MemberId heir : heirs) {
-    if (heirs.size() > 1 && co_await contacts_->among(servers, heir) != servers) continue;
-    first = heir;
-    break;
-  }
-  (void)co_await raft_->transfer(first);
+  if (heirs.size() > 1) heirs = co_await ask(std::move(heirs), servers);
+  const auto whole =
+      std::ranges::find_if(heirs, [&](const Heir& one) { return !one.contacts || one.contacts == servers; });
+  const raft::MemberId heir = (whole == heirs.end() ? heirs.front() : *whole).member;
+  const Heirs still = heirs_elsewhere();
+  if (std::ranges::find(still, heir, &Heir::member) != still.end()) (void)co_await raft_->transfer(heir);
 }
 
 // ---- For a broken line --------------------------------------------------------------------------
 
-// It is in contact with all whom this one is, and with more. So while the lines stay as they are, it does not
-// give the lead back for the same reason.
+// It is in contact with all whom this one is, and with more: those are its `contacts`. So while the lines
+// stay as they are, it does not give the lead back for the same reason.
 Task<LeadMover::Heir> LeadMover::better_connected() {
-  Heard heard = this->heard();
-  if (heard.missing.empty()) co_return Heir();
-  std::vector<Heir> asked;
-  for (const raft::MemberId member : heirs()) asked.push_back({member});
-  if (asked.empty()) co_return Heir();
+  const Heard heard = this->heard();
+  if (heard.missing.empty() || heirs().empty()) co_return Heir();
   Names own;  // They are silent for another reason.
-  TaskGroup asking(env_.executor);
-  asking.spawn(store(contacts_->among(heard.missing), &own));
-  for (Heir& heir : asked) asking.spawn(store(contacts_->among(heard.missing, heir.member), &heir.gained));
-  co_await asking.join();
+  TaskGroup trying(env_.executor);
+  trying.spawn(store(contacts_->among(heard.missing), &own));
+  Heirs asked = co_await ask(best_first(heirs()), heard.missing);
+  co_await trying.join();
 
   Heir best;
   for (Heir& heir : asked) {
-    std::erase_if(heir.gained, [&](const std::string& name) { return own.contains(name); });
-    if (heir.gained.size() <= best.gained.size()) continue;
+    if (!heir.contacts) continue;
+    std::erase_if(*heir.contacts, [&](const std::string& name) { return own.contains(name); });
+    if (heir.contacts->size() <= (best.contacts ? best.contacts->size() : 0)) continue;
     Names kept = own;
     kept.insert(heard.servers.begin(), heard.servers.end());
     kept.insert(heard.name_nodes.begin(), heard.name_nodes.end());
@@ -153,42 +173,59 @@ Task<bool> LeadMover::can_dial_all(Names names) {
   co_return true;
 }
 
-// Sync writes may bring the lead back again and again.
-bool LeadMover::told_lately(const std::string& text) const {
+// Of the last event of a broken line whose text begins so.
+std::optional<Duration> LeadMover::told_ago(const std::string& beginning) const {
+  std::optional<Duration> ago;
   const uint64_t last = catalogue_->last_event();
-  const auto events = catalogue_->events(last - std::min<uint64_t>(last, kEventsLookedAt), kEventsLookedAt);
-  return std::ranges::any_of(events, [&](const EventRow& row) {
+  for (const EventRow& row :
+       catalogue_->events(last - std::min<uint64_t>(last, kEventsLookedAt), kEventsLookedAt)) {
     wire::Event event;
-    return event.ParseFromString(row.content) && event.text() == text &&
-           catalogue_->now_us() - event.time_us() < kToldAgainAfter / 1us;
-  });
+    if (event.ParseFromString(row.content) && event.kind() == kLineBroken &&
+        event.text().starts_with(beginning))
+      ago = std::chrono::microseconds(catalogue_->now_us() - event.time_us());
+  }
+  return ago;
 }
 
-Task<void> LeadMover::hand_over(Heir heir) {
+Task<void> LeadMover::hand_over(raft::MemberId heir, Names gained) {
+  Duration stays = kStaysAgainstNameNode;
+  bool unserved = false;  // Nobody can write to some pair.
+  for (const std::string& name : gained) {
+    const Pair* pair = catalogue_->half(name).pair;
+    if (pair != nullptr) stays = kStaysAgainstServer;
+    unserved |= pair != nullptr && !monitor_->serving(pair->name);
+  }
   const std::string self = name_of(raft_->raft().leader());
-  wire::Command command;
-  command.mutable_add_events();
-  auto* event = command.add_events();
-  event->set_kind("line-broken");
-  event->set_server(self);
-  event->set_text(
-      fmt::format("{} has no contact with {}, and {} has: that one is to lead; look at the network", self,
-                  fmt::join(heir.gained, ", "), name_of(heir.member)));
-  log_warning(event->text());
-  if (!told_lately(event->text())) (void)co_await proposer_->propose(std::move(command));
-  (void)co_await raft_->transfer(heir.member);
+  const std::string broken = fmt::format("{} has no contact with {}, and ", self, first_of(gained));
+  const auto ago = told_ago(broken);
+  const bool came_back = ago && *ago < stays;
+  if (came_back && !unserved) co_return;
+
+  const std::string text = broken + name_of(heir) + " has: that one is to lead; look at the network";
+  log_warning(text);
+  if (!came_back) {
+    wire::Command command;
+    command.mutable_add_events();
+    auto* event = command.add_events();
+    event->set_kind(kLineBroken);
+    event->set_server(self);
+    event->set_text(text);
+    (void)co_await proposer_->propose(std::move(command));
+  }
+  if (!co_await raft_->transfer(heir)) co_await sleep_for(env_, kTryAgainAfter);
 }
 
 Task<void> LeadMover::run() {
   // Once is not enough: a server that starts comes to one name node after the other.
-  for (raft::MemberId before = raft::kNobody;;) {
+  for (Heir before;;) {
     co_await sleep_for(env_, kLookEvery);
     if (raft_->raft().membership().size() < 2) continue;
-    Heir heir = co_await better_connected();
-    if (std::exchange(before, heir.member) != heir.member || heir.member == raft::kNobody) continue;
-    if (co_await can_dial_all(heir.gained)) continue;
-    co_await hand_over(std::move(heir));
-    co_await sleep_for(env_, kTryAgainAfter);
+    const Heir heir = co_await better_connected();
+    const bool again =
+        heir.contacts && heir.member == before.member &&
+        std::ranges::any_of(*heir.contacts, [&](const auto& one) { return before.contacts->contains(one); });
+    before = heir;
+    if (again && !co_await can_dial_all(*heir.contacts)) co_await hand_over(heir.member, *heir.contacts);
   }
 }
 

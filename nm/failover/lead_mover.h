@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -38,18 +39,21 @@ class LeadMover {
   };
   struct Heir {
     raft::MemberId member = raft::kNobody;
-    Names gained;
+    bool beside_lone_half = false;    // It cannot keep hints for that pair.
+    std::optional<Names> contacts{};  // Of those whom it was asked about.
   };
+  using Heirs = std::vector<Heir>;
 
   Heard heard() const;
-  std::vector<raft::MemberId> heirs() const;
-  std::vector<raft::MemberId> heirs_elsewhere() const;
-  bool beside_lone_half(raft::MemberId member) const;
+  Heirs heirs() const;
+  Heirs heirs_elsewhere() const;
+  Heirs best_first(Heirs heirs) const;
+  Task<Heirs> ask(Heirs heirs, Names names);
+  Task<void> hand_over_to_one_of(Heirs heirs);
   Task<Heir> better_connected();
-  Task<void> hand_over_to_first(std::vector<raft::MemberId> heirs);
   Task<bool> can_dial_all(Names names);
-  bool told_lately(const std::string& text) const;
-  Task<void> hand_over(Heir heir);
+  std::optional<Duration> told_ago(const std::string& beginning) const;
+  Task<void> hand_over(raft::MemberId heir, Names gained);
   std::string name_of(raft::MemberId member) const;
 
   Env& env_;
@@ -59,7 +63,6 @@ class LeadMover {
   const PairMonitor* monitor_;
   Contacts* contacts_;
   const Machines* machines_;
-  const Instant leads_since_;
   Instant keeps_lead_until_;  // Whatever sync writes want.
   TaskGroup tasks_;
 };

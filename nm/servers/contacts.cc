@@ -7,22 +7,27 @@ namespace {
 
 constexpr Duration kAnswersWithin = std::chrono::seconds(1);
 constexpr Duration kLately = std::chrono::seconds(3);
+constexpr Duration kOlderAskedEvery = std::chrono::minutes(1);  // It audits each refusal.
 
-// A LEADERSHIP that names nobody changes nothing.
-Task<void> try_server(std::shared_ptr<Peer> peer, std::string name, Contacts::Names* answered) {
-  if (co_await peer->call(wire::LEADERSHIP, {}, {}, kAnswersWithin)) answered->insert(std::move(name));
+Task<void> note_answer(Future<Result<Reply>> reply, std::string name, Contacts::Names* answered) {
+  if (co_await reply) answered->insert(std::move(name));
 }
 
 }  // namespace
 
 void Contacts::greeted(const std::string& server, std::weak_ptr<Peer> peer) {
-  for (auto& [name, one] : servers_)
-    std::erase_if(one.peers, [](const auto& each) { return each.expired(); });
-  std::erase_if(servers_,
-                [this](const auto& one) { return one.second.peers.empty() && !greeted_lately(one.first); });
+  if (env_.clock.now() >= forget_at_) forget_gone();
   Server& known = servers_[server];
   known.greeted_at = env_.clock.now();
   known.peers.push_back(std::move(peer));
+}
+
+void Contacts::forget_gone() {
+  forget_at_ = env_.clock.now() + kLately;
+  for (auto& [name, one] : servers_)
+    std::erase_if(one.peers, [](const auto& peer) { return peer.expired(); });
+  std::erase_if(servers_,
+                [this](const auto& one) { return one.second.peers.empty() && !greeted_lately(one.first); });
 }
 
 bool Contacts::greeted_lately(const std::string& server) const {
@@ -45,18 +50,25 @@ Task<Contacts::Names> Contacts::among(Names names) {
     const auto server = servers_.find(name);
     if (server == servers_.end()) continue;
     for (const auto& connection : server->second.peers) {
-      if (auto peer = connection.lock()) trying.spawn(try_server(std::move(peer), name, &answered));
+      // A LEADERSHIP that names nobody changes nothing.
+      if (const auto peer = connection.lock())
+        trying.spawn(note_answer(peer->call(wire::LEADERSHIP, {}, {}, kAnswersWithin), name, &answered));
     }
   }
   co_await trying.join();
   co_return answered;
 }
 
-Task<Contacts::Names> Contacts::among(Names names, raft::MemberId member) {
+Task<std::optional<Contacts::Names>> Contacts::among(Names names, raft::MemberId member) {
+  if (env_.clock.now() < older_until_[member]) co_return std::nullopt;
   wire::ContactsRequest request;
   request.mutable_names()->Add(names.begin(), names.end());
   const auto reply =
       co_await members_->ask(member, wire::CONTACTS, request.SerializeAsString(), 2 * kAnswersWithin);
+  if (!reply && reply.error().code == Code::kInvalid) {
+    older_until_[member] = env_.clock.now() + kOlderAskedEvery;
+    co_return std::nullopt;
+  }
   wire::ContactsReply told;
   if (!reply || !told.ParseFromString(reply->message)) co_return Names();
   co_return Names(told.names().begin(), told.names().end());

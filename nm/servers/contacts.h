@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -26,8 +27,8 @@ class Contacts {
   bool greeted_lately(const std::string& server) const;
   // Those of them that answer within a second.
   Task<Names> among(Names names);
-  // Those that answer that member. None if it does not tell.
-  Task<Names> among(Names names, raft::MemberId member);
+  // Those that answer that member. nullopt: its program is too old to tell.
+  Task<std::optional<Names>> among(Names names, raft::MemberId member);
   // Whether that name node, which did not answer, takes a new connection. False for a storage server: that
   // dials anew by itself.
   Task<bool> can_dial(const std::string& name) { return members_->can_dial(members_->named(name)); }
@@ -39,11 +40,14 @@ class Contacts {
     Instant greeted_at;
     std::vector<std::weak_ptr<Peer>> peers;
   };
+  void forget_gone();
   Task<void> try_member(raft::MemberId member, std::string name, Names* answered);
 
   Env& env_;
   MemberLinks* members_;
   std::map<std::string, Server> servers_;
+  Instant forget_at_{};
+  std::map<raft::MemberId, Instant> older_until_;
 };
 
 }  // namespace understudy

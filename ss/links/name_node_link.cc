@@ -173,6 +173,7 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
   if (const wire::Leadership& told = greeted->leadership(); greeted->has_leadership()) {
     if (!told.here()) {
       heard(told);
+      watch_.add(address);  // It may be the only one in reach, and tell the leader so.
       co_return fail(Code::kUnavailable, address + " does not lead");
     }
     term_ = told.term();

@@ -522,9 +522,7 @@ void Raft::on(const Message& message, AppendAnswer& answer) {
 }
 
 void Raft::on(const Message& message, TimeoutNow&) {
-  if (message.from != leader_ || !is_voter() || installing_) return;
-  stand(false, now_);
-  handed_in_ = vote_.term;
+  if (message.from == leader_ && is_voter() && !installing_) stand(false, now_);
 }
 
 // ---- The disk -------------------------------------------------------------------------------

@@ -179,8 +179,6 @@ class Raft {
   MemberId id() const { return id_; }
   uint64_t term() const { return vote_.term; }
   MemberId leader() const { return leader_; }
-  // The leader before told this one to stand in this term.
-  bool was_handed_the_lead() const { return handed_in_ == vote_.term; }
   bool leads() const { return leads_; }  // As in Leadership.
   uint64_t last_index() const { return log_.last_index(); }
   uint64_t commit_index() const { return commit_; }
@@ -331,7 +329,6 @@ class Raft {
   std::set<MemberId> votes_;
   bool ask_ = false;
   uint64_t gave_way_in_ = kNever;  // A term.
-  uint64_t handed_in_ = kNever;
   Instant beat_at_{};
   Instant stood_at_{};
 
