@@ -161,6 +161,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   wire::SetAsideRequest aside;
   aside.set_epoch(number(pair->epoch));
   const ServerId target = server->id;
+  const PairId pair_id = pair->id;
   wire::Command jobs;
   jobs.mutable_add_jobs()->set_target(target_);
   std::vector<Rescue::Ahead> ahead;
@@ -196,6 +197,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   std::set<uint64_t> ids;
   for (const auto& [id, file] : *here) ids.insert(id);
   for (const auto& [id, file] : *there) ids.insert(id);
+  std::vector<FileId> left_behind;
   uint32_t looked_at = 0;
   for (uint64_t id : ids) {
     if (++looked_at % kFilesCompared == 0) {
@@ -203,11 +205,18 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       co_await others;
     }
     HalfView source_view = view_of(*here, id), target_view = view_of(*there, id);
-    if (is_another_pairs(FileId{id}, source_view, target_view)) continue;
+    if (is_another_pairs(FileId{id}, source_view, target_view)) {
+      // It came after the order to let go, which is followed once.
+      const PartitionPlace place = catalogue_->places().place(pair_id, partition_of(FileId{id}));
+      if (!source_view.head && place.left != 0 && place.let_go == place.left) left_behind.push_back(FileId{id});
+      continue;
+    }
     // A deletion that the log has stands, although the acting primary is yet to hear of it.
     if (target_view.deleted && !catalogue_->node(FileId{id})) continue;
     one(id, source_view, target_view, compare_halves(source_view, target_view));
   }
+  // Or at the next comparison: nothing else depends on it.
+  if (!left_behind.empty()) (void)co_await drop_old_copies(catalogue_, links_, target_, std::move(left_behind));
   const ListedHalf acts{source, here}, returns{target_, there};
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, acts, returns));
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, returns, acts));

@@ -188,7 +188,7 @@ Task<Result<Reply>> ReplicaCalls::serve(wire::ServeRequest request) {
       co_await ended;
     }
     CO_RETURN_IF_ERROR(co_await state_->store->begin_epoch(epoch));
-    CO_RETURN_IF_ERROR(state_->sync_writes->resume());
+    CO_RETURN_IF_ERROR(state_->sync_writes->resume(state_->partitions.fence()));
     if (!state_->fence.start_serving(epoch)) {
       co_return fail(Code::kStaleEpoch, "a greater epoch came while this one was made durable");
     }

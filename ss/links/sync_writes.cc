@@ -7,6 +7,7 @@
 
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "ss/core/partition_fence.h"
 #include "ss/index/records.h"
 #include "ss/serving/server_state.h"
 #include "common/wire/convert.h"
@@ -198,7 +199,7 @@ Result<std::optional<Version>> SyncWrites::kept_content(FileId file, Version ver
   return *content;
 }
 
-Status SyncWrites::resume() {
+Status SyncWrites::resume(const PartitionFence& partitions) {
   files_.clear();
   held_by_other_.clear();
   ASSIGN_OR_RETURN(remembered_, store_->sync_settled());
@@ -206,7 +207,7 @@ Status SyncWrites::resume() {
   unremembered_ = !versions.empty();
   for (const auto& version : versions) {
     auto newest = store_->info(version.file, {});
-    if (!newest) continue;
+    if (!newest || !partitions.check_here(version.file)) continue;
     ASSIGN_OR_RETURN(auto own, kept_content(version.file, version.version));
     std::optional<Version> before = Version{};
     if (version.parent) {

@@ -31,6 +31,7 @@
 namespace understudy {
 
 class EpochFence;
+class PartitionFence;
 class Peer;
 
 // How versions get to another machine: the name node's connection, the other half's.
@@ -75,7 +76,8 @@ class SyncWrites {
   Task<Status> settled_in(uint32_t partition);
 
   // An epoch is about to be served here: finds what was not held twice when this server stopped.
-  Status resume();
+  // Of files that have moved away nothing is: the other half may have let them go.
+  Status resume(const PartitionFence& partitions);
   // Keeps up to where all is held twice, so that the next start need not ask; by itself soon after each write.
   Task<void> remember();
   // What waited is told that its outcome is unknown.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <charconv>
 
+#include "common/wire/convert.h"
 #include "common/wire/moves.pb.h"
 #include "nm/catalogue/catalogue.h"
 #include "ss/storage_server.h"
@@ -112,6 +113,7 @@ class ClusterStage final : public Stage {
     verb("events", "events KIND...", 1, &ClusterStage::show_events);
     verb("halves", "halves NAME NAME", 2, &ClusterStage::halves);
     verb("copies", "copies PATH", 1, &ClusterStage::copies);
+    verb("plant", "plant PATH FROM TO", 3, &ClusterStage::plant);
     verb("names", "names SERVER", 1, &ClusterStage::names);
     verb("entries", "entries HOST FOLDER", 2, &ClusterStage::show_entries);
     verb("member", "member SERVER FIELD...", 2, &ClusterStage::show_member);
@@ -499,6 +501,24 @@ class ClusterStage final : public Stage {
       }
     }
     return text;
+  }
+
+  Output plant(const ScriptCommand& command) {
+    const std::string &from = command.words[1], &to = command.words[2];
+    SimClient& asking = cluster_.client("observer");
+    ASSIGN_OR_RETURN(const auto location, asking.await(asking.session().look_up(command.words[0], false), 60s).value());
+    SimWorld& world = cluster_.world();
+    FileStore& source = *cluster_.server(from)->state()->store;
+    ASSIGN_OR_RETURN(const auto newest, source.info(FileId{location.file_id()}, {}));
+    wire::FetchRequest fetch;
+    fetch.set_bytes_max(kChunkSizeMax);
+    fetch.add_items()->set_file_id(location.file_id());
+    *fetch.mutable_items(0)->mutable_to() = to_wire(newest.head);
+    ASSIGN_OR_RETURN(const auto fetched, world.await(*world.find_process(from), source.fetch(fetch)));
+    wire::ApplyRequest apply;
+    for (const auto& version : fetched.files(0).versions()) *apply.add_items()->mutable_version() = version;
+    RETURN_IF_ERROR(world.await(*world.find_process(to), cluster_.server(to)->state()->store->apply(apply)));
+    return "";
   }
 
   // ---- Many files

@@ -23,6 +23,7 @@
 //   lines USER PATH                  how many it has
 //   halves NAME NAME                 whether both hold the same
 //   copies PATH                      which version each half has
+//   plant PATH FROM TO               a small file's versions from one server's store into another's; nobody is told
 //   names SERVER                     how many names it holds
 //   entries HOST FOLDER              how many files are in a folder of its disk
 //   member SERVER FIELD…             what STATUS says of it: hints, sync_hints, hint_bytes, …
