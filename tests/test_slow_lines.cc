@@ -165,6 +165,36 @@ TEST_P(PowerCutAmidATree, LosesNothing) {
 INSTANTIATE_TEST_SUITE_P(At, PowerCutAmidATree,
                          testing::Combine(testing::Values("nm", "ss1", "ss1_backup"), testing::Bool()));
 
+// Files that go whole, and files that go in chunks. The last of them have stood in line for longer than
+// --timeout.
+TEST_F(SlowLines, ATreeOutlivesAHandOver) {
+  set_lines_of("alice", {.bytes_per_second = 400'000});
+  for (const size_t size : {900'000, 2'000'000}) {
+    make_tree(static_cast<int>(32'000'000 / size), size);
+    const CommandRun& put = begin("PUT -r /tree /t" + std::to_string(size));
+    world_.run_for(35s);
+    end(cluster_.client("admin").begin(size < 1'000'000 ? "PROMOTE ss1" : "HANDBACK ss1"));
+    end(put);
+  }
+}
+
+TEST_F(SlowLines, ADownloadOutlivesAMomentWithoutItsVersion) {
+  for (const uint64_t version : {1, 2}) {
+    world_.host("alice").disk.put("/big", some_bytes(version, 20'000'000));
+    end(begin("WAIT"));
+    if (version == 2) world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 1'000'000});
+    end(begin("PUT /big /big"));
+  }
+  set_lines_of("alice", {.bytes_per_second = 2'000'000});
+  const CommandRun& getting = begin("GET /big /back");
+  world_.run_for(1s);
+  world_.net().partition("nm", "ss1");
+  world_.run_for(8s);
+  world_.net().heal_all();
+  end(getting);
+  EXPECT_TRUE(world_.host("alice").disk.peek("/back") == some_bytes(2, 20'000'000));
+}
+
 TEST_F(SlowLines, OfARangeNoMoreTravels) {
   world_.host("alice").disk.put("/big", some_bytes(1, 3'000'000));
   end(begin("PUT /big /big"));

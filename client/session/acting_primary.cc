@@ -36,15 +36,21 @@ Task<CallOutcome> ActingPrimary::call_at(const std::string* path, const wire::Lo
   const Awake::Watch watch(awake_);
   const Awake::Silence silence(awake_, server);
   const Instant give_up = awake_->now() + options_->timeout;
+  const Instant plainly_overdue = env_.clock.now() + options_->timeout;
+  Duration queued{};
   while (!calls.outcome(0) && !calls.moved()) {
-    const Duration left =
-        std::max(give_up - awake_->now(), calls.overdue_at(options_->timeout) - env_.clock.now());
+    const Instant overdue = calls.overdue_at(options_->timeout);
+    queued = std::max(queued, overdue - plainly_overdue);
+    const Duration left = std::max(give_up - awake_->now(), overdue - env_.clock.now());
     if (left <= 0s) co_return CallOutcome{fail(Code::kUnavailable, server + " does not answer"), true};
     co_await calls.wait_until(
         AnswerFlow::next_look(env_.clock.now() + left, env_.clock.now(), options_->timeout));
   }
-  if (calls.outcome(0)) co_return std::move(*calls.outcome(0));
-  co_return CallOutcome{fail(Code::kMoved, server + " is not acting primary any more"), true};
+  CallOutcome outcome =
+      calls.outcome(0) ? std::move(*calls.outcome(0))
+                       : CallOutcome{fail(Code::kMoved, server + " is not acting primary any more"), true};
+  outcome.queued = queued;
+  co_return outcome;
 }
 
 Task<void> ActingPrimary::remove_unborn(uint64_t file_id) {
@@ -85,6 +91,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
     if (location.epoch() != 0 && !location.primary().address().empty()) {
       auto outcome = co_await call_at(&call.path, &location, call.type, call.message(location), call.body);
       if (outcome.result) co_return Answer{std::move(*outcome.result), std::move(location)};
+      patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();
       // What was known of the path may have been the mistake, or somebody deleted the file since.
       bool stale_path =

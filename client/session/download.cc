@@ -1,6 +1,7 @@
 // Downloads: a window of range reads under way, written in order.
 #include <deque>
 
+#include "client/session/halves.h"
 #include "client/session/replaced_file.h"
 #include "client/session/session.h"
 #include "common/base/chunk_hash.h"
@@ -167,7 +168,9 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     start->bytes.clear();
     if (status) co_return start;
     // The version that it began with may be gone with its server, or its name may be another file's.
-    bool again = status.error().code == Code::kNotFound && !options.version && restarts < kRestartsMax;
+    const bool gone =
+        status.error().code == Code::kNotFound || status.error().message.ends_with(kVersionAway);
+    const bool again = gone && !options.version && restarts < kRestartsMax;
     if (!again) co_return std::unexpected(std::move(status).error());
     CO_RETURN_IF_ERROR(sink->restart());
   }

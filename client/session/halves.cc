@@ -165,6 +165,8 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
     }
     bool stale_path = error.code == Code::kNotFound && was_known && !looked_afresh;
     if (!may_pass(error.code) && !stale_path) {
+      if (error.code == Code::kNotFound && question.of_version && answer.location.newest_absent())
+        co_return fail(Code::kUnavailable, printable(path) + ": " + std::string(kVersionAway));
       auto wording = locations_->refusal(std::move(error), path, answer.location);
       Error refusal = co_await wording;
       if (answer.lost && answer.location.pending())  // Of any other file the refusal says so itself.

@@ -13,6 +13,10 @@
 
 namespace understudy::client {
 
+// The end of a refusal: the acting primary lacks the version that was asked for.
+inline constexpr std::string_view kVersionAway =
+    "that version can only be on the half that is away; it comes back with it";
+
 class Halves {
  public:
   struct Question {

@@ -21,6 +21,7 @@ namespace understudy::client {
 struct CallOutcome {
   Result<Reply> result;
   bool sent = false;  // It may have reached the server, and done its work there.
+  Duration queued{};  // So long it stood behind other calls that were being answered.
 };
 
 class Links : private PeerHandler {

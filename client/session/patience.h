@@ -47,6 +47,10 @@ class Patience {
         until_(awake->now() + timeout) {}
 
   void progressed() { until_ = awake_->now() + timeout_; }
+  // An attempt stood so long behind others on a busy line, which is progress too. Moments would only add up.
+  void queued_for(Duration time) {
+    if (time > std::chrono::seconds(1)) until_ += time;
+  }
   // The outcome of an attempt is not known: whoever answers later may not know of it either.
   void was_sent() { sent_ = true; }
   bool sent() const { return sent_; }

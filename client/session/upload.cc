@@ -117,6 +117,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
       if (options_.progress) options_.progress(staging->staged_bytes);
       break;
     }
+    patience.queued_for(outcome.queued);
     Error error = std::move(outcome.result.error());
     // Its time was over when it came there: this process slept, or all is slow.
     const bool expired = error.code == Code::kUnauthenticated;
@@ -214,6 +215,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       staging.known_first = !location.created() && !location.pending() && !options_.append;
       staging.location = location;
       staging.capability_until = env_.clock.now() + kCapabilityGood;
+      const Instant began = awake_->now();
       auto stage = stage_all(path, location, &staging);
       auto staged = co_await stage;
       if (staged) {
@@ -234,6 +236,8 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
         if (staging.staged_bytes > 0) {
           ++restarts;
           patience.progressed();
+        } else {
+          patience.queued_for(awake_->now() - began);  // Each chunk had a patience of its own.
         }
         refused = staged.error().code;
         reason = std::move(staged.error().message);
@@ -251,6 +255,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
         reply.set_file_id(location.file_id());
         co_return reply;
       }
+      patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();
       if (error.code == Code::kNotFound) {
         // Chunks are missing there (another server, or started anew), or the file is gone.
