@@ -178,6 +178,15 @@ TEST_F(SlowLines, ATreeOutlivesAHandOver) {
   }
 }
 
+TEST_F(SlowLines, AnUploadLeavesAServerThatActsNoMore) {
+  set_lines_of("alice", {.bytes_per_second = 8'000'000});  // No answer is late.
+  world_.host("alice").disk.put("/big", some_bytes(1, 96'000'000));
+  const CommandRun& put = begin("PUT /big /big");
+  world_.run_for(1s);
+  world_.net().partition("nm", "ss1");
+  EXPECT_LT(end(put), 20s);  // The line takes 12 s for it.
+}
+
 TEST_F(SlowLines, ADownloadOutlivesAMomentWithoutItsVersion) {
   for (const uint64_t version : {1, 2}) {
     world_.host("alice").disk.put("/big", some_bytes(version, 20'000'000));

@@ -13,6 +13,8 @@ namespace {
 
 // A capability is asked for anew after so long, well before it expires.
 constexpr Duration kCapabilityGood = std::chrono::seconds(20);
+// A server that is cut from the name nodes takes chunks to the end, though the other half acts by then.
+constexpr Duration kLookForPrimaryEvery = std::chrono::seconds(2);
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
 // Photos arrive one after the other, so that the second copy of one is made while the next comes.
@@ -48,6 +50,7 @@ struct Upload::Staging {
   // A long upload outlives the capability that it began with, and the epoch too while the same server acts.
   wire::Location location;
   Instant capability_until{};
+  Instant look_at{};
   std::optional<Error> failed;  // MOVED: all again at another server.
   Semaphore window;
   TaskGroup tasks;  // Last: its tasks use the rest.
@@ -83,6 +86,13 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
   request.set_index(index);
   Patience patience(awake_, session_->timeout, printable(path), false);
   while (!staging->failed) {
+    if (env_.clock.now() >= staging->look_at) {
+      staging->look_at = env_.clock.now() + kLookForPrimaryEvery;
+      if (co_await locations_->has_moved(path, staging->location)) {
+        locations_->doubt(path, Code::kMoved);
+        staging->capability_until = {};
+      }
+    }
     if (env_.clock.now() >= staging->capability_until) {
       staging->capability_until = env_.clock.now() + kCapabilityGood;
       auto locating = locations_->find(path, wire::RIGHT_WRITE);
@@ -92,7 +102,14 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
           staging->failed = std::move(now).error();  // What it could do was taken away since.
         break;
       }
-      if (now && is_same_place(*now, location)) staging->location = *std::move(now);
+      if (now && is_same_place(*now, location)) {
+        staging->location = *std::move(now);
+      } else if (now && now->file_id() == location.file_id() && now->epoch() > location.epoch()) {
+        if (!staging->failed)
+          staging->failed =
+              Error{Code::kMoved, location.primary().server() + " is not acting primary any more"};
+        break;
+      }
     }
     location = staging->location;
     request.set_epoch(location.epoch());
@@ -215,6 +232,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       staging.known_first = !location.created() && !location.pending() && !options_.append;
       staging.location = location;
       staging.capability_until = env_.clock.now() + kCapabilityGood;
+      staging.look_at = env_.clock.now() + kLookForPrimaryEvery;
       const Instant began = awake_->now();
       auto stage = stage_all(path, location, &staging);
       auto staged = co_await stage;
