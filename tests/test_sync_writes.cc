@@ -3,6 +3,7 @@
 #include "ss/links/sync_writes.h"
 
 #include "ss/core/epoch_fence.h"
+#include "ss/core/partition_fence.h"
 #include "tests/store_fixture.h"
 
 namespace understudy {
@@ -74,7 +75,7 @@ class SyncWritesTest : public testing::Test {
       writes_ = std::make_unique<SyncWrites>(env, &ss_.engine(), &fence_, holders_.get());
       ss_.spawn(writes_->run());
     }
-    ASSERT_TRUE(writes_->resume());
+    ASSERT_TRUE(writes_->resume({}));
     ASSERT_TRUE(fence_.start_serving(Epoch{epoch}));
     fence_.grant(Epoch{epoch}, env.clock.now() + 1h);
     writes_->wake();
