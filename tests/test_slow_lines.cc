@@ -187,6 +187,36 @@ TEST_F(SlowLines, AnUploadLeavesAServerThatActsNoMore) {
   EXPECT_LT(end(put), 20s);  // The line takes 12 s for it.
 }
 
+class AHalfReturnsAmidAnUpload : public SlowLines {
+ protected:
+  // It goes to the backup, and takes 15 s more.
+  const CommandRun& begin_upload() {
+    EXPECT_TRUE(cluster_.stop("ss1"));
+    set_lines_of("alice", {.bytes_per_second = 2'000'000});
+    world_.host("alice").disk.put("/big", some_bytes(1, 50'000'000));
+    world_.run_for(5s);
+    const CommandRun& put = begin("PUT /big /big");
+    world_.run_for(7s);
+    cluster_.start("ss1");
+    world_.run_for(3s);
+    return put;
+  }
+  std::string acting() { return cluster_.status().value().pairs(0).acting_primary(); }
+};
+
+TEST_F(AHalfReturnsAmidAnUpload, AndTakesItsPlaceBehindIt) {
+  EXPECT_LT(end(begin_upload()), 18s);
+  world_.run_for(5s);
+  EXPECT_EQ(acting(), "ss1");
+}
+
+TEST_F(AHalfReturnsAmidAnUpload, OrAtOnceIfItIsToldTo) {
+  const CommandRun& put = begin_upload();
+  EXPECT_EQ(acting(), "ss1_backup");
+  EXPECT_LT(end(cluster_.client("admin").begin("HANDBACK ss1")), 2s);
+  end(put);
+}
+
 TEST_F(SlowLines, ADownloadOutlivesAMomentWithoutItsVersion) {
   for (const uint64_t version : {1, 2}) {
     world_.host("alice").disk.put("/big", some_bytes(version, 20'000'000));

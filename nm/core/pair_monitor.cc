@@ -199,6 +199,8 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
     return;
   }
   Member* partner = other_than(pair, pair.acting);
+  if (pair.acting == pair.preferred) pair.move_asked_for = false;
+  if (pair.acting == pair.preferred || partner == nullptr || !partner->in_sync) pair.hand_back_due.reset();
   if (!acting->alive || (pair.serve == Serve::kNeedsEpoch && !acting->in_sync)) {
     if (partner != nullptr && partner->alive && partner->in_sync && !lease_may_live(pair, now)) {
       propose_epoch(pair, *partner, true, now, effects);
@@ -214,6 +216,9 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
       effects.push_back({EffectKind::kResync, pair.name, partner->server, pair.epoch});
     }
   } else if (now >= pair.hand_over_at && !partner->stopping && (partner->server == pair.preferred || acting->stopping)) {
+    if (!pair.hand_back_due) pair.hand_back_due = now;
+    const bool may_wait = !pair.move_asked_for && !acting->stopping;
+    if (may_wait && acting->uploading_since && *acting->uploading_since < *pair.hand_back_due) return;
     pair.handing_over = true;
     pair.hand_over_to = partner->server;
     effects.push_back({EffectKind::kHandOver, pair.name, partner->server, pair.epoch});
@@ -299,11 +304,17 @@ Effects PairMonitor::handed_over(const std::string& name, bool ok, Instant now) 
   return effects;
 }
 
+void PairMonitor::uploading(const std::string& server, std::optional<Instant> since) {
+  if (Member* m = member(server)) m->uploading_since = since;
+}
+
 Effects PairMonitor::move_wanted(const std::string& name, Instant now) {
   Effects effects;
   auto at = pairs_.find(name);
   if (at == pairs_.end()) return effects;
   at->second.hand_over_at = now;
+  // Whoever stops asks for no hand-back later.
+  at->second.move_asked_for = std::ranges::none_of(at->second.members, [this](const auto& one) { return member(one)->stopping; });
   evaluate(at->second, now, effects);
   return effects;
 }

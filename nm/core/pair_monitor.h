@@ -108,6 +108,10 @@ class PairMonitor {
   // To be answered at `now`: a lease in the answer counts as given at `now`.
   HeartbeatAnswer heartbeat(const std::string& server, Incarnation incarnation, Epoch epoch, Instant now);
 
+  // With each heartbeat: when the oldest long upload to that server began. It would have to begin again after a hand-over,
+  // which one from a pipe cannot. So a hand-back that nobody asked for waits for those that began before it was due.
+  void uploading(const std::string& server, std::optional<Instant> since);
+
   // ---- For STATUS and LOCATE ----
   MemberState state(const std::string& server) const;
   std::optional<Duration> heartbeat_age(const std::string& server, Instant now) const;
@@ -131,6 +135,7 @@ class PairMonitor {
     bool stopping = false;  // It will be gone soon: it takes nothing over.
     Instant last_answer{};  // Or the name node's start.
     std::optional<Instant> last_heartbeat;
+    std::optional<Instant> uploading_since;
     Instant resync_at{};    // No resync is tried before this.
   };
   enum class Serve : uint8_t { kNeedsEpoch, kProposing, kSending, kServing };
@@ -150,6 +155,8 @@ class PairMonitor {
     bool handing_over = false;
     bool draining = false;
     Instant hand_over_at{};  // No hand-over is tried before this.
+    std::optional<Instant> hand_back_due;
+    bool move_asked_for = false;
   };
 
   Member* member(const std::string& server);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/base/bounded_time.h"
 #include "nm/catalogue/catalogue.h"
 
 namespace understudy {
@@ -19,6 +20,9 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request) {
   reply.set_register_again(answer.register_again);
   reply.set_lease_epoch(number(answer.lease_epoch));
   links_->heard(request);
+  std::optional<Instant> uploading_since;
+  if (request.has_long_upload_ms()) uploading_since = env_.clock.now() - bounded_ms(request.long_upload_ms());
+  monitor_->uploading(request.server(), uploading_since);
   if (answer.lease_epoch != kNoEpoch) {
     reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));
     reply.set_replicated_lsn(number(replicated(request.server(), answer.lease_epoch)));

@@ -361,6 +361,7 @@ wire::HeartbeatRequest NameNodeLink::heartbeat_request() const {
   request.set_capability_key(state_->guard.newest_key());
   request.set_program_version(kVersion);
   request.set_clock_us(state_->env.clock.wall().time_since_epoch().count());
+  if (const auto began = state_->uploads.oldest_long_one()) request.set_long_upload_ms((state_->env.clock.now() - *began) / 1ms);
   *request.mutable_space() = state_->store->space();
   *request.mutable_scrub() = state_->store->scrub_status();
   if (auto space = state_->env.disk.space(state_->options.folder)) {

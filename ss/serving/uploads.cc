@@ -1,5 +1,7 @@
 #include "ss/serving/uploads.h"
 
+#include <algorithm>
+
 namespace understudy {
 
 Uploads::Uploads(Env& env, FileStore* store, Duration idle_limit)
@@ -23,6 +25,7 @@ Status Uploads::check(FileId file, uint64_t upload, uint64_t index) {
 uint64_t Uploads::add(FileId file, uint64_t upload, uint64_t index, ChunkRefInfo chunk) {
   auto& entry = uploads_[{file, upload}];
   entry.last_used = env_.clock.now();
+  if (entry.chunks.empty()) entry.began = entry.last_used;
   auto [at, fresh] = entry.chunks.try_emplace(index, chunk);
   if (!fresh) {
     store_->unpin(file, {at->second});
@@ -59,18 +62,24 @@ Result<Uploads::Taken> Uploads::take(FileId file, uint64_t upload, uint64_t chun
   return Taken(this, file, upload, std::move(chunks));
 }
 
-bool Uploads::has_long_one(uint32_t partition) const {
+bool Uploads::is_long(const Upload& upload) const {
   constexpr uint64_t kLongBytes = 8 << 20;  // Less is sent again, also where it came from a pipe.
   constexpr Duration kLately = std::chrono::minutes(2);
+  if (env_.clock.now() - upload.last_used > kLately) return false;
+  uint64_t bytes = 0;
+  return std::ranges::any_of(upload.chunks, [&](const auto& one) { return (bytes += one.second.size) >= kLongBytes; });
+}
+
+bool Uploads::has_long_one(uint32_t partition) const {
+  return std::ranges::any_of(uploads_, [&](const auto& one) { return partition_of(one.first.first) == partition && is_long(one.second); });
+}
+
+std::optional<Instant> Uploads::oldest_long_one() const {
+  std::optional<Instant> oldest;
   for (const auto& [key, upload] : uploads_) {
-    if (partition_of(key.first) != partition || env_.clock.now() - upload.last_used > kLately) continue;
-    uint64_t bytes = 0;
-    for (const auto& [index, chunk] : upload.chunks) {
-      bytes += chunk.size;
-      if (bytes >= kLongBytes) return true;
-    }
+    if ((!oldest || upload.began < *oldest) && is_long(upload)) oldest = upload.began;
   }
-  return false;
+  return oldest;
 }
 
 void Uploads::expire(Instant now) {

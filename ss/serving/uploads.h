@@ -54,14 +54,18 @@ class Uploads {
   void expire(Instant now);
   // Whether much has come of a file of that partition, and some of it lately.
   bool has_long_one(uint32_t partition) const;
+  // When the oldest of that kind began, in any partition.
+  std::optional<Instant> oldest_long_one() const;
   size_t size() const { return uploads_.size(); }
 
  private:
   using Key = std::pair<FileId, uint64_t>;
   struct Upload {
     std::map<uint64_t, ChunkRefInfo> chunks;
+    Instant began{};
     Instant last_used{};
   };
+  bool is_long(const Upload& upload) const;
   void unpin(FileId file, const std::map<uint64_t, ChunkRefInfo>& chunks);
 
   Env& env_;
