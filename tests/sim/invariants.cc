@@ -26,7 +26,13 @@ using FileVersion = std::pair<FileId, Version>;
 // What EVENTS tells of versions that are not in a line, or are gone.
 struct Told {
   explicit Told(const FinalState& state) {
+    std::map<std::string, std::string> alone;  // By pair: who was promoted, until its partner is in sync.
     for (const auto& event : state.events) {
+      if (event.kind() == "in-sync") alone.erase(event.pair());
+      if (event.kind() == "promoted") {
+        const std::string before = std::exchange(alone[event.pair()], event.server());
+        if (!before.empty() && before != event.server()) acted_between.insert(before);
+      }
       FileVersion version{FileId{event.file_id()}, {Epoch{event.version().epoch()}, event.version().counter()}};
       if (event.kind() == "divergent" || event.kind() == "rescued") aside.insert(version);
       if (event.kind() == "rescued") rescued.insert(version);
@@ -35,6 +41,8 @@ struct Told {
     }
   }
   std::set<std::string> gaps;  // Servers that lost what stood in the middle of their logs, and know no more of it.
+  // Servers that were promoted, and failed before the halves were compared. What their partner alone had is the newest again, without a rescue.
+  std::set<std::string> acted_between;
   std::set<FileVersion> aside, rescued;
   std::set<FileId> lost;
 };
@@ -129,6 +137,7 @@ void check_order(const History& history, const Told& told, Violations* violation
     if (op->kind == Op::Kind::kRead && !op->linearizable) continue;
     auto before = newest.find(op->file);
     if (before == newest.end() || op->version > before->second->version) continue;
+    if (told.acted_between.contains(op->server) && made_async.contains({op->file, before->second->version})) continue;
     if (op->version < before->second->version || makes_version(op->kind)) {
       violations->add("order", to_string(*op) + " is no newer than what was answered before it began: " + to_string(*before->second));
     }
