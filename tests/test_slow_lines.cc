@@ -205,7 +205,12 @@ class AHalfReturnsAmidAnUpload : public SlowLines {
 };
 
 TEST_F(AHalfReturnsAmidAnUpload, AndTakesItsPlaceBehindIt) {
-  EXPECT_LT(end(begin_upload()), 18s);
+  const CommandRun& put = begin_upload();
+  // Its stop asks for nothing that holds afterwards.
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  world_.run_for(3s);
+  cluster_.start("ss1");
+  EXPECT_LT(end(put), 15s);
   world_.run_for(5s);
   EXPECT_EQ(acting(), "ss1");
 }

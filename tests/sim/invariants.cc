@@ -28,7 +28,7 @@ struct Told {
   explicit Told(const FinalState& state) {
     std::map<std::string, std::string> alone;  // By pair: who was promoted, until its partner is in sync.
     for (const auto& event : state.events) {
-      if (event.kind() == "in-sync") alone.erase(event.pair());
+      if (event.kind() == "in-sync") alone.erase(event.pair());  // That of a half which was only given hints names no pair.
       if (event.kind() == "promoted") {
         const std::string before = std::exchange(alone[event.pair()], event.server());
         if (!before.empty() && before != event.server()) acted_between.insert(before);
