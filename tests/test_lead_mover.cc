@@ -91,6 +91,19 @@ TEST_F(LeadMoverTest, AnAdministratorMayKnowBetter) {
   EXPECT_EQ(changes_of_leader(), 2u);
 }
 
+TEST_F(LeadMoverTest, AHandOverThatFailsIsTriedAgain) {
+  begin();
+  for (const char* name_node : {"nm", "nm3"}) cut(name_node, "ss1_backup");
+  const uint64_t events = cluster_.catalogue()->last_event();
+  // Its failure is told first, then the broken line.
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->last_event() == events + 1; }, 10s));
+  world_.host("nm2").disk.set_latency({10us, 10us}, {3s, 3s}, {10us, 10us});
+  ASSERT_FALSE(comes_to_lead("nm2", 15s));
+  ASSERT_EQ(told().size(), 1u);
+  world_.host("nm2").disk.set_latency({10us, 10us}, {10us, 10us}, {10us, 10us});
+  EXPECT_TRUE(comes_to_lead("nm2", 40s));
+}
+
 TEST_F(LeadMoverTest, AgainstOneHalfThatHoldsForTenMinutes) {
   begin();
   cut("nm", "ss1_backup");

@@ -205,14 +205,32 @@ class AHalfReturnsAmidAnUpload : public SlowLines {
 };
 
 TEST_F(AHalfReturnsAmidAnUpload, AndTakesItsPlaceBehindIt) {
-  const CommandRun& put = begin_upload();
-  // Its stop asks for nothing that holds afterwards.
-  ASSERT_TRUE(cluster_.stop("ss1"));
-  world_.run_for(3s);
-  cluster_.start("ss1");
-  EXPECT_LT(end(put), 15s);
+  EXPECT_LT(end(begin_upload()), 18s);
   world_.run_for(5s);
   EXPECT_EQ(acting(), "ss1");
+}
+
+TEST_F(AHalfReturnsAmidAnUpload, AlsoIfTheNameNodeStartsAnew) {
+  const CommandRun& put = begin_upload();
+  world_.kill(*world_.find_process("nm"));
+  // The acting half registers last.
+  world_.net().partition("nm", "ss1_backup");
+  cluster_.start("nm");
+  world_.run_for(1s);
+  world_.net().heal_all();
+  EXPECT_LT(end(put), 18s);
+}
+
+TEST_F(AHalfReturnsAmidAnUpload, AndBehindOneThatBeganMeanwhile) {
+  const CommandRun& first = begin_upload();
+  world_.net().set_link("bob", "ss1_backup", {.bytes_per_second = 2'000'000});
+  world_.host("bob").disk.put("/big", some_bytes(2, 50'000'000));
+  world_.run_for(3s);
+  const CommandRun& second = cluster_.client("bob").begin("PUT /big /second");
+  end(first);
+  world_.run_for(5s);
+  ASSERT_FALSE(second.ended());
+  EXPECT_EQ(acting(), "ss1_backup");
 }
 
 TEST_F(AHalfReturnsAmidAnUpload, OrAtOnceIfItIsToldTo) {

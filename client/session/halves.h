@@ -15,7 +15,7 @@ namespace understudy::client {
 
 // The end of a refusal: the acting primary lacks the version that was asked for.
 inline constexpr std::string_view kVersionAway =
-    "that version can only be on the half that is away; it comes back with it";
+    "that version is not here, and may be on the half that is away";
 
 class Halves {
  public:

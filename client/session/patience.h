@@ -47,9 +47,10 @@ class Patience {
         until_(awake->now() + timeout) {}
 
   void progressed() { until_ = awake_->now() + timeout_; }
-  // An attempt stood so long behind others on a busy line, which is progress too. Moments would only add up.
+  // An attempt stood so long behind others on a busy line, which is progress too. Moments would only add up,
+  // and so would a line that is full of refusals.
   void queued_for(Duration time) {
-    if (time > std::chrono::seconds(1)) until_ += time;
+    if (time > std::chrono::seconds(1) && ++queued_ <= kQueuedMax) until_ += time;
   }
   // The outcome of an attempt is not known: whoever answers later may not know of it either.
   void was_sent() { sent_ = true; }
@@ -64,6 +65,8 @@ class Patience {
   Error error() const;
 
  private:
+  static constexpr int kQueuedMax = 5;
+
   Awake* awake_;
   Awake::Watch watch_;
   Duration timeout_;
@@ -71,6 +74,7 @@ class Patience {
   bool change_;
   bool sent_ = false;
   bool told_ = false;  // What it waits for.
+  int queued_ = 0;
   Instant begun_;
   Instant until_;
   std::string reason_;

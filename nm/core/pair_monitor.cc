@@ -5,6 +5,12 @@
 #include "common/base/result.h"
 
 namespace understudy {
+namespace {
+
+// An upload that begins longer than this after a hand-back was due does not hold it up. A stream of them would for ever.
+constexpr Duration kLaterUploads = std::chrono::hours(1);
+
+}  // namespace
 
 std::string to_string(const Effect& effect) {
   switch (effect.kind) {
@@ -218,7 +224,7 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
   } else if (now >= pair.hand_over_at && !partner->stopping && (partner->server == pair.preferred || acting->stopping)) {
     if (!pair.hand_back_due) pair.hand_back_due = now;
     const bool may_wait = !pair.move_asked_for && !acting->stopping;
-    if (may_wait && acting->uploading_since && *acting->uploading_since < *pair.hand_back_due) return;
+    if (may_wait && acting->uploading_since && *acting->uploading_since < *pair.hand_back_due + kLaterUploads) return;
     pair.handing_over = true;
     pair.hand_over_to = partner->server;
     effects.push_back({EffectKind::kHandOver, pair.name, partner->server, pair.epoch});
@@ -313,8 +319,7 @@ Effects PairMonitor::move_wanted(const std::string& name, Instant now) {
   auto at = pairs_.find(name);
   if (at == pairs_.end()) return effects;
   at->second.hand_over_at = now;
-  // Whoever stops asks for no hand-back later.
-  at->second.move_asked_for = std::ranges::none_of(at->second.members, [this](const auto& one) { return member(one)->stopping; });
+  at->second.move_asked_for = true;
   evaluate(at->second, now, effects);
   return effects;
 }

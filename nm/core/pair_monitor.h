@@ -109,7 +109,7 @@ class PairMonitor {
   HeartbeatAnswer heartbeat(const std::string& server, Incarnation incarnation, Epoch epoch, Instant now);
 
   // With each heartbeat: when the oldest long upload to that server began. It would have to begin again after a hand-over,
-  // which one from a pipe cannot. So a hand-back that nobody asked for waits for those that began before it was due.
+  // which one from a pipe cannot. So a hand-back that nobody asked for waits for it.
   void uploading(const std::string& server, std::optional<Instant> since);
 
   // ---- For STATUS and LOCATE ----

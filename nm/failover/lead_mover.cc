@@ -199,7 +199,7 @@ Task<void> LeadMover::hand_over(raft::MemberId heir, Names gained) {
   const std::string broken = fmt::format("{} has no contact with {}, and ", self, first_of(gained));
   const auto ago = told_ago(broken);
   const bool came_back = ago && *ago < stays;
-  if (came_back && !unserved) co_return;
+  if (came_back && !unserved && !hand_over_failed_) co_return;
 
   const std::string text = broken + name_of(heir) + " has: that one is to lead; look at the network";
   log_warning(text);
@@ -212,7 +212,8 @@ Task<void> LeadMover::hand_over(raft::MemberId heir, Names gained) {
     event->set_text(text);
     (void)co_await proposer_->propose(std::move(command));
   }
-  if (!co_await raft_->transfer(heir)) co_await sleep_for(env_, kTryAgainAfter);
+  hand_over_failed_ = !co_await raft_->transfer(heir);
+  if (hand_over_failed_) co_await sleep_for(env_, kTryAgainAfter);
 }
 
 Task<void> LeadMover::run() {

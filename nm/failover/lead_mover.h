@@ -63,7 +63,8 @@ class LeadMover {
   const PairMonitor* monitor_;
   Contacts* contacts_;
   const Machines* machines_;
-  Instant keeps_lead_until_;  // Whatever sync writes want.
+  Instant keeps_lead_until_;       // Whatever sync writes want.
+  bool hand_over_failed_ = false;  // Its event is there, and yet the lead never left.
   TaskGroup tasks_;
 };
 

@@ -197,7 +197,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   std::set<uint64_t> ids;
   for (const auto& [id, file] : *here) ids.insert(id);
   for (const auto& [id, file] : *there) ids.insert(id);
-  std::vector<FileId> left_behind;
+  std::map<std::string, std::vector<FileId>> left_behind;  // By the half that has them.
   uint32_t looked_at = 0;
   for (uint64_t id : ids) {
     if (++looked_at % kFilesCompared == 0) {
@@ -208,7 +208,8 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     if (is_another_pairs(FileId{id}, source_view, target_view)) {
       // It came after the order to let go, which is followed once.
       const PartitionPlace place = catalogue_->places().place(pair_id, partition_of(FileId{id}));
-      if (!source_view.head && place.left != 0 && place.let_go == place.left) left_behind.push_back(FileId{id});
+      if (place.left != 0 && place.let_go == place.left && !(source_view.head && target_view.head))
+        left_behind[source_view.head ? source : target_].push_back(FileId{id});
       continue;
     }
     // A deletion that the log has stands, although the acting primary is yet to hear of it.
@@ -216,7 +217,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     one(id, source_view, target_view, compare_halves(source_view, target_view));
   }
   // Or at the next comparison: nothing else depends on it.
-  if (!left_behind.empty()) (void)co_await drop_old_copies(catalogue_, links_, target_, std::move(left_behind));
+  for (auto& [half, files] : left_behind) (void)co_await drop_old_copies(catalogue_, links_, half, std::move(files));
   const ListedHalf acts{source, here}, returns{target_, there};
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, acts, returns));
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, returns, acts));

@@ -76,7 +76,7 @@ class SyncWrites {
   Task<Status> settled_in(uint32_t partition);
 
   // An epoch is about to be served here: finds what was not held twice when this server stopped.
-  // Of files that have moved away nothing is: the other half may have let them go.
+  // It leaves out files that have moved to another pair: the other half may have let them go.
   Status resume(const PartitionFence& partitions);
   // Keeps up to where all is held twice, so that the next start need not ask; by itself soon after each write.
   Task<void> remember();

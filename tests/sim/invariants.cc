@@ -114,9 +114,11 @@ void check_order(const History& history, const Told& told, Violations* violation
   }
   std::map<FileId, const Op*> newest;                         // By version, of what has ended.
   std::map<std::pair<size_t, FileId>, const Op*> of_session;  // The same within one session.
+  Epoch latest_epoch = kNoEpoch;
   auto end = ended.begin();
   for (const Op* op : begun) {
     for (; end != ended.end() && (*end)->ended < op->begun; ++end) {
+      latest_epoch = std::max(latest_epoch, (*end)->version.epoch);
       const Op*& session = of_session[{(*end)->session, (*end)->file}];
       if ((*end)->told_lost) session = nullptr;
       if (session == nullptr || session->version < (*end)->version) session = *end;
@@ -137,7 +139,8 @@ void check_order(const History& history, const Told& told, Violations* violation
     if (op->kind == Op::Kind::kRead && !op->linearizable) continue;
     auto before = newest.find(op->file);
     if (before == newest.end() || op->version > before->second->version) continue;
-    if (told.acted_between.contains(op->server) && made_async.contains({op->file, before->second->version})) continue;
+    const Version missed = before->second->version;
+    if (op->kind == Op::Kind::kRead && told.acted_between.contains(op->server) && missed.epoch < latest_epoch && made_async.contains({op->file, missed})) continue;
     if (op->version < before->second->version || makes_version(op->kind)) {
       violations->add("order", to_string(*op) + " is no newer than what was answered before it began: " + to_string(*before->second));
     }
