@@ -91,7 +91,7 @@ TEST_F(LeadMoverTest, AnAdministratorMayKnowBetter) {
   EXPECT_EQ(changes_of_leader(), 2u);
 }
 
-TEST_F(LeadMoverTest, AHandOverThatFailsIsTriedAgain) {
+TEST_F(LeadMoverTest, IfTheHeirDoesNotTakeOverItIsTriedAgain) {
   begin();
   for (const char* name_node : {"nm", "nm3"}) cut(name_node, "ss1_backup");
   const uint64_t events = cluster_.catalogue()->last_event();

@@ -249,7 +249,7 @@ void FailoverDriver::registered(const wire::RegisterRequest& request, bool new_i
     tasks_.spawn(watch(request.server(), request.incarnation(), {request.machine(), request.pid(), request.pid_start_time()}));
   }
   const Epoch holds = request.serving() ? Epoch{request.epoch()} : kNoEpoch;
-  monitor_.uploading(request.server(), env_.clock.now());  // It may be; its first heartbeat tells.
+  monitor_.uploading(request.server(), env_.clock.now());  // Assumed until its first heartbeat tells.
   perform(monitor_.registered(request.server(), request.incarnation(), holds, env_.clock.now()));
   workers_.wake_all();
 }

@@ -20,7 +20,7 @@ using namespace std::chrono_literals;
 constexpr Duration kLookEvery = 1s;
 constexpr Duration kHeirAnsweredWithin = 1s;
 constexpr Duration kLeadsAtLeast = 1s;
-// After a hand-over that failed. Each try stops all changes of names for a second.
+// After the lead could not be passed on. Each try stops all changes of names for a second.
 constexpr Duration kTryAgainAfter = 30s;
 // A lead that has come back was wanted here, by an administrator or by sync writes. So long it stays.
 constexpr Duration kStaysAgainstServer = 10min;
@@ -90,7 +90,7 @@ LeadMover::Heirs LeadMover::heirs() const {
   return heirs;
 }
 
-// Those that can keep hints for all pairs.
+// Beside a lone half the next sync write would pass the lead on again, so those come last.
 LeadMover::Heirs LeadMover::best_first(Heirs heirs) const {
   std::set<std::string> with_lone_halves;
   for (const auto& [id, pair] : catalogue_->pairs()) {
@@ -125,11 +125,11 @@ void LeadMover::lead_elsewhere() {
   log_info("a name node on another machine is to lead: it has to hold what a storage server here writes");
   Heirs heirs = best_first(heirs_elsewhere());
   if (!heirs.front().beside_lone_half) std::erase_if(heirs, std::mem_fn(&Heir::beside_lone_half));
-  tasks_.spawn(hand_over_to_one_of(std::move(heirs)));
+  tasks_.spawn(pass_to_one_of(std::move(heirs)));
 }
 
 // One that is cut from a storage server would give the lead back.
-Task<void> LeadMover::hand_over_to_one_of(Heirs heirs) {
+Task<void> LeadMover::pass_to_one_of(Heirs heirs) {
   const Names servers = heard().servers;
   if (heirs.size() > 1) heirs = co_await ask(std::move(heirs), servers);
   const auto whole =
@@ -187,7 +187,7 @@ std::optional<Duration> LeadMover::told_ago(const std::string& beginning) const 
   return ago;
 }
 
-Task<void> LeadMover::hand_over(raft::MemberId heir, Names gained) {
+Task<void> LeadMover::give_way(raft::MemberId heir, Names gained) {
   Duration stays = kStaysAgainstNameNode;
   bool unserved = false;  // Nobody can write to some pair.
   for (const std::string& name : gained) {
@@ -199,7 +199,7 @@ Task<void> LeadMover::hand_over(raft::MemberId heir, Names gained) {
   const std::string broken = fmt::format("{} has no contact with {}, and ", self, first_of(gained));
   const auto ago = told_ago(broken);
   const bool came_back = ago && *ago < stays;
-  if (came_back && !unserved && !hand_over_failed_) co_return;
+  if (came_back && !unserved && !passing_failed_) co_return;
 
   const std::string text = broken + name_of(heir) + " has: that one is to lead; look at the network";
   log_warning(text);
@@ -212,8 +212,8 @@ Task<void> LeadMover::hand_over(raft::MemberId heir, Names gained) {
     event->set_text(text);
     (void)co_await proposer_->propose(std::move(command));
   }
-  hand_over_failed_ = !co_await raft_->transfer(heir);
-  if (hand_over_failed_) co_await sleep_for(env_, kTryAgainAfter);
+  passing_failed_ = !co_await raft_->transfer(heir);
+  if (passing_failed_) co_await sleep_for(env_, kTryAgainAfter);
 }
 
 Task<void> LeadMover::run() {
@@ -226,7 +226,7 @@ Task<void> LeadMover::run() {
         heir.contacts && heir.member == before.member &&
         std::ranges::any_of(*heir.contacts, [&](const auto& one) { return before.contacts->contains(one); });
     before = heir;
-    if (again && !co_await can_dial_all(*heir.contacts)) co_await hand_over(heir.member, *heir.contacts);
+    if (again && !co_await can_dial_all(*heir.contacts)) co_await give_way(heir.member, *heir.contacts);
   }
 }
 

@@ -49,11 +49,11 @@ class LeadMover {
   Heirs heirs_elsewhere() const;
   Heirs best_first(Heirs heirs) const;
   Task<Heirs> ask(Heirs heirs, Names names);
-  Task<void> hand_over_to_one_of(Heirs heirs);
+  Task<void> pass_to_one_of(Heirs heirs);
   Task<Heir> better_connected();
   Task<bool> can_dial_all(Names names);
   std::optional<Duration> told_ago(const std::string& beginning) const;
-  Task<void> hand_over(raft::MemberId heir, Names gained);
+  Task<void> give_way(raft::MemberId heir, Names gained);
   std::string name_of(raft::MemberId member) const;
 
   Env& env_;
@@ -63,8 +63,8 @@ class LeadMover {
   const PairMonitor* monitor_;
   Contacts* contacts_;
   const Machines* machines_;
-  Instant keeps_lead_until_;       // Whatever sync writes want.
-  bool hand_over_failed_ = false;  // Its event is there, and yet the lead never left.
+  Instant keeps_lead_until_;     // Whatever sync writes want.
+  bool passing_failed_ = false;  // Its event is there, and yet the lead never left.
   TaskGroup tasks_;
 };
 

@@ -206,7 +206,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     }
     HalfView source_view = view_of(*here, id), target_view = view_of(*there, id);
     if (is_another_pairs(FileId{id}, source_view, target_view)) {
-      // It came after the order to let go, which is followed once.
+      // A half lets go of a partition once, so a copy that reached it later would stay for good.
       const PartitionPlace place = catalogue_->places().place(pair_id, partition_of(FileId{id}));
       if (place.left != 0 && place.let_go == place.left && !(source_view.head && target_view.head))
         left_behind[source_view.head ? source : target_].push_back(FileId{id});
