@@ -51,7 +51,7 @@ check 'and come back to one who may have few files open' eval 'ulimit -n 64 && u
 check 'all of them' by_user diff -r wide narrow
 by_user bash -c 'cd wide && for n in *; do mkdir -p x/y/z/$((n / 25))/$n && head -c 70000 /dev/urandom >x/y/z/$((n / 25))/$n/file; done'
 check 'who can put larger files too' eval 'ulimit -n 56 && understudy SYNC wide /wide'
-by_user bash -c 'cp -r wide/x narrow'
+by_user bash -c 'cp -r wide/x narrow && for file in narrow/x/y/z/*/*/file; do head -c 70000 /dev/urandom >$file; done'
 check 'and replace such files' eval 'ulimit -n 56 && understudy SYNC --back /wide narrow'
 check 'all of them again' by_user diff -r wide narrow
 
