@@ -218,6 +218,26 @@ TEST_F(PairMonitorTest, ReturnResyncsThenHandsOver) {
   EXPECT_TRUE(Member("ss1_backup").in_sync);
 }
 
+TEST_F(PairMonitorTest, AHandBackWaitsForLongUploadsThatBeginWithinAnHour) {
+  Pair();
+  lease_end_.clear();
+  Died("ss1", 1);
+  Register("ss1", 3);
+  monitor_.uploading("ss1_backup", now_);
+  EXPECT_FALSE(monitor_.hand_back_waits("ss1")) << "it is not in sync yet";
+  Story();
+  CaughtUp("ss1");
+  Pass(std::chrono::minutes(59), {{"ss1", 3}, {"ss1_backup", 2}});
+  monitor_.uploading("ss1_backup", now_);
+  Pass(std::chrono::minutes(2), {{"ss1", 3}, {"ss1_backup", 2}});
+  EXPECT_EQ(Story(), "");
+  EXPECT_TRUE(monitor_.hand_back_waits("ss1"));
+  monitor_.uploading("ss1_backup", now_);
+  Pass(seconds(1), {{"ss1", 3}, {"ss1_backup", 2}});
+  EXPECT_EQ(Story(), "hand-over to ss1\n");
+  EXPECT_FALSE(monitor_.hand_back_waits("ss1"));
+}
+
 TEST_F(PairMonitorTest, AResyncThatFailsIsTriedAgainALittleLater) {
   Pair();
   lease_end_.clear();

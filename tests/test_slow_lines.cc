@@ -205,9 +205,12 @@ class AHalfReturnsAmidAnUpload : public SlowLines {
 };
 
 TEST_F(AHalfReturnsAmidAnUpload, AndTakesItsPlaceBehindIt) {
-  EXPECT_LT(end(begin_upload()), 18s);
+  const CommandRun& put = begin_upload();
+  EXPECT_TRUE(cluster_.status().value().pairs(0).hand_back_waits());
+  EXPECT_LT(end(put), 18s);
   world_.run_for(5s);
   EXPECT_EQ(acting(), "ss1");
+  EXPECT_FALSE(cluster_.status().value().pairs(0).hand_back_waits());
 }
 
 TEST_F(AHalfReturnsAmidAnUpload, AlsoIfTheNameNodeStartsAnew) {

@@ -51,6 +51,7 @@ std::string summary(const wire::PairStatus& pair) {
   for (const auto& member : pair.members()) {
     std::string what;
     if (member.state() == wire::MemberStatus::FAILED) what = " has failed";
+    else if (!member.announcement_refused().empty()) what = " alone has what it acknowledged last, because " + member.announcement_refused();
     else if (member.state() == wire::MemberStatus::ABSENT) what = (member.acting_primary() ? " does not answer: what it acknowledged last may be on it alone" : " is not connected");
     else if (!member.resync_waits_for().empty()) what = " is not in sync until it has its hints (" + member.resync_waits_for() + ")";
     else if (!member.in_sync()) what = " is not in sync yet";
@@ -76,8 +77,9 @@ bool all_on_both(const wire::StatusReply& status) {
   return !status.pairs().empty() && summary(status) == "all data is on both machines";
 }
 
-std::string_view state_name(wire::MemberStatus::State state) {
-  switch (state) {
+std::string_view state_name(const wire::MemberStatus& member) {
+  if (!member.announcement_refused().empty()) return "alive";
+  switch (member.state()) {
     case wire::MemberStatus::ALIVE: return "alive";
     case wire::MemberStatus::FAILED: return "failed";
     case wire::MemberStatus::FILLING: return "filling";
@@ -88,7 +90,7 @@ std::string_view state_name(wire::MemberStatus::State state) {
 
 Json member_object(const wire::MemberStatus& member) {
   Json object;
-  object.text("server", member.server()).text("address", member.address()).text("state", state_name(member.state()));
+  object.text("server", member.server()).text("address", member.address()).text("state", state_name(member));
   object.truth("in_sync", member.in_sync()).truth("acting_primary", member.acting_primary());
   object.number("last_heartbeat_ms", member.last_heartbeat_ms()).count("files", member.files());
   object.count("bytes", member.bytes()).count("jobs", member.jobs()).count("job_bytes", member.job_bytes());
@@ -112,6 +114,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.time("scrub_last", scrub.last_end_us()).count("scrub_last_bytes", scrub.last_bytes());
   object.count("scrub_bytes", scrub.pass_bytes()).count("scrub_total", scrub.pass_total());
   object.count("damaged", scrub.damaged()).count("repaired", scrub.repaired());
+  object.text("announcement_refused", member.announcement_refused());
   object.text("program_version", member.program_version()).number("clock_ahead_ms", member.clock_ahead_ms());
   return object;
 }
@@ -156,7 +159,7 @@ std::string machine_words(const wire::MemberStatus& member, const std::string& v
 
 std::string member_line(const wire::MemberStatus& member, const std::string& version) {
   std::string line = fmt::format("  {:<16} {:<22} {}", member.server(),
-                                 member.address().empty() ? "-" : member.address(), state_name(member.state()));
+                                 member.address().empty() ? "-" : member.address(), state_name(member));
   if (member.acting_primary()) line += ", acting primary";
   line += member.in_sync() ? ", in sync" : ", not in sync";
   line += member.last_heartbeat_ms() < 0 ? ", no heartbeat yet"
@@ -241,6 +244,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
       object.time("compared", pair.compared_us()).truth("halves_differ", pair.halves_differ());
       object.count("lost_files", pair.lost_files()).text("lost_disk", pair.lost_disk().server());
       object.time("lost_disk_at", pair.lost_disk().time_us());
+      object.truth("hand_back_waits", pair.hand_back_waits());
       object.truth("retiring", pair.retiring()).count("partitions", pair.partitions());
       pairs.push_back(object);
     }
@@ -294,6 +298,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     if (!pair.serving()) line += ", writes wait";
     if (pair.stale()) line += ", reads may be old";
     if (!pair.preferred().empty()) line += fmt::format("; {} is to act by request, until HANDBACK {}", pair.preferred(), pair.pair());
+    if (pair.hand_back_waits()) line += fmt::format("; the hand-back waits for a long upload, HANDBACK {} does not", pair.pair());
     if (pair.retiring()) line += fmt::format("; retiring, {} of {} partitions left", pair.partitions(), kPartitions);
     if (!pair.relayed().empty()) line += "; through the name node for now: " + pair.relayed();
     if (pair.compared_us() > 0) line += ", halves found equal " + format_time(pair.compared_us());

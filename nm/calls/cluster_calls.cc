@@ -87,6 +87,7 @@ wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& s
     status.set_reserve_wanted_bytes(link->last_heartbeat.reserve_wanted_bytes());
     *status.mutable_scrub() = link->last_heartbeat.scrub();
     status.set_program_version(link->last_heartbeat.program_version());
+    if (status.acting_primary()) status.set_announcement_refused(link->announcement_refused);
     if (link->last_heartbeat.clock_us() != 0) status.set_clock_ahead_ms(link->clock_ahead_us / 1000);
   }
   return status;
@@ -99,6 +100,7 @@ wire::PairStatus ClusterCalls::pair_status(const Pair& pair) {
   if (const Server* acting = catalogue_->server(pair.acting)) status.set_acting_primary(acting->name);
   status.set_serving(failover_->monitor().serving(pair.name));
   status.set_stale(!status.serving());
+  status.set_hand_back_waits(failover_->monitor().hand_back_waits(pair.name));
   if (const Server* preferred = catalogue_->server(pair.preferred)) status.set_preferred(preferred->name);
   bool unknown = false;
   for (ServerId id : {pair.home, pair.backup}) {
@@ -135,11 +137,14 @@ wire::PairStatus ClusterCalls::pair_status(const Pair& pair) {
   return status;
 }
 
+bool ClusterCalls::beats(const std::string& server) const {
+  const auto silent = failover_->monitor().heartbeat_age(server, env_.clock.now());
+  return silent && *silent < 2 * failover_->monitor().settings().heartbeat_interval;
+}
+
 Task<void> ClusterCalls::ask_to_tell(PairId id, std::set<PairId>* told) {
   const auto [pair, acting, other] = catalogue_->halves(id);
-  if (pair == nullptr || acting == nullptr || !failover_->monitor().serving(pair->name)) co_return;
-  const auto silent = failover_->monitor().heartbeat_age(acting->name, env_.clock.now());
-  if (!silent || *silent >= 2 * failover_->monitor().settings().heartbeat_interval) co_return;
+  if (pair == nullptr || acting == nullptr || !failover_->monitor().serving(pair->name) || !beats(acting->name)) co_return;
   const Epoch epoch = pair->epoch;
   auto flushed = co_await call_server<wire::FlushReply>(links_, acting->name, wire::FLUSH, wire::FlushRequest(), kTellWithin);
   const Pair* now = catalogue_->pair(id);
@@ -155,11 +160,12 @@ Task<wire::StatusReply> ClusterCalls::status() {
   wire::StatusReply reply = known_status();
   for (wire::PairStatus& status : *reply.mutable_pairs()) {
     const Pair* pair = catalogue_->pair(status.pair());
-    if (pair != nullptr && told.contains(pair->id)) continue;
+    const bool has_told = pair != nullptr && told.contains(pair->id);
     // It may be there, and acknowledge what nobody here knows of. One that is not in sync has no epoch to do so.
     for (auto& member : *status.mutable_members()) {
-      const bool may = member.acting_primary() && member.in_sync() && member.state() == wire::MemberStatus::ALIVE;
+      const bool may = !has_told && member.acting_primary() && member.in_sync() && member.state() == wire::MemberStatus::ALIVE;
       if (may) member.set_state(wire::MemberStatus::ABSENT);
+      if (!may || !beats(member.server())) member.clear_announcement_refused();
     }
   }
   co_return reply;

@@ -74,6 +74,8 @@ class ClusterCalls {
   };
   Task<Lacking> lacking(ServerId half);
   std::string named(const SomeFiles& files);
+  // Whether its last heartbeat came in time.
+  bool beats(const std::string& server) const;
   // The pair's acting primary tells what it acknowledged; then the pair is in `told`.
   Task<void> ask_to_tell(PairId pair, std::set<PairId>* told);
   wire::PairStatus pair_status(const Pair& pair);

@@ -189,6 +189,11 @@ void PairMonitor::propose_epoch(Pair& pair, const Member& m, bool other_failed, 
   effects.push_back({EffectKind::kBeginEpoch, pair.name, m.server, kNoEpoch, other_failed});
 }
 
+bool PairMonitor::waits_for_upload(const Pair& pair, const Member& acting) {
+  const bool may_wait = pair.hand_back_due && !pair.move_asked_for && !acting.stopping;
+  return may_wait && acting.uploading_since && *acting.uploading_since < *pair.hand_back_due + kLaterUploads;
+}
+
 void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
   if (pair.serve == Serve::kProposing || pair.handing_over) return;
   Member* acting = pair.acting.empty() ? nullptr : member(pair.acting);
@@ -223,8 +228,7 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
     }
   } else if (now >= pair.hand_over_at && !partner->stopping && (partner->server == pair.preferred || acting->stopping)) {
     if (!pair.hand_back_due) pair.hand_back_due = now;
-    const bool may_wait = !pair.move_asked_for && !acting->stopping;
-    if (may_wait && acting->uploading_since && *acting->uploading_since < *pair.hand_back_due + kLaterUploads) return;
+    if (waits_for_upload(pair, *acting)) return;
     pair.handing_over = true;
     pair.hand_over_to = partner->server;
     effects.push_back({EffectKind::kHandOver, pair.name, partner->server, pair.epoch});
@@ -387,6 +391,12 @@ std::optional<Duration> PairMonitor::heartbeat_age(const std::string& server, In
 bool PairMonitor::handing_over(const std::string& name) const {
   auto at = pairs_.find(name);
   return at != pairs_.end() && at->second.handing_over;
+}
+
+bool PairMonitor::hand_back_waits(const std::string& name) const {
+  if (!serving(name) || handing_over(name)) return false;
+  const Pair& pair = pairs_.at(name);
+  return state(pair.preferred) == MemberState::kAlive && waits_for_upload(pair, *member(pair.acting));
 }
 
 bool PairMonitor::serving(const std::string& name) const {

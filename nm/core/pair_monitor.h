@@ -118,6 +118,7 @@ class PairMonitor {
   // The acting primary is there, has confirmed its epoch and may hold a lease.
   bool serving(const std::string& pair) const;
   bool handing_over(const std::string& pair) const;
+  bool hand_back_waits(const std::string& pair) const;  // For a long upload.
   // When silence alone will allow the next promotion of this pair; past: now.
   Instant lease_over_at(const std::string& pair) const;
   const MonitorSettings& settings() const { return settings_; }
@@ -162,6 +163,7 @@ class PairMonitor {
   Member* member(const std::string& server);
   const Member* member(const std::string& server) const;
   Member* other_than(const Pair& pair, const std::string& server);
+  static bool waits_for_upload(const Pair& pair, const Member& acting);
   void evaluate(Pair& pair, Instant now, Effects& effects);
   void propose_epoch(Pair& pair, const Member& server, bool other_failed, Instant now, Effects& effects);
   void observe(Instant now);

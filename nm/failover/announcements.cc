@@ -130,7 +130,12 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->set_to_lsn(request.to_lsn());
   announced->set_other_lsn(brought.log_end);
   announced->mutable_items()->Swap(request.mutable_items());
-  CO_ASSIGN_OR_RETURN(auto outcome, co_await proposer_->propose(std::move(command)));
+  auto proposed = co_await proposer_->propose(std::move(command));
+  if (ServerLink* link = links_->find(request.server())) {
+    const bool no_room = !proposed && proposed.error().code == Code::kNoSpace;
+    link->announcement_refused = no_room ? "the name node's disk is full" : "";
+  }
+  CO_ASSIGN_OR_RETURN(auto outcome, std::move(proposed));
   // Who removes a file counts on that too, if anything is left of its job.
   const auto [source, pair, other, acting] = catalogue_->half(request.server());
   auto has_job = [&](FileId file) {

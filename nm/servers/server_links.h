@@ -19,6 +19,7 @@ struct ServerLink {
   std::shared_ptr<Peer> peer;
   bool reads_by_name = false;
   bool moves_partitions = false;          // Its program knows how.
+  std::string announcement_refused{};     // Why, if its last one was.
   int64_t clock_ahead_us = 0;             // Of this machine's, about, when that came:
   wire::HeartbeatRequest last_heartbeat;  // For STATUS and WAIT; its capability_key decides which key signs (capabilities.cc).
 };
