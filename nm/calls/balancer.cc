@@ -37,6 +37,20 @@ std::string partitions(uint64_t count) { return counted(count, "partition"); }
 
 constexpr const char* kPausedWords = "; paused, until BALANCE resume";
 
+bool has_both(const Pair& pair) { return pair.home != kNoServer && pair.backup != kNoServer; }
+
+bool is_doubled(const Catalogue& catalogue) {
+  return std::ranges::any_of(catalogue.pairs(), [](const auto& one) { return has_both(one.second); });
+}
+
+// It may have begun to when another name node led. It gets new files from its first server on, but its share
+// only once both are filled.
+bool may_be_joining(const Catalogue& catalogue, const Pair& pair) {
+  if (pair.files == 0) return true;
+  if (!has_both(pair)) return is_doubled(catalogue);
+  return !catalogue.contents_known(pair.home) || !catalogue.contents_known(pair.backup);
+}
+
 // What does not fit on the other pairs' disks of all that a pair stores: the catalogue, by which moves are
 // planned, knows the sizes of the newest versions only.
 uint64_t bytes_beyond_room(const Catalogue& catalogue, ServerLinks* links, const FailoverDriver& failover,
@@ -64,9 +78,8 @@ Balancer::Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* pro
       links_(links),
       failover_(failover),
       wake_(env.executor) {
-  // One without files may have joined when another name node led.
   for (const auto& [id, pair] : catalogue->pairs()) {
-    if (pair.files > 0) seen_.insert(id);
+    if (!may_be_joining(*catalogue, pair)) seen_.insert(id);
   }
 }
 
@@ -74,14 +87,11 @@ Balancer::Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* pro
 
 std::vector<BalancePair> Balancer::look_at_pairs(const std::string& retires) const {
   std::vector<BalancePair> pairs;
-  const bool doubled = std::ranges::any_of(catalogue_->pairs(), [](const auto& one) {
-    return one.second.home != kNoServer && one.second.backup != kNoServer;
-  });
+  const bool doubled = is_doubled(*catalogue_);
   for (const PairRoom& room : rooms_of_pairs(*catalogue_, links_, *failover_)) {
     const Pair& pair = *catalogue_->pair(PairId{room.pair});
     const bool retiring = pair.retiring || pair.name == retires;
-    bool whole = room.serving && room.size_bytes > 0 &&
-                 (!doubled || retiring || (pair.home != kNoServer && pair.backup != kNoServer));
+    bool whole = room.serving && room.size_bytes > 0 && (!doubled || retiring || has_both(pair));
     for (ServerId half : {pair.home, pair.backup}) {
       const Server* server = catalogue_->server(half);
       // What retires is emptied from the other half, if this one does not come back.
