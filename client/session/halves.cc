@@ -45,11 +45,10 @@ Error damage_refusal(Error damage, const std::string& server, bool on_both, bool
 }  // namespace
 
 Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Question question,
-                                 std::string* server, bool* behind) {
+                                 ReadFrom wanted, std::string* server, bool* behind) {
   // Which half's bytes are read is for who reads to say; a refusal about the past is the acting primary's.
-  const bool only_backup = options_->read_from == ReadFrom::kBackup && question.type == wire::READ;
-  const ReadFrom read_from =
-      options_->read_from == ReadFrom::kBackup && !only_backup ? ReadFrom::kAny : options_->read_from;
+  const bool only_backup = wanted == ReadFrom::kBackup && question.type == wire::READ;
+  const ReadFrom read_from = wanted == ReadFrom::kBackup && !only_backup ? ReadFrom::kAny : wanted;
   const std::vector<Half> halves = halves_to_ask(location, read_from);
   if (halves.empty()) {
     co_return CallOutcome{fail(Code::kUnavailable, "no server of " + location.pair() + " is there")};
@@ -144,10 +143,17 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
     answer.location = *std::move(located);
     const uint64_t file_id = answer.location.file_id();
     bool behind = false;
-    auto outcome = co_await ask_at(path, answer.location, question, &answer.server, &behind);
+    auto outcome =
+        co_await ask_at(path, answer.location, question, options_->read_from, &answer.server, &behind);
     if (outcome.result) {
       answer.reply = *std::move(outcome.result);
       co_return answer;
+    }
+    if (options_->read_from == ReadFrom::kBackup && answer.location.pending()) {
+      // Only the acting primary knows whether there is a first version to wait for.
+      auto told =
+          co_await ask_at(path, answer.location, question, ReadFrom::kPrimary, &answer.server, &behind);
+      if (!told.result && told.result.error().code == Code::kNotFound) outcome = std::move(told);
     }
     if (behind) {
       const Version wanted = seen_->newest(file_id);

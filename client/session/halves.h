@@ -49,8 +49,8 @@ class Halves {
  private:
   // At those that there are now; MOVED: there are others by then. `server` is who it was. `behind`: the
   // acting primary has nothing as new as what this session saw.
-  Task<CallOutcome> ask_at(std::string path, wire::Location location, Question question, std::string* server,
-                           bool* behind);
+  Task<CallOutcome> ask_at(std::string path, wire::Location location, Question question, ReadFrom wanted,
+                           std::string* server, bool* behind);
 
   Env& env_;
   Awake* awake_;
