@@ -1,5 +1,7 @@
 #include "client/session/upload.h"
 
+#include <fmt/format.h>
+
 #include "client/session/chunked_source.h"
 #include "client/session/patience.h"
 #include "common/base/chunk_hash.h"
@@ -292,6 +294,10 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       reason = std::move(error.message);
     }
     locations_->doubt(path, refused);
+    if (restarts > kRestartsMax) {
+      reason = fmt::format("the upload was broken off {} times, last at {} ({}); see EVENTS", restarts,
+                           location.primary().server(), reason);
+    }
     auto going_on = patience.again(std::move(reason));
     if (!co_await going_on) break;
   }
