@@ -3,6 +3,8 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <charconv>
+
 #include "common/base/path.h"
 #include "common/env/env_util.h"
 #include "nm/catalogue/catalogue.h"
@@ -10,16 +12,16 @@
 namespace understudy {
 namespace {
 
-constexpr char kPart[] = ".part";
+constexpr char kMadeFor[] = "/made-for";
 constexpr uint64_t kLeavesFree = 16 << 20;  // The name node itself needs some.
 constexpr uint32_t kSmallFileMax = 1 << 20;
-constexpr uint32_t kFolderMode = 0700;
+constexpr uint32_t kFolderMode = 0700, kFileMode = 0600;
 // Whichever there are. The join token is made anew.
 constexpr const char* kSmallFiles[] = {"authority.pem", "ca.pem", "admin-credentials"};
 constexpr const char* kAllFiles[] = {
-    "catalogue.db",      "catalogue.db-wal",     "catalogue.db-shm", "catalogue.db-journal",
-    "authority.pem",     "authority.pem.new",    "ca.pem",           "ca.pem.new",
-    "admin-credentials", "admin-credentials.new"};
+    "catalogue.db",      "catalogue.db-wal",      "catalogue.db-shm", "catalogue.db-journal",
+    "authority.pem",     "authority.pem.new",     "ca.pem",           "ca.pem.new",
+    "admin-credentials", "admin-credentials.new", "made-for",         "made-for.new"};
 
 void remove_part(Env& env, const std::string& part) {
   for (const char* name : kAllFiles) (void)env.disk.remove(part + "/" + name);
@@ -48,9 +50,25 @@ Result<std::string> place_for(Env& env, const std::string& data_folder, std::str
   if (!parent)
     return fail(Code::kNotFound,
                 printable(folder_of(to)) + ": no such folder on the name node's machine; make it first");
-  if (env.disk.info(to))
-    return fail(Code::kExists, shown + ": is there already on the name node's machine; give a new name");
   return to;
+}
+
+// What stands in made-for before the index.
+std::string words_for(RequestId request) {
+  return fmt::format("request {} {}, index ", request.client, request.sequence);
+}
+
+// What is there under that name.
+Task<Result<Backup>> made_before(Env& env, std::string to, RequestId request) {
+  const auto text = co_await read_small_file(env, to + kMadeFor, kSmallFileMax);
+  const std::string words = words_for(request);
+  if (!request || !text || !text->starts_with(words))
+    co_return fail(Code::kExists,
+                   printable(to) + ": is there already on the name node's machine; give a new name");
+  Backup backup{to, size_of(env, to + "/catalogue.db")};
+  std::from_chars(text->data() + words.size(), text->data() + text->size(), backup.index);
+  CO_RETURN_IF_ERROR(env.disk.sync_folder(folder_of(to)));
+  co_return backup;
 }
 
 Task<Status> copy_file(Env& env, std::string from, std::string to) {
@@ -60,7 +78,8 @@ Task<Status> copy_file(Env& env, std::string from, std::string to) {
   co_return co_await replace_small_file(env, to, std::move(content), info->mode);
 }
 
-Task<Status> fill(Env& env, Catalogue* catalogue, std::string data_folder, std::string part) {
+Task<Status> fill(Env& env, Catalogue* catalogue, std::string data_folder, std::string part,
+                  std::string made_for) {
   CO_RETURN_IF_ERROR(env.disk.make_folder(part));
   CO_RETURN_IF_ERROR(env.disk.set_attributes(part, kFolderMode, env.clock.wall()));
   const std::string database = part + "/catalogue.db";
@@ -70,14 +89,17 @@ Task<Status> fill(Env& env, Catalogue* catalogue, std::string data_folder, std::
   CO_RETURN_IF_ERROR(co_await syncing);
   for (const char* name : kSmallFiles)
     CO_RETURN_IF_ERROR(co_await copy_file(env, data_folder + "/" + name, part + "/" + name));
+  CO_RETURN_IF_ERROR(co_await replace_small_file(env, part + kMadeFor, std::move(made_for), kFileMode));
   co_return env.disk.sync_folder(part);
 }
 
 }  // namespace
 
-Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, std::string data_folder, std::string to) {
-  CO_ASSIGN_OR_RETURN(to, place_for(env, data_folder, std::move(to)));
-  const std::string part = to + kPart;
+Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder order) {
+  const std::string& data_folder = order.data_folder;
+  CO_ASSIGN_OR_RETURN(const std::string to, place_for(env, data_folder, order.to));
+  if (!order.to.empty() && env.disk.info(to)) co_return co_await made_before(env, to, order.request);
+  const std::string part = fmt::format("{}.{}.part", to, order.name_node);
   remove_part(env, part);
   const uint64_t needs =
       size_of(env, data_folder + "/catalogue.db") + size_of(env, data_folder + "/catalogue.db-wal");
@@ -89,10 +111,13 @@ Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, std::string da
             printable(to), (needs + kLeavesFree) >> 20, space->free_bytes >> 20));
   }
   const uint64_t index = catalogue->applied_index();
-  auto filled = co_await fill(env, catalogue, data_folder, part);
+  auto filled = co_await fill(env, catalogue, data_folder, part,
+                              fmt::format("{}{}\n", words_for(order.request), index));
   if (filled) filled = env.disk.rename(part, to);
   if (!filled) {
     remove_part(env, part);
+    // The name node that led before may have finished meanwhile.
+    if (auto made = co_await made_before(env, to, order.request)) co_return made;
     co_return fail(filled.error().code, printable(to) + ": no copy was made: " + filled.error().message);
   }
   CO_RETURN_IF_ERROR(env.disk.sync_folder(folder_of(to)));

@@ -8,12 +8,20 @@
 
 #include <string>
 
+#include "common/base/types.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
 
 namespace understudy {
 
 class Catalogue;
+
+struct BackupOrder {
+  std::string name_node;
+  std::string data_folder;
+  std::string to;
+  RequestId request;
+};
 
 struct Backup {
   std::string folder;
@@ -23,7 +31,8 @@ struct Backup {
 
 // `to` empty: a new folder under data_folder/backups, named by the time. EXISTS, INVALID, NO_SPACE: nothing
 // is there. Under its name there is a whole durable copy or nothing; a copy that was cut short stands beside
-// it as NAME.part.
-Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, std::string data_folder, std::string to);
+// it as NAME.nm1.part, by the name node that made it: several may share a file system. A copy says for which
+// request it was made, so a repeat finds it, whichever name node gets that.
+Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder order);
 
 }  // namespace understudy
