@@ -22,9 +22,6 @@ constexpr Duration kHeirAnsweredWithin = 1s;
 constexpr Duration kLeadsAtLeast = 1s;
 // After the lead could not be passed on. Each try stops all changes of names for a second.
 constexpr Duration kTryAgainAfter = 30s;
-// A lead that has come back was wanted here, by an administrator or by sync writes. So long it stays.
-constexpr Duration kStaysAgainstServer = 10min;
-constexpr Duration kStaysAgainstNameNode = 24h;
 constexpr uint32_t kEventsLookedAt = 1000;
 constexpr const char* kLineBroken = "line-broken";
 
@@ -141,27 +138,25 @@ Task<void> LeadMover::pass_to_one_of(Heirs heirs) {
 
 // ---- For a broken line --------------------------------------------------------------------------
 
-// It is in contact with all whom this one is, and with more: those are its `contacts`. So while the lines
-// stay as they are, it does not give the lead back for the same reason.
-Task<LeadMover::Heir> LeadMover::better_connected() {
+Task<BrokenLine::Heir> LeadMover::better_connected() {
   const Heard heard = this->heard();
-  if (heard.missing.empty() || heirs().empty()) co_return Heir();
+  if (heard.missing.empty() || heirs().empty()) co_return BrokenLine::Heir();
   Names own;  // They are silent for another reason.
   TaskGroup trying(env_.executor);
   trying.spawn(store(contacts_->among(heard.missing), &own));
   Heirs asked = co_await ask(best_first(heirs()), heard.missing);
   co_await trying.join();
 
-  Heir best;
+  BrokenLine::Heir best;
   for (Heir& heir : asked) {
     if (!heir.contacts) continue;
     std::erase_if(*heir.contacts, [&](const std::string& name) { return own.contains(name); });
-    if (heir.contacts->size() <= (best.contacts ? best.contacts->size() : 0)) continue;
+    if (heir.contacts->size() <= best.gained.size()) continue;
     Names kept = own;
     kept.insert(heard.servers.begin(), heard.servers.end());
     kept.insert(heard.name_nodes.begin(), heard.name_nodes.end());
     kept.erase(name_of(heir.member));
-    if (co_await contacts_->among(kept, heir.member) == kept) best = heir;
+    if (co_await contacts_->among(kept, heir.member) == kept) best = {heir.member, *heir.contacts};
   }
   co_return best;
 }
@@ -187,23 +182,21 @@ std::optional<Duration> LeadMover::told_ago(const std::string& beginning) const 
   return ago;
 }
 
-Task<void> LeadMover::give_way(raft::MemberId heir, Names gained) {
-  Duration stays = kStaysAgainstNameNode;
-  bool unserved = false;  // Nobody can write to some pair.
-  for (const std::string& name : gained) {
-    const Pair* pair = catalogue_->half(name).pair;
-    if (pair != nullptr) stays = kStaysAgainstServer;
-    unserved |= pair != nullptr && !monitor_->serving(pair->name);
-  }
+Task<void> LeadMover::give_way(BrokenLine::Heir heir) {
   const std::string self = name_of(raft_->raft().leader());
-  const std::string broken = fmt::format("{} has no contact with {}, and ", self, first_of(gained));
-  const auto ago = told_ago(broken);
-  const bool came_back = ago && *ago < stays;
-  if (came_back && !unserved && !passing_failed_) co_return;
+  const std::string broken = fmt::format("{} has no contact with {}, and ", self, first_of(heir.gained));
+  BrokenLine::Facts facts{.told_ago = told_ago(broken)};
+  for (const std::string& name : heir.gained) {
+    const Pair* pair = catalogue_->half(name).pair;
+    facts.gains_server |= pair != nullptr;
+    facts.unserved |= pair != nullptr && !monitor_->serving(pair->name);
+  }
+  const BrokenLine::Step step = line_.step(facts);
+  if (step == BrokenLine::Step::kStay) co_return;
 
-  const std::string text = broken + name_of(heir) + " has: that one is to lead; look at the network";
+  const std::string text = broken + name_of(heir.member) + " has: that one is to lead; look at the network";
   log_warning(text);
-  if (!came_back) {
+  if (step == BrokenLine::Step::kTellAndPass) {
     wire::Command command;
     command.mutable_add_events();
     auto* event = command.add_events();
@@ -212,21 +205,17 @@ Task<void> LeadMover::give_way(raft::MemberId heir, Names gained) {
     event->set_text(text);
     (void)co_await proposer_->propose(std::move(command));
   }
-  passing_failed_ = !co_await raft_->transfer(heir);
-  if (passing_failed_) co_await sleep_for(env_, kTryAgainAfter);
+  const bool passed = (co_await raft_->transfer(heir.member)).has_value();
+  line_.passed(passed);
+  if (!passed) co_await sleep_for(env_, kTryAgainAfter);
 }
 
 Task<void> LeadMover::run() {
-  // Once is not enough: a server that starts comes to one name node after the other.
-  for (Heir before;;) {
+  while (true) {
     co_await sleep_for(env_, kLookEvery);
     if (raft_->raft().membership().size() < 2) continue;
-    const Heir heir = co_await better_connected();
-    const bool again =
-        heir.contacts && heir.member == before.member &&
-        std::ranges::any_of(*heir.contacts, [&](const auto& one) { return before.contacts->contains(one); });
-    before = heir;
-    if (again && !co_await can_dial_all(*heir.contacts)) co_await give_way(heir.member, *heir.contacts);
+    const BrokenLine::Heir heir = co_await better_connected();
+    if (line_.is_confirmed_by(heir) && !co_await can_dial_all(heir.gained)) co_await give_way(heir);
   }
 }
 

@@ -9,6 +9,7 @@
 
 #include "common/env/sync.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/core/broken_line.h"
 #include "nm/servers/contacts.h"
 
 namespace understudy {
@@ -50,10 +51,10 @@ class LeadMover {
   Heirs best_first(Heirs heirs) const;
   Task<Heirs> ask(Heirs heirs, Names names);
   Task<void> pass_to_one_of(Heirs heirs);
-  Task<Heir> better_connected();
+  Task<BrokenLine::Heir> better_connected();
   Task<bool> can_dial_all(Names names);
   std::optional<Duration> told_ago(const std::string& beginning) const;
-  Task<void> give_way(raft::MemberId heir, Names gained);
+  Task<void> give_way(BrokenLine::Heir heir);
   std::string name_of(raft::MemberId member) const;
 
   Env& env_;
@@ -63,8 +64,8 @@ class LeadMover {
   const PairMonitor* monitor_;
   Contacts* contacts_;
   const Machines* machines_;
-  Instant keeps_lead_until_;     // Whatever sync writes want.
-  bool passing_failed_ = false;  // Its event is there, and yet the lead never left.
+  Instant keeps_lead_until_;  // Whatever sync writes want.
+  BrokenLine line_;
   TaskGroup tasks_;
 };
 
