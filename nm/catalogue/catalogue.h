@@ -500,8 +500,8 @@ class Catalogue {
   void ask_access(const wire::AskAccess& command, Change& change);
   void answer_access(const wire::AnswerAccess& command, Change& change);
   Status check_right(FileId folder, std::string_view user, Right wanted);
-  void add_own(const Node& node, std::string_view user, const std::vector<AccessRow>& groups, Reach* reach);
-  Reach reach_of(FileId folder, std::string_view user, const std::vector<AccessRow>& groups);
+  void add_own(const Node& node, std::string_view user, Reach* reach);
+  Reach reach_of(FileId folder, std::string_view user);
   void rights_changed(const Change& change);
   void take_from(const std::string& user, Change& change);
   std::map<std::string, Right> rights_from_above(const Node& node);

@@ -35,6 +35,11 @@ struct AccessRow {
   int64_t since_us = 0;     // Since when; 0: before lists counted for all that is in a folder.
 };
 
+struct GroupAccess {
+  AccessRow entry;
+  int64_t member_us = 0;  // Since when the user is in the group.
+};
+
 struct GroupRow {
   std::string name;
   std::vector<std::string> members;
@@ -115,6 +120,8 @@ class PeopleStore {
   std::vector<std::string> members(std::string_view group);
   // With the @ in front, and since when.
   std::vector<AccessRow> groups_of(std::string_view user);
+  // The entries of an object's list that name a group of that user's.
+  std::vector<GroupAccess> access_by_groups(FileId object, std::string_view user);
   void put_group(std::string_view name);
   void erase_group(std::string_view name);
   void put_member(std::string_view group, std::string_view user, int64_t since_us);

@@ -42,18 +42,18 @@ bool Catalogue::is_administrator(std::string_view name) {
 }
 
 // What stands at `node` itself, behind what the folders above give.
-void Catalogue::add_own(const Node& node, std::string_view user, const std::vector<AccessRow>& groups,
-                        Reach* reach) {
+void Catalogue::add_own(const Node& node, std::string_view user, Reach* reach) {
   auto& people = store_->people();
   if (auto most = people.limit(node.id, user)) reach->limit(*most);
   reach->placed(node.placed_us);
   if (node.owner == user) reach->own();
   if (node.kind == NodeKind::kLink) return;
   reach->add(people.access_of(node.id, user));
-  for (const AccessRow& group : groups) reach->add(people.access_of(node.id, group.user), group.since_us);
+  for (const GroupAccess& group : people.access_by_groups(node.id, user))
+    reach->add(group.entry, group.member_us);
 }
 
-Reach Catalogue::reach_of(FileId folder, std::string_view user, const std::vector<AccessRow>& groups) {
+Reach Catalogue::reach_of(FileId folder, std::string_view user) {
   std::vector<Node> way;  // The deepest first.
   Reach reach;
   for (FileId at = folder; at != kNoFile;) {
@@ -67,7 +67,7 @@ Reach Catalogue::reach_of(FileId folder, std::string_view user, const std::vecto
     way.push_back(*std::move(node));
   }
   for (auto node = way.rbegin(); node != way.rend(); ++node) {
-    add_own(*node, user, groups, &reach);
+    add_own(*node, user, &reach);
     reach_.add(node->id, user, reach);
   }
   return reach;
@@ -77,9 +77,8 @@ Catalogue::Standing Catalogue::standing(const Node& node, std::string_view user)
   if (node.owner == user || is_administrator(user)) return {.right = Right::kOwn};
   Standing standing;
   if (store_->cluster.lists_in_tree) {
-    const std::vector<AccessRow> groups = store_->people().groups_of(user);
-    Reach reach = node.parent == kNoFile ? Reach() : reach_of(node.parent, user, groups);
-    add_own(node, user, groups, &reach);
+    Reach reach = node.parent == kNoFile ? Reach() : reach_of(node.parent, user);
+    add_own(node, user, &reach);
     standing.right = reach.right();
     if (node.kind == NodeKind::kLink && standing.right != Right::kOwn) standing.right = Right::kNone;
     if (standing.right == Right::kRead) standing.past_from_us = reach.since_us();
@@ -95,7 +94,7 @@ Catalogue::Standing Catalogue::standing(const Node& node, std::string_view user)
 Catalogue::Standing Catalogue::standing_in(FileId folder, std::string_view user) {
   if (is_administrator(user)) return {.right = Right::kOwn};
   if (!store_->cluster.lists_in_tree) return {};
-  Reach reach = reach_of(folder, user, store_->people().groups_of(user));
+  Reach reach = reach_of(folder, user);
   if (store_->people().has_limits()) reach.old = {};
   Standing standing{.right = reach.right()};
   // Never all of the past: of a file that came here from elsewhere, only its own capability says how much.
