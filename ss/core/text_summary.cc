@@ -1,5 +1,7 @@
 #include "ss/core/text_summary.h"
 
+#include "ss/core/text_blocks.h"
+
 namespace understudy {
 
 TextSummary TextSummary::of(BytesView text, Encoding encoding) {
@@ -44,6 +46,16 @@ TextSummary TextSummary::of(BytesView text, Encoding encoding) {
   const bool agree = in_word;
   SentenceScanner rest = scanners[0];
   uint64_t begun = 0;
+  if (encoding == Encoding::kUtf8) {
+    TextEnd end{.state = rest.state(), .in_word = in_word, .after_return = after_return};
+    const TextCounts counted = count_blocks(text, end, traits);
+    summary.characters_ += counted.characters;
+    summary.words_ += counted.words;
+    begun = counted.sentences;
+    rest = SentenceScanner(end.state);
+    in_word = end.in_word;
+    after_return = end.after_return;
+  }
   while (!text.empty()) {
     const Character character = first_character(encoding, text);
     begun += rest.step(character.kind);
