@@ -28,7 +28,10 @@ Error with_hint(Error error, const std::vector<Word>& words) {
 int exit_status(const Error& error) { return error.code == Code::kUnavailable ? 3 : 1; }
 
 Shell::Shell(Env& env, Session* session, Output* output) : env(env), session(*session), out(*output), input(env, output->console()) {
-  session->on_note([output](std::string text) { output->note(std::move(text)); });
+  session->on_note([this](std::string text) {
+    if (text != last_note_) out.note(text);
+    last_note_ = std::move(text);
+  });
 }
 
 // What stands behind a command counts for it alone.
@@ -36,6 +39,7 @@ class Shell::ForThisCommand {
  public:
   ForThisCommand(Shell* shell, const Command& command)
       : shell_(shell), json_(shell->out.json()), quiet_(shell->out.quiet()), session_(shell->session.options()) {
+    shell->last_note_.clear();
     if (command.program.empty()) return;
     auto options = parse_options(command.program);
     if (!options) {

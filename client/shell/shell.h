@@ -76,6 +76,7 @@ class Shell {
   Task<Status> run_interruptible(Command command, std::function<Future<int>()> interrupted);
 
   LineEditor* editor_ = nullptr;
+  std::string last_note_;  // Of this command, which may get the same for each of a thousand files.
 };
 
 }  // namespace understudy::client
