@@ -4,6 +4,7 @@
 #include <filesystem>
 
 #include "client/session/replaced_file.h"
+#include "common/base/zeros.h"
 #include "common/env/folder.h"
 #include "common/uv/uv_runtime.h"
 #include "tests/one_pair_fixture.h"
@@ -77,6 +78,35 @@ TEST_F(ChangedPartsTest, OnlyTheChangedPartsComeBack) {
   // A log that lost its beginning and grew at its end.
   EXPECT_LT(carried_onto(other + content.substr(0, 12 * kMiB), content), 15 * kMiB);
   EXPECT_GT(carried_onto(other, content), content.size());
+}
+
+// A disk image: data between long runs of zeros, none of them at a round place.
+Bytes image() {
+  const Bytes zeros(20 * kMiB + 77, 0);
+  return some_bytes(1, 300'001) + zeros + some_bytes(2, 5) + zeros + zeros;
+}
+
+TEST_F(ChangedPartsTest, ZerosTravelOnce) {
+  ASSERT_EQ(chunk_hash(Bytes(kChunkSizeMax, 0)), kZeroChunkHash);
+  const Bytes content = image();
+  file("/in/f", content);
+  const uint64_t before = world_.net().bytes_delivered();
+  perform("PUT -r /in /t");
+  perform("WAIT");
+  EXPECT_LE(answers_[wire::STAGE], 6);
+  EXPECT_LE(answers_[wire::STORE_CHUNK], 6);
+  EXPECT_LT(world_.net().bytes_delivered() - before, 12 * kMiB);
+  const uint64_t reads = world_.host("ss1").disk.calls(DiskCall::kRead);
+  uint64_t bytes = 0;
+  cluster_.watch_answers(
+      [&](const std::string&, uint16_t, const Reply& reply) { bytes += reply.body.size(); });
+  perform("GET -r /t /out");
+  EXPECT_TRUE(disk().peek("/out/f") == content);
+  EXPECT_LT(bytes, 3 * kMiB);
+  EXPECT_LT(world_.host("ss1").disk.calls(DiskCall::kRead) - reads, 20u);
+  world_.kill(*world_.find_process("ss1"));
+  perform("GET /t/f /from-the-backup");
+  EXPECT_TRUE(disk().peek("/from-the-backup") == content);
 }
 
 TEST_F(ChangedPartsTest, ACopyOfSomethingFarBackDoesNotLoseThePlace) {

@@ -2,10 +2,10 @@
 
 #include <fmt/format.h>
 
-#include <cstring>
 #include <utility>
 
 #include "common/base/path.h"
+#include "common/base/zeros.h"
 
 namespace understudy::client {
 namespace {
@@ -167,8 +167,6 @@ std::deque<FileSink*>& unfinished() {
 // Of zeros, this much at a time needs no place on the disk.
 constexpr size_t kHoleBlock = 4096;
 constexpr uint64_t kWrittenHereMax = 64 << 10;
-
-bool is_zeros(BytesView bytes) { return bytes[0] == '\0' && std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0; }
 
 }  // namespace
 

@@ -70,7 +70,7 @@ class Window {
     const auto share = co_await line_->take(want.length);
     auto answer = co_await session_->read(path_, want);
     if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
-    if (answer && answer->hashed) share->went_unused();
+    if (answer && (answer->hashed || answer->counted)) share->went_unused();
     range->answer.emplace(std::move(answer));
     changed_.notify_all();
   }

@@ -52,7 +52,10 @@ Task<Result<Reply>> Links::handle(Peer* peer, uint16_t type, Bytes message, Byte
   if (type == wire::PING) co_return make_reply(wire::Done());
   if (type == wire::PROGRESS) {
     peer->renew_calls();
-    ++progress_heard_;
+    progress_heard_ += std::ranges::any_of(name_nodes_, [&](const Address& address) {
+      const auto link = links_.find(address);
+      return link != links_.end() && link->second->peer.get() == peer;
+    });
     co_return make_reply(wire::Done());
   }
   if (type == wire::LEADERSHIP) {
@@ -107,7 +110,7 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
     hello.set_name(user_);
     if (name_node) hello.set_token(token_);
     hello.set_hears_leadership(name_node);
-    hello.set_hears_progress(name_node);
+    hello.set_hears_progress(true);
     hello.set_client(client_);
     hello.set_connection(++connections_);
     auto greeting = understudy::call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kDialTimeout);

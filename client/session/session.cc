@@ -340,6 +340,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   range.set_length(want.length);
   range.set_hashed(want.hashed);
   range.set_listed(want.listed);
+  range.set_counts_zeros(static_cast<bool>(want.version));
   if (!want.version) {
     auto asking = ask_by_name<wire::ReadReply>(path, wire::READ, range, question.patience);
     if (auto found = co_await asking) {
@@ -383,7 +384,9 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
     co_await comparing;
   }
   ReadAnswer answer = read_answer(reply);
-  answer.bytes = std::move(looked->reply.body);
+  if (reply.zeros() > want.length) co_return std::unexpected(garbled());
+  answer.counted = reply.zeros() > 0;
+  answer.bytes = answer.counted ? Bytes(reply.zeros(), '\0') : std::move(looked->reply.body);
   answer.file = FileId{looked->location.file_id()};
   answer.server = std::move(looked->server);
   answer.lost = looked->lost;

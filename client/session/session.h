@@ -59,6 +59,7 @@ struct ReadAnswer {
   bool newer_waits = false;  // A newer version is not on two machines yet, as it is to be.
   Version
       lost{};  // Not none: this session saw it, and it went with a disk that was given up; this one is older.
+  bool counted = false;               // The bytes are zeros, and only their number travelled.
   std::optional<HashedRange> hashed;  // In place of the bytes.
   std::vector<HashedRange> chunks;    // The same, one behind the other.
 };

@@ -6,6 +6,7 @@
 #include "client/session/patience.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/path.h"
+#include "common/base/zeros.h"
 #include "common/env/aside.h"
 #include "common/wire/convert.h"
 #include "common/wire/trees.pb.h"
@@ -48,6 +49,8 @@ struct Upload::Staging {
   uint64_t size_bytes = 0;
   uint64_t staged_bytes = 0;
   bool known_first = false;  // The file may have some of the chunks: those need not travel.
+  bool has_zeros = false;    // The zero chunk is staged.
+  bool takes_known = true;   // Not so a server of before that call.
   uint64_t staged_chunks = 0;
   // A long upload outlives the capability that it began with, and the epoch too while the same server acts.
   wire::Location location;
@@ -61,7 +64,8 @@ struct Upload::Staging {
 // Whether the file has that chunk already, and it is staged with that. `stage` and `chunk` outlive the call.
 Task<bool> Upload::is_known(std::string path, wire::Location location, const wire::StageRequest* stage,
                             const Bytes* chunk, Staging* staging) {
-  const ChunkHash hash = co_await hash_aside(env_, *chunk);
+  ChunkHash hash = kZeroChunkHash;
+  if (!is_zero_chunk(*chunk)) hash = co_await hash_aside(env_, *chunk);
   wire::StageKnownRequest request;
   request.set_file_id(stage->file_id());
   request.set_epoch(stage->epoch());
@@ -72,8 +76,8 @@ Task<bool> Upload::is_known(std::string path, wire::Location location, const wir
   request.set_size(static_cast<uint32_t>(chunk->size()));
   auto outcome =
       co_await primary_->call_at(path, location, wire::STAGE_KNOWN, request.SerializeAsString(), {});
-  // Whatever else is wrong shows when it is sent. A server of before this call does not take it.
-  if (!outcome.result && outcome.result.error().code == Code::kInvalid) staging->known_first = false;
+  // Whatever else is wrong shows when it is sent.
+  if (!outcome.result && outcome.result.error().code == Code::kInvalid) staging->takes_known = false;
   if (!outcome.result) co_return false;
   staging->staged_bytes += chunk->size();
   if (options_.progress) options_.progress(staging->staged_bytes);
@@ -86,6 +90,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
   request.set_file_id(location.file_id());
   request.set_upload_id(upload_id_);
   request.set_index(index);
+  const bool zeros = is_zero_chunk(chunk);
   Patience patience(awake_, session_->timeout, printable(path), false);
   while (!staging->failed) {
     if (env_.clock.now() >= staging->look_at) {
@@ -116,7 +121,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     location = staging->location;
     request.set_epoch(location.epoch());
     request.set_capability(location.capability());
-    if (staging->known_first) {
+    if (staging->takes_known && (zeros ? staging->has_zeros : staging->known_first)) {
       auto asking = is_known(path, location, &request, &chunk, staging);
       if (co_await asking) {
         share->went_unused();
@@ -133,6 +138,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
         staging->failed = Error{Code::kMoved, location.primary().server() + " has lost what was sent"};
       staging->staged_chunks = std::max<uint64_t>(staging->staged_chunks, reply.staged());
       staging->staged_bytes += chunk.size();
+      staging->has_zeros |= zeros;
       if (options_.progress) options_.progress(staging->staged_bytes);
       break;
     }
@@ -190,7 +196,13 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
       auto share = co_await line->take(chunk.size(), turn);
       if (staging->failed) break;
       size += chunk.size();
-      staging->tasks.spawn(stage_chunk(path, location, index++, std::move(chunk), std::move(share), staging));
+      const bool first_zeros = !staging->has_zeros && is_zero_chunk(chunk);
+      auto sending = stage_chunk(path, location, index++, std::move(chunk), std::move(share), staging);
+      if (first_zeros) {
+        co_await sending;  // A window full of them would follow it.
+      } else {
+        staging->tasks.spawn(std::move(sending));
+      }
     }
   }
   auto ended = staging->tasks.join();

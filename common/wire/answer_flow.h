@@ -24,6 +24,8 @@ class AnswerFlow {
     heard_at_ = now;
     amid_answer_ = true;
   }
+  // The server is at work on one of the calls.
+  void progressed(Instant now) { progressed_at_ = now; }
   void answered(Asked asked, Instant now) {
     heard_at_ = now;
     amid_answer_ = false;
@@ -35,7 +37,8 @@ class AnswerFlow {
 
   // When the server has had a call for `patience` without answering it, unless more comes until then.
   Instant overdue_at(Instant asked, Duration patience) const {
-    const Instant plain = asked + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_);
+    const Instant plain =
+        std::max(asked, progressed_at_) + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_);
     // Calls that it takes together it answers in any order, however far apart they were made.
     const bool overtaken = passed_ >= asked + patience;
     const bool flows = amid_answer_ || heard_at_ > asked;
@@ -50,6 +53,7 @@ class AnswerFlow {
 
  private:
   Instant heard_at_ = Instant::min();
+  Instant progressed_at_ = Instant::min();
   Instant taken_{};
   Instant passed_{};                     // It had those before another was made, which it has answered.
   Duration round_trip_ = kRoundTripMax;  // The shortest.

@@ -86,7 +86,10 @@ class Carrier {
     return named;
   }
 
+  // Each once.
   Task<Result<ChunkRefs>> missing(ChunkRefs refs, uint32_t level) {
+    std::set<ChunkHash> seen;
+    std::erase_if(refs, [&](const ChunkRefInfo& ref) { return !seen.insert(ref.hash).second; });
     ChunkRefs lacking;
     for (size_t begin = 0; begin < refs.size(); begin += kHashesAtOnce) {
       const auto some = std::span(refs).subspan(begin, std::min(kHashesAtOnce, refs.size() - begin));

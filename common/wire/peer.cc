@@ -135,6 +135,7 @@ void Peer::time_is_over(uint64_t id) {
 }
 
 void Peer::renew_calls() {
+  if (options_.allows_for_line) return flow_.progressed(env_.clock.now());
   for (auto& [id, call] : calls_) {
     env_.clock.cancel(call.timer);
     call.timer = env_.clock.schedule(env_.clock.now() + call.timeout, [this, id] { time_is_over(id); });

@@ -15,6 +15,8 @@ namespace understudy {
 
 class Progress {
  public:
+  static constexpr Duration kToldEvery = std::chrono::milliseconds(200);
+
   // `client`: empty if it has not asked to be told.
   explicit Progress(std::weak_ptr<Peer> client) : client_(std::move(client)) {}
 
@@ -35,8 +37,6 @@ class Progress {
   }
 
  private:
-  static constexpr Duration kToldEvery = std::chrono::milliseconds(200);
-
   std::weak_ptr<Peer> client_;
   std::optional<Instant> told_;
 };

@@ -5,6 +5,7 @@
 #include <set>
 
 #include "common/base/version.h"
+#include "common/base/zeros.h"
 #include "common/env/aside.h"
 #include "common/wire/moves.pb.h"
 #include "common/wire/shown_fields.h"
@@ -290,6 +291,7 @@ Task<Result<Reply>> ClientCalls::hello(Peer* peer, Bytes message) {
   if (!latest_.came(request.client(), request.connection(), peer)) {
     co_return fail(Code::kUnavailable, "this client has come by another connection since");
   }
+  client(peer).hears_progress = request.hears_progress();
   wire::HelloReply reply;
   reply.set_protocol_version(kProtocolVersion);
   reply.set_cluster_id(state_->cluster_id);
@@ -553,6 +555,9 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
     const ChunkHash hash = co_await hash_aside(state_->env, std::exchange(reply.body, {}));
     message.set_hash(Bytes(hash.view()));
   }
+  if (request.counts_zeros() && is_zeros(reply.body)) {
+    message.set_zeros(static_cast<uint32_t>(std::exchange(reply.body, {}).size()));
+  }
   // The answer must be true when it leaves, not when it was begun.
   CO_ASSIGN_OR_RETURN(bool still, state_->fence.check_read(epoch, state_->env.clock.now()));
   if (std::string& user = asker.user; !user.empty()) {
@@ -585,6 +590,8 @@ Task<Result<Reply>> ClientCalls::stat(wire::StatRequest request, Asker asker) {
   CO_ASSIGN_OR_RETURN(VersionInfo version, newest(file, from_wire(request.at_least())));
   wire::StatReply reply;
   if (request.count_words()) {
+    TaskGroup telling(state_->env.executor);
+    telling.spawn(tell_of_reading(asker.peer));
     CO_ASSIGN_OR_RETURN(const auto text, co_await state_->text_index.describe(file, version.version, version.size_bytes));
     reply.set_words(text.counts.words);
     reply.set_sentences(text.counts.sentences);

@@ -47,6 +47,7 @@ class ClientCalls : public PeerHandler {
   struct Client {
     ConnectionId id{};
     bool partner = false;  // The other half of the pair.
+    bool hears_progress = false;
   };
   // A connection that opened sentences.
   struct Writer {
@@ -117,6 +118,8 @@ class ClientCalls : public PeerHandler {
   Task<Result<Reply>> history(wire::HistoryRequest request, Asker asker);
   Task<Result<Reply>> read(wire::ReadRequest request, Asker asker);
   Task<Result<Reply>> stat(wire::StatRequest request, Asker asker);
+  // Until destroyed, beside a call that waits for texts to be read. `peer` may be null.
+  Task<void> tell_of_reading(Peer* peer);
   Task<Result<Reply>> edit_open(Peer* peer, wire::EditOpenRequest request, Asker asker);
   Task<Result<Reply>> edit_insert(ConnectionId owner, Bytes message);
   Task<Result<Reply>> edit_commit(ConnectionId owner, wire::EditCommitRequest request, Asker asker);

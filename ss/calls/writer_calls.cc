@@ -1,5 +1,6 @@
 // The calls of ClientCalls that write sentences, and the watch over who writes.
 #include "common/env/env_util.h"
+#include "common/wire/progress.h"
 #include "ss/calls/answers.h"
 #include "ss/calls/client_calls.h"
 #include "ss/links/sync_writes.h"
@@ -26,11 +27,23 @@ ClientCalls::ClientCalls(ServerState* state) : state_(state), changes_(state), w
 
 ClientCalls::~ClientCalls() { state_->edits.on_dropped({}); }
 
+// Of any text, since all of them wait for the same disk. A disk that hangs makes it fall silent.
+Task<void> ClientCalls::tell_of_reading(Peer* peer) {
+  if (peer == nullptr || !client(peer).hears_progress) co_return;
+  while (true) {
+    const uint64_t before = state_->text_index.bytes_scanned();
+    co_await sleep_for(state_->env, Progress::kToldEvery);
+    if (state_->text_index.bytes_scanned() != before) peer->notify(wire::PROGRESS, {});
+  }
+}
+
 Task<Result<Reply>> ClientCalls::edit_open(Peer* peer, wire::EditOpenRequest request, Asker asker) {
   CO_RETURN_IF_ERROR(state_->fence.check_change(Epoch{request.epoch()}, state_->env.clock.now()));
   CO_RETURN_IF_ERROR(co_await state_->sync_writes->settled(FileId{request.file_id()}));
   FileId file{request.file_id()};
   request.set_user(asker.user);
+  TaskGroup telling(state_->env.executor);
+  telling.spawn(tell_of_reading(peer));
   CO_ASSIGN_OR_RETURN(auto reply, co_await state_->edits.open(client(peer).id, std::move(request), asker.session));
   // Access may have been taken away while the file was read.
   auto counts = state_->guard.still_counts(file, asker.access_generation);

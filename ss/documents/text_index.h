@@ -45,8 +45,8 @@ class TextIndex {
   // As SentenceFinder::finish(); its text in the file's encoding.
   Task<Result<Sentence>> find(FileId file, Version version, uint64_t ordinal);
 
-  // For tests.
   uint64_t bytes_scanned() const { return bytes_scanned_; }
+  // For tests.
   uint64_t bytes_held() const { return chunks_.bytes + texts_.bytes + beginnings_.bytes; }
 
  private:

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/checksum.h"
+#include "common/base/zeros.h"
 #include "ss/store/changes.h"
 
 namespace understudy {
@@ -138,10 +139,12 @@ Task<Status> Changes::stage_known(FileId file, ChunkRefInfo chunk) {
   CO_RETURN_IF_ERROR(core_.has_room());
   CO_ASSIGN_OR_RETURN(const auto place, contents_.whole_place_of(file, chunk.hash));
   if (place && place->size == chunk.size) {
-    const auto bytes = co_await contents_.read_chunk_here(file, chunk, Through::kPastCache);
+    // An upload sends its first zero chunk, and that finds any damage.
+    bool whole = chunk.hash == kZeroChunkHash;
+    if (!whole) whole = (co_await contents_.read_chunk_here(file, chunk, Through::kPastCache)).has_value();
     // It may have been freed meanwhile.
     CO_ASSIGN_OR_RETURN(const auto still, contents_.whole_place_of(file, chunk.hash));
-    if (bytes && still && still->lsn == place->lsn) {
+    if (whole && still && still->lsn == place->lsn) {
       core_.pins().pin(file, chunk.hash, *place);
       co_return Status{};
     }

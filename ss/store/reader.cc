@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "common/base/zeros.h"
+
 namespace understudy {
 namespace {
 
@@ -51,7 +53,8 @@ Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, 
   CO_ASSIGN_OR_RETURN(ChunkRun run, co_await contents_.chunk_run(stored, offset, advice.upto));
   uint64_t begin_of_chunk = run.begin;
   for (const auto& ref : run.chunks) {
-    read_ahead_.begin(file, ref, advice.through, /*needed=*/begin_of_chunk < end);
+    if (ref.hash != kZeroChunkHash)
+      read_ahead_.begin(file, ref, advice.through, /*needed=*/begin_of_chunk < end);
     begin_of_chunk += ref.size;
   }
   Bytes result;
@@ -60,14 +63,19 @@ Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, 
     if (begin_of_chunk >= end) break;
     const uint64_t from = std::max(offset, begin_of_chunk), to = std::min(end, begin_of_chunk + ref.size);
     const bool to_its_end = to == begin_of_chunk + ref.size;
+    const uint64_t skipped = from - std::exchange(begin_of_chunk, begin_of_chunk + ref.size);
+    if (ref.hash == kZeroChunkHash) {
+      result.reserve(end - offset);
+      result.append(to - from, '\0');
+      continue;
+    }
     CO_ASSIGN_OR_RETURN(auto chunk, co_await read_ahead_.take(file, ref, advice.through, to_its_end));
     if (to_its_end && to - from == end - offset && to - from == ref.size && chunk.use_count() == 1) {
       result = std::move(*chunk);
     } else {
       if (result.empty()) result.reserve(end - offset);
-      result.append(*chunk, from - begin_of_chunk, to - from);
+      result.append(*chunk, skipped, to - from);
     }
-    begin_of_chunk += ref.size;
   }
   co_return result;
 }
