@@ -7,6 +7,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/servers/server_calls.h"
 #include "tests/sim/sim_world.h"
+#include "tests/sim/statement_count.h"
 
 namespace understudy {
 namespace {
@@ -17,6 +18,7 @@ using wire::CommandOutcome;
 class CataloguePeopleTest : public testing::Test {
  protected:
   void SetUp() override {
+    sim::instructions_run();  // Before the database is opened.
     host_.disk.put("/nm/here", "");
     open();
     Command follow;
@@ -261,6 +263,20 @@ TEST_F(CataloguePeopleTest, WhoMayAndWhy) {
   EXPECT_EQ(all, "ann owns /ann/d/x; ben writes /ann/d/x by its list; carl reads /ann/d by its list; ");
   auto refused = apply("ann", access("/ann/d/x", "carl", wire::RIGHT_NONE));
   EXPECT_EQ(refused.message(), "/ann/d/x: carl has access by the list of /ann/d; REMACCESS /ann/d carl takes it away for all that is in it");
+}
+
+TEST_F(CataloguePeopleTest, ARightCostsTheSameInManyGroups) {
+  auto cost = [&] {
+    EXPECT_EQ(right("/ann/f", "ben"), Right::kRead);
+    const uint64_t before = sim::instructions_run();
+    right("/ann/f", "ben");
+    return sim::instructions_run() - before;
+  };
+  do_as("admin", group("team", {"ben"}));
+  do_as("ann", access("/ann/f", "@team", wire::RIGHT_READ));
+  const uint64_t in_one = cost();
+  for (int n = 0; n < 200; ++n) do_as("admin", group("g" + std::to_string(n), {"ben"}));
+  EXPECT_LT(cost(), 2 * in_one);
 }
 
 TEST_F(CataloguePeopleTest, GroupsStandForTheirMembers) {

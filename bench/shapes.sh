@@ -1,0 +1,47 @@
+#!/usr/bin/env bash
+# Work of a particular shape, each beside a baseline in the same run. One JSON line a step, with the medians of ROUNDS (default 3):
+#   image-in, image-out: a sparse file of IMAGE_MIB (1024) with 16 MiB of data, until both halves have it, and back; `rsync --sparse` and a sync.
+#   words: INFO of a text of TEXT_MIB (128) that the server has not counted yet; `wc -w -m` in UTF-8.
+#   groups: VIEW -a -l of 2,000 shared files by a user who is in 200 groups; the same by one who is in none.
+# BIN: where the programs are.
+set -euo pipefail
+. "$(dirname "${BASH_SOURCE[0]}")/files.sh"
+. "$(dirname "${BASH_SOURCE[0]}")/../scripts/drill.sh"
+cluster=$folder/cluster
+password=$(cat /proc/sys/kernel/random/uuid)
+trap 'understudy down >&2 || true; stop_all; rm -rf "$folder"' EXIT
+command -v rsync >/dev/null || { echo 'bench/shapes.sh needs rsync' >&2; exit 1; }
+
+silently() { "$@" >/dev/null; }
+put() { understudy -q PUT "$1" "$2" && understudy -q WAIT; }
+copy() { rsync --sparse "$1" "$2" && sync -f "$2"; }
+view_as() { UNDERSTUDY_PASSWORD=$password understudy --user "$1" VIEW -a -l >/dev/null; }
+
+understudy up >&2
+image=$folder/image
+truncate -s "${IMAGE_MIB:-1024}M" "$image"
+dd if=/dev/urandom of="$image" bs=1M count=16 seek=100 conv=notrunc status=none
+seq -f 'Line %.0f of a long text has some words, and a full stop.' $((${TEXT_MIB:-128} * 17000)) >"$folder/text"
+make_tree "$folder/tree" 2000 20
+understudy -q PUT -r "$folder/tree" /tree
+for user in joiner loner; do
+  UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER $user
+  understudy -q ADDACCESS -R /tree $user
+done
+seq -f 'ADDGROUP g%.0f joiner' 200 | understudy -q
+view_as loner
+for ((n = 0; n < ${ROUNDS:-3}; n++)); do
+  milliseconds put "$image" /image$n >>"$folder/image-in.ours"
+  milliseconds copy "$image" "$folder/copy$n" | tee -a "$folder/image-in.baseline" >>"$folder/image-out.baseline"
+  milliseconds understudy -q GET /image$n "$folder/back$n" >>"$folder/image-out.ours"
+  cmp "$image" "$folder/back$n"
+  put "$folder/text" /text$n
+  milliseconds silently understudy INFO /text$n >>"$folder/words.ours"
+  milliseconds silently env LC_ALL=C.UTF-8 wc -w -m "$folder/text" >>"$folder/words.baseline"
+  milliseconds view_as joiner >>"$folder/groups.ours"
+  milliseconds view_as loner >>"$folder/groups.baseline"
+done
+for step in image-in image-out words groups; do
+  awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
+    printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
+done
