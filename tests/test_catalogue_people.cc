@@ -269,7 +269,7 @@ TEST_F(CataloguePeopleTest, ARightCostsTheSameInManyGroups) {
   auto cost = [&] {
     EXPECT_EQ(right("/ann/f", "ben"), Right::kRead);
     const uint64_t before = sim::instructions_run();
-    right("/ann/f", "ben");
+    for (int n = 0; n < 100; ++n) right("/ann/f", "ben");
     return sim::instructions_run() - before;
   };
   do_as("admin", group("team", {"ben"}));
