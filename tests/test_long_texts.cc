@@ -35,7 +35,22 @@ TEST_F(LongTexts, TheOtherHalfDoesNotCountToo) {
   EXPECT_EQ(answers_[wire::STAT], 1);
 }
 
-TEST_F(LongTexts, UnlessTheDiskHangs) {
+TEST_F(LongTexts, AWriterLeavesAServerThatActsNoMore) {
+  reads_take(150ms);
+  for (const auto& [from, to] : {std::pair("alice", "ss1"), {"ss1", "alice"}})
+    world_.net().set_link(from, to, {.latency_min = 10ms, .latency_max = 11ms});
+  world_.net().cut("alice", "ss1");
+  world_.run_for(1s);
+  CommandRun& writing = cluster_.client("alice").begin("WRITE /text 0 --edit '0 First'");
+  writing.end_input();
+  world_.run_for(500ms);
+  const CommandRun& promoting = cluster_.client("admin").begin("PROMOTE ss1");
+  ASSERT_TRUE(world_.run_until([&] { return promoting.ended(); }, 1s));
+  ASSERT_TRUE(world_.run_until([&] { return writing.ended(); }, 1s));
+  EXPECT_EQ(writing.status(), 0) << writing.output();
+}
+
+TEST_F(LongTexts, TheOtherHalfCountsIfTheDiskHangs) {
   reads_take(10min);
   perform("INFO /text");
 }

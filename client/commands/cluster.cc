@@ -298,7 +298,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     if (!pair.serving()) line += ", writes wait";
     if (pair.stale()) line += ", reads may be old";
     if (!pair.preferred().empty()) line += fmt::format("; {} is to act by request, until HANDBACK {}", pair.preferred(), pair.pair());
-    if (pair.hand_back_waits()) line += fmt::format("; the hand-back waits for a long upload, HANDBACK {} does not", pair.pair());
+    if (pair.hand_back_waits()) line += fmt::format("; the hand-back waits for a long upload (HANDBACK {} does it now)", pair.pair());
     if (pair.retiring()) line += fmt::format("; retiring, {} of {} partitions left", pair.partitions(), kPartitions);
     if (!pair.relayed().empty()) line += "; through the name node for now: " + pair.relayed();
     if (pair.compared_us() > 0) line += ", halves found equal " + format_time(pair.compared_us());

@@ -149,7 +149,8 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
       answer.reply = *std::move(outcome.result);
       co_return answer;
     }
-    if (options_->read_from == ReadFrom::kBackup && answer.location.pending()) {
+    if (options_->read_from == ReadFrom::kBackup && question.type == wire::READ &&
+        answer.location.pending()) {
       // Only the acting primary knows whether there is a first version to wait for.
       auto told =
           co_await ask_at(path, answer.location, question, ReadFrom::kPrimary, &answer.server, &behind);

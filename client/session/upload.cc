@@ -50,7 +50,7 @@ struct Upload::Staging {
   uint64_t staged_bytes = 0;
   bool known_first = false;  // The file may have some of the chunks: those need not travel.
   bool has_zeros = false;    // The zero chunk is staged.
-  bool takes_known = true;   // Not so a server of before that call.
+  bool takes_known = true;   // An older server does not know STAGE_KNOWN.
   uint64_t staged_chunks = 0;
   // A long upload outlives the capability that it began with, and the epoch too while the same server acts.
   wire::Location location;
@@ -199,7 +199,7 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
       const bool first_zeros = !staging->has_zeros && is_zero_chunk(chunk);
       auto sending = stage_chunk(path, location, index++, std::move(chunk), std::move(share), staging);
       if (first_zeros) {
-        co_await sending;  // A window full of them would follow it.
+        co_await sending;  // The next ones can go by name only once this one is there.
       } else {
         staging->tasks.spawn(std::move(sending));
       }

@@ -72,7 +72,7 @@ size_t find_cut(const unsigned char* bytes, size_t from, size_t to, uint64_t mas
 size_t cut_chunk(BytesView bytes, const ChunkSizes& sizes) {
   if (bytes.size() <= sizes.min) return bytes.size();
   const size_t end = std::min<size_t>(bytes.size(), sizes.max);
-  if (is_zeros(bytes.substr(0, end))) return end;  // No mask meets their hash.
+  if (is_zeros(bytes.substr(0, end))) return end;  // The search would find no cut in them.
   const size_t wanted = std::min<size_t>(end, sizes.wanted);
   const int bits = std::bit_width(sizes.wanted) - 1;
   const auto* data = reinterpret_cast<const unsigned char*>(bytes.data());

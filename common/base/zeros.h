@@ -1,5 +1,5 @@
 // Zeros, of which disk images and sparse files have gigabytes. A long run of them is cut into the same chunk
-// again and again, the *zero chunk*, which nobody needs to send or to read twice.
+// again and again, the *zero chunk*, which an upload sends once, and no read takes from the disk.
 #pragma once
 
 #include <cstring>

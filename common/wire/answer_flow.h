@@ -12,6 +12,7 @@ class AnswerFlow {
  public:
   // A stream pauses for so long when a packet is lost.
   static constexpr Duration kPause = std::chrono::milliseconds(250);
+  static constexpr Duration kLongPatience = std::chrono::milliseconds(500);
   static constexpr Duration kRoundTripMax = std::chrono::milliseconds(300);
 
   struct Asked {
@@ -24,7 +25,8 @@ class AnswerFlow {
     heard_at_ = now;
     amid_answer_ = true;
   }
-  // The server is at work on one of the calls.
+  // The server gets on with work that one of the calls waits for. Which one, it does not say. So this counts
+  // only for a patience of kLongPatience or more: a read is still sent to the other half in time.
   void progressed(Instant now) { progressed_at_ = now; }
   void answered(Asked asked, Instant now) {
     heard_at_ = now;
@@ -37,8 +39,8 @@ class AnswerFlow {
 
   // When the server has had a call for `patience` without answering it, unless more comes until then.
   Instant overdue_at(Instant asked, Duration patience) const {
-    const Instant plain =
-        std::max(asked, progressed_at_) + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_);
+    const Instant from = patience >= kLongPatience ? std::max(asked, progressed_at_) : asked;
+    const Instant plain = from + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_);
     // Calls that it takes together it answers in any order, however far apart they were made.
     const bool overtaken = passed_ >= asked + patience;
     const bool flows = amid_answer_ || heard_at_ > asked;

@@ -43,12 +43,10 @@ bool is_doubled(const Catalogue& catalogue) {
   return std::ranges::any_of(catalogue.pairs(), [](const auto& one) { return has_both(one.second); });
 }
 
-// It may have begun to when another name node led. It gets new files from its first server on, but its share
-// only once both are filled.
+// Whether it may have come under an earlier leader, and still be due its share. A pair gets new files from
+// its first server on, but its share only with the second.
 bool may_be_joining(const Catalogue& catalogue, const Pair& pair) {
-  if (pair.files == 0) return true;
-  if (!has_both(pair)) return is_doubled(catalogue);
-  return !catalogue.contents_known(pair.home) || !catalogue.contents_known(pair.backup);
+  return pair.files == 0 || (!has_both(pair) && is_doubled(catalogue));
 }
 
 // What does not fit on the other pairs' disks of all that a pair stores: the catalogue, by which moves are

@@ -37,8 +37,11 @@ Result<std::string> place_for(Env& env, const std::string& data_folder, std::str
   if (to.empty()) {
     RETURN_IF_ERROR(make_folder_durably(env, data_folder + "/backups"));
     const auto now = std::chrono::floor<std::chrono::seconds>(env.clock.wall());
-    return data_folder + "/backups/" +
-           fmt::format("{:%Y-%m-%dT%H-%M-%SZ}", fmt::gmtime(std::chrono::system_clock::to_time_t(now)));
+    const std::string by_time = fmt::format("{}/backups/{:%Y-%m-%dT%H-%M-%SZ}", data_folder,
+                                            fmt::gmtime(std::chrono::system_clock::to_time_t(now)));
+    to = by_time;
+    for (int n = 2; env.disk.info(to); ++n) to = fmt::format("{}-{}", by_time, n);
+    return to;
   }
   while (to.size() > 1 && to.ends_with('/')) to.pop_back();
   const std::string shown = printable(to);
@@ -98,7 +101,7 @@ Task<Status> fill(Env& env, Catalogue* catalogue, std::string data_folder, std::
 Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder order) {
   const std::string& data_folder = order.data_folder;
   CO_ASSIGN_OR_RETURN(const std::string to, place_for(env, data_folder, order.to));
-  if (!order.to.empty() && env.disk.info(to)) co_return co_await made_before(env, to, order.request);
+  if (env.disk.info(to)) co_return co_await made_before(env, to, order.request);
   const std::string part = fmt::format("{}.{}.part", to, order.name_node);
   remove_part(env, part);
   const uint64_t needs =

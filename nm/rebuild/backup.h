@@ -32,7 +32,7 @@ struct Backup {
 // `to` empty: a new folder under data_folder/backups, named by the time. EXISTS, INVALID, NO_SPACE: nothing
 // is there. Under its name there is a whole durable copy or nothing; a copy that was cut short stands beside
 // it as NAME.nm1.part, by the name node that made it: several may share a file system. A copy says for which
-// request it was made, so a repeat finds it, whichever name node gets that.
+// request it was made, so a repeat with the same `to` finds it.
 Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder order);
 
 }  // namespace understudy

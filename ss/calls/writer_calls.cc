@@ -27,7 +27,7 @@ ClientCalls::ClientCalls(ServerState* state) : state_(state), changes_(state), w
 
 ClientCalls::~ClientCalls() { state_->edits.on_dropped({}); }
 
-// Of any text, since all of them wait for the same disk. A disk that hangs makes it fall silent.
+// Anybody's text counts, because all wait for the same disk. If that hangs, the client hears nothing.
 Task<void> ClientCalls::tell_of_reading(Peer* peer) {
   if (peer == nullptr || !client(peer).hears_progress) co_return;
   while (true) {

@@ -139,7 +139,7 @@ Task<Status> Changes::stage_known(FileId file, ChunkRefInfo chunk) {
   CO_RETURN_IF_ERROR(core_.has_room());
   CO_ASSIGN_OR_RETURN(const auto place, contents_.whole_place_of(file, chunk.hash));
   if (place && place->size == chunk.size) {
-    // An upload sends its first zero chunk, and that finds any damage.
+    // No reader needs the stored zero chunk. Damage in it is for the scrubber to find.
     bool whole = chunk.hash == kZeroChunkHash;
     if (!whole) whole = (co_await contents_.read_chunk_here(file, chunk, Through::kPastCache)).has_value();
     // It may have been freed meanwhile.
