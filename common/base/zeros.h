@@ -8,7 +8,7 @@
 
 namespace understudy {
 
-// False of no bytes.
+// False if `bytes` is empty.
 inline bool is_zeros(BytesView bytes) {
   return !bytes.empty() && bytes[0] == '\0' &&
          std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0;

@@ -73,15 +73,11 @@ class Carrier {
   }
 
  private:
-  // Each once.
   static Result<ChunkRefs> named_by(const std::vector<Bytes>& lists, uint32_t level) {
     ChunkRefs named;
-    std::set<ChunkHash> seen;
     for (const Bytes& list : lists) {
       ASSIGN_OR_RETURN(const ChunkRefs entries, parse_list(list, level));
-      for (const ChunkRefInfo& ref : entries) {
-        if (seen.insert(ref.hash).second) named.push_back(ref);
-      }
+      named.insert(named.end(), entries.begin(), entries.end());
     }
     return named;
   }

@@ -85,7 +85,7 @@ class Peer {
   // the connection is lost or nothing came within `timeout` (a late answer is dropped):
   // then the outcome is unknown.
   Future<Result<Reply>> call(uint16_t type, Bytes message, Bytes body, Duration timeout);
-  // The calls under way have their whole time again.
+  // The calls under way have their whole time again; with allows_for_line only long ones (answer_flow.h).
   void renew_calls();
   // No answer.
   void notify(uint16_t type, Bytes message, Bytes body = {});

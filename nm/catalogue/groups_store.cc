@@ -101,23 +101,6 @@ std::vector<AccessRow> PeopleStore::groups_of(std::string_view user) {
   return found;
 }
 
-// From the list to the groups: most lists are empty, however many groups a user is in. 'A' follows '@'.
-std::vector<GroupAccess> PeopleStore::access_by_groups(FileId object, std::string_view user) {
-  std::vector<GroupAccess> found;
-  if (!has_groups_) return found;
-  auto find = db_->statement(
-      "SELECT a.user, a.right, a.since_us, m.since_us FROM access a CROSS JOIN group_members m "
-      "ON m.name = substr(a.user, 2) AND m.user = ?2 WHERE a.object = ?1 AND a.user >= '@' AND a.user < 'A'");
-  find.bind(number(object)).bind_text(user);
-  while (step(find)) {
-    found.push_back({.entry = {.user = std::string(find.column_bytes(0)),
-                               .right = static_cast<Right>(find.column_uint64(1)),
-                               .since_us = static_cast<int64_t>(find.column_uint64(2))},
-                     .member_us = static_cast<int64_t>(find.column_uint64(3))});
-  }
-  return found;
-}
-
 void PeopleStore::put_group(std::string_view name) {
   auto put = db_->statement("INSERT OR IGNORE INTO user_groups VALUES(?1)");
   put.bind_text(name);

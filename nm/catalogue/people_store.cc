@@ -166,6 +166,18 @@ std::vector<AccessRow> PeopleStore::access_list(FileId object, std::string_view 
   return found;
 }
 
+// From the list to the groups: most lists are empty, however many groups a user is in. 'A' follows '@'.
+std::vector<GroupAccess> PeopleStore::access_by_groups(FileId object, std::string_view user) {
+  std::vector<GroupAccess> found;
+  if (!has_groups_) return found;
+  auto find = db_->statement(
+      "SELECT a.user, a.right, a.since_us, m.since_us FROM access a CROSS JOIN group_members m "
+      "ON m.name = substr(a.user, 2) AND m.user = ?2 WHERE a.object = ?1 AND a.user >= '@' AND a.user < 'A'");
+  find.bind(number(object)).bind_text(user);
+  while (step(find)) found.push_back({access_row(find), static_cast<int64_t>(find.column_uint64(3))});
+  return found;
+}
+
 void PeopleStore::put_access(FileId object, const AccessRow& row) {
   has_lists_ = true;
   auto put = db_->statement("INSERT OR REPLACE INTO access VALUES(?1,?2,?3,?4)");
