@@ -3,6 +3,8 @@
 #   image-in, image-out: a sparse file of IMAGE_MIB (1024) with 16 MiB of data, until both halves have it, and back; `rsync --sparse` and a sync.
 #   words: INFO of a text of TEXT_MIB (128) that the server has not counted yet; `wc -w -m` in UTF-8.
 #   groups: VIEW -a -l of 2,000 shared files by a user who is in 200 groups; the same by one who is in none.
+#   renamed-in, renamed-out: a folder of 100 photos of 2 MiB was renamed: SYNC --delete --renames, until both halves have it, and --back;
+#     `rsync -a --delete` and a sync.
 # BIN: where the programs are.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/files.sh"
@@ -15,6 +17,9 @@ command -v rsync >/dev/null || { echo 'bench/shapes.sh needs rsync' >&2; exit 1;
 silently() { "$@" >/dev/null; }
 put() { understudy -q PUT "$1" "$2" && understudy -q WAIT; }
 copy() { rsync --sparse "$1" "$2" && sync -f "$2"; }
+sync_in() { understudy -q SYNC --delete --renames "$folder/photos" /photos && understudy -q WAIT; }
+sync_out() { understudy -q SYNC --back --delete --renames /photos "$folder/photos-back"; }
+mirror() { rsync -a --delete "$folder/photos/" "$folder/mirror" && sync -f "$folder/mirror"; }
 view_as() { UNDERSTUDY_PASSWORD=$password understudy --user "$1" VIEW -a -l >/dev/null; }
 
 understudy up >&2
@@ -30,6 +35,8 @@ for user in joiner loner; do
 done
 seq -f 'ADDGROUP g%.0f joiner' 200 | understudy -q
 view_as loner
+make_tree "$folder/photos/album0" 100 $((2 << 20))
+sync_in && sync_out && mirror
 for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds put "$image" /image$n >>"$folder/image-in.ours"
   milliseconds copy "$image" "$folder/copy$n" | tee -a "$folder/image-in.baseline" >>"$folder/image-out.baseline"
@@ -40,8 +47,13 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds silently env LC_ALL=C.UTF-8 wc -w -m "$folder/text" >>"$folder/words.baseline"
   milliseconds view_as joiner >>"$folder/groups.ours"
   milliseconds view_as loner >>"$folder/groups.baseline"
+  mv "$folder/photos/album$n" "$folder/photos/album$((n + 1))"
+  milliseconds sync_in >>"$folder/renamed-in.ours"
+  milliseconds sync_out >>"$folder/renamed-out.ours"
+  milliseconds mirror | tee -a "$folder/renamed-in.baseline" >>"$folder/renamed-out.baseline"
+  diff -r "$folder/photos" "$folder/photos-back"
 done
-for step in image-in image-out words groups; do
+for step in image-in image-out words groups renamed-in renamed-out; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

@@ -450,7 +450,8 @@ inline Task<void> open_folders(EnvWorld* world) {
   }
   EXPECT_EQ((Attributes{0, FileTime{1}}), (*inner)->info("new")->attributes());
   CO_ASSERT_OK((*inner)->make_link(root + "/elsewhere", "link"));
-  CO_ASSERT_OK((*inner)->rename("new", "link"));  // Replaces the link.
+  CO_ASSERT_OK((*inner)->rename("new", folder, "outer"));
+  CO_ASSERT_OK(folder.rename("outer", **inner, "link"));  // Replaces the link.
   EXPECT_EQ(5u, (*inner)->info("link")->size_bytes);
   EXPECT_EQ(std::vector<std::string>{"link"}, (*inner)->list().value());
   EXPECT_EQ(Code::kNotEmpty, folder.remove("in").error().code);

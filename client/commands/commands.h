@@ -42,6 +42,7 @@ struct SyncOptions {
   bool remove = false;    // What the other tree does not have.
   bool dry_run = false;   // Only says what it would do.
   bool checksum = false;  // Compares contents, whatever times say.
+  bool renames = false;   // Renames in the target what was renamed in the source.
 };
 Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOptions options);
 Task<Status> get_tree(Shell* shell, std::string path, std::string local, SyncOptions options);

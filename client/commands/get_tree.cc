@@ -215,7 +215,7 @@ Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
   RETURN_IF_ERROR(folder.make_link(entry.link_target(), temporary));
   Status done;
   if (auto time = attributes_of(entry).modified) done = folder.set_link_time(temporary, *time);
-  if (done) done = folder.rename(temporary, entry.name());
+  if (done) done = folder.rename(temporary, folder, entry.name());
   if (!done) {
     static_cast<void>(folder.remove(temporary));
     return done;

@@ -34,6 +34,9 @@ Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<P
                                                  uint32_t entries_max = 0);
 void append_page(FolderPage page, StoredFolder* into);
 
+// How many folders are worth one list_folders().
+constexpr size_t kFoldersListedAtOnce = 128;
+
 // `into` outlives the call. A folder that is gone stays empty.
 struct ListedFolder {
   uint64_t id = 0;

@@ -64,6 +64,25 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
   return true;
 }
 
+// The folder that `path` stands in.
+Result<std::shared_ptr<Folder>> open_above(std::shared_ptr<Folder> folder, const std::string& path,
+                                           const std::map<std::string, Attributes>& new_folders) {
+  for (size_t begin = 0, end = 0; (end = path.find('/', begin)) != path.npos; begin = end + 1) {
+    const std::string name = path.substr(begin, end - begin);
+    auto inner = folder->open_folder(name);
+    const auto wanted = inner ? new_folders.end() : new_folders.find(path.substr(0, end));
+    if (wanted != new_folders.end()) {
+      const Unlocked unlocked(folder.get(), /*dry_run=*/false);
+      RETURN_IF_ERROR(folder->make_folder(name));
+      inner = folder->open_folder(name);
+      // It gets its own mode later; nobody who will be kept out looks in meanwhile.
+      if (inner && wanted->second.mode) static_cast<void>((*inner)->set_attributes({0700, {}}));
+    }
+    ASSIGN_OR_RETURN(folder, std::move(inner));
+  }
+  return folder;
+}
+
 }  // namespace
 
 Result<std::shared_ptr<Folder>> open_target(Env& env, std::string local, bool make) {
@@ -89,6 +108,14 @@ bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std
   }
   if (!tree->dry_run) tree->removed += gone.size();
   return all;
+}
+
+Status rename_local(const std::shared_ptr<Folder>& top, const std::string& from, const std::string& to,
+                    const std::map<std::string, Attributes>& new_folders) {
+  ASSIGN_OR_RETURN(const auto out_of, open_above(top, from, {}));
+  ASSIGN_OR_RETURN(const auto into, open_above(top, to, new_folders));
+  const Unlocked one(out_of.get(), /*dry_run=*/false), other(into.get(), /*dry_run=*/false);
+  return out_of->rename(last_name(from), *into, last_name(to));
 }
 
 }  // namespace understudy::client

@@ -1,6 +1,7 @@
-// The local side of GET -r and SYNC --back: the folder that they go to, and what is deleted there.
+// The local side of GET -r and SYNC --back: the folder that they go to, and what is deleted or renamed there.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 
@@ -24,5 +25,10 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
 // Deletes a name of `folder` with all that is in it, but for what no store could have; in a dry run it only
 // says so. The folder keeps its mode and time. False: something stays.
 bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std::string& local);
+
+// Gives a file below `top` another path below it, through no link. Of `new_folders` it makes those on the
+// way.
+Status rename_local(const std::shared_ptr<Folder>& top, const std::string& from, const std::string& to,
+                    const std::map<std::string, Attributes>& new_folders);
 
 }  // namespace understudy::client

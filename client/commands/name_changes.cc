@@ -3,7 +3,6 @@
 namespace understudy::client {
 namespace {
 
-constexpr size_t kNamesMax = 256;
 constexpr uint64_t kNamesWeight = Tree::kRoom / 8;
 
 }  // namespace
@@ -12,7 +11,7 @@ Task<void> NameChanges::add(std::string path, Change change, uint64_t* done) {
   gathered_.paths.push_back(std::move(path));
   gathered_.done.push_back(done);
   *gathered_.request.add_changes() = std::move(change);
-  if (gathered_.paths.size() < kNamesMax) co_return;
+  if (gathered_.request.changes_size() < kAtOnce) co_return;
   auto flushing = flush();
   co_await flushing;
 }

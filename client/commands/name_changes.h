@@ -12,6 +12,7 @@ namespace understudy::client {
 class NameChanges {
  public:
   using Change = wire::ChangeNamesRequest::Change;
+  static constexpr int kAtOnce = 256;
 
   // Both outlive it.
   NameChanges(Shell* shell, Tree* tree) : shell_(shell), tree_(tree) {}

@@ -7,6 +7,7 @@
 
 #include "client/commands/listing.h"
 #include "client/commands/name_changes.h"
+#include "client/commands/renames.h"
 #include "client/commands/small_files.h"
 #include "client/commands/tree.h"
 #include "client/files/data_folder.h"
@@ -14,8 +15,6 @@
 
 namespace understudy::client {
 namespace {
-
-constexpr size_t kFoldersAtOnce = 128;
 
 // A folder that is in both trees, or will be.
 struct PutFolder {
@@ -78,7 +77,7 @@ class PutTree {
 std::unique_ptr<Portion> PutTree::begin_next() {
   if (waiting_.empty()) return nullptr;
   auto portion = std::make_unique<Portion>(shell_->env.executor);
-  while (!waiting_.empty() && portion->folders.size() < kFoldersAtOnce) {
+  while (!waiting_.empty() && portion->folders.size() < kFoldersListedAtOnce) {
     portion->folders.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
   }
@@ -360,6 +359,10 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
 
 Task<Status> PutTree::run(PutFolder top) {
   const std::string path = top.remote, local = top.local;
+  if (options_.renames && top.id != 0) {
+    const FolderPair both{.local = local, .remote = path, .id = top.id};
+    co_await follow_renames(&tree_, both, nullptr);
+  }
   if (options_.dry_run && top.id == 0) tree_.would("make", path);
   const TreeEntry here{.kind = FileInfo::Kind::kFolder, .attributes = top.attributes};
   const TreeEntry there{.kind = FileInfo::Kind::kFolder, .attributes = top.there};

@@ -112,7 +112,10 @@ Task<Status> run_sync(Shell* shell, Command command) {
   const SyncOptions options{.replace = true,
                             .remove = command.has("--delete"),
                             .dry_run = command.has("--dry-run"),
-                            .checksum = command.has("--checksum")};
+                            .checksum = command.has("--checksum"),
+                            .renames = command.has("--renames")};
+  if (options.renames && !options.remove)
+    co_return fail(Code::kInvalid, "--renames takes old names away, so it needs --delete");
   auto running = back ? sync_back(shell, path, local, options) : put_tree(shell, local, path, options);
   co_return co_await running;
 }

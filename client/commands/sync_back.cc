@@ -4,6 +4,7 @@
 // As in GET -r every step starts from an open folder and follows no link: others may write there too.
 #include "client/commands/folders_ahead.h"
 #include "client/commands/local_tree.h"
+#include "client/commands/renames.h"
 #include "client/files/data_folder.h"
 #include "client/files/quick_check.h"
 
@@ -215,19 +216,17 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   }
   Tree tree(shell, "SYNC --back " + printable(path));
   tree.dry_run = options.dry_run;
+  const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
+  if (options.renames && target) co_await follow_renames(&tree, top, target);
   // First, so that nothing is deleted where nothing can be brought.
-  if (!options.dry_run) {
-    auto getting =
-        get_into(&tree, options, {local, path, attributes_of(location.name()), location.file_id()}, target);
-    co_await getting;
-  }
+  if (!options.dry_run) co_await get_into(&tree, options, top, target);
   if (options.dry_run || options.remove) {
     SyncBack back(shell, options, &tree);
     auto running = back.run(path, location.file_id(), local, target);
     co_await running;
     co_await tree.finish();
   }
-  co_return tree.report(options.dry_run || tree.removed > 0 ? "synced" : "got", path);
+  co_return tree.report(options.dry_run || tree.removed + tree.renamed > 0 ? "synced" : "got", path);
 }
 
 }  // namespace understudy::client

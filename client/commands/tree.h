@@ -3,6 +3,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include "client/commands/commands.h"
 #include "common/env/folder.h"
 #include "common/env/line_window.h"
@@ -100,11 +102,22 @@ struct Tree {
   }
   // In place of doing it.
   void would(std::string_view what, const std::string& path) {
+    if (would_be_renamed.contains(path)) return;
     if (shell->out.json()) {
       shell->out.object(Json().text("path", path).text("would", what));
     } else {
       shell->out.line(std::string(what) + " " + printable_whole(path));
     }
+    ++would_do;
+  }
+  // Nothing else would be done with either path.
+  void would_rename(const std::string& from, const std::string& to) {
+    if (shell->out.json()) {
+      shell->out.object(Json().text("path", to).text("would", "rename").text("from", from));
+    } else {
+      shell->out.line("rename " + printable_whole(from) + " to " + printable_whole(to));
+    }
+    would_be_renamed.insert({from, to});
     ++would_do;
   }
   // The last word: what was done, and what was not.
@@ -115,12 +128,14 @@ struct Tree {
         .count("failed", failures.size())
         .count("unchanged", unchanged)
         .count("removed", removed)
-        .count("vanished", gone);
+        .count("vanished", gone)
+        .count("renamed", renamed);
     const bool nothing = files + folders + links == 0;
     if (!stopped && !(nothing && failures.size() == 1)) {
       std::string text = fmt::format("{} {}: {}, {}, {}, {}", what, printable(path), counted(files, "file"),
                                      counted(folders, "folder"), counted(links, "link"), format_size(bytes));
       if (unchanged > 0) text += fmt::format("; {} unchanged", counted(unchanged, "file"));
+      if (renamed > 0) text += fmt::format("; {} renamed", counted(renamed, "file"));
       if (removed > 0) text += fmt::format("; {} deleted", counted(removed, "name"));
       if (gone > 0) text += fmt::format("; {} vanished meanwhile", counted(gone, "name"));
       if (dry_run)
@@ -145,9 +160,10 @@ struct Tree {
   std::optional<Error> stopped;  // What ends it all.
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.
-  uint64_t removed = 0, would_do = 0, gone = 0;
+  uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
   bool dry_run = false;
-  TaskGroup tasks;  // Last: its tasks use the rest.
+  std::set<std::string> would_be_renamed;  // Old and new paths.
+  TaskGroup tasks;                         // Last: its tasks use the rest.
 
  private:
   Task<void> run(std::string path, Task<Status> work, uint64_t weight,

@@ -276,7 +276,7 @@ Status FileSink::finish(Attributes attributes) {
   // A file system that keeps no modes keeps the content all the same.
   auto set = file_->set_attributes(attributes);
   RETURN_IF_ERROR(clear_the_way(*folder_, name_));
-  RETURN_IF_ERROR(folder_->rename(temporary_, name_));
+  RETURN_IF_ERROR(folder_->rename(temporary_, *folder_, name_));
   file_.reset();
   if (!set) return fail(set.error().code, "it is there, but without its mode and time: " + set.error().message);
   return {};

@@ -7,13 +7,13 @@ constexpr int64_t kSecond = 1'000'000;
 
 bool whole_second(const FileTime& time) { return time.ns == 0 && time.us % kSecond == 0; }
 
-int64_t second_of(const FileTime& time) { return time.us / kSecond - (time.us % kSecond < 0 ? 1 : 0); }
-
 bool known_same(const std::optional<FileTime>& one, const std::optional<FileTime>& other) {
   return !one || !other || same_time(*one, *other);
 }
 
 }  // namespace
+
+int64_t second_of(const FileTime& time) { return time.us / kSecond - (time.us % kSecond < 0 ? 1 : 0); }
 
 bool same_time(const FileTime& one, const FileTime& other) {
   if (one.us == other.us) return one.ns == other.ns || one.ns == 0 || other.ns == 0;

@@ -28,5 +28,7 @@ Difference difference(const TreeEntry& wanted, const TreeEntry& there);
 
 // A side that keeps whole microseconds or seconds only has rounded the other's time down.
 bool same_time(const FileTime& one, const FileTime& other);
+// Equal for all times that are the same.
+int64_t second_of(const FileTime& time);
 
 }  // namespace understudy::client

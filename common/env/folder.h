@@ -40,7 +40,8 @@ class Folder {
   virtual Result<std::unique_ptr<LocalFile>> open_file(const std::string& name) = 0;
   virtual Status make_link(const std::string& target, const std::string& name) = 0;  // EXISTS.
   virtual Status set_link_time(const std::string& name, const FileTime& time) = 0;
-  virtual Status rename(const std::string& from, const std::string& to) = 0;  // Replaces what is no folder.
+  // Replaces what is no folder. `into` is of the same Folders, and may be this one.
+  virtual Status rename(const std::string& from, Folder& into, const std::string& to) = 0;
   virtual Status remove(const std::string& name) = 0;  // A file, a link or an empty folder.
   // DENIED where the folder's mode forbids that, and is not the user's to change.
   virtual Status may_remove(const std::string& name) = 0;

@@ -105,8 +105,9 @@ class UvFolder final : public Folder {
     return done(utimensat(folder_.number, name.c_str(), times, AT_SYMLINK_NOFOLLOW), name);
   }
 
-  Status rename(const std::string& from, const std::string& to) override {
-    return done(renameat(folder_.number, from.c_str(), folder_.number, to.c_str()), to);
+  Status rename(const std::string& from, Folder& into, const std::string& to) override {
+    const auto& other = static_cast<const UvFolder&>(into);
+    return other.done(renameat(folder_.number, from.c_str(), other.folder_.number, to.c_str()), to);
   }
 
   Status remove(const std::string& name) override {

@@ -237,7 +237,9 @@ class SimFolder final : public Folder {
   Status set_link_time(const std::string& name, const FileTime& time) override {
     return set_known(in(name), {{}, time});
   }
-  Status rename(const std::string& from, const std::string& to) override { return view().rename(in(from), in(to)); }
+  Status rename(const std::string& from, Folder& into, const std::string& to) override {
+    return view().rename(in(from), static_cast<const SimFolder&>(into).in(to));
+  }
   Status remove(const std::string& name) override { return view().remove(in(name)); }
   Status may_remove(const std::string&) override { return {}; }
   Status set_attributes(const Attributes& attributes) override { return set_known(path_, attributes); }

@@ -1,0 +1,132 @@
+#include "client/commands/renames.h"
+
+#include "client/commands/local_tree.h"
+#include "client/commands/lone_files.h"
+#include "client/commands/name_changes.h"
+
+namespace understudy::client {
+namespace {
+
+// So many are compared, then renamed: each change of a name makes the session forget where files are.
+constexpr size_t kComparedInARow = 4096;
+
+class Renamer {
+ public:
+  Renamer(Tree* sync, FolderPair top, std::shared_ptr<Folder> target, LoneFiles lone)
+      : sync_(sync),
+        top_(std::move(top)),
+        target_(std::move(target)),
+        lone_(std::move(lone)),
+        own_(sync->shell, "comparing renamed files") {}
+  Task<Status> run();
+
+ private:
+  const std::vector<LoneFile>& of_target() const { return target_ ? lone_.here : lone_.stored; }
+  const std::vector<LoneFile>& of_source() const { return target_ ? lone_.stored : lone_.here; }
+  std::string in_target(const LoneFile& file) const {
+    return target_ ? join_local(top_.local, file.path) : join_remote(top_.remote, file.path);
+  }
+  Task<Status> make_stored_folders();
+  Task<std::vector<RenameGuess>> right_ones(std::span<const RenameGuess> guesses);
+  Task<Status> compare(RenameGuess guess, std::vector<RenameGuess>* right);
+  Task<void> rename(RenameGuess guess);
+  Task<Status> move_stored(wire::MoveRequest request);
+
+  Tree* sync_;
+  const FolderPair top_;
+  const std::shared_ptr<Folder> target_;
+  const LoneFiles lone_;
+  Tree own_;  // Of its failures only one that ends all counts. Last: its tasks use the rest.
+};
+
+// One request after the other, so that each folder finds the one above it.
+Task<Status> Renamer::make_stored_folders() {
+  for (auto next = lone_.new_folders.begin(); next != lone_.new_folders.end();) {
+    wire::ChangeNamesRequest request;
+    for (; next != lone_.new_folders.end() && request.changes_size() < NameChanges::kAtOnce; ++next) {
+      auto* making = request.add_changes()->mutable_create_folder();
+      making->set_path(join_remote(top_.remote, next->first));
+      making->set_exist_ok(true);
+      put_attributes(*making, next->second);
+    }
+    const auto outcomes = co_await own_.shell->session.change_names(std::move(request));
+    for (const auto& outcome : outcomes) {
+      if (!outcome && Tree::ends_all(outcome.error())) co_return std::unexpected(outcome.error());
+    }
+  }
+  co_return Status{};
+}
+
+Task<Status> Renamer::compare(RenameGuess guess, std::vector<RenameGuess>* right) {
+  const size_t stored = target_ ? guess.to : guess.from;
+  const LoneFile& here = lone_.here[target_ ? guess.from : guess.to];
+  auto comparing = same_content(&own_, join_local(top_.local, here.path),
+                                join_remote(top_.remote, lone_.stored[stored].path), lone_.versions[stored],
+                                /*mode_bits=*/0);
+  CO_ASSIGN_OR_RETURN(const bool same, co_await comparing);
+  if (same) right->push_back(guess);
+  own_.moved(here.size_bytes);
+  co_return Status{};
+}
+
+Task<std::vector<RenameGuess>> Renamer::right_ones(std::span<const RenameGuess> guesses) {
+  std::vector<RenameGuess> right;
+  for (const RenameGuess guess : guesses) {
+    if (own_.stopped) break;
+    const LoneFile& file = of_target()[guess.from];
+    co_await own_.spawn_read(in_target(file), compare(guess, &right), file.size_bytes);
+  }
+  co_await own_.finish();
+  std::ranges::sort(right, {}, &RenameGuess::to);
+  co_return right;
+}
+
+Task<Status> Renamer::move_stored(wire::MoveRequest request) {
+  CO_ASSIGN_OR_RETURN(const auto reply, co_await own_.shell->session.change(wire::MOVE, std::move(request)));
+  if (!reply.text().empty()) own_.shell->out.note("note: " + reply.text());
+  ++sync_->renamed;
+  co_return Status{};
+}
+
+Task<void> Renamer::rename(RenameGuess guess) {
+  const LoneFile &from = of_target()[guess.from], &to = of_source()[guess.to];
+  if (sync_->dry_run) {
+    sync_->would_rename(in_target(from), in_target(to));
+  } else if (target_) {
+    if (rename_local(target_, from.path, to.path, lone_.new_folders)) ++sync_->renamed;
+  } else {
+    wire::MoveRequest request;
+    request.set_from(in_target(from));
+    request.set_to(in_target(to));
+    co_await own_.spawn(in_target(from), move_stored(std::move(request)), Tree::kSmall);
+  }
+}
+
+Task<Status> Renamer::run() {
+  const std::vector<RenameGuess> guesses = guess_renames(of_target(), of_source());
+  if (!guesses.empty() && !target_ && !sync_->dry_run) CO_RETURN_IF_ERROR(co_await make_stored_folders());
+  for (size_t at = 0; at < guesses.size() && !own_.stopped; at += kComparedInARow) {
+    const auto some = std::span(guesses).subspan(at, std::min(kComparedInARow, guesses.size() - at));
+    const std::vector<RenameGuess> right = co_await right_ones(some);
+    for (const RenameGuess guess : right) {
+      if (!own_.stopped) co_await rename(guess);
+    }
+    co_await own_.finish();
+  }
+  if (own_.stopped) co_return std::unexpected(*own_.stopped);
+  co_return Status{};
+}
+
+}  // namespace
+
+Task<void> follow_renames(Tree* tree, FolderPair top, std::shared_ptr<Folder> target) {
+  auto lone = co_await find_lone_files(tree->shell, top, /*back=*/target != nullptr);
+  if (!lone) {
+    tree->stopped = std::move(lone).error();
+    co_return;
+  }
+  Renamer renamer(tree, std::move(top), std::move(target), *std::move(lone));
+  if (Status done = co_await renamer.run(); !done) tree->stopped = std::move(done).error();
+}
+
+}  // namespace understudy::client
