@@ -5,6 +5,7 @@
 
 #include "nm/calls/new_files.h"
 #include "nm/core/command_level.h"
+#include "nm/calls/trees.h"
 #include "tests/sim/catalogue_test.h"
 
 namespace understudy {
@@ -59,6 +60,25 @@ TEST_F(CatalogueTest, IdsFillThePartitionsEvenlyAndAreNeverUsedTwice) {
     for (const auto& node : catalogue_->nodes_of_partition(p, kNoFile, 100)) EXPECT_EQ(partition_of(node.id), p);
     EXPECT_FALSE(catalogue_->nodes_of_partition(p, kNoFile, 100).empty());
   }
+}
+
+TEST_F(CatalogueTest, ThePairOfAFileIsFoundThoughItMovesBehindTheWalk) {
+  make_pair();
+  for (const char* path : {"/t/a", "/t/z"}) done(folder(path, true));
+  for (int i = 0; i < 1500; ++i) done(link("/t/z/" + std::to_string(i), "x"));
+  done(file("/t/a/f"));
+  const PairId pair = catalogue_->pair("ss1")->id;
+  auto found_after = [&](const std::string& from, const std::string& to) {
+    PairsOfTree tree(catalogue_.get(), catalogue_->find("/t")->id);
+    tree.look();
+    EXPECT_FALSE(tree.is_known(pair));
+    done(move(from, to));
+    while (!tree.is_known(pair)) tree.look();
+    return tree.may_have(pair);
+  };
+  EXPECT_TRUE(found_after("/t/a/f", "/t/f"));
+  done(move("/t/f", "/t/a/f"));
+  EXPECT_FALSE(found_after("/t/a/f", "/f"));
 }
 
 TEST_F(CatalogueTest, Links) {

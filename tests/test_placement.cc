@@ -72,6 +72,15 @@ TEST_F(PlacementTest, AFullFailedOrRetiringPairGetsNone) {
   EXPECT_EQ(spread().size(), 4u);
 }
 
+TEST_F(PlacementTest, APairWithAHalfAwayGetsFilesOnlyIfNoWholeOneHasRoom) {
+  room(1).half_away = true;
+  placement_.know(rooms_);
+  EXPECT_FALSE(spread(100, {.files = 5, .pair = 1}).contains(1));
+  for (const uint64_t pair : {2, 3, 4}) room(pair).free_bytes = kGiB;
+  placement_.know(rooms_);
+  EXPECT_EQ(spread(100).at(1), 100);
+}
+
 TEST_F(PlacementTest, AFolderLeavesAPairThatIsFullerThanTheOthers) {
   const FolderContent folder{.files = 5, .pair = 1};
   room(1).free_bytes = 260 * kGiB;

@@ -3,6 +3,7 @@
 
 #include <ranges>
 
+#include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
 #include "common/env/sync.h"
 
@@ -112,9 +113,13 @@ struct LongEntry {
   std::optional<Result<wire::StatReply>> stat;
 };
 
-Task<void> stat_into(Session* session, LongEntry* into, Semaphore* slots) {
-  auto asking = session->stat(into->entry.name(), true);
-  into->stat.emplace(co_await asking);
+Task<void> stat_into(Session* session, LongEntry* into, Semaphore* slots, AwayPairs* away) {
+  const std::string& pair = into->entry.pair();
+  if (!away->is_given_up(pair)) into->stat.emplace(co_await session->stat(into->entry.name(), true));
+  if (!into->stat || (!*into->stat && into->stat->error().code == Code::kUnavailable && !pair.empty())) {
+    away->give_up(pair);
+    away->leaves_out(pair);
+  }
   slots->release(1);
 }
 
@@ -140,7 +145,7 @@ void show_long(Shell* shell, const LongEntry& file) {
   }
 }
 
-Task<void> show_long_page(Shell* shell, wire::EntriesReply page) {
+Task<void> show_long_page(Shell* shell, wire::EntriesReply page, AwayPairs* away) {
   std::vector<LongEntry> files;
   for (const wire::Entry& entry : page.entries()) files.emplace_back(entry);
   Semaphore slots(shell->env.executor, 16);
@@ -150,7 +155,7 @@ Task<void> show_long_page(Shell* shell, wire::EntriesReply page) {
     if (files[i].entry.kind() != wire::KIND_FILE || files[i].stat) continue;
     auto slot = slots.acquire(1);
     co_await slot;
-    tasks.spawn(stat_into(&shell->session, &files[i], &slots));
+    tasks.spawn(stat_into(&shell->session, &files[i], &slots, away));
   }
   auto ended = tasks.join();
   co_await ended;
@@ -223,14 +228,17 @@ Task<Status> run_view(Shell* shell, Command command) {
   }
   request.set_with_stat(true);
   if (!shell->out.json()) shell->out.line(long_line("words", "characters", "last access", "owner", "path"));
+  AwayPairs away;
   for (bool more = true; more;) {
     auto asking = shell->session.ask<wire::EntriesReply>(wire::VIEW, request.SerializeAsString());
     CO_ASSIGN_OR_RETURN(auto page, co_await asking);
     more = page.more();
     request.set_after(page.next_after());
-    auto showing = show_long_page(shell, std::move(page));
+    auto showing = show_long_page(shell, std::move(page), &away);
     co_await showing;
   }
+  if (const std::string what = away.what_is_left_out(); !what.empty())
+    shell->out.note("note: of " + what + " no server told the words and the last access; see STATUS");
   co_return Status{};
 }
 

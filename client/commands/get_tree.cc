@@ -243,9 +243,18 @@ Task<Status> why_gone(Tree* tree, std::string remote) {
   co_return Status{};
 }
 
-// `settled`: what the name node says of files is of their newest versions.
-Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::shared_ptr<Place> place,
-                         FoldersAhead* ahead, std::vector<Deeper>* deeper) {
+// Of a file whose pair had no acting primary when others had. Its other half may answer all the same.
+Task<Status> unless_pair_is_away(Tree* tree, std::string pair, Task<Status> getting) {
+  if (tree->away.leaves_out(pair)) co_return Status{};
+  Status got = co_await getting;
+  if (got || got.error().code != Code::kUnavailable) co_return got;
+  tree->away.give_up(pair);
+  tree->away.leaves_out(pair);
+  co_return Status{};
+}
+
+Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled,
+                         std::shared_ptr<Place> place, FoldersAhead* ahead, std::vector<Deeper>* deeper) {
   for (bool more = true, first = true; more && !tree->stopped; first = false) {
     CO_ASSIGN_OR_RETURN(const FolderPage page, co_await ahead->next_page(place->remote));
     if (page.gone()) co_return co_await why_gone(tree, place->remote);
@@ -263,14 +272,16 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, bool settled, std::sha
         tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
       } else if (entry.kind() == wire::KIND_LINK) {
         tree->check(local, get_link(tree, *place->folder, entry));
-      } else if (settled && !options.checksum && is_here(*place->folder, entry)) {
+      } else if (settled->covers(entry.pair()) && !options.checksum && is_here(*place->folder, entry)) {
         tree->unchanged_file(entry.size_bytes());
       } else {
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
-        auto spawning = tree->spawn_read(
-            local, ask ? get_if_other(tree, options, place, entry) : get_file(tree, options, place, entry),
-            entry.size_bytes());
+        auto getting =
+            ask ? get_if_other(tree, options, place, entry) : get_file(tree, options, place, entry);
+        if (settled->but.contains(entry.pair()))
+          getting = unless_pair_is_away(tree, entry.pair(), std::move(getting));
+        auto spawning = tree->spawn_read(local, std::move(getting), entry.size_bytes());
         co_await spawning;
       }
     }
@@ -306,14 +317,14 @@ std::shared_ptr<Place> next_place(Tree* tree, std::vector<Deeper>* deeper) {
   return nullptr;
 }
 
-Task<void> get_folders(Tree* tree, SyncOptions options, bool settled, std::shared_ptr<Place> place,
+Task<void> get_folders(Tree* tree, SyncOptions options, Settled settled, std::shared_ptr<Place> place,
                        uint64_t id) {
   FoldersAhead ahead(&tree->shell->session, place->remote, id);
   std::vector<Deeper> deeper;
   // So many may be open beside those above the one at work.
   const size_t places_max = Tree::open_max(tree->shell->env) * 5 / 2;
   while (place && !tree->stopped) {
-    tree->check(place->remote, co_await get_entries(tree, options, settled, place, &ahead, &deeper));
+    tree->check(place->remote, co_await get_entries(tree, options, &settled, place, &ahead, &deeper));
     // What is asked for meanwhile leaves, and what has come is taken.
     co_await yield_now(tree->shell->env);
     while (place->open->count > place->depth + places_max) co_await place->open->closed.wait();
@@ -339,12 +350,13 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   auto settled = co_await settling;
   if (top.remote == "/") top.attributes = {};  // The root has none.
   auto getting = get_folders(
-      tree, options, settled == Settled::kYes,
+      tree, options, settled.value_or(Settled()),
       std::make_shared<Place>(tree, nullptr, std::move(target), top.local, top.remote, top.attributes),
       top.id);
   co_await getting;
   auto finishing = tree->finish();
   co_await finishing;
+  tree->stop_for_away_pairs();
   if (tree->gone == 0) co_return;
   auto again = tree->shell->session.look_up(top.remote, true);
   if (auto there = co_await again; !there) tree->check(top.remote, std::unexpected(std::move(there).error()));

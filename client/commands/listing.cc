@@ -19,6 +19,7 @@ StoredEntry stored_entry(wire::Entry& entry) {
   stored.info.size_bytes = entry.size_bytes();
   stored.info.attributes = attributes_of(entry);
   stored.info.link_target = std::move(*entry.mutable_link_target());
+  stored.pair = std::move(*entry.mutable_pair());
   stored.version = from_wire(entry.announced());
   stored.pending = entry.pending();
   // Announced by an earlier program, or written without a mode: that the name node's time is the content's is
@@ -103,8 +104,11 @@ Task<Result<Settled>> settle(Session* session) {
   auto asking = session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
   auto reply = co_await asking;
   if (!reply && !is_unknown(reply.error())) co_return std::unexpected(std::move(reply).error());
-  if (!reply) co_return Settled::kNever;
-  co_return reply->unsettled() ? Settled::kNotNow : Settled::kYes;
+  Settled settled{.of = Settled::kNoneEver};
+  if (!reply) co_return settled;
+  settled.but.insert(reply->unsettled_pairs().begin(), reply->unsettled_pairs().end());
+  settled.of = reply->unsettled() && settled.but.empty() ? Settled::kNoneNow : Settled::kAllBut;
+  co_return settled;
 }
 
 }  // namespace understudy::client

@@ -1,6 +1,7 @@
 // What the store has in folders, many at once, for commands that compare trees.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -15,6 +16,7 @@ struct StoredEntry {
   wire::NodeKind kind = wire::KIND_NONE;
   uint64_t id = 0;
   TreeEntry info;
+  std::string pair;      // Of a file; an older name node does not tell.
   Version version;       // Of a file: the newest that the name node knows.
   bool pending = false;  // A file that somebody is writing for the first time.
   bool unsure = false;   // A file whose size and time its server has to be asked for.
@@ -44,12 +46,16 @@ struct ListedFolder {
   StoredFolder* into = nullptr;
 };
 Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders);
-// So that what is listed from now on has every version that was acknowledged before.
-enum class Settled : uint8_t {
-  kYes,
-  kNotNow,
-  kNever
-};  // kNever: an older name node; its files are listed as unsure.
+
+// Of which pairs a listing has every version that was acknowledged before.
+struct Settled {
+  enum Of : uint8_t { kAllBut, kNoneNow, kNoneEver };  // kNoneEver: an older name node; its files are unsure.
+  Of of = kNoneNow;
+  std::set<std::string> but;
+
+  bool covers(const std::string& pair) const { return of == kAllBut && !but.contains(pair); }
+};
+// For what is listed from now on.
 Task<Result<Settled>> settle(Session* session);
 
 }  // namespace understudy::client

@@ -4,6 +4,7 @@
 // Folders are taken in portions, the outer ones first: while one portion is compared and carried, the store
 // is asked for the next, or its missing folders are made.
 #include <deque>
+#include <functional>
 
 #include "client/commands/listing.h"
 #include "client/commands/name_changes.h"
@@ -34,10 +35,20 @@ struct Portion {
   TaskGroup preparing;              // Last: its tasks use the rest.
 };
 
+// Asks until the answer is `enough`, or the timeout has passed.
+Task<Result<Settled>> settle_until(Shell* shell, std::function<bool(const Settled&)> enough) {
+  for (const Instant until = shell->env.clock.now() + shell->session.options().timeout;;) {
+    CO_ASSIGN_OR_RETURN(Settled settled, co_await settle(&shell->session));
+    if (enough(settled) || shell->env.clock.now() >= until) co_return settled;
+    co_await sleep_for(shell->env, std::chrono::milliseconds(100));
+  }
+}
+
 class PutTree {
  public:
-  PutTree(Shell* shell, const std::string& what, SyncOptions options)
+  PutTree(Shell* shell, const std::string& what, SyncOptions options, std::set<std::string> unsettled)
       : options_(options),
+        unsettled_(std::move(unsettled)),
         shell_(shell),
         disk_(shell->env.disk),
         small_(shell, &tree_),
@@ -51,6 +62,7 @@ class PutTree {
  private:
   std::unique_ptr<Portion> begin_next();
   Task<void> list(Portion* portion);
+  Task<Status> list_settled(std::vector<ListedFolder> folders);
   Task<void> make_folders(Portion* portion);
   Task<void> make_way(Portion* portion, size_t at);
   Task<void> put_entries(PutFolder folder, StoredFolder there);
@@ -66,6 +78,7 @@ class PutTree {
   Status may_replace(wire::NodeKind there, std::string_view here) const;
 
   const SyncOptions options_;
+  std::set<std::string> unsettled_;  // Pairs that may have newer versions than a listing says.
   Shell* shell_;
   Disk& disk_;
   std::deque<PutFolder> waiting_;
@@ -87,6 +100,33 @@ std::unique_ptr<Portion> PutTree::begin_next() {
   return portion;
 }
 
+// A pair that could not be asked is waited for when the first of its files is met, and only then.
+Task<Status> PutTree::list_settled(std::vector<ListedFolder> folders) {
+  while (true) {
+    const std::set<std::string> unsettled = unsettled_;
+    CO_RETURN_IF_ERROR(co_await list_folders(&shell_->session, folders));
+    std::set<std::string> met;
+    for (const ListedFolder& folder : folders) {
+      for (const StoredEntry& entry : *folder.into) {
+        if (unsettled.contains(entry.pair) && !tree_.away.is_given_up(entry.pair)) met.insert(entry.pair);
+      }
+    }
+    if (met.empty()) co_return Status{};
+    auto covers_met = [met](const Settled& settled) {
+      return std::ranges::all_of(met, [&](const std::string& pair) { return settled.covers(pair); });
+    };
+    CO_ASSIGN_OR_RETURN(const Settled settled, co_await settle_until(shell_, covers_met));
+    for (const std::string& pair : met) {
+      if (settled.covers(pair)) {
+        unsettled_.erase(pair);
+      } else {
+        tree_.away.give_up(pair);
+      }
+    }
+    for (const ListedFolder& folder : folders) folder.into->clear();
+  }
+}
+
 Task<void> PutTree::list(Portion* portion) {
   std::vector<ListedFolder> wanted;
   for (size_t i = 0; i < portion->folders.size(); ++i) {
@@ -94,7 +134,7 @@ Task<void> PutTree::list(Portion* portion) {
     if (folder.id != 0) wanted.push_back({folder.id, folder.remote, &portion->there[i]});
   }
   if (wanted.empty()) co_return;
-  auto listing = list_folders(&shell_->session, std::move(wanted));
+  auto listing = list_settled(std::move(wanted));
   Status listed = co_await listing;
   // Without it everything would be written again.
   if (!listed && !tree_.stopped) tree_.stopped = std::move(listed).error();
@@ -225,6 +265,7 @@ Task<void> PutTree::set_attributes(std::string local, std::string remote, Attrib
 // `there`: what the store has under that name, if anything.
 Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInfo info,
                               const StoredEntry* there) {
+  if (there && tree_.away.leaves_out(there->pair)) co_return;
   std::string local = join_local(folder->local, name);
   std::string remote = join_remote(folder->remote, name);
   const Difference differs = there ? difference(entry_of(info), there->info) : Difference::kContent;
@@ -340,6 +381,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   for (const StoredEntry* entry : extra) {
     if (tree_.stopped) co_return;
     if (entry->pending) continue;  // Somebody is writing it.
+    if (tree_.away.leaves_out(entry->pair)) continue;
     std::string remote = join_remote(folder.remote, entry->name);
     if (options_.dry_run) {
       tree_.would("delete", remote);
@@ -394,6 +436,7 @@ Task<Status> PutTree::run(PutFolder top) {
   auto finishing = tree_.finish();
   co_await finishing;
   check_top(local);
+  tree_.stop_for_away_pairs();
   co_return tree_.report(options_.replace ? "synced" : "put", path);
 }
 
@@ -419,18 +462,17 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
                                          " in the store, not a folder");
   }
   // What was written by now counts as there.
-  for (const Instant until = shell->env.clock.now() + shell->session.options().timeout; location;) {
-    auto settling = settle(&shell->session);
-    CO_ASSIGN_OR_RETURN(const Settled settled, co_await settling);
-    if (settled != Settled::kNotNow) break;
-    if (shell->env.clock.now() >= until)
+  Settled settled;
+  if (location) {
+    auto is_any = [](const Settled& now) { return now.of != Settled::kNoneNow; };
+    CO_ASSIGN_OR_RETURN(settled, co_await settle_until(shell, is_any));
+    if (!is_any(settled))
       co_return fail(Code::kUnavailable, "no server takes writes now; nothing was changed, try again");
-    auto pause = sleep_for(shell->env, std::chrono::milliseconds(100));
-    co_await pause;
   }
   if (location) top.id = location->file_id();
   if (location && path != "/") top.there = attributes_of(location->name());
-  PutTree putting(shell, (options.replace ? "SYNC " : "PUT -r ") + printable(path), options);
+  PutTree putting(shell, (options.replace ? "SYNC " : "PUT -r ") + printable(path), options,
+                  std::move(settled.but));
   auto running = putting.run(std::move(top));
   co_return co_await running;
 }

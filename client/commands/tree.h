@@ -5,6 +5,7 @@
 
 #include <set>
 
+#include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
 #include "common/env/folder.h"
 #include "common/env/line_window.h"
@@ -75,6 +76,15 @@ struct Tree {
     } else if (!stopped) {
       stopped = std::move(told);
     }
+  }
+  // When all else is done: files that were left out for their pair end the command as a timeout does.
+  void stop_for_away_pairs() {
+    const std::string what = away.what_is_left_out();
+    if (what.empty() || stopped) return;
+    stopped = {
+        Code::kUnavailable,
+        what +
+            " left out, because no server acts there; the other files are done: see STATUS, and try again"};
   }
   void moved(uint64_t size_bytes) {
     ++files;
@@ -156,6 +166,7 @@ struct Tree {
   Semaphore open_files;  // Local ones.
   LineWindow reads;
   ProgressBar bar;
+  AwayPairs away;
   std::vector<Error> failures;   // Of single entries.
   std::optional<Error> stopped;  // What ends it all.
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;

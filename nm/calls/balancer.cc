@@ -23,8 +23,9 @@ using std::chrono::seconds;
 
 constexpr auto kLookEvery = seconds(1);
 constexpr auto kPlanAgainBehind = seconds(60);
-constexpr size_t kQueued = 64;           // Moves that wait at once; the plan has the others.
-constexpr uint64_t kBytesOfAFile = 512;  // Beside its content, so that files without any count too.
+constexpr size_t kQueued = 64;               // Moves that wait at once; the plan has the others.
+constexpr uint64_t kBytesOfAFile = 512;      // Beside its content, so that files without any count too.
+constexpr uint64_t kBytesOfAMove = 1 << 20;  // Could be copied in the time that an empty partition takes.
 constexpr uint64_t kFilesLookedAt = 2'000'000;
 constexpr int64_t kRetiredShownUs = int64_t{7 * 24 * 3600} * 1'000'000;
 
@@ -229,7 +230,7 @@ Task<void> Balancer::step() {
     planned_ = false;
     left_.clear();
     waits_for_.clear();
-    began_bytes_ = 0;
+    began_left_ = {};
     co_return;
   }
   const auto part = taking_part();
@@ -247,9 +248,9 @@ Task<void> Balancer::step() {
     if (left_.empty() && catalogue_->moves().empty()) co_return co_await finish(std::move(planned.plan));
     waits_for_.clear();
     plan_again_at_ = {};
-    if (began_bytes_ == 0) {
+    if (began_left_.moves == 0) {
       began_ = env_.clock.now();
-      began_bytes_ = bytes_left();
+      began_left_ = left_to_move();
     }
   }
   const auto waiting = static_cast<size_t>(
@@ -300,12 +301,12 @@ Task<void> Balancer::finish(BalancePlan plan) {
   wire::Command command;
   command.mutable_set_balance()->set_wanted(false);
   std::string text = "each pair has its share";
-  if (began_bytes_ > 0) {
+  if (began_left_.bytes > 0) {
     const auto took = std::chrono::duration_cast<milliseconds>(env_.clock.now() - began_).count();
-    text += fmt::format(": {} moved in {}", format_size(began_bytes_), format_age(took));
+    text += fmt::format(": {} moved in {}", format_size(began_left_.bytes), format_age(took));
   }
   co_await propose(std::move(command), "balanced", "", std::move(text));
-  began_bytes_ = 0;
+  began_left_ = {};
 }
 
 Task<void> Balancer::drop(std::string name) {
@@ -486,15 +487,15 @@ std::string Balancer::waits_for_half(const Pair& pair) const {
   return {};
 }
 
-uint64_t Balancer::bytes_left() const {
-  uint64_t bytes = 0;
-  for (const BalanceMove& move : left_) bytes += move.bytes;
+Balancer::ToMove Balancer::left_to_move() const {
+  ToMove left{.moves = left_.size() + catalogue_->moves().size()};
+  for (const BalanceMove& move : left_) left.bytes += move.bytes;
   for (const auto& [id, move] : catalogue_->moves()) {
     if (move.state != MoveState::kWaiting && move.state != MoveState::kCopying) continue;
     auto known = bytes_of_.find({number(move.from), move.partition});
-    if (known != bytes_of_.end()) bytes += known->second;
+    if (known != bytes_of_.end()) left.bytes += known->second;
   }
-  return bytes;
+  return left;
 }
 
 void Balancer::describe(wire::StatusReply* status) const {
@@ -519,14 +520,15 @@ void Balancer::describe(wire::StatusReply* status) const {
     }
   }
   if (!is_wanted()) return;
-  const uint64_t left = bytes_left();
-  status->set_balance_bytes_left(left);
+  const ToMove left = left_to_move();
+  status->set_balance_bytes_left(left.bytes);
   status->set_balance_waits_for(waits_for_);
   status->set_balance_left_ms(-1);
-  if (left < began_bytes_) {
+  auto work = [](ToMove some) { return static_cast<double>(some.bytes + some.moves * kBytesOfAMove); };
+  if (work(left) < work(began_left_)) {
     const double elapsed = std::chrono::duration<double, std::milli>(env_.clock.now() - began_).count();
     status->set_balance_left_ms(
-        static_cast<int64_t>(elapsed * static_cast<double>(left) / static_cast<double>(began_bytes_ - left)));
+        static_cast<int64_t>(elapsed * work(left) / (work(began_left_) - work(left))));
   }
 }
 

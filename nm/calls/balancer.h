@@ -62,7 +62,11 @@ class Balancer {
   Task<void> drop(std::string pair);
   Task<Status> stop_moving(std::string from);
   std::string waits_for_half(const Pair& pair) const;
-  uint64_t bytes_left() const;
+  struct ToMove {
+    uint64_t moves = 0;
+    uint64_t bytes = 0;
+  };
+  ToMove left_to_move() const;
   Task<Result<wire::CommandOutcome>> propose(wire::Command command, std::string kind, std::string pair,
                                              std::string text);
 
@@ -84,7 +88,7 @@ class Balancer {
   Instant plan_again_at_{};  // Nothing was to be done, or could be.
   std::string waits_for_;
   Instant began_{};
-  uint64_t began_bytes_ = 0;  // Were left then.
+  ToMove began_left_;
   Notifier wake_;
 };
 

@@ -10,6 +10,7 @@
 #include "common/env/task.h"
 #include "common/wire/progress.h"
 #include "common/wire/understudy.pb.h"
+#include "nm/calls/trees.h"
 #include "nm/catalogue/types.h"
 #include "nm/failover/durability_settings.h"
 #include "nm/catalogue/proposer.h"
@@ -85,7 +86,10 @@ class ClusterCalls {
     Epoch under = kNoEpoch;  // kNoEpoch: there is none yet.
     QueuedBy queued;
   };
-  using Goals = std::map<PairId, Goal>;
+  struct Goals {
+    std::map<PairId, Goal> at;
+    std::optional<PairsOfTree> tree;  // Looked at only while a pair lacks a half.
+  };
   // Between two calls of one WAIT.
   struct Waiter {
     Goals goals;
@@ -96,6 +100,10 @@ class ClusterCalls {
   uint64_t progress_of(const std::string& half);
   Goals take_goals(uint64_t token);
   uint64_t keep_goals(Goals goals);
+  bool is_whole(PairId pair) const;
+  // All but those that lack a half, and are known by `end` to have nothing of the folder.
+  Task<std::vector<PairId>> pairs_for_folder(FileId folder, Instant end, Goals* goals);
+  bool has_nothing_of(PairId pair, const PairsOfTree& tree);
   // What one pair still has to bring to its other half, after its primary announced all.
   Task<Result<wire::WaitReply>> wait_for_pair(PairId pair, FileId scope, Instant end, Goal* goal);
 

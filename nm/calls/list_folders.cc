@@ -18,29 +18,34 @@ constexpr Duration kFlushPatience = std::chrono::seconds(2);
 
 }  // namespace
 
-Task<void> NamespaceCalls::flush(std::string server, bool* settled) {
+Task<void> NamespaceCalls::flush(std::string server, std::string pair, std::vector<std::string>* unsettled) {
   auto flushed = co_await call_server<wire::FlushReply>(links_, server, wire::FLUSH, wire::FlushRequest(),
                                                         kFlushPatience);
-  if (!flushed) *settled = false;
+  if (!flushed) unsettled->push_back(std::move(pair));
 }
 
-Task<bool> NamespaceCalls::settle() {
-  bool settled = true;
+Task<void> NamespaceCalls::settle(wire::ListFoldersReply* reply) {
+  std::vector<std::string> unsettled;
+  const size_t pairs = catalogue_->pairs().size();
   TaskGroup asking(env_.executor);
   for (const auto& [id, pair] : catalogue_->pairs()) {
     const Server* acting = catalogue_->server(pair.acting);
-    if (acting == nullptr || !failover_->monitor().serving(pair.name)) co_return false;
-    asking.spawn(flush(acting->name, &settled));
+    if (acting == nullptr || !failover_->monitor().serving(pair.name)) {
+      unsettled.push_back(pair.name);
+    } else {
+      asking.spawn(flush(acting->name, pair.name, &unsettled));
+    }
   }
   co_await asking.join();
-  co_return settled;
+  reply->set_unsettled(!unsettled.empty());
+  if (unsettled.size() < pairs) reply->mutable_unsettled_pairs()->Assign(unsettled.begin(), unsettled.end());
 }
 
 Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFoldersRequest request,
                                                                   std::string user) {
   const uint32_t limit = request.limit() == 0 ? kEntriesMax : std::min(request.limit(), kEntriesMax);
   wire::ListFoldersReply reply;
-  if (request.settle()) reply.set_unsettled(!co_await settle());
+  if (request.settle()) co_await settle(&reply);
   uint32_t listed = 0;
   uint32_t turn = 0;
   size_t bytes = 0;

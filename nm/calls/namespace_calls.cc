@@ -237,7 +237,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, 
   moved.set_raft_index(outcome->raft_index());
   moved.set_count(outcome->count());
   // Whoever had access by the folder that it was in has none any more.
-  if (auto told = co_await taken_.end(*outcome, {}, TakenAccess::kShortPatience); !told) moved.set_text(told.error().message);
+  if (auto told = co_await taken_.end(*outcome, {}); !told) moved.set_text(told.error().message);
   if (auto path = catalogue_->path_of(FileId{moved.object_id()})) moved.set_path(*path);
   co_return moved;
 }
@@ -458,6 +458,7 @@ wire::Entry NamespaceCalls::entry(const Node& node, std::string name, bool with_
   entry.set_link_target(node.link_target);
   *entry.mutable_announced() = to_wire(node.announced);
   entry.set_pending(node.kind == NodeKind::kFile && !node.announced);
+  if (const Pair* pair = node.kind == NodeKind::kFile ? catalogue_->pair(node.pair) : nullptr) entry.set_pair(pair->name);
   if (with_location && node.kind == NodeKind::kFile) *entry.mutable_location() = location(node, user);
   return entry;
 }

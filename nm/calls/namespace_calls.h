@@ -136,8 +136,8 @@ class NamespaceCalls {
   bool is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker) const;
   Task<void> forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker);
   // Until everything that acting primaries have acknowledged by now is announced. False: one cannot be asked.
-  Task<bool> settle();
-  Task<void> flush(std::string server, bool* settled);
+  Task<void> settle(wire::ListFoldersReply* reply);
+  Task<void> flush(std::string server, std::string pair, std::vector<std::string>* unsettled);
   // Whether `user` may have what is there, for writing or with that right; whoever is to write a name that has no version is noted.
   Status admit(const Node& found, const std::string& path, const std::string& user, bool to_write, Right right, std::weak_ptr<Peer> peer);
   void note_made(uint64_t file, std::weak_ptr<Peer> by);

@@ -209,7 +209,7 @@ Task<wire::ChangeReply> PeopleCalls::less_than_before(wire::CommandOutcome outco
   wire::ChangeReply reply;
   reply.set_object_id(outcome.object_id());
   reply.set_raft_index(outcome.raft_index());
-  auto told = co_await taken_.end(std::move(outcome), {}, TakenAccess::kShortPatience);
+  auto told = co_await taken_.end(std::move(outcome), {});
   if (!told) reply.set_text(told.error().message);
   co_return reply;
 }
@@ -235,7 +235,7 @@ Task<Result<uint64_t>> PeopleCalls::give_all_in(FileId top, std::string from, st
     CO_ASSIGN_OR_RETURN(auto outcome, co_await proposer_->propose(std::move(command)));
     count += outcome.count();
     failover_->wake_workers();
-    if (telling) telling = (co_await taken_.end(std::move(outcome), {}, TakenAccess::kShortPatience)).has_value();
+    if (telling) telling = (co_await taken_.end(std::move(outcome), {})).has_value();
   }
   co_return count;
 }
@@ -273,7 +273,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::session_over(wire::CommandOutcome e
   TakenAccess::Sentences sentences;
   sentences.all = session == 0;
   sentences.session = session;
-  auto telling = taken_.end(std::move(ended), sentences, TakenAccess::kShortPatience);
+  auto telling = taken_.end(std::move(ended), sentences);
   auto told = co_await telling;
   if (!told) reply.set_text(told.error().message);
   co_return reply;

@@ -19,7 +19,7 @@ bool same_version(const wire::CopyStatus& one, const wire::CopyStatus& two) {
 
 std::vector<std::string> prospects(const wire::ExplainReply& reply, bool serving) {
   const std::string& pair = reply.location().pair();
-  std::vector<std::string> lines = {"on pair " + pair + ": new files go to the pairs in turn, and stay there"};
+  std::vector<std::string> lines = {"on pair " + pair + ": it was put there when it was made, or moved there since"};
   const wire::CopyStatus* acting = nullptr;
   const wire::CopyStatus* other = nullptr;
   for (const auto& copy : reply.copies()) (copy.acting_primary() ? acting : other) = &copy;

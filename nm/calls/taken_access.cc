@@ -11,6 +11,8 @@
 namespace understudy {
 namespace {
 
+// Less than a client bears silence, so that it hears why. One that needs them told asks again.
+constexpr auto kToldWithin = std::chrono::seconds(3);
 constexpr auto kToldYet =
     std::chrono::milliseconds(100);  // A server that did not answer may do so by itself.
 
@@ -68,7 +70,7 @@ Task<void> TakenAccess::tell_into(PairId pair, Requests requests, uint64_t raft_
   if (!status) *told = std::move(status);
 }
 
-Task<Status> TakenAccess::end(wire::CommandOutcome done, Sentences sentences, Duration patience) {
+Task<Status> TakenAccess::end(wire::CommandOutcome done, Sentences sentences) {
   if (done.taken_from().empty()) co_return Status{};
   Requests requests;
   for (const std::string& user : done.taken_from()) {
@@ -81,7 +83,7 @@ Task<Status> TakenAccess::end(wire::CommandOutcome done, Sentences sentences, Du
   Status told;
   TaskGroup telling(env_.executor);
   for (const auto& [id, pair] : catalogue_->pairs()) {
-    telling.spawn(tell_into(id, requests, done.raft_index(), env_.clock.now() + patience, &told));
+    telling.spawn(tell_into(id, requests, done.raft_index(), env_.clock.now() + kToldWithin, &told));
   }
   co_await telling.join();
   co_return told;
@@ -101,8 +103,9 @@ Task<Status> TakenAccess::end_at_file(wire::CommandOutcome done, std::string use
     if (left && move.to == node->pair && move.partition == partition_of(node->id)) pairs.push_back(move.from);
   }
   Status told;
+  const Instant end = env_.clock.now() + kToldWithin;
   for (PairId pair : pairs) {
-    auto telling = tell_pair(pair, {request}, done.raft_index(), env_.clock.now() + kPatience);
+    auto telling = tell_pair(pair, {request}, done.raft_index(), end);
     if (Status one = co_await telling; !one) told = std::move(one);
   }
   co_return told;

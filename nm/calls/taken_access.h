@@ -31,13 +31,9 @@ class TakenAccess {
   };
   // After a command that took something away. UNAVAILABLE: somebody could not be told; what was given out
   // before ends within its life.
-  Task<Status> end(wire::CommandOutcome done, Sentences sentences, Duration patience = kPatience);
+  Task<Status> end(wire::CommandOutcome done, Sentences sentences);
   // Of one file.
   Task<Status> end_at_file(wire::CommandOutcome done, std::string user);
-
-  static constexpr Duration kPatience = std::chrono::seconds(10);
-  // Where it is done whether they are told or not.
-  static constexpr Duration kShortPatience = std::chrono::seconds(3);
 
  private:
   using Requests = std::vector<wire::RaiseAccessRequest>;

@@ -1,6 +1,7 @@
 #include "nm/calls/trees.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
@@ -27,6 +28,20 @@ std::vector<TreePieces::Found> TreePieces::next(uint32_t limit) {
     }
   }
   return found;
+}
+
+PairsOfTree::PairsOfTree(Catalogue* catalogue, FileId folder)
+    : catalogue_(catalogue),
+      folder_(folder),
+      last_move_(catalogue->last_move()),
+      pieces_(catalogue, folder) {}
+
+void PairsOfTree::look() {
+  if (std::exchange(last_move_, catalogue_->last_move()) != catalogue_->last_move())
+    pieces_ = TreePieces(catalogue_, folder_);
+  for (const auto& [node, path_size] : pieces_.next(kLookedAtInTurn)) {
+    if (node.kind == NodeKind::kFile) found_.insert(node.pair);
+  }
 }
 
 Task<Result<Weighed>> weigh(Env& env, Catalogue* catalogue, FileId folder, std::string owner,

@@ -1,6 +1,7 @@
 // Walks over whole trees of names, in pieces, so that nobody waits for a large one.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -36,6 +37,25 @@ class TreePieces {
 
   Catalogue* catalogue_;
   std::vector<Open> open_;
+};
+
+// Which pairs have files of a tree. Unlike TreePieces it misses none: it begins again when a name was moved.
+class PairsOfTree {
+ public:
+  // The catalogue outlives it.
+  PairsOfTree(Catalogue* catalogue, FileId folder);
+  FileId folder() const { return folder_; }
+  // Looks at one more piece.
+  void look();
+  bool may_have(PairId pair) const { return pieces_.more() || found_.contains(pair); }
+  bool is_known(PairId pair) const { return !pieces_.more() || found_.contains(pair); }
+
+ private:
+  Catalogue* catalogue_;
+  FileId folder_;
+  uint64_t last_move_;
+  TreePieces pieces_;
+  std::set<PairId> found_;
 };
 
 struct Weighed {

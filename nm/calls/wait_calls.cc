@@ -1,5 +1,7 @@
 // WAIT: until both halves hold what was acknowledged when it began.
 #include <algorithm>
+#include <array>
+#include <ranges>
 
 #include "common/base/bounded_time.h"
 #include "common/env/wait_until.h"
@@ -47,27 +49,66 @@ uint64_t ClusterCalls::keep_goals(Goals goals) {
   return token;
 }
 
+bool ClusterCalls::is_whole(PairId id) const {
+  const auto [pair, acting, other] = catalogue_->halves(id);
+  return pair != nullptr && failover_->monitor().serving(pair->name) && other != nullptr && other->in_sync &&
+         links_->peer(other->name);
+}
+
+bool ClusterCalls::has_nothing_of(PairId id, const PairsOfTree& tree) {
+  const Pair* pair = catalogue_->pair(id);
+  auto moves_there = [id](const auto& one) { return one.second.to == id && one.second.is_begun(); };
+  if (tree.may_have(id) || std::ranges::any_of(catalogue_->moves(), moves_there)) return false;
+  // A deleted file is in no tree, but its deletion may be of this one.
+  return std::ranges::none_of(std::array{pair->home, pair->backup}, [&](ServerId half) {
+    const Lag left = half == kNoServer ? Lag() : catalogue_->jobs_left(half, {}, tree.folder());
+    return left.versions > 0 || left.cut_short;
+  });
+}
+
+Task<std::vector<PairId>> ClusterCalls::pairs_for_folder(FileId folder, Instant end, Goals* goals) {
+  if (!goals->tree || goals->tree->folder() != folder) goals->tree.emplace(catalogue_, folder);
+  PairsOfTree& tree = *goals->tree;
+  const auto ids = std::views::keys(catalogue_->pairs());
+  auto is_whole_pair = [this](PairId id) { return is_whole(id); };
+  auto is_in_doubt = [&](PairId id) { return !is_whole(id) && !tree.is_known(id); };
+  // The folders themselves are to be on two disks, too.
+  while (std::ranges::any_of(ids, is_whole_pair) && std::ranges::any_of(ids, is_in_doubt)) {
+    tree.look();
+    if (env_.clock.now() >= end) break;
+    co_await yield_now(env_);
+  }
+  const bool any_whole = std::ranges::any_of(ids, is_whole_pair);
+  std::vector<PairId> pairs;
+  for (const PairId id : ids) {
+    if (!any_whole || is_whole(id) || !has_nothing_of(id, tree)) pairs.push_back(id);
+  }
+  co_return pairs;
+}
+
 Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kSliceMax);
   Instant end = env_.clock.now() + patience;
   FileId scope = kRootFolder;
   std::vector<PairId> pairs;
-  bool file = false;
+  NodeKind kind = NodeKind::kFolder;
   if (!request.path().empty() && request.path() != "/") {
     auto node = catalogue_->find(request.path());
     if (!node) co_return std::unexpected(node.error());
     scope = node->id;
-    file = node->kind == NodeKind::kFile;
-    if (file) pairs.push_back(node->pair);
+    kind = node->kind;
+    if (kind == NodeKind::kFile) pairs.push_back(node->pair);
   }
-  if (!file) {
+  Goals goals = take_goals(request.token());
+  if (kind == NodeKind::kFolder && scope != kRootFolder) {
+    pairs = co_await pairs_for_folder(scope, end, &goals);
+  } else if (kind != NodeKind::kFile) {
     for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
   }
   wire::WaitReply all;
   all.set_done(true);
-  Goals goals = take_goals(request.token());
   for (PairId id : pairs) {
-    auto one = co_await wait_for_pair(id, scope, end, &goals[id]);
+    auto one = co_await wait_for_pair(id, scope, end, &goals.at[id]);
     if (!one) co_return std::unexpected(one.error());
     if (all.done() && !one->done()) all.clear_why();
     all.set_done(all.done() && one->done());

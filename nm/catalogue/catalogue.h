@@ -269,6 +269,8 @@ class Catalogue {
   // Where in the log a user or a key changed last: what was made of them before is to be made anew. Never 0, and the same
   // only for the same people, also behind a catalogue that came whole.
   uint64_t people_changes() const { return people_changes_; }
+  // Where in the log a name was last moved, since this start: a walk during which it stays the same has missed nothing.
+  uint64_t last_move() const { return last_move_; }
 
   // ---- The cluster.
   const std::string& cluster_id() const { return store_->cluster.cluster_id; }
@@ -603,6 +605,7 @@ class Catalogue {
   uint64_t applied_bytes_ = 0;  // Of commands: one may stand for hundreds of files.
   std::optional<TimerId> commit_timer_;
   uint64_t people_changes_;
+  uint64_t last_move_ = 0;
   uint64_t last_grant_;  // At least: what came before this start is not known.
   mutable LogTime log_time_;
   FolderCache folders_{50'000};

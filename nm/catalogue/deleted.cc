@@ -68,6 +68,9 @@ void Catalogue::undelete_intent(const wire::UndeleteIntent& command, Change& cha
     *change.outcome.mutable_version() = to_wire(found->there->announced);
     return;
   }
+  if (!deleted) {
+    return change.refuse(Code::kExists, shown + ": is there, and nothing deleted of that name is kept; VIEW --deleted lists what is");
+  }
   if (found->there) {
     return change.refuse(Code::kExists, shown + ": the name is taken; MOVE what has it away first");
   }

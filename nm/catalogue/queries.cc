@@ -180,6 +180,7 @@ Lag Catalogue::jobs_left(ServerId target, QueuedBy then, FileId scope) {
     if (!for_versions && !for_name) return;
     ++left.jobs;
     left.files += job.kind == JobKind::kMetadata ? 0 : 1;
+    left.versions += job.to ? 1 : 0;
     left.bytes += job.bytes;
     if (left.oldest_us == 0) left.oldest_us = job.created_us;
   };

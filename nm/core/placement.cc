@@ -16,7 +16,8 @@ int goodness(const PairRoom& room) {
   const bool full = room.size_bytes != 0 && is_nearly_full(room.free_bytes, room.size_bytes);
   if (room.retiring) return 0;
   if (!room.serving) return 1;
-  return full ? 2 : 3;
+  if (full) return 2;
+  return room.half_away ? 3 : 4;
 }
 
 }  // namespace

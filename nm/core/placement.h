@@ -1,6 +1,6 @@
-// Which pair a new file gets: one that takes writes and has room, and the same one for all files of a folder,
-// until the folder is huge. Pure. What it goes by comes with heartbeats and stands in no log, so whoever
-// leads chooses, and the command names the pair.
+// Which pair a new file gets: one that takes writes, has room and both its halves, and the same one for all
+// files of a folder, until the folder is huge. Pure. What it goes by comes with heartbeats and stands in no
+// log, so whoever leads chooses, and the command names the pair.
 #pragma once
 
 #include <cstdint>
@@ -15,6 +15,7 @@ struct PairRoom {
   uint64_t pair = 0;        // Its number in the catalogue; 0 is none.
   bool serving = true;      // Somebody takes writes there.
   bool retiring = false;    // It is being emptied.
+  bool half_away = false;   // What is written there stays on one disk.
   uint64_t free_bytes = 0;  // On the disk of the half that has less.
   uint64_t size_bytes = 0;  // Free, and taken by the store; 0: neither is known yet.
 };
