@@ -118,6 +118,24 @@ TEST_F(ShortWays, NeighboursAreReadByNameAsFarAsOneMay) {
   EXPECT_EQ(read("bob", file("/t", 2)), "DENIED");
 }
 
+TEST_F(ShortWays, AFolderThatLiesAtThreePairsIsReadByNames) {
+  constexpr int kFiles = 1500;
+  start();
+  for (const char* name : {"ss2", "ss3"}) cluster_.start(name);
+  world_.run_for(5s);
+  perform("CREATEFOLDER /t");
+  for (int pair = 1; pair <= 3; ++pair) {
+    for (int n = pair; n <= kFiles; n += 3)
+      world_.host("alice").disk.put(fmt::format("/in{}/{}", pair, n), "x");
+    perform(fmt::format("SETPLACE /t ss{}", pair));
+    perform(fmt::format("PUT -r /in{} /t", pair));
+  }
+  world_.run_for(2s);
+  perform("GET -r /t /out");
+  // Those that leave before the first answer ask the name node.
+  EXPECT_GT(by_name_, kFiles * 2 / 3);
+}
+
 TEST_F(ShortWays, ATreeIsReadByPathsAsFarAsOneMay) {
   start();
   ASSERT_TRUE(cluster_.add_users({"bob"}));

@@ -49,9 +49,13 @@ Task<Status> get_tree(Shell* shell, std::string path, std::string local, SyncOpt
 // sync.cc, sync_back.cc
 Task<Status> run_sync(Shell* shell, Command command);
 Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOptions options);
+struct ListedFile {
+  Version version;   // The newest that the name node knows.
+  std::string pair;  // An older name node does not tell.
+};
 // The newest version of a file in a tree. Where the half that answered first has not got the `listed` one yet, that one is
 // fetched; if it cannot be, a note says so.
-Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, Version listed, Sink* sink);
+Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedFile listed, Sink* sink);
 // By size, time and those bits of the mode, as the file's server knows them.
 Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path, uint32_t mode_bits);
 // documents.cc

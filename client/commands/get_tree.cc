@@ -140,12 +140,14 @@ void remove_folder_in_the_way(Tree* tree, const Place& place, const std::string&
   if (has_folder(place, name)) remove_local(tree, *place.folder, name, join_local(place.local, name));
 }
 
+ListedFile listed_file(const wire::Entry& entry) { return {from_wire(entry.announced()), entry.pair()}; }
+
 Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
   const std::string& name = entry.name();
   if (!options.remove) CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
   LateSink sink(place.get(), name);
   const std::string remote = join_remote(place->remote, name);
-  auto downloading = download_listed(tree->shell, remote, from_wire(entry.announced()), &sink);
+  auto downloading = download_listed(tree->shell, remote, listed_file(entry), &sink);
   auto downloaded = co_await downloading;
   // As far as the name node knows it has no content yet; its server knows better.
   if (!downloaded && entry.pending() && downloaded.error().code == Code::kNotFound) co_return Status{};
@@ -197,7 +199,7 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
   if (here && here->kind == FileInfo::Kind::kFile) {
     std::string remote = join_remote(place->remote, name);
     auto comparing = options.checksum ? same_content(tree, join_local(place->local, name), remote,
-                                                     from_wire(entry.announced()), kModeTaken)
+                                                     listed_file(entry), kModeTaken)
                                       : same_on_server(tree->shell, *here, remote, kModeTaken);
     auto same = co_await comparing;
     if (same && *same) {

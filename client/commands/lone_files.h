@@ -15,7 +15,7 @@ namespace understudy::client {
 struct LoneFiles {
   std::vector<LoneFile> here;
   std::vector<LoneFile> stored;
-  std::vector<Version> versions;                  // Of each in `stored`.
+  std::vector<ListedFile> listed;                 // Of each in `stored`.
   std::map<std::string, Attributes> new_folders;  // Those that only the source has.
 };
 

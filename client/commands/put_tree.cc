@@ -69,7 +69,7 @@ class PutTree {
   Task<void> put_entry(const PutFolder* folder, std::string name, FileInfo info, const StoredEntry* there);
   void check_top(const std::string& local);
   void would_put(const std::string& local, const std::string& remote);
-  Task<Status> put_if_other(FileInfo info, std::string local, std::string remote, Version listed);
+  Task<Status> put_if_other(FileInfo info, std::string local, std::string remote, ListedFile listed);
   Task<void> put_link(std::string local, FileInfo info, std::string remote);
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
@@ -223,7 +223,7 @@ void PutTree::would_put(const std::string& local, const std::string& remote) {
 }
 
 // The name node does not know enough of it: its server does, or the content has to be compared.
-Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string remote, Version listed) {
+Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string remote, ListedFile listed) {
   auto comparing = options_.checksum ? same_content(&tree_, local, remote, listed, kModeBits)
                                      : same_on_server(shell_, info, remote, kModeBits);
   auto same = co_await comparing;
@@ -306,8 +306,8 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_return;
   }
   if (look) {
-    auto spawning =
-        tree_.spawn_read(local, put_if_other(info, local, remote, there->version), info.size_bytes);
+    auto spawning = tree_.spawn_read(local, put_if_other(info, local, remote, {there->version, there->pair}),
+                                     info.size_bytes);
     co_await spawning;
     co_return;
   }

@@ -61,7 +61,7 @@ Task<Status> Renamer::compare(RenameGuess guess, std::vector<RenameGuess>* right
   const size_t stored = target_ ? guess.to : guess.from;
   const LoneFile& here = lone_.here[target_ ? guess.from : guess.to];
   auto comparing = same_content(&own_, join_local(top_.local, here.path),
-                                join_remote(top_.remote, lone_.stored[stored].path), lone_.versions[stored],
+                                join_remote(top_.remote, lone_.stored[stored].path), lone_.listed[stored],
                                 /*mode_bits=*/0);
   CO_ASSIGN_OR_RETURN(const bool same, co_await comparing);
   if (same) right->push_back(guess);

@@ -55,16 +55,17 @@ class ComparingSink : public Sink {
 
 }  // namespace
 
-Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, Version listed, Sink* sink) {
+Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedFile listed, Sink* sink) {
   Session& session = shell->session;
+  const auto expected = session.expect_at(path, listed.pair);
   auto reading = session.download(path, {}, sink);
   auto read = co_await reading;
-  if (!read || read->linearizable || read->version >= listed) co_return read;
+  if (!read || read->linearizable || read->version >= listed.version) co_return read;
   auto looking = session.look_up(path, true);
   const auto location = co_await looking;
   if (location && location->epoch() != 0 && session.options().read_from == ReadFrom::kPrimary) {
     // The listed one may have gone with its server by now: then whatever is the newest.
-    for (const Version version : {listed, Version{}}) {
+    for (const Version version : {listed.version, Version{}}) {
       CO_RETURN_IF_ERROR(sink->restart());
       auto again = session.download(path, {.version = version}, sink);
       read = co_await again;
@@ -72,14 +73,14 @@ Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, Version
       if (!read && read.error().code != Code::kNotFound) break;
     }
   }
-  if (read && read->version < listed) {
+  if (read && read->version < listed.version) {
     shell->out.note("note: " + printable_whole(path) + ": " + read->server + " answered with version " +
                     read->version.to_string() + ", which may not be the newest");
   }
   co_return read;
 }
 
-Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path, Version listed,
+Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path, ListedFile listed,
                                 uint32_t mode_bits) {
   ComparingSink sink(tree, std::move(local));
   auto reading = download_listed(tree->shell, path, listed, &sink);

@@ -75,9 +75,9 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::stri
   const bool look = stored->kind == wire::KIND_FILE && here.kind == FileInfo::Kind::kFile &&
                     (stored->unsure || wanted.size_bytes == here.size_bytes);
   if ((!options_.checksum && !stored->unsure) || !look) co_return !alike;
-  auto comparing = options_.checksum
-                       ? same_content(tree_, std::move(local), std::move(remote), stored->version, kModeTaken)
-                       : same_on_server(shell_, here, std::move(remote), kModeTaken);
+  auto comparing = options_.checksum ? same_content(tree_, std::move(local), std::move(remote),
+                                                    {stored->version, stored->pair}, kModeTaken)
+                                     : same_on_server(shell_, here, std::move(remote), kModeTaken);
   auto same = co_await comparing;
   co_return !same || !*same;
 }

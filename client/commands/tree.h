@@ -194,7 +194,7 @@ struct FolderPair {
 };
 
 // By every byte, and those bits of the mode (sync.cc).
-Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path, Version listed,
+Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path, ListedFile listed,
                                 uint32_t mode_bits);
 
 }  // namespace understudy::client

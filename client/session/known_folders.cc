@@ -34,11 +34,17 @@ wire::Location& KnownFolders::Way::to(std::string_view path) const {
   return *location;
 }
 
+KnownFolders::Folders& KnownFolders::folders_for(const std::string& path) {
+  const auto expected = expected_.find(path);
+  return expected == expected_.end() ? folders_[{}] : folders_[expected->second];
+}
+
 void KnownFolders::ask_along(wire::LocateRequest* request) {
   const std::string folder(folder_in(request->path()));
-  auto known = folders_.find(folder);
+  const Folders& folders = folders_for(request->path());
+  auto known = folders.find(folder);
   const Instant now = env_.clock.now();
-  if (known != folders_.end() && (now < known->second.until || now < known->second.not_before)) return;
+  if (known != folders.end() && (now < known->second.until || now < known->second.not_before)) return;
   request->set_with_folder(true);
   request->set_with_tree(now < std::exchange(roams_until_, now + kLocationLife));
   if (asked_.size() > kFoldersMax) asked_.clear();
@@ -50,9 +56,10 @@ void KnownFolders::ask_along(wire::LocateRequest* request) {
 }
 
 void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply, Instant until) {
+  Folders& folders = folders_for(path);
   // A bound on memory.
-  if (folders_.size() > kFoldersMax) folders_.clear();
-  Folder& folder = folders_[std::string(folder_in(path))];
+  if (folders.size() > kFoldersMax) folders.clear();
+  Folder& folder = folders[std::string(folder_in(path))];
   folder.until = until;
   folder.way.reset();
   if (!reply.has_folder() || !path.contains('/')) return;
@@ -69,7 +76,7 @@ void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply
   const std::string_view above = folder_in(folder_in(path));
   for (const auto& told : reply.neighbours()) {
     const std::string beside = std::string(above) + "/" + told.name();
-    Folder& neighbour = folders_[beside];
+    Folder& neighbour = folders[beside];
     neighbour.way = std::make_shared<Way>(location, told.folder_id(), told.capability(), beside.size());
     neighbour.until = folder.until;
   }
@@ -96,8 +103,9 @@ const KnownFolders::Folder* KnownFolders::tree_around(std::string_view path, Ins
 
 const wire::Location* KnownFolders::place_of(const std::string& path, Start* start) {
   const Instant now = env_.clock.now();
-  auto known = folders_.find(folder_in(path));
-  start->of_tree = known == folders_.end() || (now >= known->second.until && now >= known->second.not_before);
+  const Folders& folders = folders_for(path);
+  auto known = folders.find(folder_in(path));
+  start->of_tree = known == folders.end() || (now >= known->second.until && now >= known->second.not_before);
   const Folder* folder = start->of_tree ? tree_around(path, now) : &known->second;
   if (folder == nullptr || !folder->way || now < not_before_ || now < folder->not_before) return nullptr;
   start->path_size = folder->way->path_size;
@@ -109,7 +117,7 @@ const wire::Location* KnownFolders::place_of(const std::string& path, Start* sta
 void KnownFolders::ended(const std::string& path, Start start, End end, uint64_t file_id) {
   const Instant now = env_.clock.now();
   if (end == End::kSilence) not_before_ = std::max(not_before_, now + kBehindSilence);
-  Folders& all = start.of_tree ? trees_ : folders_;
+  Folders& all = start.of_tree ? trees_ : folders_for(path);
   auto known = all.find(std::string_view(path).substr(0, start.path_size));
   if (known == all.end()) return;
   Folder& folder = known->second;

@@ -3,10 +3,12 @@
 // file that it was asked for. A session that goes from folder to folder is told of a whole tree too.
 //
 // A folder is known for as long as a file's location (locations.h). Where asking so is in vain, because the
-// files lie at several pairs, say, it is done less and less.
+// files lie at several pairs, say, it is done less and less. Whoever has a listing can say at which pair each
+// file is: then a folder is known once for each pair.
 #pragma once
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <optional>
 #include <string>
@@ -25,6 +27,21 @@ inline constexpr Duration kLocationLifeAlone = std::chrono::seconds(15);
 class KnownFolders {
  public:
   explicit KnownFolders(Env& env) : env_(env) {}
+
+  // While it lives, the file is first asked for at that pair. A wrong one costs time only.
+  class Expected {
+   public:
+    Expected(KnownFolders* folders, std::string path, std::string pair)
+        : folders_(folders), path_(std::move(path)) {
+      folders_->expected_[path_] = std::move(pair);
+    }
+    Expected(const Expected&) = delete;
+    ~Expected() { folders_->expected_.erase(path_); }
+
+   private:
+    KnownFolders* folders_;
+    std::string path_;
+  };
 
   // Has LOCATE tell of the folder that the file is in, unless that is known; of the tree around it, if
   // another folder was wanted just now; and of its neighbours, once so many of them were asked for one by one
@@ -93,11 +110,14 @@ class KnownFolders {
   using Folders =
       std::unordered_map<std::string, Folder, PathHash, std::equal_to<>>;  // By path. Never iterated.
 
+  // Those of the pair at which the file is expected.
+  Folders& folders_for(const std::string& path);
   const Folder* tree_around(std::string_view path, Instant now) const;
 
   Env& env_;
-  std::unordered_map<std::string, Asked> asked_;  // By path. Never iterated.
-  Folders folders_;
+  std::unordered_map<std::string, Asked> asked_;           // By path. Never iterated.
+  std::unordered_map<std::string, std::string> expected_;  // Pairs, by the paths of files. Never iterated.
+  std::map<std::string, Folders, std::less<>> folders_;    // By the pair that was expected; empty: none.
   Folders trees_;
   Instant roams_until_{};  // A second since the last folder was asked for, or a tree was of use.
   std::unordered_map<std::string, Found> found_;  // Files, by path. Never iterated.

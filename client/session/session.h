@@ -97,6 +97,10 @@ class Session {
   }
   // For the request field of a change.
   wire::RequestNumber next_request() { return numbers_.next(); }
+  // For reads of a file whose pair a listing has told.
+  KnownFolders::Expected expect_at(std::string path, std::string pair) {
+    return {locations_.folders(), std::move(path), std::move(pair)};
+  }
 
   // ---- Names and the cluster: the name node's calls.
   // `patience`: how long the name node may take by the call's own nature (WAIT).
