@@ -84,6 +84,26 @@ TEST_F(RenamesTest, AnotherContentOfTheSameSizeAndTimeIsNoRenamedFile) {
   EXPECT_EQ(local("/out/twin"), "other");
 }
 
+TEST_F(RenamesTest, AnEmptyFileDoesNotInheritThePastOfAnother) {
+  file("/in/a", "");
+  does("SYNC /in /t");
+  replace_by_twin("/in/a", "/in/twin", "");
+  does("SYNC --delete --renames /in /t");
+  EXPECT_EQ(versions("/t/twin"), 1);
+}
+
+TEST_F(RenamesTest, FilesOfAPairThatIsDownHoldUpNoOthers) {
+  cluster_.start("ss2");
+  world_.run_for(5s);
+  file("/in/sub/far", "on the other pair");
+  for (const char* line : {"SETPLACE /t/sub ss2", "SYNC /in /t", "SETPLACE /t/sub any"}) does(line);
+  world_.power_cut(world_.host("ss2"));
+  world_.run_for(10s);
+  rename("/in/sub", "/in/new");
+  EXPECT_THAT(does("SYNC --delete --renames /in /t"), HasSubstr("3 files renamed; 1 name deleted"));
+  EXPECT_EQ(does("READ /t/new/far"), "on the other pair");
+}
+
 TEST_F(RenamesTest, ADryRunListsRenamesInPlaceOfTheirCopiesAndDeletions) {
   rename("/in/a", "/in/sub/z");
   file("/in/fresh", "new words");

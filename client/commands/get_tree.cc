@@ -202,6 +202,7 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
                                                      listed_file(entry), kModeTaken)
                                       : same_on_server(tree->shell, *here, remote, kModeTaken);
     auto same = co_await comparing;
+    if (!same && same.error().code == Code::kUnavailable) co_return std::unexpected(std::move(same).error());
     if (same && *same) {
       tree->unchanged_file(here->size_bytes);
       co_return Status{};

@@ -51,7 +51,7 @@ void LoneFinder::only_here(std::string path) {
   const Attributes attributes = info->attributes();
   if (info->kind == FileInfo::Kind::kFolder && !is_data_folder(disk_, local)) {
     lone_folder({.path = std::move(path), .here = true}, attributes);
-  } else if (info->kind == FileInfo::Kind::kFile && attributes.modified) {
+  } else if (info->kind == FileInfo::Kind::kFile && info->size_bytes > 0 && attributes.modified) {
     found_.here.push_back({std::move(path), info->size_bytes, *attributes.modified});
   }
 }
@@ -60,7 +60,7 @@ void LoneFinder::only_stored(std::string path, const StoredEntry& entry) {
   const Attributes& attributes = entry.info.attributes;
   if (entry.kind == wire::KIND_FOLDER) {
     lone_folder({.path = std::move(path), .id = entry.id}, attributes);
-  } else if (entry.kind == wire::KIND_FILE && !entry.pending && attributes.modified) {
+  } else if (entry.kind == wire::KIND_FILE && entry.info.size_bytes > 0 && attributes.modified) {
     found_.stored.push_back({std::move(path), entry.info.size_bytes, *attributes.modified});
     found_.listed.push_back({entry.version, entry.pair});
   }

@@ -1,5 +1,6 @@
 // The files that only one of the two trees of a SYNC has. It changes nothing, and leaves out without a word
-// what it cannot read: the SYNC itself tells of that.
+// what it cannot read: the SYNC itself tells of that. It leaves out empty files too: that two are equal says
+// nothing of their being one.
 #pragma once
 
 #include <map>

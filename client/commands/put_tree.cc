@@ -74,11 +74,16 @@ class PutTree {
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
   Task<Status> remove_extra(std::string remote, wire::NodeKind kind);
+  Task<void> delete_extra(std::string remote, wire::NodeKind kind);
+  Task<void> finish_all();
   // A name in the store that is of another kind here: whether it makes way.
   Status may_replace(wire::NodeKind there, std::string_view here) const;
 
   const SyncOptions options_;
   std::set<std::string> unsettled_;  // Pairs that may have newer versions than a listing says.
+  // What is left out for such a pair may be the new name of what would be deleted.
+  const bool deletes_last_ = !unsettled_.empty();
+  std::vector<std::pair<std::string, wire::NodeKind>> extras_;
   Shell* shell_;
   Disk& disk_;
   std::deque<PutFolder> waiting_;
@@ -381,29 +386,39 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   for (const StoredEntry* entry : extra) {
     if (tree_.stopped) co_return;
     if (entry->pending) continue;  // Somebody is writing it.
-    if (tree_.away.leaves_out(entry->pair)) continue;
     std::string remote = join_remote(folder.remote, entry->name);
-    if (options_.dry_run) {
-      tree_.would("delete", remote);
-      continue;
+    if (tree_.away.leaves_out(entry->pair)) continue;
+    if (deletes_last_) {
+      extras_.emplace_back(std::move(remote), entry->kind);
+    } else {
+      co_await delete_extra(std::move(remote), entry->kind);
     }
-    if (entry->kind == wire::KIND_FOLDER) {
-      auto spawning = tree_.spawn(remote, remove_extra(remote, entry->kind), Tree::kSmall);
-      co_await spawning;
-      continue;
-    }
+  }
+}
+
+Task<void> PutTree::delete_extra(std::string remote, wire::NodeKind kind) {
+  if (options_.dry_run) {
+    tree_.would("delete", remote);
+  } else if (kind == wire::KIND_FOLDER) {
+    co_await tree_.spawn(remote, remove_extra(remote, kind), Tree::kSmall);
+  } else {
     NameChanges::Change removal;
     removal.mutable_remove()->set_path(remote);
-    auto removing = names_.add(std::move(remote), std::move(removal), &tree_.removed);
-    co_await removing;
+    co_await names_.add(std::move(remote), std::move(removal), &tree_.removed);
   }
+}
+
+Task<void> PutTree::finish_all() {
+  co_await small_.flush();
+  co_await names_.flush();
+  co_await tree_.finish();
 }
 
 Task<Status> PutTree::run(PutFolder top) {
   const std::string path = top.remote, local = top.local;
   if (options_.renames && top.id != 0) {
     const FolderPair both{.local = local, .remote = path, .id = top.id};
-    co_await follow_renames(&tree_, both, nullptr);
+    co_await follow_renames(&tree_, both, nullptr, unsettled_);
   }
   if (options_.dry_run && top.id == 0) tree_.would("make", path);
   const TreeEntry here{.kind = FileInfo::Kind::kFolder, .attributes = top.attributes};
@@ -429,14 +444,12 @@ Task<Status> PutTree::run(PutFolder top) {
     }
   }
   next.reset();
-  auto putting = small_.flush();
-  co_await putting;
-  auto changing = names_.flush();
-  co_await changing;
-  auto finishing = tree_.finish();
-  co_await finishing;
-  check_top(local);
+  co_await finish_all();
   tree_.stop_for_away_pairs();
+  for (size_t i = 0; i < extras_.size() && !tree_.stopped; ++i)
+    co_await delete_extra(std::move(extras_[i].first), extras_[i].second);
+  co_await finish_all();
+  check_top(local);
   co_return tree_.report(options_.replace ? "synced" : "put", path);
 }
 

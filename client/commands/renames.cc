@@ -18,11 +18,12 @@ class Renamer {
         target_(std::move(target)),
         lone_(std::move(lone)),
         own_(sync->shell, "comparing renamed files") {}
-  Task<Status> run();
+  Task<Status> run(std::set<std::string> unsettled);
 
  private:
   const std::vector<LoneFile>& of_target() const { return target_ ? lone_.here : lone_.stored; }
   const std::vector<LoneFile>& of_source() const { return target_ ? lone_.stored : lone_.here; }
+  size_t stored_of(RenameGuess guess) const { return target_ ? guess.to : guess.from; }
   std::string in_target(const LoneFile& file) const {
     return target_ ? join_local(top_.local, file.path) : join_remote(top_.remote, file.path);
   }
@@ -36,6 +37,7 @@ class Renamer {
   const FolderPair top_;
   const std::shared_ptr<Folder> target_;
   const LoneFiles lone_;
+  std::set<std::string> noted_;
   Tree own_;  // Of its failures only one that ends all counts. Last: its tasks use the rest.
 };
 
@@ -58,7 +60,7 @@ Task<Status> Renamer::make_stored_folders() {
 }
 
 Task<Status> Renamer::compare(RenameGuess guess, std::vector<RenameGuess>* right) {
-  const size_t stored = target_ ? guess.to : guess.from;
+  const size_t stored = stored_of(guess);
   const LoneFile& here = lone_.here[target_ ? guess.from : guess.to];
   auto comparing = same_content(&own_, join_local(top_.local, here.path),
                                 join_remote(top_.remote, lone_.stored[stored].path), lone_.listed[stored],
@@ -83,7 +85,8 @@ Task<std::vector<RenameGuess>> Renamer::right_ones(std::span<const RenameGuess> 
 
 Task<Status> Renamer::move_stored(wire::MoveRequest request) {
   CO_ASSIGN_OR_RETURN(const auto reply, co_await own_.shell->session.change(wire::MOVE, std::move(request)));
-  if (!reply.text().empty()) own_.shell->out.note("note: " + reply.text());
+  if (!reply.text().empty() && noted_.insert(reply.text()).second)
+    own_.shell->out.note("note: " + reply.text());
   ++sync_->renamed;
   co_return Status{};
 }
@@ -102,8 +105,10 @@ Task<void> Renamer::rename(RenameGuess guess) {
   }
 }
 
-Task<Status> Renamer::run() {
-  const std::vector<RenameGuess> guesses = guess_renames(of_target(), of_source());
+Task<Status> Renamer::run(std::set<std::string> unsettled) {
+  std::vector<RenameGuess> guesses = guess_renames(of_target(), of_source());
+  std::erase_if(guesses,
+                [&](RenameGuess guess) { return unsettled.contains(lone_.listed[stored_of(guess)].pair); });
   if (!guesses.empty() && !target_ && !sync_->dry_run) CO_RETURN_IF_ERROR(co_await make_stored_folders());
   for (size_t at = 0; at < guesses.size() && !own_.stopped; at += kComparedInARow) {
     const auto some = std::span(guesses).subspan(at, std::min(kComparedInARow, guesses.size() - at));
@@ -119,14 +124,16 @@ Task<Status> Renamer::run() {
 
 }  // namespace
 
-Task<void> follow_renames(Tree* tree, FolderPair top, std::shared_ptr<Folder> target) {
+Task<void> follow_renames(Tree* tree, FolderPair top, std::shared_ptr<Folder> target,
+                          std::set<std::string> unsettled) {
   auto lone = co_await find_lone_files(tree->shell, top, /*back=*/target != nullptr);
   if (!lone) {
     tree->stopped = std::move(lone).error();
     co_return;
   }
   Renamer renamer(tree, std::move(top), std::move(target), *std::move(lone));
-  if (Status done = co_await renamer.run(); !done) tree->stopped = std::move(done).error();
+  if (Status done = co_await renamer.run(std::move(unsettled)); !done)
+    tree->stopped = std::move(done).error();
 }
 
 }  // namespace understudy::client

@@ -4,13 +4,16 @@
 #pragma once
 
 #include <memory>
+#include <set>
+#include <string>
 
 #include "client/commands/tree.h"
 
 namespace understudy::client {
 
-// `target`: the local folder if that is the target, else none. Notes in `tree` what was renamed, or in a dry
-// run would be, and what ends the SYNC.
-Task<void> follow_renames(Tree* tree, FolderPair top, std::shared_ptr<Folder> target);
+// `target`: the local folder if that is the target, else none. Files of the `unsettled` pairs are not
+// renamed. Notes in `tree` what was renamed, or in a dry run would be, and what ends the SYNC.
+Task<void> follow_renames(Tree* tree, FolderPair top, std::shared_ptr<Folder> target,
+                          std::set<std::string> unsettled);
 
 }  // namespace understudy::client

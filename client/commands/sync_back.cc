@@ -13,7 +13,8 @@ namespace {
 
 class SyncBack {
  public:
-  SyncBack(Shell* shell, SyncOptions options, Tree* tree) : options_(options), shell_(shell), tree_(tree) {}
+  SyncBack(Shell* shell, SyncOptions options, Tree* tree, std::set<std::string> unsettled)
+      : options_(options), shell_(shell), tree_(tree), unsettled_(std::move(unsettled)) {}
   // `target`: none if it is yet to be made.
   Task<void> run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target);
 
@@ -30,11 +31,16 @@ class SyncBack {
   Task<void> compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there);
   Task<bool> differs(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
   Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string remote);
+  void met(const StoredEntry& stored, const Error& error) {
+    if (error.code == Code::kUnavailable && unsettled_.contains(stored.pair))
+      tree_->away.give_up(stored.pair);
+  }
   Task<Status> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
 
   const SyncOptions options_;
   Shell* shell_;
   Tree* tree_;
+  const std::set<std::string> unsettled_;
   std::vector<Deeper> deeper_;
   std::optional<bool> versions_missing_;  // Whether some may be; asked once.
 };
@@ -79,12 +85,13 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::stri
                                                     {stored->version, stored->pair}, kModeTaken)
                                      : same_on_server(shell_, here, std::move(remote), kModeTaken);
   auto same = co_await comparing;
+  if (!same) met(*stored, same.error());
   co_return !same || !*same;
 }
 
 // As GET -r would find it. Where all is well, no server is asked for each file.
 Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string remote) {
-  if (stored->kind != wire::KIND_FILE) co_return false;
+  if (stored->kind != wire::KIND_FILE || tree_->away.is_given_up(stored->pair)) co_return false;
   if (!versions_missing_) {
     auto asking = shell_->session.ask<wire::StatusReply>(wire::STATUS, {});
     const auto status = co_await asking;
@@ -93,6 +100,7 @@ Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string
   if (!*versions_missing_) co_return false;
   auto reading = shell_->session.read(std::move(remote), {.length = 1});
   const auto answer = co_await reading;
+  if (!answer) met(*stored, answer.error());
   co_return answer&& lacks_listed(*answer, stored->version) && may_be_newer(here, *answer, stored->info);
 }
 
@@ -127,12 +135,12 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
       deeper_.push_back({both ? folder : nullptr, stored.name, local, remote, stored.id, at.spared});
     if (!options_.dry_run || both || stored.pending) continue;
     bool brings = !info;
-    if (info) {
+    if (info && !tree_->away.is_given_up(stored.pair)) {
       auto comparing = differs(&stored, *info, local, remote);
       brings = co_await comparing;
       if (brings) brings = !co_await stays(&stored, *info, remote);
     }
-    if (!brings) continue;
+    if (tree_->away.leaves_out(stored.pair) || !brings) continue;
     // As GET -r would find it.
     bool in_the_way = info && info->kind == FileInfo::Kind::kFolder;
     if (in_the_way && options_.remove) in_the_way = !remove_local(tree_, *folder, stored.name, local);
@@ -200,7 +208,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   if (location.kind() != wire::KIND_FOLDER)
     co_return fail(Code::kNotFolder, printable(path) + " is no folder in the store");
   auto settling = settle(&shell->session);
-  CO_RETURN_IF_ERROR(co_await settling);
+  CO_ASSIGN_OR_RETURN(const Settled settled, co_await settling);
   CO_ASSIGN_OR_RETURN(auto target, open_target(shell->env, local, /*make=*/!options.dry_run));
   if (options.remove && target) {
     // Somebody who deletes everything says so by another command.
@@ -217,14 +225,15 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   Tree tree(shell, "SYNC --back " + printable(path));
   tree.dry_run = options.dry_run;
   const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
-  if (options.renames && target) co_await follow_renames(&tree, top, target);
+  if (options.renames && target) co_await follow_renames(&tree, top, target, settled.but);
   // First, so that nothing is deleted where nothing can be brought.
   if (!options.dry_run) co_await get_into(&tree, options, top, target);
   if (options.dry_run || options.remove) {
-    SyncBack back(shell, options, &tree);
+    SyncBack back(shell, options, &tree, settled.but);
     auto running = back.run(path, location.file_id(), local, target);
     co_await running;
     co_await tree.finish();
+    tree.stop_for_away_pairs();
   }
   co_return tree.report(options.dry_run || tree.removed + tree.renamed > 0 ? "synced" : "got", path);
 }

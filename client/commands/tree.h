@@ -120,7 +120,7 @@ struct Tree {
     }
     ++would_do;
   }
-  // Nothing else would be done with either path.
+  // In place of the copy and the deletion.
   void would_rename(const std::string& from, const std::string& to) {
     if (shell->out.json()) {
       shell->out.object(Json().text("path", to).text("would", "rename").text("from", from));

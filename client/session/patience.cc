@@ -44,6 +44,7 @@ Error Patience::unless_sent(Error refusal) {
 }
 
 Error Patience::error() const {
+  if (reason_.starts_with(kAccessIsTaken)) return {Code::kUnavailable, reason_};
   const bool unknown = change_ && sent_;
   // Whoever was asked last may have said so too.
   std::string_view reason = reason_;

@@ -49,5 +49,7 @@ inline bool is_big(const wire::VersionRecord& record) { return record.chunks_siz
 
 // The text of an UNAVAILABLE that counts as progress: the writer asks again, however long it has waited.
 inline constexpr std::string_view kSecondCopyOnItsWay = "outcome unknown: no second machine holds it yet (it is on its way there)";
+// So begins an UNAVAILABLE whose change is made.
+inline constexpr std::string_view kAccessIsTaken = "the access is taken away for all that begins now";
 
 }  // namespace understudy

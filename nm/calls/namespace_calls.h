@@ -135,7 +135,7 @@ class NamespaceCalls {
   Task<void> end_removal(Node begun, uint64_t* ended);
   bool is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker) const;
   Task<void> forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker);
-  // Until everything that acting primaries have acknowledged by now is announced. False: one cannot be asked.
+  // Until everything that acting primaries have acknowledged by now is announced. `reply` is told which cannot be asked.
   Task<void> settle(wire::ListFoldersReply* reply);
   Task<void> flush(std::string server, std::string pair, std::vector<std::string>* unsettled);
   // Whether `user` may have what is there, for writing or with that right; whoever is to write a name that has no version is noted.

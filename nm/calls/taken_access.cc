@@ -4,6 +4,7 @@
 #include <set>
 
 #include "common/env/wait_until.h"
+#include "common/wire/convert.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/servers/server_calls.h"
@@ -56,7 +57,7 @@ Task<Status> TakenAccess::tell_pair(PairId id, Requests requests, uint64_t raft_
     if (at_primary && at_other && now != nullptr && now->epoch == epoch) co_return Status{};
     if (env_.clock.now() >= end) {
       co_return fail(Code::kUnavailable,
-                     "the access is taken away for all that begins now, but a server of " + pair_name +
+                     std::string(kAccessIsTaken) + ", but a server of " + pair_name +
                          " could not be told: what was begun before ends within a minute");
     }
     co_await wait_until(env_, {&failover_->changed()}, std::min<Instant>(end, env_.clock.now() + kToldYet));
