@@ -113,5 +113,22 @@ TEST_F(LargeFolders, AnyNameIsCompleted) {
   EXPECT_EQ(complete("CD /t/0/").text, "/t/0/last/");
 }
 
+TEST_F(LargeFolders, OfALocalFolderTabShowsOnePage) {
+  start();
+  cluster_.client("alice");
+  for (int i = 1000; i < 2200; ++i) world_.host("alice").disk.put(fmt::format("/in/f{}", i), "");
+  EXPECT_EQ(complete("PUT /in/f2199").text, "/in/f2199 ");
+  EXPECT_EQ(complete("PUT /in/f").text, "/in/f");
+  EXPECT_LT(complete("PUT /in/f").choices.size(), 600u);
+}
+
+TEST_F(LargeFolders, TabDoesNotWaitLongForANameNodeThatHangs) {
+  fill(1, 1);
+  world_.net().set_link("alice", "nm", {60s, 60s});
+  const Instant began = world_.now();
+  EXPECT_EQ(complete("READ /t/").text, "/t/");
+  EXPECT_LT(world_.now() - began, 4s);
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -10,6 +10,9 @@
 namespace understudy::client {
 namespace {
 
+constexpr uint32_t kChoicesMax = 500;  // That TAB shows.
+constexpr auto kCompletedWithin = std::chrono::seconds(3);
+
 // A WRITE whose lines follow it, although it was refused.
 bool opens_edit_lines(const std::vector<Word>& words) {
   const CommandSpec* spec = find_command(words.front().text);
@@ -197,7 +200,23 @@ Task<Status> Shell::run_interruptible(Command command, std::function<Future<int>
   co_return Status{};
 }
 
+Task<void> Shell::find_completion_into(std::string line, std::optional<Completion>* into, Notifier* done) {
+  into->emplace(co_await find_completion(std::move(line)));
+  done->notify_all();
+}
+
+// No key is read meanwhile, not even ^C.
 Task<Completion> Shell::complete(std::string line) {
+  std::optional<Completion> found;
+  Notifier done(env.executor);
+  TaskGroup looking(env.executor);
+  looking.spawn(find_completion_into(line, &found, &done));
+  for (const Instant end = env.clock.now() + kCompletedWithin; !found && env.clock.now() < end;)
+    co_await wait_until(env, &done, end);
+  co_return found ? *std::move(found) : complete_word(line, {});
+}
+
+Task<Completion> Shell::find_completion(std::string line) {
   const OpenWord open = open_word(line);
   const std::string& word = open.text;
   std::vector<Candidate> found;
@@ -225,6 +244,11 @@ Task<Completion> Shell::complete(std::string line) {
   } else if (kind == ArgumentKind::kLocalPath) {
     auto names = env.disk.list(typed_folder.empty() ? "." : typed_folder);
     for (size_t i = 0; names && i < names->size(); ++i) {
+      if (!(*names)[i].starts_with(start)) continue;
+      if (found.size() == kChoicesMax) {
+        found.push_back({word + "…", false});
+        break;
+      }
       auto info = env.disk.info(typed_folder + (*names)[i]);
       offer((*names)[i], info && info->kind == FileInfo::Kind::kFolder);
     }
@@ -239,11 +263,10 @@ Task<Completion> Shell::complete(std::string line) {
       auto looking = session.look_up(*typed, false);
       if (const auto there = co_await looking) offer_fitting(start, there->kind());
     }
-    constexpr uint32_t kPage = 500;
     wire::ListFolderRequest request;
     request.set_path(*folder_path);
     request.set_after(start);
-    request.set_limit(kPage);
+    request.set_limit(kChoicesMax);
     // Folders may stand behind many files. Whoever types waits a second for them.
     const Instant end = env.clock.now() + std::chrono::seconds(1);
     bool more = false;
@@ -253,7 +276,7 @@ Task<Completion> Shell::complete(std::string line) {
       for (const wire::Entry& entry : page->entries()) offer_fitting(entry.name(), entry.kind());
       more = page->more() && !page->entries().empty() && page->entries().rbegin()->name().starts_with(start);
       if (more) request.set_after(page->entries().rbegin()->name());
-    } while (more && found.size() < kPage && env.clock.now() < end);
+    } while (more && found.size() < kChoicesMax && env.clock.now() < end);
     // What those on the pages have in common, the next ones may lack.
     if (more && !found.empty()) found.push_back({word + "…", false});
   }

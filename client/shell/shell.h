@@ -71,6 +71,8 @@ class Shell {
   struct Running;
   class ForThisCommand;
   Task<Status> run_command(Command command);
+  Task<Completion> find_completion(std::string line);
+  Task<void> find_completion_into(std::string line, std::optional<Completion>* into, Notifier* done);
   Task<void> run_into(Running* running, Command command);
   Task<void> watch_interrupt(Running* running, std::function<Future<int>()> interrupted);
   Task<Status> run_interruptible(Command command, std::function<Future<int>()> interrupted);
