@@ -197,7 +197,7 @@ wire::StatusReply ClusterCalls::known_status() {
   reply.set_durability(durability.sync ? "sync" : "async");
   reply.set_replication_path(durability.direct ? "direct" : "relay");
   reply.set_hints(durability.hints);
-  reply.set_hint_bytes(catalogue_->hint_bytes());
+  reply.set_hint_bytes(catalogue_->all_hints().bytes);
   reply.set_hint_bytes_max(durability.hint_bytes_max);
   reply.set_hint_interval_ms(milliseconds_of(durability.hint_interval));
   reply.set_hint_ttl_ms(milliseconds_of(durability.hint_ttl));

@@ -413,7 +413,7 @@ class Catalogue {
   }
   bool has_hints(ServerId target, FileId object) { return !hints(target, object, {}, 1).empty(); }
   HintTotals hint_totals(ServerId target) const;
-  uint64_t hint_bytes() const;
+  HintTotals all_hints() const;
   int64_t oldest_hint_us(ServerId target) { return answered(store_->oldest_hint_us(target)); }
   bool has_hints_before(ServerId target, int64_t created_us) {
     return !answered(store_->old_hints(target, created_us, 1)).empty();

@@ -52,10 +52,15 @@ HintTotals Catalogue::hint_totals(ServerId target) const {
   return totals == store_->hint_totals.end() ? HintTotals{} : totals->second;
 }
 
-uint64_t Catalogue::hint_bytes() const {
-  uint64_t bytes = 0;
-  for (const auto& [target, totals] : store_->hint_totals) bytes += totals.bytes;
-  return bytes;
+HintTotals Catalogue::all_hints() const {
+  HintTotals all;
+  for (const auto& [target, totals] : store_->hint_totals) {
+    all.hints += totals.hints;
+    all.bytes += totals.bytes;
+    all.sync_hints += totals.sync_hints;
+    all.sync_bytes += totals.sync_bytes;
+  }
+  return all;
 }
 
 Version Catalogue::held_with_hints(ServerId target, FileId object, bool promised) {

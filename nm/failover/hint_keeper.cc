@@ -50,14 +50,18 @@ HintKeeper::HintKeeper(Env& env, DurabilitySettings settings, uint64_t name_node
 
 Status HintKeeper::possible() const {
   if (!settings_.hints) return fail(Code::kUnavailable, "hints are off (--hints)");
-  if (uint64_t bytes = catalogue_->hint_bytes(); bytes >= settings_.hint_bytes_max) {
+  if (uint64_t bytes = catalogue_->all_hints().sync_bytes; bytes >= settings_.hint_bytes_max) {
     return fail(Code::kUnavailable, fmt::format("the hints take {} bytes, and may take {} (--hint-bytes)", bytes, settings_.hint_bytes_max));
   }
   return store_->has_room();
 }
 
-uint64_t HintKeeper::room_bytes() const {
-  return settings_.hint_bytes_max - std::min(settings_.hint_bytes_max, catalogue_->hint_bytes());
+uint64_t HintKeeper::room_bytes() const { return room_beside(catalogue_->all_hints().sync_bytes); }
+
+uint64_t HintKeeper::taken_bytes() const {
+  const HintTotals all = catalogue_->all_hints();
+  const uint64_t kept = store_->bytes_from(/*sync=*/false, catalogue_->first_hint_lsn(/*sync=*/false, name_node_));
+  return std::max(all.bytes, all.sync_bytes + kept);
 }
 
 Task<void> HintKeeper::run() {
@@ -70,7 +74,8 @@ Task<void> HintKeeper::run() {
     if (collecting) collect_at = env_.clock.now() + settings_.hint_interval;
     std::vector<PairId> pairs;
     for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
-    for (PairId pair : pairs) co_await look_after_pair(pair, collecting);
+    const bool giving_way = std::exchange(room_wanted_, false);
+    for (PairId pair : pairs) co_await look_after_pair(pair, collecting, giving_way);
     for (bool sync : {false, true}) {
       Lsn needed = catalogue_->first_hint_lsn(sync, name_node_);
       // Nobody may be between writing a hint and having it listed, so this is for quiet times.
@@ -81,7 +86,7 @@ Task<void> HintKeeper::run() {
   }
 }
 
-Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
+Task<void> HintKeeper::look_after_pair(PairId id, bool collecting, bool giving_way) {
   const auto [pair, acting, other] = catalogue_->halves(id);
   if (pair == nullptr) co_return;
   // An older copy of its folder was put back, say: it is here, and cannot act.
@@ -100,11 +105,13 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
   if (catalogue_->hint_totals(target_id).hints == 0) co_await tell(target);
   // It may have got its place back since.
   if (catalogue_->hint_totals(source_id).hints == 0) co_await tell(source);
+  // Otherwise they may be what restores the target.
+  auto source_goes_on = [&] { return !target_here && source_here && failover_->monitor().serving(pair_name); };
+  if (target_here) gave_way_.erase(target);
+  if (giving_way && source_goes_on()) co_await give_way(target);
   if (collecting) {
     co_await expire(target);
-    if (!target_here && source_here && settings_.hints && failover_->monitor().serving(pair_name)) {
-      co_await collect(target, source, epoch);
-    }
+    if (source_goes_on() && settings_.hints && !gave_way_.contains(target)) co_await collect(target, source, epoch);
   }
   // Its lease must be over: it may be there, and only cut off from here.
   const bool alone = (!source_here || source_waits) && env_.clock.now() >= failover_->monitor().lease_over_at(pair_name);
@@ -172,26 +179,41 @@ int64_t HintKeeper::oldest_kept_us() const {
 }
 
 Task<void> HintKeeper::expire(std::string target) {
+  const uint64_t dropped = co_await drop_before(target, oldest_kept_us());
+  co_await tell_expired(std::move(target), dropped, "expired");
+}
+
+// All of them: with a part the target could not be restored either.
+Task<void> HintKeeper::give_way(std::string target) {
+  gave_way_.insert(target);
+  const uint64_t dropped = co_await drop_before(target, INT64_MAX);
+  co_await tell_expired(std::move(target), dropped, "gave way to a sync write (--hint-bytes)");
+}
+
+Task<uint64_t> HintKeeper::drop_before(std::string target, int64_t before_us) {
   const Server* server = catalogue_->server(target);
-  if (server == nullptr) co_return;
-  const int64_t before_us = oldest_kept_us();
+  if (server == nullptr) co_return 0;
   const ServerId id = server->id;
-  uint64_t expired = 0;
+  uint64_t dropped = 0;
   while (catalogue_->has_hints_before(id, before_us)) {
     wire::Command command;
     command.mutable_drop_hints()->set_target(target);
     command.mutable_drop_hints()->set_created_before_us(before_us);
     auto outcome = co_await proposer_->propose(std::move(command));
     if (!outcome || outcome->count() == 0) break;
-    expired += outcome->count();
+    dropped += outcome->count();
   }
-  if (expired == 0) co_return;
+  co_return dropped;
+}
+
+Task<void> HintKeeper::tell_expired(std::string target, uint64_t hints, std::string how) {
+  if (hints == 0) co_return;
   wire::Command told;
   told.mutable_add_events();
   auto* event = told.add_events();
   event->set_kind("expired");
   event->set_server(target);
-  event->set_text(fmt::format("{} for {} expired; what was in them comes from its partner, when both are there", counted(expired), target));
+  event->set_text(fmt::format("{} for {} {}; what was in them comes from its partner, when both are there", counted(hints), target, how));
   (void)co_await proposer_->propose(std::move(told));
 }
 
@@ -204,7 +226,8 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
   LineBudget line = LineBudget::among_servers(kFetchBytes);
   while (true) {
     std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
-    if (page.empty()) co_return;
+    // A sync write is not to wait for hints that would give way to it.
+    if (page.empty() || (room_wanted_ && waiting_partner_of(target) == nullptr)) co_return;
     auto turn = yield_now(env_);
     co_await turn;
     wire::FetchRequest fetch;
@@ -226,7 +249,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       if (bytes >= line.bytes) break;
     }
     if (fetch.items_size() == 0) continue;
-    if (catalogue_->hint_bytes() + bytes > settings_.hint_bytes_max) {
+    if (taken_bytes() + bytes > settings_.hint_bytes_max) {
       if (!std::exchange(budget_told_, true)) {
         log_warning(fmt::format("the hints for {} reach --hint-bytes; what is beyond comes by resync", target));
       }
@@ -263,6 +286,15 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
 
 Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, Epoch epoch, bool sync,
                                         std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns) {
+  auto kept = co_await keep_if_it_fits(std::move(target), std::move(source), epoch, sync, std::move(versions), std::move(lsns));
+  const HintTotals all = catalogue_->all_hints();
+  if (kept || !sync || kept.error().code != Code::kNoSpace || all.hints == all.sync_hints) co_return kept;
+  room_wanted_ = true;
+  co_return fail(Code::kUnavailable, kept.error().message);
+}
+
+Task<Result<uint64_t>> HintKeeper::keep_if_it_fits(std::string target, std::string source, Epoch epoch, bool sync,
+                                                   std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns) {
   struct Keeping {
     uint32_t* count;
     explicit Keeping(uint32_t* c) : count(c) { ++*count; }
@@ -278,7 +310,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   hints->set_epoch(number(epoch));
   hints->set_name_node(name_node_);
   hints->set_sync(sync);
-  uint64_t budget = room_bytes();
+  uint64_t budget = room_beside(taken_bytes());
   HintWriter chunks(&env_.executor, store_, links_, source, sync, budget);
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];

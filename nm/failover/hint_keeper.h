@@ -1,9 +1,10 @@
 // Keeps hints: for a half that is away it takes in, every hint interval, what its jobs
 // would bring, as far as the byte budget goes; lets go of those that are older than
-// their time limit (the jobs stay, so resync brings what they held); and restores a
+// their time limit, or in the way of promised ones (the jobs stay, so resync brings what they held); and restores a
 // half that returned while its acting primary is away, or damaged, from what was hinted for it.
 #pragma once
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <string>
@@ -35,25 +36,34 @@ class HintKeeper {
 
   // Stores versions for a target and has them listed under the epoch of `source`, parents first;
   // their chunks come from there. CONFLICT: the target is in sync. NO_SPACE or
-  // UNAVAILABLE: nothing is promised.
+  // UNAVAILABLE: nothing is promised; the latter also while other hints give way.
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, bool sync,
                               std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns);
-  // OK: hints are kept; else why not.
+  // OK: promised hints are kept; else why not.
   Status possible() const;
-  // So many more bytes of hints may be kept.
+  // So many more bytes of promised hints may be kept. The others give way to them.
   uint64_t room_bytes() const;
 
  private:
   Task<void> collect(std::string target, std::string source, Epoch epoch);
   Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
+  // By all hints, with the gaps that ended ones have left among those that expire.
+  uint64_t taken_bytes() const;
+  uint64_t room_beside(uint64_t bytes) const { return settings_.hint_bytes_max - std::min(settings_.hint_bytes_max, bytes); }
+  Task<Result<uint64_t>> keep_if_it_fits(std::string target, std::string source, Epoch epoch, bool sync,
+                                         std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns);
   Task<void> expire(std::string target);
+  Task<void> give_way(std::string target);
+  // Those that are not promised; how many.
+  Task<uint64_t> drop_before(std::string target, int64_t before_us);
+  Task<void> tell_expired(std::string target, uint64_t hints, std::string how);
   // In NM time: what is older is not kept.
   int64_t oldest_kept_us() const;
   const Server* waiting_partner_of(const std::string& target) const;
   Task<void> restore(std::string target, Incarnation incarnation);
   Task<void> restore_in_time(std::string target, Incarnation incarnation);
   Task<void> restore_either(PairId pair);
-  Task<void> look_after_pair(PairId pair, bool collecting);
+  Task<void> look_after_pair(PairId pair, bool collecting, bool giving_way);
   Task<void> tell(std::string target);
   Task<void> tell_damaged(std::string target);
 
@@ -69,6 +79,8 @@ class HintKeeper {
   std::map<std::string, Instant> restore_at_;  // No restore from hints is tried before this.
   // The starts of each server, and of a partner that waits for it, for which one was tried last.
   std::map<std::string, std::pair<Incarnation, Incarnation>> restored_;
+  std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
+  bool room_wanted_ = false;        // By a promised hint.
   bool budget_told_ = false;
   uint32_t keeping_ = 0;  // Under way between the store and the log.
 };

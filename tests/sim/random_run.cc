@@ -227,7 +227,7 @@ class Run {
     }
     const Catalogue* catalogue = cluster_.catalogue();
     if (catalogue == nullptr) return;
-    if (catalogue->hint_bytes() > scene_.hint_bytes + kHintBytesOver) violated("bounded", "hints of more bytes than may be");
+    if (catalogue->all_hints().bytes > scene_.hint_bytes + kHintBytesOver) violated("bounded", "hints of more bytes than may be");
     for (const std::string& name : server_names(scene_)) {
       const Server* server = catalogue->server(name);
       if (server == nullptr) continue;
