@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # What a small file costs a cluster of PAIRS (4) pairs: requests by kind, processor time of each server, and how even the pairs
 # are. Requests are counted in the servers' audit trails; each has one answer.  SECONDS_EACH (8), CLIENTS (32).
+# get-folder is GET -r of one folder of FILES (20,000), which lies at all pairs.
 set -euo pipefail
 bin=$(cd "${BIN:-bin}" && pwd)
 folder=$(mktemp -d "${TMPDIR:-/tmp}/understudy-bench.XXXXXX")
@@ -9,12 +10,22 @@ trap '"$bin/understudy" down --data "$folder" >/dev/null; rm -rf "$folder"' EXIT
 requests() { cat "$folder"/"$1"*/audit | grep -oE '(user|server)=[^ ]* [A-Z_]+ |^[^ ]+ [^ ]+ [A-Z_]+ ' | awk '{ print $NF }' | sort | uniq -c; }
 
 "$bin/understudy" up --data "$folder" --pairs "${PAIRS:-4}" --audit-size 1T >&2
-for operation in put get; do
+mkdir "$folder/in"
+head -c $((${FILES:-20000} * 1000)) /dev/urandom | split -a 8 -d -b 1000 - "$folder/in/f"
+"$bin/understudy" --data "$folder" PUT -r "$folder/in" /spread >&2
+"$bin/understudy" --data "$folder" WAIT >&2
+for operation in put get get-folder; do
   for kind in nm ss; do requests $kind >"$folder/before-$kind"; done
-  line=$("$bin/understudy-bench" --data "$folder" --clients "${CLIENTS:-32}" --seconds "${SECONDS_EACH:-8}" "$operation" | grep -v baseline | head -n 1)
-  "$bin/understudy" --data "$folder" WAIT >&2
-  echo "$line"
-  operations=$(awk -v line="$line" 'BEGIN { match(line, /"ops_per_s":[0-9.]+/); print substr(line, RSTART + 12, RLENGTH - 12) * '"${SECONDS_EACH:-8}"' }')
+  if [[ $operation == get-folder ]]; then
+    "$bin/understudy" --data "$folder" GET -r /spread "$folder/out" >&2
+    operations=${FILES:-20000}
+    "$bin/understudy" --data "$folder" WAIT >&2
+  else
+    line=$("$bin/understudy-bench" --data "$folder" --clients "${CLIENTS:-32}" --seconds "${SECONDS_EACH:-8}" "$operation" | grep -v baseline | head -n 1)
+    "$bin/understudy" --data "$folder" WAIT >&2
+    echo "$line"
+    operations=$(awk -v line="$line" 'BEGIN { match(line, /"ops_per_s":[0-9.]+/); print substr(line, RSTART + 12, RLENGTH - 12) * '"${SECONDS_EACH:-8}"' }')
+  fi
   for kind in nm ss; do
     requests $kind >"$folder/after-$kind"
     awk -v kind=$kind -v operation="$operation" -v operations="$operations" '
