@@ -48,20 +48,27 @@ HintKeeper::HintKeeper(Env& env, DurabilitySettings settings, uint64_t name_node
       store_(store),
       delivery_(delivery) {}
 
-Status HintKeeper::possible() const {
+uint64_t HintKeeper::staying_bytes(const std::string& target) const {
+  const Server* server = catalogue_->server(target);
+  const HintTotals own = server == nullptr ? HintTotals() : catalogue_->hint_totals(server->id);
+  return catalogue_->all_hints().bytes - (own.bytes - own.sync_bytes);
+}
+
+Status HintKeeper::possible(const std::string& target) const {
   if (!settings_.hints) return fail(Code::kUnavailable, "hints are off (--hints)");
-  if (uint64_t bytes = catalogue_->all_hints().sync_bytes; bytes >= settings_.hint_bytes_max) {
+  if (uint64_t bytes = staying_bytes(target); bytes >= settings_.hint_bytes_max) {
     return fail(Code::kUnavailable, fmt::format("the hints take {} bytes, and may take {} (--hint-bytes)", bytes, settings_.hint_bytes_max));
   }
   return store_->has_room();
 }
 
-uint64_t HintKeeper::room_bytes() const { return room_beside(catalogue_->all_hints().sync_bytes); }
+uint64_t HintKeeper::room_bytes(const std::string& target) const { return room_beside(staying_bytes(target)); }
 
-uint64_t HintKeeper::taken_bytes() const {
+uint64_t HintKeeper::room_for_expiring() const {
   const HintTotals all = catalogue_->all_hints();
-  const uint64_t kept = store_->bytes_from(/*sync=*/false, catalogue_->first_hint_lsn(/*sync=*/false, name_node_));
-  return std::max(all.bytes, all.sync_bytes + kept);
+  const Lsn end = store_->end(/*sync=*/false);
+  const uint64_t on_disk = number(end) - number(std::min(end, catalogue_->first_hint_lsn(/*sync=*/false, name_node_)));
+  return room_beside(std::max(all.bytes, all.sync_bytes + on_disk));
 }
 
 Task<void> HintKeeper::run() {
@@ -74,8 +81,7 @@ Task<void> HintKeeper::run() {
     if (collecting) collect_at = env_.clock.now() + settings_.hint_interval;
     std::vector<PairId> pairs;
     for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
-    const bool giving_way = std::exchange(room_wanted_, false);
-    for (PairId pair : pairs) co_await look_after_pair(pair, collecting, giving_way);
+    for (PairId pair : pairs) co_await look_after_pair(pair, collecting);
     for (bool sync : {false, true}) {
       Lsn needed = catalogue_->first_hint_lsn(sync, name_node_);
       // Nobody may be between writing a hint and having it listed, so this is for quiet times.
@@ -86,7 +92,7 @@ Task<void> HintKeeper::run() {
   }
 }
 
-Task<void> HintKeeper::look_after_pair(PairId id, bool collecting, bool giving_way) {
+Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
   const auto [pair, acting, other] = catalogue_->halves(id);
   if (pair == nullptr) co_return;
   // An older copy of its folder was put back, say: it is here, and cannot act.
@@ -105,13 +111,12 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting, bool giving_w
   if (catalogue_->hint_totals(target_id).hints == 0) co_await tell(target);
   // It may have got its place back since.
   if (catalogue_->hint_totals(source_id).hints == 0) co_await tell(source);
-  // Otherwise they may be what restores the target.
-  auto source_goes_on = [&] { return !target_here && source_here && failover_->monitor().serving(pair_name); };
   if (target_here) gave_way_.erase(target);
-  if (giving_way && source_goes_on()) co_await give_way(target);
   if (collecting) {
     co_await expire(target);
-    if (source_goes_on() && settings_.hints && !gave_way_.contains(target)) co_await collect(target, source, epoch);
+    if (!target_here && source_here && settings_.hints && failover_->monitor().serving(pair_name)) {
+      co_await collect(target, source, epoch);
+    }
   }
   // Its lease must be over: it may be there, and only cut off from here.
   const bool alone = (!source_here || source_waits) && env_.clock.now() >= failover_->monitor().lease_over_at(pair_name);
@@ -226,8 +231,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
   LineBudget line = LineBudget::among_servers(kFetchBytes);
   while (true) {
     std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
-    // A sync write is not to wait for hints that would give way to it.
-    if (page.empty() || (room_wanted_ && waiting_partner_of(target) == nullptr)) co_return;
+    if (page.empty() || gave_way_.contains(target)) co_return;
     auto turn = yield_now(env_);
     co_await turn;
     wire::FetchRequest fetch;
@@ -249,7 +253,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       if (bytes >= line.bytes) break;
     }
     if (fetch.items_size() == 0) continue;
-    if (taken_bytes() + bytes > settings_.hint_bytes_max) {
+    if (bytes > room_for_expiring()) {
       if (!std::exchange(budget_told_, true)) {
         log_warning(fmt::format("the hints for {} reach --hint-bytes; what is beyond comes by resync", target));
       }
@@ -286,15 +290,6 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
 
 Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, Epoch epoch, bool sync,
                                         std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns) {
-  auto kept = co_await keep_if_it_fits(std::move(target), std::move(source), epoch, sync, std::move(versions), std::move(lsns));
-  const HintTotals all = catalogue_->all_hints();
-  if (kept || !sync || kept.error().code != Code::kNoSpace || all.hints == all.sync_hints) co_return kept;
-  room_wanted_ = true;
-  co_return fail(Code::kUnavailable, kept.error().message);
-}
-
-Task<Result<uint64_t>> HintKeeper::keep_if_it_fits(std::string target, std::string source, Epoch epoch, bool sync,
-                                                   std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns) {
   struct Keeping {
     uint32_t* count;
     explicit Keeping(uint32_t* c) : count(c) { ++*count; }
@@ -310,8 +305,13 @@ Task<Result<uint64_t>> HintKeeper::keep_if_it_fits(std::string target, std::stri
   hints->set_epoch(number(epoch));
   hints->set_name_node(name_node_);
   hints->set_sync(sync);
-  uint64_t budget = room_beside(taken_bytes());
-  HintWriter chunks(&env_.executor, store_, links_, source, sync, budget);
+  const uint64_t room = sync ? room_bytes(target) : room_for_expiring();
+  const Error no_room{Code::kNoSpace, "the hints would take more than --hint-bytes"};
+  UnfitHints::Attempt attempt(&unfit_, room);
+  for (const wire::VersionRecord& version : versions) {
+    if (sync && attempt.is_hopeless(FileId{version.file_id()}, from_wire(version.version()))) co_return std::unexpected(no_room);
+  }
+  HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];
     wire::HintRecord record;
@@ -328,12 +328,12 @@ Task<Result<uint64_t>> HintKeeper::keep_if_it_fits(std::string target, std::stri
     uint64_t bytes = version.inline_content().size() + 256;
     if (is_big(version)) {
       const uint64_t before = chunks.bytes();
-      CO_ASSIGN_OR_RETURN(auto places, co_await chunks.keep(version));
-      for (Lsn place : places) record.add_chunk_lsns(number(place));
-      bytes += chunks.bytes() - before;
+      auto places = co_await chunks.keep(version);
+      if (!places && !chunks.is_over_budget()) co_return std::unexpected(std::move(places).error());
+      for (Lsn place : places.value_or(std::vector<Lsn>())) record.add_chunk_lsns(number(place));
+      bytes = places ? bytes + chunks.bytes() - before : UINT64_MAX;
     }
-    if (bytes > budget) co_return fail(Code::kNoSpace, "the hints would take more than --hint-bytes");
-    budget -= bytes;
+    if (!attempt.take(FileId{version.file_id()}, from_wire(version.version()), bytes)) co_return std::unexpected(no_room);
     Bytes content = std::move(*version.mutable_inline_content());
     *record.mutable_version() = std::move(version);
     Lsn lsn = store_->append_version(sync, std::move(record), std::move(content));
@@ -343,6 +343,8 @@ Task<Result<uint64_t>> HintKeeper::keep_if_it_fits(std::string target, std::stri
     item->set_bytes(bytes);
   }
   CO_RETURN_IF_ERROR(co_await store_->durable(sync));
+  // Only now is it known that they fit.
+  if (sync && attempt.taken() > room_beside(catalogue_->all_hints().bytes)) co_await give_way(target);
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
   co_return outcome->count();

@@ -14,6 +14,7 @@
 #include "common/env/task.h"
 #include "common/wire/durability.pb.h"
 #include "nm/catalogue/types.h"
+#include "nm/core/unfit_hints.h"
 #include "nm/failover/durability_settings.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/catalogue/proposer.h"
@@ -36,22 +37,22 @@ class HintKeeper {
 
   // Stores versions for a target and has them listed under the epoch of `source`, parents first;
   // their chunks come from there. CONFLICT: the target is in sync. NO_SPACE or
-  // UNAVAILABLE: nothing is promised; the latter also while other hints give way.
+  // UNAVAILABLE: nothing is promised.
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, bool sync,
                               std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns);
   // OK: promised hints are kept; else why not.
-  Status possible() const;
-  // So many more bytes of promised hints may be kept. The others give way to them.
-  uint64_t room_bytes() const;
+  Status possible(const std::string& target) const;
+  // So many more bytes of promised hints may be kept. The target's other hints give way to them.
+  uint64_t room_bytes(const std::string& target) const;
 
  private:
   Task<void> collect(std::string target, std::string source, Epoch epoch);
   Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
-  // By all hints, with the gaps that ended ones have left among those that expire.
-  uint64_t taken_bytes() const;
+  // For hints that are not promised. The gaps that ended ones have left among them count as taken.
+  uint64_t room_for_expiring() const;
+  // Of all hints but those that would give way.
+  uint64_t staying_bytes(const std::string& target) const;
   uint64_t room_beside(uint64_t bytes) const { return settings_.hint_bytes_max - std::min(settings_.hint_bytes_max, bytes); }
-  Task<Result<uint64_t>> keep_if_it_fits(std::string target, std::string source, Epoch epoch, bool sync,
-                                         std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns);
   Task<void> expire(std::string target);
   Task<void> give_way(std::string target);
   // Those that are not promised; how many.
@@ -63,7 +64,7 @@ class HintKeeper {
   Task<void> restore(std::string target, Incarnation incarnation);
   Task<void> restore_in_time(std::string target, Incarnation incarnation);
   Task<void> restore_either(PairId pair);
-  Task<void> look_after_pair(PairId pair, bool collecting, bool giving_way);
+  Task<void> look_after_pair(PairId pair, bool collecting);
   Task<void> tell(std::string target);
   Task<void> tell_damaged(std::string target);
 
@@ -80,7 +81,7 @@ class HintKeeper {
   // The starts of each server, and of a partner that waits for it, for which one was tried last.
   std::map<std::string, std::pair<Incarnation, Incarnation>> restored_;
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
-  bool room_wanted_ = false;        // By a promised hint.
+  UnfitHints unfit_;
   bool budget_told_ = false;
   uint32_t keeping_ = 0;  // Under way between the store and the log.
 };

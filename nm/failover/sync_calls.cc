@@ -30,7 +30,7 @@ bool SyncCalls::is_second_machine(const Server& source, const Server& target) co
 }
 
 Status SyncCalls::hints_back_up(const Server& source, const Server& target) {
-  RETURN_IF_ERROR(hints_->possible());
+  RETURN_IF_ERROR(hints_->possible(target.name));
   if (is_second_machine(source, target) || (can_lead_elsewhere_ && can_lead_elsewhere_())) return {};
   return fail(Code::kUnavailable, source.name + " shares its machine with the name node, so nobody else could hold what is written");
 }
@@ -80,7 +80,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
       }
       // It came to be in sync meanwhile.
       if (!reply && reply.error().code == Code::kConflict) reply = fail(Code::kUnavailable, reply.error().message);
-      if (reply) reply->set_room_bytes(hints_->room_bytes());
+      if (reply) reply->set_room_bytes(hints_->room_bytes(target));
     }
     if (reply || reply.error().code != Code::kUnavailable || env_.clock.now() >= end) co_return reply;
     co_await wait_until(env_, {&catalogue_->applied(), &failover_->changed()}, std::min<Instant>(end, env_.clock.now() + kHeldYet));

@@ -35,8 +35,7 @@ class HintStore final : public HintReader {
   Task<Result<wire::HintRecord>> version(bool sync, Lsn lsn) override;
   Task<Result<Chunk>> chunk(bool sync, Lsn lsn, Bytes hash) override;
 
-  // What it takes on the disk from there on.
-  uint64_t bytes_from(bool sync, Lsn first) { return number(log(sync).end()) - number(std::min(first, log(sync).end())); }
+  Lsn end(bool sync) { return log(sync).durable_end(); }
   // Nobody needs what stands before.
   void trim(bool sync, Lsn first_needed);
 

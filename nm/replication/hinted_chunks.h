@@ -47,6 +47,7 @@ class HintWriter final : private ChunkTarget {
   Task<Result<std::vector<Lsn>>> keep(wire::VersionRecord version);
 
   uint64_t bytes() const { return bytes_; }          // Stored so far.
+  bool is_over_budget() const { return over_budget_; }
   Lsn first() const { return first_; }               // Of all; the greatest number if there is none.
 
  private:
@@ -66,6 +67,7 @@ class HintWriter final : private ChunkTarget {
   bool sync_;
   uint64_t budget_;
   uint64_t bytes_ = 0;
+  bool over_budget_ = false;
   Lsn first_{UINT64_MAX};
   std::map<ChunkHash, Lsn> stored_;
   // Of the version that is being kept: the one before it, down to `level`, by level.
