@@ -73,8 +73,8 @@ class PutTree {
   Task<void> put_link(std::string local, FileInfo info, std::string remote);
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
-  Task<Status> remove_extra(std::string remote, wire::NodeKind kind);
-  Task<void> delete_extra(std::string remote, wire::NodeKind kind);
+  Task<Status> remove_extra_folder(std::string remote);
+  Task<void> remove_extra(std::string remote, wire::NodeKind kind);
   Task<void> finish_all();
   // A name in the store that is of another kind here: whether it makes way.
   Status may_replace(wire::NodeKind there, std::string_view here) const;
@@ -206,8 +206,8 @@ Task<Status> PutTree::remove(std::string remote, wire::NodeKind kind) {
   co_return Status{};
 }
 
-Task<Status> PutTree::remove_extra(std::string remote, wire::NodeKind kind) {
-  auto removing = remove(remote, kind);
+Task<Status> PutTree::remove_extra_folder(std::string remote) {
+  auto removing = remove(remote, wire::KIND_FOLDER);
   CO_RETURN_IF_ERROR(co_await removing);
   ++tree_.removed;
   co_return Status{};
@@ -391,16 +391,16 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     if (deletes_last_) {
       extras_.emplace_back(std::move(remote), entry->kind);
     } else {
-      co_await delete_extra(std::move(remote), entry->kind);
+      co_await remove_extra(std::move(remote), entry->kind);
     }
   }
 }
 
-Task<void> PutTree::delete_extra(std::string remote, wire::NodeKind kind) {
+Task<void> PutTree::remove_extra(std::string remote, wire::NodeKind kind) {
   if (options_.dry_run) {
     tree_.would("delete", remote);
   } else if (kind == wire::KIND_FOLDER) {
-    co_await tree_.spawn(remote, remove_extra(remote, kind), Tree::kSmall);
+    co_await tree_.spawn(remote, remove_extra_folder(remote), Tree::kSmall);
   } else {
     NameChanges::Change removal;
     removal.mutable_remove()->set_path(remote);
@@ -447,7 +447,7 @@ Task<Status> PutTree::run(PutFolder top) {
   co_await finish_all();
   tree_.stop_for_away_pairs();
   for (size_t i = 0; i < extras_.size() && !tree_.stopped; ++i)
-    co_await delete_extra(std::move(extras_[i].first), extras_[i].second);
+    co_await remove_extra(std::move(extras_[i].first), extras_[i].second);
   co_await finish_all();
   check_top(local);
   co_return tree_.report(options_.replace ? "synced" : "put", path);
