@@ -3,6 +3,7 @@
 # three and back without a stop.
 . "$(dirname "${BASH_SOURCE[0]}")/scripts/drill.sh"
 cluster=$folder/cluster
+export XDG_CONFIG_HOME=$folder/config
 
 field() { sed -n "s/.*\"$1\":\"\\{0,1\\}\\([^,\"}]*\\).*/\\1/p"; }
 leader() { understudy --json NAMENODES | grep '"leader":true' | field name; }
@@ -58,6 +59,12 @@ wait "$maker"
 check "nobody was refused" [ ! -s "$folder/refused" ]
 check "every folder is there once" [ "$(understudy VIEWFOLDER /n | wc -l)" = "$(wc -l <"$folder/done")" ]
 check "no storage server was failed over for it" [ -z "$(understudy EVENTS | grep -E ' (failed|promoted): ')" ]
+
+# ---- The next command goes straight to the leader.
+check "nm3 is to lead" understudy NAMENODES --lead nm3
+greetings() { cat "$cluster"/nm[12]/audit | grep -c ' user=[^ ]* HELLO'; }
+greets_nm3_only() { local before; before=$(greetings) && understudy -q READ /file >/dev/null && [ "$(greetings)" = "$before" ]; }
+check "a client that has met the leader greets no other name node" until_true 10 greets_nm3_only
 
 # ---- A disk is lost.
 was=$(leader)

@@ -33,25 +33,33 @@ void add_missing(std::vector<Address>* all, const std::vector<Address>& more) {
 }  // namespace
 
 KnownNameNodes::KnownNameNodes(std::vector<Address> given)
-    : file_(known_file()), given_(join_addresses(given)), first_(std::move(given)), all_(first_) {
+    : file_(known_file()), given_(join_addresses(given)), first_(std::move(given)) {
   std::ifstream file(file_);
   for (std::string cluster, known; file >> cluster >> known;) {
-    if (cluster == given_) add_missing(&all_, split_addresses(known));
+    if (cluster == given_) add_missing(&known_, split_addresses(known));
   }
 }
 
+std::vector<Address> KnownNameNodes::all() const {
+  std::vector<Address> all;
+  if (!known_.empty() && std::ranges::count(first_, known_.front()) > 0) all.push_back(known_.front());
+  add_missing(&all, first_);
+  add_missing(&all, known_);
+  return all;
+}
+
 void KnownNameNodes::heard(std::vector<Address> name_nodes) {
-  std::vector<Address> now = first_;
+  std::vector<Address> now;
   add_missing(&now, name_nodes);
-  if (now == all_ || file_.empty()) return;
-  all_ = now;
+  if (now == (known_.empty() ? first_ : known_) || file_.empty()) return;
+  known_ = now;
   std::vector<std::string> lines;
   std::ifstream file(file_);
   for (std::string cluster, known; file >> cluster >> known;) {
     if (cluster != given_) lines.push_back(cluster + " " + known);
   }
   file.close();
-  if (now != first_) lines.push_back(given_ + " " + join_addresses(now));
+  if (!now.empty() && now != first_) lines.push_back(given_ + " " + join_addresses(now));
   if (lines.size() > kKnownClustersMax) lines.erase(lines.begin());
   std::error_code error;
   std::filesystem::create_directories(std::filesystem::path(file_).parent_path(), error);

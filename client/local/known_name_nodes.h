@@ -1,6 +1,6 @@
 // The name nodes that others named, so that the next command finds its way when the one that it is given is
-// away: a line for each cluster in ~/.config/understudy/name-nodes, `GIVEN ALL`, both as --nm has them.
-// Blocking; small.
+// away: a line for each cluster in ~/.config/understudy/name-nodes, `GIVEN ALL`, both as --nm has them. ALL
+// begins with the last leader. Blocking; small.
 #pragma once
 
 #include <string>
@@ -16,16 +16,17 @@ class KnownNameNodes {
   // Those that the user gave.
   explicit KnownNameNodes(std::vector<Address> given);
 
-  // With those that are known beside.
-  const std::vector<Address>& all() const { return all_; }
-  // What a name node says. A failure costs nothing but the knowledge.
+  // With those that are known beside, in the order in which to try them. The last leader is first if the user
+  // gave it: any other address may be another cluster's by now.
+  std::vector<Address> all() const;
+  // What a name node says, the leader first. A failure costs nothing but the knowledge.
   void heard(std::vector<Address> name_nodes);
 
  private:
   std::string file_;
   std::string given_;
   std::vector<Address> first_;
-  std::vector<Address> all_;
+  std::vector<Address> known_;
 };
 
 }  // namespace understudy::client

@@ -44,9 +44,13 @@ void NameNodes::hear(const Address& from, const wire::Leadership& told) {
   for (const std::string& address : told.name_nodes()) {
     if (addresses_.size() < kNameNodesMax) place_of(address);
   }
-  if (on_known_) on_known_({told.name_nodes().begin(), told.name_nodes().end()});
+  if (told.term() >= term_) leader_ = told.here() ? from : told.leader();
+  if (on_known_) {
+    std::vector<Address> all(told.name_nodes().begin(), told.name_nodes().end());
+    if (std::erase(all, leader_) > 0) all.insert(all.begin(), leader_);
+    on_known_(std::move(all));
+  }
   if (told.term() < term_) return;
-  leader_ = told.here() ? from : told.leader();
   const bool later = told.term() > std::exchange(term_, told.term());
   // What the one before was asked meanwhile is asked again.
   if (later && !led_.empty() && led_ != leader_) links_->hang_up(std::exchange(led_, {}));

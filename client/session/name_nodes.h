@@ -24,7 +24,7 @@ class NameNodes {
   Task<Result<Reply>> ask(uint16_t type, Bytes request, Duration patience);
   // One attempt, at the one that answers. `hang_up`: if it says nothing, over a new connection the next time.
   Task<CallOutcome> ask_once(uint16_t type, Bytes request, Duration timeout, bool hang_up = false);
-  // Hears which there are, of several.
+  // Hears which there are, of several; the leader first.
   void on_known(std::function<void(std::vector<Address>)> hear) { on_known_ = std::move(hear); }
   // Whether one has answered anything since.
   bool answered_since(Instant at) const { return answered_at_ >= at; }

@@ -40,7 +40,7 @@ struct SessionOptions {
   Duration hedge_after = std::chrono::milliseconds(30);
   // Hears the fingerprints of the authorities that a name node says are to be believed.
   std::function<void(std::vector<Bytes>)> on_authorities;
-  // Hears which name nodes there are, of several.
+  // Hears which name nodes there are, of several; the leader first.
   std::function<void(std::vector<Address>)> on_name_nodes;
 };
 
