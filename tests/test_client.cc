@@ -42,7 +42,7 @@ class FakeServer : public PeerHandler {
  public:
   FakeServer(Env& env, FakeCluster* cluster, std::string name) : env_(env), cluster_(cluster), name_(std::move(name)) {}
 
-  Task<Result<Reply>> handle(Peer*, uint16_t type, Bytes message, Bytes body) override {
+  Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes message, Bytes body) override {
     if (type == wire::HELLO) co_return make_reply(wire::HelloReply());
     if (type == wire::LOCATE) {
       wire::LocateRequest request;
@@ -53,6 +53,11 @@ class FakeServer : public PeerHandler {
         reply.mutable_location()->set_created(true);
       }
       co_return make_reply(reply);
+    }
+    if (type == wire::REPLACE) {
+      peer->notify(wire::PROGRESS, {});
+      co_await sleep_for(env_, 1s);
+      co_return fail(Code::kUnavailable, "the last step failed");
     }
     if (cluster_->refusal) co_return std::unexpected(*cluster_->refusal);
     if (cluster_->refusals.contains(name_)) co_return std::unexpected(cluster_->refusals.at(name_));
@@ -315,6 +320,14 @@ TEST_F(ClientTest, a_sentence_that_may_have_been_written_is_called_unknown) {
   auto done = await(edit.commit());
   ASSERT_FALSE(done);
   EXPECT_TRUE(done.error().message.starts_with("outcome unknown")) << done.error().message;
+}
+
+TEST_F(ClientTest, a_call_that_gets_on_and_fails_each_time_is_given_up) {
+  later(60s, [this] { world_.kill(*servers_["nm"]); });
+  auto done = await(session_->change(wire::REPLACE, wire::ReplaceRequest()));
+  ASSERT_FALSE(done);
+  EXPECT_TRUE(done.error().message.contains("the last step failed")) << done.error().message;
+  EXPECT_GT(took_, 8s) << "progress counts";
 }
 
 TEST_F(ClientTest, a_server_speaks_of_an_id_and_the_user_reads_a_path) {

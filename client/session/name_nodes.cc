@@ -18,6 +18,8 @@ constexpr Duration kSilentLeader = std::chrono::milliseconds(300);
 constexpr size_t kNameNodesMax = 32;
 constexpr Duration kNamedAgain = std::chrono::milliseconds(10);
 constexpr int kHopsMax = 4;
+// So often a call may get on and then fail, as behind a change of the leader, before its time runs out.
+constexpr int kFreshStartsMax = 5;
 
 // What a name node says of the others tells more than their silence.
 bool names_the_missing(const std::string& refusal) { return refusal.starts_with("no majority"); }
@@ -158,14 +160,14 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
   const bool looks_up = type == wire::LOCATE || type == wire::LOCATE_FILES;
   Patience waiting(awake_, timeout_, "", !looks_up && is_change(type));
   std::string missing;
-  for (;;) {
+  for (int fresh_starts = 0;;) {
     Duration attempt = std::min<Duration>(timeout_, kNameNodeSilence) + patience;
     std::optional<Awake::Silence> silence;
     if (patience == Duration(0)) silence.emplace(awake_, "the name node");
     const uint64_t progress = links_->progress_heard();
     auto outcome = co_await ask_once(type, request, attempt, true);
     silence.reset();
-    if (links_->progress_heard() != progress) waiting.progressed();
+    if (links_->progress_heard() != progress && ++fresh_starts <= kFreshStartsMax) waiting.progressed();
     if (outcome.result) co_return std::move(outcome.result);
     Code code = outcome.result.error().code;
     if (!may_pass(code) || code == Code::kUnauthenticated) {
