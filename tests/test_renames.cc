@@ -128,8 +128,18 @@ TEST_F(RenamesTest, WhatWouldNotBeDeletedIsNotRenamed) {
   EXPECT_EQ(local("/out/c"), "/in/sub/c");
 }
 
+TEST_F(RenamesTest, ManyFilesAreMovedByFewEntriesOfTheLog) {
+  for (int i = 0; i < 600; ++i) file(fmt::format("/in/many/{}", i), fmt::format("file {}", i));
+  does("SYNC /in /t");
+  does("WAIT");
+  rename("/in/many", "/in/more");
+  const uint64_t before = cluster_.catalogue()->applied_index();
+  EXPECT_THAT(does("SYNC --delete --renames /in /t"), HasSubstr("600 files renamed"));
+  EXPECT_LT(cluster_.catalogue()->applied_index() - before, 30u);
+}
+
 TEST_F(RenamesTest, PowerCutsAmidTheRenamesLoseNothing) {
-  constexpr int kFiles = 600;
+  constexpr int kFiles = 2200;  // More than are moved at once.
   for (int i = 0; i < kFiles; ++i) file(fmt::format("/in/many/{}", i), fmt::format("file {}", i));
   does("SYNC /in /t");
   does("WAIT");
@@ -139,14 +149,14 @@ TEST_F(RenamesTest, PowerCutsAmidTheRenamesLoseNothing) {
     return const_cast<Catalogue*>(cluster_.catalogue())->find(path).has_value();
   };
   ASSERT_TRUE(world_.run_until([&] { return stored("/t/more/0"); }, 60s));
-  ASSERT_TRUE(stored("/t/many/99"));
+  ASSERT_TRUE(stored("/t/many/999"));
   for (const char* name : {"nm", "ss1"}) {
     world_.power_cut(world_.host(name));
     world_.power_on(world_.host(name));
     cluster_.start(name);
   }
   ASSERT_TRUE(world_.run_until([&] { return syncing.ended(); }, 120s));
-  EXPECT_THAT(syncing.output(), HasSubstr("600 files renamed; 1 name deleted"));
+  EXPECT_THAT(syncing.output(), HasSubstr("2200 files renamed; 1 name deleted"));
   does("GET -r /t /out");
   for (int i = 0; i < kFiles; ++i)
     ASSERT_EQ(local(fmt::format("/out/more/{}", i)), fmt::format("file {}", i));

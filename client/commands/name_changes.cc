@@ -37,6 +37,8 @@ Task<Status> NameChanges::make(Gathered changes) {
     } else if (changes.done[i] != nullptr) {
       ++*changes.done[i];
     }
+    if (outcomes[i] && !outcomes[i]->text().empty() && noted_.insert(outcomes[i]->text()).second)
+      shell_->out.note("note: " + outcomes[i]->text());
   }
   co_return Status{};
 }

@@ -1,6 +1,8 @@
-// Changes of names that a tree needs (links, modes and times, deletions), gathered and made many at once.
+// Changes of names that a tree needs (links, modes and times, moves, deletions), gathered and made many at
+// once.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -34,6 +36,7 @@ class NameChanges {
   Shell* shell_;
   Tree* tree_;
   Gathered gathered_;
+  std::set<std::string> noted_;
 };
 
 }  // namespace understudy::client

@@ -7,8 +7,9 @@
 namespace understudy::client {
 namespace {
 
-// So many are compared, then renamed: each change of a name makes the session forget where files are.
-constexpr size_t kComparedInARow = 4096;
+// So many are compared, then renamed: after a change of a name, files are not read by their names for a
+// while.
+constexpr size_t kComparedInARow = 65536;
 
 class Renamer {
  public:
@@ -17,6 +18,7 @@ class Renamer {
         top_(std::move(top)),
         target_(std::move(target)),
         lone_(std::move(lone)),
+        moves_(sync->shell, &own_),
         own_(sync->shell, "comparing renamed files") {}
   Task<Status> run(std::set<std::string> unsettled);
 
@@ -31,13 +33,12 @@ class Renamer {
   Task<std::vector<RenameGuess>> right_ones(std::span<const RenameGuess> guesses);
   Task<Status> compare(RenameGuess guess, std::vector<RenameGuess>* right);
   Task<void> rename(RenameGuess guess);
-  Task<Status> move_stored(wire::MoveRequest request);
 
   Tree* sync_;
   const FolderPair top_;
   const std::shared_ptr<Folder> target_;
   const LoneFiles lone_;
-  std::set<std::string> noted_;
+  NameChanges moves_;
   Tree own_;  // Of its failures only one that ends all counts. Last: its tasks use the rest.
 };
 
@@ -83,14 +84,6 @@ Task<std::vector<RenameGuess>> Renamer::right_ones(std::span<const RenameGuess> 
   co_return right;
 }
 
-Task<Status> Renamer::move_stored(wire::MoveRequest request) {
-  CO_ASSIGN_OR_RETURN(const auto reply, co_await own_.shell->session.change(wire::MOVE, std::move(request)));
-  if (!reply.text().empty() && noted_.insert(reply.text()).second)
-    own_.shell->out.note("note: " + reply.text());
-  ++sync_->renamed;
-  co_return Status{};
-}
-
 Task<void> Renamer::rename(RenameGuess guess) {
   const LoneFile &from = of_target()[guess.from], &to = of_source()[guess.to];
   if (sync_->dry_run) {
@@ -98,10 +91,10 @@ Task<void> Renamer::rename(RenameGuess guess) {
   } else if (target_) {
     if (rename_local(target_, from.path, to.path, lone_.new_folders)) ++sync_->renamed;
   } else {
-    wire::MoveRequest request;
-    request.set_from(in_target(from));
-    request.set_to(in_target(to));
-    co_await own_.spawn(in_target(from), move_stored(std::move(request)), Tree::kSmall);
+    NameChanges::Change change;
+    change.mutable_move()->set_from(in_target(from));
+    change.mutable_move()->set_to(in_target(to));
+    co_await moves_.add(in_target(from), std::move(change), &sync_->renamed);
   }
 }
 
@@ -109,13 +102,15 @@ Task<Status> Renamer::run(std::set<std::string> unsettled) {
   std::vector<RenameGuess> guesses = guess_renames(of_target(), of_source());
   std::erase_if(guesses,
                 [&](RenameGuess guess) { return unsettled.contains(lone_.listed[stored_of(guess)].pair); });
-  if (!guesses.empty() && !target_ && !sync_->dry_run) CO_RETURN_IF_ERROR(co_await make_stored_folders());
   for (size_t at = 0; at < guesses.size() && !own_.stopped; at += kComparedInARow) {
     const auto some = std::span(guesses).subspan(at, std::min(kComparedInARow, guesses.size() - at));
     const std::vector<RenameGuess> right = co_await right_ones(some);
+    if (at == 0 && !target_ && !sync_->dry_run && !own_.stopped)
+      CO_RETURN_IF_ERROR(co_await make_stored_folders());
     for (const RenameGuess guess : right) {
       if (!own_.stopped) co_await rename(guess);
     }
+    co_await moves_.flush();
     co_await own_.finish();
   }
   if (own_.stopped) co_return std::unexpected(*own_.stopped);

@@ -195,7 +195,7 @@ Task<std::vector<Result<wire::ChangeReply>>> Session::change_names(wire::ChangeN
   if (reply && reply->changes_size() != request.changes_size()) reply = std::unexpected(garbled());
   const Code code = reply ? Code{} : reply.error().code;
   if (code == Code::kInvalid || code == Code::kDenied) {
-    // So refuses a name node that does not know the call.
+    // So refuses a name node that does not know the call, or one of these changes.
     changes_names_ = false;
     std::vector<std::optional<Result<wire::ChangeReply>>> done(static_cast<size_t>(request.changes_size()));
     TaskGroup one_by_one(env_.executor);
@@ -207,6 +207,7 @@ Task<std::vector<Result<wire::ChangeReply>>> Session::change_names(wire::ChangeN
       if (one.has_set_attributes())
         one_by_one.spawn(change_one(wire::SET_ATTRIBUTES, one.set_attributes(), &done[i]));
       if (one.has_remove()) one_by_one.spawn(change_one(wire::REMOVE, one.remove(), &done[i]));
+      if (one.has_move()) one_by_one.spawn(change_one(wire::MOVE, one.move(), &done[i]));
     }
     auto ended = one_by_one.join();
     co_await ended;

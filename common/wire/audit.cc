@@ -131,6 +131,7 @@ std::string describe_many(ShownFields& shown, uint16_t type, BytesView message) 
       if (one.has_create_link()) show_one(shown, text, "CREATE_LINK", one.create_link());
       if (one.has_set_attributes()) show_one(shown, text, "SET_ATTRIBUTES", one.set_attributes());
       if (one.has_remove()) show_one(shown, text, "REMOVE", one.remove());
+      if (one.has_move()) show_one(shown, text, "MOVE", one.move());
     }
   }
   return text;

@@ -10,6 +10,7 @@
 #include "nm/calls/delete_files.h"
 #include "nm/calls/name_commands.h"
 #include "nm/calls/namespace_calls.h"
+#include "nm/calls/trees.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 
@@ -36,7 +37,7 @@ struct NamespaceCalls::Removal {
 };
 
 Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNamesRequest request,
-                                                                  std::string user) {
+                                                                  std::string user, Progress progress) {
   if (request.changes_size() > kChangesMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} names are changed at once", kChangesMax));
   wire::Command together;
@@ -50,6 +51,10 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
       command = command_of(change.create_link(), user);
     } else if (change.has_set_attributes()) {
       command = command_of(change.set_attributes());
+    } else if (change.has_move()) {
+      const wire::MoveRequest& move = change.move();
+      CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, move.from(), move.to(), progress));
+      command = command_of(move);
     } else if (!change.has_remove() || change.remove().folder() || change.remove().unborn_id() != 0) {
       co_return fail(Code::kInvalid, "only files and links are removed many at once");
     } else if (auto found = catalogue_->find(change.remove().path());
@@ -67,7 +72,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   wire::ChangeNamesReply reply;
   std::list<Removal> removals;
   std::map<PairId, std::vector<Removal*>> of_pairs;
-  TaskGroup removing(env_.executor);
+  TaskGroup ending(env_.executor);
   for (int i = 0; i < request.changes_size(); ++i) {
     wire::CommandOutcome& outcome = outcomes[static_cast<size_t>(i)];
     auto* told = reply.add_changes();
@@ -79,15 +84,15 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     told->mutable_reply()->set_raft_index(outcome.raft_index());
     told->mutable_reply()->set_count(outcome.count());
     const wire::Command& command = commands.commands(i);
-    if (command.has_remove_link() || command.has_create_link()) removing.spawn(until_link_unused(outcome));
+    if (command.has_remove_link() || command.has_create_link()) ending.spawn(until_link_unused(outcome));
+    if (command.has_move()) ending.spawn(end_access_by_old_folder(outcome, told->mutable_reply()));
     if (!command.has_remove_intent()) continue;
     auto node = catalogue_->node(FileId{outcome.object_id()});
     Removal& removal = removals.emplace_back(&removing_, std::move(outcome), told);
     of_pairs[node ? node->pair : kNoPair].push_back(&removal);
   }
-  for (auto& [pair, of_pair] : of_pairs)
-    removing.spawn(remove_at_once(pair, of_pair, request.request(), user));
-  co_await removing.join();
+  for (auto& [pair, of_pair] : of_pairs) ending.spawn(remove_at_once(pair, of_pair, request.request(), user));
+  co_await ending.join();
   co_return reply;
 }
 

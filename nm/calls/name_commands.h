@@ -38,4 +38,11 @@ inline wire::Command command_of(const wire::SetAttributesRequest& request) {
   return command;
 }
 
+inline wire::Command command_of(const wire::MoveRequest& request) {
+  wire::Command command;
+  command.mutable_move()->set_from(request.from());
+  command.mutable_move()->set_to(request.to());
+  return command;
+}
+
 }  // namespace understudy

@@ -211,22 +211,8 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::create_link(wire::CreateLinkRequ
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, std::string user, Progress progress) {
-  // Nothing may come to stand where no path leads.
-  if (auto journey = catalogue_->journey(request.from(), request.to()); journey && journey->to_size > journey->from_size) {
-    size_t longest = journey->to_size;
-    if (journey->node.kind == NodeKind::kFolder && journey->longest > kPathSizeMax) {
-      auto weighing = weigh(env_, catalogue_, journey->node.id, "", progress);
-      CO_ASSIGN_OR_RETURN(Weighed tree, co_await weighing);
-      longest += tree.longest;
-    }
-    if (longest > kPathSizeMax) {
-      co_return fail(Code::kInvalid, fmt::format("{}: a path would have {} bytes there, and {} are the most; nothing was moved",
-                                                 printable(request.to()), longest, kPathSizeMax));
-    }
-  }
-  wire::Command command;
-  command.mutable_move()->set_from(request.from());
-  command.mutable_move()->set_to(request.to());
+  CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, request.from(), request.to(), progress));
+  wire::Command command = command_of(request);
   *command.mutable_request() = request.request();
   command.set_user(user);
   auto outcome = co_await proposer_->propose(std::move(command));
@@ -236,10 +222,13 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, 
   moved.set_object_id(outcome->object_id());
   moved.set_raft_index(outcome->raft_index());
   moved.set_count(outcome->count());
-  // Whoever had access by the folder that it was in has none any more.
-  if (auto told = co_await taken_.end(*outcome, {}); !told) moved.set_text(told.error().message);
+  co_await end_access_by_old_folder(*std::move(outcome), &moved);
   if (auto path = catalogue_->path_of(FileId{moved.object_id()})) moved.set_path(*path);
   co_return moved;
+}
+
+Task<void> NamespaceCalls::end_access_by_old_folder(wire::CommandOutcome moved, wire::ChangeReply* reply) {
+  if (auto told = co_await taken_.end(std::move(moved), {}); !told) reply->set_text(told.error().message);
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::set_attributes(wire::SetAttributesRequest request, std::string user) {

@@ -76,7 +76,7 @@ class NamespaceCalls {
   // Of many files at once, to be written: locate_files.cc.
   Task<Result<wire::LocateFilesReply>> locate_files(wire::LocateFilesRequest request, Caller caller, std::weak_ptr<Peer> peer);
   // Many changes at once: change_names.cc.
-  Task<Result<wire::ChangeNamesReply>> change_names(wire::ChangeNamesRequest request, std::string user);
+  Task<Result<wire::ChangeNamesReply>> change_names(wire::ChangeNamesRequest request, std::string user, Progress progress);
   Task<Result<wire::ChangeReply>> create_folder(wire::CreateFolderRequest request, std::string user);
   Task<Result<wire::ChangeReply>> create_link(wire::CreateLinkRequest request, std::string user);
   Task<Result<wire::ChangeReply>> remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer, Progress progress);
@@ -105,6 +105,8 @@ class NamespaceCalls {
   Task<Result<wire::ChangeReply>> change(wire::Command command, wire::RequestNumber request, std::string user);
   // Where that command removed or changed a link: until no client goes by what the link was.
   Task<void> until_link_unused(wire::CommandOutcome done);
+  // `reply` outlives the task, and says so if a server could not be told.
+  Task<void> end_access_by_old_folder(wire::CommandOutcome moved, wire::ChangeReply* reply);
   Task<Result<wire::ChangeReply>> remove_file(wire::RemoveRequest request, std::string user);
   // Behind its intent.
   Task<Result<wire::ChangeReply>> go_on_removing(wire::CommandOutcome begun, wire::RequestNumber request, std::string user);

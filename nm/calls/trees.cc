@@ -1,5 +1,7 @@
 #include "nm/calls/trees.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <utility>
 
@@ -68,6 +70,21 @@ Task<Result<Weighed>> weigh(Env& env, Catalogue* catalogue, FileId folder, std::
     auto others = yield_now(env);
     co_await others;
   }
+}
+
+Task<Status> check_paths_fit(Env& env, Catalogue* catalogue, std::string from, std::string to,
+                             Progress progress) {
+  const auto journey = catalogue->journey(from, to);
+  if (!journey || journey->to_size <= journey->from_size) co_return Status{};
+  size_t longest = journey->to_size;
+  if (journey->node.kind == NodeKind::kFolder && journey->longest > kPathSizeMax) {
+    CO_ASSIGN_OR_RETURN(const Weighed tree, co_await weigh(env, catalogue, journey->node.id, "", progress));
+    longest += tree.longest;
+  }
+  if (longest <= kPathSizeMax) co_return Status{};
+  co_return fail(Code::kInvalid,
+                 fmt::format("{}: a path would have {} bytes there, and {} are the most; nothing was moved",
+                             printable(to), longest, kPathSizeMax));
 }
 
 }  // namespace understudy

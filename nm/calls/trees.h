@@ -67,4 +67,8 @@ struct Weighed {
 Task<Result<Weighed>> weigh(Env& env, Catalogue* catalogue, FileId folder, std::string owner,
                             Progress progress);
 
+// INVALID if the move would leave something where no path leads. The catalogue outlives it.
+Task<Status> check_paths_fit(Env& env, Catalogue* catalogue, std::string from, std::string to,
+                             Progress progress);
+
 }  // namespace understudy
