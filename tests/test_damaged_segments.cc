@@ -238,6 +238,43 @@ TEST_F(DamagedSegments, WhatCameBackIsNotFetchedAgainForANeighbourThatDidNot) {
   EXPECT_EQ(events("repaired"), 2);
 }
 
+TEST_F(DamagedSegments, DamageOnBothHalvesNamesEachFileAndEndsWithThem) {
+  const std::vector<std::string> options = {"--segment-size", "131072", "--compress", "off", "--scrub-interval", "3s"};
+  start(options);
+  put_texts();
+  for (const char* half : {"ss1_backup", "ss1"}) stop(half);
+  for (const char* half : {"ss1_backup", "ss1"}) {
+    SimDisk& disk = world_.host(half).disk;
+    const size_t from = disk.peek(first_segment(half))->find(text(10));
+    for (size_t at = from; at < from + 3'000; at += 8) disk.flip_bit(first_segment(half), at);
+    cluster_.start(half, options);
+  }
+  world_.run_for(2min);
+  std::set<std::string> named;
+  for (const wire::Event& event : cluster_.events()) {
+    if (event.kind() == "damaged") named.insert(event.path());
+  }
+  EXPECT_EQ(named, (std::set<std::string>{"/t10", "/t11"}));
+  auto damaged = [&](int half) { return cluster_.status()->pairs(0).members(half).scrub().damaged(); };
+  put("/t10", "anew");
+  perform("DELETE /t11");
+  perform("PURGE");
+  world_.run_for(5min);
+  EXPECT_EQ(damaged(0) + damaged(1), 2u) << "the first version of /t10 is kept, and lost";
+  perform("DELETE /t10");
+  perform("PURGE");
+  world_.run_for(5min);
+  EXPECT_EQ(damaged(0) + damaged(1), 0u);
+  // What stands there now makes the same index.
+  stop("ss1");
+  remove_index("ss1");
+  cluster_.start("ss1", options);
+  world_.run_for(2min);
+  EXPECT_EQ(damaged(0) + events("halves-differ"), 0);
+  EXPECT_EQ(read("alice", "/t10"), "NOT_FOUND");
+  EXPECT_TRUE(read("alice", "/t12") == text(12));
+}
+
 // No scrubber comes by, and nobody reads before the partner is gone.
 TEST_F(DamagedSegments, ChunksThatANewIndexLacksComeBackAtOnce) {
   start();

@@ -93,6 +93,21 @@ VersionRow version_row(const wire::LocalVersion& local) {
   return row;
 }
 
+wire::VersionRecord what_the_index_knows(const VersionRow& row) {
+  wire::VersionRecord record;
+  record.set_file_id(number(row.file));
+  *record.mutable_version() = to_wire(row.version);
+  if (row.parent) *record.mutable_parent() = to_wire(row.parent);
+  record.mutable_request()->set_client(row.request.client);
+  record.mutable_request()->set_sequence(row.request.sequence);
+  record.set_kind(static_cast<wire::ChangeKind>(row.kind));
+  record.set_size_bytes(row.size_bytes);
+  record.set_user(row.user);
+  record.set_time_us(row.time_us);
+  put_attributes(record, attributes_of_row(row));
+  return record;
+}
+
 NameRow name_row(const wire::NameRecord& name) {
   return {{},
           FileId{name.object_id()},

@@ -123,6 +123,8 @@ struct IndexRecord {
 Result<IndexRecord> decode_index_record(const LogRecord& record);
 // What the index keeps of a version; its position is for the caller to fill in.
 VersionRow version_row(const wire::LocalVersion& version);
+// In place of a damaged record: without content, name and tag.
+wire::VersionRecord what_the_index_knows(const VersionRow& row);
 NameRow name_row(const wire::NameRecord& name);
 // A chunk without a hash is left out.
 TrimRow trim_row(const wire::TrimRecord& record);

@@ -61,6 +61,37 @@ void add_gaps(Lsn from, Lsn to, std::map<Lsn, Bytes>* pieces) {
   }
 }
 
+// That version as it stood in the log, and as long.
+Result<LogRecord> in_place_of(const VersionRow& row, wire::VersionRecord record) {
+  if (row.trimmed) strip_content(record);
+  // The partner may have forgotten the parent before this one.
+  record.clear_parent();
+  if (row.parent) *record.mutable_parent() = to_wire(row.parent);
+  record.clear_parent_trimmed();
+  Bytes body = std::move(*record.mutable_inline_content());
+  record.clear_inline_content();
+  wire::LocalVersion local;
+  local.set_originated(row.originated);
+  local.set_aside(row.aside);
+  local.set_new_bytes(row.new_bytes);
+  *local.mutable_version() = std::move(record);
+  const uint64_t size = number(row.end) - number(row.lsn);
+  // As long as it was: what is missing is filled up.
+  Bytes head = local.SerializeAsString();
+  for (size_t fill = 0; record_size(head.size() + body.size()) < size; ++fill) {
+    local.set_padding(Bytes(size - record_size(head.size() + body.size()) > 64 ? fill + 64 : fill, '\0'));
+    fill = local.padding().size();
+    head = local.SerializeAsString();
+  }
+  if (record_size(head.size() + body.size()) != size)
+    return fail(Code::kCorrupt, "the partner's record of it is longer than its place");
+  LogRecord copy{row.lsn, row.lsn, static_cast<uint32_t>(RecordType::kVersion), std::move(head), std::move(body)};
+  auto whole = decode_stored_version(copy);
+  if (!whole || (*whole)->file() != row.file || (*whole)->version() != row.version)
+    return fail(Code::kCorrupt, "what the partner sent is not that version");
+  return copy;
+}
+
 }  // namespace
 
 bool Repair::is_being_repaired(Lsn from, Lsn to) const {
@@ -114,7 +145,7 @@ Task<void> Repair::repair_together(SegmentLog::Stretches stretches) {
   for (Attempt& repair : repairs) {
     being_repaired_.erase({repair.from, repair.to});
     if (!done) {
-      repair.left.push_back(done.error().message);
+      repair.left.push_back({done.error().message});
       repair.brought.clear();
       repair.rest.clear();
     }
@@ -145,15 +176,16 @@ void Repair::conclude(Attempt repair) {
 }
 
 void Repair::keep_as_damaged(const Attempt& repair) {
-  const bool told = damaged_.was_told(repair.from, repair.to, repair.left.front());
+  const std::string& first = repair.left.front().why;
+  const bool told = damaged_.was_told(repair.from, repair.to, first);
   damaged_.forget(repair.from, repair.to);
-  for (const auto& [from, to] : repair.rest) damaged_.note(from, to, repair.left.front());
-  if (repair.rest.empty()) damaged_.note(repair.from, repair.to, repair.left.front());
+  for (const auto& [from, to] : repair.rest) damaged_.note(from, to, first);
+  if (repair.rest.empty()) damaged_.note(repair.from, repair.to, first);
   if (told) return;
-  for (const auto& why : repair.left) {
+  for (const auto& [why, file] : repair.left) {
     wire::Event event;
     event.set_kind("damaged");
-    event.set_file_id(number(repair.left_file));
+    event.set_file_id(number(file));
     event.set_text(
         fmt::format("damaged at position {} of the log, and not repaired: {}", number(repair.from), why));
     core_.report(std::move(event));
@@ -314,12 +346,12 @@ Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
     const auto from = std::ranges::lower_bound(chunks, repair.from, {}, &ChunkRow::lsn);
     const auto to = std::ranges::lower_bound(chunks, repair.to, {}, &ChunkRow::lsn);
     const Status gathered = co_await gather(&repair, std::span(from, to), &names);
-    if (!gathered) repair.left.push_back(gathered.error().message);
+    if (!gathered) repair.left.push_back({gathered.error().message});
     repair.rest = holes(repair.from, repair.to, repair.pieces);
     if (repair.unknown && !repair.rest.empty() && repair.left.empty()) {
       repair.left.push_back(
-          "what stood there is not known; what is missing comes from the other half once both have been "
-          "compared");
+          {"what stood there is not known; what is missing comes from the other half once both have been "
+           "compared"});
     }
     if (!turns.is_over()) continue;
     auto turn = turns.others();
@@ -376,21 +408,27 @@ Task<void> Repair::retell(std::vector<Attempt>* repairs) {
   if (said && others_before != kNoLsn) said = co_await retelling_.repeat_trims(others_before);
   if (said) co_return;
   for (Attempt& repair : *repairs) {
-    if (repair.has_others() || (first_unknown && repair.unknown)) repair.left.push_back(said.error().message);
+    if (repair.has_others() || (first_unknown && repair.unknown)) repair.left.push_back({said.error().message});
   }
 }
 
 Task<Status> Repair::bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces) {
-  const auto record = co_await version_from_partner(row);
+  auto record = co_await version_from_partner(row);
+  std::string source = "its partner";
+  // Retention keeps a file's first and last record for good, so this damage would never end.
+  if (!record && !may_come_later(record.error().code) && (row.trimmed || row.deleted())) {
+    record = in_place_of(row, what_the_index_knows(row));
+    source = "the index, since it has no content";
+  }
   if (!record) {
-    repair->left.push_back(
-        fmt::format("version {} of {}: {}", row.version.to_string(), name_of(row.file), record.error().message));
-    repair->left_file = row.file;
+    repair->left.push_back({fmt::format("version {} of {}: {}", row.version.to_string(), name_of(row.file),
+                                        record.error().message),
+                            row.file});
     co_return Status{};
   }
   (*pieces)[row.lsn] = encoded(RecordType::kVersion, row.lsn, record->head, record->body);
   repair->brought.push_back(
-      {row.file, row.version, row.lsn, "version " + row.version.to_string(), "its partner"});
+      {row.file, row.version, row.lsn, "version " + row.version.to_string(), std::move(source)});
   co_return Status{};
 }
 
@@ -400,33 +438,7 @@ Task<Result<LogRecord>> Repair::version_from_partner(VersionRow row) {
   auto record = co_await core_.partner()->version(row.file, row.parent, row.version);
   if (!record) co_return std::unexpected(record.error());
   if (record->trimmed() && !row.trimmed) co_return fail(Code::kNotFound, "the partner keeps its content no more");
-  if (row.trimmed) strip_content(*record);
-  // The partner may have forgotten the parent before this one.
-  record->clear_parent();
-  if (row.parent) *record->mutable_parent() = to_wire(row.parent);
-  record->clear_parent_trimmed();
-  Bytes body = std::move(*record->mutable_inline_content());
-  record->clear_inline_content();
-  wire::LocalVersion local;
-  local.set_originated(row.originated);
-  local.set_aside(row.aside);
-  local.set_new_bytes(row.new_bytes);
-  *local.mutable_version() = *std::move(record);
-  const uint64_t size = number(row.end) - number(row.lsn);
-  // As long as it was: what is missing is filled up.
-  Bytes head = local.SerializeAsString();
-  for (size_t fill = 0; record_size(head.size() + body.size()) < size; ++fill) {
-    local.set_padding(Bytes(size - record_size(head.size() + body.size()) > 64 ? fill + 64 : fill, '\0'));
-    fill = local.padding().size();
-    head = local.SerializeAsString();
-  }
-  if (record_size(head.size() + body.size()) != size)
-    co_return fail(Code::kCorrupt, "the partner's record of it is longer than its place");
-  LogRecord copy{row.lsn, row.lsn, static_cast<uint32_t>(RecordType::kVersion), std::move(head), std::move(body)};
-  auto whole = decode_stored_version(copy);
-  if (!whole || (*whole)->file() != row.file || (*whole)->version() != row.version)
-    co_return fail(Code::kCorrupt, "what the partner sent is not that version");
-  co_return copy;
+  co_return in_place_of(row, *std::move(record));
 }
 
 Task<Status> Repair::bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces) {
@@ -438,9 +450,9 @@ Task<Status> Repair::bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, By
   if (bytes && bytes->size() != row.size)
     bytes = fail(Code::kCorrupt, "what the partner sent is not that chunk");
   if (!bytes) {
-    repair->left.push_back(fmt::format("chunk {} of {}: {}", row.hash.to_hex().substr(0, 16),
-                                       name_of(row.file), bytes.error().message));
-    repair->left_file = row.file;
+    repair->left.push_back({fmt::format("chunk {} of {}: {}", row.hash.to_hex().substr(0, 16),
+                                        name_of(row.file), bytes.error().message),
+                            row.file});
     co_return Status{};
   }
   (*pieces)[row.lsn] = encoded(RecordType::kChunk, row.lsn, head, *bytes);
@@ -468,8 +480,7 @@ Task<Status> Repair::bring_name(FileId object, Attempt* repair) {
   Result<wire::NameRecord> name = fail(Code::kUnavailable, "no name node is in reach");
   if (core_.partner()) name = co_await core_.partner()->name(object);
   if (!name) {
-    repair->left.push_back(fmt::format("the name of {:016x}: {}", number(object), name.error().message));
-    repair->left_file = object;
+    repair->left.push_back({fmt::format("the name of {:016x}: {}", number(object), name.error().message), object});
     co_return Status{};
   }
   // One that is gone is gone since when it was told.

@@ -78,11 +78,14 @@ class Repair final : public Mender {
     Lsn lsn{};
     std::string what, source;
   };
+  struct Left {
+    std::string why;
+    FileId file = kNoFile;
+  };
   struct Attempt {
     Lsn from{}, to{};
     std::vector<Brought> brought;
-    std::vector<std::string> left;
-    FileId left_file = kNoFile;
+    std::vector<Left> left;
     std::vector<std::pair<Lsn, Lsn>> rest;  // Where nothing came back.
     std::map<Lsn, Bytes> pieces;            // What did.
     bool unknown = false;                   // The index was made without what stood there.

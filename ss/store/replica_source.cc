@@ -18,21 +18,11 @@ constexpr Duration kGiveUpAfter = 20s;
 constexpr Duration kAskedAgainWithin = 10s;
 
 // Of a version whose record is damaged.
-StoredVersionRef what_the_index_knows(const VersionRow& row) {
+StoredVersionRef without_content(const VersionRow& row) {
   auto version = std::make_shared<StoredVersion>();
   version->lsn = row.lsn;
   version->end = row.end;
-  auto& record = *version->local.mutable_version();
-  record.set_file_id(number(row.file));
-  *record.mutable_version() = to_wire(row.version);
-  if (row.parent) *record.mutable_parent() = to_wire(row.parent);
-  record.mutable_request()->set_client(row.request.client);
-  record.mutable_request()->set_sequence(row.request.sequence);
-  record.set_kind(static_cast<wire::ChangeKind>(row.kind));
-  record.set_size_bytes(row.size_bytes);
-  record.set_user(row.user);
-  record.set_time_us(row.time_us);
-  put_attributes(record, attributes_of_row(row));
+  *version->local.mutable_version() = what_the_index_knows(row);
   return version;
 }
 
@@ -214,7 +204,7 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
     note_unreadable(row.file, row.version, {});
   const bool given_up = for_copy && !row.trimmed && is_given_up(row);
   if (given_up && !loaded) {
-    loaded = what_the_index_knows(row);
+    loaded = without_content(row);
     row.trimmed = true;
   }
   CO_ASSIGN_OR_RETURN(StoredVersionRef version, std::move(loaded));
