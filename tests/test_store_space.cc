@@ -1,6 +1,7 @@
 // A store's space: what retention takes, what comes back of deleted files, and what
 // compaction gives back, with the power going and calls failing at every point of it.
 #include "common/segment_log/log_format.h"
+#include "tests/sim/statement_count.h"
 #include "tests/store_fixture.h"
 
 namespace understudy {
@@ -184,6 +185,32 @@ TEST_F(StoreSpaceTest, AFileThatNeverRestsLosesItsOldVersions) {
 }
 
 // Each append writes the last chunks anew.
+// The other half has all of it, or nothing.
+class BusyFile : public StoreSpaceTest, public testing::WithParamInterface<Lsn> {};
+
+TEST_P(BusyFile, AWriteCostsTheSameBehindALongPast) {
+  sim::instructions_run();  // Before the index is opened.
+  open({.versions = 5});
+  ss_->set_trim_limits(GetParam(), kAll);
+  auto cost_behind = [&](int versions) {
+    for (int n = 0; n < versions; ++n) ss_.put(1, "x");
+    world_.run_for(10s);
+    const uint64_t before = sim::instructions_run();
+    for (int n = 0; n < 5; ++n) {
+      ss_.put(1, "y");
+      world_.run_for(2s);
+    }
+    return sim::instructions_run() - before;
+  };
+  const uint64_t at_first = cost_behind(1'100);
+  EXPECT_LT(cost_behind(4'000), 2 * at_first);
+  ss_->set_trim_limits(kAll, kAll);
+  world_.run_for(10s);
+  EXPECT_LE(entries(1), 7u);
+}
+
+INSTANTIATE_TEST_SUITE_P(Replicated, BusyFile, testing::Values(kAll, kNoLsn));
+
 TEST_F(StoreSpaceTest, AFileThatNeverRestsLosesItsOldChunks) {
   open({.versions = 5});
   const Bytes first = some_bytes(1, 100'000);

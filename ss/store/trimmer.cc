@@ -21,6 +21,7 @@ constexpr uint32_t kTurnsForThem = 4;  // Between which others have theirs.
 constexpr uint32_t kRowsLikeAFile = 16;
 constexpr size_t kFilesInStepMin = 256, kFilesInStepMax = 1024;
 constexpr size_t kVersionsAtOnce = 20'000;  // Of one file, in memory.
+constexpr size_t kVersionsInQuickLook = 1000;
 // Each takes some statements of the index, in one go, when the record is durable.
 constexpr int kVersionsInRecord = 256;
 constexpr Lsn kFromTheOther{1};
@@ -38,7 +39,10 @@ void Trimmer::set_retention(Retention retention) {
 }
 
 void Trimmer::set_limits(Lsn replicated, Lsn announced) {
-  if (replicated > core_.replicated()) later_.merge(waiting_);
+  if (replicated > core_.replicated()) {
+    later_.merge(waiting_);
+    waiting_.clear();
+  }
   core_.set_limits(replicated, announced);
 }
 
@@ -49,7 +53,9 @@ void Trimmer::note_version(const VersionRow& version) {
   // A little late, so that a file that is overwritten all the time is not looked at each time.
   const uint64_t many = retention_->versions + retention_->versions / 8 + 1;
   if (version.deleted() && version.time_us == kPurgedUs) to_look_at_.insert(version.file);
-  if (retention_->versions != 0 && core_.index().last_versions() > many) later_.insert(version.file);
+  // Of one that waits for the other half, all that could go has gone.
+  if (retention_->versions != 0 && core_.index().last_versions() > many && !waiting_.contains(version.file))
+    later_.insert(version.file);
 }
 
 Task<void> Trimmer::keep() {
@@ -267,18 +273,19 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
   CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
   Footing footing{.head = head ? head->version : Version{}, .deleted = head && head->deleted()};
   uint64_t deleted_bytes = 0;
+  const size_t at_once = held || footing.deleted ? kVersionsAtOnce : kVersionsInQuickLook;
   for (Version below;;) {
     CO_ASSIGN_OR_RETURN(const bool holds, still_holds(file, footing));
     if (!holds) {
       later_.insert(file);
       co_return Status{};
     }
-    CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_of(file, below, kVersionsAtOnce));
+    CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_of(file, below, at_once));
     if (rows.empty()) break;
     below = rows.back().version;
     // A file that is written to all the time is looked at each second. What an earlier look has come by is left
     // to the pass through all files.
-    const bool more = rows.size() == kVersionsAtOnce && (held || footing.deleted || !rows.back().trimmed);
+    const bool more = rows.size() == at_once && (held || footing.deleted || !rows.back().trimmed);
     rows_looked_at_ += static_cast<uint32_t>(rows.size());
     for (const auto& row : rows) {
       if (held && row.aside) held->set_aside += row.new_bytes;
