@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "common/base/chunk_hash.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 
@@ -69,7 +68,7 @@ Task<Result<wire::HintRecord>> HintStore::version(bool sync, Lsn lsn) {
 }
 
 Task<Result<HintStore::Chunk>> HintStore::chunk(bool sync, Lsn lsn, Bytes hash) {
-  CO_ASSIGN_OR_RETURN(LogRecord record, co_await log(sync).read(lsn, kChunkSizeMax + kSizeHint));
+  CO_ASSIGN_OR_RETURN(LogRecord record, co_await log(sync).read(lsn, kSizeHint));
   wire::HintChunk head;
   if (HintRecordType{record.type} != HintRecordType::kChunk || !head.ParseFromString(record.head) || head.hash() != hash) {
     co_return fail(Code::kCorrupt, fmt::format("no such chunk at {} of the hint store", number(lsn)));
