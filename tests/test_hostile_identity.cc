@@ -177,6 +177,13 @@ TEST_F(HostileIdentity, TokensThatAreNotOurs) {
   EXPECT_EQ(refused_token(there.session().options().token), "UNAUTHENTICATED");
 }
 
+TEST_F(HostileIdentity, ATokenOutlivesTheKeysOfCapabilities) {
+  start({"--session-life", "1h", "--key-life", "10m"});
+  const Bytes unused = token_of("ann");
+  world_.run_for(50min);
+  EXPECT_EQ(connect("nm:7400", unused).hello.user(), "ann");
+}
+
 TEST_F(HostileIdentity, TokensThatAreOver) {
   start({"--session-life", "1h"});
   // By time.

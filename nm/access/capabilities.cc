@@ -17,6 +17,7 @@ Capabilities::Capabilities(Env& env, const IdentityOptions& options, Catalogue* 
     : env_(env),
       life_us_(microseconds(options.capability_life)),
       key_life_us_(microseconds(options.key_life)),
+      session_key_life_us_(microseconds(std::max(options.key_life, options.session_life))),
       catalogue_(catalogue),
       proposer_(proposer),
       links_(links) {}
@@ -128,17 +129,16 @@ Task<Result<wire::CommandOutcome>> Capabilities::rotate(std::string user, wire::
 }
 
 Task<void> Capabilities::keep_house() {
-  int64_t old = catalogue_->now_us() - key_life_us_;
   wire::Command command;
-  auto look_at = [&](const std::string& pair) {
+  auto look_at = [&](const std::string& pair, int64_t life_us) {
     auto keys = catalogue_->keys(pair);
-    if (!keys.empty() && keys.front().created_us > old) return;
+    if (!keys.empty() && keys.front().created_us > catalogue_->now_us() - life_us) return;
     auto* key = command.mutable_add_keys()->add_keys();
     key->set_pair(pair);
     key->set_secret(random_bytes(env_.random, kKeySize));
   };
-  look_at("");
-  for (const auto& [id, pair] : catalogue_->pairs()) look_at(pair.name);
+  look_at("", session_key_life_us_);
+  for (const auto& [id, pair] : catalogue_->pairs()) look_at(pair.name, key_life_us_);
   if (command.add_keys().keys_size() == 0) co_return;
   auto outcome = co_await proposer_->propose(std::move(command));
   new_keys_.heard(outcome ? Status() : std::unexpected(outcome.error()));

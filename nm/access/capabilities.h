@@ -58,6 +58,7 @@ class Capabilities {
   Env& env_;
   int64_t life_us_;
   int64_t key_life_us_;
+  int64_t session_key_life_us_;  // A token is good for two keys only.
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;
