@@ -36,7 +36,7 @@ class Server final : public PeerHandler {
  public:
   Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes message, Bytes body) override {
     if (type == wire::LOGIN) peer->set_caller("ann lee");
-    if (type == wire::HELLO || type == wire::LOGIN) co_return Reply{};
+    if (type == wire::HELLO || type == wire::LOGIN || type == wire::HEARTBEAT) co_return Reply{};
     if (type == wire::PUT_FILES) {
       wire::PutFilesReply reply;
       reply.add_files()->mutable_version()->mutable_version()->set_epoch(12);
@@ -100,6 +100,7 @@ Task<void> ask(Env* env, Lines* lines, bool json) {
   paths.add_paths("/a b");
   (void)co_await at_client.call(wire::LOCATE_FILES, paths.SerializeAsString(), {}, 5s);
   (void)co_await at_client.call(9999, "x", {}, 5s);
+  (void)co_await at_client.call(wire::HEARTBEAT, {}, {}, 5s);
   at_client.close();
   co_await reading.join();
   co_await at_server.join_handlers();
@@ -165,6 +166,7 @@ TEST(Audit, tells_who_asked_for_what_and_what_came_of_it) {
   EXPECT_THAT(text, HasSubstr(R"( LOCATE path="/a b\\x1b[2J" right=2: DENIED "no right to write /a b: ask \"ann\"\\x0afor it" in )"));
   EXPECT_THAT(text, HasSubstr(" LOCATE (damaged): DENIED "));
   EXPECT_THAT(text, HasSubstr(" TYPE_9999: DENIED "));
+  EXPECT_THAT(text, Not(HasSubstr("HEARTBEAT")));
   // Of many each has a line of its own.
   EXPECT_THAT(text, HasSubstr(" PUT file_id=78 request=abc.4 name=report.txt bytes=5: done version=12.0 in "));
   EXPECT_THAT(text, HasSubstr(" PUT file_id=79 request=abc.4 name=report.txt bytes=5: LOCKED \"sentence 0 is being written\" in "));

@@ -45,7 +45,7 @@ TEST(NoticePlan, OfAFloodTheRestIsCounted) {
   for (int i = 0; i < 9; ++i) EXPECT_EQ(plan.next(now)->left_out, 0u);
   auto last = plan.next(now);
   ASSERT_TRUE(last);
-  EXPECT_EQ(last->text, "9");
+  EXPECT_EQ(last->text, "99");
   EXPECT_EQ(last->left_out, 90u);
   plan.add("later");
   EXPECT_FALSE(plan.next(now + 9min));

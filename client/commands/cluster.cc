@@ -122,7 +122,7 @@ Json member_object(const wire::MemberStatus& member) {
 // What its log takes on the disk, and what of that is held why.
 std::string space_line(const wire::SpaceReport& space) {
   std::string line = "    " + format_size(space.stored()) + " stored";
-  if (space.reclaimable() > 0) line += ", " + format_size(space.reclaimable()) + " to be given back";
+  if (space.reclaimable() > 0) line += ", " + format_size(space.reclaimable()) + " no longer needed";
   std::string held;
   auto hold = [&held](uint64_t bytes, const std::string& why) {
     if (bytes > 0) held += (held.empty() ? "" : ", ") + format_size(bytes) + " " + why;

@@ -149,7 +149,10 @@ Task<Status> run_info(Shell* shell, Command command) {
     co_return Status{};
   }
   auto asking_stat = shell->session.stat(path, true);
-  CO_ASSIGN_OR_RETURN(wire::StatReply stat, co_await asking_stat);
+  auto told = co_await asking_stat;
+  if (!told && told.error().code == Code::kNotFound && location.pending())
+    told.error().message += "; the name is taken but has no content, and DELETE frees it";
+  CO_ASSIGN_OR_RETURN(wire::StatReply stat, std::move(told));
   auto explaining = shell->session.ask<wire::ExplainReply>(wire::EXPLAIN, explain.SerializeAsString());
   CO_ASSIGN_OR_RETURN(wire::ExplainReply copies, co_await explaining);
   // Both halves are read; who read last at which of them is the name node's to know.

@@ -193,8 +193,8 @@ std::string Audit::describe(uint16_t type, BytesView message) {
 
 void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, size_t body_bytes, const Result<Reply>& result,
                      Duration took) {
-  // Name nodes among themselves, every second or more often; what comes of it is asked for elsewhere.
-  if (type == wire::RAFT || (type == wire::CONTACTS && result)) return;
+  // Servers among themselves, every second or more often: they would push all else out of the trail.
+  if (type == wire::RAFT || ((type == wire::CONTACTS || type == wire::HEARTBEAT) && result)) return;
   Outcome outcome;
   if (!result) outcome.refusal = result.error();
   if (what.starts_with(kNext)) {

@@ -1,8 +1,8 @@
 // Which events people are told of, and how many at once. Pure.
 //
 // What heals by itself or was asked for is in EVENTS and no more. At most ten are told within ten minutes,
-// and as many wait for their turn; of a flood (a disk that rots) the rest is counted, and the last of those
-// that waited says how many they were.
+// and as many wait for their turn; of a flood (a disk that rots) the newest is told last, and says how many
+// were left out before it.
 #pragma once
 
 #include <algorithm>
@@ -38,9 +38,9 @@ class NoticePlan {
 
   void add(std::string text) {
     if (waiting_.size() < kAtOnce) {
-      waiting_.push_back(std::move(text));
+      waiting_.push_back({std::move(text), 0});
     } else {
-      ++left_out_;
+      waiting_.back() = {std::move(text), waiting_.back().left_out + 1};
     }
   }
 
@@ -49,10 +49,8 @@ class NoticePlan {
     if (waiting_.empty() || now < next_turn()) return std::nullopt;
     told_.push_back(now);
     if (told_.size() > kAtOnce) told_.pop_front();
-    Notice notice{std::move(waiting_.front()), 0};
+    Notice notice = std::move(waiting_.front());
     waiting_.pop_front();
-    // Whoever was left out came behind all that wait.
-    if (waiting_.empty()) notice.left_out = std::exchange(left_out_, 0);
     return notice;
   }
 
@@ -61,9 +59,8 @@ class NoticePlan {
   bool empty() const { return waiting_.empty(); }
 
  private:
-  std::deque<std::string> waiting_;
+  std::deque<Notice> waiting_;
   std::deque<Instant> told_;  // The last ones.
-  uint64_t left_out_ = 0;
 };
 
 }  // namespace understudy
