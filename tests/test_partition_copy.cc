@@ -221,6 +221,7 @@ TEST_F(PartitionCopies, WaitForALongUpload) {
   upload.type(content);
   world_.run_for(5s);
   EXPECT_EQ(move("ss2", 3s), "ss1");
+  world_.run_for(25min);  // A dump waits for a lock.
   upload.end_input();
   world_.run_until([&] { return upload.ended(); }, 2min);
   EXPECT_TRUE(upload.output().starts_with("put /a")) << upload.output();
@@ -258,6 +259,21 @@ TEST_F(PartitionCopies, TellHowFarABigFileIs) {
   EXPECT_LT(status->moves(0).bytes_left(), 5u << 20);
   EXPECT_GT(status->moves(0).left_ms(), 1'000);
   EXPECT_LT(status->moves(0).left_ms(), 12'000);
+}
+
+TEST_F(PartitionCopies, OfOneBigFileDecideWhenAPairWillHaveRetired) {
+  begin({"--move-rate", "200000"}, 8 << 20);
+  run("SETPLACE / any");
+  run("RETIRE ss1");
+  world_.run_for(60s);
+  const auto status = cluster_.status();
+  const Instant told = world_.now();
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->pairs().size() == 1; }, 5min));
+  const auto took_ms = (world_.now() - told) / 1ms;
+  EXPECT_GT(status->balance_left_ms(), took_ms / 2);
+  EXPECT_LT(status->balance_left_ms(), took_ms * 2);
+  EXPECT_GT(status->balance_bytes_left(), 0u);
+  EXPECT_LT(status->balance_bytes_left(), 6u << 20);
 }
 
 TEST_F(PartitionCopies, AreNotWaitedForMuchLongerThan3s) {

@@ -18,6 +18,8 @@ namespace {
 constexpr Duration kCapabilityGood = std::chrono::seconds(20);
 // A server that is cut from the name nodes takes chunks to the end, though the other half acts by then.
 constexpr Duration kLookForPrimaryEvery = std::chrono::seconds(2);
+// A storage server drops an upload of which nothing has come for ten minutes.
+constexpr Duration kSignOfLifeEvery = std::chrono::minutes(2);
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
 // Photos arrive one after the other, so that the second copy of one is made while the next comes.
@@ -52,6 +54,7 @@ struct Upload::Staging {
   bool has_zeros = false;    // The zero chunk is staged.
   bool takes_known = true;   // An older server does not know STAGE_KNOWN.
   uint64_t staged_chunks = 0;
+  Bytes first;  // Chunk.
   // A long upload outlives the capability that it began with, and the epoch too while the same server acts.
   wire::Location location;
   Instant capability_until{};
@@ -176,6 +179,24 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
   staging->window.release(1);
 }
 
+// While the source pauses, as a pipe may for hours, the name is asked for and the first chunk staged again
+// now and then. Whatever is wrong shows when the next chunk is sent.
+Task<void> Upload::keep_alive(std::string path, wire::Location location, const Staging* staging) {
+  while (true) {
+    const uint64_t before = staging->staged_bytes;
+    co_await sleep_for(env_, kSignOfLifeEvery);
+    if (staging->staged_bytes != before) continue;
+    const auto now = co_await locations_->find(path, wire::RIGHT_WRITE);
+    if (!now || !is_same_place(*now, location) || staging->first.empty()) continue;
+    wire::StageRequest request;
+    request.set_file_id(now->file_id());
+    request.set_upload_id(upload_id_);
+    request.set_epoch(now->epoch());
+    request.set_capability(now->capability());
+    (void)co_await primary_->call_at(path, *now, wire::STAGE, request.SerializeAsString(), staging->first);
+  }
+}
+
 // The chunks are cut where the content says, so that what is there already is not stored again.
 Task<Status> Upload::stage_all(std::string path, wire::Location location, Staging* staging) {
   ChunkedSource source(env_, source_);
@@ -183,6 +204,8 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
   uint64_t size = 0;
   LineWindow* line = primary_->line_to(location);
   uint64_t turn = line->next_turn();
+  TaskGroup keeping(env_.executor);
+  keeping.spawn(keep_alive(path, location, staging));
   bool more = true;
   while (more && !staging->failed) {
     auto cutting = source.next();
@@ -195,6 +218,7 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
       if (index % kChunksInTurn == kChunksInTurn - 1) turn = line->next_turn();
       auto share = co_await line->take(chunk.size(), turn);
       if (staging->failed) break;
+      if (index == 0) staging->first = chunk;
       size += chunk.size();
       const bool first_zeros = !staging->has_zeros && is_zero_chunk(chunk);
       auto sending = stage_chunk(path, location, index++, std::move(chunk), std::move(share), staging);

@@ -25,6 +25,7 @@ class Upload {
  private:
   // What is under way to one server.
   struct Staging;
+  Task<void> keep_alive(std::string path, wire::Location location, const Staging* staging);
   Task<Status> stage_all(std::string path, wire::Location location, Staging* staging);
   Task<void> stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
                          std::unique_ptr<LineWindow::Share> share, Staging* staging);
