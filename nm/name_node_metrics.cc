@@ -7,6 +7,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/failover/halves_keeper.h"
+#include "nm/moves/partition_moves.h"
 #include "nm/name_node.h"
 #include "nm/raft/raft_node.h"
 
@@ -140,6 +141,7 @@ void NameNode::write_metrics(MetricsPage* page) {
       if (trust_) trust_->describe(member.server(), &member);
     }
   }
+  moves_->tell(&status);
   balancer_->describe(&status);
   page->gauge("balance_left_bytes",
               "What is yet to move between pairs until each has its share, or one that retires has nothing.",

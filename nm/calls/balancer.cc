@@ -251,6 +251,8 @@ Task<void> Balancer::step() {
     if (began_left_.moves == 0) {
       began_ = env_.clock.now();
       began_left_ = left_to_move();
+      for (const auto& [id, move] : catalogue_->moves())
+        began_left_.bytes += move.state == MoveState::kCopying ? move.bytes : 0;
     }
   }
   const auto waiting = static_cast<size_t>(
@@ -491,7 +493,7 @@ Balancer::ToMove Balancer::left_to_move() const {
   ToMove left{.moves = left_.size() + catalogue_->moves().size()};
   for (const BalanceMove& move : left_) left.bytes += move.bytes;
   for (const auto& [id, move] : catalogue_->moves()) {
-    if (move.state != MoveState::kWaiting && move.state != MoveState::kCopying) continue;
+    if (move.state != MoveState::kWaiting) continue;
     auto known = bytes_of_.find({number(move.from), move.partition});
     if (known != bytes_of_.end()) left.bytes += known->second;
   }
@@ -520,16 +522,21 @@ void Balancer::describe(wire::StatusReply* status) const {
     }
   }
   if (!is_wanted()) return;
-  const ToMove left = left_to_move();
+  ToMove left = left_to_move();
+  int64_t left_ms = -1;
+  for (const auto& move : status->moves()) {
+    left.bytes += move.bytes_left();
+    left_ms = std::max(left_ms, move.left_ms());
+  }
   status->set_balance_bytes_left(left.bytes);
   status->set_balance_waits_for(waits_for_);
-  status->set_balance_left_ms(-1);
   auto work = [](ToMove some) { return static_cast<double>(some.bytes + some.moves * kBytesOfAMove); };
   if (work(left) < work(began_left_)) {
     const double elapsed = std::chrono::duration<double, std::milli>(env_.clock.now() - began_).count();
-    status->set_balance_left_ms(
-        static_cast<int64_t>(elapsed * work(left) / (work(began_left_) - work(left))));
+    left_ms =
+        std::max(left_ms, static_cast<int64_t>(elapsed * work(left) / (work(began_left_) - work(left))));
   }
+  status->set_balance_left_ms(left_ms);
 }
 
 }  // namespace understudy

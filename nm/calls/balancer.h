@@ -37,7 +37,7 @@ class Balancer {
 
   Task<Result<wire::BalanceReply>> balance(wire::BalanceRequest request, std::string user);
   Task<Result<wire::ChangeReply>> retire(wire::RetireRequest request, std::string user);
-  // What is to move, how much still, and for how long about.
+  // What is to move, how much still, and for how long about. `status` has the moves that are under way.
   void describe(wire::StatusReply* status) const;
 
  private:
@@ -66,7 +66,7 @@ class Balancer {
     uint64_t moves = 0;
     uint64_t bytes = 0;
   };
-  ToMove left_to_move() const;
+  ToMove left_to_move() const;  // Without the bytes of those that are under way.
   Task<Result<wire::CommandOutcome>> propose(wire::Command command, std::string kind, std::string pair,
                                              std::string text);
 
