@@ -209,6 +209,8 @@ class NameNode : public Proposer {
   Task<Result<wire::ChangeReply>> rotate_keys(wire::RotateKeysRequest request, std::string user);
   Task<Result<wire::EnrollReply>> enroll(wire::EnrollRequest request, Session* session);
   Task<Result<wire::RegisterReply>> register_server(wire::RegisterRequest request, Session* session);
+  // For an answer to that server.
+  wire::SecondCopy second_copy_for(const std::string& server);
   Task<Result<wire::HeartbeatReply>> heartbeat(wire::HeartbeatRequest request, Session* session);
   Task<Result<wire::SettledNamesReply>> settled_names(wire::SettledNamesRequest request, Session* session);
   Task<Result<wire::AnnounceReply>> announce(wire::AnnounceRequest request, Session* session, ToldContents contents);

@@ -410,13 +410,19 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
   vouched_for_ = true;
   vouched_.notify_all();
   reply.set_edit_idle_limit_ms(options_.edit_idle_limit / std::chrono::milliseconds(1));
-  *reply.mutable_second_copy() = sync_->second_copy(server);
+  *reply.mutable_second_copy() = second_copy_for(server);
   reply.set_disk_told_full(full_disks_->contains(server));
   co_await capabilities_->keep_house();
   capabilities_->hand_out(server, &reply);
   // No crowd of clients holds up a storage server.
   session->peer->leave_crowd();
   co_return reply;
+}
+
+wire::SecondCopy NameNode::second_copy_for(const std::string& server) {
+  wire::SecondCopy route = sync_->second_copy(server);
+  if (ServerLink* link = links_.find(server)) link->partner_told = route.other().server();
+  return route;
 }
 
 Task<Result<wire::HeartbeatReply>> NameNode::heartbeat(wire::HeartbeatRequest request, Session* session) {
@@ -427,7 +433,7 @@ Task<Result<wire::HeartbeatReply>> NameNode::heartbeat(wire::HeartbeatRequest re
     link->clock_ahead_us = request.clock_us() - env_.clock.wall().time_since_epoch().count();
   }
   read_notes_->heard(request.reads());
-  *reply.mutable_second_copy() = sync_->second_copy(request.server());
+  *reply.mutable_second_copy() = second_copy_for(request.server());
   capabilities_->hand_out(request, &reply);
   if (trust_) reply.set_trust_generation(trust_->generation());
   co_return reply;

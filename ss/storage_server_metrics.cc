@@ -26,7 +26,8 @@ void StorageServer::write_metrics(MetricsPage* page) {
               store_->divergent_count());
   const wire::SpaceReport space = store_->space();
   page->gauge("log_bytes", "What its log takes on the disk.", space.stored());
-  page->gauge("log_reclaimable_bytes", "Of it, what is no longer needed, and compaction can give back.", space.reclaimable());
+  page->gauge("log_reclaimable_bytes", "Of it, what is no longer needed, and compaction can give back.",
+              space.reclaimable());
   page->counter("log_compacted_bytes_total", "What compaction has given back since this process began.",
                 space.compacted());
   const wire::ScrubStatus scrub = store_->scrub_status();

@@ -239,7 +239,8 @@ TEST_F(DamagedSegments, WhatCameBackIsNotFetchedAgainForANeighbourThatDidNot) {
 }
 
 TEST_F(DamagedSegments, DamageOnBothHalvesNamesEachFileAndEndsWithThem) {
-  const std::vector<std::string> options = {"--segment-size", "131072", "--compress", "off", "--scrub-interval", "3s"};
+  const std::vector<std::string> options = {"--segment-size",   "131072", "--compress", "off",
+                                            "--scrub-interval", "3s"};
   start(options);
   put_texts();
   for (const char* half : {"ss1_backup", "ss1"}) stop(half);

@@ -51,6 +51,19 @@ TEST(DirectPath, AFileOfManyChunksGoesFromHalfToHalf) {
   EXPECT_TRUE(*back == big);
 }
 
+// The primary hears of its partner with the answer to its next heartbeat.
+TEST(DirectPath, AHalfThatHasJustJoinedIsNotTurnedAway) {
+  SimWorld world(1);
+  Cluster cluster(world);
+  world.host("alice").disk.put("/a", "text");
+  cluster.start("nm", {"--replication-path", "direct", "--heartbeat-interval", "20s"});
+  cluster.start("ss1");
+  EXPECT_EQ(run(cluster, "PUT /a /a").substr(0, 6), "put /a");
+  cluster.start("ss1_backup");
+  EXPECT_EQ(run(cluster, "WAIT").substr(0, 10), "both halve");
+  EXPECT_EQ(cluster.status()->pairs(0).relayed(), "");
+}
+
 // Acknowledged once the other half has it, which takes no way round by the name node.
 TEST(DirectPath, ASyncWriteOfManyChunksGoesFromHalfToHalf) {
   SimWorld world(1);

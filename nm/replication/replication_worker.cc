@@ -392,7 +392,9 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   const std::string pair_name = pair->name;
   // What is to come slowly comes by way of here, where it is counted.
   const bool limited = resync_rate_.limited() && !server->in_sync;
-  if (direct_ && !limited && env_.clock.now() >= relay_until_) {
+  const ServerLink* from = links_->find(source);
+  const bool is_expected = from != nullptr && from->partner_told == target_;
+  if (direct_ && !limited && is_expected && env_.clock.now() >= relay_until_) {
     bool unreachable = false;
     bool pulled = co_await pull_versions(source, jobs, &unreachable);
     if (!unreachable) co_return pulled;
