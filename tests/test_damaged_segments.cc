@@ -1,6 +1,7 @@
 // What a half's segments lose comes back from its partner, all of it: afterwards the half serves alone.
 #include <fmt/format.h>
 
+#include "ss/store/check.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -238,42 +239,77 @@ TEST_F(DamagedSegments, WhatCameBackIsNotFetchedAgainForANeighbourThatDidNot) {
   EXPECT_EQ(events("repaired"), 2);
 }
 
-TEST_F(DamagedSegments, DamageOnBothHalvesNamesEachFileAndEndsWithThem) {
-  const std::vector<std::string> options = {"--segment-size",   "131072", "--compress", "off",
-                                            "--scrub-interval", "3s"};
-  start(options);
-  put_texts();
-  for (const char* half : {"ss1_backup", "ss1"}) stop(half);
-  for (const char* half : {"ss1_backup", "ss1"}) {
-    SimDisk& disk = world_.host(half).disk;
-    const size_t from = disk.peek(first_segment(half))->find(text(10));
-    for (size_t at = from; at < from + 3'000; at += 8) disk.flip_bit(first_segment(half), at);
-    cluster_.start(half, options);
+class DamagedOnBoth : public DamagedSegments {
+ protected:
+  // So many bytes from where that content begins.
+  void rot_on_both(const Bytes& content, size_t size) {
+    for (const char* half : {"ss1_backup", "ss1"}) stop(half);
+    for (const char* half : {"ss1_backup", "ss1"}) {
+      SimDisk& disk = world_.host(half).disk;
+      const size_t from = disk.peek(first_segment(half))->find(content);
+      ASSERT_NE(from, Bytes::npos);
+      for (size_t at = from; at < from + size; at += 8) disk.flip_bit(first_segment(half), at);
+      cluster_.start(half, options_);
+    }
+    world_.run_for(2min);
   }
-  world_.run_for(2min);
+  uint64_t damaged() {
+    const wire::PairStatus pair = cluster_.status()->pairs(0);
+    return pair.members(0).scrub().damaged() + pair.members(1).scrub().damaged();
+  }
+  void expect_logs_to_give_their_indexes() {
+    for (const char* half : {"ss1_backup", "ss1"}) {
+      stop(half);
+      SimProcess& process = world_.start(world_.host(half), "check");
+      auto say = [&](const std::string& line) { ADD_FAILURE() << half << ": " << line; };
+      EXPECT_TRUE(world_.await(process, check_store(process.env(), "/data", say)));
+    }
+  }
+
+  const std::vector<std::string> options_ = {"--segment-size",   "131072", "--compress", "off",
+                                             "--scrub-interval", "3s"};
+};
+
+TEST_F(DamagedOnBoth, EachFileIsNamedAndTheDamageEndsWithIt) {
+  start(options_, {"--durability", "sync"});
+  put_texts();
+  perform("CREATEFOLDER /d");
+  perform("MOVE /t11 /d");
+  rot_on_both(text(10), 3'000);
   std::set<std::string> named;
   for (const wire::Event& event : cluster_.events()) {
     if (event.kind() == "damaged") named.insert(event.path());
   }
-  EXPECT_EQ(named, (std::set<std::string>{"/t10", "/t11"}));
-  auto damaged = [&](int half) { return cluster_.status()->pairs(0).members(half).scrub().damaged(); };
+  EXPECT_EQ(named, (std::set<std::string>{"/t10", "/d/t11"}));
   put("/t10", "anew");
-  perform("DELETE /t11");
+  perform("DELETEFOLDER -r /d");
   perform("PURGE");
   world_.run_for(5min);
-  EXPECT_EQ(damaged(0) + damaged(1), 2u) << "the first version of /t10 is kept, and lost";
+  EXPECT_EQ(damaged(), 2u) << "the first version of /t10 is kept, and lost";
   perform("DELETE /t10");
   perform("PURGE");
   world_.run_for(5min);
-  EXPECT_EQ(damaged(0) + damaged(1), 0u);
-  // What stands there now makes the same index.
-  stop("ss1");
-  remove_index("ss1");
-  cluster_.start("ss1", options);
-  world_.run_for(2min);
-  EXPECT_EQ(damaged(0) + events("halves-differ"), 0);
-  EXPECT_EQ(read("alice", "/t10"), "NOT_FOUND");
-  EXPECT_TRUE(read("alice", "/t12") == text(12));
+  EXPECT_EQ(damaged(), 0u);
+  EXPECT_EQ(events("halves-differ"), 0);
+  expect_logs_to_give_their_indexes();
+}
+
+// A writer that goes by an older look-up brings an older name along.
+TEST_F(DamagedOnBoth, ATrimmedVersionThatHadTheNewestNameGetsItAgain) {
+  start(options_, {"--retain-versions", "1"});
+  put("/a", "one");
+  SimClient& bob = cluster_.client("bob");
+  ASSERT_TRUE(*bob.await(bob.session().put("/a", "two", {}), 60s));
+  perform("MOVE /a /b");
+  perform("WAIT");
+  put("/b", text(1));
+  for (int n = 0; n < 4; ++n) ASSERT_TRUE(*bob.await(bob.session().put("/a", "more", {}), 60s));
+  world_.run_for(30s);
+  rot_on_both(text(1), 1);
+  EXPECT_EQ(damaged(), 0u);
+  auto brings_the_name = [](const wire::Event& event) { return event.text().contains("/b: its name"); };
+  EXPECT_EQ(std::ranges::count_if(cluster_.events(), brings_the_name), 2);
+  expect_logs_to_give_their_indexes();
 }
 
 // No scrubber comes by, and nobody reads before the partner is gone.

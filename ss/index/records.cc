@@ -108,6 +108,13 @@ wire::VersionRecord what_the_index_knows(const VersionRow& row) {
   return record;
 }
 
+wire::NameRecord lost_name(const VersionRow& row) {
+  wire::NameRecord name;
+  name.set_object_id(number(row.file));
+  name.set_meta_version(row.meta_version);
+  return name;
+}
+
 NameRow name_row(const wire::NameRecord& name) {
   return {{},
           FileId{name.object_id()},

@@ -125,6 +125,9 @@ Result<IndexRecord> decode_index_record(const LogRecord& record);
 VersionRow version_row(const wire::LocalVersion& version);
 // In place of a damaged record: without content, name and tag.
 wire::VersionRecord what_the_index_knows(const VersionRow& row);
+// What stands in such a record for its name, so that the log still gives the same index. It does not travel.
+wire::NameRecord lost_name(const VersionRow& row);
+inline bool is_lost(const wire::NameRecord& name) { return name.meta_version() != 0 && name.name().empty(); }
 NameRow name_row(const wire::NameRecord& name);
 // A chunk without a hash is left out.
 TrimRow trim_row(const wire::TrimRecord& record);

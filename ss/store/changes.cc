@@ -145,7 +145,8 @@ Task<Result<VersionInfo>> Changes::submit(Change change, Content content, FileGa
 Task<Result<VersionInfo>> Changes::remove(Change change) {
   change.kind = wire::CHANGE_DELETE;
   const FileId file = change.file;
-  if (purges(change)) {
+  // The head of a file that is not deleted is not read: that would cost its content, and it may be damaged.
+  if (purges(change) && core_.head_of(file).value_or(Head{}).deleted) {
     CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await contents_.load_head(file));
     const bool purged = head && head->deleted() && head->record().time_us() == kPurgedUs;
     if (purged) co_return co_await finish(head);

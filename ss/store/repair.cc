@@ -68,6 +68,7 @@ Result<LogRecord> in_place_of(const VersionRow& row, wire::VersionRecord record)
   record.clear_parent();
   if (row.parent) *record.mutable_parent() = to_wire(row.parent);
   record.clear_parent_trimmed();
+  if (row.meta_version != 0 && !record.has_name()) *record.mutable_name() = lost_name(row);
   Bytes body = std::move(*record.mutable_inline_content());
   record.clear_inline_content();
   wire::LocalVersion local;
@@ -417,7 +418,10 @@ Task<Status> Repair::bring_version(VersionRow row, Attempt* repair, std::map<Lsn
   std::string source = "its partner";
   // Retention keeps a file's first and last record for good, so this damage would never end.
   if (!record && !may_come_later(record.error().code) && (row.trimmed || row.deleted())) {
-    record = in_place_of(row, what_the_index_knows(row));
+    wire::VersionRecord known = what_the_index_knows(row);
+    if (row.sync) known.set_durability(wire::DURABILITY_SYNC);
+    known.set_more_follow(row.more_follow);
+    record = in_place_of(row, std::move(known));
     source = "the index, since it has no content";
   }
   if (!record) {
@@ -429,7 +433,11 @@ Task<Status> Repair::bring_version(VersionRow row, Attempt* repair, std::map<Lsn
   (*pieces)[row.lsn] = encoded(RecordType::kVersion, row.lsn, record->head, record->body);
   repair->brought.push_back(
       {row.file, row.version, row.lsn, "version " + row.version.to_string(), std::move(source)});
-  co_return Status{};
+  CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(row.file));
+  if (!object || object->name_lsn != row.lsn) co_return Status{};
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef version, decode_stored_version(*std::move(record)));
+  if (!is_lost(version->record().name())) co_return Status{};
+  co_return co_await bring_name(row.file, repair);
 }
 
 // Verified, and as it stood here.

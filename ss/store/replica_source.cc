@@ -215,6 +215,7 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   auto* record = fetched->add_versions();
   *record = fetching->headers_only ? version->record() : version->to_wire();
   if (row.trimmed) strip_content(*record);
+  if (is_lost(record->name())) record->clear_name();
   if (onto) {
     *record->mutable_parent() = to_wire(*onto);
     record->set_parent_trimmed(true);
