@@ -185,7 +185,8 @@ Task<std::vector<Result<wire::ChangeReply>>> Session::change_names(wire::ChangeN
   *request.mutable_request() = next_request();
   locations_.forget_all();
   Result<wire::ChangeNamesReply> reply = fail(Code::kInvalid, "");
-  if (changes_names_) {
+  const bool moves = std::ranges::any_of(request.changes(), &wire::ChangeNamesRequest::Change::has_move);
+  if (changes_names_ && (moves_names_ || !moves)) {
     auto asking = ask<wire::ChangeNamesReply>(static_cast<wire::MessageType>(wire::CHANGE_NAMES),
                                               request.SerializeAsString());
     reply = co_await asking;
@@ -195,8 +196,8 @@ Task<std::vector<Result<wire::ChangeReply>>> Session::change_names(wire::ChangeN
   if (reply && reply->changes_size() != request.changes_size()) reply = std::unexpected(garbled());
   const Code code = reply ? Code{} : reply.error().code;
   if (code == Code::kInvalid || code == Code::kDenied) {
-    // So refuses a name node that does not know the call, or one of these changes.
-    changes_names_ = false;
+    // So refuses a name node that does not know the call, or no moves in it.
+    (moves ? moves_names_ : changes_names_) = false;
     std::vector<std::optional<Result<wire::ChangeReply>>> done(static_cast<size_t>(request.changes_size()));
     TaskGroup one_by_one(env_.executor);
     for (size_t i = 0; i < done.size(); ++i) {

@@ -232,6 +232,7 @@ class Session {
   // Whether the servers know the calls for many, as far as was seen.
   bool puts_files_ = true;
   bool changes_names_ = true;
+  bool moves_names_ = true;
   TaskGroup dropping_;  // Last: its tasks use the rest.
 };
 
