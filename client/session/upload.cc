@@ -18,8 +18,8 @@ namespace {
 constexpr Duration kCapabilityGood = std::chrono::seconds(20);
 // A server that is cut from the name nodes takes chunks to the end, though the other half acts by then.
 constexpr Duration kLookForPrimaryEvery = std::chrono::seconds(2);
-// A storage server drops an upload of which nothing has come for ten minutes.
-constexpr Duration kSignOfLifeEvery = std::chrono::minutes(2);
+// Moves and hand-backs wait no longer for an upload of which nothing has come for two minutes.
+constexpr Duration kStagedAgainEvery = std::chrono::minutes(1);
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
 // Photos arrive one after the other, so that the second copy of one is made while the next comes.
@@ -179,15 +179,16 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
   staging->window.release(1);
 }
 
-// While the source pauses, as a pipe may for hours, the name is asked for and the first chunk staged again
-// now and then. Whatever is wrong shows when the next chunk is sent.
+// While the source pauses, as a pipe may for hours, look-ups keep the session and a pending name, and the
+// first chunk is staged again now and then. Whatever is wrong shows when the next chunk is sent.
 Task<void> Upload::keep_alive(std::string path, wire::Location location, const Staging* staging) {
-  while (true) {
+  for (Instant due = env_.clock.now() + kStagedAgainEvery;;) {
     const uint64_t before = staging->staged_bytes;
-    co_await sleep_for(env_, kSignOfLifeEvery);
-    if (staging->staged_bytes != before) continue;
+    co_await sleep_for(env_, kCapabilityGood);
     const auto now = co_await locations_->find(path, wire::RIGHT_WRITE);
-    if (!now || !is_same_place(*now, location) || staging->first.empty()) continue;
+    if (staging->staged_bytes != before) due = env_.clock.now() + kStagedAgainEvery;
+    if (!now || !is_same_place(*now, location) || staging->first.empty() || env_.clock.now() < due) continue;
+    due = env_.clock.now() + kStagedAgainEvery;
     wire::StageRequest request;
     request.set_file_id(now->file_id());
     request.set_upload_id(upload_id_);

@@ -62,8 +62,10 @@ Result<Uploads::Taken> Uploads::take(FileId file, uint64_t upload, uint64_t chun
   return Taken(this, file, upload, std::move(chunks));
 }
 
-bool Uploads::is_long(const Upload& upload) {
+bool Uploads::is_long(const Upload& upload) const {
   constexpr uint64_t kLongBytes = 8 << 20;  // Less is sent again, also where it came from a pipe.
+  constexpr Duration kLately = std::chrono::minutes(2);
+  if (env_.clock.now() - upload.last_used > kLately) return false;
   uint64_t bytes = 0;
   return std::ranges::any_of(upload.chunks, [&](const auto& one) { return (bytes += one.second.size) >= kLongBytes; });
 }

@@ -52,7 +52,7 @@ class Uploads {
 
   // Drops those idle for too long.
   void expire(Instant now);
-  // Whether much has come of a file of that partition.
+  // Whether much has come of a file of that partition, and some of it lately.
   bool has_long_one(uint32_t partition) const;
   // When the oldest of that kind began, in any partition.
   std::optional<Instant> oldest_long_one() const;
@@ -65,7 +65,7 @@ class Uploads {
     Instant began{};
     Instant last_used{};
   };
-  static bool is_long(const Upload& upload);
+  bool is_long(const Upload& upload) const;
   void unpin(FileId file, const std::map<uint64_t, ChunkRefInfo>& chunks);
 
   Env& env_;
