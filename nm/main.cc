@@ -293,7 +293,7 @@ int run(int argc, char** argv) {
       ->transform(CLI::IsMember({"auto", "manual"}, CLI::ignore_case));
   app.add_option("--session-life", flags.session_life, "How long a log-in holds without being used: 1m to a year");
   app.add_option("--capability-life", flags.capability_life, "How long a look-up lets a client work with a file: 5s to 5m");
-  app.add_option("--key-life", flags.key_life, "How old the keys of sessions and capabilities get: 10m to a year");
+  app.add_option("--key-life", flags.key_life, "How old keys get: 10m to a year; that of sessions at least --session-life");
   app.add_option("--durability", flags.durability, "What an acknowledged write means where no folder says otherwise: async or sync")
       ->transform(CLI::IsMember({"async", "sync"}, CLI::ignore_case));
   app.add_option("--replication-path", flags.replication_path, "relay: through the name node; direct: from half to half")
