@@ -31,7 +31,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Ends the process as an interruption should: nothing half-written stays.
-Task<void> end_on_signal(UvRuntime* runtime) {
+Task<void> end_on_signal(UvRuntime* runtime, TaskGroup* commands, Session* session, bool* ending) {
   // A terminal that is closed is one too, unless nohup says otherwise.
   struct sigaction hangup {};
   sigaction(SIGHUP, nullptr, &hangup);
@@ -39,6 +39,9 @@ Task<void> end_on_signal(UvRuntime* runtime) {
   int number = co_await signal;
   remove_unfinished_files();
   restore_terminal();
+  *ending = true;
+  commands->cancel();  // Else the end of a pipe, whose writer got the signal too, would complete an upload.
+  co_await session->remove_unwritten_names();
   _exit(number == SIGINT ? kExitInterrupted : 128 + number);
 }
 
@@ -76,6 +79,15 @@ Task<Result<SessionOptions>> log_in(Env& env, ClientOptions options, Credentials
   co_return session;
 }
 
+// The one on the command line, or else those on standard input.
+Task<void> run_commands(Shell* shell, const ClientOptions* options, int* status) {
+  // Arguments are taken as they are; only -- and options are looked for.
+  std::vector<Word> words;
+  for (const std::string& argument : options->command) words.push_back({argument, false});
+  auto running = words.empty() ? shell->run_script(options->keep_going) : shell->run_one(std::move(words));
+  *status = co_await running;
+}
+
 Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options, Output* out, int* status) {
   Env& env = net->env();
   Credentials credentials(options.data, join_addresses(options.name_nodes));
@@ -97,21 +109,18 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   Session session(env, session_options);
   Shell shell(env, &session, out);
   bool interactive = options.command.empty() && isatty(0);
-  TaskGroup signals(env.executor);
-  if (!interactive) signals.spawn(end_on_signal(runtime));
   if (interactive) {
     LineEditor editor(env, history_file());
     auto running = shell.run_interactive(&editor, [runtime] { return runtime->signal({SIGINT}); });
     *status = co_await running;
-  } else if (options.command.empty()) {
-    auto running = shell.run_script(options.keep_going);
-    *status = co_await running;
   } else {
-    // Arguments are taken as they are; only -- and options are looked for.
-    std::vector<Word> words;
-    for (const std::string& argument : options.command) words.push_back({argument, false});
-    auto running = shell.run_one(std::move(words));
-    *status = co_await running;
+    bool ending = false;
+    TaskGroup commands(env.executor);
+    TaskGroup signals(env.executor);
+    signals.spawn(end_on_signal(runtime, &commands, &session, &ending));
+    commands.spawn(run_commands(&shell, &options, status));
+    co_await commands.join();
+    if (ending) co_await signals.join();
   }
   if (auto met = net->remember_whom_it_met(); !met) {
     out->error(met.error());

@@ -234,12 +234,13 @@ Task<Status> run_stream(Shell* shell, Command command) {
       // Half of one version is not followed by half of another.
       if (!read && read.error().code == Code::kNotFound && want.version) {
         co_return fail(Code::kUnavailable, printable(path) + ": the version that is streamed, " + want.version.to_string() +
-                                               ", is only on a server that is away now; STREAM again for what is served meanwhile");
+                                               ", is gone, or only on a server that is away now; STREAM again for what is served meanwhile");
       }
       CO_ASSIGN_OR_RETURN(ReadAnswer answer, std::move(read));
       text += answer.bytes;
       want.offset += answer.bytes.size();
       want.version = answer.version;
+      want.file = answer.file;
       last = answer.bytes.empty() || want.offset >= answer.size_bytes;
       answer.bytes.clear();
       if (!begun) begun = std::move(answer);

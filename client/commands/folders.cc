@@ -5,6 +5,7 @@
 
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
+#include "client/session/half_away.h"
 #include "common/env/sync.h"
 
 namespace understudy::client {
@@ -116,7 +117,7 @@ struct LongEntry {
 Task<void> stat_into(Session* session, LongEntry* into, Semaphore* slots, AwayPairs* away) {
   const std::string& pair = into->entry.pair();
   if (!away->is_given_up(pair)) into->stat.emplace(co_await session->stat(into->entry.name(), true));
-  if (!into->stat || (!*into->stat && into->stat->error().code == Code::kUnavailable && !pair.empty())) {
+  if (!into->stat || (!*into->stat && nobody_answered(into->stat->error()) && !pair.empty())) {
     away->give_up(pair);
     away->leaves_out(pair);
   }

@@ -250,7 +250,7 @@ Task<Status> why_gone(Tree* tree, std::string remote) {
 Task<Status> unless_pair_is_away(Tree* tree, std::string pair, Task<Status> getting) {
   if (tree->away.leaves_out(pair)) co_return Status{};
   Status got = co_await getting;
-  if (got || got.error().code != Code::kUnavailable) co_return got;
+  if (got || !nobody_answered(got.error())) co_return got;
   tree->away.give_up(pair);
   tree->away.leaves_out(pair);
   co_return Status{};

@@ -32,8 +32,7 @@ class SyncBack {
   Task<bool> differs(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
   Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string remote);
   void met(const StoredEntry& stored, const Error& error) {
-    if (error.code == Code::kUnavailable && unsettled_.contains(stored.pair))
-      tree_->away.give_up(stored.pair);
+    if (nobody_answered(error) && unsettled_.contains(stored.pair)) tree_->away.give_up(stored.pair);
   }
   Task<Status> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
 

@@ -7,6 +7,7 @@
 
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
+#include "client/session/half_away.h"
 #include "common/env/folder.h"
 #include "common/env/line_window.h"
 #include "common/env/sync.h"
@@ -59,8 +60,7 @@ struct Tree {
   }
   // Nobody there, nobody known, no room: the next entry would meet the same.
   static bool ends_all(const Error& error) {
-    return error.code == Code::kUnavailable || error.code == Code::kUnauthenticated ||
-           error.code == Code::kNoSpace;
+    return nobody_answered(error) || error.code == Code::kUnauthenticated || error.code == Code::kNoSpace;
   }
   // Notes what went wrong with an entry.
   void check(const std::string& path, const Status& status) {

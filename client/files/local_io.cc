@@ -73,7 +73,7 @@ Task<Result<std::optional<std::string>>> StandardInput::next_line() {
 Task<Result<Bytes>> InputSource::read(uint64_t offset, uint32_t size) {
   if (offset < kept_from_) {
     co_return fail(Code::kUnavailable,
-                   "the server changed, and standard input cannot be read again; nothing was changed, try again");
+                   "standard input cannot be read again; nothing was changed, try again");
   }
   while (!ended_ && kept_from_ + kept_.size() < offset + size) {
     auto reading = input_->read();
@@ -101,7 +101,7 @@ Task<Status> OutputSink::write(Bytes bytes) {
 
 Status OutputSink::restart() {
   if (!written_) return {};
-  return fail(Code::kUnavailable, "the version that was being read went with its server; read it again");
+  return fail(Code::kUnavailable, "what was printed is only a part; read it again");
 }
 
 Result<FileInfo> behind_links(Env& env, std::string& path, Follow follow) {

@@ -1,7 +1,7 @@
 // Downloads: a window of range reads under way, written in order.
 #include <deque>
 
-#include "client/session/halves.h"
+#include "client/session/half_away.h"
 #include "client/session/replaced_file.h"
 #include "client/session/session.h"
 #include "common/base/chunk_hash.h"
@@ -132,6 +132,14 @@ Task<Status> fetch_rest(Env* env, Window* window, std::vector<HashedRange> chunk
 
 }  // namespace
 
+// A server keeps a version for two minutes after each piece; the sink may take longer than that.
+Task<void> Session::keep_pinned(std::string path, ReadWant want) {
+  while (true) {
+    co_await sleep_for(env_, kSignOfLifeEvery);
+    (void)co_await read(path, want);
+  }
+}
+
 Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions options, Sink* sink) {
   for (int restarts = 0;; ++restarts) {
     uint64_t from = options.first.value_or(0);
@@ -151,6 +159,8 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     if (start->bytes.size() > to - from) start->bytes.resize(to - from);
     if (options.size) options.size(to - from);
     uint64_t got = range_size(*start);
+    TaskGroup keeping(env_.executor);
+    if (got < to - from) keeping.spawn(keep_pinned(path, {from + got, 1, start->version, start->file}));
     Status status;
     if (got > 0) {
       auto writing = write_range(&*start, sink);
@@ -167,12 +177,13 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     }
     start->bytes.clear();
     if (status) co_return start;
-    // The version that it began with may be gone with its server, or its name may be another file's.
+    // The version that it began with may be gone with its server, or deleted with its file.
     const bool gone =
         status.error().code == Code::kNotFound || status.error().message.ends_with(kVersionAway);
     const bool again = gone && !options.version && restarts < kRestartsMax;
     if (!again) co_return std::unexpected(std::move(status).error());
-    CO_RETURN_IF_ERROR(sink->restart());
+    if (const Status anew = sink->restart(); !anew)
+      co_return fail(anew.error().code, status.error().message + "; " + anew.error().message);
   }
 }
 

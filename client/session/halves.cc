@@ -4,6 +4,7 @@
 #include <utility>
 
 #include "client/session/calls.h"
+#include "client/session/half_away.h"
 #include "client/session/patience.h"
 #include "common/base/content_lost.h"
 #include "common/base/path.h"
@@ -32,9 +33,8 @@ std::vector<Half> halves_to_ask(const wire::Location& location, ReadFrom read_fr
 // What becomes of `damage`, found on `server`, once nobody else is to be asked.
 Error damage_refusal(Error damage, const std::string& server, bool on_both, bool other_is_away) {
   if (other_is_away) {
-    return {Code::kUnavailable, "damaged on " + server +
-                                    ", and the other half, which may have it whole, is away (" +
-                                    damage.message + ")"};
+    return {Code::kUnavailable,
+            "damaged on " + server + std::string(kMayBeWholeAway) + " (" + damage.message + ")"};
   }
   // A server that knows a content to be lost gives advice itself.
   if (on_both && !damage.message.ends_with(kContentLost))
@@ -137,7 +137,9 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
   Answer answer;
   for (;;) {
     bool was_known = locations_->knows(path);
-    auto locating = locations_->find(path, wire::RIGHT_READ, question.by_name);
+    auto locating = question.file == kNoFile ? locations_->find(path, wire::RIGHT_READ, question.by_name)
+                                             : locations_->follow(&path, number(question.file),
+                                                                  wire::RIGHT_READ, question.by_name);
     auto located = co_await locating;
     if (!located) co_return std::unexpected(std::move(located).error());
     answer.location = *std::move(located);

@@ -13,10 +13,6 @@
 
 namespace understudy::client {
 
-// The end of a refusal: the acting primary lacks the version that was asked for.
-inline constexpr std::string_view kVersionAway =
-    "that version is not here, and may be on the half that is away";
-
 class Halves {
  public:
   struct Question {
@@ -26,6 +22,7 @@ class Halves {
     bool of_version = false;  // Of one version, which may be on either half alone.
     bool by_name = false;     // As in Locations::find().
     Duration patience{};      // Until the other half is asked too.
+    FileId file = kNoFile;    // That one, wherever it is by now.
   };
   struct Answer {
     Reply reply;

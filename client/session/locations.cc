@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <optional>
 
+#include "client/session/half_away.h"
 #include "client/session/patience.h"
 #include "common/base/path.h"
 #include "common/env/sync.h"
@@ -20,6 +21,15 @@ constexpr Duration kAnswerWithin = 500ms;
 constexpr Duration kTripThere = 20ms;
 constexpr Duration kExplainWithin = 2s;
 constexpr size_t kKnownMax = 10'000;
+
+wire::LocateRequest by_id(const std::string& path, uint64_t file_id, wire::Right right) {
+  wire::LocateRequest question;
+  question.set_path(path);
+  question.set_file_id(file_id);
+  question.set_follow_link(true);
+  question.set_right(right);
+  return question;
+}
 
 }  // namespace
 
@@ -177,6 +187,36 @@ Task<Result<wire::Location>> Locations::find(std::string path, Create create, wi
   co_return std::move(*reply.mutable_location());
 }
 
+Task<Result<wire::Location>> Locations::follow(std::string* path, uint64_t file_id, wire::Right right,
+                                               bool by_name) {
+  if (const auto known = moved_.find(file_id); known != moved_.end()) *path = known->second;
+  auto found = co_await find(*path, right, by_name);
+  if (found ? found->file_id() == file_id : may_pass(found.error().code)) co_return found;
+  const Instant asked = env_.clock.now();
+  CO_ASSIGN_OR_RETURN(Reply answer,
+                      co_await account_->ask(wire::LOCATE, by_id(*path, file_id, right).SerializeAsString()));
+  wire::LocateReply reply;
+  if (!reply.ParseFromString(answer.message)) co_return std::unexpected(garbled());
+  // An older name node goes by the path alone.
+  if (reply.location().file_id() != file_id)
+    co_return fail(Code::kNotFound, printable(*path) + ": another file has that name by now");
+  if (!reply.path().empty()) {
+    if (moved_.size() > kKnownMax) moved_.clear();
+    *path = moved_[file_id] = reply.path();
+  }
+  keep(*path, std::move(answer.message), good_until(reply, asked));
+  co_return std::move(*reply.mutable_location());
+}
+
+Task<void> Locations::note_if_moved(std::string path, uint64_t file_id) {
+  if (knows_now(path) && known_[path].location().file_id() == file_id) co_return;
+  const Bytes question = by_id(path, file_id, wire::RIGHT_NONE).SerializeAsString();
+  const auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question, kAnswerWithin);
+  wire::LocateReply reply;
+  if (!outcome.result || !reply.ParseFromString(outcome.result->message) || reply.path().empty()) co_return;
+  note_(fmt::format("note: {} was moved meanwhile, and is {} now", printable(path), printable(reply.path())));
+}
+
 Task<Result<wire::Location>> Locations::look_up(std::string path, bool follow_link) {
   wire::LocateRequest question;
   question.set_path(path);
@@ -201,7 +241,7 @@ Task<std::optional<wire::ExplainReply>> Locations::explain(std::string path, uin
 Task<Error> Locations::refusal(Error error, std::string path, wire::Location location) {
   if (error.code == Code::kNotFound && location.newest_absent()) {
     co_return Error{Code::kUnavailable, printable(path) + ": its versions are only on the half of " +
-                                            location.pair() + " that is away; they come back with it"};
+                                            location.pair() + std::string(kComeBackWithIt)};
   }
   if (error.code == Code::kNotFound && !location.pending()) {
     auto explaining = explain(path, location.file_id());

@@ -39,6 +39,12 @@ class Locations {
   Task<Result<wire::Location>> find(std::string path, wire::Right right, bool by_name = false) {
     return find(std::move(path), wire::LocateRequest::LOOK_UP, {}, right, by_name);
   }
+  // Of the file that had `*path` when a transfer began, wherever it is now; `*path` is set to that, and
+  // outlives the call. NOT_FOUND: it was deleted.
+  Task<Result<wire::Location>> follow(std::string* path, uint64_t file_id, wire::Right right,
+                                      bool by_name = false);
+  // Tells the user if `path` does not lead to that file any more; one quick question.
+  Task<void> note_if_moved(std::string path, uint64_t file_id);
   // Never from what is known; of folders and links too.
   Task<Result<wire::Location>> look_up(std::string path, bool follow_link);
   // Whether another server serves the file now than `known` says, or with `halves` whether another one can be
@@ -90,6 +96,7 @@ class Locations {
   NameNodes* name_nodes_;
   std::function<void(std::string)> note_;
   std::unordered_map<std::string, Known> known_;
+  std::unordered_map<uint64_t, std::string> moved_;  // Where follow() found a file last.
   KnownFolders folders_;
   Instant alone_since_{};  // When the last question was given up.
   TaskGroup tasks_;        // Last: its tasks use the rest.

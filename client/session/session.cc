@@ -300,9 +300,26 @@ Task<Result<wire::VersionReply>> Session::append_text(std::string path, Bytes te
   return change_file(std::move(call));
 }
 
+// A pipe may take hours to give its first bytes.
+Task<void> Session::stay_logged_in(std::string path) {
+  while (true) {
+    co_await sleep_for(env_, kSignOfLifeEvery);
+    (void)co_await locations_.look_up(path, true);
+  }
+}
+
+Task<void> Session::remove_unwritten_names() {
+  TaskGroup removals(env_.executor);
+  for (const uint64_t file_id : std::exchange(unwritten_, {})) removals.spawn(primary_.remove_unborn(file_id));
+  co_await removals.join();
+}
+
 Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* source, UploadOptions options) {
+  TaskGroup keeping(env_.executor);
+  keeping.spawn(stay_logged_in(path));
   auto reading = source->read(0, kChunkSizeMax);
   auto first = co_await reading;
+  keeping.cancel();
   if (!first) co_return std::unexpected(std::move(first).error());
   if (first->size() < kChunkSizeMax && !(options.likely_same && first->size() > kUnchunkedMax)) {
     auto small =
@@ -313,9 +330,11 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
   }
   first->clear();
   Upload upload(&awake_, &options_, &locations_, &primary_, &numbers_, source, std::move(options));
-  auto uploading = upload.run(path);
+  auto uploading = upload.run(path, &unwritten_);
   auto done = co_await uploading;
+  unwritten_.erase(upload.made());
   if (done) {
+    co_await locations_.note_if_moved(path, done->file_id());
     auto comparing = changed(path, *done);
     co_await comparing;
   }
@@ -334,7 +353,8 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
                             .message = {},
                             .of_version = static_cast<bool>(want.version),
                             .by_name = true,
-                            .patience = options_.hedge_after};
+                            .patience = options_.hedge_after,
+                            .file = want.file};
   // A read inside a download only fills a window: asking twice early would only double the load.
   if (want.version) question.patience *= 8;
   wire::ReadRequest range;
@@ -372,9 +392,6 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   auto looking = halves_.ask(path, std::move(question));
   auto looked = co_await looking;
   if (!looked) co_return std::unexpected(std::move(looked).error());
-  if (want.file != kNoFile && FileId{looked->location.file_id()} != want.file) {
-    co_return fail(Code::kNotFound, printable(path) + ": another file has that name by now");
-  }
   wire::ReadReply reply;
   if (!reply.ParseFromString(looked->reply.message)) co_return std::unexpected(garbled());
   if (!want.version) {

@@ -12,6 +12,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -166,6 +167,8 @@ class Session {
   // outlive the task.
   Task<Result<wire::VersionReply>> upload(std::string path, Source* source, UploadOptions options);
   Task<Result<ReadAnswer>> download(std::string path, DownloadOptions options, Sink* sink);
+  // After all uploads were cancelled: the names that they made go again, unless they have a content by now.
+  Task<void> remove_unwritten_names();
 
   // ---- The editing of a sentence, as client/session/sentence_edit.h goes about it. It lives at one
   // server, bound to one connection, and ends with either.
@@ -209,6 +212,8 @@ class Session {
   template <class ReplyMessage, class Request>
   Task<Result<ReplyMessage>> look_at(std::string path, wire::MessageType type, Request request);
   Task<void> go_on(PutFiles::File* file);
+  Task<void> stay_logged_in(std::string path);
+  Task<void> keep_pinned(std::string path, ReadWant want);
   template <class Request>
   Task<void> change_one(wire::MessageType type, Request request, std::optional<Result<wire::ChangeReply>>* done);
   Task<void> edit_drop_now(Edit edit);
@@ -233,6 +238,7 @@ class Session {
   bool puts_files_ = true;
   bool changes_names_ = true;
   bool moves_names_ = true;
+  std::set<uint64_t> unwritten_;  // Files whose names were made by uploads that have not ended.
   TaskGroup dropping_;  // Last: its tasks use the rest.
 };
 

@@ -2,6 +2,7 @@
 // Both hold a window of a few chunks in memory whatever the size.
 #pragma once
 
+#include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
@@ -17,6 +18,8 @@ namespace understudy::client {
 inline constexpr uint32_t kWindowChunks = 8;    // Of a download, of kChunkSizeMax each.
 inline constexpr uint32_t kStagedAtOnce = 24;  // Of an upload, of any size up to that.
 inline constexpr uint32_t kUnchunkedMax = 64 << 10;  // A smaller file is stored, and travels, in one piece.
+// A transfer asks for its file so often, also while it pauses: well before a capability or a log-in expires.
+inline constexpr std::chrono::seconds kSignOfLifeEvery{20};
 
 // What of a mode comes to a local file: nobody's upload is run with whoever fetched it as its user.
 inline constexpr uint32_t kModeTaken = 0777;

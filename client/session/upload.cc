@@ -14,8 +14,6 @@
 namespace understudy::client {
 namespace {
 
-// A capability is asked for anew after so long, well before it expires.
-constexpr Duration kCapabilityGood = std::chrono::seconds(20);
 // A server that is cut from the name nodes takes chunks to the end, though the other half acts by then.
 constexpr Duration kLookForPrimaryEvery = std::chrono::seconds(2);
 // Moves and hand-backs wait no longer for an upload of which nothing has come for two minutes.
@@ -104,9 +102,13 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
       }
     }
     if (env_.clock.now() >= staging->capability_until) {
-      staging->capability_until = env_.clock.now() + kCapabilityGood;
-      auto locating = locations_->find(path, wire::RIGHT_WRITE);
+      staging->capability_until = env_.clock.now() + kSignOfLifeEvery;
+      auto locating = locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
       auto now = co_await locating;
+      if (!now && now.error().code == Code::kNotFound) {
+        if (!staging->failed) staging->failed = Error{Code::kMoved, std::move(now).error().message};
+        break;
+      }
       if (!now && (now.error().code == Code::kDenied || now.error().code == Code::kUnauthenticated)) {
         if (!staging->failed)
           staging->failed = std::move(now).error();  // What it could do was taken away since.
@@ -114,7 +116,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
       }
       if (now && is_same_place(*now, location)) {
         staging->location = *std::move(now);
-      } else if (now && now->file_id() == location.file_id() && now->epoch() > location.epoch()) {
+      } else if (now && now->epoch() > location.epoch()) {
         if (!staging->failed)
           staging->failed =
               Error{Code::kMoved, location.primary().server() + " is not acting primary any more"};
@@ -156,7 +158,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     if (expired || error.code == Code::kMoved) {
       // A pair to which partitions move begins another epoch, and its server keeps what was staged.
       locations_->doubt(path, error.code);
-      auto locating = locations_->find(path, wire::RIGHT_WRITE);
+      auto locating = locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
       auto now = co_await locating;
       if (now && is_same_place(*now, location) && now->epoch() > location.epoch()) {
         staging->location = *std::move(now);
@@ -184,8 +186,8 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
 Task<void> Upload::keep_alive(std::string path, wire::Location location, const Staging* staging) {
   for (Instant due = env_.clock.now() + kStagedAgainEvery;;) {
     const uint64_t before = staging->staged_bytes;
-    co_await sleep_for(env_, kCapabilityGood);
-    const auto now = co_await locations_->find(path, wire::RIGHT_WRITE);
+    co_await sleep_for(env_, kSignOfLifeEvery);
+    const auto now = co_await locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
     if (staging->staged_bytes != before) due = env_.clock.now() + kStagedAgainEvery;
     if (!now || !is_same_place(*now, location) || staging->first.empty() || env_.clock.now() < due) continue;
     due = env_.clock.now() + kStagedAgainEvery;
@@ -238,7 +240,7 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
   co_return Status{};
 }
 
-Task<Result<wire::VersionReply>> Upload::run(std::string path) {
+Task<Result<wire::VersionReply>> Upload::run(std::string path, std::set<uint64_t>* unwritten) {
   wire::CommitRequest commit;
   *commit.mutable_request() = numbers_->next();
   commit.set_append(options_.append);
@@ -248,11 +250,17 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
   commit.set_upload_id(upload_id_);
   Patience patience(awake_, session_->timeout, printable(path), true);
   std::optional<wire::Location> staged_at;
-  uint64_t made = 0;     // The file whose name this upload made.
   uint64_t sent_to = 0;  // The file that may have the content: a repeat goes to no other.
+  const std::string given = path;
+  uint64_t begun = 0;  // The file that it was last sent for.
+  std::string reason;  // Why the attempt before did not end it.
   for (int restarts = 0; restarts <= kRestartsMax;) {
-    auto locating = locations_->find(path, create, create_request, wire::RIGHT_WRITE);
-    auto located = co_await locating;
+    Result<wire::Location> located = fail(Code::kNotFound, "");
+    if (begun != 0) located = co_await locations_->follow(&path, begun, wire::RIGHT_WRITE);
+    if (!located && located.error().code == Code::kNotFound) {
+      path = given;
+      located = co_await locations_->find(path, create, create_request, wire::RIGHT_WRITE);
+    }
     if (!located) co_return std::unexpected(patience.unless_sent(std::move(located).error()));
     wire::Location location = *std::move(located);
     if (sent_to != 0 && location.file_id() != sent_to) {
@@ -261,32 +269,38 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
     }
     if (location.created()) {
       create = wire::LocateRequest::LOOK_UP;
-      made = location.file_id();
+      made_ = location.file_id();
+      unwritten->insert(made_);
     }
     Code refused = Code::kUnavailable;
-    std::string reason = "no server of " + location.pair() + " takes writes now";
+    begun = location.file_id();
+    const std::string broken_off_by =
+        std::exchange(reason, "no server of " + location.pair() + " takes writes now");
     bool reachable = location.epoch() != 0 && !location.primary().address().empty();
     if (reachable && (!staged_at || staged_at->file_id() != location.file_id())) {
       Staging staging(env_);
       staging.known_first = !location.created() && !location.pending() && !options_.append;
       staging.location = location;
-      staging.capability_until = env_.clock.now() + kCapabilityGood;
+      staging.capability_until = env_.clock.now() + kSignOfLifeEvery;
       staging.look_at = env_.clock.now() + kLookForPrimaryEvery;
       const Instant began = awake_->now();
       auto stage = stage_all(path, location, &staging);
       auto staged = co_await stage;
       if (staged) {
-        staged_at = location;
+        staged_at = location = staging.location;
         commit.set_chunk_count(staging.chunks);
         commit.set_size_bytes(staging.size_bytes);
         patience.progressed();
       } else if (!may_pass(staged.error().code)) {
-        if (made != 0 && !patience.sent()) co_await primary_->remove_unborn(made);
+        if (made_ != 0 && !patience.sent()) co_await primary_->remove_unborn(made_);
         auto wording = locations_->refusal(std::move(staged).error(), path, location);
         co_return std::unexpected(patience.unless_sent(co_await wording));
       } else if (staged.error().code == Code::kUnavailable) {
         // Its own patience is at its end, or the source cannot be read again.
-        if (made != 0 && !patience.sent()) co_await primary_->remove_unborn(made);
+        if (!staging.failed && !broken_off_by.empty())
+          staged.error().message =
+              "the upload was broken off (" + broken_off_by + "), and " + staged.error().message;
+        if (made_ != 0 && !patience.sent()) co_await primary_->remove_unborn(made_);
         co_return std::unexpected(patience.unless_sent(std::move(staged).error()));
       } else {
         // While a hand-over lasts nothing is taken, and that is waited for like anything else.
@@ -319,7 +333,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
         staged_at.reset();
         ++restarts;
       } else if (!may_pass(error.code)) {
-        if (made != 0 && !patience.sent()) co_await primary_->remove_unborn(made);
+        if (made_ != 0 && !patience.sent()) co_await primary_->remove_unborn(made_);
         auto wording = locations_->refusal(std::move(error), path, location);
         co_return std::unexpected(patience.unless_sent(co_await wording));
       } else if (outcome.sent) {
@@ -335,10 +349,10 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       reason = fmt::format("the upload was broken off {} times, last at {} ({}); see EVENTS", restarts,
                            location.primary().server(), reason);
     }
-    auto going_on = patience.again(std::move(reason));
+    auto going_on = patience.again(reason);
     if (!co_await going_on) break;
   }
-  if (made != 0 && !patience.sent()) co_await primary_->remove_unborn(made);
+  if (made_ != 0 && !patience.sent()) co_await primary_->remove_unborn(made_);
   co_return std::unexpected(patience.error());
 }
 

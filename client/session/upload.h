@@ -3,6 +3,7 @@
 #pragma once
 
 #include <optional>
+#include <set>
 #include <string>
 
 #include "client/session/acting_primary.h"
@@ -20,7 +21,10 @@ class Upload {
   Upload(Awake* awake, const SessionOptions* session, Locations* locations, ActingPrimary* primary,
          RequestNumbers* numbers, Source* source, UploadOptions options);
 
-  Task<Result<wire::VersionReply>> run(std::string path);
+  // A name that it makes is noted in `unwritten`, which outlives the call.
+  Task<Result<wire::VersionReply>> run(std::string path, std::set<uint64_t>* unwritten);
+  // The file whose name it made; else 0.
+  uint64_t made() const { return made_; }
 
  private:
   // What is under way to one server.
@@ -41,6 +45,7 @@ class Upload {
   Source* source_;
   UploadOptions options_;
   uint64_t upload_id_;
+  uint64_t made_ = 0;
 };
 
 }  // namespace understudy::client

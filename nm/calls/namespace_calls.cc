@@ -149,6 +149,13 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
   for (const FileId link : links) followed_.followed(link, env_.clock.now());
   reply.set_through_link(!links.empty());
   bool create = request.create() != wire::LocateRequest::LOOK_UP;
+  if (const FileId wanted{request.file_id()}; wanted != kNoFile && !create && (!found || found->id != wanted)) {
+    const auto path = catalogue_->path_of(wanted);
+    if (path) found = catalogue_->find(*path);
+    if (!path || !found || found->id != wanted) co_return fail(Code::kNotFound, request.path() + ": was deleted meanwhile");
+    reply.set_path(*path);
+    request.clear_with_folder();
+  }
   if (!found && !(create && found.error().code == Code::kNotFound)) co_return std::unexpected(found.error());
   if (found && !(create && request.create() == wire::LocateRequest::EXCLUSIVE)) {
     CO_RETURN_IF_ERROR(admit(*found, request.path(), user, create, right_wanted(request), peer));

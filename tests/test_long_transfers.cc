@@ -1,0 +1,174 @@
+// Uploads and downloads that take long or pause, while their file is moved, replaced or deleted.
+#include "tests/one_pair_fixture.h"
+#include "tests/sim/some_bytes.h"
+
+namespace understudy::sim {
+namespace {
+
+// As a pipe whose reader pauses behind the first piece.
+class SlowSink final : public client::Sink {
+ public:
+  SlowSink(Env& env, Duration pause) : env_(env), pause_(pause) {}
+  Task<Status> write(Bytes piece) override {
+    if (bytes.empty()) co_await sleep_for(env_, pause_);
+    bytes += piece;
+    co_return Status{};
+  }
+  Status restart() override { return fail(Code::kUnavailable, "no way back"); }
+
+  Bytes bytes;
+
+ private:
+  Env& env_;
+  Duration pause_;
+};
+
+class LongTransfers : public OnePair {
+ protected:
+  void store(const std::string& path) {
+    CommandRun& run = cluster_.client("alice").begin("PUT - " + path);
+    run.type(content_);
+    EXPECT_TRUE(finish(run).starts_with("put ")) << run.output();
+  }
+  CommandRun& begin_upload(const std::string& path) {
+    CommandRun& run = cluster_.client("sync-bob").begin("PUT - " + path);
+    run.type(content_);
+    world_.run_for(2s);
+    return run;
+  }
+  std::string finish(CommandRun& run) {
+    run.end_input();
+    world_.run_until([&] { return run.ended(); }, 2min);
+    return run.output();
+  }
+  std::string output_of(const std::string& line) { return finish(cluster_.client("alice").begin(line)); }
+  // The content, or else the error.
+  Bytes download(const std::string& path, Duration pause, const std::function<void()>& meanwhile) {
+    SimClient& bob = cluster_.client("bob");
+    SlowSink sink(bob.env(), pause);
+    std::optional<Result<client::ReadAnswer>> done;
+    bob.spawn(fill(bob.session().download(path, {}, &sink), &done));
+    world_.run_for(1s);
+    meanwhile();
+    EXPECT_TRUE(world_.run_until([&] { return done.has_value(); }, pause + 2min));
+    return *done ? sink.bytes : done->error().to_string();
+  }
+  template <class T>
+  static Task<void> fill(Task<T> task, std::optional<T>* into) {
+    into->emplace(co_await task);
+  }
+
+  const Bytes content_ = some_bytes(1, 6 << 20);
+};
+
+TEST_F(LongTransfers, ADownloadStaysWithItsFile) {
+  start();
+  perform("CREATEFOLDER /d");
+  store("/d/f");
+  EXPECT_TRUE(download("/d/f", 5s, [&] { perform("MOVE /d /e"); }) == content_);
+  EXPECT_TRUE(download("/e/f", 90s, [&] {
+                perform("MOVE /e/f /g");
+                put("/e/f", "short");
+              }) == content_);
+  EXPECT_EQ(download("/g", 5s, [&] { perform("DELETE /g"); }),
+            "UNAVAILABLE: /g: was deleted meanwhile; no way back");
+}
+
+TEST_F(LongTransfers, ADownloadEndsWhereItsUserMayNotRead) {
+  start();
+  ASSERT_TRUE(cluster_.add_users({"bob"}, false));
+  perform("CREATEFOLDER /d");
+  perform("ADDACCESS -R /d bob");
+  store("/d/f");
+  const Bytes got = download("/d/f", 5s, [&] { perform("MOVE /d/f /f"); });
+  EXPECT_TRUE(got.starts_with("DENIED")) << got.substr(0, 80);
+}
+
+TEST_F(LongTransfers, ASlowReaderKeepsItsVersion) {
+  start({}, {"--retain-versions", "1"});
+  store("/f");
+  EXPECT_TRUE(download("/f", 10min, [&] {
+                for (const char* text : {"one", "two", "three"}) put("/f", text);
+              }) == content_);
+  world_.run_for(10min);
+  EXPECT_TRUE(output_of("READ /f --version 65.1").starts_with("error: NOT_FOUND"));
+}
+
+TEST_F(LongTransfers, AnUploadStaysWithItsFile) {
+  start();
+  for (const Duration pause : {3s, 90s}) {
+    perform("CREATEFOLDER /d");
+    CommandRun& run = begin_upload("/d/f");
+    perform("MOVE /d /e");
+    if (pause == 3s) {
+      perform("CREATEFOLDER /d");
+      put("/d/f", "another");
+    }
+    world_.run_for(pause);
+    run.type(content_);
+    EXPECT_TRUE(finish(run).contains("note: /d/f was moved meanwhile, and is /e/f now")) << run.output();
+    EXPECT_EQ(run.status(), 0);
+    EXPECT_TRUE(output_of("READ /e/f") == content_ + content_);
+    EXPECT_EQ(read("alice", "/d/f"), pause == 3s ? "another" : "NOT_FOUND");
+    perform("DELETEFOLDER -r /e");
+    if (pause == 3s) perform("DELETEFOLDER -r /d");
+    world_.run_for(2s);
+  }
+}
+
+TEST_F(LongTransfers, AnUploadWhoseFileWasDeletedMakesItAnew) {
+  start();
+  put("/f", "old");
+  CommandRun& run = begin_upload("/f");
+  perform("DELETE /f");
+  world_.run_for(90s);
+  run.type(content_);
+  EXPECT_TRUE(finish(run).starts_with("put /f")) << run.output();
+  EXPECT_TRUE(output_of("READ /f") == content_ + content_);
+}
+
+TEST_F(LongTransfers, APipeThatCannotBeReadAgainSaysWhyItHadTo) {
+  start();
+  put("/f", "old");
+  CommandRun& run = begin_upload("/f");
+  for (int n = 0; n < 11; ++n) run.type(content_);
+  world_.run_for(10s);
+  perform("DELETE /f");
+  world_.run_for(30s);
+  run.type(content_);
+  EXPECT_EQ(finish(run),
+            "error: UNAVAILABLE: the upload was broken off (/f: was deleted meanwhile), and standard input "
+            "cannot be read again; nothing was changed, try again\n");
+}
+
+TEST_F(LongTransfers, APipeThatHasGivenLittleKeepsTheLogIn) {
+  start({}, {"--session-life", "2m"});
+  SimClient& alice = cluster_.client("alice");
+  put("/f", "old");
+  client::SessionOptions options = alice.session().options();
+  options.password.clear();
+  SimClient by_token(world_, "by-token", options);
+  CommandRun& run = by_token.begin("APPEND /f -");
+  run.type(" and new");
+  world_.run_for(10min);
+  EXPECT_TRUE(finish(run).starts_with("appended")) << run.output();
+}
+
+TEST_F(LongTransfers, ATreeIsFetchedButForAFileThatOnlyTheAbsentHalfMayHave) {
+  start();
+  perform("CREATEFOLDER -p /t/z");
+  for (const char* path : {"/t/b", "/t/z/c"}) put(path, "text");
+  perform("WAIT");
+  begin_upload("/t/a");
+  world_.kill(*world_.find_process("sync-bob"));
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(10s);
+  EXPECT_EQ(output_of("GET -r /t here"),
+            "got /t: 2 files, 2 folders, 0 links, 8 bytes\n"
+            "error: UNAVAILABLE: /t/a: its versions are only on the half of ss1 that is away; they come back "
+            "with it\n");
+  EXPECT_FALSE(output_of("VIEW -l").contains("no server acts"));
+}
+
+}  // namespace
+}  // namespace understudy::sim
