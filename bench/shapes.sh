@@ -5,6 +5,7 @@
 #   groups: VIEW -a -l of 2,000 shared files by a user who is in 200 groups; the same by one who is in none.
 #   renamed-in, renamed-out: a folder of 100 photos of 2 MiB was renamed: SYNC --delete --renames, until both halves have it, and --back;
 #     `rsync -a --delete` and a sync.
+#   renamed-small: the same way in for a folder of 10,000 files of 4 KiB; the same SYNC without --renames, which sends them again.
 # BIN: where the programs are.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/files.sh"
@@ -20,6 +21,7 @@ copy() { rsync --sparse "$1" "$2" && sync -f "$2"; }
 sync_in() { understudy -q SYNC --delete --renames "$folder/photos" /photos && understudy -q WAIT; }
 sync_out() { understudy -q SYNC --back --delete --renames /photos "$folder/photos-back"; }
 mirror() { rsync -a --delete "$folder/photos/" "$folder/mirror" && sync -f "$folder/mirror"; }
+sync_small() { understudy -q SYNC --delete "${@:2}" "$folder/small" "$1" && understudy -q WAIT; }
 view_as() { UNDERSTUDY_PASSWORD=$password understudy --user "$1" VIEW -a -l >/dev/null; }
 
 understudy up >&2
@@ -29,6 +31,9 @@ dd if=/dev/urandom of="$image" bs=1M count=16 seek=100 conv=notrunc status=none
 seq -f 'Line %.0f of a long text has some words, and a full stop.' $((${TEXT_MIB:-128} * 17000)) >"$folder/text"
 make_tree "$folder/tree" 2000 20
 understudy -q PUT -r "$folder/tree" /tree
+make_tree "$folder/small/inside" 10000 4096
+sync_small /renamed
+sync_small /sent
 for user in joiner loner; do
   UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER $user
   understudy -q ADDACCESS -R /tree $user
@@ -52,8 +57,11 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds sync_out >>"$folder/renamed-out.ours"
   milliseconds mirror | tee -a "$folder/renamed-in.baseline" >>"$folder/renamed-out.baseline"
   diff -r "$folder/photos" "$folder/photos-back"
+  mv "$folder"/small/* "$folder/small/$n"
+  milliseconds sync_small /renamed --renames >>"$folder/renamed-small.ours"
+  milliseconds sync_small /sent >>"$folder/renamed-small.baseline"
 done
-for step in image-in image-out words groups renamed-in renamed-out; do
+for step in image-in image-out words groups renamed-in renamed-out renamed-small; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done
