@@ -106,7 +106,8 @@ TEST_F(LongTransfers, AnUploadStaysWithItsFile) {
     }
     world_.run_for(pause);
     run.type(content_);
-    EXPECT_TRUE(finish(run).contains("note: /d/f was moved meanwhile, and is /e/f now")) << run.output();
+    EXPECT_TRUE(finish(run).contains("note: the file that was /d/f at the start is /e/f now"))
+        << run.output();
     EXPECT_EQ(run.status(), 0);
     EXPECT_TRUE(output_of("READ /e/f") == content_ + content_);
     EXPECT_EQ(read("alice", "/d/f"), pause == 3s ? "another" : "NOT_FOUND");
@@ -114,6 +115,47 @@ TEST_F(LongTransfers, AnUploadStaysWithItsFile) {
     if (pause == 3s) perform("DELETEFOLDER -r /d");
     world_.run_for(2s);
   }
+}
+
+TEST_F(LongTransfers, AnUploadOfAMovedFileNoticesAFailover) {
+  start();
+  CommandRun& run = cluster_.client("bob").begin("PUT - /f");
+  run.type(content_);
+  world_.run_for(2s);
+  perform("MOVE /f /g");
+  world_.pause(*world_.find_process("ss1"));
+  run.type(content_);
+  run.end_input();
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 15s));
+  EXPECT_TRUE(output_of("READ /g") == content_ + content_) << run.output();
+}
+
+TEST_F(LongTransfers, AnUploadOfWhichNothingHasArrivedGoesByItsPath) {
+  start();
+  put("/f", "old");
+  perform("WAIT");
+  for (const char* half : {"ss1_backup", "ss1"}) world_.pause(*world_.find_process(half));
+  world_.run_for(10s);
+  CommandRun& run = cluster_.client("alice").begin("PUT - /f");
+  run.type(content_);
+  world_.run_for(1s);
+  perform("MOVE /f /kept");
+  world_.run_for(2s);
+  for (const char* half : {"ss1_backup", "ss1"}) world_.resume(*world_.find_process(half));
+  EXPECT_TRUE(finish(run).starts_with("put /f")) << run.output();
+  EXPECT_TRUE(read("alice", "/kept") == "old");
+}
+
+TEST_F(LongTransfers, ANameIsNotTakenBackWhileSomebodyElseWritesIt) {
+  start();
+  begin_upload("/f");
+  CommandRun& second = cluster_.client("alice").begin("PUT - /f");
+  second.type(content_);
+  world_.run_for(19s);  // The first one has asked last.
+  SimClient& first = cluster_.client("sync-bob");
+  first.spawn(first.session().remove_unwritten_names());
+  world_.run_for(500ms);
+  EXPECT_TRUE(output_of("CREATEFOLDER /f").starts_with("error: EXISTS"));
 }
 
 TEST_F(LongTransfers, AnUploadWhoseFileWasDeletedMakesItAnew) {
@@ -134,7 +176,7 @@ TEST_F(LongTransfers, APipeThatCannotBeReadAgainSaysWhyItHadTo) {
   for (int n = 0; n < 11; ++n) run.type(content_);
   world_.run_for(10s);
   perform("DELETE /f");
-  world_.run_for(30s);
+  world_.run_for(90s);
   run.type(content_);
   EXPECT_EQ(finish(run),
             "error: UNAVAILABLE: the upload was broken off (/f: was deleted meanwhile), and standard input "
@@ -158,15 +200,22 @@ TEST_F(LongTransfers, ATreeIsFetchedButForAFileThatOnlyTheAbsentHalfMayHave) {
   start();
   perform("CREATEFOLDER -p /t/z");
   for (const char* path : {"/t/b", "/t/z/c"}) put(path, "text");
+  put("/t/old", "text");
   perform("WAIT");
+  perform("GET -r /t mirror");
+  perform("DELETE /t/old");
   begin_upload("/t/a");
   world_.kill(*world_.find_process("sync-bob"));
   world_.kill(*world_.find_process("ss1"));
   world_.run_for(10s);
-  EXPECT_EQ(output_of("GET -r /t here"),
-            "got /t: 2 files, 2 folders, 0 links, 8 bytes\n"
-            "error: UNAVAILABLE: /t/a: its versions are only on the half of ss1 that is away; they come back "
-            "with it\n");
+  EXPECT_EQ(
+      output_of("GET -r /t here"),
+      "error: UNAVAILABLE: /t/a: its versions are only on the half of ss1 that is away; they come back "
+      "with it\nerror: UNAVAILABLE: 1 file left out, as listed; the other files are done: see STATUS, and "
+      "try again\n");
+  EXPECT_TRUE(output_of("SYNC --back --delete /t mirror").starts_with("error: UNAVAILABLE"));
+  for (const char* local : {"here/b", "here/z/c", "mirror/old"})
+    perform(std::string("PUT ") + local + " /seen");
   EXPECT_FALSE(output_of("VIEW -l").contains("no server acts"));
 }
 

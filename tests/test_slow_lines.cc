@@ -34,7 +34,7 @@ TEST_F(SlowLines, WhatWaitsForANarrowLineForMinutesTravelsOnce) {
   world_.net().cut("alice", "ss1");
   world_.run_for(1s);
   get_tree();
-  EXPECT_EQ(read_bytes_, 48'000'000u);
+  EXPECT_EQ(read_bytes_ / 1000, 48'000u);  // A download's sign of life reads a byte.
 }
 
 TEST_F(SlowLines, FilesDoNotTimeOutOneAfterTheOther) {

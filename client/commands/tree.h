@@ -77,14 +77,15 @@ struct Tree {
       stopped = std::move(told);
     }
   }
-  // When all else is done: files that were left out for their pair end the command as a timeout does.
+  // When all else is done: files that were left out for their pair, or for a half of it, end the command as a
+  // timeout does. So nothing is deleted that may be one of them under its old name.
   void stop_for_away_pairs() {
     const std::string what = away.what_is_left_out();
-    if (what.empty() || stopped) return;
-    stopped = {
-        Code::kUnavailable,
-        what +
-            " left out, because no server acts there; the other files are done: see STATUS, and try again"};
+    const auto waiting = std::ranges::count(failures, Code::kUnavailable, &Error::code);
+    if ((what.empty() && waiting == 0) || stopped) return;
+    const std::string why = what.empty() ? counted(waiting, "file") + " left out, as listed"
+                                         : what + " left out, because no server acts there";
+    stopped = {Code::kUnavailable, why + "; the other files are done: see STATUS, and try again"};
   }
   void moved(uint64_t size_bytes) {
     ++files;

@@ -33,6 +33,12 @@ wire::LocateRequest by_id(const std::string& path, uint64_t file_id, wire::Right
 
 }  // namespace
 
+std::string with_path(std::string refusal, uint64_t file_id, const std::string& path) {
+  const std::string name = fmt::format("file {:016x}", file_id);
+  if (size_t at = refusal.find(name); at != refusal.npos) refusal.replace(at, name.size(), printable(path));
+  return refusal;
+}
+
 struct Locations::Question {
   explicit Question(Env& env) : changed(env.executor) {}
   enum class End : uint8_t { kAnswered, kRefused, kNobody };
@@ -214,7 +220,8 @@ Task<void> Locations::note_if_moved(std::string path, uint64_t file_id) {
   const auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question, kAnswerWithin);
   wire::LocateReply reply;
   if (!outcome.result || !reply.ParseFromString(outcome.result->message) || reply.path().empty()) co_return;
-  note_(fmt::format("note: {} was moved meanwhile, and is {} now", printable(path), printable(reply.path())));
+  note_(fmt::format("note: the file that was {} at the start is {} now", printable(path),
+                    printable(reply.path())));
 }
 
 Task<Result<wire::Location>> Locations::look_up(std::string path, bool follow_link) {
@@ -255,18 +262,16 @@ Task<Error> Locations::refusal(Error error, std::string path, wire::Location loc
                           " (EVENTS tells which); PUT writes it anew, DELETE takes the name away"};
     }
   }
-  const std::string name = fmt::format("file {:016x}", location.file_id());
-  if (size_t at = error.message.find(name); at != error.message.npos) {
-    error.message.replace(at, name.size(), printable(path));
-  }
-  co_return error;
+  co_return Error{error.code, with_path(std::move(error.message), location.file_id(), path)};
 }
 
 Task<bool> Locations::has_moved(std::string path, wire::Location known, bool halves) {
-  wire::LocateRequest question;
-  question.set_path(path);
-  question.set_follow_link(true);
+  wire::LocateRequest question = by_id(path, is_by_name(known) ? 0 : known.file_id(), wire::RIGHT_NONE);
   auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question.SerializeAsString(), 1s);
+  if (!outcome.result && outcome.result.error().code == Code::kNotFound) {
+    question.clear_file_id();  // It was deleted, and another file may have its name.
+    outcome = co_await name_nodes_->ask_once(wire::LOCATE, question.SerializeAsString(), 1s);
+  }
   wire::LocateReply reply;
   if (!outcome.result || !reply.ParseFromString(outcome.result->message)) co_return false;
   const wire::Location& now = reply.location();

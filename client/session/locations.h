@@ -19,6 +19,9 @@
 
 namespace understudy::client {
 
+// A storage server's words, with the path in place of the id.
+std::string with_path(std::string refusal, uint64_t file_id, const std::string& path);
+
 class Locations {
  public:
   using Create = wire::LocateRequest::Create;

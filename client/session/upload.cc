@@ -105,10 +105,6 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
       staging->capability_until = env_.clock.now() + kSignOfLifeEvery;
       auto locating = locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
       auto now = co_await locating;
-      if (!now && now.error().code == Code::kNotFound) {
-        if (!staging->failed) staging->failed = Error{Code::kMoved, std::move(now).error().message};
-        break;
-      }
       if (!now && (now.error().code == Code::kDenied || now.error().code == Code::kUnauthenticated)) {
         if (!staging->failed)
           staging->failed = std::move(now).error();  // What it could do was taken away since.
@@ -164,8 +160,10 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
         staging->location = *std::move(now);
         continue;
       }
+      // Not before: to an older name node a file that was moved is not there either.
+      if (!now && now.error().code == Code::kNotFound) error = {Code::kMoved, now.error().message};
     }
-    if (error.code == Code::kUnavailable || expired) {
+    if (error.code == Code::kUnavailable || error.code == Code::kUnauthenticated) {
       bool moved = co_await locations_->has_moved(path, location);
       if (moved) {
         error.code = Code::kMoved;
@@ -252,7 +250,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path, std::set<uint64_t
   std::optional<wire::Location> staged_at;
   uint64_t sent_to = 0;  // The file that may have the content: a repeat goes to no other.
   const std::string given = path;
-  uint64_t begun = 0;  // The file that it was last sent for.
+  uint64_t begun = 0;  // The file that it made, or for which chunks have arrived.
   std::string reason;  // Why the attempt before did not end it.
   for (int restarts = 0; restarts <= kRestartsMax;) {
     Result<wire::Location> located = fail(Code::kNotFound, "");
@@ -269,11 +267,10 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path, std::set<uint64_t
     }
     if (location.created()) {
       create = wire::LocateRequest::LOOK_UP;
-      made_ = location.file_id();
+      begun = made_ = location.file_id();
       unwritten->insert(made_);
     }
     Code refused = Code::kUnavailable;
-    begun = location.file_id();
     const std::string broken_off_by =
         std::exchange(reason, "no server of " + location.pair() + " takes writes now");
     bool reachable = location.epoch() != 0 && !location.primary().address().empty();
@@ -286,6 +283,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path, std::set<uint64_t
       const Instant began = awake_->now();
       auto stage = stage_all(path, location, &staging);
       auto staged = co_await stage;
+      if (staging.staged_bytes > 0) begun = location.file_id();
       if (staged) {
         staged_at = location = staging.location;
         commit.set_chunk_count(staging.chunks);
@@ -342,7 +340,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path, std::set<uint64_t
         sent_to = location.file_id();
       }
       refused = error.code;
-      reason = std::move(error.message);
+      reason = with_path(std::move(error.message), location.file_id(), path);
     }
     locations_->doubt(path, refused);
     if (restarts > kRestartsMax) {

@@ -132,7 +132,11 @@ Status NamespaceCalls::admit(const Node& found, const std::string& path, const s
     wire::Location set;
     if (put_durability(found, &set) == wire::DURABILITY_SYNC) return fail(fit.error().code, path + ": " + fit.error().message);
   }
-  if (found.state == NodeState::kPending && right >= Right::kWrite) sought_[number(found.id)] = {env_.clock.now(), std::move(peer)};
+  if (found.state == NodeState::kPending && right >= Right::kWrite) {
+    auto& [last, before] = sought_[number(found.id)];
+    if (last.by.lock() != peer.lock()) before = last;
+    last = {env_.clock.now(), std::move(peer)};
+  }
   return {};
 }
 
@@ -263,6 +267,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest reque
   if (request.unborn_id() != 0) {
     auto unborn = catalogue_->node(FileId{request.unborn_id()});
     if (unborn) CO_RETURN_IF_ERROR(catalogue_->check_right(*unborn, unborn->name, user, Right::kOwn));
+    if (is_wanted(request.unborn_id(), peer)) co_return fail(Code::kConflict, "somebody else is writing it");
     co_return co_await forget_unborn(request.unborn_id(), user, env_.clock.now() + kForgetPatience);
   }
   // What has the name by now may not be what a repeat removed: whether it can be removed, the command says.
@@ -301,7 +306,7 @@ bool NamespaceCalls::is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker) 
     return peer && !peer->closed() && peer != asker.lock() && env_.clock.now() - sought.at < kWantedFor;
   };
   auto sought = sought_.find(file);
-  return (sought != sought_.end() && wants(sought->second)) ||
+  return (sought != sought_.end() && std::ranges::any_of(sought->second, wants)) ||
          std::ranges::any_of(made_, [&](const auto& made) { return made.first == file && wants(made.second); });
 }
 
@@ -514,7 +519,7 @@ Task<bool> NamespaceCalls::keep_house() {
 Task<void> NamespaceCalls::expire_names() {
   const Instant now = env_.clock.now();
   if (now < began_ + kSoughtFor) co_return;  // Who was asking before is not known.
-  std::erase_if(sought_, [&](const auto& one) { return one.second.at + kSoughtFor < now; });
+  std::erase_if(sought_, [&](const auto& one) { return one.second.front().at + kSoughtFor < now; });
   for (const Node& node : catalogue_->pending_files(catalogue_->time_us() - kPendingLifeUs, kHouseworkAtOnce)) {
     if (sought_.contains(number(node.id))) continue;
     (void)co_await forget_unborn(number(node.id), node.owner, env_.clock.now());

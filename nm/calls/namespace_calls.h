@@ -1,6 +1,7 @@
 // What clients ask of names: locating, creating, moving, removing, listing.
 #pragma once
 
+#include <array>
 #include <deque>
 #include <functional>
 #include <map>
@@ -173,7 +174,7 @@ class NamespaceCalls {
     Instant at{};
     std::weak_ptr<Peer> by;
   };
-  std::map<uint64_t, Sought> sought_;  // Pending files: when somebody last wanted to write them, and who.
+  std::map<uint64_t, std::array<Sought, 2>> sought_;  // Pending files: the last two who wanted to write them, the last first.
   std::deque<std::pair<uint64_t, Sought>> made_;  // The names made last, and by whom.
   AtWork removing_;   // Files that a DELETE is taking away right now.
   AtWork returning_;  // Files that an UNDELETE is bringing back right now.
