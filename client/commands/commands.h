@@ -56,8 +56,8 @@ struct ListedFile {
 // The newest version of a file in a tree. Where the half that answered first has not got the `listed` one yet, that one is
 // fetched; if it cannot be, a note says so.
 Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedFile listed, Sink* sink);
-// By size, time and those bits of the mode, as the file's server knows them.
-Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path, uint32_t mode_bits);
+// By size, time and those bits of the mode, as the file's server knows them. A version before `listed` is not the same.
+Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path, uint32_t mode_bits, Version listed = {});
 // documents.cc
 Task<Status> run_write(Shell* shell, Command command);
 Task<Status> run_locks(Shell* shell, Command command);

@@ -157,6 +157,7 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   }
   const Version listed = from_wire(entry.announced());
   if (lacks_listed(*downloaded, listed)) {
+    ++tree->outdated;
     const auto here = place->folder->info(name);
     const TreeEntry newest{.size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
     const bool stays = here && may_be_newer(*here, *downloaded, newest);
@@ -198,9 +199,10 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
   auto here = place->folder->info(name);
   if (here && here->kind == FileInfo::Kind::kFile) {
     std::string remote = join_remote(place->remote, name);
-    auto comparing = options.checksum ? same_content(tree, join_local(place->local, name), remote,
-                                                     listed_file(entry), kModeTaken)
-                                      : same_on_server(tree->shell, *here, remote, kModeTaken);
+    auto comparing =
+        options.checksum
+            ? same_content(tree, join_local(place->local, name), remote, listed_file(entry), kModeTaken)
+            : same_on_server(tree->shell, *here, remote, kModeTaken, listed_file(entry).version);
     auto same = co_await comparing;
     if (!same && same.error().code == Code::kUnavailable) co_return std::unexpected(std::move(same).error());
     if (same && *same) {

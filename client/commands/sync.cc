@@ -1,5 +1,5 @@
 // SYNC: two trees made the same, whichever way.
-#include "client/commands/tree.h"
+#include "client/commands/local_tree.h"
 #include "client/files/quick_check.h"
 #include "common/env/aside.h"
 
@@ -87,17 +87,20 @@ Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path,
   auto read = co_await reading;
   if (sink.differs()) co_return false;
   if (!read) co_return std::unexpected(std::move(read).error());
+  if (lacks_listed(*read, listed.version)) ++tree->outdated;
   CO_ASSIGN_OR_RETURN(const auto* source, co_await sink.source());
   const auto& mode = read->attributes.mode;
   if (mode && ((*mode ^ source->info().mode) & mode_bits) != 0) co_return false;
   co_return read->size_bytes == source->info().size_bytes;
 }
 
-Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path, uint32_t mode_bits) {
+Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path, uint32_t mode_bits,
+                                  Version listed) {
   auto asking = shell->session.stat(std::move(path), false);
   auto stat = co_await asking;
   if (!stat && stat.error().code == Code::kNotFound) co_return false;
   if (!stat) co_return std::unexpected(std::move(stat).error());
+  if (from_wire(stat->version()) < listed) co_return false;
   TreeEntry there{
       .kind = FileInfo::Kind::kFile, .size_bytes = stat->size_bytes(), .attributes = attributes_of(*stat)};
   if (there.attributes.mode) *there.attributes.mode &= mode_bits;

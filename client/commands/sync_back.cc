@@ -157,6 +157,13 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
            });
   });
   if (extra.empty()) co_return;
+  if (tree_->outdated > 0) {
+    // One of them may be the missing version, under a name that the file had before.
+    tree_->stopped = {Code::kUnavailable, "nothing was deleted, because the newest version of " +
+                                              counted(tree_->outdated, "file") +
+                                              " is missing; all else is done: see STATUS, and try again"};
+    co_return;
+  }
   co_await tree_->spawn(at.remote, remove_extra(std::move(folder), at, std::move(extra)),
                         Tree::kRoom / Tree::open_max(shell_->env));
   if (options_.dry_run) co_await tree_->finish();  // It tells in the order of the walk.

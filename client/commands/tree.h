@@ -172,6 +172,7 @@ struct Tree {
   std::optional<Error> stopped;  // What ends it all.
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.
+  uint64_t outdated = 0;   // Of the files: their newest version is missing.
   uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
   bool dry_run = false;
   std::set<std::string> would_be_renamed;  // Old and new paths.
