@@ -46,8 +46,10 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   for (const auto& change : request.changes()) {
     wire::Command command;
     if (change.has_create_folder()) {
+      co_await make_way(change.create_folder().path(), user);
       command = command_of(change.create_folder(), user);
     } else if (change.has_create_link()) {
+      co_await make_way(change.create_link().path(), user);
       command = command_of(change.create_link(), user);
     } else if (change.has_set_attributes()) {
       command = command_of(change.set_attributes());

@@ -22,17 +22,10 @@ namespace understudy {
 namespace {
 
 constexpr uint32_t kHouseworkAtOnce = 256;
-constexpr uint32_t kUnbornAtOnce = 64;
 constexpr auto kStatPatience = std::chrono::seconds(3);
-constexpr size_t kMadeMax = 20'000;
-constexpr auto kForgetPatience = std::chrono::seconds(1);
 constexpr auto kAskAgainAfter = std::chrono::milliseconds(20);
 constexpr auto kLookAgainAfter = std::chrono::milliseconds(1000);
 constexpr auto kRemovalPatience = std::chrono::seconds(10);
-constexpr int64_t kPendingLifeUs = int64_t{3600} * 1'000'000;
-// A client that uploads asks for the file again every 20 s; a storage server keeps an idle upload for so long.
-constexpr auto kSoughtFor = std::chrono::minutes(10);
-constexpr auto kWantedFor = std::chrono::minutes(1);
 
 // 0: the asker takes what it may have.
 Right right_wanted(const wire::LocateRequest& request) {
@@ -140,11 +133,6 @@ Status NamespaceCalls::admit(const Node& found, const std::string& path, const s
   return {};
 }
 
-void NamespaceCalls::note_made(uint64_t file, std::weak_ptr<Peer> by) {
-  made_.emplace_back(file, Sought{env_.clock.now(), std::move(by)});
-  if (made_.size() > kMadeMax) made_.pop_front();
-}
-
 Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest request, Caller caller, std::weak_ptr<Peer> peer) {
   const std::string& user = caller.user;
   wire::LocateReply reply;
@@ -214,15 +202,18 @@ Task<void> NamespaceCalls::until_link_unused(wire::CommandOutcome done) {
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::create_folder(wire::CreateFolderRequest request, std::string user) {
-  return change(command_of(request, user), request.request(), user);
+  co_await make_way(request.path(), user);
+  co_return co_await change(command_of(request, user), request.request(), user);
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::create_link(wire::CreateLinkRequest request, std::string user) {
-  return change(command_of(request, user), request.request(), user);
+  co_await make_way(request.path(), user);
+  co_return co_await change(command_of(request, user), request.request(), user);
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, std::string user, Progress progress) {
   CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, request.from(), request.to(), progress));
+  co_await make_way(request, user);
   wire::Command command = command_of(request);
   *command.mutable_request() = request.request();
   command.set_user(user);
@@ -264,12 +255,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::set_place(wire::SetPlaceRequest 
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer, Progress progress) {
-  if (request.unborn_id() != 0) {
-    auto unborn = catalogue_->node(FileId{request.unborn_id()});
-    if (unborn) CO_RETURN_IF_ERROR(catalogue_->check_right(*unborn, unborn->name, user, Right::kOwn));
-    if (is_wanted(request.unborn_id(), peer)) co_return fail(Code::kConflict, "somebody else is writing it");
-    co_return co_await forget_unborn(request.unborn_id(), user, env_.clock.now() + kForgetPatience);
-  }
+  if (request.unborn_id() != 0) co_return co_await take_back(FileId{request.unborn_id()}, user, peer);
   // What has the name by now may not be what a repeat removed: whether it can be removed, the command says.
   auto found = catalogue_->find(request.path());
   wire::Command command;
@@ -297,32 +283,6 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest reque
     co_return co_await change(std::move(command), request.request(), user);
   }
   co_return co_await remove_file(request, user);
-}
-
-// Whether somebody else than `asker` is about to write that file.
-bool NamespaceCalls::is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker) const {
-  auto wants = [&](const Sought& sought) {
-    auto peer = sought.by.lock();
-    return peer && !peer->closed() && peer != asker.lock() && env_.clock.now() - sought.at < kWantedFor;
-  };
-  auto sought = sought_.find(file);
-  return (sought != sought_.end() && std::ranges::any_of(sought->second, wants)) ||
-         std::ranges::any_of(made_, [&](const auto& made) { return made.first == file && wants(made.second); });
-}
-
-// Names that never got a version, and that nobody else wants to write, keep no folder from being removed.
-Task<void> NamespaceCalls::forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker) {
-  while (true) {
-    auto names = catalogue_->children(folder, "", kUnbornAtOnce);
-    const bool unborn = std::ranges::all_of(names, [&](const Node& node) {
-      return node.kind == NodeKind::kFile && node.state == NodeState::kPending && !is_wanted(number(node.id), asker);
-    });
-    if (names.empty() || !unborn) co_return;
-    for (const Node& node : names) {
-      auto forgetting = forget_unborn(number(node.id), user, env_.clock.now() + kForgetPatience);
-      if (!co_await forgetting) co_return;
-    }
-  }
 }
 
 // Intent, tombstone at the acting primary, done. The intent carries the request: its
@@ -514,37 +474,6 @@ Task<bool> NamespaceCalls::keep_house() {
   more = co_await keep_deleted() || more;
   co_await expire_names();
   co_return more;
-}
-
-Task<void> NamespaceCalls::expire_names() {
-  const Instant now = env_.clock.now();
-  if (now < began_ + kSoughtFor) co_return;  // Who was asking before is not known.
-  std::erase_if(sought_, [&](const auto& one) { return one.second.front().at + kSoughtFor < now; });
-  for (const Node& node : catalogue_->pending_files(catalogue_->time_us() - kPendingLifeUs, kHouseworkAtOnce)) {
-    if (sought_.contains(number(node.id))) continue;
-    (void)co_await forget_unborn(number(node.id), node.owner, env_.clock.now());
-  }
-}
-
-// A name that never got a version goes, and its id with it: the tombstone makes sure that
-// no version comes after all.
-Task<Result<wire::ChangeReply>> NamespaceCalls::forget_unborn(uint64_t object_id, std::string user, Instant end) {
-  auto node = catalogue_->node(FileId{object_id});
-  if (!node || node->kind != NodeKind::kFile) co_return fail(Code::kNotFound, "no such file any more");
-  if (node->announced) co_return fail(Code::kExists, "the file has a version");
-  if (place_of(*node).newest_absent()) co_return fail(Code::kUnavailable, "a version may be on the half that is away");
-  auto removed = co_await remove_at_primary(object_id, {}, user, end, /*only_unborn=*/true);
-  if (!removed) co_return std::unexpected(removed.error());
-  wire::Command done;
-  done.set_user(user);
-  *done.mutable_remove_done()->add_files() = *std::move(removed);
-  auto ended = co_await proposer_->propose(std::move(done));
-  if (!ended) co_return std::unexpected(ended.error());
-  failover_->wake_workers();
-  wire::ChangeReply reply;
-  reply.set_object_id(object_id);
-  reply.set_count(1);
-  co_return reply;
 }
 
 // Each by itself: one whose primary is slow holds up no other's end.

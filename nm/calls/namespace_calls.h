@@ -136,6 +136,11 @@ class NamespaceCalls {
   Task<bool> end_removals();
   // Of a file that nobody else is removing right now, if it still is as it was looked up.
   Task<void> end_removal(Node begun, uint64_t* ended);
+  // Removes a pending name of the user's, unless somebody else than `asker` is about to write it (pending_names.cc).
+  Task<Result<wire::ChangeReply>> take_back(FileId file, std::string user, std::weak_ptr<Peer> asker);
+  // The same of the name that a command is about to give, if nobody at all is about to write it.
+  Task<void> make_way(std::string path, std::string user);
+  Task<void> make_way(wire::MoveRequest move, std::string user);
   bool is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker) const;
   Task<void> forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker);
   // Until everything that acting primaries have acknowledged by now is announced. `reply` is told which cannot be asked.

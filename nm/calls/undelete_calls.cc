@@ -47,6 +47,7 @@ Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* prop
 // Intent, the acting primary's version, end; what is cut short goes on with housekeeping.
 Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest request, std::string user, Progress progress) {
   while (co_await keep_deleted()) progress.made(env_);
+  co_await make_way(request.path(), user);
   auto removed = catalogue_->removed_at(request.path());
   auto deleted = catalogue_->deleted_at(request.path());
   if (removed && !(deleted && deleted->deleted_us > removed->folder.removed_us)) {
