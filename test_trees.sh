@@ -93,18 +93,6 @@ check 'PUT -r of a tree with bad entries ends with status 1' [ "$?" = 1 ]
 if [ ${#ordinary[@]} != 0 ]; then check 'names what is unreadable' grep -q 'DENIED: in/sub/deep/file: ' <<<"$said"; fi
 check 'names what is no name' grep -q 'INVALID: in/carriage' <<<"$said"
 check 'and stores the rest' [ "$(understudy READ /tree2/zlater)" = later ]
-
-# ---- An upload that is interrupted, and whose pipe ends with it.
-mkfifo -m 666 pipe
-"${ordinary[@]}" "$bin/understudy" --data "$cluster" PUT - /stopped <pipe &
-uploader=$!
-exec 9>pipe
-head -c 20M /dev/urandom >&9
-kill -TERM $uploader
-exec 9>&-
-wait $uploader
-check 'an interrupted PUT says so by its status' [ "$?" = 143 ]
-check 'and leaves its name free' understudy CREATEFOLDER /stopped
 check 'the cluster stops' understudy down
 chmod -R u+rwx in out shared 2>/dev/null
 finish

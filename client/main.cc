@@ -13,6 +13,7 @@
 #include "client/local/known_name_nodes.h"
 #include "client/local/local_cluster.h"
 #include "client/local/machine_setup.h"
+#include "client/local/signals.h"
 #include "client/local/trusted.h"
 #include "client/shell/manual.h"
 #include "client/shell/options.h"
@@ -31,11 +32,7 @@ namespace {
 using namespace std::chrono_literals;
 
 // Ends the process as an interruption should: nothing half-written stays.
-Task<void> end_on_signal(UvRuntime* runtime, TaskGroup* commands, Session* session, bool* ending) {
-  // A terminal that is closed is one too, unless nohup says otherwise.
-  struct sigaction hangup {};
-  sigaction(SIGHUP, nullptr, &hangup);
-  auto signal = hangup.sa_handler == SIG_IGN ? runtime->signal({SIGINT, SIGTERM}) : runtime->signal({SIGINT, SIGTERM, SIGHUP});
+Task<void> end_on_signal(Future<int> signal, TaskGroup* commands, Session* session, bool* ending) {
   int number = co_await signal;
   remove_unfinished_files();
   restore_terminal();
@@ -88,6 +85,12 @@ Task<void> run_commands(Shell* shell, const ClientOptions* options, int* status)
   *status = co_await running;
 }
 
+Task<void> run_at_prompt(UvRuntime* runtime, Shell* shell, int* status) {
+  LineEditor editor(shell->env, history_file());
+  auto running = shell->run_interactive(&editor, [runtime] { return runtime->signal({SIGINT}); });
+  *status = co_await running;
+}
+
 Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options, Output* out, int* status) {
   Env& env = net->env();
   Credentials credentials(options.data, join_addresses(options.name_nodes));
@@ -108,20 +111,15 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   session_options.sync = options.sync;
   Session session(env, session_options);
   Shell shell(env, &session, out);
-  bool interactive = options.command.empty() && isatty(0);
-  if (interactive) {
-    LineEditor editor(env, history_file());
-    auto running = shell.run_interactive(&editor, [runtime] { return runtime->signal({SIGINT}); });
-    *status = co_await running;
-  } else {
-    bool ending = false;
-    TaskGroup commands(env.executor);
-    TaskGroup signals(env.executor);
-    signals.spawn(end_on_signal(runtime, &commands, &session, &ending));
-    commands.spawn(run_commands(&shell, &options, status));
-    co_await commands.join();
-    if (ending) co_await signals.join();
-  }
+  const bool interactive = options.command.empty() && isatty(0);
+  bool ending = false;
+  TaskGroup commands(env.executor);
+  TaskGroup signals(env.executor);
+  signals.spawn(end_on_signal(ending_signal(runtime, interactive), &commands, &session, &ending));
+  commands.spawn(interactive ? run_at_prompt(runtime, &shell, status) : run_commands(&shell, &options, status));
+  co_await commands.join();
+  if (ending) co_await signals.join();
+  signals.cancel();
   if (auto met = net->remember_whom_it_met(); !met) {
     out->error(met.error());
   } else if (!met->empty()) {

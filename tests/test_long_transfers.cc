@@ -1,4 +1,6 @@
 // Uploads and downloads that take long or pause, while their file is moved, replaced or deleted.
+#include <list>
+
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -156,6 +158,50 @@ TEST_F(LongTransfers, ANameIsNotTakenBackWhileSomebodyElseWritesIt) {
   first.spawn(first.session().remove_unwritten_names());
   world_.run_for(500ms);
   EXPECT_TRUE(output_of("CREATEFOLDER /f").starts_with("error: EXISTS"));
+}
+
+TEST_F(LongTransfers, TheNameOfAKilledUploadMakesWay) {
+  start();
+  perform("CREATEFOLDER /d");
+  for (const char* path : {"/back", "/one", "/two"}) put(path, "old");
+  perform("DELETE /back");
+  client::SessionOptions options = cluster_.client("alice").session().options();
+  const std::pair<std::string, std::string> cases[] = {{"/folder", "CREATEFOLDER /folder"},
+                                                       {"/back", "UNDELETE /back"},
+                                                       {"/moved", "MOVE /one /moved"},
+                                                       {"/d/two", "MOVE /two /d"}};
+  std::list<SimClient> writers;
+  for (const auto& [path, command] : cases) {
+    const std::string name = "writer" + std::to_string(writers.size());
+    writers.emplace_back(world_, name, options).begin("PUT - " + path).type(content_);
+    world_.run_for(2s);
+    EXPECT_TRUE(output_of(command).starts_with("error: EXISTS")) << command;
+    world_.kill(*world_.find_process(name));
+    world_.run_for(1s);
+    EXPECT_FALSE(output_of(command).starts_with("error")) << command;
+  }
+  for (const char* path : {"/back", "/moved", "/d/two"}) EXPECT_EQ(read("alice", path), "old");
+}
+
+TEST_F(LongTransfers, SmallFilesThatAreInterruptedTakeTheirNamesBack) {
+  start();
+  put("/first", "text");
+  SimClient& alice = cluster_.client("alice");
+  SimProcess& primary = *world_.find_process("ss1");
+  std::optional<std::vector<Result<wire::VersionReply>>> many;
+  std::optional<Result<wire::VersionReply>> one;
+  client::Session session(alice.env(), alice.session().options());
+  world_.pause(primary);  // The contents do not get past it.
+  TaskGroup putting(alice.env().executor);
+  putting.spawn(fill(session.put_files({{.path = "/a", .content = "a"}}), &many));
+  putting.spawn(fill(session.put("/b", "b", {}), &one));
+  world_.run_for(500ms);
+  putting.cancel();
+  putting.spawn(session.remove_unwritten_names());
+  world_.resume(primary);
+  world_.run_for(3s);
+  for (const char* path : {"/a", "/b"})
+    EXPECT_TRUE(output_of(std::string("EXPLAIN ") + path).starts_with("error: NOT_FOUND")) << path;
 }
 
 TEST_F(LongTransfers, AnUploadWhoseFileWasDeletedMakesItAnew) {

@@ -54,11 +54,18 @@ Task<CallOutcome> ActingPrimary::call_at(const std::string* path, const wire::Lo
 }
 
 Task<void> ActingPrimary::remove_unborn(uint64_t file_id) {
+  unwritten_.erase(file_id);
   wire::RemoveRequest request;
   *request.mutable_request() = numbers_->next();
   request.set_unborn_id(file_id);
   auto asking = name_nodes_->ask_once(wire::REMOVE, request.SerializeAsString(), 2s);
   static_cast<void>(co_await asking);
+}
+
+Task<void> ActingPrimary::remove_unwritten() {
+  TaskGroup removals(env_.executor);
+  for (const uint64_t file_id : std::exchange(unwritten_, {})) removals.spawn(remove_unborn(file_id));
+  co_await removals.join();
 }
 
 Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
@@ -85,6 +92,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
     if (location.created()) {
       call.create = wire::LocateRequest::LOOK_UP;
       made = location.file_id();
+      name_made(made);
     }
     Code refused = Code::kUnavailable;
     std::string reason = "no server of " + location.pair() + " takes writes now";

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <string>
 
 #include "client/session/awake.h"
@@ -51,6 +52,10 @@ class ActingPrimary {
   // A name that was made for a content that was refused goes again, unless somebody else
   // gave it one meanwhile. It would go by itself, but late.
   Task<void> remove_unborn(uint64_t file_id);
+  // Such names are remembered until their content is there, for when all that is under way is cancelled.
+  void name_made(uint64_t file_id) { unwritten_.insert(file_id); }
+  void written(uint64_t file_id) { unwritten_.erase(file_id); }
+  Task<void> remove_unwritten();
 
   LineWindow* line_to(const wire::Location& location) { return links_->line_to(location.primary().server()); }
 
@@ -84,6 +89,7 @@ class ActingPrimary {
   NameNodes* name_nodes_;
   Locations* locations_;
   RequestNumbers* numbers_;
+  std::set<uint64_t> unwritten_;
 };
 
 }  // namespace understudy::client

@@ -58,7 +58,10 @@ Task<void> PutFiles::put_all() {
       continue;
     }
     if (found->place() >= of_places.size()) continue;
-    if (found->created()) file.made = found->file_id();
+    if (found->created()) {
+      file.made = found->file_id();
+      primary_->name_made(file.made);
+    }
     file.request.set_file_id(found->file_id());
     file.request.set_epoch(located.places(static_cast<int>(found->place())).epoch());
     file.request.set_capability(std::move(*found->mutable_capability()));

@@ -69,6 +69,7 @@ Task<Result<wire::VersionReply>> Session::change_file(ActingPrimary::Call call) 
 
 // Every answer about a version that this session made comes by here.
 Task<void> Session::changed(std::string path, wire::VersionReply reply, std::string now) {
+  primary_.written(reply.file_id());
   return seen_.answered({.path = std::move(path),
                          .file_id = reply.file_id(),
                          .epoch = std::max(reply.epoch(), reply.version().epoch()),
@@ -308,12 +309,6 @@ Task<void> Session::stay_logged_in(std::string path) {
   }
 }
 
-Task<void> Session::remove_unwritten_names() {
-  TaskGroup removals(env_.executor);
-  for (const uint64_t file_id : std::exchange(unwritten_, {})) removals.spawn(primary_.remove_unborn(file_id));
-  co_await removals.join();
-}
-
 Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* source, UploadOptions options) {
   TaskGroup keeping(env_.executor);
   keeping.spawn(stay_logged_in(path));
@@ -330,9 +325,8 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
   }
   first->clear();
   Upload upload(&awake_, &options_, &locations_, &primary_, &numbers_, source, std::move(options));
-  auto uploading = upload.run(path, &unwritten_);
+  auto uploading = upload.run(path);
   auto done = co_await uploading;
-  unwritten_.erase(upload.made());
   if (done) {
     co_await locations_.note_if_moved(path, done->file_id());
     auto comparing = changed(path, *done);

@@ -12,7 +12,6 @@
 
 #include <functional>
 #include <optional>
-#include <set>
 #include <string>
 #include <vector>
 
@@ -168,7 +167,7 @@ class Session {
   Task<Result<wire::VersionReply>> upload(std::string path, Source* source, UploadOptions options);
   Task<Result<ReadAnswer>> download(std::string path, DownloadOptions options, Sink* sink);
   // After all uploads were cancelled: the names that they made go again, unless they have a content by now.
-  Task<void> remove_unwritten_names();
+  Task<void> remove_unwritten_names() { return primary_.remove_unwritten(); }
 
   // ---- The editing of a sentence, as client/session/sentence_edit.h goes about it. It lives at one
   // server, bound to one connection, and ends with either.
@@ -238,7 +237,6 @@ class Session {
   bool puts_files_ = true;
   bool changes_names_ = true;
   bool moves_names_ = true;
-  std::set<uint64_t> unwritten_;  // Files whose names were made by uploads that have not ended.
   TaskGroup dropping_;  // Last: its tasks use the rest.
 };
 

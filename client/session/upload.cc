@@ -238,7 +238,7 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
   co_return Status{};
 }
 
-Task<Result<wire::VersionReply>> Upload::run(std::string path, std::set<uint64_t>* unwritten) {
+Task<Result<wire::VersionReply>> Upload::run(std::string path) {
   wire::CommitRequest commit;
   *commit.mutable_request() = numbers_->next();
   commit.set_append(options_.append);
@@ -268,7 +268,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path, std::set<uint64_t
     if (location.created()) {
       create = wire::LocateRequest::LOOK_UP;
       begun = made_ = location.file_id();
-      unwritten->insert(made_);
+      primary_->name_made(made_);
     }
     Code refused = Code::kUnavailable;
     const std::string broken_off_by =

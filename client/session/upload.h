@@ -3,7 +3,6 @@
 #pragma once
 
 #include <optional>
-#include <set>
 #include <string>
 
 #include "client/session/acting_primary.h"
@@ -21,10 +20,7 @@ class Upload {
   Upload(Awake* awake, const SessionOptions* session, Locations* locations, ActingPrimary* primary,
          RequestNumbers* numbers, Source* source, UploadOptions options);
 
-  // A name that it makes is noted in `unwritten`, which outlives the call.
-  Task<Result<wire::VersionReply>> run(std::string path, std::set<uint64_t>* unwritten);
-  // The file whose name it made; else 0.
-  uint64_t made() const { return made_; }
+  Task<Result<wire::VersionReply>> run(std::string path);
 
  private:
   // What is under way to one server.

@@ -197,8 +197,8 @@ Task<Status> Shell::run_interruptible(Command command, std::function<Future<int>
   }
   if (running.status) co_return *std::move(running.status);
   running.tasks.cancel();
-  co_await session.remove_unwritten_names();
   out.note("\ninterrupted; a change that was under way may have happened");
+  co_await session.remove_unwritten_names();
   co_return Status{};
 }
 

@@ -1,0 +1,56 @@
+#include "client/local/signals.h"
+
+#include <unistd.h>
+
+#include <array>
+#include <atomic>
+#include <csignal>
+#include <utility>
+
+namespace understudy::client {
+namespace {
+
+// More than the wait for a silent name node, when names are taken back.
+constexpr unsigned kTidyingSeconds = 5;
+
+std::array<void (*)(int), NSIG> handlers_of_loop;
+std::atomic<int> first_signal = 0;
+
+void die(int /*alarm*/) {
+  std::signal(first_signal, SIG_DFL);
+  std::raise(first_signal);
+}
+
+// In the handler itself, because the loop may be what hangs.
+void set_deadline(int number) {
+  if (int none = 0; first_signal.compare_exchange_strong(none, number)) {
+    std::signal(SIGALRM, die);
+    alarm(kTidyingSeconds);
+  }
+  handlers_of_loop[number](number);
+}
+
+struct sigaction action_of(int number) {
+  struct sigaction action{};
+  sigaction(number, nullptr, &action);
+  return action;
+}
+
+}  // namespace
+
+Future<int> ending_signal(UvRuntime* runtime, bool at_prompt) {
+  std::vector<int> signals = {SIGTERM};
+  if (action_of(SIGHUP).sa_handler != SIG_IGN) signals.push_back(SIGHUP);
+  // A wait ends with its signal, and would leave the next one its default action.
+  for (const int number : signals) runtime->at_signal(number, [] {});
+  runtime->at_signal(SIGINT, [] {});
+  if (!at_prompt) signals.push_back(SIGINT);
+  for (const int number : signals) {
+    struct sigaction action = action_of(number);
+    handlers_of_loop[number] = std::exchange(action.sa_handler, set_deadline);
+    sigaction(number, &action, nullptr);
+  }
+  return runtime->signal(signals);
+}
+
+}  // namespace understudy::client
