@@ -13,7 +13,6 @@
 #include "client/local/known_name_nodes.h"
 #include "client/local/local_cluster.h"
 #include "client/local/machine_setup.h"
-#include "client/local/signals.h"
 #include "client/local/trusted.h"
 #include "client/shell/manual.h"
 #include "client/shell/options.h"
@@ -24,6 +23,7 @@
 #include "common/base/letters.h"
 #include "common/base/log.h"
 #include "common/base/version.h"
+#include "common/uv/ending_signal.h"
 #include "common/uv/uv_runtime.h"
 
 namespace understudy::client {

@@ -1,4 +1,4 @@
-#include "client/local/signals.h"
+#include "common/uv/ending_signal.h"
 
 #include <unistd.h>
 
@@ -7,7 +7,7 @@
 #include <csignal>
 #include <utility>
 
-namespace understudy::client {
+namespace understudy {
 namespace {
 
 // More than the wait for a silent name node, when names are taken back.
@@ -53,4 +53,4 @@ Future<int> ending_signal(UvRuntime* runtime, bool at_prompt) {
   return runtime->signal(signals);
 }
 
-}  // namespace understudy::client
+}  // namespace understudy

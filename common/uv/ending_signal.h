@@ -1,13 +1,13 @@
-// The signals that end the client.
+// The signals that end a program which a person runs, with time to tidy up.
 #pragma once
 
 #include "common/uv/uv_runtime.h"
 
-namespace understudy::client {
+namespace understudy {
 
 // The first of SIGTERM, SIGHUP (unless nohup says otherwise) and SIGINT (but at the prompt, where it ends
 // only a command). The caller then has a few seconds to tidy up and exit, which further signals do not cut
 // short. If it hangs, in a write to a full pipe say, the signal kills it. To be called once.
 Future<int> ending_signal(UvRuntime* runtime, bool at_prompt);
 
-}  // namespace understudy::client
+}  // namespace understudy
