@@ -157,9 +157,9 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
            });
   });
   if (extra.empty()) co_return;
-  if (tree_->outdated > 0) {
+  if (tree_->outdated > 0 && !options_.dry_run) {
     // One of them may be the missing version, under a name that the file had before.
-    tree_->stopped = {Code::kUnavailable, "nothing was deleted, because the newest version of " +
+    tree_->stopped = {Code::kUnavailable, "local extras were not deleted, because the newest version of " +
                                               counted(tree_->outdated, "file") +
                                               " is missing; all else is done: see STATUS, and try again"};
     co_return;
