@@ -162,25 +162,53 @@ TEST_F(LongTransfers, ANameIsNotTakenBackWhileSomebodyElseWritesIt) {
 
 TEST_F(LongTransfers, TheNameOfAKilledUploadMakesWay) {
   start();
-  perform("CREATEFOLDER /d");
+  for (const char* line : {"CREATEFOLDER /d", "CREATEFOLDER -p /e/inner", "GET -r /e tree"}) perform(line);
   for (const char* path : {"/back", "/one", "/two"}) put(path, "old");
   perform("DELETE /back");
+  world_.run_for(1min);
   client::SessionOptions options = cluster_.client("alice").session().options();
-  const std::pair<std::string, std::string> cases[] = {{"/folder", "CREATEFOLDER /folder"},
-                                                       {"/back", "UNDELETE /back"},
-                                                       {"/moved", "MOVE /one /moved"},
-                                                       {"/d/two", "MOVE /two /d"}};
+  const std::pair<std::string, std::string> cases[] = {
+      {"/folder", "CREATEFOLDER /folder"}, {"/above", "CREATEFOLDER -p /above/a/b"},
+      {"/top", "PUT -r tree /top"},        {"/d/inner", "PUT -r tree /d"},
+      {"/back", "UNDELETE /back"},         {"/moved", "MOVE /one /moved"},
+      {"/d/two", "MOVE /two /d"}};
   std::list<SimClient> writers;
   for (const auto& [path, command] : cases) {
     const std::string name = "writer" + std::to_string(writers.size());
     writers.emplace_back(world_, name, options).begin("PUT - " + path).type(content_);
     world_.run_for(2s);
-    EXPECT_TRUE(output_of(command).starts_with("error: EXISTS")) << command;
+    EXPECT_TRUE(output_of(command).contains("error: ")) << command;
     world_.kill(*world_.find_process(name));
     world_.run_for(1s);
-    EXPECT_FALSE(output_of(command).starts_with("error")) << command;
+    EXPECT_FALSE(output_of(command).contains("error: ")) << command;
   }
   for (const char* path : {"/back", "/moved", "/d/two"}) EXPECT_EQ(read("alice", path), "old");
+}
+
+TEST_F(LongTransfers, AStoppedUploadKeepsItsName) {
+  start();
+  put("/other", "other");
+  SimClient writer(world_, "writer", cluster_.client("alice").session().options());
+  CommandRun& run = writer.begin("PUT - /f");
+  run.type(content_);
+  world_.run_for(2s);
+  world_.pause(*world_.find_process("writer"));
+  world_.run_for(90s);
+  EXPECT_TRUE(output_of("MOVE /other /f").starts_with("error: EXISTS"));
+  world_.resume(*world_.find_process("writer"));
+  EXPECT_TRUE(finish(run).starts_with("put /f")) << run.output();
+}
+
+TEST_F(LongTransfers, AnUploadKeepsItsNameWhenTheNameNodeStartsAgain) {
+  start();
+  put("/other", "other");
+  world_.run_for(1min);
+  CommandRun& run = begin_upload("/f");
+  world_.kill(*world_.find_process("nm"));
+  cluster_.start("nm");
+  world_.run_for(5s);
+  EXPECT_TRUE(output_of("MOVE /other /f").starts_with("error: EXISTS"));
+  EXPECT_TRUE(finish(run).starts_with("put /f")) << run.output();
 }
 
 TEST_F(LongTransfers, SmallFilesThatAreInterruptedTakeTheirNamesBack) {

@@ -271,6 +271,8 @@ Task<void> PutTree::set_attributes(std::string local, std::string remote, Attrib
 Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInfo info,
                               const StoredEntry* there) {
   if (there && tree_.away.leaves_out(there->pair)) co_return;
+  // A name without a content makes way at the name node, unless somebody is writing it.
+  if (there && there->pending && info.kind != FileInfo::Kind::kFile) there = nullptr;
   std::string local = join_local(folder->local, name);
   std::string remote = join_remote(folder->remote, name);
   const Difference differs = there ? difference(entry_of(info), there->info) : Difference::kContent;
@@ -470,6 +472,7 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
   auto location = co_await looking;
   if (!location && location.error().code != Code::kNotFound)
     co_return std::unexpected(std::move(location).error());
+  if (location && location->pending()) location = fail(Code::kNotFound, "");  // As in put_entry().
   if (location && location->kind() != wire::KIND_FOLDER) {
     co_return fail(Code::kNotFolder, printable(path) + " is a " + std::string(kind_name(location->kind())) +
                                          " in the store, not a folder");

@@ -46,7 +46,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   for (const auto& change : request.changes()) {
     wire::Command command;
     if (change.has_create_folder()) {
-      co_await make_way(change.create_folder().path(), user);
+      co_await make_way(change.create_folder(), user);
       command = command_of(change.create_folder(), user);
     } else if (change.has_create_link()) {
       co_await make_way(change.create_link().path(), user);
@@ -56,6 +56,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     } else if (change.has_move()) {
       const wire::MoveRequest& move = change.move();
       CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, move.from(), move.to(), progress));
+      co_await make_way(move, user);
       command = command_of(move);
     } else if (!change.has_remove() || change.remove().folder() || change.remove().unborn_id() != 0) {
       co_return fail(Code::kInvalid, "only files and links are removed many at once");

@@ -140,8 +140,9 @@ class NamespaceCalls {
   Task<Result<wire::ChangeReply>> take_back(FileId file, std::string user, std::weak_ptr<Peer> asker);
   // The same of the name that a command is about to give, if nobody at all is about to write it.
   Task<void> make_way(std::string path, std::string user);
+  Task<void> make_way(wire::CreateFolderRequest creation, std::string user);
   Task<void> make_way(wire::MoveRequest move, std::string user);
-  bool is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker) const;
+  bool is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker, Duration within) const;
   Task<void> forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker);
   // Until everything that acting primaries have acknowledged by now is announced. `reply` is told which cannot be asked.
   Task<void> settle(wire::ListFoldersReply* reply);

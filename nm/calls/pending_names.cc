@@ -26,11 +26,11 @@ void NamespaceCalls::note_made(uint64_t file, std::weak_ptr<Peer> by) {
   if (made_.size() > kMadeMax) made_.pop_front();
 }
 
-// Whether somebody else than `asker` is about to write that file.
-bool NamespaceCalls::is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker) const {
+// Whether somebody else than `asker` is still connected, and has asked to write that file within that time.
+bool NamespaceCalls::is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker, Duration within) const {
   auto wants = [&](const Sought& sought) {
     auto peer = sought.by.lock();
-    return peer && !peer->closed() && peer != asker.lock() && env_.clock.now() - sought.at < kWantedFor;
+    return peer && !peer->closed() && peer != asker.lock() && env_.clock.now() - sought.at < within;
   };
   auto sought = sought_.find(file);
   return (sought != sought_.end() && std::ranges::any_of(sought->second, wants)) ||
@@ -44,7 +44,7 @@ Task<void> NamespaceCalls::forget_unborn_in(FileId folder, std::string user, std
     auto names = catalogue_->children(folder, "", kUnbornAtOnce);
     const bool unborn = std::ranges::all_of(names, [&](const Node& node) {
       return node.kind == NodeKind::kFile && node.state == NodeState::kPending &&
-             !is_wanted(number(node.id), asker);
+             !is_wanted(number(node.id), asker, kWantedFor);
     });
     if (names.empty() || !unborn) co_return;
     for (const Node& node : names) {
@@ -58,15 +58,28 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::take_back(FileId file, std::stri
                                                           std::weak_ptr<Peer> asker) {
   if (const auto node = catalogue_->node(file))
     CO_RETURN_IF_ERROR(catalogue_->check_right(*node, node->name, user, Right::kOwn));
-  if (is_wanted(number(file), asker)) co_return fail(Code::kConflict, "somebody else is writing it");
+  if (is_wanted(number(file), asker, kWantedFor))
+    co_return fail(Code::kConflict, "somebody else is writing it");
   co_return co_await forget_unborn(number(file), user, env_.clock.now() + kForgetPatience);
 }
 
 // If it stays, the command that needs the name says so.
 Task<void> NamespaceCalls::make_way(std::string path, std::string user) {
+  if (env_.clock.now() < began_ + kWantedFor) co_return;  // Who is writing has not asked this leader yet.
   const auto there = catalogue_->find(path);
-  if (there && there->kind == NodeKind::kFile && there->state == NodeState::kPending)
-    (void)co_await take_back(there->id, user, {});
+  if (!there || there->kind != NodeKind::kFile || there->state != NodeState::kPending) co_return;
+  // A writer that is stopped, by ^Z say, may go on for as long as its server keeps the upload.
+  if (!is_wanted(number(there->id), {}, kSoughtFor)) (void)co_await take_back(there->id, user, {});
+}
+
+Task<void> NamespaceCalls::make_way(wire::CreateFolderRequest creation, std::string user) {
+  std::string path = creation.path();
+  while (creation.parents()) {
+    const auto there = catalogue_->find(path);
+    if (there || there.error().code != Code::kNotFolder) break;
+    path.resize(path.rfind('/'));
+  }
+  co_await make_way(std::move(path), std::move(user));
 }
 
 Task<void> NamespaceCalls::make_way(wire::MoveRequest move, std::string user) {
