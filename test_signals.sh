@@ -63,4 +63,27 @@ check 'SIGTERM ends the shell' until_true 20 ended "$client"
 check 'and nothing of the download stays' has_no_part
 exec 9>&-
 wait $terminal
+
+# ---- The terminal's modes. It outlives the shell, as in a login.
+kill -CONT "$(pid_of ss1)" "$(pid_of ss1_backup)"
+rm screen
+TERM=dumb XDG_STATE_HOME=$folder script -qfec "tty >tty; $bin/understudy --data $cluster; exec cat" screen <input >/dev/null 2>&1 &
+terminal=$!
+exec 9>input
+has_mode() { stty -a -F "$(<tty)" | tr ' ' '\n' | grep -qx -- "$1"; }
+check 'the prompt takes keys one by one' until_true 20 has_mode -icanon
+client=$(pgrep -P "$(pgrep -P $terminal)")
+printf 'ADDUSER bob\n' >&9
+check 'a password is asked for' until_true 20 shown assword
+check 'and not shown' has_mode -echo
+kill -INT "$client"
+check '^C ends the question' until_true 20 shown interrupted
+printf 'CREATEFOLDER /next\n' >&9
+check 'and the next line arrives whole' until_true 20 shown 'created folder /next'
+until_true 20 has_mode -icanon
+kill -TERM "$client"
+until_true 20 ended "$client"
+check 'SIGTERM at the prompt leaves the echo on' has_mode echo
+exec 9>&-
+wait $terminal
 finish

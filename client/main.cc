@@ -19,6 +19,7 @@
 #include "client/shell/shell.h"
 #include "client/terminal/console.h"
 #include "client/terminal/line_editor.h"
+#include "client/terminal/terminal_modes.h"
 #include "common/base/amounts.h"
 #include "common/base/letters.h"
 #include "common/base/log.h"
@@ -35,7 +36,6 @@ using namespace std::chrono_literals;
 Task<void> end_on_signal(Future<int> signal, TaskGroup* commands, Session* session, bool* ending) {
   int number = co_await signal;
   remove_unfinished_files();
-  restore_terminal();
   *ending = true;
   commands->cancel();  // Else the end of a pipe, whose writer got the signal too, would complete an upload.
   co_await session->remove_unwritten_names();
@@ -86,6 +86,7 @@ Task<void> run_commands(Shell* shell, const ClientOptions* options, int* status)
 }
 
 Task<void> run_at_prompt(UvRuntime* runtime, Shell* shell, int* status) {
+  const TerminalModes modes;  // A signal may end this while the editor has changed them.
   LineEditor editor(shell->env, history_file());
   auto running = shell->run_interactive(&editor, [runtime] { return runtime->signal({SIGINT}); });
   *status = co_await running;

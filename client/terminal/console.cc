@@ -2,7 +2,6 @@
 
 #include <poll.h>
 #include <sys/ioctl.h>
-#include <termios.h>
 #include <unistd.h>
 
 #include <atomic>
@@ -11,6 +10,8 @@
 #include <cstring>
 #include <memory>
 #include <string>
+
+#include "client/terminal/terminal_modes.h"
 
 namespace understudy::client {
 namespace {
@@ -35,34 +36,20 @@ struct Work {
   int error = 0;
 };
 
-// Before a prompt turned the echo off; shared with a signal's handling.
-std::atomic<bool> terminal_changed = false;
-termios terminal_before{};
-
 struct SecretWork {
   std::atomic<bool> cancelled = false;
   std::string text;
 };
 
 // On a worker, looking up now and then whether anybody still wants it.
-void read_line_without_echo(SecretWork* work) {
-  termios quiet{};
-  if (tcgetattr(0, &terminal_before) != 0) return;
-  quiet = terminal_before;
-  quiet.c_lflag &= ~static_cast<tcflag_t>(ECHO);
-  quiet.c_lflag |= ICANON | ISIG;
-  quiet.c_iflag |= ICRNL;
-  terminal_changed = true;
-  tcsetattr(0, TCSAFLUSH, &quiet);
+void read_line(SecretWork* work) {
   for (bool ended = false; !ended && !work->cancelled;) {
     pollfd input{.fd = 0, .events = POLLIN, .revents = 0};
-    if (poll(&input, 1, 100) <= 0) continue;
+    if (poll(&input, 1, 100) <= 0 || work->cancelled) continue;
     char byte = 0;
     ended = ::read(0, &byte, 1) <= 0 || byte == '\n';
     if (!ended && work->text.size() < 4096) work->text += byte;
   }
-  restore_terminal();
-  write_all(2, "\n");
 }
 
 class ProcessConsole final : public Console {
@@ -111,23 +98,22 @@ class ProcessConsole final : public Console {
     if (!isatty(0)) {
       co_return fail(Code::kInvalid, "there is no terminal to ask for the password at; give it in " + variable);
     }
+    TerminalModes modes;
+    modes.hide_lines();
     struct Wanted {
       std::shared_ptr<SecretWork> work = std::make_shared<SecretWork>();
       ~Wanted() { work->cancelled = true; }
     } wanted;
     write_all(2, prompt);
     auto work = wanted.work;
-    auto reading = env.workers.run([work] { read_line_without_echo(work.get()); });
+    auto reading = env.workers.run([work] { read_line(work.get()); });
     co_await reading;
+    write_all(2, "\n");
     co_return std::move(work->text);
   }
 };
 
 }  // namespace
-
-void restore_terminal() {
-  if (terminal_changed.exchange(false)) tcsetattr(0, TCSAFLUSH, &terminal_before);
-}
 
 Console& process_console() {
   static ProcessConsole console;

@@ -33,8 +33,5 @@ class Console {
 
 // Blocking reads, and writes of results, run on a worker.
 Console& process_console();
-// A prompt for a secret that is left unanswered leaves the terminal as it was: for
-// whoever ends the process.
-void restore_terminal();
 
 }  // namespace understudy::client
