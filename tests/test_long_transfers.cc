@@ -165,7 +165,7 @@ TEST_F(LongTransfers, TheNameOfAKilledUploadMakesWay) {
   for (const char* line : {"CREATEFOLDER /d", "CREATEFOLDER -p /e/inner", "GET -r /e tree"}) perform(line);
   for (const char* path : {"/back", "/one", "/two"}) put(path, "old");
   perform("DELETE /back");
-  world_.run_for(1min);
+  world_.run_for(10min);
   client::SessionOptions options = cluster_.client("alice").session().options();
   const std::pair<std::string, std::string> cases[] = {
       {"/folder", "CREATEFOLDER /folder"}, {"/above", "CREATEFOLDER -p /above/a/b"},
@@ -185,9 +185,10 @@ TEST_F(LongTransfers, TheNameOfAKilledUploadMakesWay) {
   for (const char* path : {"/back", "/moved", "/d/two"}) EXPECT_EQ(read("alice", path), "old");
 }
 
-TEST_F(LongTransfers, AStoppedUploadKeepsItsName) {
+TEST_F(LongTransfers, AStoppedUploadKeepsItsNameAlsoWhenTheNameNodeStartsAgain) {
   start();
   put("/other", "other");
+  world_.run_for(10min);
   SimClient writer(world_, "writer", cluster_.client("alice").session().options());
   CommandRun& run = writer.begin("PUT - /f");
   run.type(content_);
@@ -195,19 +196,11 @@ TEST_F(LongTransfers, AStoppedUploadKeepsItsName) {
   world_.pause(*world_.find_process("writer"));
   world_.run_for(90s);
   EXPECT_TRUE(output_of("MOVE /other /f").starts_with("error: EXISTS"));
-  world_.resume(*world_.find_process("writer"));
-  EXPECT_TRUE(finish(run).starts_with("put /f")) << run.output();
-}
-
-TEST_F(LongTransfers, AnUploadKeepsItsNameWhenTheNameNodeStartsAgain) {
-  start();
-  put("/other", "other");
-  world_.run_for(1min);
-  CommandRun& run = begin_upload("/f");
   world_.kill(*world_.find_process("nm"));
   cluster_.start("nm");
-  world_.run_for(5s);
+  world_.run_for(90s);
   EXPECT_TRUE(output_of("MOVE /other /f").starts_with("error: EXISTS"));
+  world_.resume(*world_.find_process("writer"));
   EXPECT_TRUE(finish(run).starts_with("put /f")) << run.output();
 }
 

@@ -271,8 +271,8 @@ Task<void> PutTree::set_attributes(std::string local, std::string remote, Attrib
 Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInfo info,
                               const StoredEntry* there) {
   if (there && tree_.away.leaves_out(there->pair)) co_return;
-  // A name without a content makes way at the name node, unless somebody is writing it.
-  if (there && there->pending && info.kind != FileInfo::Kind::kFile) there = nullptr;
+  // A name without a content makes way at the name node, unless somebody is writing it. SYNC replaces any.
+  if (there && there->pending && info.kind != FileInfo::Kind::kFile && !options_.replace) there = nullptr;
   std::string local = join_local(folder->local, name);
   std::string remote = join_remote(folder->remote, name);
   const Difference differs = there ? difference(entry_of(info), there->info) : Difference::kContent;

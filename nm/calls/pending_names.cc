@@ -65,7 +65,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::take_back(FileId file, std::stri
 
 // If it stays, the command that needs the name says so.
 Task<void> NamespaceCalls::make_way(std::string path, std::string user) {
-  if (env_.clock.now() < began_ + kWantedFor) co_return;  // Who is writing has not asked this leader yet.
+  if (env_.clock.now() < began_ + kSoughtFor) co_return;  // Who was asking before is not known.
   const auto there = catalogue_->find(path);
   if (!there || there->kind != NodeKind::kFile || there->state != NodeState::kPending) co_return;
   // A writer that is stopped, by ^Z say, may go on for as long as its server keeps the upload.
