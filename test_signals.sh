@@ -72,7 +72,8 @@ terminal=$!
 exec 9>input
 has_mode() { stty -a -F "$(<tty)" | tr ' ' '\n' | grep -qx -- "$1"; }
 check 'the prompt takes keys one by one' until_true 20 has_mode -icanon
-client=$(pgrep -P "$(pgrep -P $terminal)")
+login=$(pgrep -P $terminal)
+client=$(pgrep -P "$login")
 printf 'ADDUSER bob\n' >&9
 check 'a password is asked for' until_true 20 shown assword
 check 'and not shown' has_mode -echo
@@ -84,6 +85,7 @@ until_true 20 has_mode -icanon
 kill -TERM "$client"
 until_true 20 ended "$client"
 check 'SIGTERM at the prompt leaves the echo on' has_mode echo
+kill -TERM "$login"
 exec 9>&-
 wait $terminal
 finish
