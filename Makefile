@@ -5,7 +5,7 @@
 # looked for before they came is remembered.
 MAKEFLAGS += --no-builtin-rules
 BUILD ?= build
-# release, quick (compiled in half the time, and slower), asan, tsan, or fuzz for the fuzzers: each with objects of its own.
+# release, quick (compiled in half the time, and slower), tuned (in three times as long, and faster), asan, tsan, or fuzz for the fuzzers: each with objects of its own.
 MODE ?= release
 CXX := $(if $(filter default undefined,$(origin CXX)),clang++-19,$(CXX))
 CCACHE := $(shell command -v ccache 2>/dev/null)
@@ -13,6 +13,7 @@ PROTOC ?= protoc
 PREFIX ?= /usr/local
 OUT := $(BUILD)/$(MODE)
 BIN := $(if $(filter release,$(MODE)),bin,$(OUT)/bin)
+PROFILE := $(BUILD)/counting/profile
 
 ifeq ($(MODE),release)
   # Programs know the names of their functions. LINES_TOO=1 adds line numbers, for a tenth more time.
@@ -22,6 +23,11 @@ ifeq ($(MODE),release)
   INLINING := -mllvm -inline-threshold=50 -mllvm -inlinehint-threshold=100
 else ifeq ($(MODE),quick)
   MODE_FLAGS := -O0
+else ifeq ($(MODE),tuned)
+  # Laid out by what the counting programs did in scripts/train.sh. A file that they never ran has no counts.
+  MODE_FLAGS := -O2 -DNDEBUG -flto=thin -fprofile-use=$(PROFILE) -Wno-profile-instr-unprofiled -Wno-backend-plugin
+else ifeq ($(MODE),counting)
+  MODE_FLAGS := -O2 -DNDEBUG -fprofile-generate
 else ifeq ($(MODE),asan)
   MODE_FLAGS := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 else ifeq ($(MODE),tsan)
@@ -29,7 +35,7 @@ else ifeq ($(MODE),tsan)
 else ifeq ($(MODE),fuzz)
   MODE_FLAGS := -O1 -g -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 else
-  $(error MODE is release, quick, asan, tsan or fuzz)
+  $(error MODE is release, quick, tuned, asan, tsan or fuzz)
 endif
 MACHINE_FLAGS := $(if $(filter x86_64,$(shell uname -m)),-march=x86-64-v2)
 
@@ -42,7 +48,7 @@ CATCHING := $(foreach source,common/base/log nm/main ss/main bench/main,$(OUT)/$
 LDFLAGS := -fuse-ld=lld-19 -pthread $(MODE_FLAGS)
 # Programs allocate with jemalloc: a tenth less processor time for a small put (docs/decisions/0001).
 # The sanitizers bring their own.
-PROGRAM_LDLIBS := $(if $(filter release,$(MODE)),-ljemalloc)
+PROGRAM_LDLIBS := $(if $(filter release tuned,$(MODE)),-ljemalloc)
 # common/tls/wide_aes.cc names one more, where it needs it.
 LDLIBS := -luv -lsqlite3 -lssl -lcrypto -lprotobuf -lspdlog -lfmt -ledit -lzstd
 TEST_LDLIBS := -lgmock -lgtest -lgtest_main
@@ -82,7 +88,7 @@ build: deps  ## the programs, into bin/ (this is the default)
 .PHONY: help
 help:  ## this list
 	@sed -n 's/^\([a-z-]*\):.*##  *\(.*\)/  make \1\t\2/p' Makefile | expand -t 20
-	@echo "MODE=release|quick|asan|tsan chooses the build (now $(MODE)), BUILD=DIR where objects go (now $(BUILD))."
+	@echo "MODE=release|quick|tuned|asan|tsan chooses the build (now $(MODE)), BUILD=DIR where objects go (now $(BUILD))."
 
 .PHONY: deps
 deps:  ## install the Debian packages that are missing (scripts/deps.sh has the list)
@@ -182,7 +188,7 @@ fuzzers: $(FUZZERS) ; @:
 # g++ 12 miscompiles coroutine expressions (docs/hacking.md), so only clang may be the compiler.
 $(OUT)/flags: FORCE
 	@mkdir -p $(@D)
-	@{ $(CXX) --version | head -n 1; echo '$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW)'; echo '$(INLINING)'; } > $@.new
+	@{ $(CXX) --version | head -n 1; echo '$(CXX) $(CPPFLAGS) $(CXXFLAGS) $(NO_THROW)'; echo '$(INLINING)'; $(if $(filter tuned,$(MODE)),cksum <$(PROFILE);) } > $@.new
 	@head -n 1 $@.new | grep -q clang || { echo "error: $(CXX) is not clang; g++ miscompiles coroutines (docs/hacking.md)" >&2; exit 1; }
 	@if cmp -s $@.new $@; then rm $@.new; else mv $@.new $@; fi
 $(OUT)/sources: FORCE
@@ -191,6 +197,17 @@ $(OUT)/sources: FORCE
 	  echo '$(LIBRARY_OBJECTS) $(PROTO_OBJECTS) $(SIM_OBJECTS) $(BENCH_OBJECTS)' > $@
 FORCE:
 .PHONY: FORCE
+
+ifeq ($(MODE),tuned)
+$(OUT)/flags: $(PROFILE)
+$(PROFILE): FORCE
+	+@$(MAKE) --no-print-directory MODE=counting $@
+else ifeq ($(MODE),counting)
+# Counts are written by exit(), which the client leaves out.
+$(OUT)/client/main.o: private OWN_FLAGS := -D_exit=exit
+$(PROFILE): $(PROGRAMS) scripts/train.sh
+	@BIN=$(BIN) scripts/train.sh $@
+endif
 
 $(OUT)/libunderstudy.a: $(LIBRARY_OBJECTS) $(PROTO_OBJECTS) $(LLHTTP_OBJECTS) $(OUT)/sources
 	@rm -f $@; llvm-ar-19 rcsT $@ $(filter %.o,$^)
@@ -273,7 +290,7 @@ $(OUT)/tests/test_%.o: OWN_FLAGS := -O0 -Xclang -fno-validate-pch
 $(OUT)/tests/test_layers.o: OWN_FLAGS := -O1 -Xclang -fno-validate-pch
 
 $(OUT)/common/http/%.o $(OUT)/together/common-http-%.o: OWN_FLAGS := $(LLHTTP_FLAGS)
-$(OUT)/llhttp/%.o: /usr/share/llhttp/%.c
+$(OUT)/llhttp/%.o: /usr/share/llhttp/%.c $(OUT)/flags
 	@mkdir -p $(@D)
 	@$(CCACHE) $(CXX) -x c $(MODE_FLAGS) $(MACHINE_FLAGS) $(LLHTTP_FLAGS) -c -o $@ $<
 

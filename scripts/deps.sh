@@ -10,7 +10,7 @@ exec >&2
 packages=$(sed 's/ *#.*//' <<'LIST'
 clang-19              # the compiler (g++ 12 miscompiles coroutines)
 lld-19                # the linker
-llvm-19               # llvm-ar, and llvm-symbolizer for the sanitizers
+llvm-19               # llvm-ar, llvm-profdata, and llvm-symbolizer for the sanitizers
 ccache                # a rebuild in seconds
 protobuf-compiler     # messages
 libprotobuf-dev
@@ -29,7 +29,7 @@ LIST
 for_tests=$(sed 's/ *#.*//' <<'LIST'
 libgtest-dev
 libgmock-dev
-libclang-rt-19-dev    # sanitizers and fuzzers
+libclang-rt-19-dev    # sanitizers, fuzzers, and the counting for MODE=tuned
 clang-format-19       # the style of new files
 clang-tidy-19
 libhiredis-dev        # which reads bench/peers/load.cc too
