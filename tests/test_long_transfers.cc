@@ -177,7 +177,9 @@ TEST_F(LongTransfers, TheNameOfAKilledUploadMakesWay) {
     const std::string name = "writer" + std::to_string(writers.size());
     writers.emplace_back(world_, name, options).begin("PUT - " + path).type(content_);
     world_.run_for(2s);
-    EXPECT_TRUE(output_of(command).contains("error: ")) << command;
+    const char* refusal = path == "/above" ? "error: NOT_FOLDER" : "error: EXISTS";
+    const std::string said = output_of(command);
+    EXPECT_TRUE(said.contains(refusal)) << command << ": " << said;
     world_.kill(*world_.find_process(name));
     world_.run_for(1s);
     EXPECT_FALSE(output_of(command).contains("error: ")) << command;

@@ -472,7 +472,8 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
   auto location = co_await looking;
   if (!location && location.error().code != Code::kNotFound)
     co_return std::unexpected(std::move(location).error());
-  if (location && location->pending()) location = fail(Code::kNotFound, "");  // As in put_entry().
+  // A name without a content makes way when the folder is made, unless somebody is writing it.
+  if (location && location->pending()) location = fail(Code::kNotFound, "");
   if (location && location->kind() != wire::KIND_FOLDER) {
     co_return fail(Code::kNotFolder, printable(path) + " is a " + std::string(kind_name(location->kind())) +
                                          " in the store, not a folder");
