@@ -1,6 +1,7 @@
 // The chunks of a long upload go to the other half while it lasts. That saves time, and changes nothing else.
 #include <gtest/gtest.h>
 
+#include "common/wire/trees.pb.h"
 #include "ss/core/ahead_window.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/some_bytes.h"
@@ -98,6 +99,32 @@ TEST_P(ChunksAhead, EqualOnesTravelOnce) {
 
 TEST_P(ChunksAhead, ThePowerGoesOutAtTheOtherHalf) { cut_power_amid_upload("ss1_backup"); }
 TEST_P(ChunksAhead, ThePowerGoesOutAtThePrimary) { cut_power_amid_upload("ss1"); }
+
+TEST_P(ChunksAhead, AfterAFailoverTheyAreNotSentAgain) {
+  const CommandRun& put = begin_put();
+  until_some_went_ahead();
+  ASSERT_FALSE(put.ended());
+  world_.kill(*world_.find_process("ss1"));
+  end(put);
+  EXPECT_GE(answers_[wire::STAGE_KNOWN], 20u);
+  end(cluster_.client("alice").begin("GET /big /back"));
+  EXPECT_TRUE(world_.host("alice").disk.peek("/back") == content_);
+}
+
+TEST_P(ChunksAhead, AnUploadThatWasKilledGoesOnWhenItIsRepeated) {
+  SimClient killed(world_, "killed", cluster_.client("alice").session().options());
+  world_.host("killed").disk.put("/big", content_);
+  killed.begin("PUT /big /big");
+  ASSERT_TRUE(world_.run_until([&] { return answers_[wire::STAGE] >= 30; }, 60s));
+  world_.kill(killed.process());
+  world_.run_for(9min);
+  const uint64_t arrived = answers_[wire::STAGE];
+  end(begin_put());
+  EXPECT_EQ(answers_[wire::STAGE_KNOWN], arrived);
+  // What was held for the first one goes, and takes nothing of the file with it.
+  world_.run_for(15min);
+  expect_whole_on_backup();
+}
 
 TEST_P(ChunksAhead, NoUploadWaitsForThem) {
   const CommandRun& put = begin_put();

@@ -36,13 +36,14 @@ mkdir "$cluster" "$folder/theirs"
 understudy() { on "$client" "$bin/understudy" --data "$cluster" --nm "$(<"$cluster/nm1/address")" "$@"; }
 on "$names" "$bin/understudy-nm" --data "$cluster/nm1" --listen "10.77.0.$names:0" "$@" &>/dev/null &
 until_true 20 test -s "$cluster/nm1/address"
-m=0
-for server in ss1 ss1_backup; do
-  m=$((m + 1))
-  on $m "$bin/understudy-ss" --name $server --data "$cluster/$server" --listen 10.77.0.$m:0 --nm "$(<"$cluster/nm1/address")" \
+# start_half NAME MACHINE
+start_half() {
+  on "$2" "$bin/understudy-ss" --name "$1" --data "$cluster/$1" --listen "10.77.0.$2:0" --nm "$(<"$cluster/nm1/address")" \
     --join-token "$cluster/nm1/join-token" &>/dev/null &
-  until_true 20 in_sync $server
-done
+  until_true 60 in_sync "$1"
+}
+start_half ss1 1
+start_half ss1_backup 2
 for m in ${MORE_NAME_NODES_ON:-}; do
   on $m "$bin/understudy-nm" --data "$cluster/nm-on-$m" --listen 10.77.0.$m:0 --join "$(<"$cluster/nm1/address")" \
     --join-token "$cluster/nm1/name-node-token" "$@" &>/dev/null &

@@ -276,7 +276,8 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
     bool reachable = location.epoch() != 0 && !location.primary().address().empty();
     if (reachable && (!staged_at || staged_at->file_id() != location.file_id())) {
       Staging staging(env_);
-      staging.known_first = !location.created() && !location.pending() && !options_.append;
+      // Also a file without a version may have chunks: of an upload that was broken off, or sent ahead.
+      staging.known_first = !location.created() && (!options_.append || restarts > 0);
       staging.location = location;
       staging.capability_until = env_.clock.now() + kSignOfLifeEvery;
       staging.look_at = env_.clock.now() + kLookForPrimaryEvery;
