@@ -23,7 +23,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr Duration kHousekeepingInterval = 10s;
+constexpr Duration kEditsLookedAtEvery = 10s;
+constexpr Duration kUploadsLookedAtEvery = 1s;  // One that did not fit keeps all other writes out.
 constexpr Duration kLookForToken = std::chrono::seconds(2);
 // Without a name node there is nobody to announce to: do not wait long for one.
 constexpr Duration kStopLimitAlone = 500ms;
@@ -140,7 +141,8 @@ Task<Status> StorageServer::serve() {
   tasks_.spawn(accept_clients());
   tasks_.spawn(stay_linked());
   if (options_.enrollment) tasks_.spawn(watch_token());
-  tasks_.spawn(keep_house());
+  tasks_.spawn(expire_edits());
+  tasks_.spawn(expire_uploads());
   tasks_.spawn(client_calls_->watch_writers());
   while (!stopping_ && !failure_) {
     auto changed = changed_.wait();
@@ -197,11 +199,17 @@ Task<void> StorageServer::stay_linked() { end(co_await link_->run()); }
 
 Task<void> StorageServer::watch_store() { end(co_await store_->failed()); }
 
-Task<void> StorageServer::keep_house() {
+Task<void> StorageServer::expire_edits() {
   for (;;) {
-    co_await sleep_for(env_, kHousekeepingInterval);
-    state_->uploads.expire(env_.clock.now());
+    co_await sleep_for(env_, kEditsLookedAtEvery);
     state_->edits.expire(env_.clock.now());
+  }
+}
+
+Task<void> StorageServer::expire_uploads() {
+  for (;;) {
+    co_await sleep_for(env_, kUploadsLookedAtEvery);
+    state_->uploads.expire(env_.clock.now());
   }
 }
 

@@ -63,7 +63,8 @@ class StorageServer {
   Task<void> accept_clients();
   Task<void> serve_client(std::unique_ptr<Connection> connection);
   Task<void> stay_linked();
-  Task<void> keep_house();
+  Task<void> expire_edits();
+  Task<void> expire_uploads();
   Task<void> watch_store();
   Task<void> drain(Epoch epoch, Promise<Unit> done);
   Task<void> shut_down();

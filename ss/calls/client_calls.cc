@@ -394,10 +394,17 @@ Task<Result<Reply>> ClientCalls::stage(wire::StageRequest request, Asker asker, 
   co_await state_->staging.acquire(size);
   StagingRoom room(&state_->staging, size);
   auto staging = state_->store->stage(file, std::move(body), std::bind_front(&SecondCopies::staged, state_->second_copies, file, request.index()));
-  CO_ASSIGN_OR_RETURN(auto chunk, co_await staging);
+  co_return staged(file, request.upload_id(), request.index(), co_await staging);
+}
+
+Result<Reply> ClientCalls::staged(FileId file, uint64_t upload, uint64_t index, Result<ChunkRefInfo> chunk) {
+  if (!chunk) {
+    if (chunk.error().code == Code::kNoSpace) state_->uploads.did_not_fit(file, upload, index);
+    return std::unexpected(std::move(chunk).error());
+  }
   wire::StageReply reply;
-  reply.set_staged(state_->uploads.add(file, request.upload_id(), request.index(), chunk));
-  co_return make_reply(reply);
+  reply.set_staged(state_->uploads.add(file, upload, index, *chunk));
+  return make_reply(reply);
 }
 
 Task<Result<Reply>> ClientCalls::stage_known(wire::StageKnownRequest request, Asker asker) {
@@ -410,10 +417,9 @@ Task<Result<Reply>> ClientCalls::stage_known(wire::StageKnownRequest request, As
   co_await state_->staging.acquire(size);
   StagingRoom room(&state_->staging, size);
   const ChunkRefInfo chunk{hash, request.size()};
-  CO_RETURN_IF_ERROR(co_await state_->store->stage_known(file, chunk));
-  wire::StageReply reply;
-  reply.set_staged(state_->uploads.add(file, request.upload_id(), request.index(), chunk));
-  co_return make_reply(reply);
+  const Status known = co_await state_->store->stage_known(file, chunk);
+  if (!known) co_return staged(file, request.upload_id(), request.index(), std::unexpected(known.error()));
+  co_return staged(file, request.upload_id(), request.index(), chunk);
 }
 
 Task<Result<Reply>> ClientCalls::commit(wire::CommitRequest request, Asker asker) {
@@ -456,6 +462,7 @@ Task<Result<VersionInfo>> ClientCalls::commit_upload(Change change, wire::Commit
   auto done = co_await state_->store->commit(std::move(change), upload.chunks(), request.append());
   if (!done) {
     upload.put_back();
+    if (done.error().code == Code::kNoSpace) state_->uploads.did_not_fit(file, request.upload_id(), {});
     co_return done;
   }
   if (request.append()) co_await state_->edits.on_append(file, *done);

@@ -110,6 +110,7 @@ class ClientCalls : public PeerHandler {
   Task<Result<Reply>> append(wire::AppendRequest request, Asker asker, Bytes body);
   Task<Result<Reply>> stage(wire::StageRequest request, Asker asker, Bytes body);
   Task<Result<Reply>> stage_known(wire::StageKnownRequest request, Asker asker);
+  Result<Reply> staged(FileId file, uint64_t upload, uint64_t index, Result<ChunkRefInfo> chunk);
   Task<Result<Reply>> commit(wire::CommitRequest request, Asker asker);
   Task<Result<Reply>> undo(wire::UndoRequest request, Asker asker);
   Task<Result<Reply>> checkpoint(wire::CheckpointRequest request, Asker asker);

@@ -3,6 +3,13 @@
 #include <algorithm>
 
 namespace understudy {
+namespace {
+
+// A client whose source pauses stages a chunk again every minute.
+constexpr Duration kLately = std::chrono::minutes(2);
+constexpr Duration kStragglersFor = std::chrono::seconds(1);
+
+}  // namespace
 
 Uploads::Uploads(Env& env, FileStore* store, Duration idle_limit)
     : env_(env), store_(store), idle_limit_(idle_limit) {}
@@ -64,7 +71,6 @@ Result<Uploads::Taken> Uploads::take(FileId file, uint64_t upload, uint64_t chun
 
 bool Uploads::is_long(const Upload& upload) const {
   constexpr uint64_t kLongBytes = 8 << 20;  // Less is sent again, also where it came from a pipe.
-  constexpr Duration kLately = std::chrono::minutes(2);
   if (env_.clock.now() - upload.last_used > kLately) return false;
   uint64_t bytes = 0;
   return std::ranges::any_of(upload.chunks, [&](const auto& one) { return (bytes += one.second.size) >= kLongBytes; });
@@ -82,9 +88,23 @@ std::optional<Instant> Uploads::oldest_long_one() const {
   return oldest;
 }
 
+void Uploads::did_not_fit(FileId file, uint64_t upload, std::optional<uint64_t> index) {
+  const auto at = uploads_.find({file, upload});
+  if (at == uploads_.end()) return;
+  at->second.given_up |= !index || !at->second.chunks.contains(*index);
+  at->second.last_used = env_.clock.now();
+}
+
+void Uploads::give_up(FileId file) {
+  for (auto at = uploads_.lower_bound({file, 0}); at != uploads_.end() && at->first.first == file; ++at)
+    at->second.given_up = true;
+}
+
 void Uploads::expire(Instant now) {
+  if (uploads_.empty()) return;
+  const Duration limit = store_->has_room() ? idle_limit_ : std::min(idle_limit_, kLately);
   for (auto at = uploads_.begin(); at != uploads_.end();) {
-    if (now - at->second.last_used < idle_limit_) {
+    if (now - at->second.last_used < (at->second.given_up ? kStragglersFor : limit)) {
       ++at;
       continue;
     }

@@ -2,7 +2,8 @@
 // in any order, until COMMIT makes a version of them or nobody asks for too long.
 // Memory holds names of chunks only; the bytes stand in the log, pinned.
 //
-// An upload belongs to no connection: a client that lost its own goes on with it.
+// An upload belongs to no connection: a client that lost its own goes on with it, and a later upload of the
+// file finds its chunks. They are not kept at the cost of other writes.
 #pragma once
 
 #include <map>
@@ -50,7 +51,12 @@ class Uploads {
   // NOT_FOUND names the first chunk that is not staged; INVALID: the sizes do not add up.
   Result<Taken> take(FileId file, uint64_t upload, uint64_t chunk_count, uint64_t size_bytes);
 
-  // Drops those idle for too long.
+  // The disk has no room for that chunk, or else for the commit. The upload is given up, unless it has the
+  // chunk: then its client only showed that it is alive.
+  void did_not_fit(FileId file, uint64_t upload, std::optional<uint64_t> index);
+  // All uploads of a file that will never have a version.
+  void give_up(FileId file);
+  // Drops those idle for too long. That is soon if they were given up, or if the disk is full.
   void expire(Instant now);
   // Whether much has come of a file of that partition, and some of it lately.
   bool has_long_one(uint32_t partition) const;
@@ -64,6 +70,7 @@ class Uploads {
     std::map<uint64_t, ChunkRefInfo> chunks;
     Instant began{};
     Instant last_used{};
+    bool given_up = false;
   };
   bool is_long(const Upload& upload) const;
   void unpin(FileId file, const std::map<uint64_t, ChunkRefInfo>& chunks);
