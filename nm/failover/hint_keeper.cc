@@ -77,7 +77,7 @@ Task<void> HintKeeper::run() {
   while (true) {
     auto pause = sleep_for(env_, kHintsLookedAtEvery);
     co_await pause;
-    const bool collecting = env_.clock.now() >= collect_at;
+    const bool collecting = std::exchange(left_a_rest_, false) || env_.clock.now() >= collect_at;
     if (collecting) collect_at = env_.clock.now() + settings_.hint_interval;
     std::vector<PairId> pairs;
     for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
@@ -267,10 +267,12 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     std::vector<wire::VersionRecord> versions;
     std::vector<Lsn> lsns;
     uint64_t whole_upto = after;
+    bool in_part = false;
     for (int i = 0; i < fetched->files_size(); ++i) {
       auto& file = *fetched->mutable_files(i);
       const Job* job = job_of_item[static_cast<size_t>(i)];
       // The rest of a long past waits for the next round, and what stands behind it does not.
+      in_part |= file.outcome() == wire::FetchedFile::NOT_YET;
       if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) whole_upto = std::min(whole_upto, job->sequence - 1);
       if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT) continue;
       for (auto& version : *file.mutable_versions()) {
@@ -285,6 +287,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       log_info("hints for " + target + " are not kept now: " + kept.error().to_string());
       co_return;
     }
+    left_a_rest_ |= in_part && *kept > 0;
   }
 }
 

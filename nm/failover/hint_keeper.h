@@ -83,6 +83,7 @@ class HintKeeper {
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
   UnfitHints unfit_;
   bool budget_told_ = false;
+  bool left_a_rest_ = false;  // Of a file with many new versions: the next round begins at once.
   uint32_t keeping_ = 0;  // Under way between the store and the log.
 };
 
