@@ -62,13 +62,15 @@ Status HintKeeper::possible(const std::string& target) const {
   return store_->has_room();
 }
 
-uint64_t HintKeeper::room_bytes(const std::string& target) const { return room_beside(staying_bytes(target)); }
+uint64_t HintKeeper::room_bytes(const std::string& target) const {
+  return std::min(room_beside(staying_bytes(target)), store_->room_bytes(/*sync=*/true));
+}
 
 uint64_t HintKeeper::room_for_expiring() const {
   const HintTotals all = catalogue_->all_hints();
   const Lsn end = store_->end(/*sync=*/false);
   const uint64_t on_disk = number(end) - number(std::min(end, catalogue_->first_hint_lsn(/*sync=*/false, name_node_)));
-  return room_beside(std::max(all.bytes, all.sync_bytes + on_disk));
+  return std::min(room_beside(std::max(all.bytes, all.sync_bytes + on_disk)), store_->room_bytes(/*sync=*/false));
 }
 
 Task<void> HintKeeper::run() {
@@ -83,9 +85,10 @@ Task<void> HintKeeper::run() {
     for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
     for (PairId pair : pairs) co_await look_after_pair(pair, collecting);
     for (bool sync : {false, true}) {
-      Lsn needed = catalogue_->first_hint_lsn(sync, name_node_);
+      // While none is listed, what attempts that failed have left goes too.
+      const Lsn needed = std::min(catalogue_->first_hint_lsn(sync, name_node_), store_->end(sync));
       // Nobody may be between writing a hint and having it listed, so this is for quiet times.
-      if (needed == trimmed[sync] || keeping_ > 0) continue;
+      if (needed == trimmed[sync] || keeping_ > 0 || (undecided_ && needed == store_->end(sync))) continue;
       trimmed[sync] = needed;
       store_->trim(sync, needed);
     }
@@ -255,7 +258,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     if (fetch.items_size() == 0) continue;
     if (bytes > room_for_expiring()) {
       if (!std::exchange(budget_told_, true)) {
-        log_warning(fmt::format("the hints for {} reach --hint-bytes; what is beyond comes by resync", target));
+        log_warning(fmt::format("the hints for {} reach --hint-bytes, or what the disk can spare; what is beyond comes by resync", target));
       }
       co_return;
     }
@@ -309,7 +312,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   hints->set_name_node(name_node_);
   hints->set_sync(sync);
   const uint64_t room = sync ? room_bytes(target) : room_for_expiring();
-  const Error no_room{Code::kNoSpace, "the hints would take more than --hint-bytes"};
+  const Error no_room{Code::kNoSpace, "the hints would take more than --hint-bytes or the name node's disk"};
   UnfitHints::Attempt attempt(&unfit_, room);
   for (const wire::VersionRecord& version : versions) {
     if (sync && attempt.is_hopeless(FileId{version.file_id()}, from_wire(version.version()))) co_return std::unexpected(no_room);
@@ -349,6 +352,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   // Only now is it known that they fit.
   if (sync && attempt.taken() > room_beside(catalogue_->all_hints().bytes)) co_await give_way(target);
   auto outcome = co_await proposer_->propose(std::move(command));
+  if (outcome || outcome.error().code == Code::kUnavailable) undecided_ = !outcome;
   if (!outcome) co_return std::unexpected(outcome.error());
   co_return outcome->count();
 }

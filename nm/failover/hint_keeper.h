@@ -84,6 +84,7 @@ class HintKeeper {
   UnfitHints unfit_;
   bool budget_told_ = false;
   bool left_a_rest_ = false;  // Of a file with many new versions: the next round begins at once.
+  bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
   uint32_t keeping_ = 0;  // Under way between the store and the log.
 };
 

@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 
@@ -12,6 +14,8 @@ constexpr uint64_t kRoomBytes = 8 << 20;
 constexpr uint64_t kBufferedMax = 16 << 20;
 // The disk's last bytes are for the name node's log.
 constexpr uint64_t kReserveBytes = 32 << 20;
+// Hints that nobody was promised leave a tenth of the disk, within these bounds: others may share it.
+constexpr uint64_t kLeftAtLeast = 64 << 20, kLeftAtMost = uint64_t{4} << 30;
 constexpr uint32_t kSizeHint = 4096;
 
 enum class HintRecordType : uint32_t { kChunk = 1, kVersion = 2 };
@@ -53,6 +57,13 @@ Status HintStore::has_room() const {
   const bool drawn = env_.disk.reserve() && env_.disk.reserve()->drawn();
   if (!space || (space->free_bytes >= kReserveBytes + kRoomBytes && !drawn)) return {};
   return fail(Code::kNoSpace, fmt::format("the name node's disk has {} MiB left, too little for hints", space->free_bytes >> 20));
+}
+
+uint64_t HintStore::room_bytes(bool sync) const {
+  const auto space = env_.disk.space(folder_);
+  if (!space) return UINT64_MAX;  // The write will tell.
+  const uint64_t left = sync ? kReserveBytes : std::clamp(space->total_bytes / 10, kLeftAtLeast, kLeftAtMost);
+  return space->free_bytes - std::min(space->free_bytes, left);
 }
 
 Task<void> HintStore::room(bool sync) { return log(sync).room(kBufferedMax); }

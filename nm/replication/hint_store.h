@@ -31,6 +31,8 @@ class HintStore final : public HintReader {
   Task<void> room(bool sync);
   // NO_SPACE: the disk is too full for hints.
   Status has_room() const;
+  // So many more bytes of that kind the disk can take, without harm to anything else.
+  uint64_t room_bytes(bool sync) const;
 
   Task<Result<wire::HintRecord>> version(bool sync, Lsn lsn) override;
   Task<Result<Chunk>> chunk(bool sync, Lsn lsn, Bytes hash) override;

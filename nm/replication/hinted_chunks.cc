@@ -117,7 +117,7 @@ Task<Result<std::vector<uint32_t>>> HintWriter::missing(ChunkRefs list, uint32_t
 // A list goes behind all that it names.
 Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   over_budget_ = bytes_ + bytes.size() > budget_;
-  if (over_budget_) co_return fail(Code::kNoSpace, "the hints would take more than --hint-bytes");
+  if (over_budget_) co_return fail(Code::kNoSpace, "the hints would take more than --hint-bytes or the name node's disk");
   bytes_ += bytes.size();
   wire::HintChunk head;
   head.set_file_id(file_id_);

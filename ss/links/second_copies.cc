@@ -49,7 +49,7 @@ Status SecondCopies::room_for(uint64_t new_bytes) const {
   constexpr uint64_t kRecordBytes = 256;  // As hints count it.
   if (route_.in_sync() || !hint_room_ || new_bytes + kRecordBytes <= *hint_room_) return {};
   return fail(Code::kUnavailable, "durability sync cannot be had: " + route_.other().server() +
-                                      " is not in sync, and the hints would take more than --hint-bytes");
+                                      " is not in sync, and the hints would take more than --hint-bytes or the name node's disk");
 }
 
 Status SecondCopies::possible() const {
