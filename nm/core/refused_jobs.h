@@ -26,6 +26,7 @@ class RefusedJobs {
   };
   void refuse(FileId object, std::string why, Attempt attempt, Instant now);
   void taken(FileId object) { refused_.erase(object); }
+  bool has(FileId object) const { return refused_.contains(object); }
   // `free_bytes`: of the target's disk now.
   bool is_waiting(FileId object, Instant now, uint64_t free_bytes, Version tombstone = {}) const;
 

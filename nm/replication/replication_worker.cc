@@ -32,7 +32,8 @@ constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
-bool is_big_batch(const std::vector<Job>& jobs) { return jobs.front().bytes > kJobBytes.bytes_max; }
+bool is_big_job(const Job& job) { return job.bytes > kJobBytes.bytes_max; }
+bool is_big_batch(const std::vector<Job>& jobs) { return is_big_job(jobs.front()); }
 
 Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job.to : Version{}; }
 
@@ -108,6 +109,7 @@ Task<void> ReplicationWorker::run() {
       continue;
     }
     for (const Job& job : batch) under_way_.emplace(job.object, 0);
+    if (is_big_batch(batch) && refused_.has(batch.front().object)) tried_again_ = batch.front().object;
     ++intake->batches;
     big_batches_ += is_big_batch(batch);
     intake->woken = true;  // There may be more behind this batch.
@@ -139,6 +141,7 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
     for (Job& job : page) {
       if (job.bytes > intake->job_bytes_max) continue;
       if (under_way_.contains(job.object) || refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job))) continue;
+      if (is_big_job(job) && refused_.has(job.object) && under_way_.contains(tried_again_)) continue;
       if (job.to && !is_purge(job) && (names_only || (target_acts && job.kind != JobKind::kDelete))) {
         // The row stays; the name that goes with it can be brought.
         if (job.meta_version == 0) continue;

@@ -120,6 +120,8 @@ class ReplicationWorker {
     uint64_t lsn = 0;
   } confirmed_;
   RefusedJobs refused_;
+  // The big file that was refused and tried again last. They go one at a time: together none might fit.
+  FileId tried_again_ = kNoFile;
   LineWindow chunks_;
   LineBudget batch_;      // Of one FETCH.
   LineBudget job_bytes_;  // Of the jobs of one batch.

@@ -368,7 +368,7 @@ Task<Result<Reply>> ReplicaCalls::delete_file(wire::DeleteFileRequest request) {
   ChangeGuard::Asked asked(change);
   asked.carried = false;
   auto done = co_await changes_.run(asked, ChangeGuard::Writers::kNone, state_->store->remove(std::move(change)));
-  if (done && request.only_unborn()) state_->uploads.give_up(asked.file);
+  if (done) state_->uploads.give_up(asked.file);
   co_return version_reply(*state_, done);
 }
 

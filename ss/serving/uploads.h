@@ -54,7 +54,7 @@ class Uploads {
   // The disk has no room for that chunk, or else for the commit. The upload is given up, unless it has the
   // chunk: then its client only showed that it is alive.
   void did_not_fit(FileId file, uint64_t upload, std::optional<uint64_t> index);
-  // All uploads of a file that will never have a version.
+  // All uploads of a file that was deleted.
   void give_up(FileId file);
   // Drops those idle for too long. That is soon if they were given up, or if the disk is full.
   void expire(Instant now);

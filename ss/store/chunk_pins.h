@@ -74,10 +74,11 @@ class ChunkPins {
       kept_.pop_front();
     }
   }
-  // What is kept of a file without a holder was for a version that has come.
-  void end_kept(FileId file) {
+  // What is kept of a file without a holder, before that position, was for a version that has come or cannot.
+  void end_kept(FileId file, Lsn before = kBehindAll) {
     for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file;) {
       auto pin = at++;
+      if (pin->second.place.lsn >= before) continue;
       pin->second.until = {};
       drop_if_free(pin);
     }

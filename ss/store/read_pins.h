@@ -35,6 +35,12 @@ class ReadPins {
   void renew_moving(FileId file, Version version) {
     if (is_moving(file, version)) moving_[file].until = env_.clock.now() + kPinned;
   }
+  // It was purged: that is done for its space, and nobody can go on reading it.
+  void forget(FileId file) {
+    moving_.erase(file);
+    for (auto at = pins_.lower_bound({file, Version{}}); at != pins_.end() && at->first.first == file;)
+      at = pins_.erase(at);
+  }
   bool is_read(FileId file, Version version) const {
     if (is_moving(file, version)) return true;
     auto found = pins_.find({file, version});

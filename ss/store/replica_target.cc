@@ -45,10 +45,18 @@ Status ReplicaTarget::hold_all_under(FileId file, BytesView list, uint32_t level
   return {};
 }
 
+// The part of a copy that did fit would keep all other files out, and each new attempt would keep it longer.
+// What is not durable yet stays pinned: only so does the freeing of chunks know of it.
+Status ReplicaTarget::has_room_for(FileId file) {
+  Status room = core_.has_room();
+  if (!room) core_.pins().end_kept(file, core_.log().durable_end());
+  return room;
+}
+
 Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) {
   if (content.empty() || content.size() > kChunkSizeMax)
     co_return fail(Code::kInvalid, "a chunk has 1 byte to 1 MiB");
-  CO_RETURN_IF_ERROR(core_.has_room());
+  CO_RETURN_IF_ERROR(has_room_for(file));
   auto hashed = co_await contents_.hash_chunks(std::move(content), /*whole=*/true);
   if (hashed[0].hash != hash)
     co_return fail(Code::kCorrupt, name_of(file) + ": a chunk arrived that has another hash");
@@ -75,7 +83,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
   // From here on nothing waits.
   // A purged file's versions have no content, and its chunks here go only behind them.
   const bool gives_room = record.kind() == wire::CHANGE_DELETE || (deleted && record.trimmed());
-  CO_RETURN_IF_ERROR(gives_room ? core_.writable() : core_.has_room());
+  CO_RETURN_IF_ERROR(gives_room ? core_.writable() : has_room_for(file));
   CO_ASSIGN_OR_RETURN(Head head, core_.head_of(file));
   *outcome.mutable_head() = to_wire(head.version);
   CO_ASSIGN_OR_RETURN(auto known, core_.index().version(file, wanted));

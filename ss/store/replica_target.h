@@ -21,6 +21,7 @@ class ReplicaTarget {
   Task<Result<wire::KeepAsideReply>> keep_aside(wire::KeepAsideRequest request);
 
  private:
+  Status has_room_for(FileId file);
   Status hold_all_under(FileId file, BytesView list, uint32_t level);
   // `deleted`: its file's tombstone comes with it.
   Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving,

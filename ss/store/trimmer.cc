@@ -299,6 +299,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
       const bool purged = rows[0].time_us == kPurgedUs;
       if (unannounced || purged) facts.retention.deleted = unannounced ? -1ms : 0ms;
       if (unannounced && purged) later_.insert(file);
+      if (purged) read_pins_.forget(file);
     }
     RetentionPlan plan = choose_trims(line, facts, &passed);
     if (held) held->bytes += plan.held;

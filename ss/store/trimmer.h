@@ -24,7 +24,7 @@ struct Held {
 
 class Trimmer {
  public:
-  Trimmer(StoreCore& core, Contents& contents, const ReadPins& read_pins)
+  Trimmer(StoreCore& core, Contents& contents, ReadPins& read_pins)
       : core_(core), env_(core.env()), read_pins_(read_pins), chunk_freer_(core, contents) {}
 
   // As FileStore has them.
@@ -67,7 +67,7 @@ class Trimmer {
 
   StoreCore& core_;
   Env& env_;
-  const ReadPins& read_pins_;
+  ReadPins& read_pins_;
   ChunkFreer chunk_freer_;
   std::optional<Retention> retention_;     // Nothing: not told yet.
   uint64_t names_settled_ = 0;             // Every server has all changes of names up to this Raft index.

@@ -1,0 +1,103 @@
+// A server whose disk is too small for one file goes on with all the others.
+#include "tests/one_pair_fixture.h"
+#include "tests/sim/some_bytes.h"
+
+namespace understudy::sim {
+namespace {
+
+constexpr uint64_t kMiB = 1 << 20;
+
+class SmallDisks : public OnePair {
+ protected:
+  void start_with(const std::vector<std::string>& name_node) {
+    start({"--segment-size", "2097152"}, name_node);
+  }
+  std::string output_of(const std::string& line, const std::string& user = "alice") {
+    CommandRun& run = cluster_.client(user).begin(line);
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 5min)) << line;
+    return run.output();
+  }
+  std::string put_file(const std::string& path, uint64_t size_bytes, const std::string& user = "alice") {
+    world_.host(user).disk.put(path, some_bytes(size_bytes, size_bytes));
+    return output_of("PUT " + path + " " + path, user);
+  }
+  uint64_t free_bytes(const std::string& host) { return world_.host(host).disk.space().free_bytes; }
+  void kill_backup() {
+    world_.kill(*world_.find_process("ss1_backup"));
+    world_.run_for(5s);
+  }
+};
+
+TEST_F(SmallDisks, HintsOfAsyncWritesLeaveTheNameNodeRoom) {
+  start_with({"--hint-interval", "1s"});
+  world_.host("nm").disk.set_quota(84 * kMiB);
+  kill_backup();
+  for (int n = 1; n <= 4; ++n) {
+    ASSERT_TRUE(put_file("/f" + std::to_string(n), 8 * kMiB + n).starts_with("put "));
+    world_.run_for(3s);
+  }
+  EXPECT_TRUE(output_of("STATUS").contains("2 hints kept for it"));
+  EXPECT_GE(free_bytes("nm"), 64 * kMiB);
+}
+
+TEST_F(SmallDisks, ASyncWriteWhoseHintDoesNotFitTheDiskIsRefusedBeforehand) {
+  start_with({});
+  world_.host("nm").disk.set_quota(50 * kMiB);
+  kill_backup();
+  const std::string said = put_file("/big", 30 * kMiB, "sync-bob");
+  EXPECT_TRUE(said.contains("nothing was changed")) << said;
+  EXPECT_TRUE(put_file("/fits", 2 * kMiB, "sync-bob").contains("also on nm1"));
+}
+
+TEST_F(SmallDisks, AHintThatWasBrokenOffGivesItsSpaceBack) {
+  start_with({"--hint-interval", "1s"});
+  kill_backup();
+  world_.net().set_link("ss1", "nm", {.bytes_per_second = 5'000'000});
+  const uint64_t before = free_bytes("nm");
+  put_file("/big", 30 * kMiB);
+  ASSERT_TRUE(world_.run_until([&] { return free_bytes("nm") < before - 20 * kMiB; }, 1min));
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(1min);
+  EXPECT_GT(free_bytes("nm"), before - 10 * kMiB);
+}
+
+TEST_F(SmallDisks, APurgeDoesNotWaitForWhoeverHasReadTheFile) {
+  start_with({});
+  const uint64_t before = free_bytes("ss1");
+  put_file("/f", 20 * kMiB);
+  for (const char* line : {"WAIT", "GET /f /back", "DELETE /f", "PURGE"}) perform(line);
+  world_.run_for(15s);
+  EXPECT_GT(free_bytes("ss1"), before - 10 * kMiB);
+}
+
+// By replication path.
+class SmallBackup : public SmallDisks, public testing::WithParamInterface<std::string> {
+ protected:
+  SmallBackup() {
+    start_with({"--replication-path", GetParam()});
+    world_.host("ss1_backup").disk.set_quota(44 * kMiB);  // Content is refused from 16 MiB down.
+  }
+};
+
+TEST_P(SmallBackup, AFileThatDoesNotFitKeepsNoOtherFromItsSecondCopy) {
+  put_file("/big", 40 * kMiB);
+  world_.run_for(5s);
+  put_file("/small", 3 * kMiB);
+  EXPECT_TRUE(output_of("WAIT /small 2m").starts_with("both halves"));
+  world_.host("ss1_backup").disk.set_quota(200 * kMiB);
+  EXPECT_TRUE(output_of("WAIT 2m").starts_with("both halves"));
+}
+
+TEST_P(SmallBackup, NorOneThatFitsOnlyWithoutIt) {
+  kill_backup();
+  put_file("/big", 40 * kMiB);
+  put_file("/less", 20 * kMiB);
+  cluster_.start("ss1_backup", {"--segment-size", "2097152"});
+  world_.run_for(3min);
+  EXPECT_EQ(cluster_.digest("ss1_backup")->files(), 1u);
+}
+
+INSTANTIATE_TEST_SUITE_P(Path, SmallBackup, testing::Values("relay", "direct"));
+
+}  // namespace
+}  // namespace understudy::sim
