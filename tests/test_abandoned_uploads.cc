@@ -53,15 +53,26 @@ TEST_F(AbandonedUploads, SoDoesOneWhoseNameWasTakenBack) {
   EXPECT_LT(log_bytes(), before + (5 << 20));
 }
 
-TEST_F(AbandonedUploads, ThatOfAKilledClientStaysUntilTheDiskIsFull) {
+TEST_F(AbandonedUploads, AndOneWhoseFileWasDeleted) {
+  put("/piped", "short");
+  const uint64_t before = log_bytes();
+  begin_pipe();
+  world_.kill(cluster_.client("bob").process());
+  perform("DELETE /piped");
+  world_.run_for(15s);
+  EXPECT_LT(log_bytes(), before + (5 << 20));
+}
+
+TEST_F(AbandonedUploads, ThatOfAKilledClientStaysWhileThereIsPlentyOfRoom) {
+  disk().leave_free(100 << 20);
   begin_pipe();
   world_.kill(cluster_.client("bob").process());
   const uint64_t with_it = log_bytes();
   world_.run_for(3min);
   EXPECT_GE(log_bytes(), with_it);
-  disk().leave_free(15 << 20);
+  disk().leave_free(18 << 20);
   world_.run_for(15s);
-  EXPECT_TRUE(put_file("/fits", 4 << 20).starts_with("put /fits"));
+  EXPECT_TRUE(put_file("/fits", 5 << 20).starts_with("put /fits"));
 }
 
 TEST_F(AbandonedUploads, APipeThatPausesKeepsItsChunksWhileTheDiskIsFull) {

@@ -70,6 +70,28 @@ TEST_F(SmallDisks, APurgeDoesNotWaitForWhoeverHasReadTheFile) {
   EXPECT_GT(free_bytes("ss1"), before - 10 * kMiB);
 }
 
+TEST_F(SmallDisks, AMirrorThatDoesNotFitStillDeletesWhatMakesRoom) {
+  start_with({});
+  for (const char* line : {"CREATEFOLDER -p /new/a", "CREATEFOLDER -p /new/z", "CREATEFOLDER -p /s/z"})
+    perform(line);
+  perform("GET -r /new /tree");
+  world_.host("alice").disk.put("/tree/a/new", some_bytes(1, 12 * kMiB));
+  // So many that the disk is full long before the walk comes to /s/z.
+  for (int n = 0; n < 40; ++n)
+    world_.host("alice").disk.put("/tree/a/other" + std::to_string(n), Bytes(kMiB + 1, '\0'));
+  put_file("/old", 60 * kMiB);
+  perform("MOVE /old /s/z");
+  world_.host("ss1").disk.leave_free(10 * kMiB);
+  world_.run_for(2s);
+  const std::string said = output_of("SYNC --delete /tree /s");
+  EXPECT_TRUE(said.starts_with("error: NO_SPACE") &&
+              said.contains("41 names left out for that, 1 name deleted"))
+      << said;
+  perform("PURGE");
+  world_.run_for(15s);
+  perform("SYNC --delete /tree /s");
+}
+
 // By replication path.
 class SmallBackup : public SmallDisks, public testing::WithParamInterface<std::string> {
  protected:

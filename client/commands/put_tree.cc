@@ -55,6 +55,7 @@ class PutTree {
         names_(shell, &tree_),
         tree_(shell, what) {
     tree_.dry_run = options.dry_run;
+    tree_.goes_on_when_full = options.remove;
   }
 
   Task<Status> run(PutFolder top);
@@ -322,6 +323,10 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     is_file ? would_put(local, remote) : tree_.would("link", remote);
     co_return;
   }
+  if (tree_.full) {
+    ++tree_.without_room;
+    co_return;
+  }
   if (differs == Difference::kKind) {
     auto removing = remove(remote, kind_there);
     if (Status removed = co_await removing; !removed) {
@@ -451,6 +456,7 @@ Task<Status> PutTree::run(PutFolder top) {
   for (size_t i = 0; i < extras_.size() && !tree_.stopped; ++i)
     co_await remove_extra(std::move(extras_[i].first), extras_[i].second);
   co_await finish_all();
+  tree_.stop_if_full();
   check_top(local);
   co_return tree_.report(options_.replace ? "synced" : "put", path);
 }

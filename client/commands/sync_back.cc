@@ -159,7 +159,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
   if (extra.empty()) co_return;
   if (tree_->outdated > 0 && !options_.dry_run) {
     // One of them may be the missing version, under a name that the file had before.
-    tree_->stopped = {Code::kUnavailable, "local extras were not deleted, because the newest version of " +
+    tree_->stopped = {Code::kUnavailable, "--delete was held back, because the newest version of " +
                                               counted(tree_->outdated, "file") +
                                               " is missing; all else is done: see STATUS, and try again"};
     co_return;
@@ -234,6 +234,8 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   if (options.renames && target) co_await follow_renames(&tree, top, target, settled.but);
   // First, so that nothing is deleted where nothing can be brought.
   if (!options.dry_run) co_await get_into(&tree, options, top, target);
+  if (options.remove && tree.stopped && tree.stopped->code == Code::kNoSpace)
+    tree.stopped->message += "; --delete deletes only when all is fetched";
   if (options.dry_run || options.remove) {
     SyncBack back(shell, options, &tree, settled.but);
     auto running = back.run(path, location.file_id(), local, target);

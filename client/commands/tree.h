@@ -71,7 +71,10 @@ struct Tree {
         (path.find('/') == path.npos ? "" : "/") + printable_whole(last_name(path)) + ": ";
     const bool named = error.message.find(name) != std::string::npos;
     Error told{error.code, named ? error.message : printable_whole(path) + ": " + error.message};
-    if (!ends_all(error)) {
+    if (error.code == Code::kNoSpace && goes_on_when_full) {
+      if (!full) full = std::move(told);
+      ++without_room;
+    } else if (!ends_all(error)) {
       failures.push_back(std::move(told));
     } else if (!stopped) {
       stopped = std::move(told);
@@ -86,6 +89,12 @@ struct Tree {
     const std::string why = what.empty() ? counted(waiting, "file") + " left out, as listed"
                                          : what + " left out, because no server acts there";
     stopped = {Code::kUnavailable, why + "; the other files are done: see STATUS, and try again"};
+  }
+  // When the deletions are done too.
+  void stop_if_full() {
+    if (!full || stopped) return;
+    stopped = {Code::kNoSpace, fmt::format("{}; {} left out for that, {} deleted", full->message,
+                                           counted(without_room, "name"), counted(removed, "name"))};
   }
   void moved(uint64_t size_bytes) {
     ++files;
@@ -175,6 +184,10 @@ struct Tree {
   uint64_t outdated = 0;   // Of the files: their newest version is missing.
   uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
   bool dry_run = false;
+  // Nothing more is sent once a disk is full, but the walk goes on to what it deletes: that makes room.
+  bool goes_on_when_full = false;
+  std::optional<Error> full;
+  uint64_t without_room = 0;
   std::set<std::string> would_be_renamed;  // Old and new paths.
   TaskGroup tasks;                         // Last: its tasks use the rest.
 

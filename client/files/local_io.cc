@@ -232,6 +232,13 @@ FileSink::~FileSink() {
 
 void FileSink::drop() { static_cast<void>(folder_->remove(temporary_)); }
 
+// The temporary file is gone by the time that somebody reads it.
+Status FileSink::by_final_name(Error error) const {
+  if (const size_t at = error.message.find(temporary_); at != std::string::npos)
+    error.message.replace(at, temporary_.size(), printable(name_));
+  return std::unexpected(std::move(error));
+}
+
 Task<Status> FileSink::write(Bytes bytes) {
   const uint64_t begin = std::exchange(size_, size_ + bytes.size());
   // Runs of blocks that are all zeros, or none of them.
@@ -247,7 +254,7 @@ Task<Status> FileSink::write(Bytes bytes) {
         pieces.push_back(from == 0 && is_end ? std::move(bytes) : bytes.substr(from, at - from));
         auto writing = size_ <= kWrittenHereMax ? file_->write_here(begin + from, std::move(pieces))
                                                 : file_->write(begin + from, std::move(pieces), Sync::kNo);
-        CO_RETURN_IF_ERROR(co_await writing);
+        if (Status written = co_await writing; !written) co_return by_final_name(std::move(written).error());
       }
       from = at;
     }

@@ -114,6 +114,7 @@ class FileSink : public Sink {
 
  private:
   FileSink(Env& env, std::shared_ptr<Folder> folder, std::string name, std::string temporary, std::unique_ptr<LocalFile> file);
+  Status by_final_name(Error error) const;
   Env& env_;
   std::shared_ptr<Folder> folder_;
   std::string name_;

@@ -262,6 +262,9 @@ Task<Error> Locations::refusal(Error error, std::string path, wire::Location loc
                           " (EVENTS tells which); PUT writes it anew, DELETE takes the name away"};
     }
   }
+  // Who has just deleted something wonders why that did not help.
+  if (error.code == Code::kNoSpace && error.message.ends_with("make room"))
+    error.message += " (deleted files keep theirs until PURGE)";
   co_return Error{error.code, with_path(std::move(error.message), location.file_id(), path)};
 }
 

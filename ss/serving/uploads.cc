@@ -36,8 +36,10 @@ uint64_t Uploads::add(FileId file, uint64_t upload, uint64_t index, ChunkRefInfo
   auto [at, fresh] = entry.chunks.try_emplace(index, chunk);
   if (!fresh) {
     store_->unpin(file, {at->second});
+    entry.bytes -= at->second.size;
     at->second = chunk;
   }
+  entry.bytes += chunk.size;
   return entry.chunks.size();
 }
 
@@ -71,9 +73,7 @@ Result<Uploads::Taken> Uploads::take(FileId file, uint64_t upload, uint64_t chun
 
 bool Uploads::is_long(const Upload& upload) const {
   constexpr uint64_t kLongBytes = 8 << 20;  // Less is sent again, also where it came from a pipe.
-  if (env_.clock.now() - upload.last_used > kLately) return false;
-  uint64_t bytes = 0;
-  return std::ranges::any_of(upload.chunks, [&](const auto& one) { return (bytes += one.second.size) >= kLongBytes; });
+  return upload.bytes >= kLongBytes && env_.clock.now() - upload.last_used <= kLately;
 }
 
 bool Uploads::has_long_one(uint32_t partition) const {
@@ -102,9 +102,12 @@ void Uploads::give_up(FileId file) {
 
 void Uploads::expire(Instant now) {
   if (uploads_.empty()) return;
-  const Duration limit = store_->has_room() ? idle_limit_ : std::min(idle_limit_, kLately);
+  const uint64_t room = store_->room_bytes();
   for (auto at = uploads_.begin(); at != uploads_.end();) {
-    if (now - at->second.last_used < (at->second.given_up ? kStragglersFor : limit)) {
+    Duration limit = idle_limit_;
+    if (at->second.bytes > room) limit = std::min(limit, kLately);
+    if (at->second.given_up) limit = kStragglersFor;
+    if (now - at->second.last_used < limit) {
       ++at;
       continue;
     }

@@ -100,6 +100,7 @@ class StoreCore {
   Status writable() const;
   // Refuses content sooner: the last of a full disk is for deletions and epochs.
   Status has_room();
+  uint64_t room_bytes();
   // Who helps where something is damaged, and hears of it; null: nobody.
   void set_partner(Partner* partner) { partner_ = partner; }
   Partner* partner() const { return partner_; }

@@ -118,7 +118,7 @@ class StoreEngine final : public FileStore {
   void set_trim_limits(Lsn replicated, Lsn announced) override { trimmer_.set_limits(replicated, announced); }
   void names_settled(uint64_t upto) override { trimmer_.names_settled(upto); }
   wire::SpaceReport space() override;
-  Status has_room() override { return core_.has_room(); }
+  uint64_t room_bytes() override { return core_.room_bytes(); }
 
   Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request) override {
     return source_.fetch(std::move(request));

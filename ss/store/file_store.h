@@ -206,8 +206,8 @@ class FileStore {
   // Every server of the cluster has all changes of names up to that Raft index.
   virtual void names_settled(uint64_t upto) = 0;
   virtual wire::SpaceReport space() = 0;
-  // NO_SPACE while new content is refused.
-  virtual Status has_room() = 0;
+  // For new content; 0 while that is refused.
+  virtual uint64_t room_bytes() = 0;
 
   // ---- Announcing
   // Originated, durable versions that were not set aside, from position `from` on, in log order.
