@@ -110,6 +110,19 @@ TEST_P(SmallBackup, AFileThatDoesNotFitKeepsNoOtherFromItsSecondCopy) {
   EXPECT_TRUE(output_of("WAIT 2m").starts_with("both halves"));
 }
 
+TEST_P(SmallBackup, EachAttemptHoldsTheDiskForSecondsOnly) {
+  world_.net().set_link(GetParam() == "relay" ? "nm" : "ss1", "ss1_backup", {.bytes_per_second = 10'000'000});
+  put_file("/big", 40 * kMiB);
+  int seconds_taken = 0, most = 0;
+  for (int second = 0; second < 120; ++second) {
+    world_.run_for(1s);
+    seconds_taken = free_bytes("ss1_backup") < 24 * kMiB ? seconds_taken + 1 : 0;
+    most = std::max(most, seconds_taken);
+  }
+  EXPECT_GT(most, 0);
+  EXPECT_LT(most, 8);
+}
+
 TEST_P(SmallBackup, NorOneThatFitsOnlyWithoutIt) {
   kill_backup();
   put_file("/big", 40 * kMiB);

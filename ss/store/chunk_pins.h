@@ -27,6 +27,7 @@ class ChunkPins {
  public:
   using Key = std::pair<FileId, ChunkHash>;
   static constexpr Duration kKeptFor = std::chrono::minutes(10);
+  static constexpr Duration kStragglersFor = std::chrono::seconds(1);
   static constexpr Lsn kBehindAll{UINT64_MAX};
 
   std::optional<ChunkPlace> find(FileId file, const ChunkHash& hash) const {
@@ -74,7 +75,19 @@ class ChunkPins {
       kept_.pop_front();
     }
   }
-  // What is kept of a file without a holder, before that position, was for a version that has come or cannot.
+  // The copy of a file cannot go on. What is kept of it is not any more: now, and once more for what was on
+  // its way. What is not durable stays, because only so does the freeing of chunks know of it.
+  void give_up(FileId file, Instant now, Lsn durable) {
+    end_kept(file, durable);
+    given_up_[file] = now + kStragglersFor;
+  }
+  void forget_stragglers(Instant now, Lsn durable) {
+    std::erase_if(given_up_, [&](const auto& one) {
+      if (one.second <= now) end_kept(one.first, durable);
+      return one.second <= now;
+    });
+  }
+  // What is kept of a file without a holder, before that position, was for a version that has come.
   void end_kept(FileId file, Lsn before = kBehindAll) {
     for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file;) {
       auto pin = at++;
@@ -121,6 +134,7 @@ class ChunkPins {
   }
   std::map<Key, Pin> pins_;
   std::deque<std::pair<Instant, Key>> kept_;
+  std::map<FileId, Instant> given_up_;
   std::set<FileId> outlived_;  // They have pins, and lost others by age.
 };
 

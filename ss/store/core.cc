@@ -145,11 +145,9 @@ Status StoreCore::has_room() {
   }
   if (reserve_.drawn()) return fail(Code::kNoSpace, options_.folder + ": " + reserve_.words());
   if (!space_ || space_->free_bytes >= kContentReserveBytes) return {};
-  return fail(
-      Code::kNoSpace,
-      fmt::format(
-          "{}: {} MiB free; the last {} MiB are kept for deletions; make room",
-          options_.folder, space_->free_bytes >> 20, kContentReserveBytes >> 20));
+  return fail(Code::kNoSpace,
+              fmt::format("{}: {} MiB free; the last {} MiB are kept for deletions; make room",
+                          options_.folder, space_->free_bytes >> 20, kContentReserveBytes >> 20));
 }
 
 uint64_t StoreCore::room_bytes() {

@@ -46,10 +46,9 @@ Status ReplicaTarget::hold_all_under(FileId file, BytesView list, uint32_t level
 }
 
 // The part of a copy that did fit would keep all other files out, and each new attempt would keep it longer.
-// What is not durable yet stays pinned: only so does the freeing of chunks know of it.
 Status ReplicaTarget::has_room_for(FileId file) {
   Status room = core_.has_room();
-  if (!room) core_.pins().end_kept(file, core_.log().durable_end());
+  if (!room) core_.pins().give_up(file, env_.clock.now(), core_.log().durable_end());
   return room;
 }
 

@@ -176,6 +176,7 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
     if (now < next_round_) co_return false;
     next_round_ = now + kTrimEvery;
     core_.pins().forget_idle(now);
+    core_.pins().forget_stragglers(now, core_.log().durable_end());
   }
   rows_looked_at_ = 0;
   for (size_t i = 0; i < files_at_once_; ++i) {
