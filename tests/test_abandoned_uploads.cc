@@ -63,16 +63,15 @@ TEST_F(AbandonedUploads, AndOneWhoseFileWasDeleted) {
   EXPECT_LT(log_bytes(), before + (5 << 20));
 }
 
-TEST_F(AbandonedUploads, ThatOfAKilledClientStaysWhileThereIsPlentyOfRoom) {
-  disk().leave_free(100 << 20);
+TEST_F(AbandonedUploads, ThatOfAKilledClientStaysUntilAnotherNeedsTheRoom) {
   begin_pipe();
   world_.kill(cluster_.client("bob").process());
   const uint64_t with_it = log_bytes();
+  disk().leave_free(22 << 20);
   world_.run_for(3min);
   EXPECT_GE(log_bytes(), with_it);
-  disk().leave_free(18 << 20);
-  world_.run_for(15s);
-  EXPECT_TRUE(put_file("/fits", 5 << 20).starts_with("put /fits"));
+  world_.net().set_link("alice", "ss1", {.bytes_per_second = 500'000});
+  EXPECT_TRUE(put_file("/fits", 9 << 20).starts_with("put /fits"));
 }
 
 TEST_F(AbandonedUploads, APipeThatPausesKeepsItsChunksWhileTheDiskIsFull) {

@@ -49,6 +49,31 @@ TEST_F(SmallDisks, ASyncWriteWhoseHintDoesNotFitTheDiskIsRefusedBeforehand) {
   EXPECT_TRUE(put_file("/fits", 2 * kMiB, "sync-bob").contains("also on nm1"));
 }
 
+TEST_F(SmallDisks, HintsOfAsyncWritesGiveTheDiskToASyncWrite) {
+  start_with({"--hint-interval", "1s"});
+  world_.host("nm").disk.set_quota(104 * kMiB);
+  kill_backup();
+  put_file("/async", 32 * kMiB);
+  world_.run_for(5s);
+  ASSERT_LT(free_bytes("nm"), 72 * kMiB);
+  EXPECT_TRUE(put_file("/sync", 48 * kMiB, "sync-bob").contains("also on nm1"));
+}
+
+TEST_F(SmallDisks, SyncWritesThatFitOnlyOneByOneLeaveTheNameNodeRoom) {
+  start_with({});
+  world_.host("nm").disk.set_quota(60 * kMiB);
+  kill_backup();
+  put_file("/first", 100, "sync-bob");
+  for (const std::string user : {"sync-bob", "sync-carol", "sync-dave"}) {
+    world_.host(user).disk.put("/big", some_bytes(user.size(), 20 * kMiB));
+    cluster_.client(user).begin("PUT /big /" + user);
+  }
+  world_.run_for(1min);
+  EXPECT_GE(free_bytes("nm"), 30 * kMiB);
+  cluster_.start("ss1_backup", {});
+  EXPECT_TRUE(output_of("WAIT 2m").starts_with("both halves"));
+}
+
 TEST_F(SmallDisks, AHintThatWasBrokenOffGivesItsSpaceBack) {
   start_with({"--hint-interval", "1s"});
   kill_backup();
@@ -110,17 +135,44 @@ TEST_P(SmallBackup, AFileThatDoesNotFitKeepsNoOtherFromItsSecondCopy) {
   EXPECT_TRUE(output_of("WAIT 2m").starts_with("both halves"));
 }
 
-TEST_P(SmallBackup, EachAttemptHoldsTheDiskForSecondsOnly) {
+TEST_P(SmallBackup, ItFillsTheDiskForSecondsAndNotAgainAndAgain) {
   world_.net().set_link(GetParam() == "relay" ? "nm" : "ss1", "ss1_backup", {.bytes_per_second = 10'000'000});
   put_file("/big", 40 * kMiB);
-  int seconds_taken = 0, most = 0;
+  int seconds_taken = 0;
   for (int second = 0; second < 120; ++second) {
     world_.run_for(1s);
-    seconds_taken = free_bytes("ss1_backup") < 24 * kMiB ? seconds_taken + 1 : 0;
-    most = std::max(most, seconds_taken);
+    seconds_taken += free_bytes("ss1_backup") < 24 * kMiB;
   }
-  EXPECT_GT(most, 0);
-  EXPECT_LT(most, 8);
+  EXPECT_GT(seconds_taken, 0);
+  EXPECT_LT(seconds_taken, 8);
+}
+
+TEST_P(SmallBackup, NorDoesItsHintWhileThePrimaryIsAway) {
+  kill_backup();
+  put_file("/big", 40 * kMiB, "sync-bob");
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1_backup", {"--segment-size", "2097152"});
+  world_.run_for(30s);
+  const uint64_t chunks = answers_[wire::STORE_CHUNK];
+  world_.run_for(1min);
+  EXPECT_GT(chunks, 0u);
+  EXPECT_EQ(answers_[wire::STORE_CHUNK], chunks);
+  world_.host("ss1_backup").disk.set_quota(200 * kMiB);
+  world_.run_for(20s);
+  EXPECT_TRUE(output_of("READ /big") == some_bytes(40 * kMiB, 40 * kMiB));
+}
+
+TEST_P(SmallBackup, AChangeOfABigFileNeedsRoomForTheChangeOnly) {
+  put_file("/big", 20 * kMiB);
+  perform("WAIT");
+  SimDisk& disk = world_.host("ss1_backup").disk;
+  disk.leave_free(10 * kMiB);
+  world_.run_for(2s);
+  world_.host("alice").disk.put("/big", "a new beginning" + some_bytes(20 * kMiB, 20 * kMiB));
+  perform("PUT /big /big");
+  ASSERT_TRUE(output_of("WAIT 5s").starts_with("error"));
+  disk.leave_free(20 * kMiB);
+  EXPECT_TRUE(output_of("WAIT 20s").starts_with("both halves"));
 }
 
 TEST_P(SmallBackup, NorOneThatFitsOnlyWithoutIt) {

@@ -102,10 +102,13 @@ void Uploads::give_up(FileId file) {
 
 void Uploads::expire(Instant now) {
   if (uploads_.empty()) return;
-  const uint64_t room = store_->room_bytes();
+  // Those that are coming in may well need as much again.
+  uint64_t coming = 0;
+  for (const auto& [key, upload] : uploads_) coming += now - upload.last_used <= kStragglersFor ? upload.bytes : 0;
+  const bool room_is_wanted = store_->room_bytes() <= coming;
   for (auto at = uploads_.begin(); at != uploads_.end();) {
     Duration limit = idle_limit_;
-    if (at->second.bytes > room) limit = std::min(limit, kLately);
+    if (room_is_wanted) limit = std::min(limit, kLately);
     if (at->second.given_up) limit = kStragglersFor;
     if (now - at->second.last_used < limit) {
       ++at;

@@ -56,7 +56,7 @@ class Uploads {
   void did_not_fit(FileId file, uint64_t upload, std::optional<uint64_t> index);
   // All uploads of a file that was deleted.
   void give_up(FileId file);
-  // Drops those idle for too long. That is soon if they were given up, or hold more than the disk has left.
+  // Drops those idle for too long. That is soon if they were given up, or if others need their room.
   void expire(Instant now);
   // Whether much has come of a file of that partition, and some of it lately.
   bool has_long_one(uint32_t partition) const;

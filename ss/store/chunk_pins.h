@@ -78,6 +78,7 @@ class ChunkPins {
   // The copy of a file cannot go on. What is kept of it is not any more: now, and once more for what was on
   // its way. What is not durable stays, because only so does the freeing of chunks know of it.
   void give_up(FileId file, Instant now, Lsn durable) {
+    if (!holds(file)) return;
     end_kept(file, durable);
     given_up_[file] = now + kStragglersFor;
   }
@@ -95,6 +96,13 @@ class ChunkPins {
       pin->second.until = {};
       drop_if_free(pin);
     }
+  }
+  // Of the file's chunks behind that position.
+  uint64_t bytes_behind(FileId file, Lsn lsn) const {
+    uint64_t bytes = 0;
+    for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file; ++at)
+      bytes += at->second.place.lsn > lsn ? at->second.place.size : 0;
+    return bytes;
   }
   bool was_kept_since(FileId file, Instant since) const {
     return any_of(file, [since](const Pin& pin) { return pin.until > since + kKeptFor; });

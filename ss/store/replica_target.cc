@@ -10,7 +10,8 @@
 namespace understudy {
 namespace {
 
-constexpr size_t kSetAsideAtOnce = 64;  // Files; the content that each goes back to is in memory.
+constexpr size_t kSetAsideAtOnce = 64;   // Files; the content that each goes back to is in memory.
+constexpr uint64_t kMoreRoom = 1 << 20;  // What comes and goes on any disk is none.
 
 }  // namespace
 
@@ -48,14 +49,33 @@ Status ReplicaTarget::hold_all_under(FileId file, BytesView list, uint32_t level
 // The part of a copy that did fit would keep all other files out, and each new attempt would keep it longer.
 Status ReplicaTarget::has_room_for(FileId file) {
   Status room = core_.has_room();
-  if (!room) core_.pins().give_up(file, env_.clock.now(), core_.log().durable_end());
+  if (room) return room;
+  // What older versions have takes no more room.
+  ASSIGN_OR_RETURN(const Head head, core_.head_of(file));
+  unfit_.note(file, core_.pins().bytes_behind(file, head.lsn), env_.clock.now());
+  core_.pins().give_up(file, env_.clock.now(), core_.log().durable_end());
   return room;
+}
+
+// Not with less room than an earlier attempt has filled. One that may begin is not asked again.
+Status ReplicaTarget::may_begin_again(FileId file) {
+  const uint64_t needed = unfit_.needs_more_than(file, env_.clock.now());
+  if (needed == 0) return {};
+  const uint64_t room = core_.room_bytes();
+  if (room > needed + kMoreRoom) {
+    unfit_.forget(file);
+    return {};
+  }
+  core_.pins().give_up(file, env_.clock.now(), core_.log().durable_end());
+  return fail(Code::kNoSpace, fmt::format("{}: has room for {} MiB, and a copy needs more; make room",
+                                          core_.options().folder, room >> 20));
 }
 
 Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) {
   if (content.empty() || content.size() > kChunkSizeMax)
     co_return fail(Code::kInvalid, "a chunk has 1 byte to 1 MiB");
   CO_RETURN_IF_ERROR(has_room_for(file));
+  CO_RETURN_IF_ERROR(may_begin_again(file));
   auto hashed = co_await contents_.hash_chunks(std::move(content), /*whole=*/true);
   if (hashed[0].hash != hash)
     co_return fail(Code::kCorrupt, name_of(file) + ": a chunk arrived that has another hash");
@@ -122,6 +142,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
   stored->local.set_arriving(arriving);
   *stored->local.mutable_version() = std::move(record);
   core_.append_version(stored);
+  unfit_.forget(file);
   *outcome.mutable_head() = to_wire(wanted);
   outcome.set_outcome(wire::ApplyOutcome::APPLIED);
   co_return outcome;

@@ -5,6 +5,7 @@
 #include <string>
 #include <vector>
 
+#include "ss/core/unfit_copies.h"
 #include "ss/store/contents.h"
 
 namespace understudy {
@@ -22,6 +23,7 @@ class ReplicaTarget {
 
  private:
   Status has_room_for(FileId file);
+  Status may_begin_again(FileId file);
   Status hold_all_under(FileId file, BytesView list, uint32_t level);
   // `deleted`: its file's tombstone comes with it.
   Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving,
@@ -35,6 +37,7 @@ class ReplicaTarget {
   StoreCore& core_;
   Env& env_;
   Contents& contents_;
+  UnfitCopies unfit_;
 };
 
 }  // namespace understudy
