@@ -63,7 +63,8 @@ Status HintKeeper::possible(const std::string& target) const {
 }
 
 uint64_t HintKeeper::room_bytes(const std::string& target) const {
-  return std::min(room_beside(staying_bytes(target)), store_->room_bytes(/*sync=*/true));
+  const uint64_t staying = staying_bytes(target), giving_way = catalogue_->all_hints().bytes - staying;
+  return std::min(room_beside(staying), std::min(settings_.hint_bytes_max, store_->room_bytes(/*sync=*/true)) + giving_way);
 }
 
 uint64_t HintKeeper::room_for_expiring() const {
@@ -75,7 +76,6 @@ uint64_t HintKeeper::room_for_expiring() const {
 
 Task<void> HintKeeper::run() {
   Instant collect_at = env_.clock.now();
-  Lsn trimmed[2] = {kNoLsn, kNoLsn};
   while (true) {
     auto pause = sleep_for(env_, kHintsLookedAtEvery);
     co_await pause;
@@ -84,15 +84,17 @@ Task<void> HintKeeper::run() {
     std::vector<PairId> pairs;
     for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
     for (PairId pair : pairs) co_await look_after_pair(pair, collecting);
-    for (bool sync : {false, true}) {
-      // While none is listed, what attempts that failed have left goes too.
-      const Lsn needed = std::min(catalogue_->first_hint_lsn(sync, name_node_), store_->end(sync));
-      // Nobody may be between writing a hint and having it listed, so this is for quiet times.
-      if (needed == trimmed[sync] || keeping_ > 0 || (undecided_ && needed == store_->end(sync))) continue;
-      trimmed[sync] = needed;
-      store_->trim(sync, needed);
-    }
+    for (bool sync : {false, true}) trim(sync);
   }
+}
+
+void HintKeeper::trim(bool sync) {
+  // While none is listed, what attempts that failed have left goes too.
+  const Lsn needed = std::min(catalogue_->first_hint_lsn(sync, name_node_), store_->end(sync));
+  // Nobody may be between writing a hint and having it listed, so this is for quiet times.
+  if (needed == trimmed_[sync] || keeping_[sync] > 0 || (undecided_ && needed == store_->end(sync))) return;
+  trimmed_[sync] = needed;
+  store_->trim(sync, needed);
 }
 
 Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
@@ -192,10 +194,10 @@ Task<void> HintKeeper::expire(std::string target) {
 }
 
 // All of them: with a part the target could not be restored either.
-Task<void> HintKeeper::give_way(std::string target) {
+Task<void> HintKeeper::give_way(std::string target, std::string limit) {
   gave_way_.insert(target);
   const uint64_t dropped = co_await drop_before(target, INT64_MAX);
-  co_await tell_expired(std::move(target), dropped, "gave way to a sync write (--hint-bytes)");
+  co_await tell_expired(std::move(target), dropped, "gave way to a sync write (" + limit + ")");
 }
 
 Task<uint64_t> HintKeeper::drop_before(std::string target, int64_t before_us) {
@@ -303,7 +305,14 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     Keeping& operator=(const Keeping&) = delete;
     ~Keeping() { --*count; }
   };
-  Keeping keeping(&keeping_);
+  uint64_t bytes_at_most = 0;
+  for (const wire::VersionRecord& version : versions) bytes_at_most += version.size_bytes();
+  // On a short disk there is no room for both, not even for a moment.
+  if (sync && bytes_at_most > store_->room_bytes(sync) && staying_bytes(target) < catalogue_->all_hints().bytes) {
+    co_await give_way(target, "the name node's disk");
+    trim(/*sync=*/false);
+  }
+  Keeping keeping(&keeping_[sync]);
   wire::Command command;
   auto* hints = command.mutable_add_hints();
   hints->set_target(target);
@@ -350,7 +359,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   }
   CO_RETURN_IF_ERROR(co_await store_->durable(sync));
   // Only now is it known that they fit.
-  if (sync && attempt.taken() > room_beside(catalogue_->all_hints().bytes)) co_await give_way(target);
+  if (sync && attempt.taken() > room_beside(catalogue_->all_hints().bytes)) co_await give_way(target, "--hint-bytes");
   auto outcome = co_await proposer_->propose(std::move(command));
   if (outcome || outcome.error().code == Code::kUnavailable) undecided_ = !outcome;
   if (!outcome) co_return std::unexpected(outcome.error());

@@ -54,7 +54,8 @@ class HintKeeper {
   uint64_t staying_bytes(const std::string& target) const;
   uint64_t room_beside(uint64_t bytes) const { return settings_.hint_bytes_max - std::min(settings_.hint_bytes_max, bytes); }
   Task<void> expire(std::string target);
-  Task<void> give_way(std::string target);
+  Task<void> give_way(std::string target, std::string limit);
+  void trim(bool sync);
   // Those that are not promised; how many.
   Task<uint64_t> drop_before(std::string target, int64_t before_us);
   Task<void> tell_expired(std::string target, uint64_t hints, std::string how);
@@ -85,7 +86,9 @@ class HintKeeper {
   bool budget_told_ = false;
   bool left_a_rest_ = false;  // Of a file with many new versions: the next round begins at once.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
-  uint32_t keeping_ = 0;  // Under way between the store and the log.
+  // Of those that expire, and of promised ones:
+  uint32_t keeping_[2] = {};  // under way between the store and the log,
+  Lsn trimmed_[2] = {};       // and how far the store was trimmed.
 };
 
 }  // namespace understudy

@@ -62,7 +62,8 @@ Status HintStore::has_room() const {
 uint64_t HintStore::room_bytes(bool sync) const {
   const auto space = env_.disk.space(folder_);
   if (!space) return UINT64_MAX;  // The write will tell.
-  const uint64_t left = sync ? kReserveBytes : std::clamp(space->total_bytes / 10, kLeftAtLeast, kLeftAtMost);
+  uint64_t left = sync ? kReserveBytes : std::clamp(space->total_bytes / 10, kLeftAtLeast, kLeftAtMost);
+  for (const SegmentLog* one : {sync_.get(), async_.get()}) left += number(one->end()) - number(one->durable_end());
   return space->free_bytes - std::min(space->free_bytes, left);
 }
 

@@ -130,6 +130,8 @@ Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
     lists_[ref.hash] = bytes;
   }
   co_await store_->room(sync_);
+  // The budget knows nothing of others who store at the same time.
+  if (bytes.size() > store_->room_bytes(sync_)) co_return fail(Code::kNoSpace, "the name node's disk has no room for more hints");
   const Lsn lsn = store_->append_chunk(sync_, std::move(head), std::move(bytes));
   stored_[ref.hash] = lsn;
   first_ = std::min(first_, lsn);
