@@ -6,11 +6,13 @@ namespace understudy::sim {
 namespace {
 
 constexpr uint64_t kMiB = 1 << 20;
+const std::vector<std::string> kServer = {"--segment-size", "2097152", "--reserve", "2097152"};
 
 class SmallDisks : public OnePair {
  protected:
-  void start_with(const std::vector<std::string>& name_node) {
-    start({"--segment-size", "2097152"}, name_node);
+  void start_with(std::vector<std::string> name_node) {
+    name_node.insert(name_node.end(), {"--reserve", "2097152"});
+    start(kServer, name_node);
   }
   std::string output_of(const std::string& line, const std::string& user = "alice") {
     CommandRun& run = cluster_.client(user).begin(line);
@@ -64,14 +66,36 @@ TEST_F(SmallDisks, SyncWritesThatFitOnlyOneByOneLeaveTheNameNodeRoom) {
   world_.host("nm").disk.set_quota(60 * kMiB);
   kill_backup();
   put_file("/first", 100, "sync-bob");
+  world_.net().set_link("ss1", "nm", {.bytes_per_second = 10'000'000});
   for (const std::string user : {"sync-bob", "sync-carol", "sync-dave"}) {
     world_.host(user).disk.put("/big", some_bytes(user.size(), 20 * kMiB));
     cluster_.client(user).begin("PUT /big /" + user);
+    world_.run_for(200ms);
   }
   world_.run_for(1min);
   EXPECT_GE(free_bytes("nm"), 30 * kMiB);
   cluster_.start("ss1_backup", {});
   EXPECT_TRUE(output_of("WAIT 2m").starts_with("both halves"));
+}
+
+// Somebody else fills the disk for a moment. What is written behind the refused chunk succeeds.
+TEST_F(SmallDisks, NoSyncWriteIsAcknowledgedByAHintThatLacksAChunk) {
+  start_with({});
+  kill_backup();
+  world_.net().set_link("ss1", "nm", {.bytes_per_second = 10'000'000});
+  const Bytes content = some_bytes(1, 8 * kMiB);
+  world_.host("sync-bob").disk.put("/f", content);
+  const uint64_t before = free_bytes("nm");
+  const CommandRun& put = cluster_.client("sync-bob").begin("PUT /f /f");
+  ASSERT_TRUE(world_.run_until([&] { return free_bytes("nm") < before - 2 * kMiB; }, 10s));
+  world_.host("nm").disk.fail_call(DiskCall::kWrite, 1, Code::kNoSpace);
+  ASSERT_TRUE(world_.run_until([&] { return put.ended(); }, 1min));
+  ASSERT_TRUE(put.output().contains("also on nm1")) << put.output();
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1_backup", kServer);
+  world_.run_for(20s);
+  const std::string got = output_of("READ /f");
+  EXPECT_TRUE(got == content) << got.substr(0, 200);
 }
 
 TEST_F(SmallDisks, AHintThatWasBrokenOffGivesItsSpaceBack) {
@@ -124,6 +148,10 @@ class SmallBackup : public SmallDisks, public testing::WithParamInterface<std::s
     start_with({"--replication-path", GetParam()});
     world_.host("ss1_backup").disk.set_quota(44 * kMiB);  // Content is refused from 16 MiB down.
   }
+  void limit_line(uint64_t bytes_per_second) {
+    world_.net().set_link(GetParam() == "relay" ? "nm" : "ss1", "ss1_backup",
+                          {.bytes_per_second = bytes_per_second});
+  }
 };
 
 TEST_P(SmallBackup, AFileThatDoesNotFitKeepsNoOtherFromItsSecondCopy) {
@@ -136,7 +164,8 @@ TEST_P(SmallBackup, AFileThatDoesNotFitKeepsNoOtherFromItsSecondCopy) {
 }
 
 TEST_P(SmallBackup, ItFillsTheDiskForSecondsAndNotAgainAndAgain) {
-  world_.net().set_link(GetParam() == "relay" ? "nm" : "ss1", "ss1_backup", {.bytes_per_second = 10'000'000});
+  // So that chunks are on their way to the disk when the copy is refused.
+  world_.host("ss1_backup").disk.set_latency({1ms, 1ms}, {900ms, 900ms}, {1ms, 1ms});
   put_file("/big", 40 * kMiB);
   int seconds_taken = 0;
   for (int second = 0; second < 120; ++second) {
@@ -144,14 +173,14 @@ TEST_P(SmallBackup, ItFillsTheDiskForSecondsAndNotAgainAndAgain) {
     seconds_taken += free_bytes("ss1_backup") < 24 * kMiB;
   }
   EXPECT_GT(seconds_taken, 0);
-  EXPECT_LT(seconds_taken, 8);
+  EXPECT_LT(seconds_taken, 20);
 }
 
 TEST_P(SmallBackup, NorDoesItsHintWhileThePrimaryIsAway) {
   kill_backup();
   put_file("/big", 40 * kMiB, "sync-bob");
   world_.kill(*world_.find_process("ss1"));
-  cluster_.start("ss1_backup", {"--segment-size", "2097152"});
+  cluster_.start("ss1_backup", kServer);
   world_.run_for(30s);
   const uint64_t chunks = answers_[wire::STORE_CHUNK];
   world_.run_for(1min);
@@ -178,9 +207,10 @@ TEST_P(SmallBackup, AChangeOfABigFileNeedsRoomForTheChangeOnly) {
 TEST_P(SmallBackup, NorOneThatFitsOnlyWithoutIt) {
   kill_backup();
   put_file("/big", 40 * kMiB);
-  put_file("/less", 20 * kMiB);
-  cluster_.start("ss1_backup", {"--segment-size", "2097152"});
-  world_.run_for(3min);
+  put_file("/less", 22 * kMiB);
+  limit_line(1'000'000);
+  cluster_.start("ss1_backup", kServer);
+  world_.run_for(220s);
   EXPECT_EQ(cluster_.digest("ss1_backup")->files(), 1u);
 }
 

@@ -326,6 +326,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   for (const wire::VersionRecord& version : versions) {
     if (sync && attempt.is_hopeless(FileId{version.file_id()}, from_wire(version.version()))) co_return std::unexpected(no_room);
   }
+  const uint64_t refusals = store_->refusals(sync);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];
@@ -358,6 +359,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     item->set_bytes(bytes);
   }
   CO_RETURN_IF_ERROR(co_await store_->durable(sync));
+  if (store_->refusals(sync) != refusals) co_return fail(Code::kNoSpace, "the name node's disk was full while a hint was stored");
   // Only now is it known that they fit.
   if (sync && attempt.taken() > room_beside(catalogue_->all_hints().bytes)) co_await give_way(target, "--hint-bytes");
   auto outcome = co_await proposer_->propose(std::move(command));

@@ -37,14 +37,17 @@ Task<Status> HintStore::open_log(std::string folder, StoreId store_id, uint64_t 
   co_return Status{};
 }
 
+Lsn HintStore::append(bool sync, LogEntry entry) {
+  return log(sync).append(std::move(entry), [this, sync](const Status& status) { refusals_[sync] += !status; });
+}
+
 Lsn HintStore::append_chunk(bool sync, wire::HintChunk head, Bytes chunk) {
-  return log(sync).append({static_cast<uint32_t>(HintRecordType::kChunk), head.SerializeAsString(), std::move(chunk), {}});
+  return append(sync, {static_cast<uint32_t>(HintRecordType::kChunk), head.SerializeAsString(), std::move(chunk), {}});
 }
 
 Lsn HintStore::append_version(bool sync, wire::HintRecord record, Bytes inline_content) {
   record.mutable_version()->clear_inline_content();
-  return log(sync).append(
-      {static_cast<uint32_t>(HintRecordType::kVersion), record.SerializeAsString(), std::move(inline_content), {}});
+  return append(sync, {static_cast<uint32_t>(HintRecordType::kVersion), record.SerializeAsString(), std::move(inline_content), {}});
 }
 
 Task<Status> HintStore::durable(bool sync) {

@@ -23,11 +23,12 @@ class HintStore final : public HintReader {
   static Task<Result<std::unique_ptr<HintStore>>> open(Env& env, std::string folder, StoreId store_id,
                                                        uint64_t segment_size = 8 << 20);
 
-  // The position is provisional until durable() was awaited with success after it; NO_SPACE
-  // there: nothing of what was appended since counts.
+  // The position is provisional until durable() was awaited with success after it, and refusals() is as it was
+  // before: a full disk takes positions back, and what is appended next may succeed.
   Lsn append_chunk(bool sync, wire::HintChunk head, Bytes chunk);
   Lsn append_version(bool sync, wire::HintRecord record, Bytes inline_content);
   Task<Status> durable(bool sync);
+  uint64_t refusals(bool sync) const { return refusals_[sync]; }
   Task<void> room(bool sync);
   // NO_SPACE: the disk is too full for hints.
   Status has_room() const;
@@ -53,10 +54,12 @@ class HintStore final : public HintReader {
   explicit HintStore(Env& env) : env_(env) {}
   Task<Status> open_log(std::string folder, StoreId store_id, uint64_t segment_size,
                         std::unique_ptr<SegmentLog>* log);
+  Lsn append(bool sync, LogEntry entry);
   SegmentLog& log(bool sync) { return sync ? *sync_ : *async_; }
 
   Env& env_;
   std::string folder_;
+  uint64_t refusals_[2] = {};  // Before the logs, which may count to their end.
   std::unique_ptr<SegmentLog> sync_;
   std::unique_ptr<SegmentLog> async_;
 };
