@@ -78,7 +78,6 @@ class ChunkPins {
   // The copy of a file cannot go on. What is kept of it is not any more: now, and once more for what was on
   // its way. What is not durable stays, because only so does the freeing of chunks know of it.
   void give_up(FileId file, Instant now, Lsn durable) {
-    if (!holds(file)) return;
     end_kept(file, durable);
     given_up_[file] = now + kStragglersFor;
   }

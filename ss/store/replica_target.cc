@@ -47,13 +47,17 @@ Status ReplicaTarget::hold_all_under(FileId file, BytesView list, uint32_t level
 }
 
 // The part of a copy that did fit would keep all other files out, and each new attempt would keep it longer.
+void ReplicaTarget::did_not_fit(FileId file) {
+  if (!core_.pins().holds(file)) return;
+  // What older versions have takes no more room.
+  const Lsn head = core_.head_of(file).value_or(Head{}).lsn;
+  unfit_.note(file, core_.pins().bytes_behind(file, head), env_.clock.now());
+  core_.pins().give_up(file, env_.clock.now(), core_.log().durable_end());
+}
+
 Status ReplicaTarget::has_room_for(FileId file) {
   Status room = core_.has_room();
-  if (room) return room;
-  // What older versions have takes no more room.
-  ASSIGN_OR_RETURN(const Head head, core_.head_of(file));
-  unfit_.note(file, core_.pins().bytes_behind(file, head.lsn), env_.clock.now());
-  core_.pins().give_up(file, env_.clock.now(), core_.log().durable_end());
+  if (!room) did_not_fit(file);
   return room;
 }
 
@@ -157,7 +161,9 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
   wire::ApplyReply reply;
   std::vector<Future<Status>> done;
   std::set<uint64_t> deleted;
+  std::set<FileId> big;
   for (const auto& item : request.items()) {
+    if (item.version().chunks_size() > 0) big.insert(FileId{item.version().file_id()});
     if (item.version().kind() == wire::CHANGE_DELETE) deleted.insert(item.version().file_id());
   }
   for (auto& item : *request.mutable_items()) {
@@ -183,7 +189,10 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
     done.push_back(core_.log().flush());
     co_await core_.log().room(StoreCore::kBufferedMax);
   }
-  CO_RETURN_IF_ERROR(co_await all_of(std::move(done)));
+  if (Status durable = co_await all_of(std::move(done)); !durable) {
+    for (FileId file : big) did_not_fit(file);
+    co_return std::unexpected(std::move(durable).error());
+  }
   reply.set_lsn(number(core_.log().durable_end()));
   co_return reply;
 }

@@ -22,6 +22,7 @@ class ReplicaTarget {
   Task<Result<wire::KeepAsideReply>> keep_aside(wire::KeepAsideRequest request);
 
  private:
+  void did_not_fit(FileId file);
   Status has_room_for(FileId file);
   Status may_begin_again(FileId file);
   Status hold_all_under(FileId file, BytesView list, uint32_t level);
