@@ -207,10 +207,10 @@ TEST_P(SmallBackup, AChangeOfABigFileNeedsRoomForTheChangeOnly) {
 TEST_P(SmallBackup, NorOneThatFitsOnlyWithoutIt) {
   kill_backup();
   put_file("/big", 40 * kMiB);
-  put_file("/less", 22 * kMiB);
-  limit_line(1'000'000);
+  put_file("/less", 23 * kMiB);
+  limit_line(2'000'000);
   cluster_.start("ss1_backup", kServer);
-  world_.run_for(220s);
+  world_.run_for(2min);
   EXPECT_EQ(cluster_.digest("ss1_backup")->files(), 1u);
 }
 
