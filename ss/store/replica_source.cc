@@ -35,6 +35,12 @@ void ReplicaSource::note_unreadable(FileId file, Version version, std::optional<
   if (one.first == Instant{} || now - one.last > kAskedAgainWithin) one.first = now;
   one.last = now;
   one.chunk = chunk;
+  // Each append names the chunks of the version before: they do not wait for the same one in turn.
+  const auto at = unreadable_.find({file, version});
+  if (!chunk || at == unreadable_.begin()) return;
+  const auto& [key, before] = *std::prev(at);
+  if (key.first == file && before.chunk == chunk && now - before.last <= kAskedAgainWithin)
+    one.first = std::min(one.first, before.first);
 }
 
 bool ReplicaSource::is_given_up(const VersionRow& row) {

@@ -49,6 +49,16 @@ struct Told {
 
 // ---- Errors ------------------------------------------------------------------------
 
+// A bit rotted while a version of that path was on one half only: it may have hit the only copy.
+bool may_be_rotten(const History& history, const Op& refused) {
+  return std::ranges::any_of(history.losses, [&](const Loss& loss) {
+    return loss.one_bit && loss.at <= refused.ended && std::ranges::any_of(history.ops(), [&](const Op& op) {
+      return op.path == refused.path && op.version && op.begun <= loss.at &&
+             std::ranges::find(loss.survived, FileVersion{op.file, op.version}) == loss.survived.end();
+    });
+  });
+}
+
 void check_errors(const History& history, Violations* violations) {
   for (const Op& op : history.ops()) {
     if (op.outcome != Op::Outcome::kRefused && op.outcome != Op::Outcome::kUnknown) continue;
@@ -57,6 +67,7 @@ void check_errors(const History& history, Violations* violations) {
     if (passing && history.setting.calm && op.kind != Op::Kind::kEdit) violations->add("error", to_string(op) + ": while acting primaries were moved as planned");
     bool fine = passing || op.code == Code::kNotFound;
     fine |= op.code == Code::kDenied && history.setting.guests.contains(op.session);
+    fine |= op.code == Code::kCorrupt && may_be_rotten(history, op);
     switch (op.kind) {
       case Op::Kind::kPut:
       case Op::Kind::kPutDocument:

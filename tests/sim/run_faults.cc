@@ -335,7 +335,7 @@ bool RunFaults::rot(const std::string& name, uint64_t place) {
   uint64_t at = place % size;
   for (const auto& [file, inode] : folder->entries) {
     if (at < inode->durable.size()) {
-      record_->history.losses.push_back({.server = name, .at = cluster_.world().now(), .survived = *std::move(survived), .announced_gone = {}});
+      record_->history.losses.push_back({.server = name, .at = cluster_.world().now(), .survived = *std::move(survived), .announced_gone = {}, .one_bit = true});
       return disk.flip_bit("/data/segments/" + file, at, static_cast<unsigned>(place % 8));
     }
     at -= inode->durable.size();

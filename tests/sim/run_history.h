@@ -78,6 +78,7 @@ struct Loss {
   std::vector<std::pair<FileId, Version>> survived;
   // Files whose announced version the other half did not hold: to be named.
   std::vector<FileId> announced_gone;
+  bool one_bit = false;  // The rest of the disk is there.
 };
 
 class History {

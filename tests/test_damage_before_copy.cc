@@ -1,0 +1,28 @@
+// Damage in what only one half has yet.
+#include "tests/one_pair_fixture.h"
+#include "tests/sim/some_bytes.h"
+
+namespace understudy::sim {
+namespace {
+
+using DamageBeforeCopy = OnePair;
+
+TEST_F(DamageBeforeCopy, VersionsThatShareTheChunkAreNotWaitedForOneAfterTheOther) {
+  start({}, {"--hints", "off"});
+  world_.kill(*world_.find_process("ss1_backup"));
+  SimClient& alice = cluster_.client("alice");
+  put("/f", "rots" + some_bytes(1, 900'000));
+  for (int n = 0; n < 20; ++n) ASSERT_TRUE(*alice.await(alice.session().append("/f", "more"), 60s));
+  SimDisk& disk = world_.host("ss1").disk;
+  for (const auto& [name, inode] : disk.find("/data/segments")->entries) {
+    const size_t at = Bytes(inode->content).find("rots");
+    if (at != Bytes::npos) ASSERT_TRUE(disk.flip_bit("/data/segments/" + name, at));
+  }
+  cluster_.start("ss1_backup", {});
+  world_.run_for(10s);
+  ASSERT_EQ(cluster_.digest("ss1_backup")->files(), 0u);
+  perform("WAIT 30s");
+}
+
+}  // namespace
+}  // namespace understudy::sim
