@@ -279,8 +279,9 @@ TEST_P(FarPair, AFileWithALongPastIsHintedInPartsAndHoldsUpNoOther) {
   ASSERT_TRUE(world_.run_until([&] { return hints() > 0; }, 1min));
   const uint64_t at_once = hints();
   EXPECT_LT(at_once, 1000u);
-  world_.run_for(1s);
-  EXPECT_EQ(hints(), at_once + 1);
+  ASSERT_TRUE(world_.run_until([&] { return hints() > at_once; }, 1s));
+  EXPECT_EQ(hints(), at_once + 1) << "/behind comes before the rest of /busy";
+  EXPECT_TRUE(world_.run_until([&] { return hints() == 1001; }, 1s));
 }
 
 TEST_P(FarUnderstudy, GetsTheOtherHintsWhenOneAmongThemIsDamaged) {
