@@ -199,7 +199,7 @@ TEST_P(SmallBackup, AChangeOfABigFileNeedsRoomForTheChangeOnly) {
   world_.run_for(2s);
   world_.host("alice").disk.put("/big", "a new beginning" + some_bytes(20 * kMiB, 20 * kMiB));
   perform("PUT /big /big");
-  ASSERT_TRUE(output_of("WAIT 5s").starts_with("error"));
+  ASSERT_TRUE(output_of("WAIT 5s").starts_with("error: UNAVAILABLE"));
   disk.leave_free(20 * kMiB);
   EXPECT_TRUE(output_of("WAIT 20s").starts_with("both halves"));
 }
