@@ -273,6 +273,7 @@ Status FileSink::restart() {
 
 Status FileSink::finish(Attributes attributes) {
   if (ends_in_hole_) RETURN_IF_ERROR(file_->truncate(size_));
+  if (Status written = file_->check_written(); !written) return by_final_name(std::move(written).error());
   if (attributes.mode) {
     *attributes.mode &= kModeTaken;
   } else {

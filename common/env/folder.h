@@ -21,6 +21,8 @@ class LocalFile : public File {
   virtual Future<Status> write_here(uint64_t offset, std::vector<Bytes> pieces) {
     return write(offset, std::move(pieces), Sync::kNo);
   }
+  // What closing it would tell: a network file system says only then that the writes failed. It is no sync.
+  virtual Status check_written() = 0;
   // When anything of it changed last, which no program can set back. Not every disk knows.
   virtual std::optional<FileTime> changed_at() const { return std::nullopt; }
 };

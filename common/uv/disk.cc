@@ -254,6 +254,14 @@ class UvFile final : public LocalFile, public DirectIo {
     return {};
   }
 
+  // The close of any descriptor flushes.
+  Status check_written() override {
+    const int second = fcntl(file_->number, F_DUPFD_CLOEXEC, 0);
+    const int failed = second < 0 ? fdatasync(file_->number) : close(second);
+    if (failed != 0) return bytes_error(file_->path + ": writing", errno);
+    return {};
+  }
+
   std::optional<FileTime> changed_at() const override {
     struct stat about;
     if (fstat(file_->number, &about) != 0) return std::nullopt;

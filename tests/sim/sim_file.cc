@@ -77,6 +77,11 @@ class SimFile final : public LocalFile, public DirectIo {
     return {};
   }
 
+  Status check_written() override {
+    if (!process_.alive()) return dead();
+    return disk_.called(DiskCall::kSync);
+  }
+
   Status truncate(uint64_t size) override {
     if (!process_.alive()) return dead();
     if (!writable_) return fail(Code::kInternal, path_ + ": not open for writing");
