@@ -251,6 +251,46 @@ TEST_F(PartitionCopies, CountOlderVersionsBeforeAPairRetires) {
   EXPECT_TRUE(said.contains("NO_SPACE")) << said;
 }
 
+class DamagedSource : public PartitionCopies, public testing::WithParamInterface<size_t> {
+ protected:
+  // ss1 is started anew, so that it has nothing of the file in its memory.
+  void begin_with_bad_block(std::vector<std::string> options) {
+    options.insert(options.end(), {"--heartbeat-misses", "100"});
+    begin(options, GetParam());
+    EXPECT_TRUE(cluster_.stop("ss1"));
+    world_.run_for(5s);
+    cluster_.start("ss1");
+    world_.run_for(20s);
+    run("HANDBACK ss1");
+    SimDisk& disk = world_.host("ss1").disk;
+    const std::string segment = "/data/segments/" + disk.find("/data/segments")->entries.begin()->first;
+    const size_t at = disk.peek(segment)->find(noise(GetParam(), 1).substr(20'000, 32));
+    ASSERT_TRUE(disk.spoil(segment, at, at + 1));
+  }
+};
+
+TEST_P(DamagedSource, WithoutRoomForTheRepairGivesItsPartnersCopy) {
+  begin_with_bad_block({});
+  world_.host("ss1").disk.leave_free(0);
+  ASSERT_EQ(move("ss2", 2min), "ss2");
+  EXPECT_TRUE(holds(noise(GetParam(), 1)));
+}
+
+TEST_P(DamagedSource, WaitsForAPartnerThatHasNotFailedYet) {
+  begin_with_bad_block({});
+  world_.net().partition("ss1", "ss2");
+  world_.net().set_link("nm", "ss1", {.latency_min = 100ms, .latency_max = 100ms});
+  move("ss2", 0s);
+  world_.run_for(100ms);
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(1min);
+  cluster_.start("ss1_backup");
+  ASSERT_EQ(move("ss2", 2min), "ss2");
+  EXPECT_TRUE(holds(noise(GetParam(), 1)));
+}
+
+INSTANTIATE_TEST_SUITE_P(SmallAndBig, DamagedSource, testing::Values(40'000, 2 << 20));
+
 TEST_F(PartitionCopies, TellHowFarABigFileIs) {
   begin({"--move-rate", "1000000"}, 8 << 20);
   EXPECT_EQ(move("ss2", 12s), "ss1");

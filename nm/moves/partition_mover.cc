@@ -130,6 +130,10 @@ Task<Status> PartitionMover::copy_and_switch(PartitionMove move) {
   if (source == nullptr || !failover_->monitor().serving(from->name))
     co_return fail(Code::kUnavailable, from->name + " has no acting primary");
   for (PairId pair : {move.from, move.to}) CO_RETURN_IF_ERROR(check_in_sync(*catalogue_, pair));
+  // What the source cannot read comes from its partner, and would be given up without it.
+  for (const std::string& half : halves_of(*catalogue_, move.from)) {
+    if (!links_->peer(half)) co_return fail(Code::kUnavailable, half + " is not connected");
+  }
   // Whoever registers from here on may bring what was not looked at.
   const uint64_t since = catalogue_->applied_index();
   const std::string source_name = source->name;

@@ -69,6 +69,8 @@ Task<Result<Bytes>> Contents::read_chunk(FileId file, ChunkRefInfo ref, Through 
   CO_ASSIGN_OR_RETURN(auto place, place_of(file, ref.hash));
   if (!place) {
     auto brought = co_await mender_->bring_lost_chunk(file, ref);
+    if (!brought && brought.error().code == Code::kNoSpace)
+      brought = co_await mender_->chunk_from_partner(file, ref.hash);
     if (brought) co_return brought;
     co_return fail(bytes.error().code, bytes.error().message + "; " + brought.error().message);
   }

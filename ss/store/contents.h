@@ -25,12 +25,14 @@ class Mender {
   virtual bool is_damaged(Lsn lsn) const = 0;
   // It counts as damaged from now on, and nobody waits for its repair.
   virtual void suspect_chunk(FileId file, ChunkHash hash, ChunkPlace place) = 0;
-  // Each repairs the record, as far as it can. Where that takes long, it returns the partner's copy instead,
-  // and the repair follows.
+  // Each repairs the record, as far as it can. Where that takes long, or finds no room, it returns the
+  // partner's copy instead, and the repair follows.
   virtual Task<StoredVersionRef> mend_version(Lsn lsn) = 0;
   virtual Task<std::optional<Bytes>> mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) = 0;
   // One that a version names and the index does not know.
   virtual Task<Result<Bytes>> bring_lost_chunk(FileId file, ChunkRefInfo ref) = 0;
+  // Verified, and not stored.
+  virtual Task<Result<Bytes>> chunk_from_partner(FileId file, ChunkHash hash) = 0;
 };
 
 // Chunks of a file one behind the other, and where the first begins.

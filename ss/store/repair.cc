@@ -193,16 +193,20 @@ void Repair::keep_as_damaged(const Attempt& repair) {
   }
 }
 
-// Each repair in a packed segment writes all of it anew, perhaps behind a compaction. No reader waits for that.
+// Each repair in a packed segment writes all of it anew, perhaps behind a compaction. No reader waits for that,
+// nor for room on the disk.
 Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
   const Lsn end = end_of_chunk(file, hash, place);
-  if (core_.log().is_packed(place.lsn)) {
-    if (auto copy = co_await chunk_from_partner(file, hash)) {
-      mend_soon(place.lsn, end);
-      co_return *std::move(copy);
-    }
+  const bool later = core_.log().is_packed(place.lsn);
+  if (!later) {
+    co_await found_damage(place.lsn, end);
+    if (!is_damaged(place.lsn)) co_return std::nullopt;
   }
-  co_await found_damage(place.lsn, end);
+  if (auto copy = co_await chunk_from_partner(file, hash)) {
+    if (later) mend_soon(place.lsn, end);
+    co_return *std::move(copy);
+  }
+  if (later) co_await found_damage(place.lsn, end);
   co_return std::nullopt;
 }
 
@@ -214,13 +218,16 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
   const auto rows = core_.index().versions_in(lsn, Lsn{number(lsn) + 1});
   if (!rows || rows->size() != 1) co_return nullptr;
   const VersionRow& row = rows->front();
-  if (core_.log().is_packed(lsn)) {
-    if (auto copy = co_await version_from_partner(row)) {
-      mend_soon(lsn, row.end);
-      co_return decode_stored_version(*std::move(copy)).value_or(nullptr);
-    }
+  const bool later = core_.log().is_packed(lsn);
+  if (!later) {
+    co_await found_damage(lsn, row.end);
+    if (!is_damaged(lsn)) co_return nullptr;
   }
-  co_await found_damage(lsn, row.end);
+  if (auto copy = co_await version_from_partner(row)) {
+    if (later) mend_soon(lsn, row.end);
+    co_return decode_stored_version(*std::move(copy)).value_or(nullptr);
+  }
+  if (later) co_await found_damage(lsn, row.end);
   co_return nullptr;
 }
 
@@ -469,7 +476,6 @@ Task<Status> Repair::bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, By
   co_return Status{};
 }
 
-// Verified.
 Task<Result<Bytes>> Repair::chunk_from_partner(FileId file, ChunkHash hash) {
   if (!core_.partner()) co_return fail(Code::kUnavailable, "no partner is in reach");
   CO_ASSIGN_OR_RETURN(Bytes bytes, co_await core_.partner()->chunk(file, hash, {}));

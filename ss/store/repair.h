@@ -39,6 +39,7 @@ class Repair final : public Mender {
   Task<StoredVersionRef> mend_version(Lsn lsn) override;
   Task<std::optional<Bytes>> mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) override;
   Task<Result<Bytes>> bring_lost_chunk(FileId file, ChunkRefInfo ref) override;
+  Task<Result<Bytes>> chunk_from_partner(FileId file, ChunkHash hash) override;
 
   // For as long as the store runs: repairs the packed segments in which a reader met damage.
   Task<void> keep();
@@ -108,7 +109,6 @@ class Repair final : public Mender {
   Task<Result<LogRecord>> version_from_partner(VersionRow row);
   Task<Status> bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
   Task<Status> bring_name(FileId object, Attempt* repair);
-  Task<Result<Bytes>> chunk_from_partner(FileId file, ChunkHash hash);
   Task<Result<std::vector<ChunkRow>>> chunks_in(Lsn from, Lsn to);
 
   StoreCore& core_;
