@@ -347,7 +347,8 @@ Task<Status> NameNode::begin_log_anew() {
   raft.id = me_.id;
   raft.address = std::to_string(me_.number);
   raft.database_id = catalogue_->database_id();
-  auto behind = catalogue_->begins_behind().value_or(raft::Snapshot{.index = catalogue_->applied_index(), .term = 0, .membership = {}});
+  CO_ASSIGN_OR_RETURN(const auto noted, catalogue_->begins_behind());
+  auto behind = noted.value_or(raft::Snapshot{.index = catalogue_->applied_index(), .term = 0, .membership = {}});
   CO_RETURN_IF_ERROR(co_await RaftNode::begin_behind(env_, std::move(raft), std::move(behind)));
   co_return catalogue_->set_copy(catalogue_->is_copy(), false);
 }

@@ -359,7 +359,7 @@ class Catalogue {
   Task<Result<uint64_t>> copy_for_member(std::string path);
   static Status note_beginning(Env& env, const std::string& path, const raft::Snapshot& snapshot);
   // Where the log begins that goes with this one, if it came from another name node.
-  std::optional<raft::Snapshot> begins_behind();
+  Result<std::optional<raft::Snapshot>> begins_behind();
   // Durable when it ends.
   Status set_copy(bool copy, bool log_begins_anew);
 

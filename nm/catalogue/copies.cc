@@ -60,15 +60,15 @@ Status Catalogue::note_beginning(Env& env, const std::string& path, const raft::
   return copy->checkpoint_here();
 }
 
-std::optional<raft::Snapshot> Catalogue::begins_behind() {
+Result<std::optional<raft::Snapshot>> Catalogue::begins_behind() {
   {
     auto there = store_->db().statement("SELECT 1 FROM sqlite_master WHERE name = 'begins_behind'");
-    auto found = there.step();
-    if (!found || !*found) return std::nullopt;
+    ASSIGN_OR_RETURN(const bool found, there.step());
+    if (!found) return std::nullopt;
   }
   auto row = store_->db().statement("SELECT log_index, term, members FROM begins_behind");
-  auto found = row.step();
-  if (!found || !*found) return std::nullopt;
+  ASSIGN_OR_RETURN(const bool found, row.step());
+  if (!found) return std::nullopt;
   auto members = raft::decode_membership(row.column_bytes(2));
   if (!members) return std::nullopt;
   return raft::Snapshot{

@@ -101,7 +101,7 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
     if (under_way.empty() || another_goes()) {
       auto batch = state_->store->announceable(sent_upto(), items_max_);
       if (batch.items.empty() && under_way.empty()) {
-        looked_through_ = state_->store->durable_lsn();
+        looked_through_ = batch.to;  // Not further, if the index could not be read.
         progress_.notify_all();
         auto changed = state_->store->durable_changed();
         co_await changed;

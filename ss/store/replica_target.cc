@@ -335,7 +335,7 @@ Status ReplicaTarget::keep_version_aside(wire::VersionRecord record, uint64_t ar
       return fail(Code::kInvalid, "no chunk of a list");
     ASSIGN_OR_RETURN(auto place, contents_.whole_place_of(file, ref.hash));
     if (!place || place->size != ref.size)
-      return fail(Code::kNotFound, name_of(file) + ": chunk " + ref.hash.to_hex() + " is not here");
+      return fail(Code::kUnavailable, name_of(file) + ": chunk " + ref.hash.to_hex() + " is not here");
     if (stored->inline_content.empty()) size += ref.file_bytes();
   }
   if ((size != record.size_bytes() && !(size == 0 && record.trimmed())) ||
