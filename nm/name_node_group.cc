@@ -378,17 +378,13 @@ Task<void> NameNode::let_go_of_hints() {
     return raft.leader() != raft::kNobody && raft.leader() != me_.id &&
            raft.snapshot_at(raft.applied_index()).term == raft.term();
   };
-  Lsn trimmed[2] = {kNoLsn, kNoLsn};
   while (true) {
     auto pause = sleep_for(env_, kLookAtHintsEvery);
     co_await pause;
     if (leading_ || !decided() || (!hint_store_ && !env_.disk.info(options_.folder + "/hints"))) continue;
     auto opening = open_hints();
     if (!co_await opening || leading_ || !decided()) continue;
-    for (bool sync : {false, true}) {
-      const Lsn needed = catalogue_->first_hint_lsn(sync, me_.id);
-      if (std::exchange(trimmed[sync], needed) != needed) hint_store_->trim(sync, needed);
-    }
+    for (bool sync : {false, true}) hint_store_->trim(sync, catalogue_->first_hint_lsn(sync, me_.id));
   }
 }
 

@@ -101,6 +101,25 @@ TEST(HintStore, APowerCutAtEveryPoint) {
   }
 }
 
+Task<void> trim_twice(Env& env, SimDisk* disk) {
+  auto store = (co_await HintStore::open(env, "/data/hints", StoreId(32, 'a'), 8192)).value();
+  Lsn lsn{};
+  for (uint64_t n = 2; n <= kHints; n += 2) EXPECT_TRUE(co_await write_hint(store.get(), n, &lsn));
+  EXPECT_GT(disk->find("/data/hints/promised")->entries.size(), 2u);
+  disk->fail_call(DiskCall::kName, 1);
+  store->trim(true, store->end(true));
+  store->trim(true, store->end(true));
+}
+
+TEST(HintStore, ASegmentThatCouldNotBeRemovedGoesNextTime) {
+  SimWorld world(1);
+  SimHost& host = world.host("nm");
+  host.disk.put("/data/placeholder", "");
+  world.start(host, "keeper", [&host](Env& env) { return trim_twice(env, &host.disk); });
+  world.run_for(10s);
+  EXPECT_EQ(host.disk.find("/data/hints/promised")->entries.size(), 1u);
+}
+
 TEST(HintStore, EveryCallFailsOnce) {
   for (Code code : {Code::kInternal, Code::kNoSpace}) {
     for (uint64_t n = 1;; ++n) {

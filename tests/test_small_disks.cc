@@ -30,6 +30,17 @@ class SmallDisks : public OnePair {
   }
 };
 
+TEST_F(SmallDisks, ALocalDiskThatRefusesAtTheCloseKeepsTheOldFile) {
+  start_with({});
+  put_file("/f", 1000);
+  SimDisk& local = world_.host("alice").disk;
+  local.put("/here", "old");
+  local.fail_call(DiskCall::kSync, 1, Code::kNoSpace);
+  const std::string said = output_of("GET /f /here");
+  EXPECT_TRUE(said.contains("NO_SPACE")) << said;
+  EXPECT_EQ(local.peek("/here"), "old");
+}
+
 TEST_F(SmallDisks, HintsOfAsyncWritesLeaveTheNameNodeRoom) {
   start_with({"--hint-interval", "1s"});
   world_.host("nm").disk.set_quota(84 * kMiB);
@@ -61,18 +72,65 @@ TEST_F(SmallDisks, HintsOfAsyncWritesGiveTheDiskToASyncWrite) {
   EXPECT_TRUE(put_file("/sync", 48 * kMiB, "sync-bob").contains("also on nm1"));
 }
 
-TEST_F(SmallDisks, SyncWritesThatFitOnlyOneByOneLeaveTheNameNodeRoom) {
+TEST_F(SmallDisks, HintsOfAsyncWritesStayForASmallChangeOfABigFile) {
+  start_with({"--hint-interval", "1s"});
+  put_file("/big", 64 * kMiB, "sync-bob");
+  world_.host("nm").disk.set_quota(104 * kMiB);
+  kill_backup();
+  put_file("/async", 20 * kMiB);
+  world_.run_for(5s);
+  SimClient& bob = cluster_.client("sync-bob");
+  ASSERT_TRUE(*bob.await(bob.session().append("/big", "more"), 1min));
+  const std::string said = output_of("STATUS");
+  EXPECT_TRUE(said.contains("2 hints kept for it")) << said;
+}
+
+TEST_F(SmallDisks, HintsForAnotherPairGiveTheDiskToASyncWriteToo) {
+  start_with({"--hint-interval", "1s"});
+  for (const char* server : {"ss2", "ss2_backup"}) cluster_.start(server, kServer);
+  world_.run_for(10s);
+  world_.host("nm").disk.set_quota(104 * kMiB);
+  world_.kill(*world_.find_process("ss2_backup"));
+  kill_backup();
+  output_of("SETPLACE / ss2", "admin");
+  put_file("/async", 32 * kMiB);
+  world_.run_for(5s);
+  ASSERT_LT(free_bytes("nm"), 72 * kMiB);
+  output_of("SETPLACE / ss1", "admin");
+  const std::string said = put_file("/sync", 48 * kMiB, "sync-bob");
+  EXPECT_TRUE(said.contains("also on nm1")) << said;
+}
+
+TEST_F(SmallDisks, AHintThatFilledTheDiskInVainIsNotStoredAgainAndAgain) {
+  start_with({});
+  world_.host("nm").disk.set_quota(60 * kMiB);
+  put_file("/first", 100, "sync-bob");
+  kill_backup();
+  put_file("/big", 40 * kMiB, "bob");
+  output_of("ADDACCESS -W /big sync-bob", "bob");
+  world_.net().set_link("ss1", "nm", {.bytes_per_second = 20'000'000});
+  SimClient& bob = cluster_.client("sync-bob");
+  bob.await(bob.session().append("/big", "more"), 1ms);
+  auto is_filled = [&] { return free_bytes("nm") < 40 * kMiB; };
+  ASSERT_TRUE(world_.run_until(is_filled, 10s));
+  ASSERT_TRUE(world_.run_until([&] { return !is_filled(); }, 10s));
+  EXPECT_FALSE(world_.run_until(is_filled, 1min));
+}
+
+TEST_F(SmallDisks, OfSyncWritesThatFitOnlyOneByOneTheFirstIsStored) {
   start_with({});
   world_.host("nm").disk.set_quota(60 * kMiB);
   kill_backup();
   put_file("/first", 100, "sync-bob");
   world_.net().set_link("ss1", "nm", {.bytes_per_second = 10'000'000});
+  std::vector<const CommandRun*> puts;
   for (const std::string user : {"sync-bob", "sync-carol", "sync-dave"}) {
     world_.host(user).disk.put("/big", some_bytes(user.size(), 20 * kMiB));
-    cluster_.client(user).begin("PUT /big /" + user);
+    puts.push_back(&cluster_.client(user).begin("PUT /big /" + user));
     world_.run_for(200ms);
   }
   world_.run_for(1min);
+  EXPECT_TRUE(puts[0]->output().contains("also on nm1")) << puts[0]->output();
   EXPECT_GE(free_bytes("nm"), 30 * kMiB);
   cluster_.start("ss1_backup", {});
   EXPECT_TRUE(output_of("WAIT 2m").starts_with("both halves"));

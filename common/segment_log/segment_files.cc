@@ -182,9 +182,10 @@ Task<Status> SegmentFiles::keep(Lsn base, std::shared_ptr<File> file) {
 }
 
 Status SegmentFiles::remove(Lsn base) {
-  const std::string gone = path(base);
+  // Until it is gone it is known: the next one must not go before it.
+  const Status removed = env_.disk.remove(path(base));
+  if (!removed && removed.error().code != Code::kNotFound) return removed;
   segments_.erase(base);
-  RETURN_IF_ERROR(env_.disk.remove(gone));
   return env_.disk.sync_folder(folder_);
 }
 

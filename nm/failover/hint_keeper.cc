@@ -46,7 +46,8 @@ HintKeeper::HintKeeper(Env& env, DurabilitySettings settings, uint64_t name_node
       links_(links),
       failover_(failover),
       store_(store),
-      delivery_(delivery) {}
+      delivery_(delivery),
+      turns_(env.executor) {}
 
 uint64_t HintKeeper::staying_bytes(const std::string& target) const {
   const Server* server = catalogue_->server(target);
@@ -63,8 +64,8 @@ Status HintKeeper::possible(const std::string& target) const {
 }
 
 uint64_t HintKeeper::room_bytes(const std::string& target) const {
-  const uint64_t staying = staying_bytes(target), giving_way = catalogue_->all_hints().bytes - staying;
-  return std::min(room_beside(staying), std::min(settings_.hint_bytes_max, store_->room_bytes(/*sync=*/true)) + giving_way);
+  const uint64_t on_disk = std::min(settings_.hint_bytes_max, store_->room_bytes(/*sync=*/true));
+  return std::min(room_beside(staying_bytes(target)), on_disk + store_->trimmable_bytes(/*sync=*/false));
 }
 
 uint64_t HintKeeper::room_for_expiring() const {
@@ -92,8 +93,7 @@ void HintKeeper::trim(bool sync) {
   // While none is listed, what attempts that failed have left goes too.
   const Lsn needed = std::min(catalogue_->first_hint_lsn(sync, name_node_), store_->end(sync));
   // Nobody may be between writing a hint and having it listed, so this is for quiet times.
-  if (needed == trimmed_[sync] || keeping_[sync] > 0 || (undecided_ && needed == store_->end(sync))) return;
-  trimmed_[sync] = needed;
+  if (keeping_[sync] > 0 || (undecided_ && needed == store_->end(sync))) return;
   store_->trim(sync, needed);
 }
 
@@ -198,6 +198,18 @@ Task<void> HintKeeper::give_way(std::string target, std::string limit) {
   gave_way_.insert(target);
   const uint64_t dropped = co_await drop_before(target, INT64_MAX);
   co_await tell_expired(std::move(target), dropped, "gave way to a sync write (" + limit + ")");
+}
+
+// The hints that expire stand in one log, so those of any half hold the space of all behind them.
+Task<void> HintKeeper::free_the_disk() {
+  if (store_->trimmable_bytes(/*sync=*/false) == 0) co_return;
+  std::vector<std::string> targets;
+  for (const auto& [id, server] : catalogue_->servers()) {
+    const HintTotals totals = catalogue_->hint_totals(id);
+    if (totals.bytes > totals.sync_bytes) targets.push_back(server.name);
+  }
+  for (const std::string& target : targets) co_await give_way(target, "the name node's disk");
+  trim(/*sync=*/false);
 }
 
 Task<uint64_t> HintKeeper::drop_before(std::string target, int64_t before_us) {
@@ -305,13 +317,18 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     Keeping& operator=(const Keeping&) = delete;
     ~Keeping() { --*count; }
   };
-  uint64_t bytes_at_most = 0;
-  for (const wire::VersionRecord& version : versions) bytes_at_most += version.size_bytes();
-  // On a short disk there is no room for both, not even for a moment.
-  if (sync && bytes_at_most > store_->room_bytes(sync) && staying_bytes(target) < catalogue_->all_hints().bytes) {
-    co_await give_way(target, "the name node's disk");
-    trim(/*sync=*/false);
+  uint64_t inline_bytes = 0, put_bytes = 0;  // Other changes of a big file share most of its chunks.
+  for (const wire::VersionRecord& version : versions) {
+    inline_bytes += version.inline_content().size();
+    const bool put = version.kind() == wire::CHANGE_CREATE || version.kind() == wire::CHANGE_PUT;
+    if (put && is_big(version)) put_bytes += version.size_bytes();
   }
+  HintTurns::Turn turn(&turns_);
+  if (sync && put_bytes > 0) {
+    auto waiting = turn.wait(put_bytes, [this, target] { return room_bytes(target); });
+    co_await waiting;
+  }
+  if (sync && inline_bytes > store_->room_bytes(sync)) co_await free_the_disk();
   Keeping keeping(&keeping_[sync]);
   wire::Command command;
   auto* hints = command.mutable_add_hints();
@@ -328,6 +345,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   }
   const uint64_t refusals = store_->refusals(sync);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
+  if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];
     wire::HintRecord record;

@@ -16,6 +16,7 @@
 #include "nm/catalogue/types.h"
 #include "nm/core/unfit_hints.h"
 #include "nm/failover/durability_settings.h"
+#include "nm/failover/hint_turns.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/servers/server_links.h"
@@ -42,7 +43,7 @@ class HintKeeper {
                               std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns);
   // OK: promised hints are kept; else why not.
   Status possible(const std::string& target) const;
-  // So many more bytes of promised hints may be kept. The target's other hints give way to them.
+  // So many more bytes of promised hints may be kept. Other hints give way to them.
   uint64_t room_bytes(const std::string& target) const;
 
  private:
@@ -55,6 +56,7 @@ class HintKeeper {
   uint64_t room_beside(uint64_t bytes) const { return settings_.hint_bytes_max - std::min(settings_.hint_bytes_max, bytes); }
   Task<void> expire(std::string target);
   Task<void> give_way(std::string target, std::string limit);
+  Task<void> free_the_disk();
   void trim(bool sync);
   // Those that are not promised; how many.
   Task<uint64_t> drop_before(std::string target, int64_t before_us);
@@ -86,9 +88,8 @@ class HintKeeper {
   bool budget_told_ = false;
   bool left_a_rest_ = false;  // Of a file with many new versions: the next round begins at once.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
-  // Of those that expire, and of promised ones:
-  uint32_t keeping_[2] = {};  // under way between the store and the log,
-  Lsn trimmed_[2] = {};       // and how far the store was trimmed.
+  uint32_t keeping_[2] = {};  // Under way between the store and the log: those that expire, and promised ones.
+  HintTurns turns_;
 };
 
 }  // namespace understudy

@@ -93,9 +93,15 @@ Task<Result<HintStore::Chunk>> HintStore::chunk(bool sync, Lsn lsn, Bytes hash) 
 
 void HintStore::trim(bool sync, Lsn first_needed) {
   Lsn before = std::min(first_needed, log(sync).durable_end());
-  if (auto trimmed = log(sync).trim_before(before); !trimmed) {
-    log_warning("old hints stay on the disk: " + trimmed.error().to_string());
-  }
+  if (before == trimmed_[sync]) return;
+  const Status trimmed = log(sync).trim_before(before);
+  if (trimmed) trimmed_[sync] = before;
+  const bool told = std::exchange(trim_failed_[sync], !trimmed);
+  if (!trimmed && !told) log_warning("old hints stay on the disk: " + trimmed.error().to_string());
+}
+
+uint64_t HintStore::trimmable_bytes(bool sync) {
+  return number(log(sync).segment_of(end(sync))) - number(log(sync).segment_of(log(sync).begin()));
 }
 
 }  // namespace understudy

@@ -39,8 +39,10 @@ class HintStore final : public HintReader {
   Task<Result<Chunk>> chunk(bool sync, Lsn lsn, Bytes hash) override;
 
   Lsn end(bool sync) { return log(sync).durable_end(); }
-  // Nobody needs what stands before.
+  // Nobody needs what stands before. Where the disk refuses, the next call tries again.
   void trim(bool sync, Lsn first_needed);
+  // So much of the disk is free once none of that kind is needed.
+  uint64_t trimmable_bytes(bool sync);
 
   // What is damaged of it on the disk.
   Task<Result<std::vector<std::pair<Lsn, Lsn>>>> verify(bool sync, uint64_t bytes_per_second) {
@@ -60,6 +62,8 @@ class HintStore final : public HintReader {
   Env& env_;
   std::string folder_;
   uint64_t refusals_[2] = {};  // Before the logs, which may count to their end.
+  Lsn trimmed_[2] = {};
+  bool trim_failed_[2] = {};
   std::unique_ptr<SegmentLog> sync_;
   std::unique_ptr<SegmentLog> async_;
 };

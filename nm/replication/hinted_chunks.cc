@@ -114,6 +114,19 @@ Task<Result<std::vector<uint32_t>>> HintWriter::missing(ChunkRefs list, uint32_t
   co_return missing;
 }
 
+// The budget knows nothing of others who store at the same time, nor of what frames a chunk.
+Task<Status> HintWriter::room_on_disk(uint64_t bytes) {
+  auto fits = [&] { return bytes <= store_->room_bytes(sync_); };
+  co_await store_->room(sync_);
+  if (fits()) co_return Status{};
+  // What is being written may count twice.
+  CO_RETURN_IF_ERROR(co_await store_->durable(sync_));
+  if (!fits() && make_room_) co_await make_room_();
+  if (fits()) co_return Status{};
+  over_budget_ = bytes_ >= budget_ / 8 * 7;  // It was not for others, so another try would end alike.
+  co_return fail(Code::kNoSpace, "the name node's disk has no room for more hints");
+}
+
 // A list goes behind all that it names.
 Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   over_budget_ = bytes_ + bytes.size() > budget_;
@@ -129,9 +142,7 @@ Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
     if (lists_.size() == kListsRemembered) lists_.clear();  // What an append changes comes last.
     lists_[ref.hash] = bytes;
   }
-  co_await store_->room(sync_);
-  // The budget knows nothing of others who store at the same time.
-  if (bytes.size() > store_->room_bytes(sync_)) co_return fail(Code::kNoSpace, "the name node's disk has no room for more hints");
+  CO_RETURN_IF_ERROR(co_await room_on_disk(bytes.size()));
   const Lsn lsn = store_->append_chunk(sync_, std::move(head), std::move(bytes));
   stored_[ref.hash] = lsn;
   first_ = std::min(first_, lsn);

@@ -4,6 +4,7 @@
 // one, or a hint of it stands before this one, so with it they make the whole.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <set>
 #include <string>
@@ -42,6 +43,9 @@ class HintWriter final : private ChunkTarget {
   HintWriter(Executor* executor, HintStore* store, ServerLinks* links, std::string source, bool sync, uint64_t budget)
       : executor_(executor), store_(store), links_(links), source_(std::move(source)), sync_(sync), budget_(budget) {}
 
+  // Awaited before a chunk is refused for it.
+  void when_disk_is_short(std::function<Task<void>()> make_room) { make_room_ = std::move(make_room); }
+
   // Where each of version.chunks stands in the store; kNoLsn: the version before has it.
   // NO_SPACE beyond the budget.
   Task<Result<std::vector<Lsn>>> keep(wire::VersionRecord version);
@@ -53,6 +57,7 @@ class HintWriter final : private ChunkTarget {
  private:
   Task<Result<std::vector<uint32_t>>> missing(ChunkRefs list, uint32_t level) override;
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override;
+  Task<Status> room_on_disk(uint64_t bytes);
   Task<Result<wire::VersionRecord>> record_before(wire::VersionRecord version);
   // Reads what the version before has down to this level, except under lists that this version has too.
   Task<Status> look_before(uint32_t level);
@@ -66,6 +71,7 @@ class HintWriter final : private ChunkTarget {
   std::string source_;
   bool sync_;
   uint64_t budget_;
+  std::function<Task<void>()> make_room_;
   uint64_t bytes_ = 0;
   bool over_budget_ = false;
   Lsn first_{UINT64_MAX};
