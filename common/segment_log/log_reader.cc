@@ -49,7 +49,7 @@ Task<Result<Bytes>> LogReader::read_around(uint64_t offset, uint64_t size) {
     auto read = file_->read(at, static_cast<uint32_t>(next - at));
     auto bytes = co_await read;
     if (!bytes && bytes.error().code != Code::kCorrupt) co_return bytes;
-    if (!bytes) unreadable_end_ = std::max(unreadable_end_, next);
+    if (!bytes) unreadable_.insert((at / kDiskBlockSize + 1) * kDiskBlockSize);
     all += bytes ? *bytes : Bytes(next - at, '\0');
     if (all.size() < next - offset) break;  // The file ends there.
     at = next;
@@ -137,9 +137,9 @@ Task<Result<bool>> LogReader::proves_damage() {
     if (holds(offset, kRecordHeaderSize) && lsn_in_header(view(offset, kRecordHeaderSize)) != Lsn{base_ + offset}) continue;
     CO_ASSIGN_OR_RETURN(auto record, co_await record_at(offset));
     if (record && record->durable_lsn > position()) co_return true;
-    if (begun && unreadable_end_ > offset_) co_return true;
+    if (begun && met_unreadable(offset_)) co_return true;
   }
-  co_return begun && unreadable_end_ > offset_;
+  co_return begun && met_unreadable(offset_);
 }
 
 Task<Result<bool>> LogReader::is_unwritten() {
@@ -149,7 +149,7 @@ Task<Result<bool>> LogReader::is_unwritten() {
     if (rest.empty() || rest.find_first_not_of('\0') != BytesView::npos) co_return false;
     offset += rest.size();
   }
-  co_return unreadable_end_ <= offset_;
+  co_return !met_unreadable(offset_);
 }
 
 }  // namespace understudy

@@ -5,6 +5,7 @@
 
 #include <memory>
 #include <optional>
+#include <set>
 
 #include "common/env/env.h"
 #include "common/env/task.h"
@@ -41,7 +42,12 @@ class LogReader {
   Task<Result<bool>> proves_damage();
   // All that is left are zeros, which were written ahead of records (log_writer.h).
   Task<Result<bool>> is_unwritten();
-  bool met_unreadable() const { return unreadable_end_ > 0; }
+  bool met_unreadable() const { return !unreadable_.empty(); }
+  // Within these places of the file.
+  bool met_unreadable(uint64_t from, uint64_t to = UINT64_MAX) const {
+    const auto first = unreadable_.upper_bound(from);
+    return first != unreadable_.end() && *first - kDiskBlockSize < to;
+  }
 
  private:
   // Makes [offset, offset + size) stand in the window, unless the file is shorter.
@@ -70,7 +76,7 @@ class LogReader {
   Lsn from_ = kNoLsn;
   Bytes window_;
   uint64_t window_at_ = 0;
-  uint64_t unreadable_end_ = 0;  // Of the last block that the disk could not read; 0: none.
+  std::set<uint64_t> unreadable_;  // The ends of the blocks that the disk could not read.
 };
 
 }  // namespace understudy

@@ -180,6 +180,12 @@ Task<Result<std::unique_ptr<LogReader>>> SegmentLog::open_segment(Lsn base, Lsn 
   co_return std::make_unique<LogReader>(file, path, base, std::max(from, Lsn{number(base) + kSegmentHeaderSize}), size);
 }
 
+Task<Result<std::unique_ptr<LogReader>>> SegmentLog::open_without_frame(Lsn base) {
+  CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
+  if (!segment.packed) co_return fail(Code::kInvalid, segment.path + ": is not packed");
+  co_return std::make_unique<LogReader>(segment.file, segment.path, segment.packed, base);
+}
+
 Task<Result<bool>> SegmentLog::header_is_whole(Lsn base) {
   if (files_->is_packed(base)) co_return true;
   CO_ASSIGN_OR_RETURN(auto file, open_for_verifying(env_, files_->path(base)));
@@ -191,11 +197,11 @@ Task<Result<bool>> SegmentLog::header_is_whole(Lsn base) {
   co_return header && header->base_lsn == base;
 }
 
-Task<Status> SegmentLog::mend_frame(Lsn base) {
-  if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, {}, {});
+Task<Status> SegmentLog::mend_frame(Lsn base, Unreadable unreadable) {
+  if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, {}, {}, unreadable);
   CO_ASSIGN_OR_RETURN(auto file, files_->open(base));
   CO_ASSIGN_OR_RETURN(const bool readable, co_await is_readable(file, 0, kSegmentHeaderSize));
-  if (!readable) co_return co_await mend_elsewhere(base, {}, {});
+  if (!readable) co_return co_await mend_elsewhere(base, {}, {}, unreadable);
   const Status written = co_await write_and_sync(file, {{0, encode_segment_header({options_.store_id, base})}});
   if (written) files_->note_mended_frame(base);
   co_return written;
@@ -227,9 +233,9 @@ Task<Status> SegmentLog::write_and_sync(std::shared_ptr<File> file, std::vector<
   co_return synced;
 }
 
-Task<Status> SegmentLog::put_back(Lsn in_segment, Stretches unneeded, std::map<Lsn, Bytes> records) {
+Task<Status> SegmentLog::put_back(Lsn in_segment, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable) {
   const Lsn base = files_->containing(in_segment);
-  if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, std::move(unneeded), std::move(records));
+  if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, std::move(unneeded), std::move(records), unreadable);
   if (records.empty()) co_return Status{};
   const Lsn first = records.begin()->first, last = records.rbegin()->first;
   if (first < begin() || number(last) + records.rbegin()->second.size() > number(durable_end())) {
@@ -239,14 +245,14 @@ Task<Status> SegmentLog::put_back(Lsn in_segment, Stretches unneeded, std::map<L
   const uint64_t first_at = number(first) - number(base);
   const uint64_t end_at = number(last) - number(base) + records.rbegin()->second.size();
   CO_ASSIGN_OR_RETURN(const bool readable, co_await is_readable(file, first_at, end_at));
-  if (!readable) co_return co_await mend_elsewhere(base, std::move(unneeded), std::move(records));
+  if (!readable) co_return co_await mend_elsewhere(base, std::move(unneeded), std::move(records), unreadable);
   std::vector<std::pair<uint64_t, Bytes>> writes;
   for (auto& [lsn, bytes] : records) writes.emplace_back(number(lsn) - number(base), std::move(bytes));
   co_return co_await write_and_sync(file, std::move(writes));
 }
 
 // A closed segment is written anew, as a packed one, with what came back.
-Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records) {
+Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable) {
   CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
   CO_ASSIGN_OR_RETURN(auto file, files_->create_packing());
   // Of a plain one nothing was ever taken out.
@@ -280,6 +286,9 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
         const Lsn upto = comes ? back->first : next;
         const auto behind = unneeded.upper_bound(rest);
         if (rest < upto && (behind == unneeded.begin() || std::prev(behind)->second < upto)) {
+          if (unreadable == Unreadable::kSpare && reader.met_unreadable(offset, offset + size)) {
+            co_return fail(Code::kConflict, segment.path + ": the disk cannot read a part that has not come back");
+          }
           CO_RETURN_IF_ERROR(co_await writer.add_damaged(std::exchange(no_record, Bytes(kRecordHeaderSize, '\0'))));
         }
         if (!comes) break;
@@ -305,7 +314,7 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
 
 // What stands in a packed segment has no places of its own; and where the disk could not read, nothing is
 // written any more: it may fail at that too, and only when it is synced.
-Task<Status> SegmentLog::mend_elsewhere(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records) {
+Task<Status> SegmentLog::mend_elsewhere(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable) {
   co_await packing_.acquire(1);
   SemaphoreTurn turn(&packing_);
   if (files_->containing(base) != base) {
@@ -326,7 +335,7 @@ Task<Status> SegmentLog::mend_elsewhere(Lsn base, Stretches unneeded, std::map<L
   if (space && file && space->free_bytes + reserve < file->size_bytes) {
     co_return fail(Code::kNoSpace, fmt::format("{}: is mended by a copy of {} MiB; make room", files_->path(base), (file->size_bytes >> 20) + 1));
   }
-  auto written = co_await write_mended(base, std::move(unneeded), std::move(records));
+  auto written = co_await write_mended(base, std::move(unneeded), std::move(records), unreadable);
   if (!written) {
     (void)files_->drop_packing();
     co_return written;

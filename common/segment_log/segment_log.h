@@ -114,8 +114,13 @@ class SegmentLog {
   Task<Result<std::unique_ptr<LogReader>>> open_segment(Lsn base, Lsn from, Lsn upto);
   // Whether the header of a plain segment is whole, on the disk; true of a packed one.
   Task<Result<bool>> header_is_whole(Lsn base);
+  // A cursor over a packed segment whose frame is damaged.
+  Task<Result<std::unique_ptr<LogReader>>> open_without_frame(Lsn base);
+  // What the disk cannot read now it may read later, but not once the segment was written anew without it. kSpare: CONFLICT,
+  // and nothing changes, unless all of that comes back or is unneeded.
+  enum class Unreadable : uint8_t { kSpare, kGiveUp };
   // Writes what frames the records anew, durably: the header, and of a packed segment the table too.
-  Task<Status> mend_frame(Lsn base);
+  Task<Status> mend_frame(Lsn base, Unreadable unreadable = Unreadable::kSpare);
   // Segments whose frame was found damaged when they were opened.
   const std::set<Lsn>& damaged_frames() const { return files_->recovered(); }
   // The last one then, if the disk could not read all of it.
@@ -124,7 +129,7 @@ class SegmentLog {
   // A packed one forgets what else is damaged in `unneeded`. Where the disk could not read, the segment is written anew
   // elsewhere. UNAVAILABLE: it is the last one; the next append begins another.
   using Stretches = std::map<Lsn, Lsn>;  // [first, second); no two overlap.
-  Task<Status> put_back(Lsn in_segment, Stretches unneeded, std::map<Lsn, Bytes> records);
+  Task<Status> put_back(Lsn in_segment, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable = Unreadable::kSpare);
   Lsn segment_of(Lsn lsn) const { return files_->containing(lsn); }
   bool is_packed(Lsn lsn) const { return files_->is_packed(files_->containing(lsn)); }
 
@@ -141,8 +146,8 @@ class SegmentLog {
   SegmentLog(Env& env, SegmentLogOptions options, std::unique_ptr<SegmentFiles> files, Lsn end);
   Task<Result<uint64_t>> write_packed(Lsn base, Lsn end, PackOptions options);
   Task<Status> write_and_sync(std::shared_ptr<File> file, std::vector<std::pair<uint64_t, Bytes>> writes);
-  Task<Status> write_mended(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records);
-  Task<Status> mend_elsewhere(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records);
+  Task<Status> write_mended(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable);
+  Task<Status> mend_elsewhere(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable);
   // Whether the disk can read the blocks in which [from, to) lies.
   Task<Result<bool>> is_readable(std::shared_ptr<File> file, uint64_t from, uint64_t to);
 

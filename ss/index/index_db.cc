@@ -200,6 +200,11 @@ Status IndexDb::apply_version(const VersionRow& row) {
       RETURN_IF_ERROR(forget_aside(row.file, row.version));
     }
   }
+  if (!row.aside && object.head && object.head->version == row.version) {
+    // It had come without its content.
+    totals_.versions -= 1;
+    RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(object.head->lsn)).run());
+  }
   // Another one's number may be in the tables already.
   const bool waits = !row.aside && (!object.head || object.head->version < row.version);
   if (waits) waiting_.changes.reserve(kWaitingMax);

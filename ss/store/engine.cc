@@ -31,10 +31,14 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       compactor_(core_),
       repair_(core_, contents_, compactor_),
       past_repair_(core_, repair_),
-      scrubber_(core_, repair_),
+      empty_heads_(core_, target_),
+      scrubber_(core_, repair_, empty_heads_),
       tasks_(env.executor) {
   contents_.set_mender(&repair_);
-  core_.version_fed = [this](const VersionRow& version) { trimmer_.note_version(version); };
+  core_.version_fed = [this](const VersionRow& version) {
+    trimmer_.note_version(version);
+    empty_heads_.note(version);
+  };
   core_.list_came = std::bind_front(&Trimmer::note_list, &trimmer_);
 }
 

@@ -193,6 +193,7 @@ class StoreEngine final : public FileStore {
   Compactor compactor_;
   Repair repair_;
   PastRepair past_repair_;
+  EmptyHeads empty_heads_;
   Scrubber scrubber_;
   std::string cluster_id_;
   std::string server_name_;

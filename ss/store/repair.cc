@@ -18,6 +18,10 @@ constexpr size_t kLookedUpAtOnce = 256;  // Chunks in the index, in a row.
 constexpr uint32_t kRecordsAtOnce = 16;
 constexpr size_t kChunksAtOnce = 4096;
 
+// So long the only copy of something is left where the disk cannot read it, although the rest of its segment
+// cannot be repaired meanwhile: a cable or a controller may come back.
+constexpr Duration kSpareUnreadable = std::chrono::hours(1);
+
 constexpr uint64_t kGapSizeMax = 1 << 20;  // About.
 
 Bytes encoded(RecordType type, Lsn lsn, BytesView head, BytesView body) {
@@ -105,16 +109,23 @@ Task<void> Repair::try_again(bool only_untried) {
   for (const auto& [from, stretch] : damaged_.stretches()) of_segments[core_.log().segment_of(from)].push_back(from);
   for (const auto& [base, known] : of_segments) {
     SegmentLog::Stretches again;
+    bool anew = !only_untried && unreadable_since_.contains(base);
     for (const Lsn from : known) {
       const auto still = damaged_.stretches().find(from);
       if (still == damaged_.stretches().end() || (only_untried && !still->second.why.empty())) continue;
       const Lsn to = still->second.to;
       // It may have come back while its reader asked the partner.
-      if (only_untried && co_await core_.log().read(from, 0)) {
+      const bool reads = !anew && co_await core_.log().read(from, 0);
+      anew = anew || (reads && !only_untried);
+      if (only_untried && reads) {
         no_longer_damaged(from, to);
       } else {
         again[from] = to;
       }
+    }
+    if (anew) {
+      co_await look_through(base);
+      continue;
     }
     const bool packed = core_.log().is_packed(base);
     co_await repair_together(again);
@@ -129,7 +140,19 @@ Task<void> Repair::found_damage(SegmentLog::Stretches stretches) {
   for (auto& [base, of_one] : of_segments) co_await repair_together(std::move(of_one));
 }
 
-Task<void> Repair::repair_together(SegmentLog::Stretches stretches) {
+SegmentLog::Unreadable Repair::what_of_unreadable(Lsn in_segment) const {
+  const auto since = unreadable_since_.find(core_.log().segment_of(in_segment));
+  const bool long_enough = since != unreadable_since_.end() && env_.clock.now() - since->second >= kSpareUnreadable;
+  return long_enough ? SegmentLog::Unreadable::kGiveUp : SegmentLog::Unreadable::kSpare;
+}
+
+Task<void> Repair::repair_together(SegmentLog::Stretches stretches, bool are_all) {
+  if (stretches.empty()) co_return;
+  const Lsn base = core_.log().segment_of(stretches.begin()->first);
+  if (!are_all && unreadable_since_.contains(base)) {
+    for (const auto& [from, to] : stretches) note_damage(from, to);
+    co_return;
+  }
   const auto busy = std::make_shared<Unit>();
   std::vector<Attempt> repairs;
   for (const auto& [from, to] : stretches) {
@@ -141,6 +164,14 @@ Task<void> Repair::repair_together(SegmentLog::Stretches stretches) {
   const Lsn first = repairs.front().from;
   const bool was_packed = core_.log().is_packed(first);
   const Status done = co_await mend(&repairs);
+  if (!done && done.error().code == Code::kConflict && !are_all) {
+    for (const Attempt& repair : repairs) {
+      being_repaired_.erase({repair.from, repair.to});
+      mend_soon(repair.from, repair.to);
+    }
+    note_unreadable(base);
+    co_return;
+  }
   // Of too many events only the last are told.
   std::ranges::sort(repairs, {}, [](const Attempt& repair) { return std::pair(!repair.left.empty(), repair.from); });
   for (Attempt& repair : repairs) {
@@ -234,7 +265,7 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
 // Until then it counts as damaged, so that no new version builds on it.
 void Repair::mend_soon(Lsn from, Lsn to) {
   note_damage(from, to);
-  look_through_soon(from);
+  if (!unreadable_since_.contains(core_.log().segment_of(from))) look_through_soon(from);
 }
 
 void Repair::look_through_soon(Lsn in_segment) {
@@ -378,21 +409,20 @@ Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
     }
   }
   if (unneeded.empty() && pieces.empty()) co_return Status{};
-  Status put = co_await core_.log().put_back(first, unneeded, pieces);
+  Status put = co_await core_.log().put_back(first, unneeded, pieces, what_of_unreadable(first));
   if (!put && put.error().code == Code::kUnavailable) {
     // It stands in the segment that is written to: any append begins another one.
     CO_RETURN_IF_ERROR(co_await retelling_.repeat_small_records());
-    put = co_await core_.log().put_back(first, std::move(unneeded), std::move(pieces));
+    put = co_await core_.log().put_back(first, std::move(unneeded), std::move(pieces), what_of_unreadable(first));
   }
+  if (put && core_.log().is_packed(first)) unreadable_since_.erase(core_.log().segment_of(first));
   if (!put) co_return fail(put.error().code, "it cannot be put back: " + put.error().message);
   co_return Status{};
 }
 
 // What the index says stood in one stretch. `chunks`: those that did. `names`: of all stretches.
 Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks, const std::map<Lsn, FileId>* names) {
-  repair->unknown = std::ranges::any_of(core_.damage_at_start().unknown, [&](const auto& range) {
-    return repair->from < range.to && range.from < repair->to;
-  });
+  repair->unknown = is_unknown(repair->from, repair->to);
   CO_ASSIGN_OR_RETURN(auto versions, core_.index().versions_in(repair->from, repair->to));
   for (const auto& row : versions) CO_RETURN_IF_ERROR(co_await bring_version(row, repair, &repair->pieces));
   for (const auto& row : chunks) CO_RETURN_IF_ERROR(co_await bring_chunk(row, repair, &repair->pieces));
@@ -507,11 +537,16 @@ Task<Status> Repair::bring_name(FileId object, Attempt* repair) {
 
 // What frames the records: nothing is lost with it.
 Task<void> Repair::mend_frame(Lsn base) {
-  auto mended = co_await core_.log().mend_frame(base);
+  auto mended = co_await core_.log().mend_frame(base, what_of_unreadable(base));
   if (!mended && mended.error().code == Code::kUnavailable) {
     // Of the segment that is written to: any append begins another one.
     auto said = co_await retelling_.repeat_small_records();
-    if (said) mended = co_await core_.log().mend_frame(base);
+    if (said) mended = co_await core_.log().mend_frame(base, what_of_unreadable(base));
+  }
+  if (!mended && mended.error().code == Code::kConflict) {
+    // It is written anew with the records that come back.
+    if (note_unreadable(base)) co_await look_through(base);
+    co_return;
   }
   wire::Event event;
   event.set_kind(mended ? "repaired" : "damaged");
@@ -528,10 +563,12 @@ Task<void> Repair::mend_frame(Lsn base) {
 // At once: where the disk lost a block it may have lost more.
 Task<void> Repair::look_through(Lsn base) {
   auto opened = co_await core_.log().open_segment(base, kNoLsn, core_.log().durable_end());
+  if (!opened && opened.error().code == Code::kCorrupt) opened = co_await core_.log().open_without_frame(base);
   if (!opened) co_return;
   std::unique_ptr<LogReader> reader = *std::move(opened);
   Turns turns(env_, kRecordsAtOnce);
   SegmentLog::Stretches found;
+  bool unknown_reads = false;
   while (true) {
     const Lsn at = reader->position();
     auto record = co_await reader->next();
@@ -541,12 +578,51 @@ Task<void> Repair::look_through(Lsn base) {
       auto turn = turns.others();
       co_await turn;
     }
-    if (*record) continue;
+    if (*record) {
+      const Lsn lsn = (*record)->lsn, end = (*record)->end();
+      if (is_damaged(lsn) && !co_await is_sound(**std::move(record))) {
+        found[lsn] = end;
+      } else {
+        no_longer_damaged(std::min(at, lsn), end);
+        unknown_reads = unknown_reads || is_unknown(lsn, end);
+      }
+      continue;
+    }
     auto skipped = co_await reader->skip_damage();
     if (!skipped) break;
     found[at] = reader->position();
   }
-  co_await repair_together(std::move(found));
+  if (unknown_reads && found.empty() && unreadable_since_.contains(base)) index_anew();
+  if (reader->met_unreadable()) {
+    note_unreadable(base);
+  } else {
+    unreadable_since_.erase(base);
+  }
+  co_await repair_together(std::move(found), /*are_all=*/true);
+}
+
+// The index was made without what the disk reads again. It can take that in as long as no version has come
+// since, whose number may be the same.
+void Repair::index_anew() {
+  const auto since = core_.index().versions_in(core_.damage_at_start().log_end, core_.log().end(), 1);
+  if (!since || !since->empty() || core_.log().end() != core_.log().durable_end()) return;
+  core_.broken({Code::kCorrupt, core_.options().folder + ": the disk reads again what it could not at the start"});
+}
+
+bool Repair::is_unknown(Lsn from, Lsn to) const {
+  return std::ranges::any_of(core_.damage_at_start().unknown,
+                             [&](const auto& range) { return from < range.to && range.from < to; });
+}
+
+Task<bool> Repair::is_sound(LogRecord record) {
+  if (RecordType{record.type} != RecordType::kChunk) co_return true;
+  wire::ChunkRecord chunk;
+  if (!chunk.ParseFromString(record.head)) co_return false;
+  auto hashing = std::make_shared<Hashing>();
+  hashing->bytes = std::move(record.body);
+  auto hashed = env_.workers.run([hashing] { hashing->hash = chunk_hash(hashing->bytes); });
+  co_await hashed;
+  co_return chunk.hash() == hashing->hash.view();
 }
 
 std::set<Lsn> Repair::damaged_places() const {

@@ -60,6 +60,8 @@ class Repair final : public Mender {
   Task<void> mend_frames();
   // Reads a segment at once: where the disk lost a block it may have lost more.
   Task<void> look_through(Lsn base);
+  // A chunk's bytes may have been wrong before they got their checksum.
+  Task<bool> is_sound(LogRecord record);
 
   // Records and frames known to be damaged, and not repaired. What the log lost and nobody has looked for yet
   // is one at least.
@@ -93,8 +95,12 @@ class Repair final : public Mender {
     // Records that only the index remembers may have stood in the rest, and nothing else that is needed.
     bool has_others() const;
   };
-  // All in one segment: a packed one is written anew once for them.
-  Task<void> repair_together(SegmentLog::Stretches stretches);
+  // All in one segment: a packed one is written anew once for them. `are_all`: it has no other damage.
+  Task<void> repair_together(SegmentLog::Stretches stretches, bool are_all = false);
+  bool note_unreadable(Lsn base) { return unreadable_since_.try_emplace(base, env_.clock.now()).second; }
+  SegmentLog::Unreadable what_of_unreadable(Lsn in_segment) const;
+  bool is_unknown(Lsn from, Lsn to) const;
+  void index_anew();
   void conclude(Attempt repair);
   bool is_being_repaired(Lsn from, Lsn to) const;
   void mend_soon(Lsn from, Lsn to);
@@ -121,6 +127,8 @@ class Repair final : public Mender {
   std::map<std::pair<Lsn, Lsn>, std::weak_ptr<Unit>> being_repaired_;
   std::set<Lsn> suspected_;  // Segments that are yet to be looked through.
   Notifier more_suspected_;
+  // Segments of which the disk could not read a part. They are mended as a whole, and tried once a minute.
+  std::map<Lsn, Instant> unreadable_since_;
   bool unknown_said_ = false;  // What small records say was said again, for what the index was never told.
   uint64_t repaired_ = 0;
 };

@@ -110,12 +110,14 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
   CO_ASSIGN_OR_RETURN(Head head, core_.head_of(file));
   *outcome.mutable_head() = to_wire(head.version);
   CO_ASSIGN_OR_RETURN(auto known, core_.index().version(file, wanted));
-  if (head.version == wanted || (known && !known->aside)) {
+  // The head came without its content, and this is the whole of it (empty_heads.h).
+  const bool fills = known && known->lsn == head.lsn && known->trimmed && !head.deleted && !record.trimmed();
+  if (!fills && (head.version == wanted || (known && !known->aside))) {
     outcome.set_outcome(wire::ApplyOutcome::ALREADY);
     co_return outcome;
   }
   // What both halves had and was set aside all the same (set_aside_file) comes again.
-  if ((known && !known->rescued) || head.version != parent) {
+  if (!fills && ((known && !known->rescued) || head.version != parent)) {
     outcome.set_outcome(wire::ApplyOutcome::NOT_ON_HEAD);
     outcome.set_text(fmt::format("{}: {} goes onto {}, but the head is {}{}", name_of(file),
                                  wanted.to_string(), parent.to_string(), head.version.to_string(),

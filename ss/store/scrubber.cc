@@ -30,16 +30,6 @@ bool take_number(BytesView& text, std::string_view name, uint64_t& value) {
   return true;
 }
 
-// Shared with a worker, so that the scrubber may be cancelled.
-struct HashCheck {
-  LogRecord record;
-  bool good = false;
-  void run() {
-    wire::ChunkRecord chunk;
-    good = chunk.ParseFromString(record.head) && chunk.hash() == chunk_hash(record.body).view();
-  }
-};
-
 }  // namespace
 
 Task<void> Scrubber::load_state() {
@@ -109,6 +99,7 @@ Task<void> Scrubber::keep_repairing(Duration every) {
     if (env_.clock.now() < due) continue;
     co_await repair_.mend_frames();
     co_await repair_.try_damaged_again();
+    co_await empty_heads_.fill_all();
     due = env_.clock.now() + every;
   }
 }
@@ -224,22 +215,16 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
     }
     const Lsn lsn = record->lsn;
     const Lsn end = record->end();
-    bool good = true;
     if (RecordType{record->type} == RecordType::kVersion || RecordType{record->type} == RecordType::kName) {
       auto row = decode_index_record(*record);
       auto* version = row ? std::get_if<VersionRow>(&row->row) : nullptr;
       auto* name = row ? std::get_if<NameRow>(&row->row) : nullptr;
       if (version) CO_RETURN_IF_ERROR(learn_name(version->file, version->meta_version, version->place));
       if (name) CO_RETURN_IF_ERROR(learn_name(name->object, name->meta_version, name->place));
+      if (version && version->trimmed) empty_heads_.note_if_head(version->file, version->version);
       if (version) (void)co_await repair_.bring_lost_chunks(version->file, version->version, pace);
     }
-    if (RecordType{record->type} == RecordType::kChunk) {
-      auto check = std::make_shared<HashCheck>();
-      check->record = *std::move(record);
-      auto checked = env_.workers.run([check] { check->run(); });
-      co_await checked;
-      good = check->good;
-    }
+    const bool good = co_await repair_.is_sound(*std::move(record));
     if (good)
       repair_.no_longer_damaged(std::min(at, lsn), end);
     else

@@ -6,16 +6,18 @@
 #pragma once
 
 #include "common/sqlite/page_verifier.h"
+#include "ss/store/empty_heads.h"
 #include "ss/store/repair.h"
 
 namespace understudy {
 
 class Scrubber {
  public:
-  Scrubber(StoreCore& core, Repair& repair)
+  Scrubber(StoreCore& core, Repair& repair, EmptyHeads& empty_heads)
       : core_(core),
         env_(core.env()),
         repair_(repair),
+        empty_heads_(empty_heads),
         index_pages_(core.env(), core.options().folder + "/index.db") {}
 
   // Runs until destroyed.
@@ -37,6 +39,7 @@ class Scrubber {
   StoreCore& core_;
   Env& env_;
   Repair& repair_;
+  EmptyHeads& empty_heads_;
   PageVerifier index_pages_;
   wire::ScrubStatus scrub_;       // But what repair knows.
   Lsn scrub_position_ = kNoLsn;   // kNoLsn: between two passes.

@@ -1,0 +1,30 @@
+// Newest versions that came without their content, because the other half could not read it then. Its disk
+// may read again: the version is then appended once more, whole, and takes the place of the empty one.
+#pragma once
+
+#include <set>
+
+#include "ss/store/replica_target.h"
+
+namespace understudy {
+
+class EmptyHeads {
+ public:
+  EmptyHeads(StoreCore& core, ReplicaTarget& target) : core_(core), target_(target) {}
+
+  // Of each version that comes, in their order.
+  void note(const VersionRow& version);
+  // Of one that stands in the log.
+  void note_if_head(FileId file, Version version);
+  // Asks the partner for each.
+  Task<void> fill_all();
+
+ private:
+  Task<Status> fill(VersionRow head);
+
+  StoreCore& core_;
+  ReplicaTarget& target_;
+  std::set<FileId> files_;
+};
+
+}  // namespace understudy

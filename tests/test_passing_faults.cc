@@ -1,0 +1,165 @@
+// Disks that cannot read for a while, and then can again: nothing that they hold is lost by it.
+#include "tests/one_pair_fixture.h"
+#include "tests/sim/some_bytes.h"
+
+namespace understudy::sim {
+namespace {
+
+const std::vector<std::string> kServer = {"--scrub-interval", "24h"};
+
+class PassingFaults : public OnePair {
+ protected:
+  void SetUp() override { start(kServer); }
+  SimDisk& disk(const std::string& host) { return world_.host(host).disk; }
+  void put_files(const std::string& name) {
+    for (const size_t size : {900, 40'000, 900'000}) {
+      const std::string path = "/" + name + std::to_string(size);
+      files_[path] = some_bytes(files_.size(), size);
+      put(path, files_[path]);
+    }
+  }
+  void end(const std::string& host) {
+    world_.kill(*world_.find_process(host));
+    world_.run_for(5s);
+  }
+  void fail_reads(const std::string& host) {
+    for (auto& [name, inode] : disk(host).find("/data/segments")->entries) {
+      const uint64_t written = inode->content.find_last_not_of('\0') + 1;
+      EXPECT_TRUE(disk(host).spoil("/data/segments/" + name, 0, written));
+    }
+  }
+  void read_again(const std::string& host) {
+    for (auto& [name, inode] : disk(host).find("/data/segments")->entries) inode->bad_blocks.clear();
+  }
+  // As a service manager would.
+  void run_for(std::chrono::seconds time) {
+    for (; time > 0s; --time) {
+      world_.run_for(1s);
+      if (cluster_.result("ss1")) cluster_.start("ss1", kServer);
+    }
+  }
+  uint64_t damaged() {
+    uint64_t all = 0;
+    const auto status = cluster_.status();
+    for (const auto& half : status->pairs(0).members()) all += half.scrub().damaged();
+    return all;
+  }
+  void expect_all_on_both() {
+    perform("WAIT");
+    EXPECT_EQ(damaged(), 0u);
+    for (const char* gone : {"ss1", "ss1_backup"}) {
+      end(gone);
+      for (const auto& [path, content] : files_) {
+        const Bytes got = read("alice", path);
+        EXPECT_TRUE(got == content) << path << " without " << gone << ": " << got.substr(0, 20);
+      }
+      cluster_.start(gone, kServer);
+      world_.run_for(20s);
+    }
+  }
+
+  std::map<std::string, Bytes> files_;
+};
+
+class PassingFaultsAtAStart : public PassingFaults, public testing::WithParamInterface<Duration> {};
+
+TEST_P(PassingFaultsAtAStart, TheOnlyCopiesStay) {
+  put_files("old");
+  end("ss1_backup");
+  put_files("new");
+  world_.run_for(GetParam());
+  end("ss1");
+  fail_reads("ss1");
+  cluster_.start("ss1", kServer);
+  run_for(10s);
+  read_again("ss1");
+  run_for(70s);
+  cluster_.start("ss1_backup", kServer);
+  run_for(130s);
+  expect_all_on_both();
+}
+
+INSTANTIATE_TEST_SUITE_P(IndexedOrNot, PassingFaultsAtAStart, testing::Values(Duration(5s), Duration(0s)));
+
+TEST_F(PassingFaults, OnBothHalves) {
+  put_files("old");
+  for (const char* half : {"ss1_backup", "ss1"}) {
+    world_.run_for(5s);
+    end(half);
+    cluster_.start(half, kServer);
+    world_.run_for(20s);
+  }
+  for (const char* half : {"ss1_backup", "ss1"}) fail_reads(half);
+  for (const auto& [path, content] : files_) read("alice", path);
+  run_for(70s);
+  for (const char* half : {"ss1_backup", "ss1"}) read_again(half);
+  run_for(70s);
+  expect_all_on_both();
+}
+
+class GivenUp : public PassingFaults {
+ protected:
+  void SetUp() override {
+    start(kServer, {"--hint-bytes", "0"});
+    put_files("old");
+    perform("WAIT");
+    end("ss1_backup");
+    put_files("new");
+    world_.run_for(5s);
+    end("ss1");
+    cluster_.start("ss1", kServer);
+    world_.run_for(5s);
+    fail_reads("ss1");
+    cluster_.start("ss1_backup", kServer);
+    run_for(200s);
+    perform("WAIT");
+  }
+};
+
+TEST_F(GivenUp, ContentsComeWhenTheyCanBeRead) {
+  read_again("ss1");
+  run_for(130s);
+  expect_all_on_both();
+}
+
+TEST_F(GivenUp, TheScrubberFindsThemAfterARestart) {
+  end("ss1_backup");
+  read_again("ss1");
+  cluster_.start("ss1_backup", {"--scrub-interval", "10s"});
+  run_for(130s);
+  expect_all_on_both();
+}
+
+TEST_F(GivenUp, ThePowerMayGoWhileTheyCome) {
+  read_again("ss1");
+  for (uint64_t n = 1; n < 40; ++n) {
+    if (n == 1) end("ss1_backup");
+    if (!world_.find_process("ss1_backup")->alive())
+      cluster_.start("ss1_backup", {"--scrub-interval", "10s"});
+    world_.run_for(9s);
+    disk("ss1_backup").cut_power_at(n);
+    world_.run_for(6s);
+    disk("ss1_backup").cut_power_at(0);
+    if (world_.host("ss1_backup").powered) break;
+    world_.power_on(world_.host("ss1_backup"));
+  }
+  run_for(130s);
+  expect_all_on_both();
+}
+
+TEST_F(GivenUp, AfterAnHourTheRestOfTheSegmentIsRepaired) {
+  const auto has_bad_blocks = [&] {
+    return std::ranges::any_of(disk("ss1").find("/data/segments")->entries,
+                               [](const auto& entry) { return !entry.second->bad_blocks.empty(); });
+  };
+  EXPECT_TRUE(read("alice", "/old900000") == files_["/old900000"]);
+  run_for(50min);
+  EXPECT_TRUE(has_bad_blocks());
+  run_for(12min);
+  EXPECT_FALSE(has_bad_blocks());
+  end("ss1_backup");
+  EXPECT_TRUE(read("alice", "/old900000") == files_["/old900000"]);
+}
+
+}  // namespace
+}  // namespace understudy::sim
