@@ -68,6 +68,17 @@ TEST_F(FullNameNodes, SoDoesOneThatIsNeededBecauseTheOtherIsAway) {
   expect_failover();
 }
 
+TEST_F(FullNameNodes, ALeaderOverItsQuotaPassesTheLeadOn) {
+  begin({"nm2", "nm3"}, 0, 1);
+  const std::string leader = cluster_.leader();
+  world_.host(leader).disk.hide_quota();
+  fill({leader});
+  says("CREATE /first");
+  world_.run_for(5s);
+  EXPECT_NE(cluster_.leader(), leader);
+  perform("CREATE /second");
+}
+
 TEST_F(FullNameNodes, OneWithRoomIsElectedFirst) {
   begin({"nm2", "nm3"}, 2, 1);
   fill({"nm3"});

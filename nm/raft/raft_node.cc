@@ -162,7 +162,9 @@ void RaftNode::look_at_space() {
   if (space_checked_at_ != Instant{} && now < space_checked_at_ + kSpaceCheckedEvery) return;
   space_checked_at_ = now;
   space_ = env_.disk.space(options_.folder);
-  raft_->room(check_space(Reserve::kNone)   ? raft::Room::kEnough
+  // A quota does not show in the free space, only in writes that fail.
+  const bool enough = check_space(Reserve::kNone) && (!hooks_.accepts || hooks_.accepts());
+  raft_->room(enough                        ? raft::Room::kEnough
               : check_space(Reserve::kHalf) ? raft::Room::kLow
                                             : raft::Room::kSpent);
 }

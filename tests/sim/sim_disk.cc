@@ -299,7 +299,7 @@ uint64_t SimDisk::used_bytes() const {
 }
 
 DiskSpace SimDisk::space() const {
-  const uint64_t end = quota_.value_or(kDiskBytes);
+  const uint64_t end = quota_shows_ ? quota_.value_or(kDiskBytes) : kDiskBytes;
   return {end - std::min(end, used_bytes()), total_.value_or(kDiskBytes)};
 }
 

@@ -81,6 +81,8 @@ class SimDisk {
     quota_ = bytes;
     total_ = bytes;
   }
+  // As a user's quota does not show in the free space.
+  void hide_quota() { quota_shows_ = false; }
   // Others fill a large disk: so much is left.
   void leave_free(uint64_t bytes) {
     quota_ = used_bytes() + bytes;
@@ -180,6 +182,7 @@ class SimDisk {
   };
   std::optional<Failure> failure_;
   std::optional<uint64_t> quota_;
+  bool quota_shows_ = true;
   std::optional<uint64_t> total_;  // As it says itself; empty: a large one.
   DiskLatency write_latency_{std::chrono::microseconds(5), std::chrono::microseconds(30)};
   DiskLatency sync_latency_{std::chrono::microseconds(50), std::chrono::microseconds(400)};
