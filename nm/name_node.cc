@@ -517,7 +517,7 @@ Task<Result<wire::CommandOutcome>> NameNode::propose(wire::Command command) {
 Task<void> NameNode::watch_hint_store(bool sync) {
   auto failed = hint_store_->failed(sync);
   co_await failed;
-  fatal({Code::kInternal, "the hint store cannot be written any more"});
+  fatal({Code::kInternal, "the hint store cannot be written any more: " + hint_store_->failure(sync)->message});
 }
 
 Task<void> NameNode::tell_reserve(bool drawn) {

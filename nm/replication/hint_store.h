@@ -51,6 +51,7 @@ class HintStore final : public HintReader {
 
   // Set once it cannot be written any more: the process should end.
   Future<Unit> failed(bool sync) { return log(sync).failed(); }
+  const std::optional<Error>& failure(bool sync) { return log(sync).failure(); }
 
  private:
   explicit HintStore(Env& env) : env_(env) {}
