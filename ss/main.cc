@@ -37,7 +37,7 @@ constexpr char kProgram[] = "understudy-ss";
 struct Arguments {
   std::string join_token;
   StorageServerOptions server;
-  std::string scrub_rate = "8M", scrub_interval = "24h";
+  std::string scrub_rate = "8M", scrub_interval = "24h", disk_timeout = "20s";
   bool check = false;
   bool rebuild_index = false;
   ServerFlags flags;
@@ -179,6 +179,8 @@ int run_main(int argc, char** argv) {
   app.add_option("--scrub-rate", arguments.scrub_rate, "Bytes per second that are read and verified in the background; 0: none")
       ->capture_default_str();
   app.add_option("--scrub-interval", arguments.scrub_interval, "From the end of one such pass to the next")->capture_default_str();
+  app.add_option("--disk-timeout", arguments.disk_timeout, "After so long without a finished write it leaves the work to its partner; 0: never")
+      ->capture_default_str();
   auto* check = app.add_flag("--check", arguments.check, "Verify the folder of a server that does not run, and end");
   app.add_flag("--rebuild-index", arguments.rebuild_index, "Make its index anew from its log, and end")->excludes(check);
   app.add_option("--metrics", flags.metrics, "HOST:PORT where /metrics (for Prometheus), /health and /ready are answered over HTTP");
@@ -226,6 +228,8 @@ int run_main(int argc, char** argv) {
   if (interval && *interval < std::chrono::seconds(1)) interval = fail(Code::kInvalid, "--scrub-interval is at least 1s");
   auto stop_limit = parse_stop_timeout(flags);
   if (interval && !stop_limit) interval = std::unexpected(stop_limit.error());
+  const auto disk_limit = parse_time("--disk-timeout", arguments.disk_timeout);
+  if (interval && !disk_limit) interval = std::unexpected(disk_limit.error());
   for (auto failed : {rate ? Status() : Status(std::unexpected(rate.error())), interval ? Status() : Status(std::unexpected(interval.error()))}) {
     if (failed) continue;
     std::fprintf(stderr, "error: %s\n", failed.error().to_string().c_str());
@@ -233,6 +237,7 @@ int run_main(int argc, char** argv) {
   }
   server.scrub = {std::min(*rate, uint64_t{1} << 40), *interval};
   server.stop_limit = *stop_limit;
+  server.disk_limit = *disk_limit;
   for (size_t at = 0; at <= name_nodes.size();) {
     size_t comma = std::min(name_nodes.find(',', at), name_nodes.size());
     if (comma > at) server.name_nodes.push_back(name_nodes.substr(at, comma - at));

@@ -137,6 +137,7 @@ Task<Status> StorageServer::serve() {
   tasks_.spawn(relayed_partner_->run());
   tasks_.spawn(store_->scrub(options_.scrub));
   tasks_.spawn(watch_store());
+  tasks_.spawn(link_->watch_disk(relayed_partner_.get()));
   tasks_.spawn(sync_writes_->run());
   tasks_.spawn(accept_clients());
   tasks_.spawn(stay_linked());

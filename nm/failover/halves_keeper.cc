@@ -18,7 +18,7 @@ constexpr Duration kAttemptAfter = 2s;
 constexpr Duration kLookEvery = 1s;
 
 // What storage servers may tell of themselves.
-constexpr std::string_view kReported[] = {"repaired", "damaged", "compacted", "disk-full", "disk-has-room"};
+constexpr std::string_view kReported[] = {"repaired", "damaged", "compacted", "disk-full", "disk-has-room", "disk-hangs"};
 
 }  // namespace
 

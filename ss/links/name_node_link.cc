@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <sstream>
 
+#include "common/base/amounts.h"
 #include "common/base/version.h"
 #include "common/base/bounded_time.h"
 #include "common/base/log.h"
@@ -66,7 +67,8 @@ NameNodeLink::NameNodeLink(ServerState* state, Announcer* announcer, PeerHandler
       name_nodes_(state->options.name_nodes),
       watch_(state->env, greeting(), [this](const wire::Leadership& told) { heard(told); }),
       changed_(state->env.executor),
-      lease_retry_(kRegisterAgainMin) {}
+      lease_retry_(kRegisterAgainMin),
+      disk_(state->options.disk_limit) {}
 
 NameNodeLink::~NameNodeLink() = default;
 
@@ -91,6 +93,34 @@ Task<Error> NameNodeLink::run() {
     }
     co_await sleep_for(state_->env, leader_.empty() ? backoff : kRegisterAgainMin);
     backoff = std::min(backoff * 2, kRegisterAgainMax);
+  }
+}
+
+Task<void> NameNodeLink::await_disk(bool* waiting) {
+  auto flushed = state_->store->flush();
+  (void)co_await flushed;
+  *waiting = false;
+}
+
+Task<void> NameNodeLink::watch_disk(Partner* told) {
+  bool waiting = false;
+  TaskGroup beside(state_->env.executor);
+  while (true) {
+    const Lsn durable = state_->store->durable_lsn();
+    if (!std::exchange(waiting, true)) beside.spawn(await_disk(&waiting));
+    co_await sleep_for(state_->env, DiskWatch::kLookEvery);
+    const bool was_away = disk_.stays_away();
+    disk_.looked(waiting && state_->store->durable_lsn() == durable, registered_ && partner_can_go_on_);
+    if (was_away == disk_.stays_away()) continue;
+    if (was_away) {
+      log_info("the disk answers again");
+      continue;
+    }
+    wire::Event event;
+    event.set_kind("disk-hangs");
+    event.set_text("its disk has not finished a write for " + format_age(state_->options.disk_limit / 1ms) +
+                   ", and it stays away until it does");
+    told->report(std::move(event));
   }
 }
 
@@ -250,6 +280,8 @@ wire::RegisterRequest NameNodeLink::registration() {
 }
 
 Task<Status> NameNodeLink::register_here(Peer* peer) {
+  if (disk_.stays_away()) co_return fail(Code::kUnavailable, "this server's disk hangs");
+  partner_can_go_on_ = false;
   auto request = registration();
   state_->partitions.registering();
   Instant asked = state_->env.clock.now();
@@ -332,7 +364,7 @@ Task<void> NameNodeLink::send_heartbeats(Peer* peer) {
   while (!lost_) {
     Instant next = state_->env.clock.now() + heartbeat_interval_;
     // Sent on time also while earlier ones wait for their answers.
-    if (heartbeats_in_flight_ < kHeartbeatsInFlightMax) in_flight.spawn(heartbeat(peer));
+    if (heartbeats_in_flight_ < kHeartbeatsInFlightMax && !disk_.stays_away()) in_flight.spawn(heartbeat(peer));
     Promise<Unit> due(state_->env.executor);
     heartbeat_due_ = due;
     auto timer = state_->env.clock.schedule(next, [due] { due.try_set({}); });
@@ -397,6 +429,7 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
     co_return;
   }
   second_copies_->learn(reply->second_copy());
+  partner_can_go_on_ = reply->partner_can_go_on();
   if (!reply->capability_keys().empty()) state_->guard.set_keys(reply->capability_keys());
   state_->guard.learn_time(reply->name_node_time_us(), sent);
   if (state_->options.enrollment) state_->options.enrollment->heard(reply->trust_generation());

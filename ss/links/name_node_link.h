@@ -15,6 +15,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/peer.h"
+#include "ss/core/disk_watch.h"
 #include "ss/links/announcer.h"
 #include "ss/links/leader_watch.h"
 #include "ss/serving/server_state.h"
@@ -32,6 +33,8 @@ class NameNodeLink : public PeerHandler {
 
   // Until the name node refuses this server for good: then says why.
   Task<Error> run();
+  // For as long as the server runs. `told` outlives it.
+  Task<void> watch_disk(Partner* told);
 
   // The next heartbeat goes out now: after SERVE was answered.
   void heartbeat_soon();
@@ -58,6 +61,7 @@ class NameNodeLink : public PeerHandler {
   Task<Status> stay_connected(Address address);
   Task<Status> register_here(Peer* peer);
   Task<void> announce(Peer* peer);
+  Task<void> await_disk(bool* waiting);
   Task<void> send_heartbeats(Peer* peer);
   Task<void> keep_certificate(Peer* peer);
   Task<void> heartbeat(Peer* peer);
@@ -95,6 +99,8 @@ class NameNodeLink : public PeerHandler {
   std::optional<Promise<Unit>> heartbeat_due_;
   uint32_t heartbeats_in_flight_ = 0;
   Duration lease_retry_;
+  DiskWatch disk_;
+  bool partner_can_go_on_ = false;  // As the last heartbeat was answered.
   uint64_t attempts_failed_ = 0;  // In a row; logged once an outage.
 };
 

@@ -51,6 +51,7 @@ struct StorageServerOptions {
   Duration edit_idle_limit = std::chrono::minutes(10);
   Duration upload_idle_limit = std::chrono::minutes(10);
   Duration stop_limit = std::chrono::seconds(10);  // For draining, at a stop.
+  Duration disk_limit = std::chrono::seconds(20);  // As DiskWatch has it; less than clients wait.
   Enrollment* enrollment = nullptr;      // Outlives the server; nullptr: it shows no certificate (--insecure, the simulator).
   ScrubOptions scrub;
 };

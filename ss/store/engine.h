@@ -113,6 +113,7 @@ class StoreEngine final : public FileStore {
   AnnounceBatch announceable(Lsn from, size_t items_max) override;
   StoredVersionRef recent(Lsn place) override { return core_.cache().find(place); }
   Future<Unit> durable_changed() override { return core_.durable_changed(); }
+  Future<Status> flush() override { return core_.log().flush(); }
 
   void set_retention(Retention retention) override { trimmer_.set_retention(retention); }
   void set_trim_limits(Lsn replicated, Lsn announced) override { trimmer_.set_limits(replicated, announced); }

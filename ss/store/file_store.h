@@ -216,6 +216,8 @@ class FileStore {
   virtual std::shared_ptr<const StoredVersion> recent(Lsn place) = 0;
   // Set whenever something became durable since it was asked for.
   virtual Future<Unit> durable_changed() = 0;
+  // Set when all that was appended so far is durable, or refused.
+  virtual Future<Status> flush() = 0;
 
   // ---- The name node's calls; messages as the wire has them.
   virtual Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request) = 0;

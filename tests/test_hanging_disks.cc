@@ -1,0 +1,73 @@
+// A storage server whose disk finishes no write leaves the work to its partner, and comes back by itself.
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+class HangingDisks : public OnePair {
+ protected:
+  void SetUp() override {
+    start();
+    perform("CREATE /f");
+    perform("APPEND /f a");
+    perform("WAIT");
+    cluster_.client("sync-bob");
+  }
+  void syncs_take(const std::string& host, Duration time) {
+    world_.host(host).disk.set_latency({10us, 10us}, {time, time}, {10us, 10us});
+  }
+  // The next sync does, and those behind it wait.
+  CommandRun& hang(const std::string& host, const std::string& user, const std::string& line) {
+    syncs_take(host, 2min);
+    CommandRun& run = cluster_.client(user).begin(line);
+    run.end_input();
+    world_.run_for(2s);
+    syncs_take(host, 100us);
+    return run;
+  }
+  int64_t told(const std::string& kind) {
+    return std::ranges::count_if(cluster_.events(),
+                                 [&](const wire::Event& event) { return event.kind() == kind; });
+  }
+};
+
+TEST_F(HangingDisks, APrimaryIsFailedOverWhileItsWriterWaits) {
+  const CommandRun& run = hang("ss1", "alice", "APPEND /f b");
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 30s));
+  EXPECT_EQ(run.status(), 0) << run.output();
+  world_.run_for(3min);
+  EXPECT_EQ(told("disk-hangs"), 1);
+  EXPECT_EQ(told("failed"), 1);
+  EXPECT_EQ(told("handed-back"), 1);
+  EXPECT_EQ(read("alice", "/f"), "ab");
+}
+
+TEST_F(HangingDisks, HintsStandInForABackup) {
+  world_.host("sync-bob").disk.put("/in", "b");
+  const CommandRun& run = hang("ss1_backup", "sync-bob", "PUT /in /g");
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 30s));
+  EXPECT_TRUE(run.output().contains("also on nm1")) << run.output();
+  world_.run_for(3min);
+  EXPECT_EQ(told("failed"), 1);
+  perform("WAIT");
+}
+
+TEST_F(HangingDisks, APrimaryWithoutAPartnerStays) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  hang("ss1", "alice", "APPEND /f b");
+  world_.run_for(3min);
+  EXPECT_EQ(told("disk-hangs"), 0);
+}
+
+TEST_F(HangingDisks, ASlowOneStays) {
+  syncs_take("ss1", 8s);
+  for (int i = 0; i < 20; ++i) {
+    cluster_.client("alice").begin("APPEND /f b").end_input();
+    world_.run_for(3s);
+  }
+  EXPECT_EQ(told("failed"), 0);
+}
+
+}  // namespace
+}  // namespace understudy::sim
