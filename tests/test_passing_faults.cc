@@ -23,10 +23,8 @@ class PassingFaults : public OnePair {
     world_.run_for(5s);
   }
   void fail_reads(const std::string& host) {
-    for (auto& [name, inode] : disk(host).find("/data/segments")->entries) {
-      const uint64_t written = inode->content.find_last_not_of('\0') + 1;
-      EXPECT_TRUE(disk(host).spoil("/data/segments/" + name, 0, written));
-    }
+    for (auto& [name, inode] : disk(host).find("/data/segments")->entries)
+      EXPECT_TRUE(disk(host).spoil("/data/segments/" + name, 0, inode->content.size()));
   }
   void read_again(const std::string& host) {
     for (auto& [name, inode] : disk(host).find("/data/segments")->entries) inode->bad_blocks.clear();
@@ -61,25 +59,30 @@ class PassingFaults : public OnePair {
   std::map<std::string, Bytes> files_;
 };
 
-class PassingFaultsAtAStart : public PassingFaults, public testing::WithParamInterface<Duration> {};
+class PassingFaultsAtAStart : public PassingFaults,
+                              public testing::WithParamInterface<std::tuple<int, int>> {};
 
 TEST_P(PassingFaultsAtAStart, TheOnlyCopiesStay) {
+  const auto [seconds_to_index, seconds_alone] = GetParam();
   put_files("old");
+  perform("WAIT");
   end("ss1_backup");
   put_files("new");
-  world_.run_for(GetParam());
+  put("/last", files_["/last"] = "with zeros behind it");
+  world_.run_for(seconds_to_index * 1s + 50ms);
   end("ss1");
   fail_reads("ss1");
   cluster_.start("ss1", kServer);
   run_for(10s);
   read_again("ss1");
-  run_for(70s);
+  run_for(seconds_alone * 1s);
   cluster_.start("ss1_backup", kServer);
   run_for(130s);
   expect_all_on_both();
 }
 
-INSTANTIATE_TEST_SUITE_P(IndexedOrNot, PassingFaultsAtAStart, testing::Values(Duration(5s), Duration(0s)));
+INSTANTIATE_TEST_SUITE_P(IndexedOrNot, PassingFaultsAtAStart,
+                         testing::Combine(testing::Values(5, 0), testing::Values(70, 0)));
 
 TEST_F(PassingFaults, OnBothHalves) {
   put_files("old");

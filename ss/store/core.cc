@@ -97,7 +97,6 @@ Task<Status> StoreCore::open_log() {
     CO_RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}}));
   CO_ASSIGN_OR_RETURN(const Bytes lost, index_->state(kPastLost));
   damage_at_start_.past_lost = !lost.empty();
-  damage_at_start_.log_end = log_->durable_end();
   co_return commit_index();
 }
 

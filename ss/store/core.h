@@ -52,7 +52,6 @@ struct OpeningDamage {
   };
   std::vector<Range> found;
   std::vector<Range> unknown;  // Of these positions the index was never told.
-  Lsn log_end{};
   // Now or at an earlier start, and the other half was not asked yet what stood there.
   bool past_lost = false;
 };

@@ -30,6 +30,9 @@ Task<void> PastRepair::keep() {
     // Told only while both halves are in sync, and so compared since: before, the other one may lack what it
     // has.
     if (!core_.partner() || core_.replicated() == kNoLsn) continue;
+    // A last look, before what stood there counts as unneeded.
+    co_await repair_.try_damaged_again();
+    if (core_.failure()) break;
     auto brought = co_await bring_lost_past();
     if (brought) brought = co_await core_.set_state(lost, "");
     core_.damage_at_start().past_lost = !brought;

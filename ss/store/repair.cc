@@ -104,6 +104,16 @@ bool Repair::is_being_repaired(Lsn from, Lsn to) const {
   return noted != being_repaired_.end() && !noted->second.expired();
 }
 
+Task<void> Repair::try_damaged_again() {
+  co_await try_again(/*only_untried=*/false);
+  // Not while the disk cannot read what only the index knows.
+  if (!index_lacks_records_ || std::ranges::any_of(damaged_.stretches(), [this](const auto& stretch) {
+        return unreadable_since_.contains(core_.log().segment_of(stretch.first));
+      }))
+    co_return;
+  core_.broken({Code::kCorrupt, core_.options().folder + ": the disk reads again what it could not at the start"});
+}
+
 Task<void> Repair::try_again(bool only_untried) {
   std::map<Lsn, std::vector<Lsn>> of_segments;
   for (const auto& [from, stretch] : damaged_.stretches()) of_segments[core_.log().segment_of(from)].push_back(from);
@@ -568,7 +578,6 @@ Task<void> Repair::look_through(Lsn base) {
   std::unique_ptr<LogReader> reader = *std::move(opened);
   Turns turns(env_, kRecordsAtOnce);
   SegmentLog::Stretches found;
-  bool unknown_reads = false;
   while (true) {
     const Lsn at = reader->position();
     auto record = co_await reader->next();
@@ -583,8 +592,7 @@ Task<void> Repair::look_through(Lsn base) {
       if (is_damaged(lsn) && !co_await is_sound(**std::move(record))) {
         found[lsn] = end;
       } else {
-        no_longer_damaged(std::min(at, lsn), end);
-        unknown_reads = unknown_reads || is_unknown(lsn, end);
+        was_read(at, lsn, end);
       }
       continue;
     }
@@ -592,7 +600,6 @@ Task<void> Repair::look_through(Lsn base) {
     if (!skipped) break;
     found[at] = reader->position();
   }
-  if (unknown_reads && found.empty() && unreadable_since_.contains(base)) index_anew();
   if (reader->met_unreadable()) {
     note_unreadable(base);
   } else {
@@ -601,12 +608,9 @@ Task<void> Repair::look_through(Lsn base) {
   co_await repair_together(std::move(found), /*are_all=*/true);
 }
 
-// The index was made without what the disk reads again. It can take that in as long as no version has come
-// since, whose number may be the same.
-void Repair::index_anew() {
-  const auto since = core_.index().versions_in(core_.damage_at_start().log_end, core_.log().end(), 1);
-  if (!since || !since->empty() || core_.log().end() != core_.log().durable_end()) return;
-  core_.broken({Code::kCorrupt, core_.options().folder + ": the disk reads again what it could not at the start"});
+void Repair::was_read(Lsn behind, Lsn lsn, Lsn end) {
+  if (is_damaged(lsn) && is_unknown(lsn, end)) index_lacks_records_ = true;
+  no_longer_damaged(std::min(behind, lsn), end);
 }
 
 bool Repair::is_unknown(Lsn from, Lsn to) const {

@@ -51,7 +51,11 @@ class Repair final : public Mender {
     if (!is_damaged(from)) damaged_.note(from, to, "");
   }
   void no_longer_damaged(Lsn from, Lsn to) { damaged_.forget(from, to); }
-  Task<void> try_damaged_again() { return try_again(/*only_untried=*/false); }
+  // A sound record stands in [lsn, end), next to the one that ends at `behind`.
+  void was_read(Lsn behind, Lsn lsn, Lsn end);
+  // Ends the store if the disk now reads records that the index was made without: the next start takes them
+  // in.
+  Task<void> try_damaged_again();
   // Those that a version names and the index does not know. An error: ask again later. What the partner lacks
   // too is told when it is read.
   Task<Status> bring_lost_chunks(FileId file, Version version, Pace* pace);
@@ -100,7 +104,6 @@ class Repair final : public Mender {
   bool note_unreadable(Lsn base) { return unreadable_since_.try_emplace(base, env_.clock.now()).second; }
   SegmentLog::Unreadable what_of_unreadable(Lsn in_segment) const;
   bool is_unknown(Lsn from, Lsn to) const;
-  void index_anew();
   void conclude(Attempt repair);
   bool is_being_repaired(Lsn from, Lsn to) const;
   void mend_soon(Lsn from, Lsn to);
@@ -130,6 +133,7 @@ class Repair final : public Mender {
   // Segments of which the disk could not read a part. They are mended as a whole, and tried once a minute.
   std::map<Lsn, Instant> unreadable_since_;
   bool unknown_said_ = false;  // What small records say was said again, for what the index was never told.
+  bool index_lacks_records_ = false;
   uint64_t repaired_ = 0;
 };
 

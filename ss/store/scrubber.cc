@@ -226,7 +226,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
     }
     const bool good = co_await repair_.is_sound(*std::move(record));
     if (good)
-      repair_.no_longer_damaged(std::min(at, lsn), end);
+      repair_.was_read(at, lsn, end);
     else
       co_await repair_.found_damage(lsn, end);
     co_await breathe(pace, number(end) - number(lsn));
