@@ -61,7 +61,7 @@ TEST_F(HangingDisks, APrimaryWithoutAPartnerStays) {
 }
 
 TEST_F(HangingDisks, ASlowOneStays) {
-  syncs_take("ss1", 8s);
+  syncs_take("ss1", 15s);
   for (int i = 0; i < 20; ++i) {
     cluster_.client("alice").begin("APPEND /f b").end_input();
     world_.run_for(3s);

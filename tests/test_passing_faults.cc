@@ -86,14 +86,16 @@ INSTANTIATE_TEST_SUITE_P(IndexedOrNot, PassingFaultsAtAStart,
 
 TEST_F(PassingFaults, OnBothHalves) {
   put_files("old");
-  for (const char* half : {"ss1_backup", "ss1"}) {
-    world_.run_for(5s);
-    end(half);
-    cluster_.start(half, kServer);
-    world_.run_for(20s);
+  put_files("new");
+  perform("WAIT");
+  world_.run_for(5s);
+  // Neither reads the first big file, and each can repair a part of the second from the other.
+  for (const auto& [half, at] : {std::pair("ss1", 1'000'000), std::pair("ss1_backup", 1'850'000)}) {
+    const std::string segment = "/data/segments/" + disk(half).find("/data/segments")->entries.begin()->first;
+    ASSERT_TRUE(disk(half).spoil(segment, 100'000, 800'000) && disk(half).spoil(segment, at, at + 1));
   }
-  for (const char* half : {"ss1_backup", "ss1"}) fail_reads(half);
-  for (const auto& [path, content] : files_) read("alice", path);
+  for (const char* user : {"alice", "backup-bob"})
+    EXPECT_TRUE(read(user, "/new900000") == files_["/new900000"]);
   run_for(70s);
   for (const char* half : {"ss1_backup", "ss1"}) read_again(half);
   run_for(70s);

@@ -101,22 +101,6 @@ TEST_F(SmallDisks, HintsForAnotherPairGiveTheDiskToASyncWriteToo) {
   EXPECT_TRUE(said.contains("also on nm1")) << said;
 }
 
-TEST_F(SmallDisks, AHintThatFilledTheDiskInVainIsNotStoredAgainAndAgain) {
-  start_with({});
-  world_.host("nm").disk.set_quota(60 * kMiB);
-  put_file("/first", 100, "sync-bob");
-  kill_backup();
-  put_file("/big", 40 * kMiB, "bob");
-  output_of("ADDACCESS -W /big sync-bob", "bob");
-  world_.net().set_link("ss1", "nm", {.bytes_per_second = 20'000'000});
-  SimClient& bob = cluster_.client("sync-bob");
-  bob.await(bob.session().append("/big", "more"), 1ms);
-  auto is_filled = [&] { return free_bytes("nm") < 40 * kMiB; };
-  ASSERT_TRUE(world_.run_until(is_filled, 10s));
-  ASSERT_TRUE(world_.run_until([&] { return !is_filled(); }, 10s));
-  EXPECT_FALSE(world_.run_until(is_filled, 1min));
-}
-
 TEST_F(SmallDisks, OfSyncWritesThatFitOnlyOneByOneTheFirstIsStored) {
   start_with({});
   world_.host("nm").disk.set_quota(60 * kMiB);

@@ -123,7 +123,6 @@ Task<Status> HintWriter::room_on_disk(uint64_t bytes) {
   CO_RETURN_IF_ERROR(co_await store_->durable(sync_));
   if (!fits() && make_room_) co_await make_room_();
   if (fits()) co_return Status{};
-  over_budget_ = bytes_ >= budget_ / 8 * 7;  // It was not for others, so another try would end alike.
   co_return fail(Code::kNoSpace, "the name node's disk has no room for more hints");
 }
 
