@@ -60,6 +60,14 @@ TEST_F(HangingDisks, APrimaryWithoutAPartnerStays) {
   EXPECT_EQ(told("disk-hangs"), 0);
 }
 
+TEST_F(HangingDisks, HalvesOnOneDiskDoNotBothLeave) {
+  syncs_take("ss1_backup", 2min);
+  perform("APPEND /f b");
+  hang("ss1", "alice", "APPEND /f c");
+  world_.run_for(1min);
+  EXPECT_EQ(told("failed"), 0);
+}
+
 TEST_F(HangingDisks, ASlowOneStays) {
   syncs_take("ss1", 15s);
   for (int i = 0; i < 20; ++i) {

@@ -59,43 +59,66 @@ class PassingFaults : public OnePair {
   std::map<std::string, Bytes> files_;
 };
 
+// Whether the index had been told of the last writes, the partner is back before the disk, and the server is
+// started again.
 class PassingFaultsAtAStart : public PassingFaults,
-                              public testing::WithParamInterface<std::tuple<int, int>> {};
+                              public testing::WithParamInterface<std::tuple<bool, bool, bool>> {};
 
 TEST_P(PassingFaultsAtAStart, TheOnlyCopiesStay) {
-  const auto [seconds_to_index, seconds_alone] = GetParam();
+  const auto [indexed, partner_first, again] = GetParam();
   put_files("old");
   perform("WAIT");
   end("ss1_backup");
   put_files("new");
   put("/last", files_["/last"] = "with zeros behind it");
-  world_.run_for(seconds_to_index * 1s + 50ms);
+  world_.run_for(indexed ? 5000ms : 50ms);
   end("ss1");
   fail_reads("ss1");
   cluster_.start("ss1", kServer);
-  run_for(10s);
+  if (partner_first) cluster_.start("ss1_backup", kServer);
+  run_for(200s);
+  if (again) end("ss1");
   read_again("ss1");
-  run_for(seconds_alone * 1s);
-  cluster_.start("ss1_backup", kServer);
-  run_for(130s);
+  if (again) cluster_.start("ss1", kServer);
+  run_for(70s);
+  if (!partner_first) cluster_.start("ss1_backup", kServer);
+  run_for(200s);
   expect_all_on_both();
 }
 
-INSTANTIATE_TEST_SUITE_P(IndexedOrNot, PassingFaultsAtAStart,
-                         testing::Combine(testing::Values(5, 0), testing::Values(70, 0)));
+INSTANTIATE_TEST_SUITE_P(All, PassingFaultsAtAStart,
+                         testing::Combine(testing::Bool(), testing::Bool(), testing::Bool()));
+
+TEST_F(PassingFaults, ChunksStayForAVersionThatTheIndexHasNotSeen) {
+  end("ss1_backup");
+  put("/big", files_["/big"] = some_bytes(1, 900'000));
+  end("ss1");
+  for (const char* part : {"", "-wal", "-shm"})
+    (void)disk("ss1").remove("/data/index.db" + std::string(part));
+  const auto& [name, inode] = *disk("ss1").find("/data/segments")->entries.begin();
+  const size_t last = inode->content.find_last_not_of('\0');
+  ASSERT_TRUE(disk("ss1").spoil("/data/segments/" + name, last, last + 1));
+  cluster_.start("ss1", kServer);
+  run_for(20min);
+  read_again("ss1");
+  run_for(70s);
+  cluster_.start("ss1_backup", kServer);
+  run_for(200s);
+  expect_all_on_both();
+}
 
 TEST_F(PassingFaults, OnBothHalves) {
   put_files("old");
   put_files("new");
   perform("WAIT");
   world_.run_for(5s);
-  // Neither reads the first big file, and each can repair a part of the second from the other.
-  for (const auto& [half, at] : {std::pair("ss1", 1'000'000), std::pair("ss1_backup", 1'850'000)}) {
+  // Neither reads the first big file, and each can repair another one from the other.
+  for (const auto& [half, at] : {std::pair("ss1", 1'000'000), std::pair("ss1_backup", 960'000)}) {
     const std::string segment = "/data/segments/" + disk(half).find("/data/segments")->entries.begin()->first;
     ASSERT_TRUE(disk(half).spoil(segment, 100'000, 800'000) && disk(half).spoil(segment, at, at + 1));
   }
-  for (const char* user : {"alice", "backup-bob"})
-    EXPECT_TRUE(read(user, "/new900000") == files_["/new900000"]);
+  EXPECT_TRUE(read("alice", "/new900000") == files_["/new900000"]);
+  EXPECT_TRUE(read("backup-bob", "/new40000") == files_["/new40000"]);
   run_for(70s);
   for (const char* half : {"ss1_backup", "ss1"}) read_again(half);
   run_for(70s);

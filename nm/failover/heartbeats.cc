@@ -31,8 +31,9 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request) {
   const auto [server, pair, partner, acting] = catalogue_->half(request.server());
   reply.set_may_trim(!answer.register_again && pair != nullptr && pair->acting != server->id &&
                      server->in_sync && server->incarnation == request.incarnation());
-  reply.set_partner_can_go_on(partner != nullptr && partner->in_sync &&
-                              monitor_->state(partner->name) == MemberState::kAlive);
+  const ServerLink* partner_link = partner == nullptr ? nullptr : links_->find(partner->name);
+  reply.set_partner_can_go_on(partner_link != nullptr && !partner_link->last_heartbeat.disk_waits() &&
+                              partner->in_sync && monitor_->state(partner->name) == MemberState::kAlive);
   return reply;
 }
 

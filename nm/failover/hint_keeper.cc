@@ -206,6 +206,9 @@ Task<void> HintKeeper::free_the_disk() {
   std::vector<std::string> targets;
   for (const auto& [id, server] : catalogue_->servers()) {
     const HintTotals totals = catalogue_->hint_totals(id);
+    // While its partner is away too they may be the only copy.
+    const Server* partner = catalogue_->half(server.name).partner;
+    if (partner == nullptr || !links_->peer(partner->name)) continue;
     if (totals.bytes > totals.sync_bytes) targets.push_back(server.name);
   }
   for (const std::string& target : targets) co_await give_way(target, "the name node's disk");

@@ -22,6 +22,8 @@ class DiskWatch {
     const bool too_long = limit_ > Duration::zero() && waited_ >= limit_;
     stays_away_ = too_long && (stays_away_ || partner_can_go_on);
   }
+  // Told early, so that two halves on one disk that hangs do not both leave.
+  bool waits() const { return limit_ > Duration::zero() && waited_ >= limit_ / 4; }
   bool stays_away() const { return stays_away_; }
 
  private:

@@ -78,6 +78,11 @@ uint64_t digest_of(const ObjectRow& object) {
   return checksum(bytes);
 }
 
+// What has the prefix is told to the log again when that is damaged.
+std::string meta_key(std::string_view state) {
+  return std::string(state == IndexDb::kUnknown ? "" : kStatePrefix) + std::string(state);
+}
+
 }  // namespace
 
 Result<std::unique_ptr<IndexDb>> IndexDb::open(Env& env, std::string path, StoreId store_id) {
@@ -176,7 +181,9 @@ Status IndexDb::apply_rows(const IndexRecord& record) {
   if (auto* trim = std::get_if<TrimRow>(&record.row)) return apply_trim(*trim);
   if (auto* state = std::get_if<StateRow>(&record.row)) {
     if (state->key == kArriving) RETURN_IF_ERROR(end_arriving(state->value));
-    return put_state(std::string(kStatePrefix) + state->key, state->value);
+    const std::string key = meta_key(state->key);
+    if (state->key == kUnknown && state->value.empty()) return statement("DELETE FROM meta WHERE key = ?1").bind_text(key).run();
+    return put_state(key, state->value);
   }
   if (auto* epoch = std::get_if<EpochRow>(&record.row)) {
     epoch_seen_ = std::max(epoch_seen_, epoch->epoch);
@@ -607,7 +614,7 @@ Result<std::vector<ObjectRow>> IndexDb::objects(bool from_start, FileId after, s
 
 Result<Bytes> IndexDb::state(std::string_view key) {
   auto find = statement("SELECT value FROM meta WHERE key = ?1");
-  ASSIGN_OR_RETURN(bool found, find.bind_text(std::string(kStatePrefix) + std::string(key)).step());
+  ASSIGN_OR_RETURN(bool found, find.bind_text(meta_key(key)).step());
   return found ? Bytes(find.column_bytes(0)) : Bytes();
 }
 

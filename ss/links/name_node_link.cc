@@ -392,6 +392,7 @@ wire::HeartbeatRequest NameNodeLink::heartbeat_request() const {
   request.set_divergent(state_->store->divergent_count());
   request.set_capability_key(state_->guard.newest_key());
   request.set_program_version(kVersion);
+  request.set_disk_waits(disk_.waits());
   request.set_clock_us(state_->env.clock.wall().time_since_epoch().count());
   if (const auto began = state_->uploads.oldest_long_one()) request.set_long_upload_ms((state_->env.clock.now() - *began) / 1ms);
   *request.mutable_space() = state_->store->space();

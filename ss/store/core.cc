@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/coding.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "ss/core/compaction.h"
@@ -74,6 +75,10 @@ Task<Status> StoreCore::open_log() {
   options.may_lose_end = true;
   // The rest of the store is not held back by it: it is read from the partner (repair.cc).
   options.damaged = [this](Lsn from, Lsn to) { note_damage(from, to); };
+  CO_ASSIGN_OR_RETURN(const Bytes unknown, index_->state(IndexDb::kUnknown));
+  BytesView rest = unknown;
+  for (uint64_t from = 0, to = 0; get_fixed(rest, from) && get_fixed(rest, to);)
+    damage_at_start_.unknown.push_back({Lsn{from}, Lsn{to}});
   IndexDb* index = index_.get();
   Disk* on = &env_.disk;
   CO_ASSIGN_OR_RETURN(
@@ -97,6 +102,7 @@ Task<Status> StoreCore::open_log() {
     CO_RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}}));
   CO_ASSIGN_OR_RETURN(const Bytes lost, index_->state(kPastLost));
   damage_at_start_.past_lost = !lost.empty();
+  damage_at_start_.may_read_again = !damage_at_start_.unknown.empty();
   co_return commit_index();
 }
 
@@ -105,9 +111,20 @@ void StoreCore::note_damage(Lsn from, Lsn to) {
   if (to < index_->covered()) return;  // It knows what stood there.
   damage_at_start_.unknown.push_back({from, to});
   // Kept with the position that the index covers: the next start does not come by here again.
-  const std::string lost(kPastLost);
-  if (auto noted = index_->apply({index_->covered(), StateRow{lost, "yes"}}); !noted)
-    log_warning(noted.error().message);
+  Bytes unknown;
+  for (const auto& range : damage_at_start_.unknown) {
+    put_fixed(unknown, number(range.from));
+    put_fixed(unknown, number(range.to));
+  }
+  Status noted = index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}});
+  if (noted) noted = index_->apply({index_->covered(), StateRow{std::string(IndexDb::kUnknown), unknown}});
+  if (!noted) log_warning(noted.error().message);
+}
+
+Task<Status> StoreCore::forget_unknown() {
+  if (std::exchange(damage_at_start_.unknown, {}).empty()) co_return Status{};
+  feed_index({index_->covered(), StateRow{std::string(IndexDb::kUnknown), ""}});
+  co_return co_await sync_index();
 }
 
 void StoreCore::broken(Error error) {

@@ -30,9 +30,6 @@ Task<void> PastRepair::keep() {
     // Told only while both halves are in sync, and so compared since: before, the other one may lack what it
     // has.
     if (!core_.partner() || core_.replicated() == kNoLsn) continue;
-    // A last look, before what stood there counts as unneeded.
-    co_await repair_.try_damaged_again();
-    if (core_.failure()) break;
     auto brought = co_await bring_lost_past();
     if (brought) brought = co_await core_.set_state(lost, "");
     core_.damage_at_start().past_lost = !brought;
@@ -41,8 +38,12 @@ Task<void> PastRepair::keep() {
     auto rest = sleep_for(env_, kAfterFailure);
     co_await rest;
   }
+  while (core_.damage_at_start().may_read_again && !core_.failure()) {
+    auto pause = sleep_for(env_, kLookEvery);
+    co_await pause;
+  }
   if (core_.failure()) co_return;
-  core_.damage_at_start().unknown.clear();
+  (void)co_await core_.forget_unknown();  // Else the next start looks once more.
   co_await repair_.try_damaged_again();
 }
 

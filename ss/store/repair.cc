@@ -53,6 +53,13 @@ Lsn end_of_chunk(FileId file, const ChunkHash& hash, ChunkPlace place) {
   return Lsn{number(place.lsn) + record_size(record.ByteSizeLong() + place.size)};
 }
 
+// It was put back without, and the name may be yet to come.
+bool lacks_name(const LogRecord& record) {
+  wire::LocalVersion local;
+  return RecordType{record.type} == RecordType::kVersion && local.ParseFromString(record.head) &&
+         is_lost(local.version().name());
+}
+
 bool holds_a_record(std::pair<Lsn, Lsn> hole) { return number(hole.second) - number(hole.first) >= kRecordHeaderSize; }
 
 // Records that say nothing, none of them larger than a record may be.
@@ -106,12 +113,38 @@ bool Repair::is_being_repaired(Lsn from, Lsn to) const {
 
 Task<void> Repair::try_damaged_again() {
   co_await try_again(/*only_untried=*/false);
-  // Not while the disk cannot read what only the index knows.
-  if (!index_lacks_records_ || std::ranges::any_of(damaged_.stretches(), [this](const auto& stretch) {
-        return unreadable_since_.contains(core_.log().segment_of(stretch.first));
-      }))
-    co_return;
-  core_.broken({Code::kCorrupt, core_.options().folder + ": the disk reads again what it could not at the start"});
+  // Another fault has its own hour.
+  std::set<Lsn> still;
+  for (const Lsn place : damaged_places()) still.insert(core_.log().segment_of(place));
+  std::erase_if(unreadable_since_, [&](const auto& segment) { return !still.contains(segment.first); });
+  decide_on_unknown();
+}
+
+Task<void> Repair::look_at_unknown() {
+  std::set<Lsn> segments;
+  for (const auto& range : core_.damage_at_start().unknown) {
+    note_damage(range.from, range.to);
+    segments.insert(core_.log().segment_of(range.from));
+  }
+  for (const Lsn base : segments) co_await look_through(core_.log().segment_of(base));
+  decide_on_unknown();
+}
+
+void Repair::decide_on_unknown() {
+  auto is_spared = [this](Lsn lsn) {
+    return unreadable_since_.contains(core_.log().segment_of(lsn)) &&
+           what_of_unreadable(lsn) == SegmentLog::Unreadable::kSpare;
+  };
+  OpeningDamage& opening = core_.damage_at_start();
+  opening.may_read_again =
+      index_lacks_since_ || std::ranges::any_of(opening.unknown, is_spared, &OpeningDamage::Range::from);
+  if (!index_lacks_since_) return;
+  // With the index goes all that is known of other damaged records.
+  const bool needed = std::ranges::any_of(damaged_.stretches(), [&](const auto& stretch) {
+    return is_spared(stretch.first) || !is_unknown(stretch.first, stretch.second.to);
+  });
+  if (needed && env_.clock.now() - *index_lacks_since_ < kSpareUnreadable) return;
+  core_.broken({Code::kCorrupt, core_.options().folder + ": the disk reads again what it could not at a start"});
 }
 
 Task<void> Repair::try_again(bool only_untried) {
@@ -589,10 +622,10 @@ Task<void> Repair::look_through(Lsn base) {
     }
     if (*record) {
       const Lsn lsn = (*record)->lsn, end = (*record)->end();
-      if (is_damaged(lsn) && !co_await is_sound(**std::move(record))) {
+      if (is_damaged(lsn) && (lacks_name(**record) || !co_await is_sound(**std::move(record)))) {
         found[lsn] = end;
       } else {
-        was_read(at, lsn, end);
+        was_read(lsn, end);
       }
       continue;
     }
@@ -608,9 +641,9 @@ Task<void> Repair::look_through(Lsn base) {
   co_await repair_together(std::move(found), /*are_all=*/true);
 }
 
-void Repair::was_read(Lsn behind, Lsn lsn, Lsn end) {
-  if (is_damaged(lsn) && is_unknown(lsn, end)) index_lacks_records_ = true;
-  no_longer_damaged(std::min(behind, lsn), end);
+void Repair::was_read(Lsn lsn, Lsn end) {
+  if (!index_lacks_since_ && is_damaged(lsn) && is_unknown(lsn, end)) index_lacks_since_ = env_.clock.now();
+  no_longer_damaged(lsn, end);
 }
 
 bool Repair::is_unknown(Lsn from, Lsn to) const {

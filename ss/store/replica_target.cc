@@ -148,6 +148,16 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
   stored->local.set_arriving(arriving);
   *stored->local.mutable_version() = std::move(record);
   core_.append_version(stored);
+  if (fills) {
+    // Else an index that is made anew would find the empty one, once this one has gone.
+    wire::TrimRecord trim;
+    trim.set_file_id(number(file));
+    auto* empty = trim.add_versions();
+    *empty->mutable_version() = to_wire(wanted);
+    empty->set_lsn(number(known->lsn));
+    empty->set_gone(true);
+    (void)core_.append_trim(std::move(trim));
+  }
   unfit_.forget(file);
   *outcome.mutable_head() = to_wire(wanted);
   outcome.set_outcome(wire::ApplyOutcome::APPLIED);
