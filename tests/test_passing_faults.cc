@@ -107,6 +107,19 @@ TEST_F(PassingFaults, ChunksStayForAVersionThatTheIndexHasNotSeen) {
   expect_all_on_both();
 }
 
+TEST_F(PassingFaults, ALogThatLostItsEndKeepsItsIndex) {
+  put_files("old");
+  perform("WAIT");
+  world_.run_for(5s);
+  end("ss1");
+  const auto& [name, inode] = *disk("ss1").find("/data/segments")->entries.begin();
+  disk("ss1").put("/data/segments/" + name, inode->content.substr(0, 500'000));
+  cluster_.start("ss1", kServer);
+  world_.run_for(3min);
+  ASSERT_FALSE(cluster_.result("ss1"));
+  expect_all_on_both();
+}
+
 TEST_F(PassingFaults, OnBothHalves) {
   put_files("old");
   put_files("new");

@@ -630,7 +630,7 @@ Result<std::string> IndexDb::dump() {
       {"SELECT * FROM checkpoints ORDER BY file_id, tag", 3},
       {"SELECT file_id, hex(hash), lsn, size FROM chunks ORDER BY file_id, hash", 4},
       {"SELECT * FROM arriving ORDER BY file_id", 2},
-      {"SELECT * FROM meta WHERE key <> 'summary' ORDER BY key", 2}};
+      {"SELECT * FROM meta WHERE key NOT IN ('summary', 'unknown') ORDER BY key", 2}};
   for (auto [sql, columns] : tables) {
     auto rows = statement(sql);
     while (true) {

@@ -36,12 +36,13 @@ struct Checking {
     Version version;
     ChunkHash hash;
     uint32_t level = 0;  // Not 0: of a list chunk, one more than its own.
+    Lsn lsn{};           // Of the version.
   };
   using Key = std::pair<FileId, ChunkHash>;
   std::set<Key> chunks;                           // Whole ones,
   std::map<Key, std::vector<ChunkHash>> lists;    // and what those name that are lists.
   std::vector<Named> named;                       // By versions.
-  std::set<std::pair<FileId, Version>> trimmed;   // Their chunks may have gone.
+  std::map<std::pair<FileId, Version>, Lsn> trimmed;  // Their chunks may have gone, unless they came again behind that place.
 
   void damaged(std::string what) {
     ++result.damages;
@@ -132,11 +133,14 @@ Status Checking::check_record(const std::string& path, uint64_t offset, LogRecor
       for (const auto& chunk : (*version)->record().chunks()) {
         ChunkHash hash;
         if (!parse_chunk_hash(chunk.hash(), hash)) continue;
-        named.push_back({(*version)->file(), (*version)->version(), hash, (*version)->list_level()});
+        named.push_back({(*version)->file(), (*version)->version(), hash, (*version)->list_level(), record.lsn});
       }
     }
   } else if (auto* trim = std::get_if<TrimRow>(&row->row)) {
-    for (const auto& version : trim->versions) trimmed.emplace(trim->file, version.version);
+    for (const auto& version : trim->versions) {
+      Lsn& last = trimmed[{trim->file, version.version}];
+      last = std::max(last, version.lsn);
+    }
   }
   if (!rebuilt || record.end() > covered) return {};
   if (std::holds_alternative<std::monostate>(row->row)) {
@@ -248,7 +252,7 @@ void Checking::check_chunks() {
   while (!open.empty()) {
     const Named one = open.back();
     open.pop_back();
-    if (trimmed.contains({one.file, one.version})) continue;
+    if (const auto gone = trimmed.find({one.file, one.version}); gone != trimmed.end() && one.lsn <= gone->second) continue;
     const Key key{one.file, one.hash};
     auto list = one.level > 0 ? lists.find(key) : lists.end();
     if (!chunks.contains(key) || (one.level > 0 && list == lists.end())) {
@@ -256,7 +260,7 @@ void Checking::check_chunks() {
                           one.version.to_string(), one.hash.to_hex().substr(0, 16)));
     }
     if (list == lists.end() || !followed.insert(key).second) continue;
-    for (const ChunkHash& below : list->second) open.push_back({one.file, one.version, below, one.level - 1});
+    for (const ChunkHash& below : list->second) open.push_back({one.file, one.version, below, one.level - 1, one.lsn});
   }
 }
 

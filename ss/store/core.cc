@@ -98,7 +98,7 @@ Task<Status> StoreCore::open_log() {
         return committed || committed.error().code == Code::kNoSpace ? Status() : committed;
       }));
   // Behind the damage the log may say that an earlier loss was made good.
-  if (!damage_at_start_.unknown.empty())
+  if (damage_at_start_.past_lost)
     CO_RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}}));
   CO_ASSIGN_OR_RETURN(const Bytes lost, index_->state(kPastLost));
   damage_at_start_.past_lost = !lost.empty();
@@ -109,7 +109,8 @@ Task<Status> StoreCore::open_log() {
 void StoreCore::note_damage(Lsn from, Lsn to) {
   damage_at_start_.found.push_back({from, to});
   if (to < index_->covered()) return;  // It knows what stood there.
-  damage_at_start_.unknown.push_back({from, to});
+  damage_at_start_.past_lost = true;
+  if (to > index_->covered()) damage_at_start_.unknown.push_back({std::max(from, index_->covered()), to});
   // Kept with the position that the index covers: the next start does not come by here again.
   Bytes unknown;
   for (const auto& range : damage_at_start_.unknown) {
@@ -124,6 +125,7 @@ void StoreCore::note_damage(Lsn from, Lsn to) {
 Task<Status> StoreCore::forget_unknown() {
   if (std::exchange(damage_at_start_.unknown, {}).empty()) co_return Status{};
   feed_index({index_->covered(), StateRow{std::string(IndexDb::kUnknown), ""}});
+  CO_RETURN_IF_ERROR(commit_index());
   co_return co_await sync_index();
 }
 

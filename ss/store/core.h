@@ -6,6 +6,7 @@
 // reader looks.
 #pragma once
 
+#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -57,6 +58,11 @@ struct OpeningDamage {
   bool may_read_again = false;
   // Now or at an earlier start, and the other half was not asked yet what stood there.
   bool past_lost = false;
+
+  bool is_unknown(Lsn from, Lsn to) const {
+    return std::ranges::any_of(unknown,
+                               [&](const Range& range) { return from < range.to && range.from < to; });
+  }
 };
 
 // For errors and events.

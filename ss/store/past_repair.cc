@@ -23,7 +23,7 @@ std::unexpected<Error> no_partner() { return fail(Code::kUnavailable, "no partne
 Task<void> PastRepair::keep() {
   const std::string lost(StoreCore::kPastLost);
   // The log is to know it too.
-  (void)co_await core_.set_state(lost, "yes");
+  if (core_.damage_at_start().past_lost) (void)co_await core_.set_state(lost, "yes");
   while (core_.damage_at_start().past_lost && !core_.failure()) {
     auto pause = sleep_for(env_, kLookEvery);
     co_await pause;

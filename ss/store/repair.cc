@@ -646,11 +646,6 @@ void Repair::was_read(Lsn lsn, Lsn end) {
   no_longer_damaged(lsn, end);
 }
 
-bool Repair::is_unknown(Lsn from, Lsn to) const {
-  return std::ranges::any_of(core_.damage_at_start().unknown,
-                             [&](const auto& range) { return from < range.to && range.from < to; });
-}
-
 Task<bool> Repair::is_sound(LogRecord record) {
   if (RecordType{record.type} != RecordType::kChunk) co_return true;
   wire::ChunkRecord chunk;

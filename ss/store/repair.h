@@ -104,7 +104,7 @@ class Repair final : public Mender {
   Task<void> repair_together(SegmentLog::Stretches stretches, bool are_all = false);
   bool note_unreadable(Lsn base) { return unreadable_since_.try_emplace(base, env_.clock.now()).second; }
   SegmentLog::Unreadable what_of_unreadable(Lsn in_segment) const;
-  bool is_unknown(Lsn from, Lsn to) const;
+  bool is_unknown(Lsn from, Lsn to) const { return core_.damage_at_start().is_unknown(from, to); }
   void decide_on_unknown();
   void conclude(Attempt repair);
   bool is_being_repaired(Lsn from, Lsn to) const;
