@@ -75,6 +75,25 @@ TEST(IndexWritesTest, LateIsAsGoodAsAtOnce) {
   std::filesystem::remove_all(folder);
 }
 
+// An index is made anew from a log that has lost the whole version to compaction, and still has the empty
+// one.
+TEST(IndexWritesTest, AnEmptyHeadThatGoesCountsNoMore) {
+  std::string folder = testing::TempDir() + "index_writes.XXXXXX";
+  ASSERT_NE(mkdtemp(folder.data()), nullptr);
+  UvRuntime runtime;
+  auto index = IndexDb::open(runtime.env(), folder + "/index", "store").value();
+  VersionRow empty{.lsn = Lsn{10}, .end = Lsn{20}, .file = FileId{1}, .version = {Epoch{3}, 1}};
+  empty.trimmed = true;
+  TrimRow trim{.file = empty.file};
+  trim.versions.push_back({empty.version, empty.lsn, true});
+  const VersionRow next{.lsn = Lsn{40}, .end = Lsn{50}, .file = empty.file, .version = {Epoch{3}, 2}};
+  ASSERT_TRUE(index->apply({empty.end, empty}) && index->commit() && index->apply({Lsn{40}, trim}) &&
+              index->commit() && index->apply({next.end, next}));
+  EXPECT_EQ(index->totals().files, 1u);
+  index.reset();
+  std::filesystem::remove_all(folder);
+}
+
 // So asks a half that begins to act, after all that it got as backup.
 TEST(IndexWritesTest, OwnVersionsAreFoundWithoutALookAtTheOthers) {
   std::string folder = testing::TempDir() + "index_writes.XXXXXX";
