@@ -67,7 +67,7 @@ void check_errors(const History& history, Violations* violations) {
     if (passing && history.setting.calm && op.kind != Op::Kind::kEdit) violations->add("error", to_string(op) + ": while acting primaries were moved as planned");
     bool fine = passing || op.code == Code::kNotFound;
     fine |= op.code == Code::kDenied && history.setting.guests.contains(op.session);
-    fine |= op.code == Code::kCorrupt && may_be_rotten(history, op);
+    fine |= op.code == Code::kCorrupt && (op.begun < history.unreadable_until || may_be_rotten(history, op));
     switch (op.kind) {
       case Op::Kind::kPut:
       case Op::Kind::kPutDocument:

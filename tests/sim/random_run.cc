@@ -247,7 +247,8 @@ class Run {
     }
     for (const Op& op : record_.history.ops()) {
       // Of what is older, a new disk gets only what retention keeps, and one that rotted may lack some (EVENTS tells it).
-      const bool may_lack = scene_.retain < Scene().retain || std::ranges::count(record_.history.losses, name, &Loss::server) > 0;
+      const bool may_lack = scene_.retain < Scene().retain || world_.now() < record_.history.unreadable_until ||
+                            std::ranges::count(record_.history.losses, name, &Loss::server) > 0;
       if (may_lack && op.version != newest[op.file]) continue;
       const auto& all = made[op.file];
       if (std::distance(all.upper_bound(op.version), all.end()) >= static_cast<ptrdiff_t>(scene_.retain)) continue;

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "common/segment_log/log_format.h"
 #include "common/wire/name_nodes.pb.h"
 #include "nm/catalogue/catalogue.h"
 #include "ss/storage_server.h"
@@ -23,6 +24,22 @@ Duration time_of(const std::string& text) {
 uint64_t number_in(const std::string& text) { return std::strtoull(text.c_str(), nullptr, 10); }
 
 const DiskLatency kWrite{5us, 30us}, kSync{50us, 400us}, kRead{5us, 100us};
+
+// Of each segment all, or a part that `place` chooses; not the block that is written to next.
+void spoil_segments(SimDisk* disk, uint64_t place) {
+  const auto folder = disk->find("/data/segments");
+  for (const auto& [file, inode] : folder ? folder->entries : SimInode::Entries{}) {
+    const uint64_t size = (inode->content.find_last_not_of('\0') + 1) / kDiskBlockSize * kDiskBlockSize;
+    if (size == 0) continue;
+    const uint64_t from = place % 3 == 0 ? 0 : place % size;
+    disk->spoil("/data/segments/" + file, from, place % 3 == 2 ? from + 1 : size);
+  }
+}
+
+void read_again(SimDisk* disk) {
+  const auto folder = disk->find("/data/segments");
+  for (const auto& [file, inode] : folder ? folder->entries : SimInode::Entries{}) inode->bad_blocks.clear();
+}
 
 }  // namespace
 
@@ -152,7 +169,7 @@ bool RunFaults::strike(const Words& words) {
 // Who is not heard may be taken for failed while the other half's machine is lost: then nobody holds everything,
 // and an operator has to choose.
 void RunFaults::note_silence(const Words& words) {
-  static const std::set<std::string> kSilent = {"partition", "partition-one-way", "isolate", "pause", "clock-jump", "delay", "lossy"};
+  static const std::set<std::string> kSilent = {"partition", "partition-one-way", "isolate", "pause", "clock-jump", "delay", "lossy", "hanging-disk"};
   if (!kSilent.contains(words[0])) return;
   auto at = std::ranges::find(words, "for");
   Duration time = at == words.end() ? 0s : time_of(*(at + 1));
@@ -279,6 +296,17 @@ bool RunFaults::strike_disk(const Words& words, Duration time) {
       // Who could not even begin is begun again.
       start_later(name, 200ms);
     });
+  } else if (verb == "hanging-disk") {
+    disk.set_latency(kWrite, {time, time}, kRead);
+    later(500ms, [this, name] { host(name).disk.set_latency(kWrite, kSync, kRead); });
+  } else if (verb == "unreadable") {
+    spoil_segments(&disk, number_in(words[2]));
+    record_->history.unreadable_until = Instant::max();
+    later(time, [this, name] {
+      tell("disk reads again " + name);
+      read_again(&host(name).disk);
+    });
+    start_later(name, time);
   } else if (verb == "bit-rot") {
     return rot(name, number_in(words[2]));
   } else if (verb == "lose-disk") {
@@ -439,6 +467,7 @@ void RunFaults::heal() {
     host(a).disk.strike_at(0, nullptr);
     host(a).disk.set_quota(std::nullopt);
     host(a).disk.forget_failure();
+    read_again(&host(a).disk);
     host(a).disk.set_latency(kWrite, kSync, kRead);
     world.set_clock_rate(host(a), 1'000'000);
     if (SimProcess* process = world.find_process(a)) world.resume(*process);
@@ -455,6 +484,16 @@ void RunFaults::heal() {
   }
   for (const std::string& name : servers_) start(name);
   for (const auto& [name, said] : lost_disks_) force_who_is_left(name);
+  if (record_->history.unreadable_until == Instant{}) return;
+  // Servers look once a minute, and one ends whose index lacks what it reads then.
+  for (int second = 0; second < 150; ++second) {
+    world.run_for(1s);
+    for (const std::string& name : servers_) {
+      const auto ended = running(name) == nullptr ? cluster_.result(name) : std::nullopt;
+      if (ended && !*ended && ended->error().message.contains("the disk reads again")) start(name);
+    }
+  }
+  record_->history.unreadable_until = world.now();
 }
 
 // The other half may have been taken for failed just when the disk went. If it lacks something, it acts only by force.

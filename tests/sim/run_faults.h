@@ -11,6 +11,8 @@
 //   power-cut NAME, power-cut-at NAME N, slow-disk NAME, full-disk NAME
 //   failing-sync|failing-write NAME N   the N-th call from then
 //   bit-rot NAME PLACE, lose-disk NAME
+//   unreadable NAME PLACE               its segments, or a part of each; nothing in them is harmed
+//   hanging-disk NAME                   syncs that begin within half a second take that long
 //   move PAIR, hand-back PAIR, drain SERVER      planned moves, which are no faults
 //   move-partition N PAIR               that of the N-th file that there is, to that pair
 //   lead NAME                           that name node is to lead

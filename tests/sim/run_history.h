@@ -96,6 +96,7 @@ class History {
   size_t writes(Op::Outcome outcome) const;
 
   std::vector<Loss> losses;
+  Instant unreadable_until{};  // Until then a disk may not read what it has, or has not been looked at again.
   Setting setting;
 
  private:

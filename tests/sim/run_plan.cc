@@ -211,6 +211,14 @@ class FaultPlan {
       steps->insert(later, {-1, at, {random_.one_in(2) ? "lead" : "take-out", any_name_node()}});
     }
   }
+  void trouble_disks(std::vector<Step>* steps) {
+    for (Duration at = pause(); at < scene_.faulty_for; at += 3 * pause()) {
+      std::vector<std::string> words = {"unreadable", any_storage(), text(random_.next() >> 20), "for", time(500ms, 8s)};
+      if (random_.one_in(4)) words = {"hanging-disk", any_storage(), "for", time(18s, 30s)};
+      auto later = std::ranges::find_if(*steps, [at](const Step& step) { return step.client < 0 && step.time > at; });
+      steps->insert(later, {-1, at, std::move(words)});
+    }
+  }
 
  private:
   // Now and then one fault comes right behind another.
@@ -367,6 +375,9 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   std::vector<Fault> faults = some_of<Fault>(kFaults, random);
   if (random.one_in(16)) faults = {Fault::kMove, Fault::kMovePartition};
   if (options.real) faults = {Fault::kKill, Fault::kKill, Fault::kPause, Fault::kPartition, Fault::kClientPartition, Fault::kIsolate, Fault::kStop, Fault::kMove};
+  if (options.disks) {
+    for (const Fault losing : {Fault::kBitRot, Fault::kLoseDisk}) std::ranges::replace(faults, losing, Fault::kPowerCut);
+  }
   choose_durability(scene, random);
   if (options.real) {
     std::erase(works, Work::kAccess);
@@ -394,6 +405,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   if (moves) add_moves(scene, SimRandom(seed).split("moves"), &struck);
   script.steps.insert(script.steps.end(), struck.begin(), struck.end());
   if (scene.name_nodes > 1 && !options.real && !group.one_in(3)) FaultPlan(scene, {}, group).change_group(&script.steps);
+  if (options.disks) FaultPlan(scene, {}, SimRandom(seed).split("disks")).trouble_disks(&script.steps);
   // As the text says it, so that both are played alike.
   auto whole = [](Duration time) { return std::chrono::floor<std::chrono::milliseconds>(time); };
   scene.faulty_for = whole(scene.faulty_for);

@@ -11,6 +11,7 @@ struct PlanOptions {
   uint32_t pairs = 0;     // 0: as the seed says.
   bool real = false;      // Only what can be done to real processes on one machine.
   bool moves = false;     // Partitions move all the time, whatever the seed says.
+  bool disks = false;     // Disks hang and cannot read for a while, and none loses anything.
 };
 
 RunScript plan_run(uint64_t seed, const PlanOptions& options = {});
