@@ -395,7 +395,6 @@ TEST_F(FileStoreTest, WhoLostTheEndOfItsLogServesTheRest) {
     };
     ss_.put(1, some_bytes(ss_.epoch * 10 + 1, 3500));
     if (lost == kSegmentBehindPacked) {
-      ss_.spawn(ss_->scrub({.bytes_per_second = 0}));  // Compaction waits for its look at what was lost.
       ss_->set_retention({.versions = 1});
       ss_->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
     }

@@ -1,4 +1,5 @@
 // Disks that cannot read for a while, and then can again: nothing that they hold is lost by it.
+#include "ss/store/check.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -29,12 +30,18 @@ class PassingFaults : public OnePair {
   void read_again(const std::string& host) {
     for (auto& [name, inode] : disk(host).find("/data/segments")->entries) inode->bad_blocks.clear();
   }
-  // As a service manager would.
-  void run_for(std::chrono::seconds time) {
-    for (; time > 0s; --time) {
-      world_.run_for(1s);
-      if (cluster_.result("ss1")) cluster_.start("ss1", kServer);
-    }
+  void run_for(Duration time) { world_.run_for(time); }
+  void write_alone_and_end(Duration after) {
+    put_files("old");
+    perform("WAIT");
+    end("ss1_backup");
+    put_files("new");
+    run_for(after);
+    end("ss1");
+  }
+  void forget_index() {
+    for (const char* part : {"", "-wal", "-shm"})
+      (void)disk("ss1").remove("/data/index.db" + std::string(part));
   }
   uint64_t damaged() {
     uint64_t all = 0;
@@ -59,20 +66,13 @@ class PassingFaults : public OnePair {
   std::map<std::string, Bytes> files_;
 };
 
-// Whether the index had been told of the last writes, the partner is back before the disk, and the server is
-// started again.
+// Whether the partner is back before the disk, and the server is started again.
 class PassingFaultsAtAStart : public PassingFaults,
-                              public testing::WithParamInterface<std::tuple<bool, bool, bool>> {};
+                              public testing::WithParamInterface<std::tuple<bool, bool>> {};
 
 TEST_P(PassingFaultsAtAStart, TheOnlyCopiesStay) {
-  const auto [indexed, partner_first, again] = GetParam();
-  put_files("old");
-  perform("WAIT");
-  end("ss1_backup");
-  put_files("new");
-  put("/last", files_["/last"] = "with zeros behind it");
-  world_.run_for(indexed ? 5000ms : 50ms);
-  end("ss1");
+  const auto [partner_first, again] = GetParam();
+  write_alone_and_end(5s);
   fail_reads("ss1");
   cluster_.start("ss1", kServer);
   if (partner_first) cluster_.start("ss1_backup", kServer);
@@ -86,26 +86,55 @@ TEST_P(PassingFaultsAtAStart, TheOnlyCopiesStay) {
   expect_all_on_both();
 }
 
-INSTANTIATE_TEST_SUITE_P(All, PassingFaultsAtAStart,
-                         testing::Combine(testing::Bool(), testing::Bool(), testing::Bool()));
+INSTANTIATE_TEST_SUITE_P(All, PassingFaultsAtAStart, testing::Combine(testing::Bool(), testing::Bool()));
 
-TEST_F(PassingFaults, ChunksStayForAVersionThatTheIndexHasNotSeen) {
-  end("ss1_backup");
-  put("/big", files_["/big"] = some_bytes(1, 900'000));
-  end("ss1");
-  for (const char* part : {"", "-wal", "-shm"})
-    (void)disk("ss1").remove("/data/index.db" + std::string(part));
+TEST_F(PassingFaults, AStartWaitsForWhatTheIndexHasNotSeen) {
+  write_alone_and_end(0s);
+  forget_index();
+  fail_reads("ss1");
+  for (const char* half : {"ss1", "ss1_backup"}) cluster_.start(half, kServer);
+  run_for(40s);
+  read_again("ss1");
+  run_for(20s);
+  expect_all_on_both();
+}
+
+// Of a plain segment, and of one that was written anew.
+class TooLate : public PassingFaults, public testing::WithParamInterface<bool> {};
+
+TEST_P(TooLate, WhatAStartWentOnWithoutDoesNotComeBackWithAnIndex) {
+  write_alone_and_end(0s);
+  if (GetParam()) {
+    ASSERT_TRUE(disk("ss1").spoil("/data/segments/0000000000000000.log", 0, 1));
+    for (const char* half : {"ss1", "ss1_backup"}) cluster_.start(half, kServer);
+    run_for(120s);
+    ASSERT_TRUE(disk("ss1").find("/data/segments")->entries.begin()->first.ends_with(".pack"));
+    for (const char* half : {"ss1_backup", "ss1"}) end(half);
+  }
+  forget_index();
   const auto& [name, inode] = *disk("ss1").find("/data/segments")->entries.begin();
-  const size_t last = inode->content.find_last_not_of('\0');
-  ASSERT_TRUE(disk("ss1").spoil("/data/segments/" + name, last, last + 1));
+  const size_t at = inode->content.find(files_["/new40000"].substr(20'000, 32));
+  ASSERT_TRUE(disk("ss1").spoil("/data/segments/" + name, at, at + 1));
   cluster_.start("ss1", kServer);
-  run_for(20min);
+  run_for(60s);
   read_again("ss1");
   run_for(70s);
   cluster_.start("ss1_backup", kServer);
-  run_for(200s);
-  expect_all_on_both();
+  run_for(130s);
+  EXPECT_EQ(damaged(), 0u);
+  end("ss1");
+  SimProcess& process = world_.start(world_.host("ss1"), "check");
+  std::string said;
+  const auto checked = world_.await(
+      process, check_store(process.env(), "/data", [&](std::string line) { said += line + "\n"; }));
+  EXPECT_EQ(checked.value().damages, 0u) << said;
+  size_t copies = 0;
+  for (const auto& [file, kept] : disk("ss1").find("/data/segments")->entries)
+    copies += kept->content.contains(files_["/new40000"]);
+  EXPECT_LE(copies, GetParam() ? 1u : 0u);
 }
+
+INSTANTIATE_TEST_SUITE_P(PackedOrNot, TooLate, testing::Bool());
 
 TEST_F(PassingFaults, ALogThatLostItsEndKeepsItsIndex) {
   put_files("old");

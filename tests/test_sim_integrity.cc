@@ -471,9 +471,6 @@ TEST_P(SimBadBlocks, TheServerStartsAndAllComesBack) {
     world_.run_for(1s);
     if (cluster_.result(host)) start(host);
   }
-  // The disk may yet read what the index was not told of, as at the end of the log.
-  const bool is_unknown = !GetParam().known || where == "tail" || where == "all_of_the_last";
-  if (is_unknown && has_bad_blocks(host)) world_.run_for(1h);
   EXPECT_EQ(perform("APPEND /f0 more"), "");
   EXPECT_EQ(perform("WAIT"), "");
   EXPECT_FALSE(has_bad_blocks(host));
@@ -528,7 +525,7 @@ TEST_F(SimBadBlocksAtOnce, WithoutAPass) {
     ASSERT_TRUE(disk(host).spoil(last_of(host, "/data/segments", ".log"), size - 1, size));
     cluster_.start(host, {"--segment-size", "10000000", "--scrub-interval", "24h"});
     ASSERT_TRUE(in_sync());
-    world_.run_for(1h + 70s);  // The end of the log is left alone for so long.
+    world_.run_for(70s);
     ASSERT_TRUE(in_sync());
     check_folder(host);
     cluster_.start(host, {"--segment-size", "10000000", "--scrub-interval", "24h"});

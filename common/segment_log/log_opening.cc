@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/amounts.h"
 #include "common/base/log.h"
 #include "common/segment_log/log_reader.h"
 
@@ -27,7 +28,10 @@ struct Opening {
   const SegmentLogOptions* options;
   SegmentFiles* files;
   SegmentLog::Replay replay;
+  std::optional<Instant> patient_until = {};
 
+  // False: no longer.
+  Task<bool> wait_for_disk();
   // False: it cannot be read.
   Task<Result<bool>> check_header(Lsn base, std::shared_ptr<File> file);
   void lose(Lsn from, Lsn to);
@@ -133,6 +137,20 @@ void Opening::lose(Lsn from, Lsn to) {
   log_error(fmt::format("{}: damaged from position {} to {}", files->folder(), number(from), number(to)));
 }
 
+// What is stepped over is given up, and a disk may be slow to come back after its machine.
+Task<bool> Opening::wait_for_disk() {
+  if (options->patience == Duration::zero()) co_return false;
+  if (!patient_until) {
+    patient_until = env.clock.now() + options->patience;
+    log_warning(options->folder + ": the disk cannot read a part; it is tried again for " +
+                format_age(options->patience / std::chrono::milliseconds(1)));
+  }
+  if (env.clock.now() >= *patient_until) co_return false;
+  auto pause = sleep_for(env, std::chrono::milliseconds(100));
+  co_await pause;
+  co_return true;
+}
+
 Task<Status> Opening::step_over(LogReader* reader) {
   const Lsn from = reader->position();
   CO_RETURN_IF_ERROR(co_await reader->skip_damage());
@@ -148,6 +166,7 @@ Task<Result<Tail>> Opening::replay_packed(Lsn base, Lsn from) {
                                                options->store_id));
   }
   LogReader reader(segment.file, segment.path, segment.packed, std::max(from, base));
+  reader.try_again_after([this] { return wait_for_disk(); });
   while (true) {
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());
     if (record) {
@@ -187,6 +206,7 @@ Task<Result<Tail>> Opening::replay_segment(Lsn base, Lsn from, std::optional<Lsn
     co_return Tail{next_base.value_or(start), start, /*unreadable=*/true};
   }
   LogReader reader(file, path, base, start, size);
+  reader.try_again_after([this] { return wait_for_disk(); });
   Lsn durable = from > base ? from : base;
   while (true) {
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());

@@ -49,6 +49,7 @@ Task<Result<Bytes>> LogReader::read_around(uint64_t offset, uint64_t size) {
     auto read = file_->read(at, static_cast<uint32_t>(next - at));
     auto bytes = co_await read;
     if (!bytes && bytes.error().code != Code::kCorrupt) co_return bytes;
+    if (!bytes && wait_ && co_await wait_()) continue;
     if (!bytes) unreadable_.insert((at / kDiskBlockSize + 1) * kDiskBlockSize);
     all += bytes ? *bytes : Bytes(next - at, '\0');
     if (all.size() < next - offset) break;  // The file ends there.

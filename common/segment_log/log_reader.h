@@ -3,6 +3,7 @@
 // What the disk cannot read is damage like any other: what stands around it is read.
 #pragma once
 
+#include <functional>
 #include <memory>
 #include <optional>
 #include <set>
@@ -19,6 +20,9 @@ class LogReader {
   LogReader(std::shared_ptr<File> file, std::string path, Lsn base, Lsn from, uint64_t file_size);
   // The records of a packed segment from position `from` on.
   LogReader(std::shared_ptr<File> file, std::string path, std::shared_ptr<const PackedTable> packed, Lsn from);
+
+  // Awaited when the disk cannot read a block. True: it is tried once more.
+  void try_again_after(std::function<Task<bool>()> wait) { wait_ = std::move(wait); }
 
   // The next valid record; nothing where the valid records end, for whatever reason.
   Task<Result<std::optional<LogRecord>>> next();
@@ -74,6 +78,7 @@ class LogReader {
   std::shared_ptr<const PackedTable> packed_;  // Null: a plain segment.
   Lsn position_ = kNoLsn;                      // Of a packed one.
   Lsn from_ = kNoLsn;
+  std::function<Task<bool>()> wait_;
   Bytes window_;
   uint64_t window_at_ = 0;
   std::set<uint64_t> unreadable_;  // The ends of the blocks that the disk could not read.

@@ -265,6 +265,10 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
     whole.emplace(segment.file, segment.path, base, Lsn{number(base) + kSegmentHeaderSize}, number(end) - number(base));
   }
   LogReader& reader = *whole;
+  auto is_unneeded = [&unneeded](Lsn from, Lsn to) {
+    const auto behind = unneeded.upper_bound(from);
+    return behind != unneeded.begin() && std::prev(behind)->second >= to;
+  };
   auto back = records.begin();
   while (true) {
     const uint64_t offset = reader.offset();
@@ -284,8 +288,7 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
       for (Lsn rest = at; rest < next;) {
         const bool comes = back != records.end() && back->first < next;
         const Lsn upto = comes ? back->first : next;
-        const auto behind = unneeded.upper_bound(rest);
-        if (rest < upto && (behind == unneeded.begin() || std::prev(behind)->second < upto)) {
+        if (rest < upto && !is_unneeded(rest, upto)) {
           if (unreadable == Unreadable::kSpare && reader.met_unreadable(offset, offset + size)) {
             co_return fail(Code::kConflict, segment.path + ": the disk cannot read a part that has not come back");
           }
@@ -298,8 +301,10 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
       }
       continue;
     }
+    bool came_back = false;
     for (; back != records.end() && (!record || back->first <= record->lsn); ++back) {
       LogRecord one = decoded(*back);
+      came_back = record && one.lsn == record->lsn;
       if (!record || one.lsn != record->lsn) {
         CO_RETURN_IF_ERROR(co_await writer.add(std::move(one)));
       } else if (one.head == record->head && one.body.size() == record->body.size()) {
@@ -307,6 +312,7 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
       }
     }
     if (!record) break;
+    if (!came_back && is_unneeded(record->lsn, record->end())) continue;
     CO_RETURN_IF_ERROR(co_await writer.add(*std::move(record)));
   }
   co_return co_await writer.finish();

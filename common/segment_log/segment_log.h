@@ -35,6 +35,8 @@ struct SegmentLogOptions {
   // So is then what the disk cannot read at the very end, or is not there although it was durable; something else is to
   // tell whether it counted.
   bool may_lose_end = false;
+  // From the first block that the disk cannot read, the replay tries such blocks again for so long.
+  Duration patience{};
 };
 
 // A segment behind which another one follows: it does not change any more, but by pack().
@@ -126,7 +128,7 @@ class SegmentLog {
   // The last one then, if the disk could not read all of it.
   std::optional<Lsn> unreadable_at_start() const { return unreadable_at_start_; }
   // Puts whole records (encode_record) into the place of damaged ones, durably. All lie in the segment of `in_segment`.
-  // A packed one forgets what else is damaged in `unneeded`. Where the disk could not read, the segment is written anew
+  // A packed one forgets what else stands in `unneeded`. Where the disk could not read, the segment is written anew
   // elsewhere. UNAVAILABLE: it is the last one; the next append begins another.
   using Stretches = std::map<Lsn, Lsn>;  // [first, second); no two overlap.
   Task<Status> put_back(Lsn in_segment, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable = Unreadable::kSpare);

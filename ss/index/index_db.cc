@@ -78,11 +78,6 @@ uint64_t digest_of(const ObjectRow& object) {
   return checksum(bytes);
 }
 
-// What has the prefix is told to the log again when that is damaged.
-std::string meta_key(std::string_view state) {
-  return std::string(state == IndexDb::kUnknown ? "" : kStatePrefix) + std::string(state);
-}
-
 }  // namespace
 
 Result<std::unique_ptr<IndexDb>> IndexDb::open(Env& env, std::string path, StoreId store_id) {
@@ -181,9 +176,7 @@ Status IndexDb::apply_rows(const IndexRecord& record) {
   if (auto* trim = std::get_if<TrimRow>(&record.row)) return apply_trim(*trim);
   if (auto* state = std::get_if<StateRow>(&record.row)) {
     if (state->key == kArriving) RETURN_IF_ERROR(end_arriving(state->value));
-    const std::string key = meta_key(state->key);
-    if (state->key == kUnknown && state->value.empty()) return statement("DELETE FROM meta WHERE key = ?1").bind_text(key).run();
-    return put_state(key, state->value);
+    return put_state(std::string(kStatePrefix) + state->key, state->value);
   }
   if (auto* epoch = std::get_if<EpochRow>(&record.row)) {
     epoch_seen_ = std::max(epoch_seen_, epoch->epoch);
@@ -614,7 +607,7 @@ Result<std::vector<ObjectRow>> IndexDb::objects(bool from_start, FileId after, s
 
 Result<Bytes> IndexDb::state(std::string_view key) {
   auto find = statement("SELECT value FROM meta WHERE key = ?1");
-  ASSIGN_OR_RETURN(bool found, find.bind_text(meta_key(key)).step());
+  ASSIGN_OR_RETURN(bool found, find.bind_text(std::string(kStatePrefix) + std::string(key)).step());
   return found ? Bytes(find.column_bytes(0)) : Bytes();
 }
 
@@ -630,7 +623,7 @@ Result<std::string> IndexDb::dump() {
       {"SELECT * FROM checkpoints ORDER BY file_id, tag", 3},
       {"SELECT file_id, hex(hash), lsn, size FROM chunks ORDER BY file_id, hash", 4},
       {"SELECT * FROM arriving ORDER BY file_id", 2},
-      {"SELECT * FROM meta WHERE key NOT IN ('summary', 'unknown') ORDER BY key", 2}};
+      {"SELECT * FROM meta WHERE key <> 'summary' ORDER BY key", 2}};
   for (auto [sql, columns] : tables) {
     auto rows = statement(sql);
     while (true) {

@@ -200,8 +200,6 @@ class IndexDb {
   const PartitionDigests& digests() const { return digests_; }
   // Empty if the key was never set.
   Result<Bytes> state(std::string_view key);
-  // The one state that no log has: the positions that this index was made without.
-  static constexpr std::string_view kUnknown = "unknown";
   Epoch epoch_seen() const { return epoch_seen_; }
   Epoch epoch_served() const { return epoch_served_; }
 

@@ -1,8 +1,6 @@
 // What repairing and checking a store ask of the index.
 #include <fmt/format.h>
 
-#include <cstring>
-
 #include "ss/index/index_rows.h"
 
 namespace understudy {
@@ -92,7 +90,7 @@ Status IndexDb::compare(std::string path, const std::function<void(const std::st
       {"aside", "*"},
       {"checkpoints", "*"},
       {"chunks", "file_id, hash, lsn, size"},
-      {"meta WHERE key <> 'unknown'", "*"}};
+      {"meta", "*"}};
   for (auto [table, columns] : tables) {
     for (bool only_here : {true, false}) {
       auto rows = statement(fmt::format("SELECT {0} FROM {1}.{3} EXCEPT SELECT {0} FROM {2}.{3}", columns,
@@ -100,7 +98,7 @@ Status IndexDb::compare(std::string path, const std::function<void(const std::st
       while (true) {
         ASSIGN_OR_RETURN(bool found, rows.step());
         if (!found) break;
-        std::string text = std::string(table, std::strcspn(table, " ")) + ":";
+        std::string text = std::string(table) + ":";
         for (int i = 0; i < rows.columns(); ++i) {
           BytesView value = rows.column_bytes(i);
           text += value.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-/ ") == BytesView::npos

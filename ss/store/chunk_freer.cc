@@ -41,7 +41,7 @@ void ChunkFreer::note_trim(FileId file) {
 // gone: the file may be huge.
 bool ChunkFreer::is_to_be_left(FileId file) const {
   const Lsn durable = core_.log().durable_end();
-  if (core_.failure() || core_.damage_at_start().may_read_again) return true;
+  if (core_.failure()) return true;
   if (!core_.pins().holds(file, durable)) return false;
   return !trimmed_while_pinned_.contains(file) || core_.pins().may_need_others(file, durable);
 }

@@ -72,7 +72,6 @@ Task<void> Compactor::keep() {
     auto sleep = sleep_for(env_, std::clamp<Duration>(kRestAfterLook * look_took_, kCompactEvery, kRestMax));
     co_await sleep;
     if (core_.failure()) co_return;
-    if (core_.damage_at_start().may_read_again) continue;
     auto compacted = co_await compact_one();
     tell();
     if (compacted) continue;

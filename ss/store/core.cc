@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "common/base/coding.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "ss/core/compaction.h"
@@ -13,6 +12,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
+// At a start, for what the index has not seen. Less than `understudy up` waits for a server.
+constexpr Duration kWaitForDisk = std::chrono::seconds(45);
 constexpr uint64_t kCacheBytes = 32 << 20;
 constexpr Duration kCommitEvery = 200ms;
 // Single new files go to all 1,024 partitions in turn, so a commit writes two pages for each up to some
@@ -73,12 +74,9 @@ Task<Status> StoreCore::open_log() {
   options.segment_size = segment_size_ =
       options_.segment_size ? options_.segment_size : segment_size_for(disk.total_bytes);
   options.may_lose_end = true;
+  options.patience = kWaitForDisk;
   // The rest of the store is not held back by it: it is read from the partner (repair.cc).
   options.damaged = [this](Lsn from, Lsn to) { note_damage(from, to); };
-  CO_ASSIGN_OR_RETURN(const Bytes unknown, index_->state(IndexDb::kUnknown));
-  BytesView rest = unknown;
-  for (uint64_t from = 0, to = 0; get_fixed(rest, from) && get_fixed(rest, to);)
-    damage_at_start_.unknown.push_back({Lsn{from}, Lsn{to}});
   IndexDb* index = index_.get();
   Disk* on = &env_.disk;
   CO_ASSIGN_OR_RETURN(
@@ -98,35 +96,22 @@ Task<Status> StoreCore::open_log() {
         return committed || committed.error().code == Code::kNoSpace ? Status() : committed;
       }));
   // Behind the damage the log may say that an earlier loss was made good.
-  if (damage_at_start_.past_lost)
+  if (!damage_at_start_.unknown.empty())
     CO_RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}}));
   CO_ASSIGN_OR_RETURN(const Bytes lost, index_->state(kPastLost));
   damage_at_start_.past_lost = !lost.empty();
-  damage_at_start_.may_read_again = !damage_at_start_.unknown.empty();
   co_return commit_index();
 }
 
 void StoreCore::note_damage(Lsn from, Lsn to) {
   damage_at_start_.found.push_back({from, to});
   if (to < index_->covered()) return;  // It knows what stood there.
-  damage_at_start_.past_lost = true;
-  if (to > index_->covered()) damage_at_start_.unknown.push_back({std::max(from, index_->covered()), to});
+  damage_at_start_.unknown.push_back({from, to});
+  if (to > index_->covered()) damage_at_start_.skipped.push_back({std::max(from, index_->covered()), to});
   // Kept with the position that the index covers: the next start does not come by here again.
-  Bytes unknown;
-  for (const auto& range : damage_at_start_.unknown) {
-    put_fixed(unknown, number(range.from));
-    put_fixed(unknown, number(range.to));
-  }
-  Status noted = index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}});
-  if (noted) noted = index_->apply({index_->covered(), StateRow{std::string(IndexDb::kUnknown), unknown}});
-  if (!noted) log_warning(noted.error().message);
-}
-
-Task<Status> StoreCore::forget_unknown() {
-  if (std::exchange(damage_at_start_.unknown, {}).empty()) co_return Status{};
-  feed_index({index_->covered(), StateRow{std::string(IndexDb::kUnknown), ""}});
-  CO_RETURN_IF_ERROR(commit_index());
-  co_return co_await sync_index();
+  const std::string lost(kPastLost);
+  if (auto noted = index_->apply({index_->covered(), StateRow{lost, "yes"}}); !noted)
+    log_warning(noted.error().message);
 }
 
 void StoreCore::broken(Error error) {

@@ -6,7 +6,6 @@
 // reader looks.
 #pragma once
 
-#include <algorithm>
 #include <functional>
 #include <map>
 #include <memory>
@@ -52,17 +51,10 @@ struct OpeningDamage {
     Lsn from{}, to{};
   };
   std::vector<Range> found;
-  std::vector<Range>
-      unknown;  // Of these positions the index was never told, at this start or an earlier one.
-  // The disk may yet read them. Until then nothing goes for the reason that the index does not know of it.
-  bool may_read_again = false;
+  std::vector<Range> unknown;  // Of these positions the index was never told; until they were looked for.
+  std::vector<Range> skipped;  // The same for good: the store went on without what stands there.
   // Now or at an earlier start, and the other half was not asked yet what stood there.
   bool past_lost = false;
-
-  bool is_unknown(Lsn from, Lsn to) const {
-    return std::ranges::any_of(unknown,
-                               [&](const Range& range) { return from < range.to && range.from < to; });
-  }
 };
 
 // For errors and events.
@@ -111,8 +103,6 @@ class StoreCore {
   Status has_room();
   uint64_t room_bytes();
   // Who helps where something is damaged, and hears of it; null: nobody.
-  // What stood at those positions has been looked for. Durable.
-  Task<Status> forget_unknown();
   void set_partner(Partner* partner) { partner_ = partner; }
   Partner* partner() const { return partner_; }
   void report(wire::Event event);

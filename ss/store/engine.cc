@@ -133,7 +133,7 @@ bool StoreEngine::empty() const {
 }
 
 Task<void> StoreEngine::scrub(ScrubOptions options) {
-  if (core_.damage_at_start().past_lost || !core_.damage_at_start().unknown.empty()) tasks_.spawn(past_repair_.keep());
+  if (core_.damage_at_start().past_lost) tasks_.spawn(past_repair_.keep());
   co_await scrubber_.run(options);
 }
 

@@ -23,7 +23,7 @@ std::unexpected<Error> no_partner() { return fail(Code::kUnavailable, "no partne
 Task<void> PastRepair::keep() {
   const std::string lost(StoreCore::kPastLost);
   // The log is to know it too.
-  if (core_.damage_at_start().past_lost) (void)co_await core_.set_state(lost, "yes");
+  (void)co_await core_.set_state(lost, "yes");
   while (core_.damage_at_start().past_lost && !core_.failure()) {
     auto pause = sleep_for(env_, kLookEvery);
     co_await pause;
@@ -38,12 +38,8 @@ Task<void> PastRepair::keep() {
     auto rest = sleep_for(env_, kAfterFailure);
     co_await rest;
   }
-  while (core_.damage_at_start().may_read_again && !core_.failure()) {
-    auto pause = sleep_for(env_, kLookEvery);
-    co_await pause;
-  }
   if (core_.failure()) co_return;
-  (void)co_await core_.forget_unknown();  // Else the next start looks once more.
+  core_.damage_at_start().unknown.clear();
   co_await repair_.try_damaged_again();
 }
 

@@ -60,6 +60,10 @@ bool lacks_name(const LogRecord& record) {
          is_lost(local.version().name());
 }
 
+bool overlaps(const std::vector<OpeningDamage::Range>& ranges, Lsn from, Lsn to) {
+  return std::ranges::any_of(ranges, [&](const auto& range) { return from < range.to && range.from < to; });
+}
+
 bool holds_a_record(std::pair<Lsn, Lsn> hole) { return number(hole.second) - number(hole.first) >= kRecordHeaderSize; }
 
 // Records that say nothing, none of them larger than a record may be.
@@ -117,34 +121,6 @@ Task<void> Repair::try_damaged_again() {
   std::set<Lsn> still;
   for (const Lsn place : damaged_places()) still.insert(core_.log().segment_of(place));
   std::erase_if(unreadable_since_, [&](const auto& segment) { return !still.contains(segment.first); });
-  decide_on_unknown();
-}
-
-Task<void> Repair::look_at_unknown() {
-  std::set<Lsn> segments;
-  for (const auto& range : core_.damage_at_start().unknown) {
-    note_damage(range.from, range.to);
-    segments.insert(core_.log().segment_of(range.from));
-  }
-  for (const Lsn base : segments) co_await look_through(core_.log().segment_of(base));
-  decide_on_unknown();
-}
-
-void Repair::decide_on_unknown() {
-  auto is_spared = [this](Lsn lsn) {
-    return unreadable_since_.contains(core_.log().segment_of(lsn)) &&
-           what_of_unreadable(lsn) == SegmentLog::Unreadable::kSpare;
-  };
-  OpeningDamage& opening = core_.damage_at_start();
-  opening.may_read_again =
-      index_lacks_since_ || std::ranges::any_of(opening.unknown, is_spared, &OpeningDamage::Range::from);
-  if (!index_lacks_since_) return;
-  // With the index goes all that is known of other damaged records.
-  const bool needed = std::ranges::any_of(damaged_.stretches(), [&](const auto& stretch) {
-    return is_spared(stretch.first) || !is_unknown(stretch.first, stretch.second.to);
-  });
-  if (needed && env_.clock.now() - *index_lacks_since_ < kSpareUnreadable) return;
-  core_.broken({Code::kCorrupt, core_.options().folder + ": the disk reads again what it could not at a start"});
 }
 
 Task<void> Repair::try_again(bool only_untried) {
@@ -465,7 +441,7 @@ Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
 
 // What the index says stood in one stretch. `chunks`: those that did. `names`: of all stretches.
 Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks, const std::map<Lsn, FileId>* names) {
-  repair->unknown = is_unknown(repair->from, repair->to);
+  repair->unknown = overlaps(core_.damage_at_start().unknown, repair->from, repair->to);
   CO_ASSIGN_OR_RETURN(auto versions, core_.index().versions_in(repair->from, repair->to));
   for (const auto& row : versions) CO_RETURN_IF_ERROR(co_await bring_version(row, repair, &repair->pieces));
   for (const auto& row : chunks) CO_RETURN_IF_ERROR(co_await bring_chunk(row, repair, &repair->pieces));
@@ -625,7 +601,7 @@ Task<void> Repair::look_through(Lsn base) {
       if (is_damaged(lsn) && (lacks_name(**record) || !co_await is_sound(**std::move(record)))) {
         found[lsn] = end;
       } else {
-        was_read(lsn, end);
+        no_longer_damaged(lsn, end);
       }
       continue;
     }
@@ -641,12 +617,10 @@ Task<void> Repair::look_through(Lsn base) {
   co_await repair_together(std::move(found), /*are_all=*/true);
 }
 
-void Repair::was_read(Lsn lsn, Lsn end) {
-  if (!index_lacks_since_ && is_damaged(lsn) && is_unknown(lsn, end)) index_lacks_since_ = env_.clock.now();
-  no_longer_damaged(lsn, end);
-}
-
 Task<bool> Repair::is_sound(LogRecord record) {
+  // The disk reads it again, too late: an index made anew would put it before versions that never knew of it.
+  if (RecordType{record.type} != RecordType::kGap && overlaps(core_.damage_at_start().skipped, record.lsn, record.end()))
+    co_return false;
   if (RecordType{record.type} != RecordType::kChunk) co_return true;
   wire::ChunkRecord chunk;
   if (!chunk.ParseFromString(record.head)) co_return false;

@@ -51,11 +51,6 @@ class Repair final : public Mender {
     if (!is_damaged(from)) damaged_.note(from, to, "");
   }
   void no_longer_damaged(Lsn from, Lsn to) { damaged_.forget(from, to); }
-  // A sound record stands there.
-  void was_read(Lsn lsn, Lsn end);
-  // These two end the store if the disk now reads records that the index was made without: the next start
-  // takes them in.
-  Task<void> look_at_unknown();
   Task<void> try_damaged_again();
   // Those that a version names and the index does not know. An error: ask again later. What the partner lacks
   // too is told when it is read.
@@ -104,8 +99,6 @@ class Repair final : public Mender {
   Task<void> repair_together(SegmentLog::Stretches stretches, bool are_all = false);
   bool note_unreadable(Lsn base) { return unreadable_since_.try_emplace(base, env_.clock.now()).second; }
   SegmentLog::Unreadable what_of_unreadable(Lsn in_segment) const;
-  bool is_unknown(Lsn from, Lsn to) const { return core_.damage_at_start().is_unknown(from, to); }
-  void decide_on_unknown();
   void conclude(Attempt repair);
   bool is_being_repaired(Lsn from, Lsn to) const;
   void mend_soon(Lsn from, Lsn to);
@@ -135,7 +128,6 @@ class Repair final : public Mender {
   // Segments of which the disk could not read a part. They are mended as a whole, and tried once a minute.
   std::map<Lsn, Instant> unreadable_since_;
   bool unknown_said_ = false;  // What small records say was said again, for what the index was never told.
-  std::optional<Instant> index_lacks_since_;  // Records that the disk reads.
   uint64_t repaired_ = 0;
 };
 

@@ -104,8 +104,6 @@ Task<Status> Retelling::append_trims_in_parts(wire::TrimRecord whole) {
 Status Retelling::note_trimmed(const LogRecord& record, std::map<FileId, wire::TrimRecord>* missing) {
   if (RecordType{record.type} != RecordType::kVersion && RecordType{record.type} != RecordType::kChunk)
     return {};
-  // The index lacks it because it was never told.
-  if (core_.damage_at_start().is_unknown(record.lsn, record.end())) return {};
   ASSIGN_OR_RETURN(IndexRecord decoded, decode_index_record(record));
   if (auto* version = std::get_if<VersionRow>(&decoded.row)) {
     ASSIGN_OR_RETURN(auto row, core_.index().version(version->file, version->version));

@@ -114,7 +114,6 @@ Task<void> Scrubber::run(ScrubOptions options) {
   for (const auto& damage : std::exchange(core_.damage_at_start().found, {})) found[damage.from] = damage.to;
   co_await repair_.mend_frames();
   co_await repair_.found_damage(std::move(found));
-  co_await repair_.look_at_unknown();
   // What the index had been told of was not looked at.
   if (auto base = core_.log().unreadable_at_start()) co_await repair_.look_through(*base);
   for (const Lsn was_base : damaged_before_) co_await repair_.look_through(core_.log().segment_of(was_base));
@@ -227,7 +226,6 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
     }
     const bool good = co_await repair_.is_sound(*std::move(record));
     if (good) {
-      repair_.was_read(lsn, end);
       repair_.no_longer_damaged(std::min(at, lsn), end);
     } else {
       co_await repair_.found_damage(lsn, end);

@@ -485,14 +485,7 @@ void RunFaults::heal() {
   for (const std::string& name : servers_) start(name);
   for (const auto& [name, said] : lost_disks_) force_who_is_left(name);
   if (record_->history.unreadable_until == Instant{}) return;
-  // Servers look once a minute, and one ends whose index lacks what it reads then.
-  for (int second = 0; second < 150; ++second) {
-    world.run_for(1s);
-    for (const std::string& name : servers_) {
-      const auto ended = running(name) == nullptr ? cluster_.result(name) : std::nullopt;
-      if (ended && !*ended && ended->error().message.contains("the disk reads again")) start(name);
-    }
-  }
+  world.run_for(150s);  // Servers look once a minute.
   record_->history.unreadable_until = world.now();
 }
 
