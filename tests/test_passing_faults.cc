@@ -149,6 +149,21 @@ TEST_F(PassingFaults, ALogThatLostItsEndKeepsItsIndex) {
   expect_all_on_both();
 }
 
+TEST_F(PassingFaults, AReturningHalfIsGivenTimeForWhatOnlyItHas) {
+  world_.net().set_link("ss1", "nm", {.bytes_per_second = 20'000});
+  put("/big", files_["/big"] = some_bytes(1, 900'000));
+  run_for(2s);
+  end("ss1");
+  world_.net().clear_link("ss1", "nm");
+  run_for(10s);
+  ASSERT_TRUE(disk("ss1").spoil("/data/segments/0000000000000000.log", 100'000, 800'000));
+  cluster_.start("ss1", kServer);
+  run_for(15s);
+  read_again("ss1");
+  run_for(70s);
+  expect_all_on_both();
+}
+
 TEST_F(PassingFaults, OnBothHalves) {
   put_files("old");
   put_files("new");

@@ -50,7 +50,15 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation) {
   Resync resync(env_, name, catalogue_, proposer_, links_,
                 [this](const std::string& server) { return workers_->of(server); });
   UnderWay under_way(this, name, &resync);
-  CO_RETURN_IF_ERROR(co_await resync.run());
+  // A version that is not rescued now never becomes its file's newest again.
+  constexpr Duration kWaitForDisk = std::chrono::seconds(20);
+  const auto since = unreadable_since_.find(name);
+  if (since == unreadable_since_.end() || env_.clock.now() < since->second + kWaitForDisk)
+    resync.wait_for_disk();
+  const Status compared = co_await resync.run();
+  if (resync.met_damage()) unreadable_since_.try_emplace(name, env_.clock.now());
+  CO_RETURN_IF_ERROR(compared);
+  unreadable_since_.erase(name);
   finishing_.insert(name);
   const auto [server, pair, partner, acting] = catalogue_->half(name);
   if (pair == nullptr) co_return fail(Code::kInternal, name + " has no pair");

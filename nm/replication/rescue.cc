@@ -47,7 +47,7 @@ Task<Result<RescuePlan>> Rescue::make_plan(HeaderPages at_source, const VersionR
   }
 }
 
-Task<Status> Rescue::bring_back(std::string source, Ahead ahead) {
+Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may_pass) {
   HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
   CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await at_target.all());
   Version head = ahead.head;
@@ -61,6 +61,7 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead) {
     if (plan.bring && node && node->kind == NodeKind::kFile && node->state != NodeState::kDeleting) {
       Status brought = co_await bring(source, *node, head, &versions, std::move(plan));
       if (brought || brought.error().code == Code::kUnavailable) co_return brought;
+      if (damage_may_pass && brought.error().code == Code::kCorrupt) co_return brought;
       log_info("set aside without a rescue: " + brought.error().to_string());
     }
     // What came of it, and what else came there.

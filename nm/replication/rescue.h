@@ -42,7 +42,8 @@ class Rescue {
   };
   // OK: all of it is durably at `source`, the acting primary, and fates() tells how. UNAVAILABLE: to be begun
   // again later. Anything else: something stayed where it is.
-  Task<Status> bring_back(std::string source, Ahead ahead);
+  // `damage_may_pass`: CORRUPT at once for what the target cannot read, which then is not given up.
+  Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
   // Versions that are set aside on one half only, to the other one too.
   Task<Status> even_out(Env& env, LineWindow* line, std::string source);
   // What a version of unknown size counts for on a line.

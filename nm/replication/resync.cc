@@ -251,11 +251,14 @@ Task<Status> Resync::bring_back(std::string source, std::vector<Rescue::Ahead> f
 }
 
 Task<void> Resync::bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached) {
-  Status back = co_await rescue_.bring_back(std::move(source), file);
+  Status back = co_await rescue_.bring_back(std::move(source), file, damage_may_pass_);
   if (back) co_return;
   share->failed();
   if (back.error().code == Code::kUnavailable) {
     *reached = std::move(back);
+  } else if (damage_may_pass_ && back.error().code == Code::kCorrupt) {
+    met_damage_ = true;
+    *reached = fail(Code::kUnavailable, back.error().message);
   } else {
     log_warning("kept on " + target_ + " only: " + back.error().to_string());
   }

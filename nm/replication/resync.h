@@ -42,6 +42,10 @@ class Resync {
   Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
          Rescue::WorkerOf worker_of);
 
+  // Before run(). What only the target has and cannot read then ends it with UNAVAILABLE, and met_damage().
+  void wait_for_disk() { damage_may_pass_ = true; }
+  bool met_damage() const { return met_damage_; }
+
   // OK: every version announced when the comparison ended is confirmed by the target.
   Task<Status> run();
   const ResyncProgress& progress() const { return progress_; }
@@ -68,6 +72,8 @@ class Resync {
   ReplicationWorker* worker_;
   ResyncProgress progress_;
   Rescue rescue_;
+  bool damage_may_pass_ = false;
+  bool met_damage_ = false;
   uint64_t rescues_ = 0;  // Versions that came back.
   LineWindow rescued_{env_, LineBudget::among_servers(2 << 20)};
 };

@@ -546,6 +546,10 @@ Task<Status> Repair::bring_name(FileId object, Attempt* repair) {
     repair->left.push_back({fmt::format("the name of {:016x}: {}", number(object), name.error().message), object});
     co_return Status{};
   }
+  // Its partition may have gone meanwhile, and this would bring it back on one half.
+  co_await core_.not_trimming(object);
+  CO_ASSIGN_OR_RETURN(const auto still, core_.index().object(object));
+  if (!still) co_return Status{};
   // One that is gone is gone since when it was told.
   if (name->kind() == wire::KIND_NONE) name->set_meta_version(known->meta_version);
   auto appended = core_.append_record(RecordType::kName, name->SerializeAsString(), {{}, name_row(*name)});
