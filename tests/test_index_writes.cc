@@ -75,19 +75,17 @@ TEST(IndexWritesTest, LateIsAsGoodAsAtOnce) {
   std::filesystem::remove_all(folder);
 }
 
-// An index is made anew from a log that has lost the whole version to compaction, and still has the empty
-// one.
-TEST(IndexWritesTest, AnEmptyHeadThatGoesCountsNoMore) {
+// As in a replay, where the record that took it first was lost.
+TEST(IndexWritesTest, AHeadThatGoesCountsNoMore) {
   std::string folder = testing::TempDir() + "index_writes.XXXXXX";
   ASSERT_NE(mkdtemp(folder.data()), nullptr);
   UvRuntime runtime;
   auto index = IndexDb::open(runtime.env(), folder + "/index", "store").value();
-  VersionRow empty{.lsn = Lsn{10}, .end = Lsn{20}, .file = FileId{1}, .version = {Epoch{3}, 1}};
-  empty.trimmed = true;
-  TrimRow trim{.file = empty.file};
-  trim.versions.push_back({empty.version, empty.lsn, true});
-  const VersionRow next{.lsn = Lsn{40}, .end = Lsn{50}, .file = empty.file, .version = {Epoch{3}, 2}};
-  ASSERT_TRUE(index->apply({empty.end, empty}) && index->commit() && index->apply({Lsn{40}, trim}) &&
+  VersionRow head{.lsn = Lsn{10}, .end = Lsn{20}, .file = FileId{1}, .version = {Epoch{3}, 1}};
+  TrimRow trim{.file = head.file};
+  trim.versions.push_back({head.version, head.lsn, true});
+  const VersionRow next{.lsn = Lsn{40}, .end = Lsn{50}, .file = head.file, .version = {Epoch{3}, 2}};
+  ASSERT_TRUE(index->apply({head.end, head}) && index->commit() && index->apply({Lsn{40}, trim}) &&
               index->commit() && index->apply({next.end, next}));
   EXPECT_EQ(index->totals().files, 1u);
   index.reset();

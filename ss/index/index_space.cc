@@ -178,11 +178,9 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
     return statement("UPDATE changes SET flags = flags | ?2 WHERE lsn = ?1").bind(number(row->lsn)).bind(kTrimmed).run();
   }
   if (row->aside) RETURN_IF_ERROR(forget_aside(file, row->version));
-  if (row->trimmed) {
-    // An empty head, whose whole successor has left the log since (ss/store/empty_heads.h).
-    ASSIGN_OR_RETURN(const auto newest, head(file));
-    if (newest && newest->lsn == row->lsn) RETURN_IF_ERROR(forget_head(file));
-  }
+  // Only in a replay: of a trim that was told again after damage, or of an empty head (ss/store/empty_heads.h).
+  ASSIGN_OR_RETURN(const auto newest, head(file));
+  if (newest && newest->lsn == row->lsn) RETURN_IF_ERROR(forget_head(file));
   totals_.versions -= 1;
   RETURN_IF_ERROR(add_dead(row->lsn, std::min<uint64_t>(number(row->end) - number(row->lsn), 200)));
   RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(row->lsn)).run());
