@@ -473,7 +473,7 @@ void RunFaults::heal() {
     if (SimProcess* process = world.find_process(a)) world.resume(*process);
   }
   // Who was asked to stop does so first.
-  world.run_for(15s);
+  world.run_for(counts_.contains("hanging-disk") ? 90s : 15s);
   for (const std::string& name : servers_) {
     if (name.starts_with("nm")) start(name);
   }
