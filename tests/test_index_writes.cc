@@ -88,6 +88,10 @@ TEST(IndexWritesTest, AHeadThatGoesCountsNoMore) {
   ASSERT_TRUE(index->apply({head.end, head}) && index->commit() && index->apply({Lsn{40}, trim}) &&
               index->commit() && index->apply({next.end, next}));
   EXPECT_EQ(index->totals().files, 1u);
+  const VersionRow last{.lsn = Lsn{50}, .end = Lsn{60}, .file = head.file, .version = {Epoch{3}, 3}};
+  trim.versions = {{last.version, last.lsn, true}};
+  ASSERT_TRUE(index->apply({last.end, last}) && index->apply({Lsn{70}, trim}));
+  EXPECT_EQ(index->head(head.file).value().value().version, next.version);
   index.reset();
   std::filesystem::remove_all(folder);
 }

@@ -28,10 +28,11 @@ struct Opening {
   const SegmentLogOptions* options;
   SegmentFiles* files;
   SegmentLog::Replay replay;
-  std::optional<Instant> patient_until = {};
+  Duration waited{};  // For blocks that the disk could not read.
+  Instant failed_at{};
 
   // False: no longer.
-  Task<bool> wait_for_disk();
+  Task<bool> wait_for_disk(bool first);
   // False: it cannot be read.
   Task<Result<bool>> check_header(Lsn base, std::shared_ptr<File> file);
   void lose(Lsn from, Lsn to);
@@ -138,14 +139,14 @@ void Opening::lose(Lsn from, Lsn to) {
 }
 
 // What is stepped over is given up, and a disk may be slow to come back after its machine.
-Task<bool> Opening::wait_for_disk() {
-  if (options->patience == Duration::zero()) co_return false;
-  if (!patient_until) {
-    patient_until = env.clock.now() + options->patience;
+Task<bool> Opening::wait_for_disk(bool first) {
+  const Instant before = std::exchange(failed_at, env.clock.now());
+  if (!first) waited += failed_at - before;
+  if (waited >= options->patience) co_return false;
+  if (waited == Duration::zero()) {
     log_warning(options->folder + ": the disk cannot read a part; it is tried again for " +
                 format_age(options->patience / std::chrono::milliseconds(1)));
   }
-  if (env.clock.now() >= *patient_until) co_return false;
   auto pause = sleep_for(env, std::chrono::milliseconds(100));
   co_await pause;
   co_return true;
@@ -166,7 +167,7 @@ Task<Result<Tail>> Opening::replay_packed(Lsn base, Lsn from) {
                                                options->store_id));
   }
   LogReader reader(segment.file, segment.path, segment.packed, std::max(from, base));
-  reader.try_again_after([this] { return wait_for_disk(); });
+  reader.try_again_after([this](bool first) { return wait_for_disk(first); });
   while (true) {
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());
     if (record) {
@@ -206,7 +207,7 @@ Task<Result<Tail>> Opening::replay_segment(Lsn base, Lsn from, std::optional<Lsn
     co_return Tail{next_base.value_or(start), start, /*unreadable=*/true};
   }
   LogReader reader(file, path, base, start, size);
-  reader.try_again_after([this] { return wait_for_disk(); });
+  reader.try_again_after([this](bool first) { return wait_for_disk(first); });
   Lsn durable = from > base ? from : base;
   while (true) {
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());

@@ -44,12 +44,13 @@ Task<Status> LogReader::fill(uint64_t offset, uint64_t size) {
 // Block by block, with zeros, which are no record, for those that cannot be read.
 Task<Result<Bytes>> LogReader::read_around(uint64_t offset, uint64_t size) {
   Bytes all;
+  uint64_t failed_at = UINT64_MAX;
   for (uint64_t at = offset; at < offset + size;) {
     const uint64_t next = std::min(offset + size, (at / kDiskBlockSize + 1) * kDiskBlockSize);
     auto read = file_->read(at, static_cast<uint32_t>(next - at));
     auto bytes = co_await read;
     if (!bytes && bytes.error().code != Code::kCorrupt) co_return bytes;
-    if (!bytes && wait_ && co_await wait_()) continue;
+    if (!bytes && wait_ && co_await wait_(std::exchange(failed_at, at) != at)) continue;
     if (!bytes) unreadable_.insert((at / kDiskBlockSize + 1) * kDiskBlockSize);
     all += bytes ? *bytes : Bytes(next - at, '\0');
     if (all.size() < next - offset) break;  // The file ends there.

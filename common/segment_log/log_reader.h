@@ -21,8 +21,9 @@ class LogReader {
   // The records of a packed segment from position `from` on.
   LogReader(std::shared_ptr<File> file, std::string path, std::shared_ptr<const PackedTable> packed, Lsn from);
 
-  // Awaited when the disk cannot read a block. True: it is tried once more.
-  void try_again_after(std::function<Task<bool>()> wait) { wait_ = std::move(wait); }
+  // Awaited when the disk cannot read a block, at the first try or a later one. True: it is tried once more.
+  using Wait = std::function<Task<bool>(bool first)>;
+  void try_again_after(Wait wait) { wait_ = std::move(wait); }
 
   // The next valid record; nothing where the valid records end, for whatever reason.
   Task<Result<std::optional<LogRecord>>> next();
@@ -78,7 +79,7 @@ class LogReader {
   std::shared_ptr<const PackedTable> packed_;  // Null: a plain segment.
   Lsn position_ = kNoLsn;                      // Of a packed one.
   Lsn from_ = kNoLsn;
-  std::function<Task<bool>()> wait_;
+  Wait wait_;
   Bytes window_;
   uint64_t window_at_ = 0;
   std::set<uint64_t> unreadable_;  // The ends of the blocks that the disk could not read.

@@ -304,7 +304,7 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
     bool came_back = false;
     for (; back != records.end() && (!record || back->first <= record->lsn); ++back) {
       LogRecord one = decoded(*back);
-      came_back = record && one.lsn == record->lsn;
+      came_back = record && one.lsn == record->lsn && one.type == record->type;
       if (!record || one.lsn != record->lsn) {
         CO_RETURN_IF_ERROR(co_await writer.add(std::move(one)));
       } else if (one.head == record->head && one.body.size() == record->body.size()) {

@@ -35,7 +35,7 @@ struct SegmentLogOptions {
   // So is then what the disk cannot read at the very end, or is not there although it was durable; something else is to
   // tell whether it counted.
   bool may_lose_end = false;
-  // From the first block that the disk cannot read, the replay tries such blocks again for so long.
+  // The replay tries blocks again that the disk cannot read, for so long in all.
   Duration patience{};
 };
 

@@ -52,11 +52,13 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation) {
   UnderWay under_way(this, name, &resync);
   // A version that is not rescued now never becomes its file's newest again.
   constexpr Duration kWaitForDisk = std::chrono::seconds(20);
+  std::erase_if(unreadable_since_,
+                [&](const auto& half) { return half.first == name && half.second.first != incarnation; });
   const auto since = unreadable_since_.find(name);
-  if (since == unreadable_since_.end() || env_.clock.now() < since->second + kWaitForDisk)
+  if (since == unreadable_since_.end() || env_.clock.now() < since->second.second + kWaitForDisk)
     resync.wait_for_disk();
   const Status compared = co_await resync.run();
-  if (resync.met_damage()) unreadable_since_.try_emplace(name, env_.clock.now());
+  if (resync.met_damage()) unreadable_since_.try_emplace(name, incarnation, env_.clock.now());
   CO_RETURN_IF_ERROR(compared);
   unreadable_since_.erase(name);
   finishing_.insert(name);

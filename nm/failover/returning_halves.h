@@ -62,8 +62,9 @@ class ReturningHalves {
   Notifier ended_;
   std::map<std::string, Resync*> under_way_;  // Each lives in its task.
   std::set<std::string> finishing_;
-  std::map<std::string, Instant> unreadable_since_;  // Something that only that half has.
-  std::map<std::string, Incarnation> filled_;        // The start of each that was filled last.
+  std::map<std::string, std::pair<Incarnation, Instant>>
+      unreadable_since_;                       // Something that only that half has.
+  std::map<std::string, Incarnation> filled_;  // The start of each that was filled last.
 };
 
 }  // namespace understudy

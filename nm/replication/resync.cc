@@ -247,6 +247,7 @@ Task<Status> Resync::bring_back(std::string source, std::vector<Rescue::Ahead> f
     bringing.spawn(bring_one_back(source, file, std::move(share), &reached));
   }
   co_await bringing.join();
+  if (reached && met_damage()) co_return fail(Code::kUnavailable, *damage_);
   co_return reached;
 }
 
@@ -257,8 +258,7 @@ Task<void> Resync::bring_one_back(std::string source, Rescue::Ahead file, std::u
   if (back.error().code == Code::kUnavailable) {
     *reached = std::move(back);
   } else if (damage_may_pass_ && back.error().code == Code::kCorrupt) {
-    met_damage_ = true;
-    *reached = fail(Code::kUnavailable, back.error().message);
+    damage_ = back.error().message;
   } else {
     log_warning("kept on " + target_ + " only: " + back.error().to_string());
   }

@@ -44,7 +44,7 @@ class Resync {
 
   // Before run(). What only the target has and cannot read then ends it with UNAVAILABLE, and met_damage().
   void wait_for_disk() { damage_may_pass_ = true; }
-  bool met_damage() const { return met_damage_; }
+  bool met_damage() const { return damage_.has_value(); }
 
   // OK: every version announced when the comparison ended is confirmed by the target.
   Task<Status> run();
@@ -73,7 +73,7 @@ class Resync {
   ResyncProgress progress_;
   Rescue rescue_;
   bool damage_may_pass_ = false;
-  bool met_damage_ = false;
+  std::optional<std::string> damage_;
   uint64_t rescues_ = 0;  // Versions that came back.
   LineWindow rescued_{env_, LineBudget::among_servers(2 << 20)};
 };

@@ -178,9 +178,14 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
     return statement("UPDATE changes SET flags = flags | ?2 WHERE lsn = ?1").bind(number(row->lsn)).bind(kTrimmed).run();
   }
   if (row->aside) RETURN_IF_ERROR(forget_aside(file, row->version));
-  // Only in a replay: of a trim that was told again after damage, or of an empty head (ss/store/empty_heads.h).
-  ASSIGN_OR_RETURN(const auto newest, head(file));
-  if (newest && newest->lsn == row->lsn) RETURN_IF_ERROR(forget_head(file));
+  // Only in a replay that lacks the version behind it, or the record that took its whole file.
+  ASSIGN_OR_RETURN(auto object, this->object(file));
+  if (object && object->head && object->head->lsn == row->lsn) {
+    count(*object, -1);
+    ASSIGN_OR_RETURN(object->head, older(file, row->version));
+    count(*object, 1);
+    RETURN_IF_ERROR(put_objects({&*object}));
+  }
   totals_.versions -= 1;
   RETURN_IF_ERROR(add_dead(row->lsn, std::min<uint64_t>(number(row->end) - number(row->lsn), 200)));
   RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(row->lsn)).run());
