@@ -140,6 +140,7 @@ void Opening::lose(Lsn from, Lsn to) {
 
 // What is stepped over is given up, and a disk may be slow to come back after its machine.
 Task<bool> Opening::wait_for_disk(bool first) {
+  if (options->patience == Duration::zero()) co_return false;
   const Instant before = std::exchange(failed_at, env.clock.now());
   if (!first) waited += failed_at - before;
   if (waited >= options->patience) co_return false;
