@@ -1,4 +1,5 @@
-// Disks that cannot read for a while, and then can again: nothing that they hold is lost by it.
+// Disks that cannot read for a while, and then can again: what is kept, and what is given up.
+#include "ss/storage_server.h"
 #include "ss/store/check.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
@@ -215,22 +216,22 @@ TEST_F(GivenUp, TheScrubberFindsThemAfterARestart) {
   expect_all_on_both();
 }
 
-TEST_F(GivenUp, ThePowerMayGoWhileTheyCome) {
+// At the n-th write or sync after the first of them has reached the backup's log.
+class GivenUpPower : public GivenUp, public testing::WithParamInterface<int> {};
+
+TEST_P(GivenUpPower, MayGoWhileTheyCome) {
+  const FileStore* store = cluster_.server("ss1_backup")->state()->store;
+  const Lsn before = store->durable_lsn();
   read_again("ss1");
-  for (uint64_t n = 1; n < 40; ++n) {
-    if (n == 1) end("ss1_backup");
-    if (!world_.find_process("ss1_backup")->alive())
-      cluster_.start("ss1_backup", {"--scrub-interval", "10s"});
-    world_.run_for(9s);
-    disk("ss1_backup").cut_power_at(n);
-    world_.run_for(6s);
-    disk("ss1_backup").cut_power_at(0);
-    if (world_.host("ss1_backup").powered) break;
-    world_.power_on(world_.host("ss1_backup"));
-  }
+  ASSERT_TRUE(world_.run_until([&] { return store->durable_lsn() > before; }, 130s));
+  disk("ss1_backup").cut_power_at(GetParam());
+  ASSERT_TRUE(world_.run_until([&] { return !world_.host("ss1_backup").powered; }, 100ms));
+  cluster_.start("ss1_backup", {"--scrub-interval", "10s"});
   run_for(130s);
   expect_all_on_both();
 }
+
+INSTANTIATE_TEST_SUITE_P(Places, GivenUpPower, testing::Range(1, 9));
 
 TEST_F(GivenUp, AfterAnHourTheRestOfTheSegmentIsRepaired) {
   const auto has_bad_blocks = [&] {
