@@ -238,6 +238,7 @@ class Run {
   // Its new epoch begins with all that was acknowledged as durable on two machines.
   void check_begin(const std::string& name) {
     FileStore* store = cluster_.server(name)->state()->store;
+    const Epoch epoch = cluster_.server(name)->state()->fence.serving();
     const std::string pair = name.substr(0, name.find('_'));
     std::map<FileId, Version> newest;
     std::map<FileId, std::set<Version>> made;
@@ -253,6 +254,8 @@ class Run {
       const auto& all = made[op.file];
       if (std::distance(all.upper_bound(op.version), all.end()) >= static_cast<ptrdiff_t>(scene_.retain)) continue;
       if (!op.sync || op.outcome != Op::Outcome::kDone || !makes_version(op.kind) || pair_of(op.file) != pair) continue;
+      // A server that was paused may begin an epoch that is over. It gets no lease for it.
+      if (op.version.epoch > epoch) continue;
       if (!store->info(op.file, op.version)) violated("begins", to_string(op) + ": " + name + " begins an epoch without it");
       auto aside = store->divergent(op.file);
       if (std::ranges::find(aside, op.version) != aside.end()) {
