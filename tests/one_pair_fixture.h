@@ -24,11 +24,12 @@ class OnePair : public testing::Test {
     cluster_.start("ss1_backup", servers);
     world_.run_for(5s);
   }
-  void perform(const std::string& line) {
+  std::string perform(const std::string& line) {
     CommandRun& run = cluster_.client("alice").begin(line);
     run.end_input();
-    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 60s)) << line;
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 60s)) << line;
     EXPECT_EQ(run.status(), 0) << line << ": " << run.output();
+    return run.output();
   }
   void put(const std::string& path, Bytes content) {
     SimClient& alice = cluster_.client("alice");

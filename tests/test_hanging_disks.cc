@@ -66,6 +66,15 @@ TEST_F(HangingDisks, HalvesOnOneDiskDoNotBothLeave) {
   hang("ss1", "alice", "APPEND /f c");
   world_.run_for(1min);
   EXPECT_EQ(told("failed"), 0);
+  const auto hanging = [&] {
+    const auto status = cluster_.status();
+    return std::ranges::count_if(status->pairs(0).members(), &wire::MemberStatus::disk_waits);
+  };
+  EXPECT_EQ(hanging(), 2);
+  EXPECT_TRUE(perform("STATUS").contains("DISK HANGS"));
+  syncs_take("ss1_backup", 100us);
+  world_.run_for(5min);
+  EXPECT_EQ(hanging(), 0);
 }
 
 TEST_F(HangingDisks, ASlowOneStays) {

@@ -208,8 +208,25 @@ TEST_F(GivenUp, ContentsComeWhenTheyCanBeRead) {
   expect_all_on_both();
 }
 
-TEST_F(GivenUp, TheScrubberFindsThemAfterARestart) {
+TEST_F(GivenUp, TheyCountAsDamageUntilTheyHaveCome) {
+  const auto lacking = [&] { return cluster_.status()->pairs(0).members(1).scrub().damaged(); };
+  EXPECT_EQ(lacking(), 3u);
+  world_.power_cut(world_.host("ss1_backup"));
+  cluster_.start("ss1_backup", kServer);
+  run_for(20s);
+  EXPECT_EQ(lacking(), 3u);
+  read_again("ss1");
+  put("/new900", files_["/new900"] = "healed");
+  run_for(5s);
+  EXPECT_EQ(lacking(), 2u);
+  run_for(130s);
+  expect_all_on_both();
+  EXPECT_EQ(Bytes(disk("ss1_backup").find("/data/damage")->content), "");
+}
+
+TEST_F(GivenUp, TheScrubberFindsThemToo) {
   end("ss1_backup");
+  ASSERT_TRUE(disk("ss1_backup").remove("/data/damage"));
   read_again("ss1");
   cluster_.start("ss1_backup", {"--scrub-interval", "10s"});
   run_for(130s);

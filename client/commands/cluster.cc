@@ -114,7 +114,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.time("scrub_last", scrub.last_end_us()).count("scrub_last_bytes", scrub.last_bytes());
   object.count("scrub_bytes", scrub.pass_bytes()).count("scrub_total", scrub.pass_total());
   object.count("damaged", scrub.damaged()).count("repaired", scrub.repaired());
-  object.text("announcement_refused", member.announcement_refused());
+  object.text("announcement_refused", member.announcement_refused()).truth("disk_waits", member.disk_waits());
   object.text("program_version", member.program_version()).number("clock_ahead_ms", member.clock_ahead_ms());
   return object;
 }
@@ -185,6 +185,7 @@ std::string member_line(const wire::MemberStatus& member, const std::string& ver
   if (reserve.empty() && member.space().stored() > 0 && member.disk_free_bytes() < kContentFreeBytes) {
     line += ", DISK FULL: " + format_size(member.disk_free_bytes()) + " free, content is refused";
   }
+  if (member.disk_waits()) line += ", DISK HANGS or is very slow";
   const auto& scrub = member.scrub();
   if (scrub.last_end_us() > 0) line += ", last scrubbed " + format_time(scrub.last_end_us()) + ", " + format_size(scrub.last_bytes());
   if (scrub.damaged() > 0) line += ", DAMAGED: " + counted(scrub.damaged(), "record") + ", see EVENTS";

@@ -1,10 +1,13 @@
 #include "ss/store/empty_heads.h"
 
+#include "common/env/env_util.h"
 #include "common/wire/chunk_carrier.h"
 #include "ss/store/repair.h"
 
 namespace understudy {
 namespace {
+
+constexpr size_t kObjectsAtOnce = 1024;
 
 bool is_empty(const VersionRow& head) { return head.trimmed && !head.deleted(); }
 
@@ -43,7 +46,26 @@ void EmptyHeads::note(const VersionRow& version) {
   if (is_empty(version)) {
     files_.insert(version.file);
   } else {
-    files_.erase(version.file);
+    forget(version.file);
+  }
+}
+
+void EmptyHeads::forget(FileId file) {
+  files_.erase(file);
+  lacking_.erase(file);
+}
+
+Task<Status> EmptyHeads::find_all() {
+  for (std::optional<FileId> after;;) {
+    CO_ASSIGN_OR_RETURN(const auto objects,
+                        core_.index().objects(!after, after.value_or(kNoFile), kObjectsAtOnce));
+    if (objects.empty()) co_return Status{};
+    after = objects.back().id;
+    for (const ObjectRow& object : objects) {
+      if (object.head) note(*object.head);
+    }
+    auto turn = yield_now(core_.env());
+    co_await turn;
   }
 }
 
@@ -58,12 +80,14 @@ Task<void> EmptyHeads::fill_all() {
     const auto head = core_.index().head(file);
     if (!head) co_return;
     if (!*head || !is_empty(**head)) {
-      files_.erase(file);
+      forget(file);
       continue;
     }
     // Where the partner has forgotten the content too, it is not asked before the scrubber comes by again.
     const Status filled = co_await fill(**head);
-    if (!filled && filled.error().code == Code::kConflict) files_.erase(file);
+    if (filled) continue;
+    if (filled.error().code == Code::kConflict) forget(file);
+    if (files_.contains(file) && core_.index().arriving(file) == 0) lacking_.insert(file);
   }
 }
 

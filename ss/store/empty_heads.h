@@ -16,15 +16,21 @@ class EmptyHeads {
   void note(const VersionRow& version);
   // Of one that stands in the log.
   void note_if_head(FileId file, Version version);
+  // Goes through the whole index: for a start before which some were lacking.
+  Task<Status> find_all();
   // Asks the partner for each.
   Task<void> fill_all();
+  // Those that were asked for in vain. Others may be no more than a step on the way to a newer version.
+  size_t lacking() const { return lacking_.size(); }
 
  private:
+  void forget(FileId file);
   Task<Status> fill(VersionRow head);
 
   StoreCore& core_;
   ReplicaTarget& target_;
   std::set<FileId> files_;
+  std::set<FileId> lacking_;  // Of those.
 };
 
 }  // namespace understudy

@@ -20,6 +20,7 @@ constexpr Duration kTryAgain = 60s;
 constexpr Duration kFirstLook = 2s;
 constexpr Duration kSaveDamageEvery = 1s;
 constexpr size_t kDamageFileMax = 8192;
+constexpr std::string_view kContentsLack = "contents lack\n";
 
 bool take_number(BytesView& text, std::string_view name, uint64_t& value) {
   if (!text.starts_with(name)) return false;
@@ -63,7 +64,8 @@ Task<Status> Scrubber::save_state() {
 wire::ScrubStatus Scrubber::status() const {
   wire::ScrubStatus status = scrub_;
   status.set_repaired(repair_.repaired());
-  status.set_damaged(std::max<size_t>(repair_.damaged(), !damaged_before_.empty()));
+  status.set_damaged(std::max<size_t>(repair_.damaged() + empty_heads_.lacking(),
+                                      !damaged_before_.empty() || lacked_before_));
   return status;
 }
 
@@ -74,6 +76,7 @@ Task<void> Scrubber::load_damage() {
   damage_saved_ = *content;
   BytesView text = *content;
   for (uint64_t base = 0; take_number(text, "segment ", base);) damaged_before_.insert(Lsn{base});
+  lacked_before_ = text == kContentsLack;
 }
 
 // What fails is tried again by the next one.
@@ -86,8 +89,15 @@ Task<void> Scrubber::save_damage() {
     text += fmt::format("segment {}\n", number(bases.front()));
     if (text.size() > kDamageFileMax / 2 || bases.size() == 1) break;
   }
+  if (empty_heads_.lacking() > 0 || lacked_before_) text += kContentsLack;
   if (text == damage_saved_) co_return;
   if (co_await replace_small_file(env_, core_.options().folder + "/damage", text)) damage_saved_ = text;
+}
+
+Task<void> Scrubber::fill_empty_heads() {
+  if (lacked_before_ && !co_await empty_heads_.find_all()) co_return;
+  co_await empty_heads_.fill_all();
+  lacked_before_ = false;
 }
 
 // Beside the passes, which may take days, or never come.
@@ -99,7 +109,7 @@ Task<void> Scrubber::keep_repairing(Duration every) {
     if (env_.clock.now() < due) continue;
     co_await repair_.mend_frames();
     co_await repair_.try_damaged_again();
-    co_await empty_heads_.fill_all();
+    co_await fill_empty_heads();
     due = env_.clock.now() + every;
   }
 }
@@ -118,6 +128,7 @@ Task<void> Scrubber::run(ScrubOptions options) {
   if (auto base = core_.log().unreadable_at_start()) co_await repair_.look_through(*base);
   for (const Lsn was_base : damaged_before_) co_await repair_.look_through(core_.log().segment_of(was_base));
   damaged_before_.clear();
+  if (lacked_before_) co_await fill_empty_heads();
   TaskGroup beside(env_.executor);
   beside.spawn(keep_repairing(std::min<Duration>(options.interval, kTryAgain)));
   if (options.bytes_per_second > 0) co_await keep_scrubbing(options);

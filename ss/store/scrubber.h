@@ -2,7 +2,7 @@
 // it reads: the checksum of each record and the hash of each chunk. Where it is survives a
 // restart, in the file `scrub` (docs/disk.md); nothing else depends on that file. On its way it tells the
 // index by which names files are found, where that does not know it yet. Beside that it has repairs tried
-// again, and keeps in the file `damage` which segments the next start is to look through.
+// again, and keeps in the file `damage` what the next start is to look for.
 #pragma once
 
 #include "common/sqlite/page_verifier.h"
@@ -29,6 +29,7 @@ class Scrubber {
   Task<Status> save_state();
   Task<void> load_damage();
   Task<void> save_damage();
+  Task<void> fill_empty_heads();
   Task<void> keep_repairing(Duration every);
   Task<void> keep_scrubbing(ScrubOptions options);
   Task<Status> scrub_pass(ScrubOptions options);
@@ -44,6 +45,7 @@ class Scrubber {
   wire::ScrubStatus scrub_;       // But what repair knows.
   Lsn scrub_position_ = kNoLsn;   // kNoLsn: between two passes.
   std::set<Lsn> damaged_before_;  // Segments, of before the start; until they were looked through.
+  bool lacked_before_ = false;    // Empty heads did; until they were found and asked for.
   Bytes damage_saved_;
 };
 
