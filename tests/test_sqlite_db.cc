@@ -42,6 +42,15 @@ class SqliteDbTest : public testing::Test {
     auto found = select.bind(key).step();
     return !found ? found.error().to_string() : *found ? std::string(select.column_bytes(0)) : "nothing";
   }
+  void commit(uint64_t key) { ASSERT_TRUE(db_->begin() && put(key, Bytes(5000, 'v')) && db_->commit()); }
+  // As cp does: into the files that are there. Not here, where a close would end SQLite's locks.
+  void copy(const std::string& from, const std::string& to) {
+    ASSERT_EQ(std::system(("cd " + folder_ + " && mkdir -p " + to + " && cp " + from + " " + to).c_str()), 0);
+  }
+  Status open_copy(const std::string& folder) {
+    auto db = SqliteDb::open(folder_ + "/" + folder + "/index.db", {.only_writer = true});
+    return db ? Status() : std::unexpected(db.error());
+  }
   std::string folder_;
   std::unique_ptr<SqliteDb> db_;
 };
@@ -52,6 +61,45 @@ TEST_F(SqliteDbTest, ValuesComeBack) {
   EXPECT_EQ(get(UINT64_MAX), std::string("a\0b", 3));
   EXPECT_EQ(get(2), "");
   EXPECT_EQ(get(3), "nothing");
+}
+
+TEST_F(SqliteDbTest, ALogOfAnotherTimeIsRefused) {
+  commit(1);
+  reopen();
+  copy("index.db", "old");
+  for (const bool by_restart : {true, false}) {
+    commit(by_restart ? 2 : 4);
+    by_restart ? reopen() : (void)db_->checkpoint_here();
+    commit(by_restart ? 3 : 5);
+    copy("index.db index.db-wal", "crashed");
+    copy("crashed/*", "mixed");
+    copy("old/index.db", "mixed");
+    for (int attempt = 0; attempt < 2; ++attempt) {
+      const Status opened = open_copy("mixed");
+      ASSERT_FALSE(opened);
+      EXPECT_EQ(opened.error().code, Code::kCorrupt) << opened.error().to_string();
+    }
+    EXPECT_TRUE(open_copy("crashed"));
+    copy("index.db", "old");
+  }
+}
+
+TEST_F(SqliteDbTest, FilesThatArePutOverThoseInUseAreNoticed) {
+  commit(1);
+  copy("index.db*", "old");
+  commit(2);
+  copy("old/*", ".");
+  const Status begun = db_->begin();
+  ASSERT_FALSE(begun);
+  EXPECT_EQ(begun.error().code, Code::kCorrupt) << begun.error().to_string();
+}
+
+TEST(StampTest, GenerationsWrap) {
+  const Stamp last{UINT16_MAX, UINT16_MAX};
+  EXPECT_TRUE(last.next(true).goes_on_from(last));
+  EXPECT_FALSE(last.next(true).next(true).goes_on_from(last));
+  EXPECT_FALSE(last.goes_on_from(last.next(true)));
+  EXPECT_EQ(Stamp::of(last.word()), last);
 }
 
 TEST_F(SqliteDbTest, AnyNumberOfRowsIsInsertedInOrder) {

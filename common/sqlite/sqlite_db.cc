@@ -5,6 +5,7 @@
 #include <sqlite3.h>
 
 #include <cerrno>
+#include <system_error>
 
 #include "common/env/env.h"
 #include "common/sqlite/checked_vfs.h"
@@ -41,14 +42,21 @@ Code code_of(int sqlite_code) {
   }
 }
 
+// Null: it is not open.
+sqlite3_file* file_of(sqlite3* handle, bool log) {
+  sqlite3_file* file = nullptr;
+  const int which = log ? SQLITE_FCNTL_JOURNAL_POINTER : SQLITE_FCNTL_FILE_POINTER;
+  const bool told = sqlite3_file_control(handle, "main", which, static_cast<void*>(&file)) == SQLITE_OK;
+  return told && file != nullptr && file->pMethods != nullptr ? file : nullptr;
+}
+
 // SQLite takes a quota that is used up for a broken disk (SQLITE_IOERR_WRITE), and tells why only of the file: commits write
 // the log, checkpoints the database. (sqlite3_system_errno() does not know of failed commits.)
-bool is_over_quota(sqlite3* handle, bool of_log) {
-  sqlite3_file* file = nullptr;
-  const int which = of_log ? SQLITE_FCNTL_JOURNAL_POINTER : SQLITE_FCNTL_FILE_POINTER;
-  if (sqlite3_file_control(handle, "main", which, static_cast<void*>(&file)) != SQLITE_OK || !file || !file->pMethods) return false;
+int last_error_number(sqlite3* handle, bool of_log) {
+  sqlite3_file* file = file_of(handle, of_log);
   int error_number = 0;
-  return file->pMethods->xFileControl(file, SQLITE_FCNTL_LAST_ERRNO, &error_number) == SQLITE_OK && error_number == EDQUOT;
+  if (file != nullptr) file->pMethods->xFileControl(file, SQLITE_FCNTL_LAST_ERRNO, &error_number);
+  return error_number;
 }
 
 // A database without a write-ahead log is open nowhere, and no file is made beside it for a look.
@@ -175,6 +183,7 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
     sqlite3_db_config(handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
     return db;
   }
+  const std::optional<Stamp> in_file = options.only_writer ? db->stamp_in_file() : std::nullopt;
   CheckedVfs::reserve_room(handle);
   // In the simulator one connection has the database alone and keeps the index of
   // its write-ahead log in memory: its VFS needs no shared memory.
@@ -187,7 +196,48 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
                               "PRAGMA cache_spill=OFF; PRAGMA temp_store=MEMORY; PRAGMA cache_size=-{}",
                               kWriteAheadMax, options.cache_kib_max)
                       .c_str()));
+  if (options.only_writer) RETURN_IF_ERROR(db->take_stamp(in_file));
   return db;
+}
+
+// None of a page that a power cut has torn: the log has it whole.
+std::optional<Stamp> SqliteDb::stamp_in_file() const {
+  constexpr int kHeaderSize = 100, kApplicationIdAt = 68;
+  sqlite3_file* file = file_of(handle_, /*log=*/false);
+  Bytes page(kHeaderSize, '\0');
+  auto read = [&] { return file->pMethods->xRead(file, page.data(), static_cast<int>(page.size()), 0) == SQLITE_OK; };
+  if (file == nullptr || !read() || checked_page_size(page) == 0) return std::nullopt;
+  page.resize(checked_page_size(page));
+  if (!read()) return std::nullopt;
+  uint32_t word = 0;
+  for (const char byte : page.substr(kApplicationIdAt, sizeof word)) word = word << 8 | static_cast<uint8_t>(byte);
+  return Stamp::of(word);
+}
+
+Result<Stamp> SqliteDb::stamp_now() {
+  auto ask = statement("PRAGMA application_id");
+  ASSIGN_OR_RETURN(const bool found, ask.step());
+  return Stamp::of(found ? static_cast<uint32_t>(ask.column_uint64(0)) : 0);
+}
+
+Status SqliteDb::take_stamp(std::optional<Stamp> in_file) {
+  ASSIGN_OR_RETURN(stamp_, stamp_now());
+  if (in_file && !stamp_.goes_on_from(*in_file)) return std::unexpected(mixed_up("is of another time than its -wal file"));
+  auto count = [](void* commits) {
+    ++*static_cast<uint64_t*>(commits);
+    return 0;
+  };
+  sqlite3_commit_hook(handle_, count, &commits_);
+  sqlite3_file* log = file_of(handle_, /*log=*/true);
+  sqlite3_int64 size = 0;
+  file_has_all_ = log != nullptr && log->pMethods->xFileSize(log, &size) == SQLITE_OK && size == 0;
+  return {};
+}
+
+Error SqliteDb::mixed_up(std::string_view how) {
+  // A checkpoint would leave a database that looks whole.
+  sqlite3_db_config(handle_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+  return {Code::kCorrupt, fmt::format("{}: {}, as when a copy is put over a folder that is not empty", path_, how)};
 }
 
 SqliteDb::SqliteDb(sqlite3* handle, std::string path, SqliteOptions options)
@@ -200,9 +250,12 @@ SqliteDb::~SqliteDb() {
 }
 
 Error SqliteDb::error(int code, std::string_view doing) const {
-  const char* words = handle_ ? sqlite3_errmsg(handle_) : "out of memory";
+  std::string words = handle_ ? sqlite3_errmsg(handle_) : "out of memory";
   if (code == SQLITE_IOERR_DATA) words = "a page does not fit its checksum";
-  const bool over_quota = code == SQLITE_IOERR_WRITE && is_over_quota(handle_, /*of_log=*/doing != kCheckpoint);
+  int error_number = (code & 0xff) == SQLITE_CANTOPEN && handle_ && options_.vfs.empty() ? sqlite3_system_errno(handle_) : 0;
+  if (code == SQLITE_IOERR_WRITE || code == SQLITE_IOERR_FSYNC) error_number = last_error_number(handle_, /*of_log=*/doing != kCheckpoint);
+  if (error_number != 0) words += ": " + std::generic_category().message(error_number);
+  const bool over_quota = code == SQLITE_IOERR_WRITE && error_number == EDQUOT;
   if (over_quota) words = "the quota is used up";
   return {over_quota ? Code::kNoSpace : code_of(code), fmt::format("{}: {} ({}; {})", path_, words, code, doing.substr(0, kShownSqlMax))};
 }
@@ -267,14 +320,27 @@ Status SqliteDb::insert_rows(std::string_view sql, int columns, size_t rows, con
 Status SqliteDb::begin() {
   RETURN_IF_ERROR(statement("BEGIN IMMEDIATE").run());
   begun_ = true;
-  return {};
+  if (!options_.only_writer) return {};
+  changes_before_ = sqlite3_total_changes64(handle_);
+  const auto stamp = stamp_now();
+  if (stamp == stamp_) return {};
+  rollback();
+  return std::unexpected(stamp ? mixed_up("was changed by somebody else") : stamp.error());
 }
 
 Status SqliteDb::commit() {
   if (lost_) return std::unexpected(*lost_);
   begun_ = false;
-  auto committed = statement("COMMIT").run();
+  const bool stamps = options_.only_writer && sqlite3_total_changes64(handle_) != changes_before_;
+  const Stamp next = stamp_.next(file_has_all_);
+  Status committed;
+  if (stamps) committed = execute(fmt::format("PRAGMA application_id={}", static_cast<int32_t>(next.word())).c_str());
+  if (committed) committed = statement("COMMIT").run();
   if (!committed) rollback();
+  if (committed && stamps) {
+    stamp_ = next;
+    file_has_all_ = false;
+  }
   return committed;
 }
 
@@ -295,6 +361,7 @@ Status SqliteDb::checkpoint_here() {
   if (code != SQLITE_OK) return std::unexpected(error(code, kCheckpoint));
   // A reader that still needs what an older page says keeps the rest back, and SQLite calls that success.
   if (copied < frames) return fail(Code::kUnavailable, path_ + ": not all could be checkpointed");
+  file_has_all_ = true;
   return {};
 }
 
@@ -302,6 +369,8 @@ namespace {
 
 Status checkpoint_alone(const std::string& path) {
   auto db = SqliteDb::open(path, {});
+  // As where the process has no descriptor left. That says nothing against the database.
+  if (!db && db.error().code == Code::kInternal) return fail(Code::kUnavailable, db.error().message);
   if (!db) return std::unexpected(std::move(db).error());
   return (*db)->checkpoint_here();
 }
@@ -312,8 +381,11 @@ Task<Status> SqliteDb::checkpoint(Env& env) {
   if (!options_.vfs.empty()) co_return checkpoint_here();
   keep_read_lock(false);
   auto result = std::make_shared<Status>();
+  const uint64_t before = commits_;
   auto done = env.workers.run([result, path = path_] { *result = checkpoint_alone(path); });
   co_await done;
+  // SQLite does not sync the file if a commit came meanwhile.
+  if (*result && commits_ == before) file_has_all_ = true;
   co_return *result;
 }
 

@@ -22,6 +22,7 @@
 #include "common/base/result.h"
 #include "common/base/types.h"
 #include "common/env/task.h"
+#include "common/sqlite/stamp.h"
 
 struct sqlite3;
 struct sqlite3_stmt;
@@ -93,6 +94,7 @@ struct SqliteOptions {
   bool read_only = false;  // For looking at somebody else's: nothing of it changes, its write-ahead log stays too.
   // No other connection changes it. So the lock for reading is kept from one statement to the next, until this one
   // writes or checkpoints: taking it and giving it back are two system calls, which cost more than a look-up.
+  // Such a connection also stamps its commits, and answers CORRUPT where files were put over those of the database.
   bool only_writer = false;
 };
 
@@ -144,12 +146,20 @@ class SqliteDb {
   Error error(int code, std::string_view doing) const;
   void note_lost(const Error& error);
   void keep_read_lock(bool kept);
+  std::optional<Stamp> stamp_in_file() const;
+  Result<Stamp> stamp_now();
+  Status take_stamp(std::optional<Stamp> in_file);
+  Error mixed_up(std::string_view how);
 
   std::unique_ptr<CheckedVfs> checked_;  // The connection goes first.
   sqlite3* handle_;
   std::string path_;
   SqliteOptions options_;
   bool begun_ = false;
+  uint64_t commits_ = 0;       // Also those without a stamp.
+  Stamp stamp_;                // Of the last commit.
+  bool file_has_all_ = false;  // Synced.
+  int64_t changes_before_ = 0;  // The transaction that was begun.
   sqlite3_stmt* read_lock_ = nullptr;  // Holds it for as long as it stands on a row.
   std::optional<Error> lost_;  // The transaction that was begun.
   // Many texts begin alike, and few are equally long.
