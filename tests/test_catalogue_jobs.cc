@@ -119,7 +119,7 @@ TEST_F(CatalogueTest, WhatIsNotLookedAtIsNotSaidToBeGone) {
   done(names);
   Command many;
   many.mutable_add_jobs()->set_target("ss1_backup");
-  for (uint64_t i = 0; i < 20'600; ++i) {
+  for (uint64_t i = 0; i < Catalogue::kJobsInPage + 600; ++i) {
     auto* item = many.mutable_add_jobs()->add_items();
     item->set_object_id(1'000'000 + i);
     item->set_kind(wire::JOB_DELETE);
@@ -133,6 +133,9 @@ TEST_F(CatalogueTest, WhatIsNotLookedAtIsNotSaidToBeGone) {
   Lag left = catalogue_->jobs_left(server("ss1_backup").id, {Lsn{100}, 0, 0}, FileId{folder_b});
   EXPECT_EQ(left.jobs, 0u);
   EXPECT_TRUE(left.cut_short);
+  left = catalogue_->jobs_left(server("ss1_backup").id, {Lsn{100}, 0, 0}, FileId{folder_b}, left.go_on_after);
+  EXPECT_EQ(left.jobs, 1u);
+  EXPECT_FALSE(left.cut_short);
   EXPECT_FALSE(catalogue_->jobs_left(server("ss1").id, {Lsn{100}, 0, 0}, FileId{folder_b}).cut_short);
 }
 

@@ -10,6 +10,7 @@
 #include "common/env/task.h"
 #include "common/wire/progress.h"
 #include "common/wire/understudy.pb.h"
+#include "nm/calls/queue_walks.h"
 #include "nm/calls/trees.h"
 #include "nm/catalogue/types.h"
 #include "nm/failover/durability_settings.h"
@@ -85,10 +86,14 @@ class ClusterCalls {
   struct Goal {
     Epoch under = kNoEpoch;  // kNoEpoch: there is none yet.
     QueuedBy queued;
+    bool in_sync = false;  // The other half was, when its walk began.
+    QueueWalks::Walk at_primary, at_other;
   };
   struct Goals {
+    FileId scope = kNoFile;
     std::map<PairId, Goal> at;
     std::optional<PairsOfTree> tree;  // Looked at only while a pair lacks a half.
+    std::map<ServerId, QueueWalks::Walk> for_deletions;  // Likewise.
   };
   // Between two calls of one WAIT.
   struct Waiter {
@@ -103,7 +108,8 @@ class ClusterCalls {
   bool is_whole(PairId pair) const;
   // All but those that lack a half, and are known by `end` to have nothing of the folder.
   Task<std::vector<PairId>> pairs_for_folder(FileId folder, Instant end, Goals* goals);
-  bool has_nothing_of(PairId pair, const PairsOfTree& tree);
+  Task<bool> has_nothing_of(PairId pair, Instant end, Goals* goals);
+  wire::WaitReply wait_reply(const std::string& acting, const Server& other, Lag at_primary, Lag left);
   // What one pair still has to bring to its other half, after its primary announced all.
   Task<Result<wire::WaitReply>> wait_for_pair(PairId pair, FileId scope, Instant end, Goal* goal);
 
@@ -115,6 +121,7 @@ class ClusterCalls {
   FailoverDriver* failover_;
   NamespaceCalls* names_;
   HintPlaces* hints_;
+  QueueWalks walks_{env_, catalogue_};
   std::map<uint64_t, Waiter> waiters_;  // By token.
   bool waits_ = true;
   Notifier waits_no_more_;

@@ -55,19 +55,26 @@ bool ClusterCalls::is_whole(PairId id) const {
          links_->peer(other->name);
 }
 
-bool ClusterCalls::has_nothing_of(PairId id, const PairsOfTree& tree) {
+Task<bool> ClusterCalls::has_nothing_of(PairId id, Instant end, Goals* goals) {
+  auto may_have = [&] {
+    auto moves_there = [id](const auto& one) { return one.second.to == id && one.second.is_begun(); };
+    return goals->tree->may_have(id) || std::ranges::any_of(catalogue_->moves(), moves_there);
+  };
   const Pair* pair = catalogue_->pair(id);
-  auto moves_there = [id](const auto& one) { return one.second.to == id && one.second.is_begun(); };
-  if (tree.may_have(id) || std::ranges::any_of(catalogue_->moves(), moves_there)) return false;
+  if (pair == nullptr || may_have()) co_return false;
   // A deleted file is in no tree, but its deletion may be of this one.
-  return std::ranges::none_of(std::array{pair->home, pair->backup}, [&](ServerId half) {
-    const Lag left = half == kNoServer ? Lag() : catalogue_->jobs_left(half, {}, tree.folder());
-    return left.versions > 0 || left.cut_short;
-  });
+  auto is_none = [](const Lag& left) { return left.versions == 0 && !left.cut_short; };
+  for (const ServerId half : std::array{pair->home, pair->backup}) {
+    QueueWalks::Walk* walk = &goals->for_deletions[half];
+    if (half == kNoServer || (walk->last && is_none(*walk->last))) continue;
+    auto looking = walks_.left({half, {}, goals->tree->folder(), /*urgent=*/!walk->last}, walk, end);
+    if (!is_none(co_await looking)) co_return false;
+  }
+  co_return !may_have();
 }
 
 Task<std::vector<PairId>> ClusterCalls::pairs_for_folder(FileId folder, Instant end, Goals* goals) {
-  if (!goals->tree || goals->tree->folder() != folder) goals->tree.emplace(catalogue_, folder);
+  if (!goals->tree) goals->tree.emplace(catalogue_, folder);
   PairsOfTree& tree = *goals->tree;
   const auto ids = std::views::keys(catalogue_->pairs());
   auto is_whole_pair = [this](PairId id) { return is_whole(id); };
@@ -80,8 +87,8 @@ Task<std::vector<PairId>> ClusterCalls::pairs_for_folder(FileId folder, Instant 
   }
   const bool any_whole = std::ranges::any_of(ids, is_whole_pair);
   std::vector<PairId> pairs;
-  for (const PairId id : ids) {
-    if (!any_whole || is_whole(id) || !has_nothing_of(id, tree)) pairs.push_back(id);
+  for (const PairId id : std::vector(ids.begin(), ids.end())) {
+    if (!any_whole || is_whole(id) || !co_await has_nothing_of(id, end, goals)) pairs.push_back(id);
   }
   co_return pairs;
 }
@@ -100,6 +107,7 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
     if (kind == NodeKind::kFile) pairs.push_back(node->pair);
   }
   Goals goals = take_goals(request.token());
+  if (goals.scope != scope) goals = {.scope = scope};  // Its path leads to something else by now.
   if (kind == NodeKind::kFolder && scope != kRootFolder) {
     pairs = co_await pairs_for_folder(scope, end, &goals);
   } else if (kind != NodeKind::kFile) {
@@ -121,10 +129,43 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   co_return all;
 }
 
+wire::WaitReply ClusterCalls::wait_reply(const std::string& acting, const Server& other, Lag at_primary,
+                                         Lag left) {
+  wire::WaitReply reply;
+  if (at_primary.files > 0 || at_primary.cut_short) {
+    reply.set_files_left(at_primary.files);
+    reply.set_bytes_left(at_primary.bytes);
+    reply.set_why("the newest versions are only on " + other.name);
+    const bool come_back = failover_->returning().progress(other.name) != nullptr;
+    reply.set_taken_lsn(come_back ? links_->taken_lsn(acting) : 0);
+    return reply;
+  }
+  reply.set_files_left(left.jobs);
+  reply.set_bytes_left(left.bytes);
+  reply.set_taken_lsn(progress_of(other.name));
+  // Nothing queued proves nothing while the half has not been compared.
+  reply.set_done(left.jobs == 0 && !left.cut_short && other.in_sync && links_->peer(other.name));
+  if (!reply.done()) {
+    const ServerLink* link = links_->find(other.name);
+    const RefusedJobs& refused = failover_->worker(other.name)->refused();
+    reply.set_why(other.name + (link == nullptr      ? " is away"
+                                : is_full(link)      ? " has no disk space left"
+                                : refused.size() > 0 ? " does not take all of it: " + refused.why()
+                                                     : " is catching up"));
+    return reply;
+  }
+  // What was damaged before it was copied ends its job too (docs/disk.md).
+  for (const std::string& half : {other.name, acting}) {
+    const ServerLink* told = links_->find(half);
+    if (told != nullptr && told->last_heartbeat.scrub().damaged() > 0)
+      reply.set_why(half + " holds damage that is not repaired; EVENTS says whether a content is lost");
+  }
+  return reply;
+}
+
 Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scope, Instant end, Goal* goal) {
   wire::WaitReply reply;
   while (true) {
-    const Instant looking = env_.clock.now();
     const uint64_t seen = catalogue_->applied_index();
     const auto [pair, acting, other] = catalogue_->halves(id);
     if (pair == nullptr) {
@@ -133,7 +174,6 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
       reply.clear_why();
       co_return reply;
     }
-    std::string other_name = other == nullptr ? "" : other->name;
     if (acting == nullptr || !failover_->monitor().serving(pair->name)) {
       reply.set_why(pair->name + " has no acting primary");
     } else if (goal->under != pair->epoch) {
@@ -152,50 +192,28 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
         continue;
       }
       reply.set_why(name + " has not announced all of its versions");
+    } else if (other == nullptr) {
+      reply.set_why(pair->name + " has no backup yet");
     } else {
-      Lag at_primary = catalogue_->jobs_left(acting->id, {}, scope);
-      if (other == nullptr) {
-        reply.set_why(pair->name + " has no backup yet");
-      } else if (at_primary.files > 0 || at_primary.cut_short) {
-        reply.set_files_left(at_primary.files);
-        reply.set_bytes_left(at_primary.bytes);
-        reply.set_why("the newest versions are only on " + other_name);
-        const bool come_back = failover_->returning().progress(other_name) != nullptr;
-        reply.set_taken_lsn(come_back ? links_->taken_lsn(acting->name) : 0);
-      } else {
-        Lag left = catalogue_->jobs_left(other->id, goal->queued, scope);
-        reply.set_files_left(left.jobs);
-        reply.set_bytes_left(left.bytes);
-        const ServerLink* link = links_->find(other_name);
-        const bool full = is_full(link);
-        const RefusedJobs& refused = failover_->worker(other_name)->refused();
-        reply.set_taken_lsn(progress_of(other_name));
-        reply.set_why(other_name + (link == nullptr      ? " is away"
-                                    : full               ? " has no disk space left"
-                                    : refused.size() > 0 ? " does not take all of it: " + refused.why()
-                                                         : " is catching up"));
-        // Nothing queued proves nothing while the half has not been compared.
-        if (left.jobs == 0 && !left.cut_short && other->in_sync && links_->peer(other_name)) {
-          reply.set_done(true);
-          reply.clear_why();
-          // What was damaged before it was copied ends its job too (docs/disk.md).
-          for (const std::string& half : {other_name, acting->name}) {
-            const ServerLink* told = links_->find(half);
-            if (told != nullptr && told->last_heartbeat.scrub().damaged() > 0)
-              reply.set_why(half +
-                            " holds damage that is not repaired; EVENTS says whether a content is lost");
-          }
-          co_return reply;
-        }
+      if (std::exchange(goal->in_sync, other->in_sync) != other->in_sync) goal->at_other = {};
+      const ServerId acting_id = acting->id, other_id = other->id;
+      const bool urgent = is_whole(id);
+      auto at_acting = walks_.left({acting_id, {}, scope, urgent}, &goal->at_primary, end);
+      const Lag at_primary = co_await at_acting;
+      Lag left;
+      if (at_primary.files == 0 && !at_primary.cut_short) {
+        auto at_other = walks_.left({other_id, goal->queued, scope, urgent}, &goal->at_other, end);
+        left = co_await at_other;
       }
+      const auto now = catalogue_->halves(id);
+      const bool same = now.other != nullptr && now.other->id == other_id && now.pair->epoch == goal->under;
+      if (!same || now.other->in_sync != goal->in_sync || !failover_->monitor().serving(now.pair->name))
+        continue;
+      reply = wait_reply(now.acting->name, *now.other, at_primary, left);
+      if (reply.done()) co_return reply;
     }
     const Instant now = env_.clock.now();
     if (now >= end || !waits_) co_return reply;
-    // Looking through a long queue takes a tenth of the time at most.
-    if (now > looking) {
-      auto pause = sleep_for(env_, 10 * (now - looking));
-      co_await pause;
-    }
     if (catalogue_->applied_index() != seen) continue;
     co_await wait_until(env_, {&catalogue_->applied(), &failover_->changed()},
                         std::min<Instant>(end, now + kLookAgain));

@@ -379,8 +379,11 @@ class Catalogue {
   std::optional<Job> job(ServerId target, FileId object) { return answered(store_->job(target, object)); }
   Lag lag(ServerId target);
   // What of a target's jobs was queued by `then` and is in `scope`: a file, a folder with all
-  // in it, or kRootFolder for everything. Looks at 20,000 jobs at most, counts those, and says so.
-  Lag jobs_left(ServerId target, QueuedBy then, FileId scope);
+  // in it, or kRootFolder for everything. Looks at one page of the queue, behind the sequence `after`.
+  static constexpr uint32_t kJobsInPage = 1000;
+  Lag jobs_left(ServerId target, QueuedBy then, FileId scope, uint64_t after = 0);
+  // False: it is a file, which has one at most.
+  bool has_many_jobs(FileId scope);
 
   // For metrics: pages of the database, and folders on the way of a path.
   CacheCounts page_counts() const { return store_->cache_counts(); }

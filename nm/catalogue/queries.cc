@@ -8,8 +8,7 @@
 namespace understudy {
 namespace {
 
-constexpr uint32_t kNodesLookedAtMax = 20'000;
-constexpr uint32_t kJobsAtOnce = 1000;
+constexpr uint32_t kNodesLookedAtMax = 2000;
 constexpr uint32_t kWaitingMax = 2000;
 
 }  // namespace
@@ -172,7 +171,14 @@ Lag Catalogue::lag(ServerId target) {
   return lag;
 }
 
-Lag Catalogue::jobs_left(ServerId target, QueuedBy then, FileId scope) {
+// Nothing of a file that is gone is left but its DELETE job, and that bears its id.
+bool Catalogue::has_many_jobs(FileId scope) {
+  if (scope == kRootFolder) return true;
+  const auto node = answered(store_->node(scope));
+  return node && node->kind == NodeKind::kFolder;
+}
+
+Lag Catalogue::jobs_left(ServerId target, QueuedBy then, FileId scope, uint64_t after) {
   Lag left;
   auto count = [&](const Job& job) {
     const bool for_versions = job.to && job.oldest_lsn <= then.lsn;
@@ -184,29 +190,19 @@ Lag Catalogue::jobs_left(ServerId target, QueuedBy then, FileId scope) {
     left.bytes += job.bytes;
     if (left.oldest_us == 0) left.oldest_us = job.created_us;
   };
-  if (scope != kRootFolder) {
-    auto node = store_->node(scope);
-    // Nothing of a file that is gone is left but its DELETE job, and that bears its id.
-    if (!node || node->kind != NodeKind::kFolder) {
-      if (auto job = store_->job(target, scope)) count(*job);
-      check_store();
-      return left;
-    }
+  if (!has_many_jobs(scope)) {
+    if (auto job = store_->job(target, scope)) count(*job);
+    check_store();
+    return left;
   }
-  uint64_t after = 0;
-  for (uint32_t looked_at = 0;; looked_at += kJobsAtOnce) {
-    auto page = store_->jobs(target, after, kJobsAtOnce);
-    if (page.empty()) break;
-    left.cut_short = looked_at >= kNodesLookedAtMax;
-    if (left.cut_short) break;
-    after = page.back().sequence;
-    for (const auto& job : page) {
-      // Where what is removed hung is not known any more: it counts everywhere.
-      bool inside = scope == kRootFolder || job.kind == JobKind::kDelete || is_under(job.object, scope);
-      if (inside) count(job);
-    }
+  const auto page = store_->jobs(target, after, kJobsInPage);
+  for (const auto& job : page) {
+    // Where what is removed hung is not known any more: it counts everywhere.
+    bool inside = scope == kRootFolder || job.kind == JobKind::kDelete || is_under(job.object, scope);
+    if (inside) count(job);
   }
-  left.cut_short = left.cut_short || store_->owed_names.contains(target);
+  if (page.size() == kJobsInPage) left.go_on_after = page.back().sequence;
+  left.cut_short = left.go_on_after != 0 || store_->owed_names.contains(target);
   check_store();
   return left;
 }

@@ -238,6 +238,7 @@ struct Lag {
   uint64_t bytes = 0;
   int64_t oldest_us = 0;      // created_us of the oldest job; 0: none.
   bool cut_short = false;     // There are more jobs than were looked at: perhaps there is more of this.
+  uint64_t go_on_after = 0;   // The sequence behind which they are; 0: the queue has no more.
 };
 
 }  // namespace understudy
