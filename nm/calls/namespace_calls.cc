@@ -39,6 +39,22 @@ bool is_yet_to_be_announced(Catalogue* catalogue, const wire::RemovedFile& remov
   return acting != nullptr && removed.version().epoch() == removed.epoch() && Lsn{removed.lsn()} > acting->announced_lsn;
 }
 
+// One answer from several pieces of a walk through all names. Others have their turn between two.
+Task<Catalogue::Page> walk_in_turns(Env& env, std::string after, uint32_t limit,
+                                    std::function<Catalogue::Page(std::string_view after, uint32_t limit)> walk) {
+  constexpr int kPiecesMax = 10;
+  Catalogue::Page page = walk(after, limit);
+  for (int pieces = 1; pieces < kPiecesMax && page.more && page.found.size() < limit; ++pieces) {
+    auto others = yield_now(env);
+    co_await others;
+    Catalogue::Page piece = walk(page.next_after, limit - static_cast<uint32_t>(page.found.size()));
+    std::ranges::move(piece.found, std::back_inserter(page.found));
+    page.more = piece.more;
+    page.next_after = std::move(piece.next_after);
+  }
+  co_return page;
+}
+
 }  // namespace
 
 NamespaceCalls::NamespaceCalls(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
@@ -435,7 +451,10 @@ Result<wire::EntriesReply> NamespaceCalls::list_folder(const wire::ListFolderReq
 }
 
 Task<Result<wire::EntriesReply>> NamespaceCalls::view(wire::ViewRequest request, std::string user) {
-  auto page = catalogue_->view(request.after(), page_size(request.limit()), request.all() ? "" : user);
+  const std::string owner = request.all() ? "" : user;
+  auto walking = walk_in_turns(env_, request.after(), page_size(request.limit()),
+                               [&](std::string_view after, uint32_t limit) { return catalogue_->view(after, limit, owner); });
+  auto page = co_await walking;
   wire::EntriesReply reply;
   std::map<PairId, std::vector<int>> files;  // That may be read: their places in the reply.
   for (auto& found : page.found) {
@@ -459,14 +478,16 @@ Task<Result<wire::EntriesReply>> NamespaceCalls::view(wire::ViewRequest request,
   co_return reply;
 }
 
-Result<wire::EntriesReply> NamespaceCalls::search(const wire::SearchRequest& request) {
-  if (request.text().empty()) return fail(Code::kInvalid, "nothing to search for");
-  auto page = catalogue_->search(request.text(), request.after(), page_size(request.limit()));
+Task<Result<wire::EntriesReply>> NamespaceCalls::search(wire::SearchRequest request) {
+  if (request.text().empty()) co_return fail(Code::kInvalid, "nothing to search for");
+  auto walking = walk_in_turns(env_, request.after(), page_size(request.limit()),
+                               [&](std::string_view after, uint32_t limit) { return catalogue_->search(request.text(), after, limit); });
+  auto page = co_await walking;
   wire::EntriesReply reply;
   for (auto& found : page.found) *reply.add_entries() = entry(found.node, std::move(found.path), false, "");
   reply.set_more(page.more);
   reply.set_next_after(page.next_after);
-  return reply;
+  co_return reply;
 }
 
 Task<bool> NamespaceCalls::keep_house() {

@@ -93,7 +93,7 @@ class NamespaceCalls {
   // Of many folders at once: list_folders.cc.
   Task<Result<wire::ListFoldersReply>> list_folders(wire::ListFoldersRequest request, std::string user);
   Task<Result<wire::EntriesReply>> view(wire::ViewRequest request, std::string user);
-  Result<wire::EntriesReply> search(const wire::SearchRequest& request);
+  Task<Result<wire::EntriesReply>> search(wire::SearchRequest request);
 
   // With what `user` may do there, and a capability to show for it.
   wire::Location location(const Node& node, const std::string& user, uint64_t session = 0);
