@@ -38,6 +38,19 @@ TEST_F(FarClient, ATreeComesInFewRoundTrips) {
   EXPECT_LT(end(begin("SYNC --checksum /tree /t")) / kTrip, 24);
 }
 
+TEST_F(FarClient, FilesAndLinksTakeEachOthersPlacesTogether) {
+  make_tree(600, 100, 300);
+  put_tree();
+  for (const auto& [name, content] : tree_)
+    ASSERT_TRUE(disk().remove("/tree" + name) && disk().make_link("to", "/tree" + name));
+  EXPECT_LT(end(begin("SYNC /tree /t")) / kTrip, 40);
+  EXPECT_THAT(run("SYNC --dry-run /tree /t"), HasSubstr(" 0 changes"));
+  for (const auto& [name, content] : tree_) ASSERT_TRUE(disk().remove("/tree" + name));
+  make_tree(600, 100, 300);
+  EXPECT_LT(end(begin("SYNC /tree /t")) / kTrip, 40);
+  get_tree();
+}
+
 TEST_F(FarClient, SubfoldersOfEveryPageAreEntered) {
   make_tree(10'100, 1);
   for (const std::string name : {"/a/b/first", "/z/y/last"}) disk().put("/tree" + name, tree_[name] = name);

@@ -28,6 +28,15 @@ struct PutFolder {
   bool top = false;
 };
 
+// A file or a link that is to be written.
+struct PutEntry {
+  std::string local;
+  std::string remote;
+  FileInfo info;
+  bool sized_alike = false;
+  wire::NodeKind there = wire::KIND_NONE;
+};
+
 struct Portion {
   explicit Portion(Executor& executor) : preparing(executor) {}
   std::vector<PutFolder> folders;
@@ -65,9 +74,11 @@ class PutTree {
   Task<void> list(Portion* portion);
   Task<Status> list_settled(std::vector<ListedFolder> folders);
   Task<void> make_folders(Portion* portion);
-  Task<void> make_way(Portion* portion, size_t at);
+  Task<void> make_way(std::string* local, std::string remote, wire::NodeKind there);
   Task<void> put_entries(PutFolder folder, StoredFolder there);
   Task<void> put_entry(const PutFolder* folder, std::string name, FileInfo info, const StoredEntry* there);
+  Task<void> put(PutEntry entry);
+  Task<void> replace_other_kinds();
   void check_top(const std::string& local);
   void would_put(const std::string& local, const std::string& remote);
   Task<Status> put_if_other(FileInfo info, std::string local, std::string remote, ListedFile listed);
@@ -88,6 +99,7 @@ class PutTree {
   Shell* shell_;
   Disk& disk_;
   std::deque<PutFolder> waiting_;
+  std::vector<PutEntry> of_other_kind_;  // What has their names is yet to go.
   SmallFiles small_;
   NameChanges names_;
   Tree tree_;  // Last: its tasks use the rest.
@@ -146,21 +158,19 @@ Task<void> PutTree::list(Portion* portion) {
   if (!listed && !tree_.stopped) tree_.stopped = std::move(listed).error();
 }
 
-Task<void> PutTree::make_way(Portion* portion, size_t at) {
-  PutFolder& folder = portion->folders[at];
-  auto removing = remove(folder.remote, folder.in_the_way);
-  if (Status removed = co_await removing; !removed) {
-    tree_.check(portion->folders[at].local, removed);
-    portion->folders[at].local.clear();  // All below it is left out.
-  }
+// `local` is cleared if that fails: it is left out then, with all below it.
+Task<void> PutTree::make_way(std::string* local, std::string remote, wire::NodeKind there) {
+  auto removing = remove(std::move(remote), there);
+  if (Status removed = co_await removing; !removed) tree_.check(std::exchange(*local, {}), removed);
 }
 
 // Those that are not there yet. What they are in was made with an earlier portion.
 Task<void> PutTree::make_folders(Portion* portion) {
   {
     TaskGroup ways(shell_->env.executor);
-    for (size_t i = 0; i < portion->folders.size(); ++i) {
-      if (portion->folders[i].in_the_way != wire::KIND_NONE) ways.spawn(make_way(portion, i));
+    for (PutFolder& folder : portion->folders) {
+      if (folder.in_the_way != wire::KIND_NONE)
+        ways.spawn(make_way(&folder.local, folder.remote, folder.in_the_way));
     }
     auto ended = ways.join();
     co_await ended;
@@ -327,27 +337,39 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     ++tree_.without_room;
     co_return;
   }
-  if (differs == Difference::kKind) {
-    auto removing = remove(remote, kind_there);
-    if (Status removed = co_await removing; !removed) {
-      tree_.check(local, removed);
-      co_return;
-    }
-  }
-  if (is_file && info.size_bytes <= SmallFiles::kSizeMax) {
-    auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes);
-    co_await adding;
-    co_return;
-  }
-  if (!is_file) {
+  PutEntry entry{std::move(local), std::move(remote), std::move(info), sized_alike, kind_there};
+  if (differs != Difference::kKind) co_return co_await put(std::move(entry));
+  of_other_kind_.push_back(std::move(entry));
+  if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();
+}
+
+Task<void> PutTree::put(PutEntry entry) {
+  auto& [local, remote, info, sized_alike, there] = entry;
+  if (info.kind != FileInfo::Kind::kFile) {
     auto linking = put_link(std::move(local), std::move(info), std::move(remote));
     co_await linking;
-    co_return;
+  } else if (info.size_bytes <= SmallFiles::kSizeMax) {
+    auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes);
+    co_await adding;
+  } else {
+    auto spawning =
+        tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote, {.likely_same = sized_alike}),
+                    Tree::weight(info.size_bytes));
+    co_await spawning;
   }
-  auto spawning =
-      tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote, {.likely_same = sized_alike}),
-                  Tree::weight(info.size_bytes));
-  co_await spawning;
+}
+
+Task<void> PutTree::replace_other_kinds() {
+  std::vector<PutEntry> entries = std::exchange(of_other_kind_, {});
+  if (tree_.full) tree_.without_room += entries.size();
+  if (tree_.full || tree_.stopped) co_return;
+  TaskGroup ways(shell_->env.executor);
+  for (PutEntry& entry : entries) ways.spawn(make_way(&entry.local, entry.remote, entry.there));
+  auto ended = ways.join();
+  co_await ended;
+  for (PutEntry& entry : entries) {
+    if (!entry.local.empty()) co_await put(std::move(entry));
+  }
 }
 
 Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
@@ -416,6 +438,7 @@ Task<void> PutTree::remove_extra(std::string remote, wire::NodeKind kind) {
 }
 
 Task<void> PutTree::finish_all() {
+  co_await replace_other_kinds();
   co_await small_.flush();
   co_await names_.flush();
   co_await tree_.finish();
