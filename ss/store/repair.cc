@@ -249,7 +249,7 @@ Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, Chunk
   const Lsn end = end_of_chunk(file, hash, place);
   const bool later = core_.log().is_packed(place.lsn);
   if (!later) {
-    co_await found_damage(place.lsn, end);
+    co_await mend_now(place.lsn, end);
     if (!is_damaged(place.lsn)) co_return std::nullopt;
   }
   if (auto copy = co_await chunk_from_partner(file, hash)) {
@@ -270,7 +270,7 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
   const VersionRow& row = rows->front();
   const bool later = core_.log().is_packed(lsn);
   if (!later) {
-    co_await found_damage(lsn, row.end);
+    co_await mend_now(lsn, row.end);
     if (!is_damaged(lsn)) co_return nullptr;
   }
   if (auto copy = co_await version_from_partner(row)) {
@@ -279,6 +279,13 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
   }
   if (later) co_await found_damage(lsn, row.end);
   co_return nullptr;
+}
+
+// What has damaged one record may have damaged its neighbours.
+Task<void> Repair::mend_now(Lsn from, Lsn to) {
+  const bool known = is_damaged(from) || unreadable_since_.contains(core_.log().segment_of(from));
+  co_await found_damage(from, to);
+  if (!known) look_through_soon(from);
 }
 
 // Until then it counts as damaged, so that no new version builds on it.
