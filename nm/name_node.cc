@@ -166,6 +166,7 @@ Task<Status> NameNode::run() {
     roles_.spawn(let_go_of_hints());
     roles_.spawn(copies_->run());
     roles_.spawn(ages_.keep());
+    roles_.spawn(watch_files());
     Status status = co_await ended;
     if (status && stopped_) co_await let_another_lead();
     if (listener_) listener_->close();
@@ -518,6 +519,19 @@ Task<void> NameNode::watch_hint_store(bool sync) {
   auto failed = hint_store_->failed(sync);
   co_await failed;
   fatal({Code::kInternal, "the hint store cannot be written any more: " + hint_store_->failure(sync)->message});
+}
+
+Task<void> NameNode::watch_files() {
+  Status there;
+  while (there) {
+    co_await sleep_for(env_, kHouseworkEvery);
+    if (raft_) there = raft_->log().look_for_gone();
+    for (const bool sync : {false, true}) {
+      if (there && hint_store_) there = hint_store_->look_for_gone(sync);
+    }
+  }
+  (void)catalogue_->commit();  // It may be all that is left of the last changes.
+  fatal({Code::kUnavailable, there.error().message});
 }
 
 Task<void> NameNode::tell_reserve(bool drawn) {

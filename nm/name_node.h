@@ -225,6 +225,7 @@ class NameNode : public Proposer {
   void watch_events();
   Task<void> answer_the_last();
   Task<void> watch_hint_store(bool sync);
+  Task<void> watch_files();
   void fatal(Error error);
   void drop_connections();
 

@@ -23,6 +23,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr Duration kFilesLookedForEvery = 1s;
+constexpr Duration kSpareLookedAtEvery = 100ms;
 constexpr Duration kEditsLookedAtEvery = 10s;
 constexpr Duration kUploadsLookedAtEvery = 1s;  // One that did not fit keeps all other writes out.
 constexpr Duration kLookForToken = std::chrono::seconds(2);
@@ -58,7 +60,10 @@ Task<Status> StorageServer::open() {
   store.checkpoint_records = options_.checkpoint_records;
   store.hash_lanes = options_.hash_lanes;
   store.reserve_bytes = options_.reserve_bytes;
-  store.may_append = [this](Epoch epoch) { return state_->fence.check_change(epoch, env_.clock.now()); };
+  store.may_append = [this](Epoch epoch) -> Status {
+    if (!files_there_) return fail(Code::kUnavailable, files_there_.error().message + "; see EVENTS");
+    return state_->fence.check_change(epoch, env_.clock.now());
+  };
   store.has_room = [this](const Change& change, uint64_t new_bytes) {
     Status room = sync_writes_->room_for(change, new_bytes);
     // An UNDELETE is the name node's to end: it is to know that nothing will come of it now.
@@ -137,6 +142,7 @@ Task<Status> StorageServer::serve() {
   tasks_.spawn(relayed_partner_->run());
   tasks_.spawn(store_->scrub(options_.scrub));
   tasks_.spawn(watch_store());
+  tasks_.spawn(watch_files());
   tasks_.spawn(link_->watch_disk(relayed_partner_.get()));
   tasks_.spawn(sync_writes_->run());
   tasks_.spawn(accept_clients());
@@ -152,7 +158,7 @@ Task<Status> StorageServer::serve() {
   if (failure_) co_return std::unexpected(*failure_);
   co_await shut_down();
   if (failure_) co_return std::unexpected(*failure_);
-  co_return Status{};
+  co_return files_there_;
 }
 
 Task<void> StorageServer::enroll() {
@@ -199,6 +205,19 @@ Task<void> StorageServer::serve_client(std::unique_ptr<Connection> connection) {
 Task<void> StorageServer::stay_linked() { end(co_await link_->run()); }
 
 Task<void> StorageServer::watch_store() { end(co_await store_->failed()); }
+
+// An open file can be read for as long as the process lasts, and may be the only copy.
+Task<void> StorageServer::watch_files() {
+  while (files_there_) {
+    co_await sleep_for(env_, kFilesLookedForEvery);
+    files_there_ = store_->look_for_gone();
+  }
+  (void)co_await announcer_->flush();
+  const Instant since = env_.clock.now();
+  link_->heartbeat_soon();
+  while (!link_->is_spare(since)) co_await sleep_for(env_, kSpareLookedAtEvery);
+  stop();
+}
 
 Task<void> StorageServer::expire_edits() {
   for (;;) {

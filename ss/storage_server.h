@@ -66,6 +66,7 @@ class StorageServer {
   Task<void> expire_edits();
   Task<void> expire_uploads();
   Task<void> watch_store();
+  Task<void> watch_files();
   Task<void> drain(Epoch epoch, Promise<Unit> done);
   Task<void> shut_down();
   void end(Error error);
@@ -78,6 +79,7 @@ class StorageServer {
   RequestObserver* observer_ = nullptr;
   bool enrolled_ = false;
   std::optional<Error> failure_;
+  Status files_there_;
   Notifier changed_;  // One of the above.
 
   // Destroyed from the bottom up: tasks before what they use.

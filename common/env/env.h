@@ -118,6 +118,8 @@ class File {
   // Blocking, for opening and repairing a log.
   virtual Result<uint64_t> size() const = 0;
   virtual Status truncate(uint64_t size) = 0;
+  // That path leads to no file, or to another one. Blocking; false where it cannot be told.
+  virtual bool is_not_at(const std::string& /*path*/) const { return false; }
 };
 
 // Held until destroyed; two processes never hold one lock at once, and the death

@@ -70,7 +70,7 @@ Task<Result<bool>> Opening::check_header(Lsn base, std::shared_ptr<File> file) {
     co_return true;
   }
   if ((*header)->store_id != options->store_id) {
-    co_return fail(Code::kCorrupt, fmt::format("{}: belongs to store {}, not {}", files->path(base),
+    co_return fail(Code::kCorrupt, fmt::format("{}: belongs to store {}, not {}; if it came from another folder, move it away", files->path(base),
                                                (*header)->store_id, options->store_id));
   }
   co_return true;
@@ -285,7 +285,7 @@ Task<Result<LogEnd>> Opening::run(Lsn from) {
   if (files->empty()) {
     if (from != kNoLsn)
       co_return fail(Code::kCorrupt,
-                     fmt::format("{}: no log, but position {} was durable", files->folder(), number(from)));
+                     fmt::format("{}: no log, but position {} was durable; put its files back, or treat the disk as lost (docs/operations.md)", files->folder(), number(from)));
     CO_RETURN_IF_ERROR(co_await create_segment(kNoLsn));
   }
   if (from != kNoLsn && from < files->first()) {

@@ -9,6 +9,7 @@ namespace understudy {
 namespace {
 
 constexpr size_t kOpenFilesMax = 64;
+constexpr int kLookedForAtOnce = 16;
 
 }  // namespace
 
@@ -187,6 +188,27 @@ Status SegmentFiles::remove(Lsn base) {
   if (!removed && removed.error().code != Code::kNotFound) return removed;
   segments_.erase(base);
   return env_.disk.sync_folder(folder_);
+}
+
+Status SegmentFiles::check_there(Lsn base) const {
+  const std::string path = this->path(base);
+  bool gone = false;
+  if (const auto& file = segments_.at(base).file) {
+    gone = file->is_not_at(path);
+  } else if (const auto info = env_.disk.info(path); !info) {
+    gone = info.error().code == Code::kNotFound;
+  }
+  if (!gone) return {};
+  return fail(Code::kCorrupt, path + " was removed or replaced while the server ran");
+}
+
+Status SegmentFiles::look_for_gone() {
+  if (empty()) return {};
+  auto at = segments_.lower_bound(looked_upto_);
+  for (int i = 0; i < kLookedForAtOnce && at != segments_.end() && at->first != last(); ++i, ++at)
+    RETURN_IF_ERROR(check_there(at->first));
+  looked_upto_ = at == segments_.end() || at->first == last() ? kNoLsn : at->first;
+  return check_there(last());
 }
 
 Lsn SegmentFiles::containing(Lsn lsn) const {

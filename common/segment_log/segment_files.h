@@ -54,6 +54,9 @@ class SegmentFiles {
   // [base, end). After an error either stands there, with the same meaning.
   Task<Status> put_packed(Lsn base, Lsn end);
 
+  // CORRUPT: somebody else has removed or replaced one. Each call looks at the last one, and at a few others in turn.
+  Status look_for_gone();
+
   bool empty() const { return segments_.empty(); }
   Lsn first() const { return segments_.begin()->first; }
   Lsn last() const { return segments_.rbegin()->first; }
@@ -81,6 +84,7 @@ class SegmentFiles {
     uint64_t bytes = 0;                         // Of a packed one; 0: not asked yet.
   };
   void close_least_used();
+  Status check_there(Lsn base) const;
   std::string packing_path() const { return folder_ + "/packing.new"; }
 
   Env& env_;
@@ -88,6 +92,7 @@ class SegmentFiles {
   std::map<Lsn, Segment> segments_;
   uint64_t uses_ = 0;
   uint64_t packings_ = 0;
+  Lsn looked_upto_ = kNoLsn;
   StoreId recover_as_;
   std::set<Lsn> recovered_;
 };

@@ -81,6 +81,9 @@ class SegmentLog {
   // Waits while more than `bytes` of appends wait for the disk: bounds memory.
   Task<void> room(uint64_t bytes) { return writer_.room(bytes); }
 
+  // For every second or so: appends to a file that has lost its name succeed, and are gone with the process.
+  Status look_for_gone() { return files_->look_for_gone(); }
+
   Lsn begin() const { return Lsn{number(files_->first()) + kSegmentHeaderSize}; }
   Lsn durable_end() const { return writer_.durable_end(); }
   Lsn end() const { return writer_.end(); }

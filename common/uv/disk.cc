@@ -245,6 +245,12 @@ class UvFile final : public LocalFile, public DirectIo {
     return {};
   }
 
+  bool is_not_at(const std::string& path) const override {
+    struct stat named, own;
+    if (stat(path.c_str(), &named) != 0) return errno == ENOENT || errno == ENOTDIR;
+    return fstat(file_->number, &own) == 0 && (own.st_dev != named.st_dev || own.st_ino != named.st_ino);
+  }
+
   Status set_attributes(const Attributes& attributes) override {
     if (attributes.modified) {
       const timespec times[2] = {{0, UTIME_OMIT}, system_time(*attributes.modified)};

@@ -49,6 +49,7 @@ class HintStore final : public HintReader {
     return verify_log(env_, &log(sync), log(sync).begin(), bytes_per_second);
   }
 
+  Status look_for_gone(bool sync) { return log(sync).look_for_gone(); }
   // Set once it cannot be written any more: the process should end.
   Future<Unit> failed(bool sync) { return log(sync).failed(); }
   const std::optional<Error>& failure(bool sync) { return log(sync).failure(); }

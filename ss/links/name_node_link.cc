@@ -381,7 +381,7 @@ Task<void> NameNodeLink::keep_certificate(Peer* peer) {
   }
 }
 
-wire::HeartbeatRequest NameNodeLink::heartbeat_request() const {
+wire::HeartbeatRequest NameNodeLink::heartbeat_request() {
   wire::HeartbeatRequest request;
   request.set_server(state_->options.name);
   request.set_incarnation(incarnation_);
@@ -397,9 +397,8 @@ wire::HeartbeatRequest NameNodeLink::heartbeat_request() const {
   if (const auto began = state_->uploads.oldest_long_one()) request.set_long_upload_ms((state_->env.clock.now() - *began) / 1ms);
   *request.mutable_space() = state_->store->space();
   *request.mutable_scrub() = state_->store->scrub_status();
-  if (auto space = state_->env.disk.space(state_->options.folder)) {
-    request.set_disk_free_bytes(space->free_bytes);
-  }
+  if (auto space = state_->env.disk.space(state_->options.folder)) disk_free_bytes_ = space->free_bytes;
+  request.set_disk_free_bytes(disk_free_bytes_);
   if (const DiskReserve* reserve = state_->env.disk.reserve()) {
     request.set_reserve_bytes(reserve->held_bytes());
     request.set_reserve_wanted_bytes(reserve->wanted_bytes());
@@ -442,6 +441,8 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
   } else if (reply->may_trim()) {
     replicated = Lsn{UINT64_MAX};
   }
+  const bool told = reply->lease_epoch() != 0 || reply->may_trim();
+  spare_at_ = partner_can_go_on_ && told && replicated >= announcer_->confirmed() ? std::optional(sent) : std::nullopt;
   state_->store->set_trim_limits(replicated, announcer_->confirmed());
   state_->store->names_settled(reply->names_settled());
   auto& fence = state_->fence;

@@ -43,6 +43,8 @@ class NameNodeLink : public PeerHandler {
   // Asks for the other half to take over; when that is done or cannot be, a leave() is next.
   Task<Status> ask_for_hand_over(Duration limit);
   bool registered() const { return registered_; }
+  // By a heartbeat sent since then the other half can go on, and has all that this one has announced.
+  bool is_spare(Instant since) const { return registered_ && spare_at_ >= since; }
   // One call to the name node; UNAVAILABLE while there is none.
   Task<Result<Reply>> ask(uint16_t type, Bytes message, Duration timeout);
 
@@ -68,7 +70,7 @@ class NameNodeLink : public PeerHandler {
   void epoch_is_over(Epoch epoch);
   Task<Status> say_goodbye(bool hand_over, Duration limit);
   wire::RegisterRequest registration();
-  wire::HeartbeatRequest heartbeat_request() const;
+  wire::HeartbeatRequest heartbeat_request();
   Error for_now(const Error& error) const;
   void wake(bool lost);
 
@@ -100,7 +102,9 @@ class NameNodeLink : public PeerHandler {
   uint32_t heartbeats_in_flight_ = 0;
   Duration lease_retry_;
   DiskWatch disk_;
+  uint64_t disk_free_bytes_ = 0;  // As last known.
   bool partner_can_go_on_ = false;  // As the last heartbeat was answered.
+  std::optional<Instant> spare_at_;  // When the last one was sent, if its answer said so.
   uint64_t attempts_failed_ = 0;  // In a row; logged once an outage.
 };
 

@@ -289,7 +289,7 @@ struct Scratch {
 
 Task<Result<StoreCheck>> check_store(Env& env, std::string folder, std::function<void(std::string)> say) {
   CO_ASSIGN_OR_RETURN(FileInfo info, env.disk.info(folder));
-  if (info.kind != FileInfo::Kind::kFolder) co_return fail(Code::kNotFolder, folder + ": is no folder");
+  if (info.kind != FileInfo::Kind::kFolder && info.kind != FileInfo::Kind::kLink) co_return fail(Code::kNotFolder, folder + ": is no folder");
   Scratch scratch{env, folder + "/check.db"};
   Checking checking{env, folder, std::move(say), {}, {}, kNoLsn, nullptr, nullptr, {}, {}, {}, {}};
   CO_RETURN_IF_ERROR(co_await checking.identify());

@@ -133,6 +133,18 @@ Task<void> StoreCore::watch_log() {
   broken(*log_->failure());
 }
 
+Status StoreCore::look_for_gone() {
+  if (!files_there_) return files_there_;
+  files_there_ = log_->look_for_gone();
+  if (files_there_) return {};
+  wire::Event event;
+  event.set_kind("damaged");
+  event.set_text(files_there_.error().message +
+                 "; it takes no more writes, and ends once its partner has everything");
+  report(std::move(event));
+  return files_there_;
+}
+
 Status StoreCore::writable() const {
   if (index_full_) return fail(Code::kNoSpace, options_.folder + ": no space left for the index");
   if (failure_) return fail(Code::kUnavailable, options_.folder + ": the store failed");

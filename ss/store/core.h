@@ -99,6 +99,8 @@ class StoreCore {
   Future<Error> failed() { return failed_.future(); }
   // Refuses changes while the index has no room to follow.
   Status writable() const;
+  Status look_for_gone();
+  bool has_lost_files() const { return !files_there_; }
   // Refuses content sooner: the last of a full disk is for deletions and epochs.
   Status has_room();
   uint64_t room_bytes();
@@ -207,6 +209,7 @@ class StoreCore {
   Notifier index_fed_;
   Promise<Error> failed_;
   std::optional<Error> failure_;
+  Status files_there_;
   bool index_full_ = false;
   Instant space_known_until_{};
   std::optional<DiskSpace> space_;

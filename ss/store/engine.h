@@ -165,6 +165,7 @@ class StoreEngine final : public FileStore {
   bool damaged_at_start() const override { return core_.damage_at_start().past_lost; }
 
   Caches caches() const override { return {core_.index().cache_counts(), reader_.cache_counts()}; }
+  Status look_for_gone() override { return core_.look_for_gone(); }
   Future<Error> failed() override { return core_.failed(); }
   Task<Status> close() override { return core_.close(); }
 

@@ -259,6 +259,8 @@ class FileStore {
   };
   virtual Caches caches() const = 0;
 
+  // CORRUPT: somebody has taken a file of its log away. From then on it counts as damaged.
+  virtual Status look_for_gone() = 0;
   // Set when the log cannot be written any more: acknowledge nothing, end the process.
   virtual Future<Error> failed() = 0;
 

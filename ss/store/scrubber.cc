@@ -65,7 +65,7 @@ wire::ScrubStatus Scrubber::status() const {
   wire::ScrubStatus status = scrub_;
   status.set_repaired(repair_.repaired());
   status.set_damaged(std::max<size_t>(repair_.damaged() + empty_heads_.lacking(),
-                                      !damaged_before_.empty() || lacked_before_));
+                                      !damaged_before_.empty() || lacked_before_ || core_.has_lost_files()));
   return status;
 }
 

@@ -33,6 +33,8 @@ class SimFile final : public LocalFile, public DirectIo {
     return promise.future();
   }
 
+  bool is_not_at(const std::string& path) const override { return disk_.find(path) != inode_; }
+
   Future<Status> write(uint64_t offset, std::vector<Bytes> pieces, Sync sync) override {
     Promise<Status> promise(process_.env().executor);
     if (!process_.alive()) return promise.future();

@@ -1,0 +1,97 @@
+// Somebody removes or replaces the files of a server that runs.
+#include "ss/storage_server.h"
+#include "tests/one_pair_fixture.h"
+#include "tests/sim/some_bytes.h"
+
+namespace understudy::sim {
+namespace {
+
+const std::string kSegments = "/data/segments";
+
+class GoneFiles : public OnePair {
+ protected:
+  void SetUp() override {
+    start();
+    put("/f", "old");
+    perform("WAIT");
+  }
+  SimDisk& disk(const std::string& host) { return world_.host(host).disk; }
+  std::string first_in(const std::string& host, const std::string& folder) {
+    return folder + "/" + disk(host).find(folder)->entries.begin()->first;
+  }
+  void remove_first(const std::string& host, const std::string& folder) {
+    ASSERT_TRUE(disk(host).remove(first_in(host, folder)));
+  }
+  void expect_end(const std::string& host, Duration within) {
+    ASSERT_TRUE(world_.run_until([&] { return cluster_.result(host).has_value(); }, within));
+    const Status result = *cluster_.result(host);
+    ASSERT_FALSE(result);
+    EXPECT_TRUE(result.error().message.contains("was removed or replaced")) << result.error().message;
+  }
+  std::string refusal_of(const std::string& line) {
+    CommandRun& run = cluster_.client("admin").begin(line);
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 2min));
+    EXPECT_NE(run.status(), 0) << line;
+    return run.output();
+  }
+};
+
+TEST_F(GoneFiles, APrimaryHandsOverAllThatItAcknowledged) {
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 200'000});
+  Bytes content;
+  for (uint64_t n = 0; n < 200; ++n) put("/f", content = some_bytes(n, 50'000));
+  remove_first("ss1", kSegments);
+  expect_end("ss1", 2min);
+  EXPECT_TRUE(read("bob", "/f") == content);
+  put("/g", "new");
+}
+
+TEST_F(GoneFiles, OneThatWasFailedOverStaysForItsRescue) {
+  const Bytes content = some_bytes(1, 900'000);
+  world_.net().set_link("ss1", "nm", {.bytes_per_second = 1});
+  put("/f", content);
+  remove_first("ss1", kSegments);
+  world_.run_for(10s);
+  ASSERT_EQ(read("bob", "/f"), "old");
+  world_.net().clear_link("ss1", "nm");
+  expect_end("ss1", 2min);
+  EXPECT_TRUE(read("bob", "/f") == content);
+}
+
+TEST_F(GoneFiles, ABackupIsNoLongerTakenForTheSecondCopy) {
+  const std::string path = first_in("ss1_backup", kSegments);
+  const Bytes copy = *disk("ss1_backup").peek(path);
+  remove_first("ss1_backup", kSegments);
+  disk("ss1_backup").put(path, copy);
+  expect_end("ss1_backup", 2s);
+  EXPECT_FALSE(perform("STATUS").contains("all data is on both"));
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(5s);
+  EXPECT_TRUE(refusal_of("REPLACE ss1").contains("damage"));
+}
+
+TEST_F(GoneFiles, TheOnlyCopyIsServedUntilThePartnerHasIt) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  put("/f", "only here");
+  remove_first("ss1", kSegments);
+  world_.run_for(2s);
+  EXPECT_TRUE(refusal_of("APPEND /f more").contains("was removed or replaced"));
+  EXPECT_EQ(read("bob", "/f"), "only here");
+  cluster_.start("ss1_backup");
+  expect_end("ss1", 30s);
+  EXPECT_EQ(read("carol", "/f"), "only here");
+}
+
+TEST_F(GoneFiles, ANameNodeEndsWithItsLastNamesInTheCatalogue) {
+  remove_first("nm", "/data/raft/log");
+  perform("CREATEFOLDER /last");
+  expect_end("nm", 2s);
+  cluster_.start("nm");
+  world_.run_for(10s);
+  perform("VIEWFOLDER /last");
+  EXPECT_EQ(read("bob", "/f"), "old");
+}
+
+}  // namespace
+}  // namespace understudy::sim
