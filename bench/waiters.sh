@@ -12,7 +12,7 @@ catch_up() { # WAITERS
   local waiters=() waiter
   understudy up
   for _ in $(seq "$1"); do
-    understudy -q WAIT 10min &
+    understudy -q WAIT / 10min &
     waiters+=($!)
   done
   for waiter in "${waiters[@]}"; do wait "$waiter"; done

@@ -135,6 +135,16 @@ TEST_F(DamagedSegments, AReadRepairsAllThatWasDamagedWithItsFile) {
   expect_all_without_the_backup();
 }
 
+TEST_F(DamagedSegments, AReadHasAPlainSegmentLookedThrough) {
+  start();
+  put_texts();
+  restart("ss1");
+  for (const int n : {3, 30}) rot_text("ss1", n);
+  ASSERT_TRUE(read("alice", path_of(3)) == text(3));
+  world_.run_for(5s);
+  EXPECT_EQ(events("repaired"), 2);
+}
+
 // Each repair in a pack writes all of it anew. The partner is away at first, so that all stretches are known.
 TEST_F(DamagedSegments, ManyStretchesOfOnePackComeBackTogether) {
   start({"--segment-size", "262144"});

@@ -83,6 +83,42 @@ TEST_F(GoneFiles, TheOnlyCopyIsServedUntilThePartnerHasIt) {
   EXPECT_EQ(read("carol", "/f"), "only here");
 }
 
+// Whose, and which of them.
+class GoneSegment : public GoneFiles, public testing::WithParamInterface<std::tuple<std::string, int>> {};
+
+TEST_P(GoneSegment, IsMissedAndFilledAgain) {
+  const auto [half, which] = GetParam();
+  const std::vector<std::string> small = {"--segment-size", "131072"};
+  auto restart = [&] {
+    ASSERT_TRUE(cluster_.stop(half));
+    world_.run_for(5s);
+    cluster_.start(half, small);
+    world_.run_for(20s);
+  };
+  restart();
+  perform("CREATEFOLDER /d");
+  for (uint64_t n = 0; n < 60; ++n) put("/d/" + std::to_string(n), some_bytes(n, 100'000));
+  put("/f", "new");
+  perform("WAIT");
+  restart();
+  const auto& segments = disk(half).find(kSegments)->entries;
+  ASSERT_GT(segments.size(), 40u);
+  ASSERT_TRUE(disk(half).remove(kSegments + "/" + std::next(segments.begin(), which)->first));
+  expect_end(half, 10s);
+  cluster_.start(half, small);
+  world_.run_for(90s);
+  EXPECT_TRUE(perform("STATUS").contains("all data is on both")) << perform("STATUS");
+  restart();
+  EXPECT_TRUE(perform("STATUS").contains("all data is on both")) << perform("STATUS");
+  world_.kill(*world_.find_process(half == "ss1" ? "ss1_backup" : "ss1"));
+  world_.run_for(5s);
+  EXPECT_EQ(read("bob", "/f"), "new");
+  EXPECT_TRUE(perform("READ /f --version 12.1").contains("old"));
+  for (uint64_t n = 0; n < 60; ++n) EXPECT_TRUE(read("bob", "/d/" + std::to_string(n)) == some_bytes(n, 100'000)) << n;
+}
+
+INSTANTIATE_TEST_SUITE_P(Places, GoneSegment, testing::Combine(testing::Values("ss1", "ss1_backup"), testing::Values(0, 35)));
+
 TEST_F(GoneFiles, ANameNodeEndsWithItsLastNamesInTheCatalogue) {
   remove_first("nm", "/data/raft/log");
   perform("CREATEFOLDER /last");

@@ -45,6 +45,13 @@ TEST_F(LargeFolders, AClientWaitsForACallThatGetsOn) {
   EXPECT_GT(world_.now() - began, client::kNameNodeSilence);
 }
 
+TEST_F(LargeFolders, AWalkInPiecesMissesNoName) {
+  fill(5, 1000);
+  EXPECT_EQ(std::ranges::count(output("SEARCH f0997"), '\n'), 5);
+  EXPECT_EQ(std::ranges::count(output("SEARCH 7"), '\n'), 5 * 271);
+  EXPECT_EQ(std::ranges::count(output("VIEW"), '\n'), 5000);
+}
+
 TEST_F(LargeFolders, APairThatIsAwayIsWaitedForOnce) {
   fill(1, 3000);
   for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));

@@ -1,6 +1,7 @@
 // SqliteDb on SQLite's own file layer: values, errors as codes, transactions.
 #include <fcntl.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
 #include <sys/wait.h>
 #include <unistd.h>
 
@@ -235,6 +236,57 @@ TEST(SqliteLog, IsWrittenInFewCalls) {
 }
 
 Task<void> checkpoint_aside(Env& env, SqliteDb* db, Status* done) { *done = co_await db->checkpoint(env); }
+
+TEST_F(SqliteDbTest, ACheckpointWithoutADescriptorIsNoDamage) {
+  UvRuntime runtime;
+  commit(1);
+  rlimit before{};
+  ASSERT_EQ(getrlimit(RLIMIT_NOFILE, &before), 0);
+  const rlimit none{0, before.rlim_max};
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &none), 0);
+  Status done;
+  runtime.run(checkpoint_aside(runtime.env(), db_.get(), &done));
+  ASSERT_EQ(setrlimit(RLIMIT_NOFILE, &before), 0);
+  ASSERT_FALSE(done);
+  EXPECT_EQ(done.error().code, Code::kUnavailable);
+  EXPECT_TRUE(done.error().message.contains("Too many open files")) << done.error().message;
+}
+
+// Three lives of commits and checkpoints; ends at the first error.
+Status live_stamped(sim::SimProcess& process) {
+  for (int life = 0; life < 3; ++life) {
+    ASSIGN_OR_RETURN(auto db, SqliteDb::open("/data/db", {.vfs = process.env().disk.sqlite_vfs(), .only_writer = true}));
+    for (int n = 0; n < 5; ++n) {
+      RETURN_IF_ERROR(db->begin());
+      RETURN_IF_ERROR(db->execute("CREATE TABLE IF NOT EXISTS t(v); INSERT INTO t VALUES(zeroblob(6000))"));
+      RETURN_IF_ERROR(db->commit());
+      if (n % 3 != 1) RETURN_IF_ERROR(db->checkpoint_here());
+    }
+  }
+  return {};
+}
+
+TEST(StampTest, NoPowerCutLooksLikeAMixedFolder) {
+  uint64_t points = 0;
+  for (uint64_t cut = 0; cut <= points; ++cut) {
+    for (uint64_t seed = 0; seed < 8; ++seed) {
+      sim::SimWorld world(seed);
+      sim::SimHost& host = world.host("nm");
+      host.disk.put("/data/here", "");
+      host.disk.cut_power_at(cut);
+      (void)live_stamped(world.start(host, "first"));
+      world.run_for(std::chrono::seconds(1));
+      if (cut == 0) {
+        points = host.disk.crash_points();
+        ASSERT_GT(points, 50u);
+        break;
+      }
+      ASSERT_FALSE(host.powered) << cut;
+      const Status lived = live_stamped(world.start(host, "second"));
+      ASSERT_TRUE(lived) << cut << ": " << lived.error().to_string();
+    }
+  }
+}
 
 TEST_F(SqliteDbTest, TheLockThatIsKeptForReadingHoldsUpNoCheckpoint) {
   UvRuntime runtime;

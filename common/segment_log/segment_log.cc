@@ -390,6 +390,13 @@ Result<std::vector<ClosedSegment>> SegmentLog::closed_segments() const {
   return closed;
 }
 
+bool SegmentLog::is_cut_short(Lsn base) const {
+  const auto end = files_->end_of(base);
+  if (!end || files_->is_packed(base)) return false;
+  const auto file = env_.disk.info(files_->path(base));
+  return file && file->kind == FileInfo::Kind::kFile && file->size_bytes < number(*end) - number(base);
+}
+
 Result<uint64_t> SegmentLog::stored_bytes() const {
   ASSIGN_OR_RETURN(auto closed, closed_segments());
   uint64_t bytes = number(durable_end()) - number(files_->last());

@@ -98,6 +98,8 @@ class SegmentLog {
 
   // In order. The segment that is being written is not among them.
   Result<std::vector<ClosedSegment>> closed_segments() const;
+  // The file of that plain, closed one ends before the next one begins.
+  bool is_cut_short(Lsn base) const;
   // Writes what stays of the closed segments in [base, end) into one packed segment, and
   // puts that in their place: durable before anything goes, whole after a crash at any
   // point. Readers are not disturbed. Returns the bytes that it takes now. NO_SPACE,

@@ -6,6 +6,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/log.h"
+#include "common/env/aside.h"
 #include "common/env/env_util.h"
 #include "common/segment_log/log_reader.h"
 
@@ -19,6 +20,7 @@ constexpr uint64_t kSaveEvery = 64 << 20;
 constexpr Duration kTryAgain = 60s;
 constexpr Duration kFirstLook = 2s;
 constexpr Duration kSaveDamageEvery = 1s;
+constexpr uint32_t kSegmentsAtOnce = 16;
 constexpr size_t kDamageFileMax = 8192;
 constexpr std::string_view kContentsLack = "contents lack\n";
 
@@ -79,6 +81,17 @@ Task<void> Scrubber::load_damage() {
   lacked_before_ = text == kContentsLack;
 }
 
+// A segment behind which another one is missing looks like that, too.
+Task<void> Scrubber::note_short_segments() {
+  Turns turns(env_, kSegmentsAtOnce);
+  for (const Lsn base : core_.log().segment_bases(kNoLsn)) {
+    if (core_.log().is_cut_short(base)) damaged_before_.insert(base);
+    if (!turns.is_over()) continue;
+    auto turn = turns.others();
+    co_await turn;
+  }
+}
+
 // What fails is tried again by the next one.
 Task<void> Scrubber::save_damage() {
   Bytes text;
@@ -117,6 +130,7 @@ Task<void> Scrubber::keep_repairing(Duration every) {
 Task<void> Scrubber::run(ScrubOptions options) {
   co_await load_damage();
   co_await load_state();
+  co_await note_short_segments();
   // The name node, and the partner behind it, are in reach a moment after the start.
   auto moment = sleep_for(env_, kFirstLook);
   co_await moment;

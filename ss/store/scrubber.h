@@ -28,6 +28,7 @@ class Scrubber {
   Task<void> load_state();
   Task<Status> save_state();
   Task<void> load_damage();
+  Task<void> note_short_segments();
   Task<void> save_damage();
   Task<void> fill_empty_heads();
   Task<void> keep_repairing(Duration every);
