@@ -85,6 +85,23 @@ TEST_F(SqliteDbTest, ALogOfAnotherTimeIsRefused) {
   }
 }
 
+TEST_F(SqliteDbTest, ABackupTakesNoLogOfItsOwnTime) {
+  commit(1);
+  reopen();
+  commit(2);
+  const std::string backup = folder_ + "/backup/index.db";
+  std::filesystem::create_directory(folder_ + "/backup");
+  ASSERT_TRUE(db_->statement("VACUUM INTO ?1").bind_text(backup).run());
+  ASSERT_TRUE(SqliteDb::open(backup, {}).value()->stamp_as_copy());
+  commit(3);
+  copy("index.db-wal", "backup");
+  const Status opened = open_copy("backup");
+  ASSERT_FALSE(opened);
+  EXPECT_TRUE(opened.error().message.contains("of another time")) << opened.error().message;
+  std::filesystem::remove(backup + "-wal");
+  EXPECT_TRUE(open_copy("backup"));
+}
+
 TEST_F(SqliteDbTest, FilesThatArePutOverThoseInUseAreNoticed) {
   commit(1);
   copy("index.db*", "old");

@@ -180,7 +180,7 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
   sqlite3_extended_result_codes(handle, 1);
   sqlite3_busy_timeout(handle, 5000);
   if (options.read_only) {
-    sqlite3_db_config(handle, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+    db->checkpoint_at_close(false);
     return db;
   }
   const std::optional<Stamp> in_file = options.only_writer ? db->stamp_in_file() : std::nullopt;
@@ -188,6 +188,7 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
   // In the simulator one connection has the database alone and keeps the index of
   // its write-ahead log in memory: its VFS needs no shared memory.
   if (!options.vfs.empty()) RETURN_IF_ERROR(db->execute("PRAGMA locking_mode=EXCLUSIVE"));
+  if (options.only_writer) RETURN_IF_ERROR(db->take_stamp(in_file));
   RETURN_IF_ERROR(db->execute("PRAGMA journal_mode=WAL"));
   // Without cache_spill an open transaction stays in memory until its commit, so a
   // full disk is met at the commit and nowhere else.
@@ -196,7 +197,6 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
                               "PRAGMA cache_spill=OFF; PRAGMA temp_store=MEMORY; PRAGMA cache_size=-{}",
                               kWriteAheadMax, options.cache_kib_max)
                       .c_str()));
-  if (options.only_writer) RETURN_IF_ERROR(db->take_stamp(in_file));
   return db;
 }
 
@@ -220,9 +220,20 @@ Result<Stamp> SqliteDb::stamp_now() {
   return Stamp::of(found ? static_cast<uint32_t>(ask.column_uint64(0)) : 0);
 }
 
+Status SqliteDb::set_stamp(Stamp stamp) {
+  return execute(fmt::format("PRAGMA application_id={}", static_cast<int32_t>(stamp.word())).c_str());
+}
+
+Status SqliteDb::stamp_as_copy() {
+  ASSIGN_OR_RETURN(const Stamp stamp, stamp_now());
+  return set_stamp(stamp.of_copy());
+}
+
 Status SqliteDb::take_stamp(std::optional<Stamp> in_file) {
+  checkpoint_at_close(false);
   ASSIGN_OR_RETURN(stamp_, stamp_now());
   if (in_file && !stamp_.goes_on_from(*in_file)) return std::unexpected(mixed_up("is of another time than its -wal file"));
+  checkpoint_at_close(true);
   auto count = [](void* commits) {
     ++*static_cast<uint64_t*>(commits);
     return 0;
@@ -234,9 +245,10 @@ Status SqliteDb::take_stamp(std::optional<Stamp> in_file) {
   return {};
 }
 
+void SqliteDb::checkpoint_at_close(bool does) { sqlite3_db_config(handle_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, does ? 0 : 1, nullptr); }
+
 Error SqliteDb::mixed_up(std::string_view how) {
-  // A checkpoint would leave a database that looks whole.
-  sqlite3_db_config(handle_, SQLITE_DBCONFIG_NO_CKPT_ON_CLOSE, 1, nullptr);
+  checkpoint_at_close(false);  // It would leave a database that looks whole.
   return {Code::kCorrupt, fmt::format("{}: {}, as when a copy is put over a folder that is not empty", path_, how)};
 }
 
@@ -334,7 +346,7 @@ Status SqliteDb::commit() {
   const bool stamps = options_.only_writer && sqlite3_total_changes64(handle_) != changes_before_;
   const Stamp next = stamp_.next(file_has_all_);
   Status committed;
-  if (stamps) committed = execute(fmt::format("PRAGMA application_id={}", static_cast<int32_t>(next.word())).c_str());
+  if (stamps) committed = set_stamp(next);
   if (committed) committed = statement("COMMIT").run();
   if (!committed) rollback();
   if (committed && stamps) {

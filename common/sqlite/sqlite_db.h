@@ -136,6 +136,9 @@ class SqliteDb {
   // afterwards, so a short one behind checkpoint() keeps that log from growing.
   Status checkpoint_here();
 
+  // Of one that VACUUM INTO has made; checkpoint it before anybody else opens it.
+  Status stamp_as_copy();
+
   const std::string& path() const { return path_; }
   // Of its pages, since it was opened.
   CacheCounts cache_counts() const;
@@ -149,6 +152,8 @@ class SqliteDb {
   std::optional<Stamp> stamp_in_file() const;
   Result<Stamp> stamp_now();
   Status take_stamp(std::optional<Stamp> in_file);
+  Status set_stamp(Stamp stamp);
+  void checkpoint_at_close(bool does);
   Error mixed_up(std::string_view how);
 
   std::unique_ptr<CheckedVfs> checked_;  // The connection goes first.

@@ -8,7 +8,7 @@
 namespace understudy {
 
 struct Stamp {
-  // One more with the first commit after the database file was synced with all commits in it.
+  // One more with the first commit after the database file is known to be synced with all commits in it.
   uint16_t generation = 0;
   uint16_t commits = 0;
 
@@ -17,6 +17,10 @@ struct Stamp {
 
   Stamp next(bool file_has_all) const {
     return {static_cast<uint16_t>(generation + file_has_all), static_cast<uint16_t>(commits + 1)};
+  }
+  // A copy has its pages in other places, so no log of this time may pass for its own.
+  Stamp of_copy() const {
+    return {static_cast<uint16_t>(generation + 0x8000 + 4 * (commits % 0x1000)), commits};
   }
   // `file`: what the database file says without its log.
   bool goes_on_from(Stamp file) const { return static_cast<uint16_t>(generation - file.generation) <= 1; }

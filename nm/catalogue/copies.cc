@@ -14,6 +14,7 @@ Status copy_out(SqliteDb& from, const std::string& to, const std::string& vfs, c
   RETURN_IF_ERROR(copying.run());
   ASSIGN_OR_RETURN(auto copy, SqliteDb::open(to, {.vfs = vfs}));
   RETURN_IF_ERROR(copy->execute(then));
+  RETURN_IF_ERROR(copy->stamp_as_copy());
   return copy->checkpoint_here();
 }
 
