@@ -47,12 +47,26 @@ class LongQueues : public OnePair {
 TEST_F(LongQueues, APairWithNothingOfTheFolderIsNotWaitedFor) {
   perform("CREATE /y/last");
   lose_a_half();
-  queue_files(21'000);
-  perform("WAIT /x 3s");
+  for (const char* line : {"CREATEFOLDER /new", "SETPLACE /new ss1"}) perform(line);
+  queue_files(22'000);
+  for (int n = 0; n < 30; ++n) cluster_.client(fmt::format("user{}", n)).begin("WAIT /y 20s");
+  world_.run_for(2s);
+  for (const char* line : {"WAIT /x 1s", "WAIT /new 1s"}) perform(line);
   perform("DELETE /y/last");
   const CommandRun& run = cluster_.client("alice").begin("WAIT /x 3s");
   ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10s));
   EXPECT_TRUE(run.output().contains("ss2_backup is away")) << run.output();
+}
+
+TEST_F(LongQueues, AWalkThatGetsOnOutlastsTheTimeout) {
+  lose_a_half();
+  queue_files(4500);
+  const Instant began = world_.now();
+  std::vector<const CommandRun*> runs;
+  for (int n = 0; n < 150; ++n) runs.push_back(&cluster_.client(fmt::format("hasty-{}", n)).begin("WAIT /x"));
+  ASSERT_TRUE(world_.run_until([&] { return std::ranges::all_of(runs, &CommandRun::ended); }, 5min));
+  EXPECT_GT(world_.now() - began, 10s);
+  for (const CommandRun* run : runs) ASSERT_EQ(run->status(), 0) << run->output();
 }
 
 TEST_F(LongQueues, ManyWaitersReadNoMoreThanOne) {

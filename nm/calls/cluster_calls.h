@@ -86,7 +86,8 @@ class ClusterCalls {
   struct Goal {
     Epoch under = kNoEpoch;  // kNoEpoch: there is none yet.
     QueuedBy queued;
-    bool in_sync = false;  // The other half was, when its walk began.
+    using Other = std::pair<bool, Incarnation>;
+    Other other;  // Whether the other half was in sync when the walks began, and which start of it.
     QueueWalks::Walk at_primary, at_other;
   };
   struct Goals {

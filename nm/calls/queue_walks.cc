@@ -1,7 +1,6 @@
 #include "nm/calls/queue_walks.h"
 
 #include <algorithm>
-#include <utility>
 
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
@@ -11,49 +10,82 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// To look at a job takes 3 or 4 us.
-constexpr Duration kUrgentJob = 15us, kOtherJob = 60us;
+constexpr Duration kUsualJob = 4us;
+// A turn lasts so many times as long as its page takes.
+constexpr int kUrgentTurn = 4, kOtherTurn = 16;
+// Turns that nobody took are kept for so long, so that one waiter alone is not slowed.
+constexpr Duration kTurnsKept = 300ms;
 // Once something is found the rest gives a figure only.
 constexpr uint32_t kPagesBehindAFindMax = 20;
 
+Duration turn_for(Duration page, bool urgent) { return page * (urgent ? kUrgentTurn : kOtherTurn); }
+
+Duration usual_page(uint64_t jobs) { return kUsualJob * std::min<uint64_t>(jobs, Catalogue::kJobsInPage); }
+
 }  // namespace
 
-Task<bool> QueueWalks::take_turn(ServerId half, Duration each_job, Instant end) {
-  const uint64_t jobs = std::min<uint64_t>(catalogue_->lag(half).jobs, Catalogue::kJobsInPage);
-  if (jobs == 0) co_return true;
-  const Instant now = env_.clock.now();
-  const Instant turn = std::max(now, next_turn_[half]);
-  const bool in_time = turn <= std::max(now, end);
-  if (in_time) next_turn_[half] = turn + each_job * jobs;
-  for (const Instant until = std::min(turn, end); env_.clock.now() < until;) {
-    co_await wait_until(env_, {&catalogue_->applied()}, until);
-    if (catalogue_->lag(half).jobs == 0) co_return true;
+// Only who comes again gets a turn behind `end`: an older client begins each call with a new walk.
+Task<bool> QueueWalks::take_turn(Line line, Walk* walk, Instant end) {
+  const auto [half, urgent] = line;
+  const uint64_t jobs = catalogue_->lag(half).jobs;
+  if (jobs > 0 && !walk->turn) {
+    const Instant now = env_.clock.now();
+    Instant& next = next_turn_.try_emplace(line, Instant::min()).first->second;
+    const Instant turn = std::max(now - kTurnsKept, next);
+    if (turn <= std::max(now, end) || walk->missed_one) {
+      walk->turn = turn;
+      next = turn + turn_for(usual_page(jobs), urgent);
+    }
   }
-  co_return in_time;
+  while (catalogue_->lag(half).jobs > 0 && (!walk->turn || env_.clock.now() < *walk->turn)) {
+    if (env_.clock.now() >= end) {
+      walk->missed_one = true;
+      co_return false;
+    }
+    co_await wait_until(env_, {&catalogue_->applied()}, std::min(end, walk->turn.value_or(end)));
+  }
+  walk->turn.reset();
+  co_return true;
 }
 
-Task<Lag> QueueWalks::left(Question question, Walk* walk, Instant end) {
-  const auto& [half, queued, scope, urgent] = question;
-  if (!catalogue_->has_many_jobs(scope)) co_return catalogue_->jobs_left(half, queued, scope);
+Lag QueueWalks::read_page(Line line, const Question& question, uint64_t after) {
+  const Instant began = env_.clock.now();
+  const Lag page = catalogue_->jobs_left(question.half, question.queued, question.scope, after);
+  const Duration longer = env_.clock.now() - began - usual_page(Catalogue::kJobsInPage);
+  // Not without a limit: the process may have been stopped.
+  if (longer > 0s) next_turn_[line] += turn_for(std::min<Duration>(longer, 100ms), line.second);
+  return page;
+}
+
+Task<std::optional<Lag>> QueueWalks::left(Question question, Walk* walk, Instant end) {
+  if (!catalogue_->has_many_jobs(question.scope))
+    co_return catalogue_->jobs_left(question.half, question.queued, question.scope);
+  auto has_finds = [&question](const Lag& lag) { return lag.*question.finds > 0; };
+  auto is_long = [&] { return catalogue_->lag(question.half).jobs >= Catalogue::kJobsInPage; };
+  // What has come since was written meanwhile.
+  if (walk->last && !has_finds(*walk->last) && !walk->last->cut_short && is_long()) co_return walk->last;
   Lag& all = walk->so_far;
-  while (co_await take_turn(half, urgent && all.jobs == 0 ? kUrgentJob : kOtherJob, end)) {
-    // What was found before may be done by now.
-    if (catalogue_->lag(half).jobs < Catalogue::kJobsInPage) *walk = {.last = walk->last};
-    const Lag page = catalogue_->jobs_left(half, queued, scope, all.go_on_after);
+  do {
+    const Line line{question.half, question.urgent && !has_finds(all)};
+    if (!co_await take_turn(line, walk, end)) break;
+    if (!is_long()) all = {};  // What was found before may be done by now.
+    const Lag page = read_page(line, question, all.go_on_after);
     all.jobs += page.jobs;
     all.files += page.files;
     all.versions += page.versions;
     all.bytes += page.bytes;
     all.cut_short = page.cut_short;
     all.go_on_after = page.go_on_after;
-    if (all.go_on_after != 0 && (all.jobs == 0 || ++walk->pages_behind_a_find < kPagesBehindAFindMax))
-      continue;
-    *walk = {.last = all};
-    co_return *walk->last;
-  }
-  Lag about = walk->last.value_or(all);
-  about.cut_short = true;
-  co_return about;
+    if (all.go_on_after == 0 || (has_finds(all) && ++walk->pages_behind_a_find == kPagesBehindAFindMax)) {
+      walk->pages_behind_a_find = 0;
+      co_return walk->last = std::exchange(all, {});
+    }
+    walk->first_pages += line.second && !walk->last;
+    auto others = yield_now(env_);
+    co_await others;
+  } while (env_.clock.now() < end);
+  if (walk->last && has_finds(*walk->last)) co_return walk->last;
+  co_return has_finds(all) ? std::optional(all) : std::nullopt;
 }
 
 }  // namespace understudy

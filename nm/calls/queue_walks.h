@@ -4,6 +4,7 @@
 
 #include <map>
 #include <optional>
+#include <utility>
 
 #include "common/env/env.h"
 #include "common/env/task.h"
@@ -19,26 +20,33 @@ class QueueWalks {
     ServerId half = kNoServer;
     QueuedBy queued;
     FileId scope = kRootFolder;
-    bool urgent = false;  // To find nothing would end the wait.
+    uint64_t Lag::* finds = &Lag::jobs;  // What is waited for.
+    bool urgent = false;                 // To find nothing would end the wait.
   };
   // How far one question has come, from one call to the next.
   struct Walk {
     Lag so_far;
     uint32_t pages_behind_a_find = 0;
     std::optional<Lag> last;
+    uint64_t first_pages = 0;  // Read in vain before there was a `last`: the waiter gets on.
+    std::optional<Instant> turn;
+    bool missed_one = false;
   };
 
   QueueWalks(Env& env, Catalogue* catalogue) : env_(env), catalogue_(catalogue) {}
 
-  // As Catalogue::jobs_left, of the whole queue. cut_short too where `end` came first: ask again then.
-  Task<Lag> left(Question question, Walk* walk, Instant end);
+  // As Catalogue::jobs_left, of the whole queue. If `end` comes first: what was found last, or no answer.
+  Task<std::optional<Lag>> left(Question question, Walk* walk, Instant end);
 
  private:
-  Task<bool> take_turn(ServerId half, Duration each_job, Instant end);
+  // A half, and whether those in line are urgent: they do not wait behind those who only renew a figure.
+  using Line = std::pair<ServerId, bool>;
+  Task<bool> take_turn(Line line, Walk* walk, Instant end);
+  Lag read_page(Line line, const Question& question, uint64_t after);
 
   Env& env_;
   Catalogue* catalogue_;
-  std::map<ServerId, Instant> next_turn_;
+  std::map<Line, Instant> next_turn_;
 };
 
 }  // namespace understudy

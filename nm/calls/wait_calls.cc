@@ -63,12 +63,12 @@ Task<bool> ClusterCalls::has_nothing_of(PairId id, Instant end, Goals* goals) {
   const Pair* pair = catalogue_->pair(id);
   if (pair == nullptr || may_have()) co_return false;
   // A deleted file is in no tree, but its deletion may be of this one.
-  auto is_none = [](const Lag& left) { return left.versions == 0 && !left.cut_short; };
   for (const ServerId half : std::array{pair->home, pair->backup}) {
+    if (half == kNoServer) continue;
     QueueWalks::Walk* walk = &goals->for_deletions[half];
-    if (half == kNoServer || (walk->last && is_none(*walk->last))) continue;
-    auto looking = walks_.left({half, {}, goals->tree->folder(), /*urgent=*/!walk->last}, walk, end);
-    if (!is_none(co_await looking)) co_return false;
+    auto looking = walks_.left({half, {}, goals->scope, &Lag::versions, /*urgent=*/!walk->last}, walk, end);
+    const auto left = co_await looking;
+    if (!left || left->versions > 0 || left->cut_short) co_return false;
   }
   co_return !may_have();
 }
@@ -125,7 +125,11 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
     if (!one->done()) all.set_taken_lsn(all.taken_lsn() + one->taken_lsn());
     if (all.why().empty() && all.done() == one->done()) all.set_why(one->why());
   }
-  if (!all.done()) all.set_token(keep_goals(std::move(goals)));
+  if (all.done()) co_return all;
+  for (const auto& [id, goal] : goals.at)
+    all.set_taken_lsn(all.taken_lsn() + goal.at_primary.first_pages + goal.at_other.first_pages);
+  for (const auto& [half, walk] : goals.for_deletions) all.set_taken_lsn(all.taken_lsn() + walk.first_pages);
+  all.set_token(keep_goals(std::move(goals)));
   co_return all;
 }
 
@@ -195,21 +199,25 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
     } else if (other == nullptr) {
       reply.set_why(pair->name + " has no backup yet");
     } else {
-      if (std::exchange(goal->in_sync, other->in_sync) != other->in_sync) goal->at_other = {};
+      const Goal::Other was{other->in_sync, other->incarnation};
+      if (std::exchange(goal->other, was) != was) goal->at_primary = goal->at_other = {};
       const ServerId acting_id = acting->id, other_id = other->id;
       const bool urgent = is_whole(id);
-      auto at_acting = walks_.left({acting_id, {}, scope, urgent}, &goal->at_primary, end);
-      const Lag at_primary = co_await at_acting;
-      Lag left;
-      if (at_primary.files == 0 && !at_primary.cut_short) {
-        auto at_other = walks_.left({other_id, goal->queued, scope, urgent}, &goal->at_other, end);
+      auto at_acting = walks_.left({acting_id, {}, scope, &Lag::files, urgent}, &goal->at_primary, end);
+      const auto at_primary = co_await at_acting;
+      std::optional<Lag> left;
+      if (at_primary && at_primary->files == 0 && !at_primary->cut_short) {
+        auto at_other =
+            walks_.left({other_id, goal->queued, scope, &Lag::jobs, urgent}, &goal->at_other, end);
         left = co_await at_other;
       }
       const auto now = catalogue_->halves(id);
-      const bool same = now.other != nullptr && now.other->id == other_id && now.pair->epoch == goal->under;
-      if (!same || now.other->in_sync != goal->in_sync || !failover_->monitor().serving(now.pair->name))
+      if (now.other == nullptr || now.other->id != other_id || now.pair->epoch != goal->under ||
+          Goal::Other{now.other->in_sync, now.other->incarnation} != was ||
+          !failover_->monitor().serving(now.pair->name))
         continue;
-      reply = wait_reply(now.acting->name, *now.other, at_primary, left);
+      reply = wait_reply(now.acting->name, *now.other, at_primary.value_or(Lag()),
+                         left.value_or(Lag{.cut_short = true}));
       if (reply.done()) co_return reply;
     }
     const Instant now = env_.clock.now();

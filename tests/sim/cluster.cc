@@ -276,6 +276,7 @@ SimClient& Cluster::client(const std::string& name) {
     std::string user = users_.contains(name) ? name : kAdmin;
     client::SessionOptions options{.name_nodes = name_node_addresses(), .user = user, .password = password_of(user)};
     if (name == kObserver) options.timeout = 1s;
+    if (name.starts_with("hasty-")) options.timeout = 5s;
     options.sync = name.starts_with("sync-") || sync_clients_.contains(name);
     if (name.starts_with("any-")) options.read_from = client::ReadFrom::kAny;  // --read-from
     if (name.starts_with("backup-")) options.read_from = client::ReadFrom::kBackup;
