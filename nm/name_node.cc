@@ -523,13 +523,16 @@ Task<void> NameNode::watch_hint_store(bool sync) {
 }
 
 Task<void> NameNode::watch_files() {
+  LogOnce gone("this name node takes no more hints, and ends once none is kept");
   Status there;
   while (there) {
     co_await sleep_for(env_, kHouseworkEvery);
     if (raft_) there = raft_->log().look_for_gone();
-    for (const bool sync : {false, true}) {
-      if (there && hint_store_) there = hint_store_->look_for_gone(sync);
-    }
+    if (!there || !hint_store_) continue;
+    const Status hints = hint_store_->look_for_gone();
+    // An open file can be read for as long as the process lasts, and may be the only copy.
+    if (!hints && catalogue_->all_hints().hints == 0) there = hints;
+    gone.heard(hints);
   }
   (void)catalogue_->commit();  // It may be all that is left of the last changes.
   fatal({Code::kUnavailable, there.error().message});

@@ -83,6 +83,32 @@ TEST_F(GoneFiles, TheOnlyCopyIsServedUntilThePartnerHasIt) {
   EXPECT_EQ(read("carol", "/f"), "only here");
 }
 
+TEST_F(GoneFiles, OfTwoHalvesOneStays) {
+  for (const char* half : {"ss1", "ss1_backup"}) remove_first(half, kSegments);
+  world_.run_for(1min);
+  EXPECT_FALSE(cluster_.result("ss1") && cluster_.result("ss1_backup"));
+  EXPECT_EQ(read("bob", "/f"), "old");
+}
+
+TEST_F(GoneFiles, HintsThatAreOpenAreHandedOffFirst) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  perform("SETDURABILITY / sync");
+  world_.run_for(2s);
+  put("/f", "precious");
+  for (const auto& [name, inode] : disk("nm").find("/data/hints")->entries)
+    remove_first("nm", "/data/hints/" + name);
+  world_.run_for(2s);
+  EXPECT_TRUE(refusal_of("APPEND /f more").contains("was removed or replaced"));
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(5s);
+  cluster_.start("ss1_backup");
+  expect_end("nm", 30s);
+  cluster_.start("nm");
+  world_.run_for(10s);
+  EXPECT_EQ(read("bob", "/f"), "precious");
+}
+
 // Whose, and which of them.
 class GoneSegment : public GoneFiles, public testing::WithParamInterface<std::tuple<std::string, int>> {};
 
@@ -114,10 +140,12 @@ TEST_P(GoneSegment, IsMissedAndFilledAgain) {
   world_.run_for(5s);
   EXPECT_EQ(read("bob", "/f"), "new");
   EXPECT_TRUE(perform("READ /f --version 12.1").contains("old"));
-  for (uint64_t n = 0; n < 60; ++n) EXPECT_TRUE(read("bob", "/d/" + std::to_string(n)) == some_bytes(n, 100'000)) << n;
+  for (uint64_t n = 0; n < 60; ++n)
+    EXPECT_TRUE(read("bob", "/d/" + std::to_string(n)) == some_bytes(n, 100'000)) << n;
 }
 
-INSTANTIATE_TEST_SUITE_P(Places, GoneSegment, testing::Combine(testing::Values("ss1", "ss1_backup"), testing::Values(0, 35)));
+INSTANTIATE_TEST_SUITE_P(Places, GoneSegment,
+                         testing::Combine(testing::Values("ss1", "ss1_backup"), testing::Values(0, 35)));
 
 TEST_F(GoneFiles, ANameNodeEndsWithItsLastNamesInTheCatalogue) {
   remove_first("nm", "/data/raft/log");

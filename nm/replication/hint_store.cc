@@ -55,7 +55,15 @@ Task<Status> HintStore::durable(bool sync) {
   co_return co_await flush;
 }
 
+Status HintStore::look_for_gone() {
+  for (const bool sync : {false, true}) {
+    if (files_there_) files_there_ = log(sync).look_for_gone();
+  }
+  return files_there_;
+}
+
 Status HintStore::has_room() const {
+  if (!files_there_) return fail(Code::kNoSpace, "the name node takes no more hints: " + files_there_.error().message);
   auto space = env_.disk.space(folder_);
   const bool drawn = env_.disk.reserve() && env_.disk.reserve()->drawn();
   if (!space || (space->free_bytes >= kReserveBytes + kRoomBytes && !drawn)) return {};

@@ -49,7 +49,8 @@ class HintStore final : public HintReader {
     return verify_log(env_, &log(sync), log(sync).begin(), bytes_per_second);
   }
 
-  Status look_for_gone(bool sync) { return log(sync).look_for_gone(); }
+  // CORRUPT: somebody has taken one of its files away. From then on it has no room.
+  Status look_for_gone();
   // Set once it cannot be written any more: the process should end.
   Future<Unit> failed(bool sync) { return log(sync).failed(); }
   const std::optional<Error>& failure(bool sync) { return log(sync).failure(); }
@@ -63,6 +64,7 @@ class HintStore final : public HintReader {
 
   Env& env_;
   std::string folder_;
+  Status files_there_;
   uint64_t refusals_[2] = {};  // Before the logs, which may count to their end.
   Lsn trimmed_[2] = {};
   bool trim_failed_[2] = {};

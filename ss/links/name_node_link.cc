@@ -442,7 +442,8 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
     replicated = Lsn{UINT64_MAX};
   }
   const bool told = reply->lease_epoch() != 0 || reply->may_trim();
-  spare_at_ = partner_can_go_on_ && told && replicated >= announcer_->confirmed() ? std::optional(sent) : std::nullopt;
+  const bool spare = partner_can_go_on_ && reply->partner_is_whole() && told && replicated >= announcer_->confirmed();
+  spare_at_ = spare ? std::optional(sent) : std::nullopt;
   state_->store->set_trim_limits(replicated, announcer_->confirmed());
   state_->store->names_settled(reply->names_settled());
   auto& fence = state_->fence;

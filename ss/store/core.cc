@@ -53,13 +53,15 @@ Task<Status> StoreCore::open() {
 }
 
 // No segment ever goes but into a packed one, so somebody has removed the first ones. Nothing can be put back
-// where they stood: the index forgets them, and what they held comes as after any loss of which it was not told.
+// where they stood: the index forgets them, and what they held comes as after any loss of which it was not
+// told.
 Task<Status> StoreCore::go_on_without_beginning() {
   const std::string key = "log_begins", begins = std::to_string(number(log_->begin()));
   if (log_->begin() == Lsn{kSegmentHeaderSize}) co_return Status{};
   CO_ASSIGN_OR_RETURN(const Bytes known, index_->state(key));
   if (known == begins) co_return Status{};
-  log_error(options_.folder + "/segments: its first files are missing; the index is built again without them");
+  log_error(options_.folder +
+            "/segments: its first files are missing; the index is built again without them");
   log_.reset();
   index_.reset();
   damage_at_start_ = {};
@@ -161,7 +163,7 @@ Status StoreCore::look_for_gone() {
   wire::Event event;
   event.set_kind("damaged");
   event.set_text(files_there_.error().message +
-                 "; it takes no more writes, and ends once its partner has everything");
+                 "; it takes no more writes of clients, and ends once its partner has everything");
   report(std::move(event));
   return files_there_;
 }
