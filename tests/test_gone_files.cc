@@ -149,11 +149,19 @@ INSTANTIATE_TEST_SUITE_P(Places, GoneSegment,
 
 TEST_F(GoneFiles, ANameNodeEndsWithItsLastNamesInTheCatalogue) {
   remove_first("nm", "/data/raft/log");
-  perform("CREATEFOLDER /last");
-  expect_end("nm", 2s);
+  // The storage servers know nothing of a group without members.
+  int made = 0;
+  while (true) {
+    const CommandRun& run = cluster_.client("admin").begin("ADDGROUP g" + std::to_string(made));
+    ASSERT_TRUE(world_.run_until([&] { return run.ended() || cluster_.result("nm"); }, 2s));
+    if (!run.ended()) break;
+    ASSERT_EQ(run.status(), 0) << run.output();
+    ASSERT_LT(++made, 10'000);
+  }
+  expect_end("nm", 0s);
   cluster_.start("nm");
   world_.run_for(10s);
-  perform("VIEWFOLDER /last");
+  EXPECT_TRUE(perform("GROUPS").contains("g" + std::to_string(made - 1)));
   EXPECT_EQ(read("bob", "/f"), "old");
 }
 
