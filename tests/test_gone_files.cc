@@ -90,6 +90,25 @@ TEST_F(GoneFiles, OfTwoHalvesOneStays) {
   EXPECT_EQ(read("bob", "/f"), "old");
 }
 
+TEST_F(GoneFiles, ThePartnersDamageKeepsNobodyFromWriting) {
+  const Bytes content = some_bytes(1, 300'000);
+  put("/rotten", content);
+  perform("WAIT");
+  for (const char* half : {"ss1", "ss1_backup"}) {
+    ASSERT_TRUE(cluster_.stop(half));
+    world_.run_for(5s);
+    const std::string path = first_in(half, kSegments);
+    disk(half).flip_bit(path, disk(half).peek(path)->find(content.substr(1000, 32)));
+    ASSERT_TRUE(disk(half).remove("/data/scrub"));
+  }
+  for (const char* half : {"ss1", "ss1_backup"}) cluster_.start(half);
+  world_.run_for(30s);
+  ASSERT_GT(cluster_.status()->pairs(0).members(1).scrub().damaged(), 0u);
+  remove_first("ss1", kSegments);
+  expect_end("ss1", 10s);
+  put("/g", "new");
+}
+
 TEST_F(GoneFiles, HintsThatAreOpenAreHandedOffFirst) {
   world_.kill(*world_.find_process("ss1_backup"));
   world_.run_for(5s);
@@ -112,7 +131,7 @@ TEST_F(GoneFiles, HintsThatAreOpenAreHandedOffFirst) {
 // Whose, and which of them.
 class GoneSegment : public GoneFiles, public testing::WithParamInterface<std::tuple<std::string, int>> {};
 
-TEST_P(GoneSegment, IsMissedAndFilledAgain) {
+TEST_P(GoneSegment, IsFilledAgainOrPutBack) {
   const auto [half, which] = GetParam();
   const std::vector<std::string> small = {"--segment-size", "131072"};
   auto restart = [&] {
@@ -129,8 +148,18 @@ TEST_P(GoneSegment, IsMissedAndFilledAgain) {
   restart();
   const auto& segments = disk(half).find(kSegments)->entries;
   ASSERT_GT(segments.size(), 40u);
-  ASSERT_TRUE(disk(half).remove(kSegments + "/" + std::next(segments.begin(), which)->first));
+  const std::string path = kSegments + "/" + std::next(segments.begin(), which)->first;
+  const Bytes copy = *disk(half).peek(path);
+  ASSERT_TRUE(disk(half).remove(path));
   expect_end(half, 10s);
+  if (which == 0) {
+    cluster_.start(half, small);
+    world_.run_for(5s);
+    const auto refused = cluster_.result(half);
+    ASSERT_TRUE(refused && !*refused);
+    EXPECT_TRUE(refused->error().message.contains("its first files are missing")) << refused->error().message;
+    disk(half).put(path, copy);
+  }
   cluster_.start(half, small);
   world_.run_for(90s);
   EXPECT_TRUE(perform("STATUS").contains("all data is on both")) << perform("STATUS");

@@ -34,7 +34,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request) {
   const ServerLink* partner_link = partner == nullptr ? nullptr : links_->find(partner->name);
   reply.set_partner_can_go_on(partner_link != nullptr && !partner_link->last_heartbeat.disk_waits() &&
                               partner->in_sync && monitor_->state(partner->name) == MemberState::kAlive);
-  reply.set_partner_is_whole(partner_link != nullptr && partner_link->last_heartbeat.scrub().damaged() == 0);
+  reply.set_partner_files_gone(partner_link != nullptr && partner_link->last_heartbeat.files_gone());
   return reply;
 }
 

@@ -193,6 +193,8 @@ class IndexDb {
   // Of so many objects behind `after`, those whose newest name stands there alone, in no version's record. The answer is
   // the last one that was looked at; none: there are no more.
   Result<std::optional<FileId>> names_in(Lsn from, Lsn to, std::optional<FileId> after, size_t count_max, std::map<Lsn, FileId>* found);
+  // It may go through all chunks.
+  Result<bool> knows_records_before(Lsn lsn);
   Result<std::vector<FileId>> files_with_aside();
   Result<std::vector<std::pair<std::string, Bytes>>> states();
 

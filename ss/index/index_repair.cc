@@ -48,6 +48,11 @@ Result<std::optional<FileId>> IndexDb::names_in(Lsn from, Lsn to, std::optional<
   }
 }
 
+Result<bool> IndexDb::knows_records_before(Lsn lsn) {
+  auto find = statement("SELECT 1 FROM changes WHERE lsn < ?1 UNION ALL SELECT 1 FROM chunks WHERE lsn < ?1 LIMIT 1");
+  return find.bind(number(lsn)).step();
+}
+
 Result<std::vector<FileId>> IndexDb::files_with_aside() {
   std::vector<FileId> all;
   auto find = statement("SELECT DISTINCT file_id FROM aside ORDER BY file_id");

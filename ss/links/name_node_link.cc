@@ -393,6 +393,7 @@ wire::HeartbeatRequest NameNodeLink::heartbeat_request() {
   request.set_capability_key(state_->guard.newest_key());
   request.set_program_version(kVersion);
   request.set_disk_waits(disk_.waits());
+  request.set_files_gone(state_->store->has_lost_files());
   request.set_clock_us(state_->env.clock.wall().time_since_epoch().count());
   if (const auto began = state_->uploads.oldest_long_one()) request.set_long_upload_ms((state_->env.clock.now() - *began) / 1ms);
   *request.mutable_space() = state_->store->space();
@@ -442,7 +443,7 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
     replicated = Lsn{UINT64_MAX};
   }
   const bool told = reply->lease_epoch() != 0 || reply->may_trim();
-  const bool spare = partner_can_go_on_ && reply->partner_is_whole() && told && replicated >= announcer_->confirmed();
+  const bool spare = partner_can_go_on_ && !reply->partner_files_gone() && told && replicated >= announcer_->confirmed();
   spare_at_ = spare ? std::optional(sent) : std::nullopt;
   state_->store->set_trim_limits(replicated, announcer_->confirmed());
   state_->store->names_settled(reply->names_settled());

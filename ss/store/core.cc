@@ -49,29 +49,19 @@ Task<Status> StoreCore::open() {
   co_await ages_.open();
   CO_RETURN_IF_ERROR(open_index());
   CO_RETURN_IF_ERROR(co_await open_log());
-  co_return co_await go_on_without_beginning();
+  co_return check_beginning();
 }
 
-// No segment ever goes but into a packed one, so somebody has removed the first ones. Nothing can be put back
-// where they stood: the index forgets them, and what they held comes as after any loss of which it was not
-// told.
-Task<Status> StoreCore::go_on_without_beginning() {
-  const std::string key = "log_begins", begins = std::to_string(number(log_->begin()));
-  if (log_->begin() == Lsn{kSegmentHeaderSize}) co_return Status{};
-  CO_ASSIGN_OR_RETURN(const Bytes known, index_->state(key));
-  if (known == begins) co_return Status{};
-  log_error(options_.folder +
-            "/segments: its first files are missing; the index is built again without them");
-  log_.reset();
-  index_.reset();
-  damage_at_start_ = {};
-  CO_RETURN_IF_ERROR(IndexDb::remove(env_, options_.folder + "/index.db"));
-  CO_RETURN_IF_ERROR(open_index());
-  CO_RETURN_IF_ERROR(co_await open_log());
-  CO_RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}}));
-  CO_RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{key, begins}}));
-  damage_at_start_.past_lost = true;
-  co_return commit_index();
+// No segment ever goes but into a packed one. Nothing can be repaired in front of the first, and the files
+// may yet be put back: so nothing is changed here.
+Status StoreCore::check_beginning() {
+  if (log_->begin() == Lsn{kSegmentHeaderSize}) return {};
+  ASSIGN_OR_RETURN(const bool missed, index_->knows_records_before(log_->begin()));
+  if (!missed) return {};
+  return fail(Code::kCorrupt,
+              options_.folder +
+                  "/segments: its first files are missing; put them back, or treat the disk as lost "
+                  "(docs/operations.md). If there is no other copy, --rebuild-index goes on without them");
 }
 
 Status StoreCore::open_index() {

@@ -177,7 +177,7 @@ class StoreCore {
 
   Status open_index();
   Task<Status> open_log();
-  Task<Status> go_on_without_beginning();
+  Status check_beginning();
   void note_damage(Lsn from, Lsn to);
   Task<Status> checkpoint_index();
   void feed_index(IndexRecord record);
