@@ -268,7 +268,8 @@ Status NameNode::claim_folder() {
   };
   for (const auto& name : names) {
     if (ours || rebuilding(name) || std::ranges::find(kLeftBehind, name) != std::end(kLeftBehind)) continue;
-    if (has("authority.pem")) return std::unexpected(with_way_back({Code::kCorrupt, options_.folder + ": has no " + kCatalogueFile}));
+    if (has("authority.pem") && has("raft"))
+      return fail(Code::kInvalid, with_way_back({Code::kCorrupt, options_.folder + ": has no " + kCatalogueFile}).message);
     return fail(Code::kInvalid, options_.folder + ": has " + printable(name) + " but no " + kCatalogueFile +
                                     ": not a name node's folder; give an empty --data");
   }
