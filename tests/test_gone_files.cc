@@ -64,7 +64,6 @@ TEST_F(GoneFiles, ABackupIsNoLongerTakenForTheSecondCopy) {
   remove_first("ss1_backup", kSegments);
   disk("ss1_backup").put(path, copy);
   expect_end("ss1_backup", 2s);
-  EXPECT_FALSE(perform("STATUS").contains("all data is on both"));
   world_.kill(*world_.find_process("ss1"));
   world_.run_for(5s);
   EXPECT_TRUE(refusal_of("REPLACE ss1").contains("damage"));

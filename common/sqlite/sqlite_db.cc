@@ -200,7 +200,7 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
   return db;
 }
 
-// None of a page that a power cut has torn: the log has it whole.
+// No stamp if a power cut has torn the first page, which the log then has whole.
 std::optional<Stamp> SqliteDb::stamp_in_file() const {
   constexpr int kHeaderSize = 100, kApplicationIdAt = 68;
   sqlite3_file* file = file_of(handle_, /*log=*/false);

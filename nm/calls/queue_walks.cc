@@ -25,12 +25,12 @@ Duration usual_page(uint64_t jobs) { return kUsualJob * std::min<uint64_t>(jobs,
 }  // namespace
 
 // Only who comes again gets a turn behind `end`: an older client begins each call with a new walk.
-Task<bool> QueueWalks::take_turn(Line line, Walk* walk, Instant end) {
-  const auto [half, urgent] = line;
+Task<bool> QueueWalks::take_turn(Waiters waiters, Walk* walk, Instant end) {
+  const auto [half, urgent] = waiters;
   const uint64_t jobs = catalogue_->lag(half).jobs;
   if (jobs > 0 && !walk->turn) {
     const Instant now = env_.clock.now();
-    Instant& next = next_turn_.try_emplace(line, Instant::min()).first->second;
+    Instant& next = next_turn_.try_emplace(waiters, Instant::min()).first->second;
     const Instant turn = std::max(now - kTurnsKept, next);
     if (turn <= std::max(now, end) || walk->missed_one) {
       walk->turn = turn;
@@ -48,12 +48,12 @@ Task<bool> QueueWalks::take_turn(Line line, Walk* walk, Instant end) {
   co_return true;
 }
 
-Lag QueueWalks::read_page(Line line, const Question& question, uint64_t after) {
+Lag QueueWalks::read_page(Waiters waiters, const Question& question, uint64_t after) {
   const Instant began = env_.clock.now();
   const Lag page = catalogue_->jobs_left(question.half, question.queued, question.scope, after);
   const Duration longer = env_.clock.now() - began - usual_page(Catalogue::kJobsInPage);
   // Not without a limit: the process may have been stopped.
-  if (longer > 0s) next_turn_[line] += turn_for(std::min<Duration>(longer, 100ms), line.second);
+  if (longer > 0s) next_turn_[waiters] += turn_for(std::min<Duration>(longer, 100ms), waiters.second);
   return page;
 }
 
@@ -66,10 +66,10 @@ Task<std::optional<Lag>> QueueWalks::left(Question question, Walk* walk, Instant
   if (walk->last && !has_finds(*walk->last) && !walk->last->cut_short && is_long()) co_return walk->last;
   Lag& all = walk->so_far;
   do {
-    const Line line{question.half, question.urgent && !has_finds(all)};
-    if (!co_await take_turn(line, walk, end)) break;
+    const Waiters waiters{question.half, question.urgent && !has_finds(all)};
+    if (!co_await take_turn(waiters, walk, end)) break;
     if (!is_long()) all = {};  // What was found before may be done by now.
-    const Lag page = read_page(line, question, all.go_on_after);
+    const Lag page = read_page(waiters, question, all.go_on_after);
     all.jobs += page.jobs;
     all.files += page.files;
     all.versions += page.versions;
@@ -80,7 +80,7 @@ Task<std::optional<Lag>> QueueWalks::left(Question question, Walk* walk, Instant
       walk->pages_behind_a_find = 0;
       co_return walk->last = std::exchange(all, {});
     }
-    walk->first_pages += line.second && !walk->last;
+    walk->first_pages += waiters.second && !walk->last;
     auto others = yield_now(env_);
     co_await others;
   } while (env_.clock.now() < end);

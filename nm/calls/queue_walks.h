@@ -39,14 +39,14 @@ class QueueWalks {
   Task<std::optional<Lag>> left(Question question, Walk* walk, Instant end);
 
  private:
-  // A half, and whether those in line are urgent: they do not wait behind those who only renew a figure.
-  using Line = std::pair<ServerId, bool>;
-  Task<bool> take_turn(Line line, Walk* walk, Instant end);
-  Lag read_page(Line line, const Question& question, uint64_t after);
+  // Those of one half that are urgent, or the others. The urgent do not wait for those who renew a figure.
+  using Waiters = std::pair<ServerId, bool>;
+  Task<bool> take_turn(Waiters waiters, Walk* walk, Instant end);
+  Lag read_page(Waiters waiters, const Question& question, uint64_t after);
 
   Env& env_;
   Catalogue* catalogue_;
-  std::map<Line, Instant> next_turn_;
+  std::map<Waiters, Instant> next_turn_;
 };
 
 }  // namespace understudy

@@ -166,7 +166,7 @@ class Catalogue {
   // Files (and links) in order of the tree walk behind the path `after`: of `owner`, or
   // of everybody if that is empty.
   Page view(std::string_view after, uint32_t limit, std::string_view owner);
-  // Everything whose name fits `text` (common/base/name_match.h). Looks at 20,000 names a call at most.
+  // Everything whose name fits `text` (common/base/name_match.h). Looks at 2,000 names a call at most.
   Page search(std::string_view text, std::string_view after, uint32_t limit);
   // Files, folders and links whose ids are of that partition, in order of id, behind `after`.
   std::vector<Node> nodes_of_partition(uint32_t partition, FileId after, uint32_t limit);

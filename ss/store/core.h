@@ -100,7 +100,7 @@ class StoreCore {
   // Refuses changes while the index has no room to follow.
   Status writable() const;
   Status look_for_gone();
-  bool has_lost_files() const { return !files_there_; }
+  bool files_are_gone() const { return !files_there_; }
   // Refuses content sooner: the last of a full disk is for deletions and epochs.
   Status has_room();
   uint64_t room_bytes();

@@ -166,7 +166,7 @@ class StoreEngine final : public FileStore {
 
   Caches caches() const override { return {core_.index().cache_counts(), reader_.cache_counts()}; }
   Status look_for_gone() override { return core_.look_for_gone(); }
-  bool has_lost_files() const override { return core_.has_lost_files(); }
+  bool files_are_gone() const override { return core_.files_are_gone(); }
   Future<Error> failed() override { return core_.failed(); }
   Task<Status> close() override { return core_.close(); }
 

@@ -261,7 +261,7 @@ class FileStore {
 
   // CORRUPT: somebody has taken a file of its log away. From then on it counts as damaged.
   virtual Status look_for_gone() = 0;
-  virtual bool has_lost_files() const = 0;
+  virtual bool files_are_gone() const = 0;
   // Set when the log cannot be written any more: acknowledge nothing, end the process.
   virtual Future<Error> failed() = 0;
 

@@ -67,7 +67,7 @@ wire::ScrubStatus Scrubber::status() const {
   wire::ScrubStatus status = scrub_;
   status.set_repaired(repair_.repaired());
   status.set_damaged(std::max<size_t>(repair_.damaged() + empty_heads_.lacking(),
-                                      !damaged_before_.empty() || lacked_before_ || core_.has_lost_files()));
+                                      !damaged_before_.empty() || lacked_before_ || core_.files_are_gone()));
   return status;
 }
 
@@ -81,7 +81,7 @@ Task<void> Scrubber::load_damage() {
   lacked_before_ = text == kContentsLack;
 }
 
-// A segment behind which another one is missing looks like that, too.
+// A missing segment shows as well: the one before it seems cut short.
 Task<void> Scrubber::note_short_segments() {
   Turns turns(env_, kSegmentsAtOnce);
   for (const Lsn base : core_.log().segment_bases(kNoLsn)) {
