@@ -61,7 +61,8 @@ Task<Status> StorageServer::open() {
   store.hash_lanes = options_.hash_lanes;
   store.reserve_bytes = options_.reserve_bytes;
   store.may_append = [this](Epoch epoch) -> Status {
-    if (!files_there_) return fail(Code::kUnavailable, files_there_.error().message + "; see EVENTS");
+    if (const Status& there = store_->files_there(); !there)
+      return fail(Code::kUnavailable, there.error().message + "; see EVENTS");
     return state_->fence.check_change(epoch, env_.clock.now());
   };
   store.has_room = [this](const Change& change, uint64_t new_bytes) {
@@ -158,7 +159,7 @@ Task<Status> StorageServer::serve() {
   if (failure_) co_return std::unexpected(*failure_);
   co_await shut_down();
   if (failure_) co_return std::unexpected(*failure_);
-  co_return files_there_;
+  co_return store_->files_there();
 }
 
 Task<void> StorageServer::enroll() {
@@ -208,9 +209,9 @@ Task<void> StorageServer::watch_store() { end(co_await store_->failed()); }
 
 // An open file can be read for as long as the process lasts, and may be the only copy.
 Task<void> StorageServer::watch_files() {
-  while (files_there_) {
+  while (store_->files_there()) {
     co_await sleep_for(env_, kFilesLookedForEvery);
-    files_there_ = store_->look_for_gone();
+    store_->look_for_gone();
   }
   (void)co_await announcer_->flush();
   const Instant since = env_.clock.now();

@@ -79,7 +79,6 @@ class StorageServer {
   RequestObserver* observer_ = nullptr;
   bool enrolled_ = false;
   std::optional<Error> failure_;
-  Status files_there_;
   Notifier changed_;  // One of the above.
 
   // Destroyed from the bottom up: tasks before what they use.

@@ -27,6 +27,8 @@ constexpr uint64_t kReserveBytes = 8 << 20;
 // Content leaves so much to the log's small records.
 constexpr uint64_t kContentReserveBytes = 16 << 20;
 constexpr Duration kSpaceKnownFor = 20ms;
+// The state that says before which position a loss of the first segments was noted.
+constexpr std::string_view kLogBegins = "log_begins";
 
 }  // namespace
 
@@ -53,15 +55,24 @@ Task<Status> StoreCore::open() {
 }
 
 // No segment ever goes but into a packed one. Nothing can be repaired in front of the first, and the files
-// may yet be put back: so nothing is changed here.
+// may yet be put back: so an index that knows of them is left as it is.
 Status StoreCore::check_beginning() {
   if (log_->begin() == Lsn{kSegmentHeaderSize}) return {};
   ASSIGN_OR_RETURN(const bool missed, index_->knows_records_before(log_->begin()));
-  if (!missed) return {};
-  return fail(Code::kCorrupt,
-              options_.folder +
-                  "/segments: its first files are missing; put them back, or treat the disk as lost "
-                  "(docs/operations.md). If there is no other copy, --rebuild-index goes on without them");
+  if (missed) {
+    return fail(Code::kCorrupt,
+                options_.folder +
+                    "/segments: its first files are missing; put them back, or treat the disk as lost "
+                    "(docs/operations.md). If there is no other copy, --rebuild-index goes on without them");
+  }
+  // The index was made without them. Once, that is a loss like any other of which it was not told.
+  const std::string begins = std::to_string(number(log_->begin()));
+  ASSIGN_OR_RETURN(const Bytes noted, index_->state(kLogBegins));
+  if (noted == begins) return {};
+  RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}}));
+  RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{std::string(kLogBegins), begins}}));
+  damage_at_start_.past_lost = true;
+  return commit_index();
 }
 
 Status StoreCore::open_index() {
@@ -146,16 +157,15 @@ Task<void> StoreCore::watch_log() {
   broken(*log_->failure());
 }
 
-Status StoreCore::look_for_gone() {
-  if (!files_there_) return files_there_;
+void StoreCore::look_for_gone() {
+  if (!files_there_) return;
   files_there_ = log_->look_for_gone();
-  if (files_there_) return {};
+  if (files_there_) return;
   wire::Event event;
   event.set_kind("damaged");
   event.set_text(files_there_.error().message +
                  "; it takes no more writes of clients, and ends once its partner has everything");
   report(std::move(event));
-  return files_there_;
 }
 
 Status StoreCore::writable() const {

@@ -99,8 +99,8 @@ class StoreCore {
   Future<Error> failed() { return failed_.future(); }
   // Refuses changes while the index has no room to follow.
   Status writable() const;
-  Status look_for_gone();
-  bool files_are_gone() const { return !files_there_; }
+  void look_for_gone();
+  const Status& files_there() const { return files_there_; }
   // Refuses content sooner: the last of a full disk is for deletions and epochs.
   Status has_room();
   uint64_t room_bytes();

@@ -165,8 +165,8 @@ class StoreEngine final : public FileStore {
   bool damaged_at_start() const override { return core_.damage_at_start().past_lost; }
 
   Caches caches() const override { return {core_.index().cache_counts(), reader_.cache_counts()}; }
-  Status look_for_gone() override { return core_.look_for_gone(); }
-  bool files_are_gone() const override { return core_.files_are_gone(); }
+  void look_for_gone() override { core_.look_for_gone(); }
+  const Status& files_there() const override { return core_.files_there(); }
   Future<Error> failed() override { return core_.failed(); }
   Task<Status> close() override { return core_.close(); }
 
@@ -195,6 +195,7 @@ class StoreEngine final : public FileStore {
   Trimmer trimmer_;
   Compactor compactor_;
   Repair repair_;
+  LostChunks lost_chunks_;
   PastRepair past_repair_;
   EmptyHeads empty_heads_;
   Scrubber scrubber_;

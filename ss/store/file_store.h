@@ -259,9 +259,9 @@ class FileStore {
   };
   virtual Caches caches() const = 0;
 
-  // CORRUPT: somebody has taken a file of its log away. From then on it counts as damaged.
-  virtual Status look_for_gone() = 0;
-  virtual bool files_are_gone() const = 0;
+  virtual void look_for_gone() = 0;
+  // CORRUPT: a look has found that somebody took a file of its log away. From then on it counts as damaged.
+  virtual const Status& files_there() const = 0;
   // Set when the log cannot be written any more: acknowledge nothing, end the process.
   virtual Future<Error> failed() = 0;
 

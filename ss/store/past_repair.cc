@@ -13,7 +13,6 @@ using namespace std::chrono_literals;
 constexpr Duration kLookEvery = 1s;
 constexpr Duration kAfterFailure = 60s;
 constexpr size_t kRowsAtOnce = 256;
-constexpr uint64_t kBytesPerSecond = 64 << 20;  // Of lists of chunks that are looked through.
 
 // This server is stopping.
 std::unexpected<Error> no_partner() { return fail(Code::kUnavailable, "no partner is in reach"); }
@@ -47,14 +46,14 @@ Task<Status> PastRepair::bring_lost_past() {
   const Lsn upto = core_.log().durable_end();
   uint64_t brought = 0;
   bool gaps = false;
-  Pace pace(env_, kBytesPerSecond);
+  Pace pace(env_, LostChunks::kBytesPerSecond);
   for (Lsn from{};;) {
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_in(from, upto, kRowsAtOnce));
     if (rows.empty()) break;
     from = Lsn{number(rows.back().lsn) + 1};
     for (const VersionRow& row : rows) {
       if (row.size_bytes > kInlineSizeMax)
-        CO_RETURN_IF_ERROR(co_await repair_.bring_lost_chunks(row.file, row.version, &pace));
+        CO_RETURN_IF_ERROR(co_await lost_chunks_.bring(row.file, row.version, &pace));
       if (row.aside || !row.parent) continue;
       CO_ASSIGN_OR_RETURN(auto parent, core_.index().version(row.file, row.parent));
       if (parent) continue;
@@ -130,8 +129,8 @@ Task<Result<bool>> PastRepair::bring_old_version(wire::VersionRecord about) {
   CO_RETURN_IF_ERROR(co_await appended);
   // Chunks that nothing named may just be on their way out.
   co_await core_.not_trimming(file);
-  Pace pace(env_, kBytesPerSecond);
-  CO_RETURN_IF_ERROR(co_await repair_.bring_lost_chunks(file, wanted, &pace));
+  Pace pace(env_, LostChunks::kBytesPerSecond);
+  CO_RETURN_IF_ERROR(co_await lost_chunks_.bring(file, wanted, &pace));
   co_return true;
 }
 

@@ -4,13 +4,15 @@
 // log, and into its place in the line.
 #pragma once
 
+#include "ss/store/lost_chunks.h"
 #include "ss/store/repair.h"
 
 namespace understudy {
 
 class PastRepair {
  public:
-  PastRepair(StoreCore& core, Repair& repair) : core_(core), env_(core.env()), repair_(repair) {}
+  PastRepair(StoreCore& core, Repair& repair, LostChunks& lost_chunks)
+      : core_(core), env_(core.env()), repair_(repair), lost_chunks_(lost_chunks) {}
   // Until the past is whole.
   Task<void> keep();
 
@@ -22,6 +24,7 @@ class PastRepair {
   StoreCore& core_;
   Env& env_;
   Repair& repair_;
+  LostChunks& lost_chunks_;
 };
 
 }  // namespace understudy

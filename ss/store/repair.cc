@@ -14,7 +14,6 @@
 namespace understudy {
 namespace {
 
-constexpr size_t kLookedUpAtOnce = 256;  // Chunks in the index, in a row.
 constexpr uint32_t kRecordsAtOnce = 16;
 constexpr size_t kChunksAtOnce = 4096;
 
@@ -332,43 +331,6 @@ Task<Result<Bytes>> Repair::bring_lost_chunk(FileId file, ChunkRefInfo ref) {
   core_.report(std::move(event));
   ++repaired_;
   co_return bytes;
-}
-
-Task<Status> Repair::bring_lost_chunks(FileId file, Version version, Pace* pace) {
-  auto row = core_.index().version(file, version);
-  if (!row || !*row || (*row)->trimmed || (*row)->checkpoint() || (*row)->size_bytes <= kInlineSizeMax)
-    co_return Status{};
-  auto loaded = co_await contents_.load((*row)->lsn, 0);
-  if (!loaded) co_return Status{};
-  size_t looked_up = 0;
-  uint64_t lists_bytes = 0;
-  // Each list is brought before it is read: a read does not tell whether it may come later.
-  ChunkRefs entries = (*loaded)->top();
-  for (uint32_t level = (*loaded)->list_level(); !entries.empty(); --level) {
-    ChunkRefs below;
-    for (const ChunkRefInfo ref : entries) {
-      if (++looked_up % kLookedUpAtOnce == 0) {
-        co_await pace->used(std::exchange(lists_bytes, 0));
-        auto turn = yield_now(env_);
-        co_await turn;
-      }
-      if (auto place = contents_.place_of(file, ref.hash); place && !*place) {
-        // Retention may have taken it meanwhile.
-        auto still = core_.index().version(file, version);
-        if (!still || !*still || (*still)->trimmed) co_return Status{};
-        const auto brought = co_await bring_lost_chunk(file, ref);
-        if (!brought && may_come_later(brought.error().code)) co_return std::unexpected(brought.error());
-        if (!brought) continue;
-      }
-      if (level == 0) continue;
-      lists_bytes += ref.size;
-      const auto named = co_await contents_.read_list(file, ref, level - 1);
-      if (named) below.insert(below.end(), named->begin(), named->end());
-    }
-    entries = std::move(below);
-  }
-  co_await pace->used(lists_bytes);
-  co_return Status{};
 }
 
 // All chunks are gone through, a piece at a time: an index by position would cost every write more than

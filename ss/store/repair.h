@@ -52,9 +52,6 @@ class Repair final : public Mender {
   }
   void no_longer_damaged(Lsn from, Lsn to) { damaged_.forget(from, to); }
   Task<void> try_damaged_again();
-  // Those that a version names and the index does not know. An error: ask again later. What the partner lacks
-  // too is told when it is read.
-  Task<Status> bring_lost_chunks(FileId file, Version version, Pace* pace);
   // What frames the records of a segment; of all that were found damaged.
   Task<void> mend_frame(Lsn base);
   Task<void> mend_frames();

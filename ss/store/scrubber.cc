@@ -66,8 +66,8 @@ Task<Status> Scrubber::save_state() {
 wire::ScrubStatus Scrubber::status() const {
   wire::ScrubStatus status = scrub_;
   status.set_repaired(repair_.repaired());
-  status.set_damaged(std::max<size_t>(repair_.damaged() + empty_heads_.lacking(),
-                                      !damaged_before_.empty() || lacked_before_ || core_.files_are_gone()));
+  status.set_damaged(std::max<size_t>(repair_.damaged() + lacking(),
+                                      !damaged_before_.empty() || lacked_before_ || !core_.files_there()));
   return status;
 }
 
@@ -102,14 +102,16 @@ Task<void> Scrubber::save_damage() {
     text += fmt::format("segment {}\n", number(bases.front()));
     if (text.size() > kDamageFileMax / 2 || bases.size() == 1) break;
   }
-  if (empty_heads_.lacking() > 0 || lacked_before_) text += kContentsLack;
+  if (lacking() > 0 || lacked_before_) text += kContentsLack;
   if (text == damage_saved_) co_return;
   if (co_await replace_small_file(env_, core_.options().folder + "/damage", text)) damage_saved_ = text;
 }
 
-Task<void> Scrubber::fill_empty_heads() {
+Task<void> Scrubber::bring_contents() {
   if (lacked_before_ && !co_await empty_heads_.find_all()) co_return;
   co_await empty_heads_.fill_all();
+  if (!lacked_before_) co_return co_await lost_chunks_.try_again();
+  if (!co_await lost_chunks_.bring_all()) co_return;
   lacked_before_ = false;
 }
 
@@ -122,7 +124,7 @@ Task<void> Scrubber::keep_repairing(Duration every) {
     if (env_.clock.now() < due) continue;
     co_await repair_.mend_frames();
     co_await repair_.try_damaged_again();
-    co_await fill_empty_heads();
+    co_await bring_contents();
     due = env_.clock.now() + every;
   }
 }
@@ -142,7 +144,7 @@ Task<void> Scrubber::run(ScrubOptions options) {
   if (auto base = core_.log().unreadable_at_start()) co_await repair_.look_through(*base);
   for (const Lsn was_base : damaged_before_) co_await repair_.look_through(core_.log().segment_of(was_base));
   damaged_before_.clear();
-  if (lacked_before_) co_await fill_empty_heads();
+  if (lacked_before_) co_await bring_contents();
   TaskGroup beside(env_.executor);
   beside.spawn(keep_repairing(std::min<Duration>(options.interval, kTryAgain)));
   if (options.bytes_per_second > 0) co_await keep_scrubbing(options);
@@ -247,7 +249,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
       if (version) CO_RETURN_IF_ERROR(learn_name(version->file, version->meta_version, version->place));
       if (name) CO_RETURN_IF_ERROR(learn_name(name->object, name->meta_version, name->place));
       if (version && version->trimmed) empty_heads_.note_if_head(version->file, version->version);
-      if (version) (void)co_await repair_.bring_lost_chunks(version->file, version->version, pace);
+      if (version) (void)co_await lost_chunks_.bring(version->file, version->version, pace);
     }
     const bool good = co_await repair_.is_sound(*std::move(record));
     if (good) {

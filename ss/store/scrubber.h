@@ -7,17 +7,19 @@
 
 #include "common/sqlite/page_verifier.h"
 #include "ss/store/empty_heads.h"
+#include "ss/store/lost_chunks.h"
 #include "ss/store/repair.h"
 
 namespace understudy {
 
 class Scrubber {
  public:
-  Scrubber(StoreCore& core, Repair& repair, EmptyHeads& empty_heads)
+  Scrubber(StoreCore& core, Repair& repair, EmptyHeads& empty_heads, LostChunks& lost_chunks)
       : core_(core),
         env_(core.env()),
         repair_(repair),
         empty_heads_(empty_heads),
+        lost_chunks_(lost_chunks),
         index_pages_(core.env(), core.options().folder + "/index.db") {}
 
   // Runs until destroyed.
@@ -30,7 +32,8 @@ class Scrubber {
   Task<void> load_damage();
   Task<void> note_short_segments();
   Task<void> save_damage();
-  Task<void> fill_empty_heads();
+  size_t lacking() const { return empty_heads_.lacking() + lost_chunks_.lacking(); }
+  Task<void> bring_contents();
   Task<void> keep_repairing(Duration every);
   Task<void> keep_scrubbing(ScrubOptions options);
   Task<Status> scrub_pass(ScrubOptions options);
@@ -42,11 +45,12 @@ class Scrubber {
   Env& env_;
   Repair& repair_;
   EmptyHeads& empty_heads_;
+  LostChunks& lost_chunks_;
   PageVerifier index_pages_;
   wire::ScrubStatus scrub_;       // But what repair knows.
   Lsn scrub_position_ = kNoLsn;   // kNoLsn: between two passes.
   std::set<Lsn> damaged_before_;  // Segments, of before the start; until they were looked through.
-  bool lacked_before_ = false;    // Empty heads did; until they were found and asked for.
+  bool lacked_before_ = false;    // Contents did; until they were found and asked for.
   Bytes damage_saved_;
 };
 
