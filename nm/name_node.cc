@@ -304,7 +304,8 @@ Task<Status> NameNode::open_log() {
 
   members_ = std::make_unique<MemberLinks>(
       env_, [this] { return member_hello(); },
-      [this](raft::MemberId from, uint16_t type, Bytes message) { return from_member(from, type, std::move(message)); });
+      [this](raft::MemberId from, uint16_t type, Bytes message) { return from_member(from, type, std::move(message)); },
+      [this](std::string why) { roles_.spawn(end_as_member(std::move(why))); });
   members_->set_observer(observer_);
   contacts_ = std::make_unique<Contacts>(env_, members_.get());
   RaftNodeOptions raft;
@@ -327,6 +328,7 @@ Task<Status> NameNode::open_log() {
   hooks.fatal = on_fatal;
   hooks.send = [this](const raft::Message& message) { members_->send(message); };
   hooks.fetch = [this](raft::MemberId from) { roles_.spawn(fetch_all(from)); };
+  hooks.span_at = [this](uint64_t index) { return catalogue_->start_span(index); };
   auto node = co_await RaftNode::start(env_, std::move(raft), std::move(hooks));
   if (!node && node.error().code == Code::kConflict && catalogue_->has_servers()) {
     // Copied at different times, while it ran, or a part of the log is lost: the catalogue alone is an older copy.

@@ -182,6 +182,7 @@ class NameNode : public Proposer {
   // name_node_copy.cc: an older copy of the folder is noticed, and made whole.
   Task<Status> take_over_names(const ClusterAuthority* authority);
   Error noticed_copy(std::string by);
+  Task<void> tell_turned_away(std::string server, std::string why);
   Task<Status> check_newest(std::string server, Peer* peer, wire::RegisterRequest request);
   Task<Result<wire::BackupReply>> backup(wire::BackupRequest request, std::string user);
   // Whether anybody who would know of a newer copy has been heard.
@@ -232,7 +233,7 @@ class NameNode : public Proposer {
   // name_node_group.cc
   Task<Status> join(bool again);
   Task<void> ask_until_member();
-  Task<void> end_as_member(std::string why);
+  Task<void> end_as_member(std::string why, std::string more = {});
   Status listen();
   Address shown_address() const;
   bool has_others() const;

@@ -59,6 +59,7 @@ Error NameNode::noticed_copy(std::string by) {
         by +
             " knows of names that none of the name nodes has: their folders are older copies; start one with "
             "--alone, and let the others join it anew (docs/name-nodes.md)"};
+    if (links_.turn_away(by, env_.clock.now())) tasks_.spawn(tell_turned_away(by, older_group_->message));
     return *older_group_;
   }
   if (!std::exchange(copy_noticed_, true)) {
@@ -70,6 +71,17 @@ Error NameNode::noticed_copy(std::string by) {
   ended_.try_set({});
   return {Code::kUnavailable,
           "the name node's folder is an older copy, and gets from the storage servers what it lacks"};
+}
+
+Task<void> NameNode::tell_turned_away(std::string server, std::string why) {
+  log_warning(why);
+  wire::Command command;
+  command.mutable_add_events();
+  auto* event = command.add_events();
+  event->set_kind("set-back");
+  event->set_server(std::move(server));
+  event->set_text(std::move(why));
+  (void)co_await propose(std::move(command));
 }
 
 bool NameNode::vouched_for() const { return vouched_for_ || !catalogue_->has_servers(); }

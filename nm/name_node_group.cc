@@ -32,6 +32,7 @@ namespace {
 
 constexpr char kIncoming[] = "/catalogue.incoming";
 constexpr char kRemovedNote[] = "/removed";  // Its folder is of no more use.
+constexpr char kIfNoMajority[] = "; if no majority is left, first start the remaining one with --alone";
 constexpr Duration kFetchAgainMax = std::chrono::seconds(30);
 constexpr Duration kLookAtHintsEvery = std::chrono::seconds(5);
 constexpr Duration kLookAtAuthorityEvery = std::chrono::milliseconds(500);
@@ -98,11 +99,11 @@ Task<void> NameNode::ask_until_member() {
   }
 }
 
-Task<void> NameNode::end_as_member(std::string why) {
+Task<void> NameNode::end_as_member(std::string why, std::string more) {
   auto noting = replace_small_file(env_, options_.folder + kRemovedNote, me_.name() + "\n");
   (void)co_await noting;
   fatal({Code::kConflict, me_.name() + " is no name node any more: " + why +
-                              "; to let it join again, start it with an empty --data and --join"});
+                              "; to let it join again, start it with an empty --data and --join" + more});
 }
 
 Status NameNode::listen() {
@@ -116,7 +117,7 @@ Address NameNode::shown_address() const { return options_.advertise.empty() ? ad
 
 bool NameNode::has_others() const { return raft_ && raft_->raft().membership().size() > 1; }
 
-// Those that are given up and come back after all belong to another group, and are turned away.
+// Those that are given up and come back after all belong to an earlier group, and end when they hear so.
 Task<Status> NameNode::go_on_alone() {
   for (const NameNodeMember& member : name_node_members(raft_->raft().membership())) {
     if (member.id == me_.id) continue;
@@ -131,7 +132,7 @@ Task<Status> NameNode::go_on_alone() {
               " goes on without the other name nodes; what only they had comes from the storage servers, as "
               "far as those have it. Passwords and events of their last moments may be lost, and so is what "
               "they kept for a storage server that is away");
-  me_.group = env_.random.next() | 1;
+  me_.group = group_after(me_.group, env_.random.next());
   CO_RETURN_IF_ERROR(co_await write_member_file(env_, options_.folder, me_));
   CO_RETURN_IF_ERROR(catalogue_->keep_hints_of(me_.id));
   CO_RETURN_IF_ERROR(catalogue_->set_copy(true, true));
@@ -164,7 +165,7 @@ Task<void> NameNode::keep_role() {
   std::optional<TaskGroup> following;
   while (true) {
     meet_members();
-    if (raft_->set_back()) co_return co_await end_as_member("its folder is an older copy");
+    if (raft_->set_back()) co_return co_await end_as_member("its folder is an older copy", kIfNoMajority);
     if (raft_->removed()) co_return co_await end_as_member("it was taken out");
     const uint64_t term = raft_->leads_in();
     if (term != 0) {
@@ -282,10 +283,14 @@ Task<Status> NameNode::until_somebody_leads() {
 Error NameNode::nobody_leads() const {
   const auto members = name_node_members(raft_->raft().membership());
   size_t voters = 0, there = 0;
-  std::string away, full;
+  std::string away, full, forked;
   for (const NameNodeMember& member : members) {
     if (member.role != raft::Role::kVoter) continue;
     ++voters;
+    if (raft_->has_forked(member.id)) {
+      forked += (forked.empty() ? "" : ", ") + member.name();
+      continue;
+    }
     const bool here = member.id == me_.id || members_->answers(member.id);
     there += here;
     if (!here) away += (away.empty() ? "" : ", ") + member.name();
@@ -303,10 +308,13 @@ Error NameNode::nobody_leads() const {
             "the name nodes are choosing a leader" +
                 (spent ? "; if that lasts, make room on the full disk of " + me_.name() : "")};
   }
+  std::string why = forked.empty() ? "" : words_of_fork(me_.name(), forked);
+  if (away.empty()) return {Code::kUnavailable, std::move(why)};
   return {Code::kUnavailable,
-          fmt::format("no majority of the {} name nodes is there: {} cannot be reached; start {}{}", voters,
-                      away, voters - there > 1 ? fmt::format("{} of them", voters / 2 + 1 - there) : "it",
-                      full.empty() ? "" : ", or make room on the full disk of " + full)};
+          fmt::format("no majority of the {} name nodes is there: {} cannot be reached; start {}{}{}", voters,
+                      away, away.contains(',') ? fmt::format("{} of them", voters / 2 + 1 - there) : "it",
+                      full.empty() ? "" : ", or make room on the full disk of " + full,
+                      why.empty() ? "" : "; " + why)};
 }
 
 // MOVED to who knows what that means here: nothing was done. Programs of before go on to the next address on
@@ -334,7 +342,10 @@ Task<Result<Reply>> NameNode::from_member(raft::MemberId from, uint16_t type, By
       CO_ASSIGN_OR_RETURN(auto told, decode_raft(message));
       if (told.from != from) co_return fail(Code::kDenied, "it speaks for another one");
       members_->heard_from(from);
+      const bool had_forked = raft_->has_forked(from);
       raft_->received(std::move(told));
+      if (!had_forked && raft_->has_forked(from))
+        log_warning(words_of_fork(members_->name_of(from), me_.name()));
       co_return Reply{};
     }
     case wire::FETCH_CATALOGUE: {

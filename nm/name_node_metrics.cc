@@ -3,6 +3,7 @@
 #include "common/wire/understudy.pb.h"
 #include "nm/calls/balancer.h"
 #include "nm/calls/cluster_calls.h"
+#include "nm/calls/group_calls.h"
 #include "nm/calls/trust_calls.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
@@ -128,6 +129,7 @@ void NameNode::write_metrics(MetricsPage* page) {
   if (!cluster_) return;  // What follows is the leader's to say.
 
   failover_->metrics().write(page);
+  group_->write_metrics(page);
   page->caches({{"catalogue_pages", catalogue_->page_counts()}, {"folders", catalogue_->folder_counts()}});
 
   wire::StatusReply status = cluster_->known_status();

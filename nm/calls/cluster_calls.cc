@@ -24,6 +24,8 @@
 namespace understudy {
 namespace {
 
+constexpr Duration kComesAgainWithin = std::chrono::seconds(30);  // A storage server that was turned away.
+
 constexpr uint32_t kEventsMax = 1000;
 constexpr uint32_t kReadersTold = 20;
 constexpr int64_t kLostShownUs = int64_t{7 * 24 * 3600} * 1'000'000;
@@ -186,6 +188,12 @@ wire::StatusReply ClusterCalls::known_status() {
     name_node->set_reserve_wanted_bytes(reserve->wanted_bytes());
   }
   for (const auto& [id, pair] : catalogue_->pairs()) *reply.add_pairs() = pair_status(pair);
+  for (const auto& [name, last] : links_->turned_away()) {
+    // One that no pair counts on matters for as long as it comes.
+    const Server* known = catalogue_->server(name);
+    const bool counted_on = known != nullptr && !known->replaced;
+    if (counted_on || env_.clock.now() < last + kComesAgainWithin) reply.add_turned_away(name);
+  }
   reply.set_files(catalogue_->files());
   reply.set_folders(catalogue_->folders());
   reply.set_removed_files(catalogue_->removed_size().files);
@@ -313,6 +321,11 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   }
   const auto [server, pair, other, acting] = catalogue_->half(request.server());
   const std::string other_name = other == nullptr ? "" : other->name;
+  if (links_->turned_away().contains(request.server()) && !request.force()) {
+    co_return fail(Code::kConflict, fmt::format("{0}: its disk has names that the name nodes lack (see EVENTS); take them over with --alone, or give "
+                                                "them up with REPLACE {0} --force",
+                                                request.server()));
+  }
   // What a damaged half waits for has no jobs yet.
   const uint64_t awaited = other == nullptr ? 0 : failover_->damaged_halves().files_awaited(*other);
   const size_t known = alone.count + awaited;
@@ -332,6 +345,12 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   if (both_have_disks && links_->told_of_damage(other_name) && !request.force()) {
     co_return fail(Code::kConflict, fmt::format("{0}: its disk may have the only whole copy of what is damaged on {1} (see EVENTS); start "
                                                 "it with that disk, or give that up with REPLACE {0} --force",
+                                                request.server(), other_name));
+  }
+  const bool fuller = both_have_disks && catalogue_->contents_known(server->id) && !catalogue_->contents_known(other->id);
+  if (fuller && !server->replaced && pair->files > 0 && !request.force()) {
+    co_return fail(Code::kConflict, fmt::format("{0}: {1} is yet to be filled from its disk; start it with that disk, or give up what {1} "
+                                                "lacks with REPLACE {0} --force",
                                                 request.server(), other_name));
   }
   wire::Command command;

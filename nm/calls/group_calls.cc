@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/base/metrics.h"
 #include "common/base/path.h"
 #include "common/env/env_util.h"
 #include "common/env/wait_until.h"
@@ -214,8 +215,13 @@ Task<void> GroupCalls::tell_who_is_away() {
     if (one.member.role != raft::Role::kVoter || one.member.id == facts_.self.id) continue;
     const std::string name = name_node_member(one.member).name();
     const bool away = one.answered_at + kAwayToldAfter < env_.clock.now();
-    if (away && away_.insert(one.member.id).second) {
-      co_await tell("name-node-away", name, name + " does not answer the other name nodes; start it again");
+    const bool forked = raft_->has_forked(one.member.id);
+    const auto told = away_.find(one.member.id);
+    if (away && (told == away_.end() || (forked && !told->second))) {
+      away_[one.member.id] = forked;
+      std::string text = forked ? words_of_fork(name, facts_.self.name())
+                                : name + " does not answer the other name nodes; start it again";
+      co_await tell("name-node-away", name, std::move(text));
     } else if (!away && away_.erase(one.member.id) > 0) {
       co_await tell("name-node-back", name, name + " answers again");
     }
@@ -327,6 +333,12 @@ void GroupCalls::describe(wire::StatusReply* status) {
     node->set_address(entry.address());
     node->set_raft_index(entry.log_index());
   }
+}
+
+void GroupCalls::write_metrics(MetricsPage* page) const {
+  page->gauge("name_node_up", "1: it leads, or answers the one that does.");
+  for (const NameNodeMember& member : members())
+    page->value({{"name_node", member.name()}}, uint64_t{answers(member.id)});
 }
 
 // A change of the members counts at once, and without a majority of those that stay nothing can take it back.

@@ -20,6 +20,7 @@
 namespace understudy {
 
 class Catalogue;
+class MetricsPage;
 class Peer;
 class RaftNode;
 class FullDisks;
@@ -50,6 +51,7 @@ class GroupCalls {
   std::string what_if() const;
   // For STATUS.
   void describe(wire::StatusReply* status);
+  void write_metrics(MetricsPage* page) const;
 
  private:
   std::vector<NameNodeMember> members() const;
@@ -77,7 +79,7 @@ class GroupCalls {
   Instant leads_since_;
   Semaphore joining_;  // One after the other: each gets a number that is free.
   std::map<raft::MemberId, Address> moved_;
-  std::set<raft::MemberId> away_;  // As was told.
+  std::map<raft::MemberId, bool> away_;  // As was told, and whether its fork was.
   bool somebody_came_ = false;
 };
 

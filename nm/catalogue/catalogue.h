@@ -28,6 +28,7 @@
 #include "common/env/task.h"
 #include "common/base/folder_cache.h"
 #include "nm/catalogue/store.h"
+#include "nm/core/raft/message.h"
 #include "nm/catalogue/types.h"
 #include "nm/catalogue/people_store.h"
 #include "nm/catalogue/reach.h"
@@ -342,6 +343,8 @@ class Catalogue {
   // ---- Whether this is the newest copy of the catalogue. starts.cc
   // What storage servers are told to remember.
   wire::LogMark log_mark() const;
+  // What other name nodes are told: as raft::Forks::SpanAt.
+  std::optional<raft::StartSpan> start_span(uint64_t index) const;
   // What they are to remember of users.
   wire::UserMarks user_marks();
   // That server remembers, or may know, what is not here: this is an older copy.

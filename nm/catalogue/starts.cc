@@ -41,6 +41,15 @@ wire::LogMark Catalogue::log_mark() const {
   return mark;
 }
 
+std::optional<raft::StartSpan> Catalogue::start_span(uint64_t index) const {
+  const std::vector<StartRow>& starts = store_->starts;
+  const auto next = std::ranges::upper_bound(starts, index, {}, &StartRow::first_index);
+  if (next == starts.begin()) return std::nullopt;
+  const StartRow& row = *std::prev(next);
+  return raft::StartSpan{row.start, row.first_index,
+                         next == starts.end() ? applied_index() : next->first_index - 1};
+}
+
 bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, const wire::LogMark& mark) {
   const uint64_t applied = store.cluster.applied_index;
   if (request.cluster_id() != store.cluster.cluster_id) return false;  // A new one, or one that is refused.

@@ -48,4 +48,16 @@ inline uint64_t free_number(const std::vector<NameNodeMember>& members) {
   return number;
 }
 
+// The number of the group that a member founds when it goes on alone: a little greater, and not that of
+// another member that does the same.
+inline uint64_t group_after(uint64_t group, uint64_t random) { return group + 1 + (random & UINT32_MAX); }
+// Earlier programs took any number, and nothing is known of two such groups.
+inline bool is_later_group(uint64_t group, uint64_t than) { return group - than - 1 < uint64_t{1} << 40; }
+
+// For logs, events and refusals.
+inline std::string words_of_fork(const std::string& member, const std::string& others) {
+  return "the log of " + member + " has forked from that of " + others +
+         ": folders of name nodes were set back to older copies; see docs/name-nodes.md before you empty one";
+}
+
 }  // namespace understudy

@@ -160,10 +160,31 @@ Task<Status> PartitionMover::copy_and_switch(PartitionMove move) {
     CO_ASSIGN_OR_RETURN(const uint64_t changed, co_await copy_->catch_up(/*hurry=*/false));
     if (changed <= kFewChanges) break;
   }
+  CO_RETURN_IF_ERROR(co_await confirm_arrived(move.to));
   // A later primary of the source may lack what was copied, and have something else.
   if (catalogue_->pair(move.from)->epoch != epoch)
     co_return fail(Code::kUnavailable, "another primary acts by now");
   co_return co_await switch_over(move, source_name, since);
+}
+
+// No job stands for what a move brings. Without this, a copy of a half's folder from before the move would
+// pass for the newest.
+Task<Status> PartitionMover::confirm_arrived(PairId pair) {
+  for (const std::string& half : halves_of(*catalogue_, pair)) {
+    const ServerLink* link = links_->find(half);
+    if (link == nullptr) co_return fail(Code::kUnavailable, half + " is not connected");
+    const Incarnation asked = link->incarnation;
+    auto asking = call_server<wire::ApplyReply>(links_, half, wire::APPLY, wire::ApplyRequest());
+    CO_ASSIGN_OR_RETURN(const auto reply, co_await asking);
+    const Server* server = catalogue_->server(half);
+    if (server == nullptr || server->incarnation != asked)
+      co_return fail(Code::kUnavailable, half + " has started anew");
+    wire::Command command;
+    command.mutable_jobs_done()->set_target(half);
+    command.mutable_jobs_done()->set_confirmed_lsn(reply.lsn());
+    CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(command)));
+  }
+  co_return Status{};
 }
 
 Task<Status> PartitionMover::hold(PartitionMove move, std::string source, Epoch epoch, bool go_on) {
@@ -283,6 +304,7 @@ Task<Status> PartitionMover::settle(PartitionMove move) {
   CO_RETURN_IF_ERROR(co_await order(move.to, /*also_absent=*/true));
   CO_RETURN_IF_ERROR(source_told);
   if (move.state != MoveState::kSwitched) co_return co_await note(wire::MoveStep::END, "");
+  CO_RETURN_IF_ERROR(co_await confirm_arrived(move.to));
   // What got there after it has let go would stay.
   for (const std::string& half : halves_of(*catalogue_, move.from)) {
     while (failover_->worker(half)->carries(move.partition)) {

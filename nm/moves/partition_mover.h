@@ -49,6 +49,7 @@ class PartitionMover {
   // since: as the log was when copying began.
   Task<Status> switch_over(PartitionMove move, std::string source, uint64_t since);
   Task<Status> hold(PartitionMove move, std::string source, Epoch epoch, bool go_on);
+  Task<Status> confirm_arrived(PairId pair);
   Task<Status> copy_rest(Instant until);
   Task<void> copy_rest_into(std::optional<Result<uint64_t>>* rest, Notifier* ended);
   Task<Status> settle(PartitionMove move);

@@ -26,8 +26,8 @@ struct MemberLinks::Link {
   TaskGroup tasks;
 };
 
-MemberLinks::MemberLinks(Env& env, std::function<wire::HelloRequest()> hello, Heard heard)
-    : env_(env), hello_(std::move(hello)), heard_(std::move(heard)) {}
+MemberLinks::MemberLinks(Env& env, std::function<wire::HelloRequest()> hello, Heard heard, GivenUp given_up)
+    : env_(env), hello_(std::move(hello)), heard_(std::move(heard)), given_up_(std::move(given_up)) {}
 
 MemberLinks::~MemberLinks() {
   for (auto& [id, link] : links_) link->tasks.cancel();
@@ -69,7 +69,9 @@ Task<void> MemberLinks::keep(std::shared_ptr<Link> link) {
 }
 
 Task<void> MemberLinks::greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> peer) {
-  auto greeted = co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello_(), kMemberDialTimeout);
+  wire::HelloRequest hello = hello_();
+  hello.mutable_name_node()->set_to(link->member.id);
+  auto greeted = co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kMemberDialTimeout);
   if (greeted) {
     link->peer = peer;
     link->refusal.clear();
@@ -77,6 +79,7 @@ Task<void> MemberLinks::greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> 
   }
   if (std::exchange(link->refusal, greeted.error().message) != link->refusal) {
     log_info(link->member.name() + " at " + link->member.address + ": " + greeted.error().to_string());
+    if (greeted.error().code == Code::kStaleEpoch) given_up_(greeted.error().message);
   }
   peer->close();
 }

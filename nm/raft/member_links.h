@@ -26,8 +26,11 @@ class MemberLinks final : private PeerHandler {
   // What comes over a connection to a member, whoever dialled it.
   using Heard = std::function<Task<Result<Reply>>(raft::MemberId from, uint16_t type, Bytes message)>;
 
+  // A member says that it has gone on alone.
+  using GivenUp = std::function<void(std::string why)>;
+
   // `hello` says who this one is.
-  MemberLinks(Env& env, std::function<wire::HelloRequest()> hello, Heard heard);
+  MemberLinks(Env& env, std::function<wire::HelloRequest()> hello, Heard heard, GivenUp given_up);
   ~MemberLinks() override;
   MemberLinks(const MemberLinks&) = delete;
 
@@ -70,6 +73,7 @@ class MemberLinks final : private PeerHandler {
   RequestObserver* observer_ = nullptr;
   std::function<wire::HelloRequest()> hello_;
   Heard heard_;
+  GivenUp given_up_;
   std::map<raft::MemberId, std::shared_ptr<Link>> links_;
   std::map<raft::MemberId, std::weak_ptr<Peer>> arrived_;
   std::map<raft::MemberId, Instant> heard_at_;

@@ -222,6 +222,7 @@ void RaftNode::step() {
   for (raft::Message& message : effects.messages) {
     reaches_.heard({options_.id, message.term, applied_index()});
     message.reaches = reaches_.of(raft_->membership());
+    forks_.tell(&message);
     if (hooks_.send) hooks_.send(std::move(message));
   }
   while (!readings_.empty() && readings_.front().ticket <= effects.reads) {
@@ -393,6 +394,7 @@ void RaftNode::received(raft::Message message) {
   set_back_ = reaches_.is_set_back({options_.id, term(), last_index()});
   if (set_back_)
     return fall_silent({Code::kUnavailable, "outcome unknown: this name node's folder is an older copy"});
+  if (!forks_.hear(message, *raft_)) return;
   look_at_space();  // The answer tells of it.
   raft_->received(std::move(message), env_.clock.now());
   step();

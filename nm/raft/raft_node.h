@@ -20,6 +20,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "nm/core/log_metrics.h"
+#include "nm/core/raft/forks.h"
 #include "nm/core/raft/raft.h"
 #include "nm/core/raft/reaches.h"
 
@@ -58,6 +59,7 @@ struct RaftNodeHooks {
   std::function<void(raft::Message)> send;
   // The catalogue is to be got whole from that member; then fetched() or fetch_failed().
   std::function<void(raft::MemberId from)> fetch;
+  raft::Forks::SpanAt span_at = [](uint64_t) { return std::nullopt; };
 };
 
 // How far below free_bytes_min a command may go. kHalf: to half of it, or a quarter of the SpaceReserve's
@@ -101,6 +103,8 @@ class RaftNode {
   bool removed() const { return removed_; }
   // The others know that its disk once had more. It takes no part any more.
   bool set_back() const { return set_back_; }
+  // That member has applied other entries than this one, and is not listened to.
+  bool has_forked(raft::MemberId member) const { return forks_.contains(member); }
   const raft::Raft& raft() const { return *raft_; }
 
   // ---- Of a group of several.
@@ -191,6 +195,7 @@ class RaftNode {
   bool removed_ = false;
   bool set_back_ = false;
   raft::Reaches reaches_;
+  raft::Forks forks_{hooks_.span_at};
   uint64_t appends_ = 0;
   LogMetrics counted_;  // What is counted here; the rest is looked up.
   raft::MemberId leader_ = raft::kNobody;

@@ -88,6 +88,12 @@ Bytes encode_raft(const raft::Message& message) {
     one->set_term(reach.term);
     one->set_index(reach.index);
   }
+  for (const raft::StartSpan& span : message.spans) {
+    auto* one = out.add_spans();
+    one->set_start(span.start);
+    one->set_first_index(span.first);
+    one->set_last_index(span.last);
+  }
   std::visit(Encoder{&out}, message.body);
   return out.SerializeAsString();
 }
@@ -97,6 +103,8 @@ Result<raft::Message> decode_raft(BytesView bytes) {
   raft::Message message{.from = in.from(), .to = in.to(), .term = in.term(), .body = raft::TimeoutNow{}};
   for (const auto& reach : in.reaches())
     message.reaches.push_back({reach.member(), reach.term(), reach.index()});
+  for (const auto& span : in.spans())
+    message.spans.push_back({span.start(), span.first_index(), span.last_index()});
   using Body = wire::RaftRequest;
   switch (in.body_case()) {
     case Body::kVote:

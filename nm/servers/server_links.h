@@ -27,7 +27,10 @@ struct ServerLink {
 
 class ServerLinks {
  public:
-  void set(ServerLink link) { links_[link.server] = std::move(link); }
+  void set(ServerLink link) {
+    turned_away_.erase(link.server);
+    links_[link.server] = std::move(link);
+  }
   // Only if this peer is still the server's link.
   bool drop(const std::string& server, const Peer* peer) {
     auto at = links_.find(server);
@@ -36,7 +39,10 @@ class ServerLinks {
     return true;
   }
   // The end: connections break, and what was asked over them is dropped.
-  void clear() { links_.clear(); }
+  void clear() {
+    links_.clear();
+    turned_away_.clear();
+  }
   ServerLink* find(const std::string& server) {
     auto at = links_.find(server);
     return at == links_.end() ? nullptr : &at->second;
@@ -60,8 +66,13 @@ class ServerLinks {
   bool told_of_damage(const std::string& server) const {
     return damaged_.contains(server) && damaged_.at(server);
   }
+  // It knows of names that the name nodes lack. True: that is news.
+  bool turn_away(const std::string& server, Instant now) { return turned_away_.insert_or_assign(server, now).second; }
+  // When each was last.
+  const std::map<std::string, Instant>& turned_away() const { return turned_away_; }
 
  private:
+  std::map<std::string, Instant> turned_away_;
   std::map<std::string, bool> damaged_;
   std::map<std::string, ServerLink> links_;
 };

@@ -109,3 +109,16 @@ tests:
       - eval_time: 20m
         alertname: UnderstudyNoNameNode
         exp_alerts: [{exp_labels: {severity: critical}, exp_annotations: {summary: 'No name node leads: none is there, or they have no majority.'}}]
+
+  - name: a name node is away, whoever leads
+    interval: 15s
+    input_series:
+      - {series: 'understudy_name_node_up{instance="a",name_node="nm1"}', values: '1x12 stale'}
+      - {series: 'understudy_name_node_up{instance="a",name_node="nm3"}', values: '0x12 stale'}
+      - {series: 'understudy_name_node_up{instance="b",name_node="nm1"}', values: '_x13 1x20'}
+      - {series: 'understudy_name_node_up{instance="b",name_node="nm3"}', values: '_x13 0x20'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyNameNodeAway}
+      - eval_time: 6m
+        alertname: UnderstudyNameNodeAway
+        exp_alerts: [{exp_labels: {severity: warning, name_node: nm3}, exp_annotations: {summary: 'nm3 does not follow the leader; EVENTS says why.'}}]

@@ -52,6 +52,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "The certificate of {{ or $labels.server $labels.instance }} ends in {{ $value | humanizeDuration }}, and was not renewed."
+      - alert: UnderstudyNameNodeAway
+        expr: max by (name_node) (understudy_name_node_up) == 0
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.name_node }} does not follow the leader; EVENTS says why."
       - alert: UnderstudyNoNameNode
         expr: (max(understudy_raft_leader) or vector(0)) == 0
         for: 30s

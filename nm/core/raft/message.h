@@ -63,12 +63,21 @@ struct Reach {
   uint64_t index = 0;  // Committed.
 };
 
+// What a member has applied from `first` to `last` belongs to one start of a leader (forks.h).
+struct StartSpan {
+  uint64_t start = 0;  // A random number.
+  uint64_t first = 0;
+  uint64_t last = 0;
+};
+
 struct Message {
   MemberId from = kNobody;
   MemberId to = kNobody;
   uint64_t term = 0;  // The sender's, always: whoever hears of a higher one adopts it.
   std::variant<VoteRequest, VoteAnswer, Append, AppendAnswer, SnapshotOffer, TimeoutNow> body;
-  std::vector<Reach> reaches{};  // Told and heard by who drives the core.
+  // Told and heard by who drives the core.
+  std::vector<Reach> reaches{};
+  std::vector<StartSpan> spans{};  // The newest first.
 };
 
 }  // namespace understudy::raft
