@@ -364,7 +364,11 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   tree->stop_for_away_pairs();
   if (tree->gone == 0) co_return;
   auto again = tree->shell->session.look_up(top.remote, true);
-  if (auto there = co_await again; !there) tree->check(top.remote, std::unexpected(std::move(there).error()));
+  auto there = co_await again;
+  if (!there)
+    tree->check(top.remote, std::unexpected(std::move(there).error()));
+  else if (there->file_id() != top.id)
+    tree->check(top.remote, replaced(top.remote));
 }
 
 Task<Status> get_tree(Shell* shell, std::string path, std::string local, SyncOptions options) {

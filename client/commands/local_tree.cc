@@ -64,7 +64,8 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
   return true;
 }
 
-// The folder that `path` stands in.
+}  // namespace
+
 Result<std::shared_ptr<Folder>> open_above(std::shared_ptr<Folder> folder, const std::string& path,
                                            const std::map<std::string, Attributes>& new_folders) {
   for (size_t begin = 0, end = 0; (end = path.find('/', begin)) != path.npos; begin = end + 1) {
@@ -82,8 +83,6 @@ Result<std::shared_ptr<Folder>> open_above(std::shared_ptr<Folder> folder, const
   }
   return folder;
 }
-
-}  // namespace
 
 Result<std::shared_ptr<Folder>> open_target(Env& env, std::string local, bool make) {
   if (local == "-") return fail(Code::kInvalid, "a tree does not go to standard output; name a folder");

@@ -26,6 +26,11 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
 // says so. The folder keeps its mode and time. False: something stays.
 bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std::string& local);
 
+// The folder in which `path` stands below `folder`, through no link. Of `new_folders` it makes those on the
+// way.
+Result<std::shared_ptr<Folder>> open_above(std::shared_ptr<Folder> folder, const std::string& path,
+                                           const std::map<std::string, Attributes>& new_folders);
+
 // Gives a file below `top` another path below it, through no link. Of `new_folders` it makes those on the
 // way.
 Status rename_local(const std::shared_ptr<Folder>& top, const std::string& from, const std::string& to,

@@ -55,14 +55,15 @@ Task<Result<Settled>> settle_until(Shell* shell, std::function<bool(const Settle
 
 class PutTree {
  public:
-  PutTree(Shell* shell, const std::string& what, SyncOptions options, std::set<std::string> unsettled)
+  PutTree(Shell* shell, const std::string& path, SyncOptions options, std::set<std::string> unsettled)
       : options_(options),
         unsettled_(std::move(unsettled)),
+        in_tree_(&shell->session, path),
         shell_(shell),
         disk_(shell->env.disk),
         small_(shell, &tree_),
         names_(shell, &tree_),
-        tree_(shell, what) {
+        tree_(shell, (options.replace ? "SYNC " : "PUT -r ") + printable(path)) {
     tree_.dry_run = options.dry_run;
     tree_.goes_on_when_full = options.remove;
   }
@@ -93,9 +94,11 @@ class PutTree {
 
   const SyncOptions options_;
   std::set<std::string> unsettled_;  // Pairs that may have newer versions than a listing says.
-  // What is left out for such a pair may be the new name of what would be deleted.
-  const bool deletes_last_ = !unsettled_.empty();
+  // They go last: what is yet to be written may be their new names. A dry run tells of them at once, if it
+  // can.
+  const bool deletes_last_ = !options_.dry_run || !unsettled_.empty();
   std::vector<std::pair<std::string, wire::NodeKind>> extras_;
+  Session::InTree in_tree_;
   Shell* shell_;
   Disk& disk_;
   std::deque<PutFolder> waiting_;
@@ -208,6 +211,7 @@ Status PutTree::may_replace(wire::NodeKind there, std::string_view here) const {
 Task<Status> PutTree::remove(std::string remote, wire::NodeKind kind) {
   wire::RemoveRequest request;
   request.set_path(remote);
+  request.set_tree(in_tree_.tree());
   request.set_folder(kind == wire::KIND_FOLDER);
   request.set_recursive(kind == wire::KIND_FOLDER);
   auto removing = shell_->session.change(wire::REMOVE, request);
@@ -228,8 +232,9 @@ Task<Status> PutTree::remove_extra_folder(std::string remote) {
 void PutTree::check_top(const std::string& local) {
   if (tree_.gone == 0) return;
   auto names = disk_.list(local);
-  if (!names || names->empty())
-    tree_.check(local, fail(Code::kNotFound, "all that was in it vanished while it was read"));
+  if (names && !names->empty()) return;
+  tree_.check(local, fail(Code::kNotFound, "all that was in it vanished while it was read"));
+  extras_.clear();
 }
 
 void PutTree::would_put(const std::string& local, const std::string& remote) {
@@ -476,11 +481,11 @@ Task<Status> PutTree::run(PutFolder top) {
   next.reset();
   co_await finish_all();
   tree_.stop_for_away_pairs();
+  check_top(local);
   for (size_t i = 0; i < extras_.size() && !tree_.stopped; ++i)
     co_await remove_extra(std::move(extras_[i].first), extras_[i].second);
   co_await finish_all();
   tree_.stop_if_full();
-  check_top(local);
   co_return tree_.report(options_.replace ? "synced" : "put", path);
 }
 
@@ -517,8 +522,7 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
   }
   if (location) top.id = location->file_id();
   if (location && path != "/") top.there = attributes_of(location->name());
-  PutTree putting(shell, (options.replace ? "SYNC " : "PUT -r ") + printable(path), options,
-                  std::move(settled.but));
+  PutTree putting(shell, path, options, std::move(settled.but));
   auto running = putting.run(std::move(top));
   co_return co_await running;
 }

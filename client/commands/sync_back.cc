@@ -1,6 +1,9 @@
 // SYNC --back: a tree of the store onto the local disk. GET -r brings what differs; what is done here is to
 // say what that would be (--dry-run), and to delete what the store does not have (--delete).
 //
+// An extra may be the earlier name of something in the store. So extras are looked for before the fetch, and
+// deleted behind it, if it has brought everything.
+//
 // As in GET -r every step starts from an open folder and follows no link: others may write there too.
 #include "client/commands/folders_ahead.h"
 #include "client/commands/local_tree.h"
@@ -17,6 +20,8 @@ class SyncBack {
       : options_(options), shell_(shell), tree_(tree), unsettled_(std::move(unsettled)) {}
   // `target`: none if it is yet to be made.
   Task<void> run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target);
+  // Those that run() found. `failed`: so many names could not be fetched.
+  Task<void> remove_extras(std::shared_ptr<Folder> target, size_t failed);
 
  private:
   // A folder that both have, or that is yet to be made here: then `above` is not set.
@@ -27,6 +32,7 @@ class SyncBack {
     std::string remote;
     uint64_t id = 0;
     bool spared = false;  // Nothing in it is deleted.
+    std::string way{};    // From the top: names, each with a slash.
   };
   Task<void> compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there);
   Task<bool> differs(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
@@ -41,6 +47,7 @@ class SyncBack {
   Tree* tree_;
   const std::set<std::string> unsettled_;
   std::vector<Deeper> deeper_;
+  std::vector<std::pair<Deeper, std::vector<std::string>>> extras_;
   std::optional<bool> versions_missing_;  // Whether some may be; asked once.
 };
 
@@ -51,7 +58,7 @@ bool may_lack_versions(const wire::PairStatus& pair) {
 
 Task<Status> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at,
                                     std::vector<std::string> names) {
-  // It was listed before the local one: what was made here and stored in between is no extra.
+  // What the store has got since it was listed is no extra.
   StoredFolder there;
   std::vector<ListedFolder> wanted = {{at.id, at.remote, &there}};
   CO_RETURN_IF_ERROR(co_await list_folders(&shell_->session, std::move(wanted)));
@@ -131,7 +138,8 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     const bool is_folder = stored.kind == wire::KIND_FOLDER;
     const bool both = is_folder && info && info->kind == FileInfo::Kind::kFolder;
     if (is_folder)
-      deeper_.push_back({both ? folder : nullptr, stored.name, local, remote, stored.id, at.spared});
+      deeper_.push_back({both ? folder : nullptr, stored.name, local, remote, stored.id, at.spared,
+                         at.way + stored.name + "/"});
     if (!options_.dry_run || both || stored.pending) continue;
     bool brings = !info;
     if (info && !tree_->away.is_given_up(stored.pair)) {
@@ -157,16 +165,43 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
            });
   });
   if (extra.empty()) co_return;
-  if (tree_->outdated > 0 && !options_.dry_run) {
-    // One of them may be the missing version, under a name that the file had before.
+  at.above.reset();
+  if (!options_.dry_run) {
+    extras_.emplace_back(std::move(at), std::move(extra));
+    co_return;
+  }
+  // It tells in the order of the walk.
+  tree_->check(at.remote, co_await remove_extra(std::move(folder), at, std::move(extra)));
+}
+
+Task<void> SyncBack::remove_extras(std::shared_ptr<Folder> target, size_t failed) {
+  if (extras_.empty() || tree_->stopped) co_return;
+  if (tree_->outdated > 0) {
     tree_->stopped = {Code::kUnavailable, "--delete was held back, because the newest version of " +
                                               counted(tree_->outdated, "file") +
                                               " is missing; all else is done: see STATUS, and try again"};
     co_return;
   }
-  co_await tree_->spawn(at.remote, remove_extra(std::move(folder), at, std::move(extra)),
-                        Tree::kRoom / Tree::open_max(shell_->env));
-  if (options_.dry_run) co_await tree_->finish();  // It tells in the order of the walk.
+  if (failed > 0) {
+    tree_->stopped = {tree_->failures.back().code, "--delete was held back, because " +
+                                                       counted(failed, "name") +
+                                                       " could not be fetched, as listed; all else is done"};
+    co_return;
+  }
+  for (auto& [at, names] : extras_) {
+    if (tree_->stopped) break;
+    auto folder = open_above(target, at.way, {});
+    if (!folder) {
+      // The fetch may have replaced it.
+      const Code code = folder.error().code;
+      if (code != Code::kNotFound && code != Code::kNotFolder)
+        tree_->check(at.local, std::unexpected(folder.error()));
+      continue;
+    }
+    co_await tree_->spawn(at.remote, remove_extra(*std::move(folder), at, std::move(names)),
+                          Tree::kRoom / Tree::open_max(shell_->env));
+  }
+  co_await tree_->finish();
 }
 
 Task<void> SyncBack::run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target) {
@@ -232,16 +267,16 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   tree.dry_run = options.dry_run;
   const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
   if (options.renames && target) co_await follow_renames(&tree, top, target, settled.but);
-  // First, so that nothing is deleted where nothing can be brought.
-  if (!options.dry_run) co_await get_into(&tree, options, top, target);
-  if (options.remove && tree.stopped && tree.stopped->code == Code::kNoSpace)
-    tree.stopped->message += "; --delete deletes only when all is fetched";
-  if (options.dry_run || options.remove) {
-    SyncBack back(shell, options, &tree, settled.but);
-    auto running = back.run(path, location.file_id(), local, target);
-    co_await running;
-    co_await tree.finish();
+  SyncBack back(shell, options, &tree, settled.but);
+  if (options.dry_run || options.remove) co_await back.run(path, location.file_id(), local, target);
+  if (options.dry_run) {
     tree.stop_for_away_pairs();
+  } else {
+    const size_t failed_before = tree.failures.size();
+    co_await get_into(&tree, options, top, target);
+    if (options.remove && tree.stopped && tree.stopped->code == Code::kNoSpace)
+      tree.stopped->message += "; --delete deletes only when all is fetched";
+    co_await back.remove_extras(target, tree.failures.size() - failed_before);
   }
   co_return tree.report(options.dry_run || tree.removed + tree.renamed > 0 ? "synced" : "got", path);
 }

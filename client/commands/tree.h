@@ -8,9 +8,11 @@
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
 #include "client/session/half_away.h"
+#include "client/session/patience.h"
 #include "common/env/folder.h"
 #include "common/env/line_window.h"
 #include "common/env/sync.h"
+#include "common/wire/convert.h"
 
 namespace understudy::client {
 
@@ -58,9 +60,10 @@ struct Tree {
     auto ended = tasks.join();
     co_await ended;
   }
-  // Nobody there, nobody known, no room: the next entry would meet the same.
+  // Nobody there, nobody known, no room, another tree by now: the next entry would meet the same.
   static bool ends_all(const Error& error) {
-    return nobody_answered(error) || error.code == Code::kUnauthenticated || error.code == Code::kNoSpace;
+    return nobody_answered(error) || error.code == Code::kUnauthenticated || error.code == Code::kNoSpace ||
+           error.message.ends_with(kBecameALink);
   }
   // Notes what went wrong with an entry.
   void check(const std::string& path, const Status& status) {
@@ -69,7 +72,7 @@ struct Tree {
     // Perhaps by where it is on the other side.
     const std::string name =
         (path.find('/') == path.npos ? "" : "/") + printable_whole(last_name(path)) + ": ";
-    const bool named = error.message.find(name) != std::string::npos;
+    const bool named = error.message.contains(name) || error.message.ends_with(kBecameALink);
     Error told{error.code, named ? error.message : printable_whole(path) + ": " + error.message};
     if (error.code == Code::kNoSpace && goes_on_when_full) {
       if (!full) full = std::move(told);
@@ -165,7 +168,7 @@ struct Tree {
     }
     if (!stopped && failures.size() == 1) return std::unexpected(failures[0]);
     for (const Error& error : failures) shell->out.error(error);
-    if (stopped) return std::unexpected(*stopped);
+    if (stopped) return std::unexpected(of_all(*stopped));
     if (failures.empty()) return {};
     return fail(failures.back().code,
                 counted(failures.size(), "name") + " left out, as listed; all else is done");
@@ -192,6 +195,15 @@ struct Tree {
   TaskGroup tasks;                         // Last: its tasks use the rest.
 
  private:
+  // What a refusal says of its own request is not so of those before it.
+  static Error of_all(Error error) {
+    for (const std::string_view advice : {kNothingWasChanged, kMayYetHappen}) {
+      if (!error.message.ends_with(advice)) continue;
+      error.message.resize(error.message.size() - advice.size());
+      error.message += "; a part of the tree may be done: run the command again";
+    }
+    return error;
+  }
   Task<void> run(std::string path, Task<Status> work, uint64_t weight,
                  std::unique_ptr<LineWindow::Share> share = nullptr) {
     Status status = co_await work;

@@ -52,11 +52,10 @@ Error Patience::error() const {
   std::string text = (what_.empty() ? "" : what_ + ": ") + std::string(reason);
   if (!unknown && change_) {
     if (text.ends_with(kTryAgain)) text.resize(text.size() - kTryAgain.size());
-    return {Code::kUnavailable, text + "; nothing was changed, try again"};
+    return {Code::kUnavailable, text.append(kNothingWasChanged)};
   }
   if (!unknown) return {Code::kUnavailable, reason.contains("try again") ? text : text.append(kTryAgain)};
-  return {Code::kUnavailable,
-          std::string(kUnknown) + text + "; it may yet happen: look again in a while before you repeat it"};
+  return {Code::kUnavailable, std::string(kUnknown).append(text).append(kMayYetHappen)};
 }
 
 }  // namespace understudy::client

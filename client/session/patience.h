@@ -12,6 +12,11 @@
 
 namespace understudy::client {
 
+// How the error of a change ends that was given up.
+inline constexpr std::string_view kNothingWasChanged = "; nothing was changed, try again";
+inline constexpr std::string_view kMayYetHappen =
+    "; it may yet happen: look again in a while before you repeat it";
+
 // A storage server's refusals that another attempt, behind another look at the name
 // node, may not meet. UNAUTHENTICATED there: what the name node gave out is not good any more.
 inline bool may_pass(Code code) {

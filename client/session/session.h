@@ -102,6 +102,21 @@ class Session {
     return {locations_.folders(), std::move(path), std::move(pair)};
   }
 
+  // While it lives, a path of a file or of change_names() is refused if it leads through a link below `tree`.
+  class InTree {
+   public:
+    InTree(Session* session, std::string tree) : locations_(&session->locations_) {
+      locations_->forget_all();
+      locations_->set_tree(std::move(tree));
+    }
+    InTree(const InTree&) = delete;
+    ~InTree() { locations_->set_tree({}); }
+    const std::string& tree() const { return locations_->tree(); }
+
+   private:
+    Locations* locations_;
+  };
+
   // ---- Names and the cluster: the name node's calls.
   // `patience`: how long the name node may take by the call's own nature (WAIT).
   template <class ReplyMessage>

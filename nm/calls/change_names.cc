@@ -8,6 +8,7 @@
 
 #include "common/wire/trees.pb.h"
 #include "nm/calls/delete_files.h"
+#include "nm/calls/link_guard.h"
 #include "nm/calls/name_commands.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/trees.h"
@@ -22,6 +23,19 @@ constexpr int kChangesMax = 1000;
 void refuse(wire::ChangeNamesReply::Change* change, const Error& error) {
   change->set_code(static_cast<uint32_t>(error.code));
   change->set_text(error.message);
+}
+
+Status check_links(Catalogue* catalogue, const wire::ChangeNamesRequest& request) {
+  LinkGuard guard(catalogue, request.tree());
+  for (const auto& change : request.changes()) {
+    if (change.has_create_folder()) RETURN_IF_ERROR(guard.check_above(change.create_folder().path()));
+    if (change.has_create_link()) RETURN_IF_ERROR(guard.check_above(change.create_link().path()));
+    if (change.has_set_attributes()) RETURN_IF_ERROR(guard.check(change.set_attributes().path()));
+    if (change.has_remove()) RETURN_IF_ERROR(guard.check_above(change.remove().path()));
+    if (change.has_move()) RETURN_IF_ERROR(guard.check_above(change.move().from()));
+    if (change.has_move()) RETURN_IF_ERROR(guard.check(change.move().to()));
+  }
+  return {};
 }
 
 }  // namespace
@@ -40,6 +54,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
                                                                   std::string user, Progress progress) {
   if (request.changes_size() > kChangesMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} names are changed at once", kChangesMax));
+  CO_RETURN_IF_ERROR(check_links(catalogue_, request));
   wire::Command together;
   *together.mutable_request() = request.request();
   together.set_user(user);

@@ -5,6 +5,7 @@
 
 #include "common/wire/trees.pb.h"
 #include "nm/access/capabilities.h"
+#include "nm/calls/link_guard.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
@@ -74,7 +75,9 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
   *making.mutable_request() = request.request();
   making.set_user(user);
   const bool in_runs = new_files_.many_go_in_runs();
+  LinkGuard guard(catalogue_, request.tree());
   for (const std::string& path : request.paths()) {
+    CO_RETURN_IF_ERROR(guard.check_above(path));
     const bool beside = in_runs && making.together().commands_size() % kFilesInRun != 0;
     auto* command = making.mutable_together()->add_commands();
     auto* file = beside ? command->mutable_create_file_beside() : command->mutable_create_file();
@@ -97,6 +100,10 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
     // A link may be there, to a file.
     auto found = outcome.code() == 0 ? catalogue_->node(FileId{outcome.object_id()}) : std::nullopt;
     if (outcome.code() != 0 && refused == Code::kExists) {
+      if (const Status inside = LinkGuard(catalogue_, request.tree()).check(path); !inside) {
+        refuse(file, inside.error());
+        continue;
+      }
       auto behind = catalogue_->find(path, /*follow_link=*/true);
       if (behind) found = *std::move(behind);
     }

@@ -1,0 +1,191 @@
+// A tree in the store changes, or a server fails, in the middle of a SYNC.
+#include <gmock/gmock.h>
+
+#include "tests/sim/some_bytes.h"
+#include "tests/sync_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+using ::testing::HasSubstr;
+using ::testing::Not;
+
+class SyncRace : public SyncTest {
+ protected:
+  void bob_does(const std::string& line) { EXPECT_EQ(run(line, "bob").status(), 0) << line; }
+  void slow_down(const std::string& server) {
+    world_.net().set_link("alice", server, {.latency_min = 500ms, .latency_max = 500ms});
+  }
+  void until_ended(CommandRun& command) {
+    ASSERT_TRUE(world_.run_until([&] { return command.ended(); }, 5min));
+  }
+};
+
+// What alice has changed in /in/sub, and which name bob makes a link once she has listed it.
+struct Race {
+  std::string change;
+  std::string link;
+};
+
+class LinkAppears : public SyncRace, public testing::WithParamInterface<Race> {
+ protected:
+  void change(const std::string& what) {
+    if (what == "small") file("/in/sub/c", "changed");
+    if (what == "big") file("/in/sub/c", some_bytes(1, 3 << 20));
+    if (what == "new folder") file("/in/sub/new/f", "new");
+    if (what == "new link") ASSERT_TRUE(disk().make_link("c", "/in/sub/new"));
+    if (what == "mode") ASSERT_TRUE(disk().set_attributes("/in/sub/deep", 0700, WallTime{}));
+    if (what == "file gone") ASSERT_TRUE(disk().remove("/in/sub/c"));
+    if (what == "folder gone") ASSERT_TRUE(disk().remove("/in/sub/deep/d") && disk().remove("/in/sub/deep"));
+    if (what == "renamed") ASSERT_TRUE(disk().rename("/in/sub/c", "/in/sub/e"));
+    world_.run_for(3s);
+  }
+  std::string other_tree() {
+    std::string all;
+    for (const char* line : {"VIEWFOLDER /other/sub", "INFO /other/sub/deep", "HISTORY /other/sub/c"})
+      all += does(line);
+    return all;
+  }
+};
+
+// At each moment of the command.
+TEST_P(LinkAppears, NothingOutsideTheTreeIsChanged) {
+  const auto& [what, link] = GetParam();
+  does("PUT -r /in /other");
+  constexpr int kMoments = 14;
+  for (int moment = 0; moment < kMoments; ++moment) does(fmt::format("PUT -r /in /t{}", moment));
+  const std::string before = other_tree();
+  change(what);
+  int refused = 0;
+  for (int moment = 0; moment < kMoments; ++moment) {
+    const std::string tree = fmt::format("/t{}", moment);
+    slow_down("nm");
+    auto& syncing = cluster_.client("alice").begin(
+        fmt::format("SYNC --delete {}/in {}", what == "renamed" ? "--renames " : "", tree));
+    world_.run_for(moment * 1s + 700ms);
+    bob_does(fmt::format("MOVE {0}/{1} {0}-old", tree, link));
+    SimClient& bob = cluster_.client("bob");
+    wire::CreateLinkRequest request;
+    request.set_path(fmt::format("{}/{}", tree, link));
+    request.set_target("/other/" + link);
+    ASSERT_TRUE(*bob.await(bob.session().change(wire::CREATE_LINK, request), 1min));
+    until_ended(syncing);
+    world_.net().clear_link("alice", "nm");
+    ASSERT_EQ(other_tree(), before) << moment << ": " << syncing.output();
+    if (!syncing.output().contains(request.path() + ": became a link in the store meanwhile")) continue;
+    ++refused;
+    EXPECT_EQ(syncing.status(), 1);
+    EXPECT_THAT(does("SYNC --delete /in " + tree), HasSubstr("synced"));
+  }
+  EXPECT_GT(refused, 0);
+}
+
+INSTANTIATE_TEST_SUITE_P(Changes, LinkAppears,
+                         testing::Values(Race{"small", "sub"}, Race{"small", "sub/c"}, Race{"big", "sub"},
+                                         Race{"big", "sub/c"}, Race{"new folder", "sub"},
+                                         Race{"new link", "sub"}, Race{"mode", "sub"},
+                                         Race{"file gone", "sub"}, Race{"folder gone", "sub"},
+                                         Race{"renamed", "sub"}));
+
+TEST_F(SyncRace, LinksLeadToATreeAndThroughItAfterwards) {
+  ASSERT_TRUE(disk().make_link("sub", "/in/way"));
+  does("PUT -r /in /t");
+  file("/more/x/y", "y");
+  world_.run_for(1s);
+  does("SYNC --delete /more /t/way");
+  does("SYNC /more /t/way/x");
+  EXPECT_EQ(does("READ /t/sub/x/x/y"), "y");
+  does("SYNC /in /t");
+  EXPECT_EQ(does("READ /t/way/c"), "/in/sub/c");
+}
+
+TEST_F(SyncRace, AMoveLeavesTheLocalTreeOneOfBothNames) {
+  does("PUT -r /in /t");
+  does("SYNC --back /t /out");
+  std::string name = "sub";
+  for (int moment = 0; moment < 14; ++moment) {
+    slow_down("nm");
+    auto& syncing = cluster_.client("alice").begin("SYNC --back --delete /t /out");
+    world_.run_for(moment * 1s + 700ms);
+    const std::string old = std::exchange(name, fmt::format("sub{}", moment));
+    bob_does(fmt::format("MOVE /t/{} /t/{}", old, name));
+    until_ended(syncing);
+    world_.net().clear_link("alice", "nm");
+    ASSERT_TRUE(disk().info("/out/" + old + "/deep/d") || disk().info("/out/" + name + "/deep/d")) << moment;
+    does("SYNC --back --delete /t /out");
+    ASSERT_FALSE(disk().info("/out/" + old));
+  }
+}
+
+TEST_F(SyncRace, WhatCannotBeFetchedStaysUnderItsOldName) {
+  const Bytes content = some_bytes(2, 200'000);
+  file("/in/sub/photo", content);
+  world_.run_for(1s);
+  for (const char* line : {"PUT -r /in /t", "WAIT", "MOVE /t/sub /t/new"}) does(line);
+  for (const char* half : {"ss1", "ss1_backup"}) {
+    SimDisk& stored = world_.host(half).disk;
+    const std::string log = "/data/segments/" + stored.find("/data/segments")->entries.begin()->first;
+    ASSERT_TRUE(stored.flip_bit(log, stored.peek(log)->find(content.substr(1000, 32))));
+  }
+  const std::string told = fails("SYNC --back --delete /t /in");
+  EXPECT_THAT(told, HasSubstr("/t/new/photo"));
+  EXPECT_THAT(told, HasSubstr("--delete was held back, because 1 name could not be fetched"));
+  EXPECT_TRUE(disk().info("/in/sub/photo"));
+  EXPECT_TRUE(disk().info("/in/new/c"));
+}
+
+TEST_F(SyncRace, ATopThatIsMadeAnewIsNotTheOneThatWasAskedFor) {
+  does("PUT -r /in /t");
+  slow_down("nm");
+  auto& getting = cluster_.client("alice").begin("GET -r /t /out");
+  ASSERT_TRUE(world_.run_until([&] { return disk().info("/out").has_value(); }, 10s));
+  world_.run_for(1700ms);
+  for (const char* line : {"MOVE /t /old", "CREATEFOLDER /t"}) bob_does(line);
+  until_ended(getting);
+  EXPECT_EQ(getting.status(), 1) << getting.output();
+  EXPECT_THAT(getting.output(), HasSubstr("/t: was replaced in the store meanwhile"));
+}
+
+TEST_F(SyncRace, APairThatDiesLeavesTheOldNames) {
+  for (uint64_t n = 0; n < 3; ++n) file(fmt::format("/in/photos/{}", n), some_bytes(n, 3 << 20));
+  world_.run_for(1s);
+  does("PUT -r /in /t");
+  ASSERT_TRUE(disk().rename("/in/photos", "/in/pictures"));
+  staged_ = 0;
+  auto& syncing = cluster_.client("alice").begin("SYNC --delete /in /t");
+  ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 10s));
+  for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));
+  until_ended(syncing);
+  EXPECT_EQ(syncing.status(), 3);
+  EXPECT_THAT(does("VIEWFOLDER /t"), HasSubstr("photos/"));
+}
+
+TEST_F(SyncRace, ACommandThatWroteSomethingDoesNotSayThatNothingChanged) {
+  does("PUT -r /in /t");
+  ASSERT_TRUE(disk().remove("/in/a"));
+  file("/in/big", some_bytes(1, 3 << 20));
+  world_.run_for(3s);
+  auto& syncing = cluster_.client("alice").begin("SYNC --delete /in /t");
+  ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 10s));
+  world_.kill(*world_.find_process("nm"));
+  until_ended(syncing);
+  EXPECT_EQ(syncing.status(), 3);
+  EXPECT_THAT(syncing.output(), HasSubstr("a part of the tree may be done: run the command again"));
+  EXPECT_THAT(syncing.output(), Not(HasSubstr("nothing was changed")));
+}
+
+TEST_F(SyncRace, ADiskThatIsPulledOutDeletesNothing) {
+  does("PUT -r /in /t");
+  file("/stick/big", some_bytes(1, 8 << 20));
+  world_.run_for(3s);
+  world_.host("alice").disk.set_latency({}, {}, {5ms, 5ms});
+  auto& syncing = cluster_.client("alice").begin("SYNC --delete /stick /t");
+  ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 10s));
+  ASSERT_TRUE(disk().remove("/stick/big"));
+  until_ended(syncing);
+  EXPECT_EQ(syncing.status(), 1) << syncing.output();
+  EXPECT_EQ(does("READ /t/a"), "/in/a");
+}
+
+}  // namespace
+}  // namespace understudy::sim
