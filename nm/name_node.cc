@@ -305,7 +305,7 @@ Task<Status> NameNode::open_log() {
   members_ = std::make_unique<MemberLinks>(
       env_, [this] { return member_hello(); },
       [this](raft::MemberId from, uint16_t type, Bytes message) { return from_member(from, type, std::move(message)); },
-      [this](std::string why) { roles_.spawn(end_as_member(std::move(why))); });
+      [this](const std::string& why) { end_as_given_up(why); });
   members_->set_observer(observer_);
   contacts_ = std::make_unique<Contacts>(env_, members_.get());
   RaftNodeOptions raft;

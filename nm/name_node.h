@@ -233,6 +233,7 @@ class NameNode : public Proposer {
   // name_node_group.cc
   Task<Status> join(bool again);
   Task<void> ask_until_member();
+  void end_as_given_up(const std::string& why);
   Task<void> end_as_member(std::string why, std::string more = {});
   Status listen();
   Address shown_address() const;

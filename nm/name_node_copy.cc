@@ -54,11 +54,13 @@ Task<Status> NameNode::take_over_names(const ClusterAuthority* authority) {
 
 Error NameNode::noticed_copy(std::string by) {
   if (has_others()) {
-    older_group_ = Error{
-        Code::kUnavailable,
-        by +
-            " knows of names that none of the name nodes has: their folders are older copies; start one with "
-            "--alone, and let the others join it anew (docs/name-nodes.md)"};
+    const char* why = catalogue_->was_not_listed(by)
+                          ? " was away when the name nodes took their names from the storage servers, and "
+                            "only one that is alone can ask it for its own"
+                          : " knows of names that none of the name nodes has: their folders are older copies";
+    older_group_ =
+        Error{Code::kUnavailable,
+              by + why + "; start one with --alone, and let the others join it anew (docs/name-nodes.md)"};
     if (links_.turn_away(by, env_.clock.now())) tasks_.spawn(tell_turned_away(by, older_group_->message));
     return *older_group_;
   }

@@ -106,6 +106,13 @@ Task<void> NameNode::end_as_member(std::string why, std::string more) {
                               "; to let it join again, start it with an empty --data and --join" + more});
 }
 
+// Nothing is noted: that one may have been started so by mistake.
+void NameNode::end_as_given_up(const std::string& why) {
+  fatal({Code::kConflict, me_.name() + " is given up: " + why +
+                              "; start it with an empty --data and --join, or, if that --alone was a "
+                              "mistake, stop that one and start this one as it is"});
+}
+
 Status NameNode::listen() {
   if (listener_) return {};
   ASSIGN_OR_RETURN(listener_, env_.net.listen(options_.listen));
@@ -284,6 +291,7 @@ Error NameNode::nobody_leads() const {
   const auto members = name_node_members(raft_->raft().membership());
   size_t voters = 0, there = 0;
   std::string away, full, forked;
+  bool unreached = false;  // A follower says nothing to one that does not lead.
   for (const NameNodeMember& member : members) {
     if (member.role != raft::Role::kVoter) continue;
     ++voters;
@@ -293,6 +301,7 @@ Error NameNode::nobody_leads() const {
     }
     const bool here = member.id == me_.id || members_->answers(member.id);
     there += here;
+    unreached = unreached || (!here && !members_->reaches(member.id));
     if (!here) away += (away.empty() ? "" : ", ") + member.name();
     // One that cannot store its vote says nothing.
     if (!here && members_->reaches(member.id) && full_disks_->contains(member.name())) full = member.name();
@@ -309,7 +318,7 @@ Error NameNode::nobody_leads() const {
                 (spent ? "; if that lasts, make room on the full disk of " + me_.name() : "")};
   }
   std::string why = forked.empty() ? "" : words_of_fork(me_.name(), forked);
-  if (away.empty()) return {Code::kUnavailable, std::move(why)};
+  if (!why.empty() && !unreached) return {Code::kUnavailable, std::move(why)};
   return {Code::kUnavailable,
           fmt::format("no majority of the {} name nodes is there: {} cannot be reached; start {}{}{}", voters,
                       away, away.contains(',') ? fmt::format("{} of them", voters / 2 + 1 - there) : "it",

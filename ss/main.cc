@@ -140,7 +140,7 @@ Task<void> rebuild_index(UvRuntime* runtime, std::string folder, Status* ended) 
               (*store)->file_count(), (*store)->byte_count(), number((*store)->durable_lsn()));
   const bool damaged = (*store)->damaged_at_start();
   *ended = co_await (*store)->close();
-  if (*ended && damaged) *ended = fail(Code::kCorrupt, folder + ": the log is damaged, or lacks its first files; --check says where damage is");
+  if (*ended && damaged) *ended = fail(Code::kCorrupt, folder + ": the log is damaged; --check says where");
 }
 
 int run_main(int argc, char** argv) {

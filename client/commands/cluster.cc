@@ -66,8 +66,8 @@ std::string summary(const wire::PairStatus& pair) {
 std::string summary(const wire::StatusReply& status) {
   if (status.pairs().empty()) return "no storage server is registered; nothing can be stored";
   std::string text;
-  for (const std::string& server : status.turned_away())
-    text += (text.empty() ? "" : "; ") + printable(server) + " is turned away: the name nodes' folders are older copies, see EVENTS";
+  for (const std::string& server : status.turned_away()) text += (text.empty() ? "" : ", ") + printable(server);
+  if (!text.empty()) text += " may know of names that the name nodes lack, and cannot register: see EVENTS";
   for (const auto& pair : status.pairs()) {
     std::string sentence = summary(pair);
     if (!sentence.empty()) text += (text.empty() ? "" : "; ") + sentence;

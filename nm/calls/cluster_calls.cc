@@ -322,7 +322,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   const auto [server, pair, other, acting] = catalogue_->half(request.server());
   const std::string other_name = other == nullptr ? "" : other->name;
   if (links_->turned_away().contains(request.server()) && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{0}: its disk has names that the name nodes lack (see EVENTS); take them over with --alone, or give "
+    co_return fail(Code::kConflict, fmt::format("{0}: its disk may have names that the name nodes lack (see EVENTS); take them over with --alone, or give "
                                                 "them up with REPLACE {0} --force",
                                                 request.server()));
   }

@@ -338,7 +338,7 @@ void GroupCalls::describe(wire::StatusReply* status) {
 void GroupCalls::write_metrics(MetricsPage* page) const {
   page->gauge("name_node_up", "1: it leads, or answers the one that does.");
   for (const NameNodeMember& member : members())
-    page->value({{"name_node", member.name()}}, uint64_t{answers(member.id)});
+    page->value({{"name_node", member.name()}}, uint64_t{member.id == facts_.self.id || answers(member.id)});
 }
 
 // A change of the members counts at once, and without a majority of those that stay nothing can take it back.
@@ -411,6 +411,7 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
   }
   reply.set_text(name + " leads");
   if (wanted.id == facts_.self.id) co_return reply;
+  if (raft_->has_forked(wanted.id)) co_return fail(Code::kConflict, words_of_fork(name, facts_.self.name()));
   // No name is changed while a hand-over is tried. STALE_EPOCH: nothing happened, and the client asks again.
   const auto there = co_await call_roll();
   if (wanted.role == raft::Role::kVoter && !there.contains(wanted.id))

@@ -349,6 +349,8 @@ class Catalogue {
   wire::UserMarks user_marks();
   // That server remembers, or may know, what is not here: this is an older copy.
   bool is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark) const;
+  // It was away when names were last taken over from the storage servers.
+  bool was_not_listed(const std::string& server) const;
   // Whoever has such a file has it from another copy.
   bool never_gave(FileId id) const;
   // Somebody can tell.

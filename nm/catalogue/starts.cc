@@ -52,7 +52,8 @@ std::optional<raft::StartSpan> Catalogue::start_span(uint64_t index) const {
 
 bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, const wire::LogMark& mark) {
   const uint64_t applied = store.cluster.applied_index;
-  if (request.cluster_id() != store.cluster.cluster_id) return false;  // A new one, or one that is refused.
+  if (request.cluster_id() != store.cluster.cluster_id) return false;   // A new one, or one that is refused.
+  if (store.retired_stores.contains(request.store_id())) return false;  // That one too.
   if (std::max(request.epoch(), request.epoch_seen()) > applied) return true;
   const Server* known = store.server_named(request.server());
   auto listed = known == nullptr ? store.listed.end() : store.listed.find(known->id);
@@ -69,6 +70,12 @@ bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, cons
 
 bool Catalogue::is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark) const {
   return understudy::is_behind(*store_, request, mark);
+}
+
+bool Catalogue::was_not_listed(const std::string& server) const {
+  const Server* known = store_->server_named(server);
+  const auto listed = known == nullptr ? store_->listed.end() : store_->listed.find(known->id);
+  return listed != store_->listed.end() && listed->second.absent;
 }
 
 wire::UserMarks Catalogue::user_marks() {

@@ -66,6 +66,8 @@ class CatalogueRebuild {
   // What a server remembers of the name node, after add_server().
   void add_mark(const std::string& server, const wire::KeepMarkReply& kept);
   Status add_objects(const std::string& server, const wire::ListObjectsReply& page);
+  // All others count as if they had not come: what a server did not get to list is not deleted.
+  Status keep_only(const std::set<std::string>& listed);
   const std::string& cluster_id() const { return cluster_id_; }
   // Of begin_onto(): who is known, and may know more.
   std::vector<std::string> known_servers() const;

@@ -79,6 +79,15 @@ std::vector<std::string> CatalogueRebuild::known_servers() const {
   return names;
 }
 
+Status CatalogueRebuild::keep_only(const std::set<std::string>& listed) {
+  for (const auto& [name, member] : members_) {
+    if (listed.contains(name)) continue;
+    RETURN_IF_ERROR(scratch_->statement("DELETE FROM seen WHERE server = ?1").bind_text(name).run());
+  }
+  std::erase_if(members_, [&](const auto& one) { return !listed.contains(one.first); });
+  return {};
+}
+
 // ---- Servers and pairs ------------------------------------------------------------------
 
 void CatalogueRebuild::merge_members() {

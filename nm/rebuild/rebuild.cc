@@ -162,6 +162,7 @@ Task<Status> Rebuild::run() {
     co_await changed;
   }
   CO_RETURN_IF_ERROR(failure_);
+  if (options_.onto) CO_RETURN_IF_ERROR(catalogue_->keep_only(listed_));
   CO_ASSIGN_OR_RETURN(auto summary, co_await catalogue_->finish(env_.clock.wall().time_since_epoch().count()));
   if (!options_.onto) {
     // The log's beginning first: the catalogue's name makes the folder a name node's.

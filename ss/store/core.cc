@@ -65,6 +65,7 @@ Status StoreCore::check_beginning() {
                     "/segments: its first files are missing; put them back, or treat the disk as lost "
                     "(docs/operations.md). If there is no other copy, --rebuild-index goes on without them");
   }
+  if (options_.rebuild_index) return {};  // The server's start follows.
   // The index was made without them. Once, that is a loss like any other of which it was not told.
   const std::string begins = std::to_string(number(log_->begin()));
   ASSIGN_OR_RETURN(const Bytes noted, index_->state(kLogBegins));
