@@ -52,6 +52,14 @@ TEST_F(FullNameNodes, TheReserveIsNotUsedUpByTheCataloguesCommits) {
   EXPECT_EQ(delete_slowly(1000), "");
 }
 
+TEST_F(FullNameNodes, SyncStillDeletes) {
+  begin({}, 16, 300);
+  for (int i = 1; i <= 300; ++i) ASSERT_TRUE(world_.host("alice").disk.remove("/in/" + std::to_string(i)));
+  world_.host("alice").disk.put("/in/new", "x");
+  fill({"nm"});
+  EXPECT_THAT(says("SYNC --delete /in /t"), HasSubstr("300 names deleted"));
+}
+
 TEST_F(FullNameNodes, FollowersKeepWhatAFailoverNeeds) {
   begin({"nm2", "nm3"}, 2, 1000);
   fill({"nm2", "nm3"});

@@ -13,6 +13,13 @@ using ::testing::Not;
 class SyncRace : public SyncTest {
  protected:
   void bob_does(const std::string& line) { EXPECT_EQ(run(line, "bob").status(), 0) << line; }
+  void link(const std::string& path, const std::string& target) {
+    SimClient& bob = cluster_.client("bob");
+    wire::CreateLinkRequest request;
+    request.set_path(path);
+    request.set_target(target);
+    ASSERT_TRUE(*bob.await(bob.session().change(wire::CREATE_LINK, request), 1min));
+  }
   void slow_down(const std::string& server) {
     world_.net().set_link("alice", server, {.latency_min = 500ms, .latency_max = 500ms});
   }
@@ -50,7 +57,7 @@ class LinkAppears : public SyncRace, public testing::WithParamInterface<Race> {
 
 // At each moment of the command.
 TEST_P(LinkAppears, NothingOutsideTheTreeIsChanged) {
-  const auto& [what, link] = GetParam();
+  const auto& [what, name] = GetParam();
   does("PUT -r /in /other");
   constexpr int kMoments = 14;
   for (int moment = 0; moment < kMoments; ++moment) does(fmt::format("PUT -r /in /t{}", moment));
@@ -63,16 +70,13 @@ TEST_P(LinkAppears, NothingOutsideTheTreeIsChanged) {
     auto& syncing = cluster_.client("alice").begin(
         fmt::format("SYNC --delete {}/in {}", what == "renamed" ? "--renames " : "", tree));
     world_.run_for(moment * 1s + 700ms);
-    bob_does(fmt::format("MOVE {0}/{1} {0}-old", tree, link));
-    SimClient& bob = cluster_.client("bob");
-    wire::CreateLinkRequest request;
-    request.set_path(fmt::format("{}/{}", tree, link));
-    request.set_target("/other/" + link);
-    ASSERT_TRUE(*bob.await(bob.session().change(wire::CREATE_LINK, request), 1min));
+    bob_does(fmt::format("MOVE {0}/{1} {0}-old", tree, name));
+    const std::string path = fmt::format("{}/{}", tree, name);
+    link(path, "/other/" + name);
     until_ended(syncing);
     world_.net().clear_link("alice", "nm");
     ASSERT_EQ(other_tree(), before) << moment << ": " << syncing.output();
-    if (!syncing.output().contains(request.path() + ": became a link in the store meanwhile")) continue;
+    if (!syncing.output().contains(path + ": became a link meanwhile")) continue;
     ++refused;
     EXPECT_EQ(syncing.status(), 1);
     EXPECT_THAT(does("SYNC --delete /in " + tree), HasSubstr("synced"));
@@ -86,6 +90,42 @@ INSTANTIATE_TEST_SUITE_P(Changes, LinkAppears,
                                          Race{"new link", "sub"}, Race{"mode", "sub"},
                                          Race{"file gone", "sub"}, Race{"folder gone", "sub"},
                                          Race{"renamed", "sub"}));
+
+TEST_F(SyncRace, ATopThatBecomesALinkLeadsNowhere) {
+  does("PUT -r /in /other");
+  for (const bool is_new : {true, false}) {
+    if (!is_new) does("DELETE /t");
+    if (!is_new) does("PUT -r /in /t");
+    file("/in/big", some_bytes(is_new, 3 << 20));
+    file("/in/sub/deep/new", is_new ? "first" : "second");
+    world_.run_for(3s);
+    slow_down("nm");
+    auto& syncing = cluster_.client("alice").begin("SYNC --delete /in /t");
+    world_.run_for(is_new ? 2s : 3s);
+    bob_does(is_new ? "MOVE /t /first" : "MOVE /t /second");
+    link("/t", "/other");
+    until_ended(syncing);
+    world_.net().clear_link("alice", "nm");
+    EXPECT_THAT(syncing.output(), HasSubstr("CONFLICT: /t: was replaced meanwhile"));
+    EXPECT_THAT(does("SEARCH /other/*"), Not(HasSubstr("big")));
+    EXPECT_EQ(does("VIEWFOLDER /other/sub/deep"), "d\n");
+  }
+}
+
+TEST_F(SyncRace, WhatEitherSideHasGotSinceTheListingStays) {
+  does("PUT -r /in /t");
+  for (const char* path : {"/in/a", "/in/b", "/in/link"}) ASSERT_TRUE(disk().remove(path));
+  file("/in/big", some_bytes(1, 8 << 20));
+  world_.run_for(3s);
+  slow_down("ss1");
+  auto& syncing = cluster_.client("alice").begin("SYNC --delete /in /t");
+  ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 10s));
+  file("/in/a", "back");
+  for (const char* line : {"DELETE /t/b", "CREATEFOLDER /t/b"}) bob_does(line);
+  until_ended(syncing);
+  EXPECT_THAT(syncing.output(), HasSubstr("; 1 name deleted"));
+  EXPECT_EQ(does("VIEWFOLDER /t"), "a\nb/\nbig\nsub/\n");
+}
 
 TEST_F(SyncRace, LinksLeadToATreeAndThroughItAfterwards) {
   ASSERT_TRUE(disk().make_link("sub", "/in/way"));
@@ -127,11 +167,32 @@ TEST_F(SyncRace, WhatCannotBeFetchedStaysUnderItsOldName) {
     const std::string log = "/data/segments/" + stored.find("/data/segments")->entries.begin()->first;
     ASSERT_TRUE(stored.flip_bit(log, stored.peek(log)->find(content.substr(1000, 32))));
   }
-  const std::string told = fails("SYNC --back --delete /t /in");
-  EXPECT_THAT(told, HasSubstr("/t/new/photo"));
-  EXPECT_THAT(told, HasSubstr("--delete was held back, because 1 name could not be fetched"));
-  EXPECT_TRUE(disk().info("/in/sub/photo"));
-  EXPECT_TRUE(disk().info("/in/new/c"));
+  for (const bool leaves_link : {false, true}) {
+    if (leaves_link) link("/t/sub", "new");
+    const std::string told = fails("SYNC --back --delete /t /in");
+    EXPECT_THAT(told, HasSubstr("got /t: "));
+    EXPECT_THAT(told, HasSubstr("/t/new/photo"));
+    EXPECT_THAT(told, HasSubstr("--delete was held back, because 1 name could not be fetched"));
+    EXPECT_TRUE(disk().info("/in/sub/photo"));
+    EXPECT_TRUE(disk().info("/in/new/c"));
+  }
+  does("DELETE /t/new/photo");
+  EXPECT_THAT(does("SYNC --back --delete /t /in"), HasSubstr("4 files, 3 folders, 2 links"));
+  EXPECT_EQ(disk().info("/in/sub")->kind, FileInfo::Kind::kLink);
+}
+
+TEST_F(SyncRace, ASecondMoveDuringTheFetchDeletesNothing) {
+  for (const char* line : {"PUT -r /in /t", "MOVE /t/sub /t/next"}) does(line);
+  slow_down("ss1");
+  slow_down("ss1_backup");
+  slow_down("nm");
+  auto& syncing = cluster_.client("alice").begin("SYNC --back --delete /t /in");
+  ASSERT_TRUE(world_.run_until([&] { return disk().info("/in/next").has_value(); }, 30s));
+  bob_does("MOVE /t/next /t/last");
+  until_ended(syncing);
+  EXPECT_EQ(syncing.status(), 0) << syncing.output();
+  EXPECT_THAT(syncing.output(), HasSubstr("note: --delete was held back"));
+  EXPECT_TRUE(disk().info("/in/sub/deep/d"));
 }
 
 TEST_F(SyncRace, ATopThatIsMadeAnewIsNotTheOneThatWasAskedFor) {
@@ -151,6 +212,7 @@ TEST_F(SyncRace, APairThatDiesLeavesTheOldNames) {
   world_.run_for(1s);
   does("PUT -r /in /t");
   ASSERT_TRUE(disk().rename("/in/photos", "/in/pictures"));
+  ASSERT_TRUE(disk().rename("/in/sub", "/in/pictures/sub") && disk().make_link("pictures/sub", "/in/sub"));
   staged_ = 0;
   auto& syncing = cluster_.client("alice").begin("SYNC --delete /in /t");
   ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 10s));
@@ -158,11 +220,13 @@ TEST_F(SyncRace, APairThatDiesLeavesTheOldNames) {
   until_ended(syncing);
   EXPECT_EQ(syncing.status(), 3);
   EXPECT_THAT(does("VIEWFOLDER /t"), HasSubstr("photos/"));
+  EXPECT_THAT(does("VIEWFOLDER /t"), HasSubstr("sub/\n"));
 }
 
 TEST_F(SyncRace, ACommandThatWroteSomethingDoesNotSayThatNothingChanged) {
   does("PUT -r /in /t");
-  ASSERT_TRUE(disk().remove("/in/a"));
+  ASSERT_TRUE(disk().rename("/in/sub", "/elsewhere"));
+  file("/in/sub", "a file now");
   file("/in/big", some_bytes(1, 3 << 20));
   world_.run_for(3s);
   auto& syncing = cluster_.client("alice").begin("SYNC --delete /in /t");

@@ -44,7 +44,9 @@ struct Place {
     open->closed.notify_all();
     auto set = folder->set_attributes(attributes);
     // Of a folder that was there for all, a disk's own say, the time is not the user's to set.
+    const size_t failed = tree->failures.size();
     if (depth > 0 || set || set.error().code != Code::kDenied) tree->check(local, set);
+    tree->folders_not_set += tree->failures.size() - failed;
     // One by one: a tree may be deeper than destructors can call each other.
     for (auto next = std::move(above); next && next.use_count() == 1;) next = std::move(next->above);
   }
@@ -273,6 +275,8 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
         tree->check(join_remote(place->remote, name), valid);
       } else if (entry.kind() == wire::KIND_FOLDER) {
         deeper->push_back({place, name, attributes_of(entry)});
+      } else if (options.spare_folders && has_folder(*place, name)) {
+        ++tree->folders_spared;
       } else if (entry.kind() == wire::KIND_LINK && options.remove && has_folder(*place, name)) {
         tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
       } else if (entry.kind() == wire::KIND_LINK) {

@@ -5,6 +5,7 @@
 // is asked for the next, or its missing folders are made.
 #include <deque>
 #include <functional>
+#include <span>
 
 #include "client/commands/listing.h"
 #include "client/commands/name_changes.h"
@@ -35,6 +36,12 @@ struct PutEntry {
   FileInfo info;
   bool sized_alike = false;
   wire::NodeKind there = wire::KIND_NONE;
+};
+
+// What the store had in a folder, and the local one had not.
+struct Extras {
+  PutFolder folder;
+  std::vector<std::pair<std::string, uint64_t>> entries;  // Names and ids.
 };
 
 struct Portion {
@@ -88,6 +95,7 @@ class PutTree {
   Task<Status> remove(std::string remote, wire::NodeKind kind);
   Task<Status> remove_extra_folder(std::string remote);
   Task<void> remove_extra(std::string remote, wire::NodeKind kind);
+  Task<void> remove_extras(std::span<const Extras> some);
   Task<void> finish_all();
   // A name in the store that is of another kind here: whether it makes way.
   Status may_replace(wire::NodeKind there, std::string_view here) const;
@@ -97,12 +105,13 @@ class PutTree {
   // They go last: what is yet to be written may be their new names. A dry run tells of them at once, if it
   // can.
   const bool deletes_last_ = !options_.dry_run || !unsettled_.empty();
-  std::vector<std::pair<std::string, wire::NodeKind>> extras_;
+  std::vector<Extras> extras_;
   Session::InTree in_tree_;
   Shell* shell_;
   Disk& disk_;
   std::deque<PutFolder> waiting_;
   std::vector<PutEntry> of_other_kind_;  // What has their names is yet to go.
+  std::vector<PutEntry> over_folders_;  // The same, when all else is there: the folder may have been renamed.
   SmallFiles small_;
   NameChanges names_;
   Tree tree_;  // Last: its tasks use the rest.
@@ -194,6 +203,7 @@ Task<void> PutTree::make_folders(Portion* portion) {
   auto making = shell_->session.change_names(std::move(request));
   const auto outcomes = co_await making;
   for (size_t i = 0; i < outcomes.size(); ++i) {
+    if (outcomes[i] && portion->folders[made[i]].top) in_tree_.set_id(outcomes[i]->object_id());
     if (outcomes[i]) continue;
     tree_.check(portion->folders[made[i]].local, std::unexpected(outcomes[i].error()));
     portion->folders[made[i]].local.clear();
@@ -211,7 +221,7 @@ Status PutTree::may_replace(wire::NodeKind there, std::string_view here) const {
 Task<Status> PutTree::remove(std::string remote, wire::NodeKind kind) {
   wire::RemoveRequest request;
   request.set_path(remote);
-  request.set_tree(in_tree_.tree());
+  *request.mutable_tree() = in_tree_.tree();
   request.set_folder(kind == wire::KIND_FOLDER);
   request.set_recursive(kind == wire::KIND_FOLDER);
   auto removing = shell_->session.change(wire::REMOVE, request);
@@ -235,6 +245,7 @@ void PutTree::check_top(const std::string& local) {
   if (names && !names->empty()) return;
   tree_.check(local, fail(Code::kNotFound, "all that was in it vanished while it was read"));
   extras_.clear();
+  over_folders_.clear();
 }
 
 void PutTree::would_put(const std::string& local, const std::string& remote) {
@@ -344,7 +355,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
   }
   PutEntry entry{std::move(local), std::move(remote), std::move(info), sized_alike, kind_there};
   if (differs != Difference::kKind) co_return co_await put(std::move(entry));
-  of_other_kind_.push_back(std::move(entry));
+  (kind_there == wire::KIND_FOLDER ? over_folders_ : of_other_kind_).push_back(std::move(entry));
   if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();
 }
 
@@ -417,15 +428,38 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   }
   while (next != there.end()) extra.push_back(&*next++);
   if (!options_.remove) co_return;
+  Extras later{folder, {}};
   for (const StoredEntry* entry : extra) {
     if (tree_.stopped) co_return;
     if (entry->pending) continue;  // Somebody is writing it.
     std::string remote = join_remote(folder.remote, entry->name);
     if (tree_.away.leaves_out(entry->pair)) continue;
     if (deletes_last_) {
-      extras_.emplace_back(std::move(remote), entry->kind);
+      later.entries.emplace_back(entry->name, entry->id);
     } else {
       co_await remove_extra(std::move(remote), entry->kind);
+    }
+  }
+  if (!later.entries.empty()) extras_.push_back(std::move(later));
+}
+
+// The listings may be hours old: what either side has got since under such a name stays.
+Task<void> PutTree::remove_extras(std::span<const Extras> some) {
+  std::vector<StoredFolder> there(some.size());
+  std::vector<ListedFolder> wanted;
+  for (size_t i = 0; i < some.size(); ++i)
+    wanted.push_back({some[i].folder.id, some[i].folder.remote, &there[i]});
+  if (Status listed = co_await list_folders(&shell_->session, std::move(wanted)); !listed)
+    tree_.stopped = std::move(listed).error();
+  for (size_t i = 0; i < some.size() && !tree_.stopped; ++i) {
+    const auto here = disk_.list(some[i].folder.local);
+    for (const auto& [name, id] : some[i].entries) {
+      if (!here || tree_.stopped) break;
+      const auto now = std::ranges::lower_bound(there[i], name, {}, &StoredEntry::name);
+      if (now == there[i].end() || now->name != name || now->id != id ||
+          std::ranges::binary_search(*here, name))
+        continue;
+      co_await remove_extra(join_remote(some[i].folder.remote, name), now->kind);
     }
   }
 }
@@ -451,6 +485,7 @@ Task<void> PutTree::finish_all() {
 
 Task<Status> PutTree::run(PutFolder top) {
   const std::string path = top.remote, local = top.local;
+  in_tree_.set_id(top.id);
   if (options_.renames && top.id != 0) {
     const FolderPair both{.local = local, .remote = path, .id = top.id};
     co_await follow_renames(&tree_, both, nullptr, unsettled_);
@@ -480,10 +515,18 @@ Task<Status> PutTree::run(PutFolder top) {
   }
   next.reset();
   co_await finish_all();
-  tree_.stop_for_away_pairs();
   check_top(local);
-  for (size_t i = 0; i < extras_.size() && !tree_.stopped; ++i)
-    co_await remove_extra(std::move(extras_[i].first), extras_[i].second);
+  for (PutEntry& entry : over_folders_) {
+    of_other_kind_.push_back(std::move(entry));
+    if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();
+  }
+  co_await finish_all();
+  tree_.stop_for_away_pairs();
+  for (std::span<const Extras> left = extras_; !left.empty() && !tree_.stopped;) {
+    const auto some = left.first(std::min(left.size(), kFoldersListedAtOnce));
+    left = left.subspan(some.size());
+    co_await remove_extras(some);
+  }
   co_await finish_all();
   tree_.stop_if_full();
   co_return tree_.report(options_.replace ? "synced" : "put", path);

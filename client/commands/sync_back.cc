@@ -20,8 +20,8 @@ class SyncBack {
       : options_(options), shell_(shell), tree_(tree), unsettled_(std::move(unsettled)) {}
   // `target`: none if it is yet to be made.
   Task<void> run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target);
-  // Those that run() found. `failed`: so many names could not be fetched.
-  Task<void> remove_extras(std::shared_ptr<Folder> target, size_t failed);
+  // Behind run(): fetches, and then deletes what that has found.
+  Task<void> fetch_and_delete(FolderPair top, std::shared_ptr<Folder> target);
 
  private:
   // A folder that both have, or that is yet to be made here: then `above` is not set.
@@ -40,6 +40,9 @@ class SyncBack {
   void met(const StoredEntry& stored, const Error& error) {
     if (nobody_answered(error) && unsettled_.contains(stored.pair)) tree_->away.give_up(stored.pair);
   }
+  void cannot_read(const std::string& local, Error error);
+  Task<bool> fetch(FolderPair top, std::shared_ptr<Folder> target, SyncOptions options);
+  Task<void> remove_extras(std::shared_ptr<Folder> target);
   Task<Status> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
 
   const SyncOptions options_;
@@ -48,6 +51,8 @@ class SyncBack {
   const std::set<std::string> unsettled_;
   std::vector<Deeper> deeper_;
   std::vector<std::pair<Deeper, std::vector<std::string>>> extras_;
+  bool fetched_ = false;
+  bool walk_again_ = false;               // The fetch may open a folder that was closed.
   std::optional<bool> versions_missing_;  // Whether some may be; asked once.
 };
 
@@ -115,7 +120,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
   if (folder) {
     auto listed = folder->list();
     if (!listed) {
-      tree_->check(at.local, std::unexpected(std::move(listed).error()));
+      cannot_read(at.local, std::move(listed).error());
       co_return;
     }
     names = *std::move(listed);
@@ -174,23 +179,64 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
   tree_->check(at.remote, co_await remove_extra(std::move(folder), at, std::move(extra)));
 }
 
-Task<void> SyncBack::remove_extras(std::shared_ptr<Folder> target, size_t failed) {
-  if (extras_.empty() || tree_->stopped) co_return;
+void SyncBack::cannot_read(const std::string& local, Error error) {
+  if (options_.dry_run || fetched_) return tree_->check(local, std::unexpected(std::move(error)));
+  walk_again_ = true;
+}
+
+// False: nothing is to be deleted.
+Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncOptions options) {
+  co_await get_into(tree_, options, std::move(top), std::move(target));
+  fetched_ = true;
+  if (tree_->stopped && tree_->stopped->code == Code::kNoSpace)
+    tree_->stopped->message += "; --delete deletes only when all is fetched";
+  if (tree_->stopped || (extras_.empty() && tree_->folders_spared == 0 && !walk_again_)) co_return false;
+  const std::string held_back = "--delete was held back, because ";
   if (tree_->outdated > 0) {
-    tree_->stopped = {Code::kUnavailable, "--delete was held back, because the newest version of " +
+    tree_->stopped = {Code::kUnavailable, held_back + "the newest version of " +
                                               counted(tree_->outdated, "file") +
                                               " is missing; all else is done: see STATUS, and try again"};
-    co_return;
+  } else if (const size_t failed = tree_->failures.size() - tree_->folders_not_set; failed > 0) {
+    tree_->held_back = {
+        tree_->failures.back().code,
+        held_back + counted(failed, "name") + " could not be fetched, as listed; all else is done"};
+  } else if (tree_->gone > 0) {
+    shell_->out.note("note: " + held_back + "what vanished may have been moved; the next run deletes");
+  } else {
+    co_return true;
   }
-  if (failed > 0) {
-    tree_->stopped = {tree_->failures.back().code, "--delete was held back, because " +
-                                                       counted(failed, "name") +
-                                                       " could not be fetched, as listed; all else is done"};
-    co_return;
+  co_return false;
+}
+
+Task<void> SyncBack::fetch_and_delete(FolderPair top, std::shared_ptr<Folder> target) {
+  SyncOptions options = options_;
+  options.spare_folders = true;
+  if (!co_await fetch(top, target, options)) co_return;
+  if (tree_->folders_spared > 0) {
+    // It goes through the whole tree once more, and counts it anew.
+    const uint64_t unchanged = tree_->unchanged;
+    tree_->files = tree_->folders = tree_->links = tree_->bytes = tree_->folders_not_set = 0;
+    tree_->failures.clear();
+    options.spare_folders = options.checksum = false;
+    tree_->folders_spared = 0;
+    const bool whole = co_await fetch(top, target, options);
+    tree_->unchanged = std::min(unchanged, tree_->files);
+    if (!whole) co_return;
   }
+  if (walk_again_) {
+    extras_.clear();
+    co_await run(top.remote, top.id, top.local, target);
+  }
+  co_await remove_extras(std::move(target));
+}
+
+Task<void> SyncBack::remove_extras(std::shared_ptr<Folder> target) {
+  std::shared_ptr<Folder> last = target;
+  std::string last_way;
   for (auto& [at, names] : extras_) {
     if (tree_->stopped) break;
-    auto folder = open_above(target, at.way, {});
+    auto folder = at.way.starts_with(last_way) ? open_above(last, at.way.substr(last_way.size()), {})
+                                               : open_above(target, at.way, {});
     if (!folder) {
       // The fetch may have replaced it.
       const Code code = folder.error().code;
@@ -198,7 +244,9 @@ Task<void> SyncBack::remove_extras(std::shared_ptr<Folder> target, size_t failed
         tree_->check(at.local, std::unexpected(folder.error()));
       continue;
     }
-    co_await tree_->spawn(at.remote, remove_extra(*std::move(folder), at, std::move(names)),
+    last = *std::move(folder);
+    last_way = at.way;
+    co_await tree_->spawn(at.remote, remove_extra(last, at, std::move(names)),
                           Tree::kRoom / Tree::open_max(shell_->env));
   }
   co_await tree_->finish();
@@ -214,7 +262,7 @@ Task<void> SyncBack::run(std::string path, uint64_t id, std::string local, std::
     if (at.above) {
       auto opened = at.above->open_folder(at.name);
       if (!opened) {
-        tree_->check(at.local, std::unexpected(std::move(opened).error()));
+        cannot_read(at.local, std::move(opened).error());
         continue;
       }
       folder = *std::move(opened);
@@ -271,12 +319,10 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   if (options.dry_run || options.remove) co_await back.run(path, location.file_id(), local, target);
   if (options.dry_run) {
     tree.stop_for_away_pairs();
+  } else if (options.remove) {
+    co_await back.fetch_and_delete(top, target);
   } else {
-    const size_t failed_before = tree.failures.size();
     co_await get_into(&tree, options, top, target);
-    if (options.remove && tree.stopped && tree.stopped->code == Code::kNoSpace)
-      tree.stopped->message += "; --delete deletes only when all is fetched";
-    co_await back.remove_extras(target, tree.failures.size() - failed_before);
   }
   co_return tree.report(options.dry_run || tree.removed + tree.renamed > 0 ? "synced" : "got", path);
 }

@@ -63,7 +63,7 @@ struct Tree {
   // Nobody there, nobody known, no room, another tree by now: the next entry would meet the same.
   static bool ends_all(const Error& error) {
     return nobody_answered(error) || error.code == Code::kUnauthenticated || error.code == Code::kNoSpace ||
-           error.message.ends_with(kBecameALink);
+           error.message.ends_with(kNotAsListed);
   }
   // Notes what went wrong with an entry.
   void check(const std::string& path, const Status& status) {
@@ -72,7 +72,7 @@ struct Tree {
     // Perhaps by where it is on the other side.
     const std::string name =
         (path.find('/') == path.npos ? "" : "/") + printable_whole(last_name(path)) + ": ";
-    const bool named = error.message.contains(name) || error.message.ends_with(kBecameALink);
+    const bool named = error.message.contains(name) || error.message.ends_with(kNotAsListed);
     Error told{error.code, named ? error.message : printable_whole(path) + ": " + error.message};
     if (error.code == Code::kNoSpace && goes_on_when_full) {
       if (!full) full = std::move(told);
@@ -166,9 +166,10 @@ struct Tree {
                            counted(would_do, "change"));
       shell->out.done(text, object);
     }
-    if (!stopped && failures.size() == 1) return std::unexpected(failures[0]);
+    if (!stopped && !held_back && failures.size() == 1) return std::unexpected(failures[0]);
     for (const Error& error : failures) shell->out.error(error);
     if (stopped) return std::unexpected(of_all(*stopped));
+    if (held_back) return std::unexpected(*held_back);
     if (failures.empty()) return {};
     return fail(failures.back().code,
                 counted(failures.size(), "name") + " left out, as listed; all else is done");
@@ -180,8 +181,11 @@ struct Tree {
   LineWindow reads;
   ProgressBar bar;
   AwayPairs away;
-  std::vector<Error> failures;   // Of single entries.
-  std::optional<Error> stopped;  // What ends it all.
+  std::vector<Error> failures;     // Of single entries.
+  std::optional<Error> stopped;    // What ends it all.
+  std::optional<Error> held_back;  // Why nothing was deleted, though all else is done.
+  size_t folders_not_set = 0;      // Of the failures: a local folder has not got its mode or time.
+  uint64_t folders_spared = 0;     // Local ones that stand where a file or link belongs.
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.
   uint64_t outdated = 0;   // Of the files: their newest version is missing.

@@ -173,7 +173,7 @@ Task<Result<wire::Location>> Locations::find(std::string path, Create create, wi
   question.set_create(create);
   question.set_follow_link(true);
   question.set_right(right);
-  if (!tree_.empty()) question.set_tree(tree_);
+  if (!tree_.path().empty()) *question.mutable_tree() = tree_;
   if (create != wire::LocateRequest::LOOK_UP) *question.mutable_request() = request;
   if (create == wire::LocateRequest::LOOK_UP) folders_.ask_along(&question);
   const Instant asked = env_.clock.now();

@@ -67,9 +67,8 @@ class Locations {
     auto known = known_.find(path);
     return known != known_.end() && env_.clock.now() < known->second.until;
   }
-  // What is to be written below that folder is found through no link below it. Empty: through any.
-  void set_tree(std::string tree) { tree_ = std::move(tree); }
-  const std::string& tree() const { return tree_; }
+  // What files are located in. Without a path: none.
+  wire::InTree& tree() { return tree_; }
   KnownFolders* folders() { return &folders_; }
   // Its server refused with this: asked again before it is used, unless nobody answers and it may still be
   // right.
@@ -101,7 +100,7 @@ class Locations {
   Account* account_;
   NameNodes* name_nodes_;
   std::function<void(std::string)> note_;
-  std::string tree_;
+  wire::InTree tree_;
   std::unordered_map<std::string, Known> known_;
   std::unordered_map<uint64_t, std::string> moved_;  // Where follow() found a file last.
   KnownFolders folders_;

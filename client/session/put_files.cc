@@ -29,7 +29,7 @@ Task<std::vector<PutFiles::File>> PutFiles::run(std::vector<SmallFile> files) {
 Task<void> PutFiles::put_all() {
   wire::LocateFilesRequest question;
   *question.mutable_request() = numbers_->next();
-  question.set_tree(locations_->tree());
+  *question.mutable_tree() = locations_->tree();
   for (const File& file : files_) question.add_paths(file.path);
   auto asking = account_->ask(wire::LOCATE_FILES, question.SerializeAsString());
   auto answer = co_await asking;

@@ -184,7 +184,7 @@ Task<void> Session::change_one(wire::MessageType type, Request request,
 Task<std::vector<Result<wire::ChangeReply>>> Session::change_names(wire::ChangeNamesRequest request) {
   std::vector<Result<wire::ChangeReply>> outcomes;
   *request.mutable_request() = next_request();
-  request.set_tree(locations_.tree());
+  *request.mutable_tree() = locations_.tree();
   locations_.forget_all();
   Result<wire::ChangeNamesReply> reply = fail(Code::kInvalid, "");
   const bool moves = std::ranges::any_of(request.changes(), &wire::ChangeNamesRequest::Change::has_move);

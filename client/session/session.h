@@ -102,19 +102,20 @@ class Session {
     return {locations_.folders(), std::move(path), std::move(pair)};
   }
 
-  // While it lives, a path of a file or of change_names() is refused if it leads through a link below `tree`.
+  // While it lives, files are located and change_names() is done in that tree (wire::InTree).
   class InTree {
    public:
-    InTree(Session* session, std::string tree) : locations_(&session->locations_) {
-      locations_->forget_all();
-      locations_->set_tree(std::move(tree));
+    InTree(Session* session, std::string path) : tree_(&session->locations_.tree()) {
+      session->locations_.forget_all();
+      tree_->set_path(std::move(path));
     }
     InTree(const InTree&) = delete;
-    ~InTree() { locations_->set_tree({}); }
-    const std::string& tree() const { return locations_->tree(); }
+    ~InTree() { tree_->Clear(); }
+    void set_id(uint64_t id) { tree_->set_id(id); }
+    const wire::InTree& tree() const { return *tree_; }
 
    private:
-    Locations* locations_;
+    wire::InTree* tree_;
   };
 
   // ---- Names and the cluster: the name node's calls.

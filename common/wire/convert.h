@@ -51,7 +51,7 @@ inline bool is_big(const wire::VersionRecord& record) { return record.chunks_siz
 inline constexpr std::string_view kSecondCopyOnItsWay = "outcome unknown: no second machine holds it yet (it is on its way there)";
 // So begins an UNAVAILABLE whose change is made.
 inline constexpr std::string_view kAccessIsTaken = "the access is taken away for all that begins now";
-// How the refusal ends when a path leads through a link below the `tree` of its request.
-inline constexpr std::string_view kBecameALink = ": became a link in the store meanwhile; run the command again";
+// How a refusal by InTree ends.
+inline constexpr std::string_view kNotAsListed = " meanwhile, so the tree in the store is not as it was listed; run the command again";
 
 }  // namespace understudy

@@ -8,9 +8,9 @@
 
 #include "common/wire/trees.pb.h"
 #include "nm/calls/delete_files.h"
-#include "nm/calls/link_guard.h"
 #include "nm/calls/name_commands.h"
 #include "nm/calls/namespace_calls.h"
+#include "nm/calls/tree_guard.h"
 #include "nm/calls/trees.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
@@ -25,8 +25,8 @@ void refuse(wire::ChangeNamesReply::Change* change, const Error& error) {
   change->set_text(error.message);
 }
 
-Status check_links(Catalogue* catalogue, const wire::ChangeNamesRequest& request) {
-  LinkGuard guard(catalogue, request.tree());
+Status check_tree(Catalogue* catalogue, const wire::ChangeNamesRequest& request) {
+  TreeGuard guard(catalogue, request.tree());
   for (const auto& change : request.changes()) {
     if (change.has_create_folder()) RETURN_IF_ERROR(guard.check_above(change.create_folder().path()));
     if (change.has_create_link()) RETURN_IF_ERROR(guard.check_above(change.create_link().path()));
@@ -54,7 +54,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
                                                                   std::string user, Progress progress) {
   if (request.changes_size() > kChangesMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} names are changed at once", kChangesMax));
-  CO_RETURN_IF_ERROR(check_links(catalogue_, request));
+  CO_RETURN_IF_ERROR(check_tree(catalogue_, request));
   wire::Command together;
   *together.mutable_request() = request.request();
   together.set_user(user);

@@ -5,8 +5,8 @@
 
 #include "common/wire/trees.pb.h"
 #include "nm/access/capabilities.h"
-#include "nm/calls/link_guard.h"
 #include "nm/calls/namespace_calls.h"
+#include "nm/calls/tree_guard.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
 #include "nm/servers/server_calls.h"
@@ -75,7 +75,7 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
   *making.mutable_request() = request.request();
   making.set_user(user);
   const bool in_runs = new_files_.many_go_in_runs();
-  LinkGuard guard(catalogue_, request.tree());
+  TreeGuard guard(catalogue_, request.tree());
   for (const std::string& path : request.paths()) {
     CO_RETURN_IF_ERROR(guard.check_above(path));
     const bool beside = in_runs && making.together().commands_size() % kFilesInRun != 0;
@@ -100,7 +100,7 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
     // A link may be there, to a file.
     auto found = outcome.code() == 0 ? catalogue_->node(FileId{outcome.object_id()}) : std::nullopt;
     if (outcome.code() != 0 && refused == Code::kExists) {
-      if (const Status inside = LinkGuard(catalogue_, request.tree()).check(path); !inside) {
+      if (const Status inside = TreeGuard(catalogue_, request.tree()).check(path); !inside) {
         refuse(file, inside.error());
         continue;
       }

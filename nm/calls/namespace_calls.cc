@@ -9,8 +9,8 @@
 #include "common/env/wait_until.h"
 #include "common/wire/balance.pb.h"
 #include "nm/access/capabilities.h"
-#include "nm/calls/link_guard.h"
 #include "nm/calls/name_commands.h"
+#include "nm/calls/tree_guard.h"
 #include "nm/calls/trees.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
@@ -157,7 +157,7 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
   auto found = catalogue_->find(request.path(), request.follow_link(), &links);
   for (const FileId link : links) followed_.followed(link, env_.clock.now());
   reply.set_through_link(!links.empty());
-  if (!links.empty()) CO_RETURN_IF_ERROR(LinkGuard(catalogue_, request.tree()).check(request.path()));
+  CO_RETURN_IF_ERROR(TreeGuard(catalogue_, request.tree()).check(request.path()));
   bool create = request.create() != wire::LocateRequest::LOOK_UP;
   if (const FileId wanted{request.file_id()}; wanted != kNoFile && !create && (!found || found->id != wanted)) {
     const auto path = catalogue_->path_of(wanted);
@@ -274,7 +274,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::set_place(wire::SetPlaceRequest 
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer, Progress progress) {
   if (request.unborn_id() != 0) co_return co_await take_back(FileId{request.unborn_id()}, user, peer);
-  CO_RETURN_IF_ERROR(LinkGuard(catalogue_, request.tree()).check_above(request.path()));
+  CO_RETURN_IF_ERROR(TreeGuard(catalogue_, request.tree()).check_above(request.path()));
   // What has the name by now may not be what a repeat removed: whether it can be removed, the command says.
   auto found = catalogue_->find(request.path());
   wire::Command command;

@@ -1,33 +1,35 @@
 // A client that writes a tree goes by its listings, in which a link is only a name. If somebody has replaced
-// a folder or a file by a link since, the tree's paths lead out of it.
+// the tree since, or a folder or file in it by a link, its paths lead elsewhere.
 #pragma once
 
 #include <optional>
 #include <string>
 
 #include "common/base/result.h"
+#include "common/wire/understudy.pb.h"
 
 namespace understudy {
 
 class Catalogue;
 
 // For one request; what it has found out counts only until the catalogue changes.
-class LinkGuard {
+class TreeGuard {
  public:
-  // `tree`: its topmost folder, to which links may lead. Empty: nothing is refused.
-  LinkGuard(Catalogue* catalogue, std::string tree) : catalogue_(catalogue), tree_(std::move(tree)) {}
+  // Both outlive it. Without a path in `tree` nothing is refused.
+  TreeGuard(Catalogue* catalogue, const wire::InTree& tree) : catalogue_(catalogue), tree_(tree) {}
 
-  // CONFLICT if there is a link below the tree on the way to `path`, or at it.
+  // CONFLICT if the tree is another one, or if there is a link below it on the way to `path`, or at `path`.
   Status check(std::string_view path);
-  // The same, but `path` itself may be one.
+  // The same, but `path` itself may be a link.
   Status check_above(std::string_view path);
 
  private:
+  Status find_top();
   size_t links_to(std::string_view path);
 
   Catalogue* catalogue_;
-  const std::string tree_;
-  std::optional<size_t> links_to_tree_;
+  const wire::InTree& tree_;
+  std::optional<size_t> links_to_top_;
   std::string passed_;  // The last one.
 };
 
