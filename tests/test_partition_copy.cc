@@ -335,5 +335,37 @@ TEST_F(PartitionCopies, AreNotWaitedForMuchLongerThan3s) {
   EXPECT_TRUE(holds(noise(8 << 20, last)));
 }
 
+// The file's records, and those that took it away, become gaps. An index of before would have it still.
+TEST_F(PartitionCopies, NoPowerCutBehindARepairBringsBackWhatHasMoved) {
+  begin({}, 100);
+  run("WAIT");
+  const std::vector<std::string> scrubbing = {"--scrub-interval", "1s"};
+  ASSERT_TRUE(cluster_.stop("ss1_backup"));
+  world_.run_for(5s);
+  cluster_.start("ss1_backup", scrubbing);
+  run("WAIT");
+  ASSERT_EQ(move("ss2", 1min), "ss2");
+  auto store = [&] { return cluster_.server("ss1_backup")->state()->store; };
+  ASSERT_TRUE(world_.run_until([&] { return store()->file_count() == 0; }, 10s));
+  const uint64_t end = number(store()->durable_lsn());
+  run("CREATEFOLDER /behind");
+  run("WAIT");
+  SimHost& host = world_.host("ss1_backup");
+  const std::string segment = "/data/segments/" + host.disk.find("/data/segments")->entries.begin()->first;
+  for (uint64_t byte = 64; byte < end; byte += 8) ASSERT_TRUE(host.disk.flip_bit(segment, byte));
+  auto last_bytes = [&] { return host.disk.peek(segment, /*durable=*/true)->substr(end - 8, 8); };
+  const Bytes damaged = last_bytes();
+  ASSERT_TRUE(world_.run_until([&] { return last_bytes() != damaged; }, 1min));
+  world_.power_cut(host);
+  world_.power_on(host);
+  (void)host.disk.remove("/data/index.db-wal");  // At worst none of its commits has reached the disk.
+  // It is to be right by itself.
+  world_.net().partition("nm", "ss1_backup");
+  cluster_.start("ss1_backup");
+  world_.run_for(1s);
+  EXPECT_EQ(store()->file_count(), 0u);
+  EXPECT_FALSE(store()->damaged_at_start());
+}
+
 }  // namespace
 }  // namespace understudy::sim

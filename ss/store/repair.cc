@@ -21,6 +21,9 @@ constexpr size_t kChunksAtOnce = 4096;
 // cannot be repaired meanwhile: a cable or a controller may come back.
 constexpr Duration kSpareUnreadable = std::chrono::hours(1);
 
+constexpr int kSyncTriesMax = 20;
+constexpr Duration kSyncAgainAfter = std::chrono::milliseconds(100);
+
 constexpr uint64_t kGapSizeMax = 1 << 20;  // About.
 
 Bytes encoded(RecordType type, Lsn lsn, BytesView head, BytesView body) {
@@ -432,10 +435,24 @@ Task<void> Repair::retell(std::vector<Attempt>* repairs) {
   unknown_said_ |= first_unknown;
   Status said = co_await retelling_.repeat_small_records();
   if (said && others_before != kNoLsn) said = co_await retelling_.repeat_trims(others_before);
+  if (said) said = co_await sync_index_past(others_before);
   if (said) co_return;
   for (Attempt& repair : *repairs) {
     if (repair.has_others() || (first_unknown && repair.unknown)) repair.left.push_back({said.error().message});
   }
+}
+
+// What is not needed by the index as it is now, an older one would miss: no start may need to replay it.
+Task<Status> Repair::sync_index_past(Lsn lsn) {
+  for (int tries = 0; core_.index().synced() < lsn; ++tries) {
+    if (tries == kSyncTriesMax) co_return fail(Code::kUnavailable, "the index is not durable so far yet");
+    if (tries > 0) co_await sleep_for(env_, kSyncAgainAfter);
+    CO_RETURN_IF_ERROR(core_.commit_index());
+    CO_RETURN_IF_ERROR(core_.writable());
+    const Status synced = co_await core_.sync_index();
+    if (!synced && synced.error().code != Code::kUnavailable) co_return synced;  // Else somebody is at it.
+  }
+  co_return Status{};
 }
 
 Task<Status> Repair::bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces) {

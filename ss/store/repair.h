@@ -107,6 +107,7 @@ class Repair final : public Mender {
   Task<Status> gather(Attempt* repair, std::span<const ChunkRow> chunks, const std::map<Lsn, FileId>* names);
   Task<Result<std::map<Lsn, FileId>>> names_in(Lsn from, Lsn to);
   Task<void> retell(std::vector<Attempt>* repairs);
+  Task<Status> sync_index_past(Lsn lsn);
   Task<Status> bring_version(VersionRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
   Task<Result<LogRecord>> version_from_partner(VersionRow row);
   Task<Status> bring_chunk(ChunkRow row, Attempt* repair, std::map<Lsn, Bytes>* pieces);
