@@ -80,12 +80,13 @@ TEST_F(FarClient, NoFolderMakesWayForALinkThatIsNoMore) {
   set_lines_of("alice", kNarrow);
   const CommandRun& sync = begin("SYNC --back --delete /t /back");
   world_.run_for(2s);
-  disk().put("/back/z/new", "not stored yet");
+  disk().put("/back/z/mine", "not stored yet");
   for (const char* line : {"DELETE /t/z", "CREATEFOLDER /t/z", "CREATE /t/z/new"})
     end(cluster_.client("admin").begin(line));
   ASSERT_TRUE(world_.run_until([&] { return sync.ended(); }, 2min));
-  EXPECT_THAT(sync.output(), HasSubstr("/t/z: was replaced"));
-  EXPECT_EQ(disk().peek("/back/z/new"), "not stored yet");
+  EXPECT_EQ(sync.status(), 0) << sync.output();
+  EXPECT_EQ(disk().peek("/back/z/new"), "");
+  EXPECT_EQ(disk().peek("/back/z/mine"), "not stored yet");
 }
 
 TEST_F(FarClient, AFolderThatBecomesAFileBeforeItsTurnIsNotPassedOverInSilence) {
