@@ -110,7 +110,7 @@ Task<void> NameNode::end_as_member(std::string why, std::string more) {
 void NameNode::end_as_given_up(const std::string& why) {
   fatal({Code::kConflict, me_.name() + " is given up: " + why +
                               "; start it with an empty --data and --join, or, if that --alone was a "
-                              "mistake, stop that one and start this one as it is"});
+                              "mistake, stop that one and start this one with --alone"});
 }
 
 Status NameNode::listen() {

@@ -127,6 +127,22 @@ TEST_F(SyncRace, WhatEitherSideHasGotSinceTheListingStays) {
   EXPECT_EQ(does("VIEWFOLDER /t"), "a\nb/\nbig\nsub/\n");
 }
 
+TEST_F(SyncRace, AFolderMakesWayOnAFullDiskToo) {
+  does("PUT -r /in /t");
+  ASSERT_TRUE(disk().rename("/in/sub", "/in/new") && disk().make_link("new", "/in/sub"));
+  world_.host("ss1").disk.leave_free(10 << 20);
+  world_.run_for(3s);
+  EXPECT_THAT(fails("SYNC --delete /in /t"), HasSubstr("left out for that, 1 name deleted"));
+  EXPECT_THAT(does("VIEWFOLDER /t"), Not(HasSubstr("sub/")));
+}
+
+TEST_F(SyncRace, NoTreeIsMadeBelowALinkThatLeadsNowhere) {
+  ASSERT_TRUE(disk().make_link("nowhere", "/in/dangling"));
+  does("PUT -r /in /t");
+  for (const char* line : {"SYNC /in /t/dangling/x", "CREATEFOLDER -p /t/dangling/x"})
+    EXPECT_THAT(fails(line), HasSubstr("/t/dangling: a link that leads nowhere"));
+}
+
 TEST_F(SyncRace, LinksLeadToATreeAndThroughItAfterwards) {
   ASSERT_TRUE(disk().make_link("sub", "/in/way"));
   does("PUT -r /in /t");
@@ -172,6 +188,7 @@ TEST_F(SyncRace, WhatCannotBeFetchedStaysUnderItsOldName) {
     const std::string told = fails("SYNC --back --delete /t /in");
     EXPECT_THAT(told, HasSubstr("got /t: "));
     EXPECT_THAT(told, HasSubstr("/t/new/photo"));
+    EXPECT_EQ(told.contains("/in/sub: is not fetched"), leaves_link) << told;
     EXPECT_THAT(told, HasSubstr("--delete was held back, because 1 name could not be fetched"));
     EXPECT_TRUE(disk().info("/in/sub/photo"));
     EXPECT_TRUE(disk().info("/in/new/c"));

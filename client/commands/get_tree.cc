@@ -276,7 +276,7 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
       } else if (entry.kind() == wire::KIND_FOLDER) {
         deeper->push_back({place, name, attributes_of(entry)});
       } else if (options.spare_folders && has_folder(*place, name)) {
-        ++tree->folders_spared;
+        tree->folders_spared.push_back(local);
       } else if (entry.kind() == wire::KIND_LINK && options.remove && has_folder(*place, name)) {
         tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
       } else if (entry.kind() == wire::KIND_LINK) {

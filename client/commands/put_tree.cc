@@ -87,6 +87,7 @@ class PutTree {
   Task<void> put_entry(const PutFolder* folder, std::string name, FileInfo info, const StoredEntry* there);
   Task<void> put(PutEntry entry);
   Task<void> replace_other_kinds();
+  Task<void> replace_folders();
   void check_top(const std::string& local);
   void would_put(const std::string& local, const std::string& remote);
   Task<Status> put_if_other(FileInfo info, std::string local, std::string remote, ListedFile listed);
@@ -349,7 +350,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     is_file ? would_put(local, remote) : tree_.would("link", remote);
     co_return;
   }
-  if (tree_.full) {
+  if (tree_.full && kind_there != wire::KIND_FOLDER) {
     ++tree_.without_room;
     co_return;
   }
@@ -386,6 +387,23 @@ Task<void> PutTree::replace_other_kinds() {
   for (PutEntry& entry : entries) {
     if (!entry.local.empty()) co_await put(std::move(entry));
   }
+}
+
+Task<void> PutTree::replace_folders() {
+  for (PutEntry& entry : over_folders_) {
+    if (tree_.stopped) break;
+    const auto now = disk_.info(entry.local);
+    if (!now || now->kind != entry.info.kind) continue;  // Not so any more.
+    if (tree_.full) {
+      // It goes as an extra does, to make room.
+      ++tree_.without_room;
+      co_await remove_extra(std::move(entry.remote), wire::KIND_FOLDER);
+      continue;
+    }
+    of_other_kind_.push_back(std::move(entry));
+    if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();
+  }
+  co_await finish_all();
 }
 
 Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
@@ -443,7 +461,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   if (!later.entries.empty()) extras_.push_back(std::move(later));
 }
 
-// The listings may be hours old: what either side has got since under such a name stays.
+// The listings may be hours old: a name stays that is here by now, or is another entry's in the store.
 Task<void> PutTree::remove_extras(std::span<const Extras> some) {
   std::vector<StoredFolder> there(some.size());
   std::vector<ListedFolder> wanted;
@@ -452,7 +470,9 @@ Task<void> PutTree::remove_extras(std::span<const Extras> some) {
   if (Status listed = co_await list_folders(&shell_->session, std::move(wanted)); !listed)
     tree_.stopped = std::move(listed).error();
   for (size_t i = 0; i < some.size() && !tree_.stopped; ++i) {
-    const auto here = disk_.list(some[i].folder.local);
+    const std::string& local = some[i].folder.local;
+    const auto here = disk_.list(local);
+    if (!here) tree_.check(local, tree_.unless_vanished_here(local, std::unexpected(here.error())));
     for (const auto& [name, id] : some[i].entries) {
       if (!here || tree_.stopped) break;
       const auto now = std::ranges::lower_bound(there[i], name, {}, &StoredEntry::name);
@@ -516,12 +536,8 @@ Task<Status> PutTree::run(PutFolder top) {
   next.reset();
   co_await finish_all();
   check_top(local);
-  for (PutEntry& entry : over_folders_) {
-    of_other_kind_.push_back(std::move(entry));
-    if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();
-  }
-  co_await finish_all();
   tree_.stop_for_away_pairs();
+  co_await replace_folders();
   for (std::span<const Extras> left = extras_; !left.empty() && !tree_.stopped;) {
     const auto some = left.first(std::min(left.size(), kFoldersListedAtOnce));
     left = left.subspan(some.size());

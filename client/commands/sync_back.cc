@@ -40,7 +40,7 @@ class SyncBack {
   void met(const StoredEntry& stored, const Error& error) {
     if (nobody_answered(error) && unsettled_.contains(stored.pair)) tree_->away.give_up(stored.pair);
   }
-  void cannot_read(const std::string& local, Error error);
+  void cannot_read(const Deeper& at, Error error);
   Task<bool> fetch(FolderPair top, std::shared_ptr<Folder> target, SyncOptions options);
   Task<void> remove_extras(std::shared_ptr<Folder> target);
   Task<Status> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
@@ -52,7 +52,8 @@ class SyncBack {
   std::vector<Deeper> deeper_;
   std::vector<std::pair<Deeper, std::vector<std::string>>> extras_;
   bool fetched_ = false;
-  bool walk_again_ = false;               // The fetch may open a folder that was closed.
+  std::vector<std::string>
+      closed_;  // The ways to folders that could not be read, and that the fetch may open.
   std::optional<bool> versions_missing_;  // Whether some may be; asked once.
 };
 
@@ -120,7 +121,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
   if (folder) {
     auto listed = folder->list();
     if (!listed) {
-      cannot_read(at.local, std::move(listed).error());
+      cannot_read(at, std::move(listed).error());
       co_return;
     }
     names = *std::move(listed);
@@ -179,9 +180,9 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
   tree_->check(at.remote, co_await remove_extra(std::move(folder), at, std::move(extra)));
 }
 
-void SyncBack::cannot_read(const std::string& local, Error error) {
-  if (options_.dry_run || fetched_) return tree_->check(local, std::unexpected(std::move(error)));
-  walk_again_ = true;
+void SyncBack::cannot_read(const Deeper& at, Error error) {
+  if (options_.dry_run || fetched_) return tree_->check(at.local, std::unexpected(std::move(error)));
+  closed_.push_back(at.way);
 }
 
 // False: nothing is to be deleted.
@@ -190,7 +191,8 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
   fetched_ = true;
   if (tree_->stopped && tree_->stopped->code == Code::kNoSpace)
     tree_->stopped->message += "; --delete deletes only when all is fetched";
-  if (tree_->stopped || (extras_.empty() && tree_->folders_spared == 0 && !walk_again_)) co_return false;
+  if (tree_->stopped || (extras_.empty() && tree_->folders_spared.empty() && closed_.empty()))
+    co_return false;
   const std::string held_back = "--delete was held back, because ";
   if (tree_->outdated > 0) {
     tree_->stopped = {Code::kUnavailable, held_back + "the newest version of " +
@@ -211,21 +213,30 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
 Task<void> SyncBack::fetch_and_delete(FolderPair top, std::shared_ptr<Folder> target) {
   SyncOptions options = options_;
   options.spare_folders = true;
-  if (!co_await fetch(top, target, options)) co_return;
-  if (tree_->folders_spared > 0) {
+  if (!co_await fetch(top, target, options)) {
+    for (const std::string& local : tree_->folders_spared)
+      tree_->check(
+          local, fail(Code::kNotEmpty, "is not fetched, because the folder of that name is not deleted yet"));
+    co_return;
+  }
+  if (!std::exchange(tree_->folders_spared, {}).empty()) {
     // It goes through the whole tree once more, and counts it anew.
     const uint64_t unchanged = tree_->unchanged;
     tree_->files = tree_->folders = tree_->links = tree_->bytes = tree_->folders_not_set = 0;
     tree_->failures.clear();
     options.spare_folders = options.checksum = false;
-    tree_->folders_spared = 0;
     const bool whole = co_await fetch(top, target, options);
     tree_->unchanged = std::min(unchanged, tree_->files);
     if (!whole) co_return;
   }
-  if (walk_again_) {
-    extras_.clear();
+  if (!closed_.empty()) {
+    auto earlier = std::exchange(extras_, {});
     co_await run(top.remote, top.id, top.local, target);
+    std::erase_if(extras_, [this](const auto& extras) {
+      return std::ranges::none_of(closed_,
+                                  [&](const std::string& way) { return extras.first.way.starts_with(way); });
+    });
+    std::ranges::move(earlier, std::back_inserter(extras_));
   }
   co_await remove_extras(std::move(target));
 }
@@ -262,7 +273,7 @@ Task<void> SyncBack::run(std::string path, uint64_t id, std::string local, std::
     if (at.above) {
       auto opened = at.above->open_folder(at.name);
       if (!opened) {
-        cannot_read(at.local, std::move(opened).error());
+        cannot_read(at, std::move(opened).error());
         continue;
       }
       folder = *std::move(opened);

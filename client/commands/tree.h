@@ -181,11 +181,11 @@ struct Tree {
   LineWindow reads;
   ProgressBar bar;
   AwayPairs away;
-  std::vector<Error> failures;     // Of single entries.
-  std::optional<Error> stopped;    // What ends it all.
-  std::optional<Error> held_back;  // Why nothing was deleted, though all else is done.
-  size_t folders_not_set = 0;      // Of the failures: a local folder has not got its mode or time.
-  uint64_t folders_spared = 0;     // Local ones that stand where a file or link belongs.
+  std::vector<Error> failures;              // Of single entries.
+  std::optional<Error> stopped;             // What ends it all.
+  std::optional<Error> held_back;           // Why nothing was deleted, though all else is done.
+  size_t folders_not_set = 0;               // Of the failures: a local folder has not got its mode or time.
+  std::vector<std::string> folders_spared;  // Local ones that stand where a file or link belongs.
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.
   uint64_t outdated = 0;   // Of the files: their newest version is missing.

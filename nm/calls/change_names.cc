@@ -62,7 +62,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     wire::Command command;
     if (change.has_create_folder()) {
       co_await make_way(change.create_folder(), user);
-      command = command_of(change.create_folder(), user);
+      command = command_of(change.create_folder(), user, *proposer_);
     } else if (change.has_create_link()) {
       co_await make_way(change.create_link().path(), user);
       command = command_of(change.create_link(), user);

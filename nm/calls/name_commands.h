@@ -5,16 +5,20 @@
 
 #include "common/wire/commands.pb.h"
 #include "common/wire/convert.h"
+#include "nm/catalogue/proposer.h"
+#include "nm/core/command_level.h"
 
 namespace understudy {
 
-inline wire::Command command_of(const wire::CreateFolderRequest& request, const std::string& user) {
+inline wire::Command command_of(const wire::CreateFolderRequest& request, const std::string& user,
+                                const Proposer& proposer) {
   wire::Command command;
   auto* folder = command.mutable_create_folder();
   folder->set_path(request.path());
   folder->set_parents(request.parents());
   folder->set_exist_ok(request.exist_ok());
   folder->set_owner(user);
+  folder->set_links_must_lead(proposer.all_know(kLevelOfLeadingLinks));
   put_attributes(*folder, attributes_of(request));
   return command;
 }

@@ -221,7 +221,7 @@ Task<void> NamespaceCalls::until_link_unused(wire::CommandOutcome done) {
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::create_folder(wire::CreateFolderRequest request, std::string user) {
   co_await make_way(request, user);
-  co_return co_await change(command_of(request, user), request.request(), user);
+  co_return co_await change(command_of(request, user, *proposer_), request.request(), user);
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::create_link(wire::CreateLinkRequest request, std::string user) {

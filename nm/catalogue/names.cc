@@ -22,6 +22,11 @@ Result<std::vector<std::string>> linked(const std::vector<std::string>& names, s
   return found;
 }
 
+std::string recovered_name(const Node& node) {
+  const std::string suffix = fmt::format(" (recovered {:016x})", number(node.id));
+  return check_name(node.name + suffix) ? node.name + suffix : suffix.substr(1);
+}
+
 }  // namespace
 
 // ---- Paths ------------------------------------------------------------------------------
@@ -161,6 +166,8 @@ void Catalogue::create_folder(const wire::CreateFolder& command, Change& change)
     if (there && there->kind == NodeKind::kLink && !last) {
       auto found = place(up_to(made_from), true);
       if (!found) return change.refuse(found.error());
+      if (!found->there && command.links_must_lead()) return change.refuse(Code::kNotFound, shown(up_to(made_from)) + ": a link that leads nowhere");
+      // In older logs the folder gets the link's name, in the place of its target.
       if (!found->there) folder = found->folder, path_size = found->path_size;
       there = std::move(found->there);
       size = found->path_size;
@@ -184,6 +191,15 @@ void Catalogue::create_folder(const wire::CreateFolder& command, Change& change)
     return change.refuse(Code::kNotFound, shown(up_to(made_from)) + ": no such folder");
   }
   if (auto may = check_right(folder, change.user, Right::kWrite); !may) return change.refuse(may.error());
+  // Older programs ended over two of one name, and may have logged more that counts on the new folder.
+  if (const auto taken = store_->child(folder, (*names)[made_from])) {
+    Node aside = *taken;
+    aside.name = recovered_name(aside);
+    aside.meta_version = change.index;
+    store_->update_node(*taken, aside);
+    folders_.forget(aside.id);
+    queue_name(aside, change);
+  }
   for (size_t i = made_from; i < names->size(); ++i) {
     Node node = new_node({.folder = folder, .name = (*names)[i]}, NodeKind::kFolder, change);
     if (!command.owner().empty()) node.owner = command.owner();

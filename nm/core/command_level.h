@@ -7,10 +7,11 @@
 namespace understudy {
 
 // Rises by one in a release that adds commands, or fields that change what a command does.
-inline constexpr uint32_t kLevelOfMoves = 1;       // Also Together, and the fields that came with them.
-inline constexpr uint32_t kLevelOfRuns = 2;        // create_file_beside.
-inline constexpr uint32_t kLevelOfSingleRuns = 3;  // create_file_in_run.
-inline constexpr uint32_t kLevelOfOwedNames = 4;   // RegisterServer.names_at_once.
-inline constexpr uint32_t kCommandLevel = kLevelOfOwedNames;
+inline constexpr uint32_t kLevelOfMoves = 1;         // Also Together, and the fields that came with them.
+inline constexpr uint32_t kLevelOfRuns = 2;          // create_file_beside.
+inline constexpr uint32_t kLevelOfSingleRuns = 3;    // create_file_in_run.
+inline constexpr uint32_t kLevelOfOwedNames = 4;     // RegisterServer.names_at_once.
+inline constexpr uint32_t kLevelOfLeadingLinks = 5;  // CreateFolder.links_must_lead.
+inline constexpr uint32_t kCommandLevel = kLevelOfLeadingLinks;
 
 }  // namespace understudy
