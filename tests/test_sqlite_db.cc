@@ -255,6 +255,9 @@ TEST(SqliteLog, IsWrittenInFewCalls) {
 Task<void> checkpoint_aside(Env& env, SqliteDb* db, Status* done) { *done = co_await db->checkpoint(env); }
 
 TEST_F(SqliteDbTest, ACheckpointWithoutADescriptorIsNoDamage) {
+#if __has_feature(address_sanitizer)
+  GTEST_SKIP() << "the sanitizer's check of virtual calls opens a pipe";
+#endif
   UvRuntime runtime;
   commit(1);
   rlimit before{};
