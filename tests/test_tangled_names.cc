@@ -75,5 +75,12 @@ TEST_F(OlderLogs, WhatFollowsAFolderBelowADanglingLinkCountsAsItDid) {
   EXPECT_EQ(catalogue_->path_of(FileId{dangling}), fmt::format("/dangling (recovered {:016x})", dangling));
 }
 
+TEST_F(OlderLogs, ALongNameThatMakesWayCanStillBeReached) {
+  const std::string path = "/" + std::string(255, 'n');
+  const uint64_t dangling = done(link(path, "nowhere")).object_id();
+  done(folder(path + "/x", true));
+  EXPECT_TRUE(catalogue_->find(fmt::format("/(recovered {:016x})", dangling)));
+}
+
 }  // namespace
 }  // namespace understudy

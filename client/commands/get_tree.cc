@@ -43,8 +43,8 @@ struct Place {
     --open->count;
     open->closed.notify_all();
     auto set = folder->set_attributes(attributes);
-    // Of a folder that was there for all, a disk's own say, the time is not the user's to set.
     const size_t failed = tree->failures.size();
+    // Of a folder that was there for all, a disk's own say, the time is not the user's to set.
     if (depth > 0 || set || set.error().code != Code::kDenied) tree->check(local, set);
     tree->folders_not_set += tree->failures.size() - failed;
     // One by one: a tree may be deeper than destructors can call each other.

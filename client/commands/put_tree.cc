@@ -393,7 +393,7 @@ Task<void> PutTree::replace_folders() {
   for (PutEntry& entry : over_folders_) {
     if (tree_.stopped) break;
     const auto now = disk_.info(entry.local);
-    if (!now || now->kind != entry.info.kind) continue;  // Not so any more.
+    if (!now || now->kind != entry.info.kind) continue;  // The listing may be hours old.
     if (tree_.full) {
       // It goes as an extra does, to make room.
       ++tree_.without_room;

@@ -67,7 +67,7 @@ class Locations {
     auto known = known_.find(path);
     return known != known_.end() && env_.clock.now() < known->second.until;
   }
-  // What files are located in. Without a path: none.
+  // Sent with each question for a file, while a command writes a tree. Otherwise it has no path.
   wire::InTree& tree() { return tree_; }
   KnownFolders* folders() { return &folders_; }
   // Its server refused with this: asked again before it is used, unless nobody answers and it may still be

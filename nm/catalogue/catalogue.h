@@ -343,10 +343,10 @@ class Catalogue {
   // ---- Whether this is the newest copy of the catalogue. starts.cc
   // What storage servers are told to remember.
   wire::LogMark log_mark() const;
-  // What other name nodes are told: as raft::Forks::SpanAt.
-  std::optional<raft::StartSpan> start_span(uint64_t index) const;
   // What they are to remember of users.
   wire::UserMarks user_marks();
+  // What other name nodes are told: as raft::Forks::SpanAt.
+  std::optional<raft::StartSpan> start_span(uint64_t index) const;
   // That server remembers, or may know, what is not here: this is an older copy.
   bool is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark) const;
   // It was away when names were last taken over from the storage servers.

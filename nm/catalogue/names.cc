@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include "nm/catalogue/change.h"
+#include "nm/catalogue/recovered_name.h"
 
 namespace understudy {
 namespace {
@@ -20,11 +21,6 @@ Result<std::vector<std::string>> linked(const std::vector<std::string>& names, s
   if (!found) return fail(Code::kNotFound, shown(target) + ": a link that leads nowhere");
   found->insert(found->end(), names.begin() + static_cast<std::ptrdiff_t>(count), names.end());
   return found;
-}
-
-std::string recovered_name(const Node& node) {
-  const std::string suffix = fmt::format(" (recovered {:016x})", number(node.id));
-  return check_name(node.name + suffix) ? node.name + suffix : suffix.substr(1);
 }
 
 }  // namespace

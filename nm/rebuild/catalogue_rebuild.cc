@@ -11,6 +11,7 @@
 #include "common/base/checksum.h"
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/catalogue/recovered_name.h"
 #include "nm/catalogue/tree_lists.h"
 #include "nm/rebuild/seen_object.h"
 #include "nm/servers/server_calls.h"
@@ -483,7 +484,7 @@ void CatalogueRebuild::insert_named(Node node) {
   if (auto there = store_->child(node.parent, node.name)) {
     // One of them was renamed or removed, and nobody who is here was told: the newer one keeps the name.
     Node loser = node.meta_version > there->meta_version ? *there : node;
-    loser.name += fmt::format(" (recovered {:016x})", number(loser.id));
+    loser.name = recovered_name(loser);
     loser.meta_version = summary_.index;
     ++summary_.renamed;
     if (loser.id != there->id) {

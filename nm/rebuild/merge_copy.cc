@@ -7,6 +7,7 @@
 
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/catalogue/recovered_name.h"
 #include "nm/catalogue/starts.h"
 #include "nm/rebuild/seen_object.h"
 
@@ -388,7 +389,7 @@ Status CatalogueRebuild::place_names() {
     if (auto there = store_->child(node.parent, node.name); there && there->id != node.id) {
       // One of them was renamed or removed, and nobody who is here was told: the newer one keeps the name.
       Node loser = there->meta_version > node.meta_version ? node : *there;
-      loser.name += fmt::format(" (recovered {:016x})", number(loser.id));
+      loser.name = recovered_name(loser);
       loser.meta_version = greatest_ + kRebuildMargin;
       ++summary_.renamed;
       if (loser.id == node.id) {
