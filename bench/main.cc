@@ -236,7 +236,7 @@ int main(int argc, char** argv) {
   app.add_flag("--insecure", insecure, "the cluster runs without TLS");
   CLI11_PARSE(app, argc, argv);
   program.options.time = std::chrono::seconds(seconds);
-  (void)room_for_clients();  // Raises the limit of descriptors.
+  (void)share_descriptors();  // Raises the limit of descriptors.
 
   bool needs_cluster = false;
   for (const auto& operation : program.operations) {

@@ -136,7 +136,7 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   options.balances_by_itself = flags.balance == "auto";
   ASSIGN_OR_RETURN(options.stop_limit, parse_stop_timeout(flags));
   options.folder = flags.data;
-  options.clients_max = room_for_clients();
+  options.clients_max = share_descriptors().clients;
   options.listen = flags.listen;
   options.advertise = flags.advertise;
   options.join = names_of(flags.join);

@@ -254,7 +254,9 @@ int run_main(int argc, char** argv) {
     std::fprintf(stderr, "error: %s\n", checked.error().to_string().c_str());
     return kExitUsage;
   }
-  server.clients_max = room_for_clients();
+  const DescriptorShares descriptors = share_descriptors();
+  server.clients_max = descriptors.clients;
+  server.spare_descriptors = descriptors.spare;
   (void)log_open({.level = LogLevel::kOff});  // Standard error cannot fail to open.
   Status ended;
   {

@@ -55,6 +55,7 @@ Task<Status> StorageServer::open() {
   FileStoreOptions store;
   store.folder = options_.folder;
   store.compress = options_.compress;
+  store.spare_descriptors = options_.spare_descriptors;
   store.compaction_bytes_per_second = options_.compaction_mib_per_second << 20;
   store.segment_size = options_.segment_size;
   store.checkpoint_records = options_.checkpoint_records;

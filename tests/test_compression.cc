@@ -45,6 +45,11 @@ TEST(CompressedFrame, GrowsWithinBounds) {
   EXPECT_FALSE(decompress_frame(too_short, kFrameLimits));
 }
 
+size_t packed_segments(StoreOnHost& ss) {
+  return std::ranges::count_if(ss.disk().find("/data/segments")->entries,
+                               [](const auto& file) { return file.first.ends_with(".pack"); });
+}
+
 // Small and large texts in several segments.
 struct StoredTexts {
   static constexpr uint64_t kFiles = 12;
@@ -70,10 +75,7 @@ struct StoredTexts {
   bool has_format(char format) {
     return ss.disk().peek("/data/store")->contains(std::string("format ") + format);
   }
-  size_t packed() {
-    return std::ranges::count_if(ss.disk().find("/data/segments")->entries,
-                                 [](const auto& file) { return file.first.ends_with(".pack"); });
-  }
+  size_t packed() { return packed_segments(ss); }
 
   sim::SimWorld world;
   StoreOnHost ss{world, "ss1"};
@@ -104,6 +106,22 @@ TEST(CompressedStore, PhotosAreNotWrittenAgain) {
   for (uint64_t file = 102; file < 110; ++file) texts.ss.put(file, some_bytes(file, 100'000));
   texts.stored();
   EXPECT_EQ(texts.packed(), packed);
+}
+
+// What describes them would get shorter, but packing leaves that as it is.
+TEST(CompressedStore, NorAreSmallFilesThatDoNotGetShorter) {
+  for (const size_t size : {100, 600}) {
+    sim::SimWorld world(1);
+    StoreOnHost ss(world, "ss1");
+    ss.options.segment_size = 128 << 10;
+    ASSERT_TRUE(ss.open());
+    for (uint64_t file = 1; file < 2'000; ++file) ss.put(file, some_bytes(1, size));
+    world.run_for(5s);
+    EXPECT_EQ(packed_segments(ss), 0u) << size;
+    for (uint64_t file = 2'000; file < 2'500; ++file) ss.put(file, some_text(file, 600));
+    world.run_for(5s);
+    EXPECT_GT(packed_segments(ss), 0u) << size;
+  }
 }
 
 // Each merging would take all that came before apart once more.

@@ -88,6 +88,7 @@ Task<Result<std::shared_ptr<const PackedTable>>> load_packed(std::shared_ptr<Fil
                                        checksum(BytesView(bytes).substr(0, bytes.size() - 8))) {
     co_return fail(Code::kCorrupt, path + ": a damaged table");
   }
+  table->marks.reserve(bytes.size() / 16);
   for (size_t i = 0; i + 16 < bytes.size(); i += 16) {
     table->marks.push_back(
         {Lsn{load_fixed<uint64_t>(bytes.data() + i)}, load_fixed<uint64_t>(bytes.data() + i + 8)});

@@ -8,8 +8,9 @@
 namespace understudy {
 namespace {
 
-constexpr size_t kOpenFilesMax = 64;
 constexpr int kLookedForAtOnce = 16;
+
+uint64_t bytes_of(const PackedTable* table) { return table ? table->marks.capacity() * sizeof(PackedTable::Mark) : 0; }
 
 }  // namespace
 
@@ -99,7 +100,7 @@ Task<Result<OpenSegment>> SegmentFiles::open_any(Lsn base) {
     co_return OpenSegment{std::move(file), nullptr, path};
   }
   if (found->second.file) {
-    found->second.used = ++uses_;
+    note_use(found->second);
     co_return OpenSegment{found->second.file, found->second.packed, path};
   }
   const Lsn end = *found->second.packed_end;
@@ -118,12 +119,7 @@ Task<Result<OpenSegment>> SegmentFiles::open_any(Lsn base) {
   }
   // Packed anew meanwhile, it is an older one: good for this reader only.
   found = segments_.find(base);
-  if (packings == packings_ && found != segments_.end() && !found->second.file) {
-    found->second.file = file;
-    found->second.packed = packed;
-    found->second.used = ++uses_;
-    close_least_used();
-  }
+  if (packings == packings_ && found != segments_.end() && !found->second.file) hold(base, file, packed);
   co_return OpenSegment{std::move(file), std::move(packed), path};
 }
 
@@ -144,7 +140,7 @@ Task<Status> SegmentFiles::put_packed(Lsn base, Lsn end) {
   CO_RETURN_IF_ERROR(env_.disk.rename(packing_path(), packed));
   ++packings_;
   // From here on new readers take the new file, which holds all that they may ask for.
-  segments_.erase(segments_.lower_bound(base), segments_.lower_bound(end));
+  forget(base, end);
   segments_[base].packed_end = end;
   recovered_.erase(recovered_.lower_bound(base), recovered_.lower_bound(end));
   CO_RETURN_IF_ERROR(co_await sync_folder_aside(env_, folder_));
@@ -157,12 +153,13 @@ Result<std::shared_ptr<File>> SegmentFiles::open(Lsn base) {
   auto found = segments_.find(base);
   if (found == segments_.end()) return fail(Code::kNotFound, path(base) + ": no such segment");
   Segment& segment = found->second;
-  segment.used = ++uses_;
-  if (!segment.file) {
-    ASSIGN_OR_RETURN(segment.file, env_.disk.open(path(base), OpenMode::kReadWrite));
-    close_least_used();
+  if (segment.file) {
+    note_use(segment);
+    return segment.file;
   }
-  return segment.file;
+  ASSIGN_OR_RETURN(std::shared_ptr<File> file, env_.disk.open(path(base), OpenMode::kReadWrite));
+  hold(base, file, nullptr);
+  return file;
 }
 
 Result<std::shared_ptr<File>> SegmentFiles::create(Lsn base) {
@@ -177,8 +174,8 @@ Result<std::shared_ptr<File>> SegmentFiles::create(Lsn base) {
 
 Task<Status> SegmentFiles::keep(Lsn base, std::shared_ptr<File> file) {
   CO_RETURN_IF_ERROR(co_await sync_folder_aside(env_, folder_));
-  segments_[base] = {.file = std::move(file), .used = ++uses_, .packed_end = {}, .packed = nullptr};
-  close_least_used();
+  forget(base, Lsn{number(base) + 1});
+  hold(base, std::move(file), nullptr);
   co_return Status{};
 }
 
@@ -186,7 +183,7 @@ Status SegmentFiles::remove(Lsn base) {
   // Until it is gone it is known: the next one must not go before it.
   const Status removed = env_.disk.remove(path(base));
   if (!removed && removed.error().code != Code::kNotFound) return removed;
-  segments_.erase(base);
+  forget(base, Lsn{number(base) + 1});
   return env_.disk.sync_folder(folder_);
 }
 
@@ -222,17 +219,27 @@ std::vector<Lsn> SegmentFiles::bases_from(Lsn from) const {
   return bases;
 }
 
-void SegmentFiles::close_least_used() {
-  size_t open = 0;
-  Segment* least = nullptr;
-  for (auto& [base, segment] : segments_) {
-    if (!segment.file) continue;
-    ++open;
-    if (!least || segment.used < least->used) least = &segment;
+void SegmentFiles::hold(Lsn base, std::shared_ptr<File> file, std::shared_ptr<const PackedTable> packed) {
+  Segment& segment = segments_[base];
+  table_bytes_ += bytes_of(packed.get());
+  segment.file = std::move(file);
+  segment.packed = std::move(packed);
+  segment.use = uses_.insert(uses_.end(), base);
+  while (uses_.size() > 1 && (uses_.size() > limits_.files || table_bytes_ > limits_.table_bytes)) {
+    close(segments_.at(uses_.front()));
   }
-  if (open <= kOpenFilesMax) return;
-  least->file = nullptr;
-  least->packed = nullptr;
+}
+
+void SegmentFiles::close(Segment& segment) {
+  if (!segment.file) return;
+  uses_.erase(segment.use);
+  table_bytes_ -= bytes_of(segment.packed.get());
+  segment.file = nullptr;
+  segment.packed = nullptr;
+}
+
+void SegmentFiles::forget(Lsn from, Lsn to) {
+  for (auto at = segments_.lower_bound(from); at != segments_.end() && at->first < to; at = segments_.erase(at)) close(at->second);
 }
 
 }  // namespace understudy

@@ -2,6 +2,7 @@
 // recently used ones open.
 #pragma once
 
+#include <list>
 #include <map>
 #include <memory>
 #include <set>
@@ -21,9 +22,15 @@ struct OpenSegment {
   std::string path;
 };
 
+// Of what stays open. To open a packed segment costs several times as much as to read a small record of it.
+struct OpenLimits {
+  size_t files = 64;                // Each may take two descriptors.
+  uint64_t table_bytes = 32 << 20;  // A table has up to a thousandth of its file's size.
+};
+
 class SegmentFiles {
  public:
-  SegmentFiles(Env& env, std::string folder) : env_(env), folder_(std::move(folder)) {}
+  SegmentFiles(Env& env, std::string folder, OpenLimits limits) : env_(env), folder_(std::move(folder)), limits_(limits) {}
 
   // From now on a packed segment whose header or table is damaged is read by what its records
   // say. (Else it is CORRUPT.)
@@ -78,19 +85,25 @@ class SegmentFiles {
  private:
   struct Segment {
     std::shared_ptr<File> file;  // Null: closed.
-    uint64_t used = 0;
+    std::list<Lsn>::iterator use;  // Of an open one.
     std::optional<Lsn> packed_end;
     std::shared_ptr<const PackedTable> packed;  // Of an open packed one.
     uint64_t bytes = 0;                         // Of a packed one; 0: not asked yet.
   };
-  void close_least_used();
+  // It closes the least recently used ones, as far as they are too many.
+  void hold(Lsn base, std::shared_ptr<File> file, std::shared_ptr<const PackedTable> packed);
+  void close(Segment& segment);
+  void note_use(const Segment& segment) { uses_.splice(uses_.end(), uses_, segment.use); }
+  void forget(Lsn from, Lsn to);
   Status check_there(Lsn base) const;
   std::string packing_path() const { return folder_ + "/packing.new"; }
 
   Env& env_;
   std::string folder_;
+  OpenLimits limits_;
   std::map<Lsn, Segment> segments_;
-  uint64_t uses_ = 0;
+  std::list<Lsn> uses_;  // The open ones, the most recently used last.
+  uint64_t table_bytes_ = 0;
   uint64_t packings_ = 0;
   Lsn looked_upto_ = kNoLsn;
   StoreId recover_as_;

@@ -41,7 +41,7 @@ SegmentLog::SegmentLog(Env& env, SegmentLogOptions options, std::unique_ptr<Segm
 
 Task<Result<std::unique_ptr<SegmentLog>>> SegmentLog::open(Env& env, SegmentLogOptions options, Lsn from,
                                                            Replay replay) {
-  auto files = std::make_unique<SegmentFiles>(env, options.folder);
+  auto files = std::make_unique<SegmentFiles>(env, options.folder, options.open);
   if (options.damaged) files->recover_as(options.store_id);
   CO_ASSIGN_OR_RETURN(LogEnd found, co_await replay_log(env, &options, files.get(), std::move(replay), from));
   std::unique_ptr<SegmentLog> log(new SegmentLog(env, std::move(options), std::move(files), found.end));
@@ -82,8 +82,10 @@ LogRecord decoded(const std::pair<const Lsn, Bytes>& record) {
           bytes.substr(kRecordHeaderSize + header.head_size, header.body_size)};
 }
 
-// A packed segment's table leads near a small record; the headers from there on lead to it.
-Task<Result<uint64_t>> offset_in_packed(OpenSegment segment, Lsn lsn) {
+// A packed segment's table leads near a small record; the headers from there on lead to it. `checking` gets to
+// look at it, if it was read on that way.
+Task<Result<uint64_t>> offset_in_packed(OpenSegment segment, std::shared_ptr<Checking> checking) {
+  const Lsn lsn = checking->lsn;
   auto block = segment.packed->block_of(lsn);
   if (block && block->exact) co_return block->begin;
   if (block) {
@@ -93,7 +95,10 @@ Task<Result<uint64_t>> offset_in_packed(OpenSegment segment, Lsn lsn) {
       const Lsn found = lsn_in_header(BytesView(bytes).substr(at));
       RecordHeader header;
       if (!decode_record_header(BytesView(bytes).substr(at), found, header)) break;
-      if (found == lsn) co_return block->begin + at;
+      if (found == lsn) {
+        checking->look(BytesView(bytes).substr(at));
+        co_return block->begin + at;
+      }
       at += record_size(header.payload_size());
     }
     // Behind something damaged no header leads on; each record says where it stands.
@@ -124,23 +129,24 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   std::shared_ptr<File> file;
   std::string packed_path;
   auto damage = [&](const char* what) { return damaged(packed_path.empty() ? files_->path(base) : packed_path, offset, what); };
+  auto checking = std::make_shared<Checking>(lsn);
   if (!files_->is_packed(base)) {
     CO_ASSIGN_OR_RETURN(file, files_->open(base));
   } else {
     CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
-    CO_ASSIGN_OR_RETURN(offset, co_await offset_in_packed(segment, lsn));
+    CO_ASSIGN_OR_RETURN(offset, co_await offset_in_packed(segment, checking));
     // The caller knows its full size only.
     size_hint = static_cast<uint32_t>(std::min<uint64_t>(size_hint, segment.packed->block_of(lsn)->end - offset));
     file = std::move(segment.file);
     packed_path = std::move(segment.path);
   }
-  auto checking = std::make_shared<Checking>(lsn);
   const uint32_t first_size = kRecordHeaderSize + size_hint;
-  // Checked by the thread that has read it, while its processor still holds the bytes.
-  if (DirectIo* direct = through == Through::kPastCache ? way_past_cache(*file, offset, first_size) : nullptr) {
+  const bool unread = !checking->header;
+  if (DirectIo* direct = unread && through == Through::kPastCache ? way_past_cache(*file, offset, first_size) : nullptr) {
+    // Checked by the thread that has read it, while its processor still holds the bytes.
     auto first = direct->read_direct(offset, first_size, [checking](BytesView bytes) { checking->look(bytes); });
     CO_RETURN_IF_ERROR(co_await first);
-  } else {
+  } else if (unread) {
     auto first = file->read(offset, first_size);
     CO_ASSIGN_OR_RETURN(const Bytes bytes, co_await first);
     checking->look(bytes);
@@ -420,13 +426,16 @@ Task<Result<PackedHeader>> SegmentLog::packed_header(Lsn lsn) {
   co_return segment.packed ? segment.packed->header : PackedHeader{};
 }
 
-Task<Result<std::vector<Bytes>>> SegmentLog::sample(Lsn base, uint32_t pieces, uint32_t piece_size) {
+Task<Result<LogSample>> SegmentLog::sample(Lsn base, uint32_t pieces, uint32_t piece_size) {
   CO_ASSIGN_OR_RETURN(const std::unique_ptr<File> file, env_.disk.open(files_->path(base), OpenMode::kRead));
   CO_ASSIGN_OR_RETURN(const uint64_t size, file->size());
-  std::vector<Bytes> sample;
-  for (uint64_t at = 0; at < size; at += std::max<uint64_t>(size / pieces + 1, piece_size)) {
-    auto read = file->read(at, piece_size);
-    CO_ASSIGN_OR_RETURN(sample.emplace_back(), co_await read);
+  const Lsn first{number(base) + kSegmentHeaderSize}, end = files_->end_of(base).value_or(durable_end());
+  const uint64_t step = std::max<uint64_t>(size / pieces + 1, piece_size);
+  LogSample sample;
+  for (uint64_t at = 0; at < size; at += step) {
+    auto read = file->read(at / 8 * 8, piece_size);
+    CO_ASSIGN_OR_RETURN(const Bytes piece, co_await read);
+    sample.add(piece, first, end);
   }
   co_return sample;
 }

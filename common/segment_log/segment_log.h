@@ -13,6 +13,7 @@
 #include <set>
 #include <string>
 
+#include "common/segment_log/log_sample.h"
 #include "common/segment_log/log_writer.h"
 
 namespace understudy {
@@ -37,6 +38,7 @@ struct SegmentLogOptions {
   bool may_lose_end = false;
   // The replay tries blocks again that the disk cannot read, for so long in all.
   Duration patience{};
+  OpenLimits open = {};
 };
 
 // A segment behind which another one follows: it does not change any more, but by pack().
@@ -107,8 +109,8 @@ class SegmentLog {
   Task<Result<uint64_t>> pack(Lsn base, Lsn end, PackOptions options);
   // Of the segment in which `lsn` stands; of a plain one an empty one, which was packed at kNoLsn.
   Task<Result<PackedHeader>> packed_header(Lsn lsn);
-  // So many pieces from all over a segment's file, as they stand there.
-  Task<Result<std::vector<Bytes>>> sample(Lsn base, uint32_t pieces, uint32_t piece_size);
+  // Of so many pieces from all over a segment's file.
+  Task<Result<LogSample>> sample(Lsn base, uint32_t pieces, uint32_t piece_size);
   // The next append begins another segment.
   void close_last_segment() { writer_.close_segment(); }
   // Bytes of all segment files.

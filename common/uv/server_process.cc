@@ -83,17 +83,20 @@ void write_process_metrics(std::string_view program, MetricsPage* page) {
   page->gauge("open_files_max", "How many there may be.", files.rlim_cur);
 }
 
-size_t room_for_clients() {
+DescriptorShares share_descriptors() {
   constexpr rlim_t kOwnFiles = 200;
   constexpr rlim_t kClientsMax = 16000;
+  constexpr rlim_t kSpareMax = 32768;  // For the segments of a terabyte. The kernel keeps some memory for each.
   rlimit limit{};
-  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return kOwnFiles;
-  if (limit.rlim_cur < limit.rlim_max) {
-    limit.rlim_cur = std::min(limit.rlim_max, kClientsMax + kOwnFiles);
+  if (getrlimit(RLIMIT_NOFILE, &limit) != 0) return {kOwnFiles, 0};
+  if (const rlim_t wanted = std::min(limit.rlim_max, kOwnFiles + kClientsMax + kSpareMax); limit.rlim_cur < wanted) {
+    limit.rlim_cur = wanted;
     setrlimit(RLIMIT_NOFILE, &limit);
     getrlimit(RLIMIT_NOFILE, &limit);
   }
-  return std::min(kClientsMax, limit.rlim_cur > 2 * kOwnFiles ? limit.rlim_cur - kOwnFiles : limit.rlim_cur / 2);
+  const rlim_t left = limit.rlim_cur > 2 * kOwnFiles ? limit.rlim_cur - kOwnFiles : limit.rlim_cur / 2;
+  const rlim_t clients = std::min(kClientsMax, left);
+  return {clients, std::min(kSpareMax, left - clients)};
 }
 
 Status open_server_log(const ServerFlags& flags) {

@@ -50,8 +50,12 @@ Task<void> end_at_last(Env& env, Duration stop_timeout);
 // Build, start, processor time, memory and open files of this process.
 void write_process_metrics(std::string_view program, MetricsPage* page);
 
-// How many connections there are descriptors for, once the limit was raised as far as may be.
-size_t room_for_clients();
+// Raises the limit of descriptors, as far as may be and is of use. Some are set aside for what every server has open.
+struct DescriptorShares {
+  size_t clients = 0;
+  size_t spare = 0;  // What is left when all of those have come.
+};
+DescriptorShares share_descriptors();
 
 // Logs into DIR/log.
 Status open_server_log(const ServerFlags& flags);

@@ -42,6 +42,7 @@ struct StorageServerOptions {
   Address listen = "127.0.0.1:0";
   Address advertise;                     // Empty: what listen came to.
   size_t clients_max = 8000;             // Connections at once.
+  size_t spare_descriptors = 0;          // Beside theirs.
   std::optional<bool> compress;                    // Not set: on the network, and on the disk as FileStoreOptions says.
   uint64_t compaction_mib_per_second = 32;         // 0: no limit.
   uint64_t segment_size = 0;                       // As in FileStoreOptions, and the next two.

@@ -14,14 +14,13 @@ constexpr uint32_t kPieceSampled = 4 << 10;
 
 // A segment is written once more for it: an eighth of it should go.
 Task<bool> gets_shorter(SegmentLog* log, Lsn base) {
-  auto pieces = co_await log->sample(base, kPiecesSampled, kPieceSampled);
-  if (!pieces) co_return false;  // The scrubber tells of what cannot be read.
-  uint64_t bytes = 0, saved = 0;
-  for (const Bytes& piece : *pieces) {
-    bytes += piece.size();
-    if (auto shorter = compress(piece, Effort::kQuick)) saved += piece.size() - shorter->size();
+  auto sample = co_await log->sample(base, kPiecesSampled, kPieceSampled);
+  if (!sample) co_return false;  // The scrubber tells of what cannot be read.
+  uint64_t saved = 0;
+  for (const Bytes& body : sample->bodies) {
+    if (auto shorter = compress(body, Effort::kQuick)) saved += body.size() - shorter->size();
   }
-  co_return saved > bytes / 8;
+  co_return saved > sample->bytes / 8;
 }
 
 }  // namespace

@@ -98,6 +98,7 @@ Task<Status> StoreCore::open_log() {
   CO_ASSIGN_OR_RETURN(auto disk, env_.disk.space(options_.folder));
   options.segment_size = segment_size_ =
       options_.segment_size ? options_.segment_size : segment_size_for(disk.total_bytes);
+  options.open.files += options_.spare_descriptors / 2;
   options.may_lose_end = true;
   options.patience = kWaitForDisk;
   // The rest of the store is not held back by it: it is read from the partner (repair.cc).

@@ -65,6 +65,7 @@ struct FileStoreOptions {
   // programs can open (folder.h).
   std::optional<bool> compress = std::nullopt;
   uint64_t segment_size = 0;  // 0: what suits the disk.
+  size_t spare_descriptors = 0;  // With them more segments stay open.
   uint64_t checkpoint_records = 10'000;  // After so many the index is made durable, so that a start replays little.
   size_t hash_lanes = kHashLanes;  // So many chunks are hashed in the time of one; hash_lanes_here() tells.
   // The index is made anew from the log, whatever state it is in.
