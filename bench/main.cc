@@ -224,6 +224,8 @@ int main(int argc, char** argv) {
   app.add_option("--log-mib", program.options.log_mib, "append: how long each is before")->capture_default_str();
   app.add_option("--files-once", program.options.files_once, "read-once, stat-once: how many files, in all")->check(CLI::Range(1, 10'000'000))->capture_default_str();
   app.add_option("--heap", program.options.heap, "the folder that fill puts so many files into; read-once and stat-once take those");
+  app.add_option("--filled", program.options.filled, "files that the heap has: fill goes on behind them; read-once and stat-once choose among all")->check(CLI::Range(0, 1'000'000'000));
+  app.add_flag("--text", program.options.text, "small files hold text, which gets shorter by compression");
   app.add_flag("--one-session", program.options.one_session, "the clients share one session and its connections, as the tasks of one program would");
   app.add_flag("--in-order", program.options.in_order, "read-once, stat-once: in the order in which the files were made, not in a random one");
   app.add_option("--big-bytes", program.options.big_bytes, "bytes of the big file")->capture_default_str();

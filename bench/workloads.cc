@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <cstdlib>
-#include <numeric>
 #include <random>
 #include <utility>
 
@@ -18,6 +17,7 @@ namespace {
 constexpr uint64_t kNoCount = UINT64_MAX;
 constexpr uint32_t kFilesInFolder = 100;  // Of those that are taken once.
 constexpr uint32_t kWritersAtOnce = 32;
+constexpr std::string_view kLetters = "eeeetta ";  // Compressed, a quarter to a third is left, as of source code.
 
 class CountingSink final : public client::Sink {
  public:
@@ -43,7 +43,7 @@ Workloads::Workloads(Env& env, Options options) : env_(env), options_(std::move(
   folder_ = fmt::format("/bench-{:016x}", env_.random.next());
   content_.resize(options_.size_bytes);
   std::mt19937 random(1);  // A later run compares what this one has written.
-  for (auto& byte : content_) byte = static_cast<char>(random());
+  for (auto& byte : content_) byte = options_.text ? kLetters[random() % kLetters.size()] : static_cast<char>(random());
   sessions_ = new_sessions();
 }
 
@@ -259,9 +259,11 @@ Task<void> Workloads::take_each(Taking taking, client::Session* session, Heap* h
 
 Task<void> Workloads::fill_some(Heap* heap) {
   const size_t together = kChunkSizeMax / std::max<size_t>(content_.size(), 1);
-  while (heap->next < options_.files_once && first_error_.empty()) {
-    auto file = static_cast<uint32_t>(std::exchange(heap->next, heap->next + kFilesInFolder));
-    const uint32_t end = std::min(file + kFilesInFolder, options_.files_once);
+  const uint32_t all = options_.filled + options_.files_once;
+  while (heap->next < all && first_error_.empty()) {
+    auto file = static_cast<uint32_t>(heap->next);
+    const uint32_t end = std::min((file / kFilesInFolder + 1) * kFilesInFolder, all);
+    heap->next = end;
     wire::CreateFolderRequest request;
     request.set_path(fmt::format("{}/d{}", heap->folder, file / kFilesInFolder));
     request.set_parents(true);
@@ -280,7 +282,7 @@ Task<void> Workloads::fill_some(Heap* heap) {
 
 Task<Status> Workloads::fill() {
   if (options_.heap.empty()) co_return fail(Code::kInvalid, "name a folder with --heap");
-  Heap heap{.folder = options_.heap};
+  Heap heap{.folder = options_.heap, .next = options_.filled};
   first_error_.clear();
   const SteadyTime began = SteadyClock::now();
   TaskGroup group(env_.executor);
@@ -294,8 +296,10 @@ Task<Status> Workloads::fill() {
 
 Task<Status> Workloads::each_once(std::string operation) {
   Heap heap{.folder = options_.heap.empty() ? folder_ + "/once" : options_.heap};
-  heap.order.resize(options_.files_once);
-  std::iota(heap.order.begin(), heap.order.end(), 0);
+  const uint32_t all = options_.heap.empty() ? options_.files_once : std::max(options_.filled, options_.files_once);
+  // One out of each equal share of them.
+  const uint32_t share = all / options_.files_once;
+  for (uint32_t i = 0; i < options_.files_once; ++i) heap.order.push_back(i * share + static_cast<uint32_t>(env_.random.next() % share));
   if (once_folder_.empty() && options_.heap.empty()) {
     once_folder_ = heap.folder;
     for (uint32_t file = 0; file < options_.files_once; file += kFilesInFolder) {

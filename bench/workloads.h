@@ -27,6 +27,8 @@ struct Options {
   uint32_t log_mib = 16;       // and how long each is before.
   uint32_t files_once = 20'000;  // In all, for what takes each once.
   std::string heap;            // Where those are, since a `fill`; empty: they are made first.
+  uint32_t filled = 0;         // So many are there by earlier fills: the next goes on behind them, readers choose among them.
+  bool text = false;           // Small files get shorter by compression.
   bool in_order = false;       // Those in the order in which they were made.
   std::chrono::milliseconds time{5000};
   uint64_t big_bytes = 1ull << 30;
