@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Whether a large store is as fast as a small one. One grows to each of FILES (default "1000000") texts of SIZE (default 100) bytes; there it
-# is measured by turns with a new one of 10,000, ROUNDS times (default 5). Each read is of a file from anywhere in the
+# is measured by turns with a new one of 10,000, ROUNDS times (default 5). Each read and overwrite is of a file from anywhere in the
 # store. One JSON line for each operation with the large store's ratio to the small one, and one with its servers' memory.
 # BIN: where the programs are.  CLIENTS (default 32).  A million files of 100 bytes take 1.5 GB of disk.
 set -euo pipefail
@@ -23,6 +23,7 @@ round() { # FILLED
   sync -f "$folder"
   on_heap "$1" $in_round --clients "${CLIENTS:-32}" read-once
   on_heap "$1" $in_round --clients "${CLIENTS:-32}" stat-once
+  on_heap "$1" $in_round --clients "${CLIENTS:-32}" overwrite-once
   on_heap "$1" $in_round fill
   measure --clients "${CLIENTS:-32}" put delete
   measure --sync --clients "${CLIENTS:-32}" put

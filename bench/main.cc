@@ -26,7 +26,7 @@ namespace understudy::bench {
 namespace {
 
 const std::set<std::string> kStoreOperations = {"put",  "get",      "stat", "delete",  "read-once", "stat-once",
-                                                "big", "failover", "idle", "writers", "overwrite", "fill", "append"};
+                                                "overwrite-once", "big", "failover", "idle", "writers", "overwrite", "fill", "append"};
 const std::set<std::string> kEngineOperations = {"engine", "engine-big", "engine-fill", "engine-open"};
 constexpr const char* kScale = "scale";
 constexpr const char* kHashes = "hashes";
@@ -184,7 +184,7 @@ Task<void> run(Env& env, Program* program) {
       status = co_await cluster->fill();
     } else if (operation == "failover") {
       status = co_await cluster->failover();
-    } else if (operation == "read-once" || operation == "stat-once") {
+    } else if (operation.ends_with("-once")) {
       status = co_await cluster->each_once(operation);
     } else if (operation == "writers") {
       status = co_await cluster->small("get");
@@ -210,7 +210,7 @@ int main(int argc, char** argv) {
   uint32_t seconds = 5;
   bool insecure = false;
   CLI::App app("Measures a cluster: one JSON line for each measurement, and for the baseline and the ratio where there is one.");
-  app.add_option("operations", program.operations, "put overwrite append get stat delete read-once stat-once fill big failover idle writers; of the engine alone: engine engine-big engine-fill engine-open; baselines alone: plain loopback copy; hashes: SHA-256 of chunks; scale: a simulated cluster of many pairs")->required();
+  app.add_option("operations", program.operations, "put overwrite append get stat delete read-once stat-once overwrite-once fill big failover idle writers; of the engine alone: engine engine-big engine-fill engine-open; baselines alone: plain loopback copy; hashes: SHA-256 of chunks; scale: a simulated cluster of many pairs")->required();
   app.add_option("--pairs", program.scale.pairs, "scale: how many")->check(CLI::Range(2, 10'000))->capture_default_str();
   app.add_option("--all-files", program.scale.files, "scale: files in all of them")->capture_default_str();
   app.add_option("--data", program.options.cluster, "a local cluster's folder, as `understudy up --data` made it");

@@ -338,10 +338,11 @@ Task<Status> Workloads::each_once(std::string operation) {
   Recorder recorder;
   recorder.start();
   TaskGroup group(env_.executor);
-  const Taking taking = operation == "read-once" ? Taking::kRead : Taking::kStat;
+  const Taking taking = operation == "read-once" ? Taking::kRead : operation == "stat-once" ? Taking::kStat : Taking::kPut;
   for (auto& reader : readers) group.spawn(take_each(taking, reader.get(), &heap, &recorder));
   co_await group.join();
   recorder.stop();
+  if (taking == Taking::kPut) CO_RETURN_IF_ERROR(co_await wait_for_both());
   processor.look();
   operations_per_s_ = recorder.operations_per_s();
   JsonLine line;

@@ -57,7 +57,7 @@ class Workloads {
   // put, get, stat, delete: as fast as each client can, one operation at a time. Prints one line, whose processor
   // time counts until all is on both halves.
   Task<Status> small(std::string operation);
-  // read-once, stat-once: each file once, by sessions that know nothing of them, until all are through.
+  // read-once, stat-once, overwrite-once: each file once, by sessions that know nothing of them, until all are through.
   Task<Status> each_once(std::string operation);
   // Makes such files for a later run, as PUT -r would.
   Task<Status> fill();
