@@ -85,6 +85,11 @@ check "the partner goes on" kill -CONT "$(pid_of ss1_backup)"
 check "all starts again" understudy up
 check "with the file" understudy READ /readme
 
+check "two name nodes join" understudy up --name-nodes 3
+check "and count as up" until_true 30 metric_is nm1 'name_node_up{name_node="nm3"}' 1
+check "one is killed" end_by KILL nm3
+check "the metrics say so" until_true 30 metric_is nm1 'name_node_up{name_node="nm3"}' 0
+
 nm=$bin/understudy-nm
 check "metrics for everybody are to be asked for" refused --metrics-public "$nm" --data "$folder/new" --listen 127.0.0.1:0 --metrics 0.0.0.0:0
 check "a port in use is named" refused "$(cat "$cluster/nm1/address")" "$nm" --data "$folder/new" --listen "$(cat "$cluster/nm1/address")"
