@@ -66,6 +66,17 @@ greetings() { cat "$cluster"/nm[12]/audit | grep -c ' user=[^ ]* HELLO'; }
 greets_nm3_only() { local before; before=$(greetings) && understudy -q READ /file >/dev/null && [ "$(greetings)" = "$before" ]; }
 check "a client that has met the leader greets no other name node" until_true 10 greets_nm3_only
 
+# ---- The first one is taken out, and all are stopped: it has to wait for the others.
+check "nm2 is to lead" understudy NAMENODES --lead nm2
+pid=$(pid_of nm1)
+check "nm1 is taken out" understudy NAMENODES --remove nm1
+check "its process ends" until_true 30 ended "$pid"
+check "a stop" understudy down
+check "a start lets it join anew" understudy up
+check "all three vote" until_true 30 voting 3
+check "admin logs out" understudy LOGOUT
+check "and is let in by the first password" understudy READ /file
+
 # ---- A disk is lost.
 was=$(leader)
 for victim in nm1 nm2 nm3; do [ "$victim" != "$was" ] && break; done

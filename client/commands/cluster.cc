@@ -283,6 +283,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     line += reserve_words(node.reserve_bytes(), node.reserve_wanted_bytes(), node.disk_free_bytes());
     if (node.disk_low() && !node.leader()) line += "; DISK FULL, make room";
     if (status.name_nodes_size() == 1) line += "; alone: a single point of failure";
+    if (status.name_nodes_size() == 2 && node.leader()) line += "; of two, each is a point of failure: add a third";
     shell->out.line(line);
   }
   shell->out.line(fmt::format("{}, {}; durability {}; heartbeats every {}, failed after {}",

@@ -62,6 +62,12 @@ Result<std::optional<std::string>> read_private(const std::string& path, bool ro
   return text;
 }
 
+// `up` keeps it beside the servers' folders once the first name node has been taken out.
+std::string first_password_file(const std::string& data) {
+  const std::string own = data + "/nm1/admin-credentials";
+  return access(own.c_str(), F_OK) == 0 || errno != ENOENT ? own : data + "/admin-credentials";
+}
+
 }  // namespace
 
 Credentials::Credentials(std::string data, std::string name_nodes)
@@ -97,7 +103,7 @@ Result<Login> Credentials::find(const std::string& user) {
   found_ = login.user;
   if (data_.empty() || login.user != kAdmin) return login;
   // Of another user's cluster only root reads it, as it does where services of a user of their own run; others log in.
-  auto first = read_private(data_ + "/nm1/admin-credentials", /*root_too=*/true);
+  auto first = read_private(first_password_file(data_), /*root_too=*/true);
   std::string name, password;
   if (first && *first && std::istringstream(**first) >> name >> password && name == kAdmin) login.password = password;
   return login;
@@ -163,7 +169,7 @@ void Credentials::forget(const std::string& user) {
 
 void Credentials::password_changed(const std::string& user) {
   // It is no password any more, and the new one is nobody's to keep.
-  if (user == kAdmin && !data_.empty()) unlink((data_ + "/nm1/admin-credentials").c_str());
+  if (user == kAdmin && !data_.empty()) unlink(first_password_file(data_).c_str());
 }
 
 }  // namespace understudy::client

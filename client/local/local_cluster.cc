@@ -36,6 +36,7 @@ namespace fs = std::filesystem;
 constexpr auto kStartLimit = 60s;  // Without progress.
 constexpr auto kSecondSignalLimit = 5s;
 constexpr auto kFolderLimit = 5s;
+constexpr auto kElectionLimit = 3s;
 constexpr std::string_view kOptionsFile = "name-node-options";
 constexpr std::string_view kNameNodeProgram = "understudy-nm";
 constexpr std::string_view kStorageProgram = "understudy-ss";
@@ -341,9 +342,21 @@ fs::path newest_token(const fs::path& data, const std::string& name) {
   return newest;
 }
 
+// Name nodes that have just been started: whoever comes to lead writes one, unless it has one that is good.
+void wait_for_token(const fs::path& data, fs::file_time_type started) {
+  for (const auto began = std::chrono::steady_clock::now();; std::this_thread::sleep_for(5ms)) {
+    std::error_code missing;
+    const auto written = fs::last_write_time(newest_token(data, "name-node-token"), missing);
+    if (!missing && written >= started) return;
+    if (std::chrono::steady_clock::now() > began + (missing ? kStartLimit : kElectionLimit)) return;
+  }
+}
+
+enum class Further : bool { kAll, kMembers };
+
 // nm2 and on, beside the first one. `known`: where they were, in order.
 Status start_further_name_nodes(const fs::path& data, const UpOptions& options, const OptionValues& wanted, const std::vector<Address>& known,
-                                StartedCluster* cluster) {
+                                Further which, StartedCluster* cluster) {
   uint32_t count = std::max(options.name_nodes, 1u);
   for (const std::string& folder : server_folders(data)) {
     if (folder.starts_with("nm")) count = std::max(count, static_cast<uint32_t>(std::atoi(folder.c_str() + 2)));
@@ -352,6 +365,7 @@ Status start_further_name_nodes(const fs::path& data, const UpOptions& options, 
     const std::string name = "nm" + std::to_string(number);
     const fs::path folder = data / name;
     std::error_code error;
+    if (which == Further::kMembers && (has_file(folder, "removed") || !has_file(folder, "catalogue.db"))) continue;
     if (fs::exists(folder / "removed", error)) {
       if (number > options.name_nodes) continue;
       fs::remove_all(folder, error);
@@ -432,8 +446,15 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     std::error_code error;
     const bool removed = fs::exists(name_node / "removed", error);
     if ((removed || !fs::exists(name_node / "catalogue.db", error)) && known && known->size() > 1) {
-      if (removed) fs::remove_all(name_node, error);
-      others = join_addresses(std::span(*known).subspan(1));
+      const auto started = fs::file_time_type::clock::now();
+      cluster.name_nodes = {known->front()};
+      RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, *known, Further::kMembers, &cluster));
+      if (!cluster.started.empty() && options.insecure.empty()) wait_for_token(data, started);
+      if (removed) {
+        fs::rename(name_node / "admin-credentials", data / "admin-credentials", error);  // No other name node has it.
+        fs::remove_all(name_node, error);
+      }
+      others = join_addresses(std::span(cluster.name_nodes.size() > 1 ? cluster.name_nodes : *known).subspan(1));
     }
     auto start_at = [&](const Address& address) {
       std::vector<std::string> arguments;
@@ -467,7 +488,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     RETURN_IF_ERROR(start_storage_servers(data, options, of_before, &cluster));
     wait_for_names(cluster.name_nodes);
   }
-  RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, known.value_or(std::vector<Address>()), &cluster));
+  RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, known.value_or(std::vector<Address>()), Further::kAll, &cluster));
   RETURN_IF_ERROR(write_description(data.string(), cluster.name_nodes, names));
   RETURN_IF_ERROR(start_storage_servers(data, options, names, &cluster));
   for (uint32_t i = 1; i <= options.pairs; ++i) cluster.pairs += !has_retired(data / ("ss" + std::to_string(i)));
