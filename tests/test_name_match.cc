@@ -29,5 +29,15 @@ TEST(NameMatch, PatternsFitTheWholeName) {
   EXPECT_TRUE(finds("2*2", "what is 2*2"));
 }
 
+TEST(NameMatch, OfAnyLength) {
+  const std::string longest(255, 'a'), stars(1'000'000, '*');
+  std::string by_turns;
+  for (const char letter : longest) by_turns += std::string("**") + letter;
+  EXPECT_TRUE(finds(stars + "z" + stars, "xyz"));
+  EXPECT_TRUE(finds(by_turns + stars, longest));
+  EXPECT_FALSE(finds(by_turns + stars + "a", longest));
+  EXPECT_FALSE(finds(longest + longest + longest + "*", longest));
+}
+
 }  // namespace
 }  // namespace understudy

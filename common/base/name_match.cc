@@ -1,7 +1,9 @@
 #include "common/base/name_match.h"
 
+#include <algorithm>
 #include <cstdint>
 
+#include "common/base/path.h"
 #include "common/base/utf8.h"
 
 namespace understudy {
@@ -49,8 +51,14 @@ bool fits(std::u32string_view name, std::u32string_view pattern) {
 
 }  // namespace
 
-NameMatch::NameMatch(std::string_view wanted)
-    : as_typed_(wanted), folded_(folded(wanted)), pattern_(wanted.find_first_of("*?") != wanted.npos) {}
+NameMatch::NameMatch(std::string_view wanted) : as_typed_(wanted.substr(0, kNameSizeMax + 1)) {
+  // What is too long for any name stays so when it is cut there.
+  while (!wanted.empty() && folded_.size() <= 2 * (kNameSizeMax + 1)) {
+    folded_.push_back(small(take_character(wanted)));
+    if (folded_.back() == U'*') wanted.remove_prefix(std::min(wanted.find_first_not_of('*'), wanted.size()));
+  }
+  pattern_ = folded_.find_first_of(U"*?") != folded_.npos;
+}
 
 bool NameMatch::operator()(std::string_view name) const {
   if (name.contains(as_typed_)) return true;

@@ -15,8 +15,8 @@ class NameMatch {
 
  private:
   std::string as_typed_;
-  std::u32string folded_;
-  bool pattern_;
+  std::u32string folded_;  // No star follows another.
+  bool pattern_ = false;
 };
 
 }  // namespace understudy
