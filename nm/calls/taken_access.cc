@@ -16,25 +16,41 @@ namespace {
 constexpr auto kToldWithin = std::chrono::seconds(3);
 constexpr auto kToldYet =
     std::chrono::milliseconds(100);  // A server that did not answer may do so by itself.
+constexpr size_t kToldAtOnce = 64;   // Users; a group may have thousands.
 
 }  // namespace
 
-Task<bool> TakenAccess::tell(std::string server, Requests requests) {
-  for (const auto& request : requests) {
-    auto told = co_await call_server<wire::RaiseAccessReply>(links_, server, wire::RAISE_ACCESS, request);
-    if (!told) co_return false;
-    for (uint64_t file : told->written()) {
-      auto node = catalogue_->node(FileId{file});
-      if (!node || catalogue_->right_of(*node, request.user()) >= Right::kWrite) continue;
-      wire::RaiseAccessRequest drop;
-      drop.set_file_id(file);
-      drop.set_access_generation(node->access_generation);
-      drop.set_user(request.user());
-      auto dropped = co_await call_server<wire::RaiseAccessReply>(links_, server, wire::RAISE_ACCESS, drop);
-      if (!dropped) co_return false;
-    }
+Task<bool> TakenAccess::tell_one(std::string server, wire::RaiseAccessRequest request) {
+  auto told = co_await call_server<wire::RaiseAccessReply>(links_, server, wire::RAISE_ACCESS, request);
+  if (!told) co_return false;
+  for (uint64_t file : told->written()) {
+    auto node = catalogue_->node(FileId{file});
+    if (!node || catalogue_->right_of(*node, request.user()) >= Right::kWrite) continue;
+    wire::RaiseAccessRequest drop;
+    drop.set_file_id(file);
+    drop.set_access_generation(node->access_generation);
+    drop.set_user(request.user());
+    auto dropped = co_await call_server<wire::RaiseAccessReply>(links_, server, wire::RAISE_ACCESS, drop);
+    if (!dropped) co_return false;
   }
   co_return true;
+}
+
+Task<void> TakenAccess::tell_some(std::string server, Requests* left, bool* told) {
+  while (*told && !left->empty()) {
+    auto telling = tell_one(server, std::move(left->back()));
+    left->pop_back();
+    if (!co_await telling) *told = false;
+  }
+}
+
+Task<bool> TakenAccess::tell(std::string server, Requests requests) {
+  bool told = true;
+  TaskGroup telling(env_.executor);
+  for (size_t n = std::min(requests.size(), kToldAtOnce); n > 0; --n)
+    telling.spawn(tell_some(server, &requests, &told));
+  co_await telling.join();
+  co_return told;
 }
 
 Task<Status> TakenAccess::tell_pair(PairId id, Requests requests, uint64_t raft_index, Instant end) {

@@ -43,6 +43,8 @@ class TakenAccess {
   Task<Status> tell_pair(PairId pair, Requests requests, uint64_t raft_index, Instant end);
   Task<void> tell_into(PairId pair, Requests requests, uint64_t raft_index, Instant end, Status* told);
   Task<bool> tell(std::string server, Requests requests);
+  Task<void> tell_some(std::string server, Requests* left, bool* told);
+  Task<bool> tell_one(std::string server, wire::RaiseAccessRequest request);
 
   Env& env_;
   Catalogue* catalogue_;
