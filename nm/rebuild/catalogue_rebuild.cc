@@ -361,9 +361,9 @@ void CatalogueRebuild::insert_object(const std::vector<Seen>& all) {
   }
   const auto& name = choice.named->object.name();
   const FileId id{name.object_id()};
-  if (id == kRootFolder) return put_access_list(id, name);
   if (id == kTrashFolder) return;
   if (name.kind() == wire::KIND_FOLDER) store_->set_durability(id, static_cast<uint8_t>(name.durability()));
+  if (id == kRootFolder) return put_access_list(id, name);
   auto node = chosen_node(choice);
   if (!node) return;
   put_access_list(id, name);

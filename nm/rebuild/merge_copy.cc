@@ -288,6 +288,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     Node root = *old;
     root.meta_version = name.meta_version();
     store_->update_node(*old, root);
+    store_->set_durability(id, static_cast<uint8_t>(name.durability()));
     return put_access_list(id, name);
   }
   note_old_copies(all, choice);
