@@ -194,6 +194,18 @@ TEST_F(CatalogueTest, RemovingAFile) {
   EXPECT_EQ(catalogue_->job(server("ss1_backup").id, FileId{g})->kind, JobKind::kDelete);
 }
 
+// Its versions were of an epoch that ended before they were announced; the tombstone is the first of the next.
+TEST_F(CatalogueTest, AFileIsKeptIfItsTombstoneHasAParent) {
+  const uint64_t e = make_pair();
+  for (const bool has_parent : {false, true}) {
+    Command ended = removed(done(file("/f")).object_id(), e, 1);
+    ended.mutable_remove_done()->mutable_files(0)->set_has_parent(has_parent);
+    done(intent("/f"));
+    done(ended);
+    EXPECT_EQ(catalogue_->deleted_at("/f").has_value(), has_parent);
+  }
+}
+
 TEST_F(CatalogueTest, RemovingFolders) {
   make_pair();
   done(folder("/a/b", true));

@@ -129,9 +129,9 @@ Task<Status> run_list(Shell* shell, Command command) {
     for (const auto& user : reply.users()) {
       if (shell->out.json()) {
         shell->out.object(Json().text("user", user.name()).truth("administrator", user.administrator()).time("created", user.created_us())
-                              .truth("removed", user.removed()));
+                              .truth("removed", user.removed()).truth("being_removed", user.leaving()));
       } else {
-        shell->out.line(user.name() + (user.removed() ? "  (removed)" : ""));
+        shell->out.line(user.name() + (user.removed() ? "  (removed)" : user.leaving() ? "  (being removed)" : ""));
       }
       request.set_after(user.name());
     }

@@ -47,6 +47,9 @@ void put_attributes(Message& message, const Attributes& attributes) {
 // Whether its content is in chunks that travel on their own, before the record.
 inline bool is_big(const wire::VersionRecord& record) { return record.chunks_size() > 0 && record.inline_content().empty(); }
 
+// A message takes no further NameRecord beyond this: with its access list each may have most of a megabyte.
+inline constexpr size_t kNameBytesAtOnce = 1 << 20;
+
 // The text of an UNAVAILABLE that counts as progress: the writer asks again, however long it has waited.
 inline constexpr std::string_view kSecondCopyOnItsWay = "outcome unknown: no second machine holds it yet (it is on its way there)";
 // So begins an UNAVAILABLE whose change is made.

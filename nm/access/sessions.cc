@@ -109,7 +109,7 @@ Status Sessions::check(Caller* caller) {
     return fail(Code::kUnauthenticated, "the session of " + caller->user + " was ended; log in again: LOGIN " + caller->user);
   }
   auto user = catalogue_->user(caller->user);
-  if (!user) return fail(Code::kUnauthenticated, "there is no user " + caller->user + " any more");
+  if (!user || user->leaving()) return fail(Code::kUnauthenticated, "there is no user " + caller->user + " any more");
   if (user->generation != caller->user_generation) {
     return fail(Code::kUnauthenticated, "the password of " + caller->user + " was changed; log in again: LOGIN " + caller->user);
   }

@@ -127,7 +127,7 @@ Task<void> NamespaceCalls::remove_at_once(PairId id, std::vector<Removal*> remov
     files.push_back(*std::move(node));
   }
   if (!files.empty() && acting != nullptr && failover_->monitor().serving(pair->name)) {
-    auto deleting = delete_files_at(env_, catalogue_, links_, acting->name, std::move(files),
+    auto deleting = delete_files_at(env_, catalogue_, proposer_, links_, acting->name, std::move(files),
                                     {.epoch = pair->epoch, .user = user, .request = request});
     const auto removed = co_await deleting;
     wire::Command done;

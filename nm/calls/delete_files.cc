@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
@@ -20,9 +21,15 @@ Task<void> delete_one_at(ServerLinks* links, std::string server, wire::DeleteFil
 
 }  // namespace
 
-Task<std::vector<wire::RemovedFile>> delete_files_at(Env& env, Catalogue* catalogue, ServerLinks* links,
-                                                     std::string server, std::vector<Node> files,
-                                                     Deletion how) {
+void put_tombstone(wire::RemovedFile& file, const wire::VersionReply& tombstone, const Proposer& proposer) {
+  *file.mutable_version() = tombstone.version();
+  file.set_lsn(tombstone.lsn());
+  file.set_has_parent(from_wire(tombstone.parent()) && proposer.all_know(kLevelOfWholeRemovals));
+}
+
+Task<std::vector<wire::RemovedFile>> delete_files_at(Env& env, Catalogue* catalogue, const Proposer* proposer,
+                                                     ServerLinks* links, std::string server,
+                                                     std::vector<Node> files, Deletion how) {
   wire::DeleteFilesRequest request;
   for (const Node& node : files) {
     auto* file = request.add_files();
@@ -32,6 +39,7 @@ Task<std::vector<wire::RemovedFile>> delete_files_at(Env& env, Catalogue* catalo
     file->set_user(how.user.empty() ? node.owner : how.user);
     *file->mutable_request() = how.request;
     file->set_purge(how.purged);
+    file->set_deleted_at_index(how.deleted_at_index);
     if (!how.purged) *file->mutable_name() = short_name_record(*catalogue, node);
   }
   auto deleted = co_await call_server<wire::DeleteFilesReply>(links, server, wire::DELETE_FILES, request);
@@ -55,14 +63,12 @@ Task<std::vector<wire::RemovedFile>> delete_files_at(Env& env, Catalogue* catalo
     const auto now = catalogue->node(before.id);
     // The deletion was announced before this answer came, and somebody may have undone it since.
     const bool undone = now && now->access_generation > before.access_generation && now->announced >= newest;
-    if (!how.purged && (!now || undone)) continue;
+    if (undone || (!now && !how.purged)) continue;
     auto& file = removed.emplace_back();
     file.set_object_id(number(before.id));
     file.set_epoch(number(how.epoch));
     file.set_purged(how.purged);
-    if (outcome.code() != 0) continue;
-    *file.mutable_version() = outcome.version().version();
-    file.set_lsn(outcome.version().lsn());
+    if (outcome.code() == 0) put_tombstone(file, outcome.version(), *proposer);
   }
   co_return removed;
 }

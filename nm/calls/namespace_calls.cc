@@ -18,6 +18,7 @@
 #include "nm/replication/lost_versions.h"
 #include "nm/servers/server_calls.h"
 #include "nm/calls/answers.h"
+#include "nm/calls/delete_files.h"
 
 namespace understudy {
 namespace {
@@ -407,10 +408,7 @@ Task<Result<wire::RemovedFile>> NamespaceCalls::remove_at_primary(uint64_t objec
         wire::RemovedFile removed;
         removed.set_object_id(object_id);
         removed.set_epoch(ask.epoch());
-        if (tombstone) {
-          *removed.mutable_version() = tombstone->version();
-          removed.set_lsn(tombstone->lsn());
-        }
+        if (tombstone) put_tombstone(removed, *tombstone, *proposer_);
         co_return removed;
       }
       Code code = tombstone.error().code;

@@ -6,6 +6,7 @@
 
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/servers/server_calls.h"
 #include "nm/calls/answers.h"
@@ -87,7 +88,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::remove_user(wire::RemoveUserRequest
   wire::Command locked;
   locked.set_user(user);
   locked.mutable_set_password()->set_name(request.name());
-  locked.mutable_set_password()->mutable_password();
+  locked.mutable_set_password()->mutable_password()->set_leaving(proposer_->all_know(kLevelOfWholeRemovals));
   auto lock = co_await proposer_->propose(std::move(locked));
   if (!lock) co_return std::unexpected(lock.error());
   CO_RETURN_IF_ERROR(co_await session_over(*std::move(lock), 0));
@@ -104,6 +105,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::remove_user(wire::RemoveUserRequest
         auto* given = step.mutable_remove_user();
         given->set_name(request.name());
         given->set_give_to(request.give_to());
+        given->set_with_removed_folders(proposer_->all_know(kLevelOfWholeRemovals));
         for (size_t i = at; i < std::min(held.size(), at + kGivenAtOnce); ++i) given->add_objects(held[i]);
         auto done = co_await proposer_->propose(std::move(step));
         if (!done) co_return std::unexpected(done.error());
@@ -148,6 +150,7 @@ wire::ListUsersReply PeopleCalls::list_users(const wire::ListUsersRequest& reque
     entry->set_administrator(row.administrator);
     entry->set_created_us(row.created_us);
     entry->set_removed(row.removed);
+    entry->set_leaving(row.leaving());
   }
   reply.set_more(static_cast<uint32_t>(reply.users_size()) == limit);
   return reply;

@@ -123,6 +123,9 @@ Task<void> TrashCalls::empty(Catalogue::Trash trash, uint64_t* gone) {
 
 Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool purged, FileId folder) {
   Gone gone;
+  // What was in a folder that is forgotten cannot come back; a deleted file can, until its acting primary has
+  // purged it.
+  const uint64_t deleted_at_index = folder == kNoFile ? catalogue_->applied_index() : 0;
   std::map<PairId, std::vector<Node>> of_pairs;
   for (Node& node : files) of_pairs[node.pair].push_back(std::move(node));
   for (auto& [id, nodes] : of_pairs) {
@@ -133,8 +136,9 @@ Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool pu
     }
     std::map<uint64_t, uint64_t> sizes;
     for (const Node& node : nodes) sizes[number(node.id)] = node.size_bytes;
-    auto deleting = delete_files_at(env_, catalogue_, links_, acting->name, std::move(nodes),
-                                    {.epoch = pair->epoch, .purged = purged});
+    auto deleting =
+        delete_files_at(env_, catalogue_, proposer_, links_, acting->name, std::move(nodes),
+                        {.epoch = pair->epoch, .purged = purged, .deleted_at_index = deleted_at_index});
     auto removed = co_await deleting;
     if (removed.empty()) continue;
     wire::Command done;

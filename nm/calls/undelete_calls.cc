@@ -42,11 +42,23 @@ Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* prop
   (void)co_await proposer->propose(std::move(command));
 }
 
+// What was deleted is kept under its real path, to which the typed one may lead through a link.
+std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
+  const auto names = split_path(typed);
+  if (!names || names->empty()) return typed;
+  const auto folder = catalogue->find(folder_of(typed), /*follow_link=*/true);
+  const auto above = folder ? catalogue->path_of(folder->id) : std::unexpected(folder.error());
+  if (!above) return typed;
+  const std::string real = (*above == "/" ? "" : *above) + "/" + names->back();
+  return catalogue->deleted_at(real) || catalogue->removed_at(real) ? real : typed;
+}
+
 }  // namespace
 
 // Intent, the acting primary's version, end; what is cut short goes on with housekeeping.
 Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest request, std::string user, Progress progress) {
   while (co_await keep_deleted()) progress.made(env_);
+  request.set_path(path_of_deleted(catalogue_, request.path()));
   co_await make_way(request.path(), user);
   auto removed = catalogue_->removed_at(request.path());
   auto deleted = catalogue_->deleted_at(request.path());

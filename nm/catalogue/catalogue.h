@@ -524,14 +524,15 @@ class Catalogue {
   void remove_folder(const wire::RemoveFolder& command, Change& change);
   void remove_link(const wire::RemoveLink& command, Change& change);
   void purge_nodes(const wire::PurgeNodes& command, Change& change);
-  void erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change);
+  void erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change, bool has_parent = false);
   void erase_name(const Node& node, const Change& change);
   // removed_folders.cc
   void purge_file(const Node& node, Version tombstone, Lsn lsn, const Change& change);
   void undelete_folder(const wire::UndeleteFolder& command, Change& change);
   void forget_folders(const wire::ForgetFolders& command, Change& change);
   // deleted.cc
-  void bury(Node node, Version tombstone, const Change& change);
+  Status check_not_leaving(std::string_view name);
+  void bury(Node node, Version tombstone, bool has_parent, const Change& change);
   void undelete_intent(const wire::UndeleteIntent& command, Change& change);
   void undelete_end(const wire::UndeleteEnd& command, Change& change);
   void forget_deleted(const wire::ForgetDeleted& command, Change& change);

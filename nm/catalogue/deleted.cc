@@ -30,13 +30,13 @@ std::string path_when_deleted(CatalogueStore& store, const Node& node) {
 }
 
 // Under the path that it had when it was deleted, or its folder was.
-void Catalogue::bury(Node node, Version tombstone, const Change& change) {
+void Catalogue::bury(Node node, Version tombstone, bool has_parent, const Change& change) {
   const std::string deleter = change.user.empty() ? store_->deleter(node.id) : change.user;
   store_->note_deleter(node.id, "");
   // The half that is away may have versions that it never came to announce.
   const auto [pair, acting, other] = halves(node.pair);
   const bool unannounced = other != nullptr && !other->in_sync && made_before(node.id, *pair);
-  const bool had_versions = node.announced || tombstone.counter > 1;  // The announcement may be on its way.
+  const bool had_versions = node.announced || has_parent || tombstone.counter > 1;  // The announcement may be on its way.
   if (!had_versions && !unannounced) return store_->erase_node(node);
   const std::string path = path_when_deleted(*store_, node);
   // Nobody could ask for it by name.

@@ -13,6 +13,7 @@ void Catalogue::add_user(const wire::AddUser& command, Change& change) {
   if (!is_administrator(change.user)) {
     return change.refuse(Code::kDenied, change.user + " may not add users; an administrator may");
   }
+  if (auto free = check_not_leaving(command.name()); !free) return change.refuse(free.error());
   auto before = store_->people().user_ever(command.name());
   // One without a password came back with a catalogue that was rebuilt, and is taken over.
   if (before && !before->removed && !before->password.empty()) {
@@ -44,6 +45,12 @@ void Catalogue::set_password(const wire::SetPassword& command, Change& change) {
   change.outcome.set_count(1);
 }
 
+Status Catalogue::check_not_leaving(std::string_view name) {
+  const auto row = store_->people().user(name);
+  if (!row || !row->leaving()) return {};
+  return fail(Code::kConflict, fmt::format("{} is being removed; if that was interrupted, an administrator repeats DELUSER {}", name, name));
+}
+
 Status Catalogue::check_removal(std::string_view name, std::string_view give_to, std::string_view asker) {
   if (!is_administrator(asker)) return fail(Code::kDenied, std::string(asker) + " may not remove users; an administrator may");
   if (name == kFirstUser) return fail(Code::kInvalid, "admin stays an administrator for good");
@@ -53,7 +60,7 @@ Status Catalogue::check_removal(std::string_view name, std::string_view give_to,
   if (!give_to.empty() && !store_->people().user(give_to)) {
     return fail(Code::kNotFound, printable(give_to) + ": no such user; LIST shows them");
   }
-  return {};
+  return check_not_leaving(give_to);
 }
 
 void Catalogue::remove_user(const wire::RemoveUser& command, Change& change) {
@@ -73,6 +80,11 @@ void Catalogue::remove_user(const wire::RemoveUser& command, Change& change) {
       return change.refuse(Code::kConflict, command.name() + " owns something; DELUSER --give-to says whose that is to be");
     }
     change_owner(*there, command.give_to(), change);
+    if (!command.with_removed_folders() || there->parent != kTrashFolder) continue;
+    if (auto removed = store_->removed_folder(id)) {
+      removed->owner = command.give_to();
+      store_->put_removed(*removed);
+    }
   }
   rights_changed(change);
   change.outcome.set_count(static_cast<uint64_t>(command.objects_size()));

@@ -1,5 +1,7 @@
 #include "nm/catalogue/people_store.h"
 
+#include "common/wire/identity.pb.h"
+
 namespace understudy {
 namespace {
 
@@ -59,6 +61,11 @@ bool PeopleStore::step(SqliteStatement& statement) {
 
 void PeopleStore::run(SqliteStatement& statement) {
   if (auto done = statement.run(); !done) note_(done.error());
+}
+
+bool UserRow::leaving() const {
+  wire::PasswordHash hash;
+  return hash.ParseFromString(password) && hash.leaving();
 }
 
 std::optional<UserRow> PeopleStore::user_ever(std::string_view name) {

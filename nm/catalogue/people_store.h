@@ -26,6 +26,9 @@ struct UserRow {
   Bytes password;           // A serialized wire::PasswordHash.
   bool removed = false;     // Was a user once; LIST tells of it.
   uint64_t taken_index = 0; // Raft index at which something was taken from them last that may be anywhere.
+
+  // A DELUSER has begun, and not ended.
+  bool leaving() const;
 };
 
 // `user` may be a group: @NAME.

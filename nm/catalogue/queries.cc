@@ -1,5 +1,6 @@
 // What the name node's server asks of the catalogue.
 #include <algorithm>
+#include <ranges>
 
 #include "common/base/name_match.h"
 #include "nm/catalogue/change.h"
@@ -56,12 +57,14 @@ Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, uint32_t
     Children children;
   };
   std::vector<Level> open;
-  const auto names = split_path(after.empty() ? "/" : after);
-  if (!names) return page;
+  if (!after.empty() && !after.starts_with('/')) return page;
   // Down along `after` as far as it exists: what comes behind it is still to do at every level.
   FileId folder = kRootFolder;
   std::string path;
-  for (const auto& name : *names) {
+  // It may be longer than a path that can be typed: links lead that deep.
+  for (const auto part : std::views::split(after, '/')) {
+    const std::string name(part.begin(), part.end());
+    if (name.empty()) continue;
     open.push_back({path, Children(store_.get(), folder, name)});
     const auto node = store_->child(folder, name);
     folder = node && node->kind == NodeKind::kFolder ? node->id : kNoFile;

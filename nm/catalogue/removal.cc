@@ -59,7 +59,7 @@ void Catalogue::remove_done(const wire::RemoveDone& command, Change& change) {
     if (file.purged()) {
       purge_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change);
     } else {
-      erase_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change);
+      erase_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change, file.has_parent());
     }
     ++gone;
     ++size.files;
@@ -70,7 +70,7 @@ void Catalogue::remove_done(const wire::RemoveDone& command, Change& change) {
   change.outcome.set_count(gone);
 }
 
-void Catalogue::erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change) {
+void Catalogue::erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change, bool has_parent) {
   const Pair* pair = this->pair(node.pair);
   ServerId target = pair ? pair->other_half(pair->acting) : kNoServer;
   Version from = node.announced;
@@ -80,7 +80,7 @@ void Catalogue::erase_file(const Node& node, Version tombstone, Lsn lsn, const C
   // What was promised two machines is to come back from any of them as long as it can be undeleted.
   const bool removal_queued = tombstone && target != kNoServer;
   drop_jobs(node.id, /*but_promised=*/removal_queued);
-  bury(node, tombstone, change);
+  bury(node, tombstone, has_parent, change);
   if (!removal_queued) return;
   queue({.target = target,
          .object = node.id,

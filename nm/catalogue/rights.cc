@@ -268,6 +268,8 @@ void Catalogue::set_access(const wire::SetAccess& command, Change& change) {
   } else if (after != Right::kNone && !people.user(command.user())) {
     return change.refuse(Code::kNotFound, shown + ": no such user; LIST shows them");
   }
+  if (auto stays = after == Right::kNone ? Status() : check_not_leaving(command.user()); !stays)
+    return change.refuse(stays.error());
   if (after > Right::kWrite) return change.refuse(Code::kInvalid, "access is to read or to write");
   change.outcome.set_object_id(number(there.id));
   change.outcome.set_kind(static_cast<wire::NodeKind>(there.kind));
@@ -352,6 +354,7 @@ void Catalogue::set_owner(const wire::SetOwner& command, Change& change) {
   const std::string to = printable(command.owner());
   if (!people.user(command.owner()))
     return change.refuse(Code::kNotFound, to + ": no such user; LIST shows them");
+  if (auto stays = check_not_leaving(command.owner()); !stays) return change.refuse(stays.error());
   std::vector<Node> nodes;
   if (command.objects().empty()) {
     auto found = place(command.path(), false);
@@ -422,6 +425,8 @@ void Catalogue::answer_access(const wire::AnswerAccess& command, Change& change)
         Code::kNotFound,
         fmt::format("{}: no such request for you to answer; VIEWREQUESTS shows them", command.id()));
   }
+  if (auto stays = command.approve() ? check_not_leaving(asked->user) : Status(); !stays)
+    return change.refuse(stays.error());
   people.erase_request(asked->id);
   change.outcome.set_object_id(number(there->id));
   change.outcome.set_user(asked->user);

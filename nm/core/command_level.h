@@ -12,6 +12,8 @@ inline constexpr uint32_t kLevelOfRuns = 2;          // create_file_beside.
 inline constexpr uint32_t kLevelOfSingleRuns = 3;    // create_file_in_run.
 inline constexpr uint32_t kLevelOfOwedNames = 4;     // RegisterServer.names_at_once.
 inline constexpr uint32_t kLevelOfLeadingLinks = 5;  // CreateFolder.links_must_lead.
-inline constexpr uint32_t kCommandLevel = kLevelOfLeadingLinks;
+// RemovedFile.has_parent, RemoveUser.with_removed_folders, PasswordHash.leaving.
+inline constexpr uint32_t kLevelOfWholeRemovals = 6;
+inline constexpr uint32_t kCommandLevel = kLevelOfWholeRemovals;
 
 }  // namespace understudy

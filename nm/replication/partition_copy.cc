@@ -315,8 +315,10 @@ Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target,
     wire::ApplyRequest part;
     part.set_arriving(request.arriving());
     part.mutable_anew()->Swap(request.mutable_anew());
-    for (uint64_t bytes = 0; at < request.items_size(); ++at) {
+    for (uint64_t bytes = 0, name_bytes = 0; at < request.items_size() && name_bytes < kNameBytesAtOnce;
+         ++at) {
       auto& item = *request.mutable_items(at);
+      name_bytes += item.name().ByteSizeLong();
       if (is_big(item.version())) {
         const uint64_t more = bytes_to_carry(item.version(), &before);
         if (bytes > 0 && bytes + more > kCopiedBytes) break;

@@ -256,29 +256,31 @@ Task<void> ReplicationWorker::pace(uint64_t bytes) {
 }
 
 Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
-  const auto [server, pair, partner, acting] = catalogue_->half(target_);
-  if (pair == nullptr) co_return fail(Code::kUnavailable, target_ + " is unknown");
-  wire::ApplyRequest request;
-  request.set_epoch(number(pair->epoch));
-  for (const Job& job : jobs) {
-    wire::NameRecord record;
-    if (auto node = catalogue_->node(job.object)) {
-      if (!keeps_name(*catalogue_, pair->id, *node)) continue;
-      record = name_record(*catalogue_, *node);
-      record.set_durability(static_cast<wire::Durability>(catalogue_->durability_set_for(node->id)));
-    } else {
-      // The name is gone: a record without a kind says so.
-      record.set_object_id(number(job.object));
-      record.set_meta_version(job.meta_version);
+  for (auto job = jobs.begin(); job != jobs.end();) {
+    const auto [server, pair, partner, acting] = catalogue_->half(target_);
+    if (pair == nullptr) co_return fail(Code::kUnavailable, target_ + " is unknown");
+    wire::ApplyRequest request;
+    request.set_epoch(number(pair->epoch));
+    for (size_t bytes = 0; job != jobs.end() && bytes < kNameBytesAtOnce; ++job) {
+      wire::NameRecord record;
+      if (auto node = catalogue_->node(job->object)) {
+        if (!keeps_name(*catalogue_, pair->id, *node)) continue;
+        record = name_record(*catalogue_, *node);
+        record.set_durability(static_cast<wire::Durability>(catalogue_->durability_set_for(node->id)));
+      } else {
+        // The name is gone: a record without a kind says so.
+        record.set_object_id(number(job->object));
+        record.set_meta_version(job->meta_version);
+      }
+      bytes += record.ByteSizeLong();
+      *request.add_items()->mutable_name() = std::move(record);
     }
-    *request.add_items()->mutable_name() = std::move(record);
+    if (request.items().empty()) break;
+    CO_ASSIGN_OR_RETURN(const auto reply, co_await call_server<wire::ApplyReply>(links_, target_, wire::APPLY, request));
+    // A copy of its folder from before these names is an old one too. A half that is being filled holds nothing by names alone.
+    const Server* now = catalogue_->server(target_);
+    if (now != nullptr && now->in_sync) confirm(reply.lsn());
   }
-  if (request.items().empty()) co_return Status{};
-  auto reply = co_await call_server<wire::ApplyReply>(links_, target_, wire::APPLY, request);
-  if (!reply) co_return std::unexpected(reply.error());
-  // A copy of its folder from before these names is an old one too. A half that is being filled holds nothing by names alone.
-  const Server* now = catalogue_->server(target_);
-  if (now != nullptr && now->in_sync) confirm(reply->lsn());
   co_return Status{};
 }
 

@@ -363,7 +363,8 @@ Task<Result<Reply>> ReplicaCalls::delete_file(wire::DeleteFileRequest request) {
                 .kind = wire::CHANGE_DELETE,
                 .user = std::move(*request.mutable_user()),
                 .name = std::move(*request.mutable_name()),
-                .exclusive = request.only_unborn()};
+                .exclusive = request.only_unborn(),
+                .deleted_at_index = request.deleted_at_index()};
   if (request.purge()) change.attributes.modified = FileTime{kPurgedUs};
   ChangeGuard::Asked asked(change);
   asked.carried = false;

@@ -19,6 +19,7 @@ Status Changes::check_change(const Change& change, const Head& head) {
   if (core_.options().may_append) RETURN_IF_ERROR(core_.options().may_append(change.epoch));
   if (head.deleted && change.kind != wire::CHANGE_UNDELETE && !purges(change))
     return fail(Code::kNotFound, name_of(change.file) + ": deleted");
+  if (change.deleted_at_index != 0) RETURN_IF_ERROR(check_not_returned(change, head));
   if (head.version && change.exclusive)
     return fail(Code::kExists, name_of(change.file) + ": is there already");
   if (change.expected && change.expected != head.version) {
@@ -28,6 +29,16 @@ Status Changes::check_change(const Change& change, const Head& head) {
                                              newest.to_string(), change.expected.to_string()));
   }
   return check_epoch(change, head);
+}
+
+// A file comes back with a new name, of which the index knows once that is durable. One whose access list is shortened
+// bears the number before its own.
+Status Changes::check_not_returned(const Change& change, const Head& head) {
+  ASSIGN_OR_RETURN(const auto object, core_.index().object(change.file));
+  const bool renamed = object && object->meta_version >= change.deleted_at_index;
+  const bool in_flight = head.version && head.lsn >= core_.log().durable_end();
+  if (renamed || in_flight) return fail(Code::kConflict, name_of(change.file) + ": has come back meanwhile");
+  return {};
 }
 
 Status Changes::check_epoch(const Change& change, const Head& head) {
@@ -148,8 +159,7 @@ Task<Result<VersionInfo>> Changes::remove(Change change) {
   // The head of a file that is not deleted is not read: that would cost its content, and it may be damaged.
   if (purges(change) && core_.head_of(file).value_or(Head{}).deleted) {
     CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await contents_.load_head(file));
-    const bool purged = head && head->deleted() && head->record().time_us() == kPurgedUs;
-    if (purged) co_return co_await finish(head);
+    if (head && head->purged()) co_return co_await finish(head);
   }
   auto done = co_await submit(std::move(change), {});
   if (done || done.error().code != Code::kNotFound) co_return done;

@@ -55,6 +55,7 @@ class Changes {
   };
 
   Status check_change(const Change& change, const Head& head);
+  Status check_not_returned(const Change& change, const Head& head);
   static Status check_epoch(const Change& change, const Head& head);
   Result<StoredVersionRef> append_change(const Change& change, const Head& head, Content content);
   Task<Result<VersionInfo>> put_in_chunks(Change change, Bytes bytes);

@@ -43,6 +43,7 @@ struct Change {
   uint64_t taken_index = UINT64_MAX;
   bool exclusive = false;  // EXISTS if there is a version.
   Version expected;        // If set: CONFLICT unless it is the newest.
+  uint64_t deleted_at_index = 0;  // Of a purge, as in DeleteFileRequest.
   bool typed = false;      // Of an APPEND: its content is text in UTF-8, for the encoding that the file has,
   std::string encoding;    // or has by its writer's word.
   Bytes edit_record;

@@ -218,9 +218,12 @@ Task<Result<wire::ListObjectsReply>> Inventory::list_objects(wire::ListObjectsRe
   wire::ListObjectsReply reply;
   reply.set_lsn(number(core_.log().durable_end()));
   CO_ASSIGN_OR_RETURN(auto objects, core_.index().objects(from_start, FileId{after}, limit));
+  size_t name_bytes = 0;
   for (const auto& object : objects) {
+    if (name_bytes >= kNameBytesAtOnce) break;
     auto* listed = reply.add_objects();
     CO_ASSIGN_OR_RETURN(*listed->mutable_name(), co_await name_of_object(object));
+    name_bytes += listed->name().ByteSizeLong();
     listed->set_created_us(object.created_us);
     listed->set_arriving(core_.index().arriving(object.id));
     if (!object.head) continue;
@@ -229,9 +232,10 @@ Task<Result<wire::ListObjectsReply>> Inventory::list_objects(wire::ListObjectsRe
     listed->set_size_bytes(object.head->size_bytes);
     put_attributes(*listed, attributes_of_row(*object.head));
   }
-  if (objects.size() == limit) {
+  const size_t listed = reply.objects_size();
+  if (listed == limit || listed < objects.size()) {
     reply.set_more(true);
-    put_fixed<uint64_t>(*reply.mutable_next_after(), number(objects.back().id));
+    put_fixed<uint64_t>(*reply.mutable_next_after(), number(objects[listed - 1].id));
   }
   co_return reply;
 }

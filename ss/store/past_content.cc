@@ -87,6 +87,7 @@ Task<Result<VersionInfo>> Changes::undelete(Change change) {
       auto durable = core_.log().durable(head->end);
       CO_RETURN_IF_ERROR(co_await durable);
     }
+    if (head && head->purged()) co_return fail(Code::kNotFound, name_of(change.file) + ": was purged");
     co_await core_.not_trimming(change.file);
     Version content = head ? head->parent() : Version{};
     if (!content) {

@@ -11,6 +11,7 @@
 #include "common/base/result.h"
 #include "common/base/types.h"
 #include "common/segment_log/log_format.h"
+#include "ss/core/purge.h"
 #include "ss/index/records.h"
 
 namespace understudy {
@@ -26,6 +27,7 @@ struct StoredVersion {
   Version version() const { return from_wire(record().version()); }
   Version parent() const { return from_wire(record().parent()); }
   bool deleted() const { return record().kind() == wire::CHANGE_DELETE; }
+  bool purged() const { return deleted() && record().time_us() == kPurgedUs; }
   bool is_inline() const { return record().chunks_size() == 0; }
   uint32_t list_level() const { return record().list_level(); }
   // The top of the list of chunks: of the file's own at level 0, else of list chunks.

@@ -1,0 +1,69 @@
+// Names that take much room, as links and long access lists do, and paths that are longer than can be typed.
+#include <gmock/gmock.h>
+
+#include "common/base/path.h"
+#include "common/wire/convert.h"
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+class LongNames : public OnePair {
+ protected:
+  void link(const std::string& path, const std::string& target) {
+    wire::CreateLinkRequest request;
+    request.set_path(path);
+    request.set_target(target);
+    SimClient& alice = cluster_.client("alice");
+    const auto done = alice.await(alice.session().change(wire::CREATE_LINK, request), 60s);
+    ASSERT_TRUE(done && *done) << path;
+  }
+};
+
+TEST_F(LongNames, ReachAHalfAndARebuiltNameNodeInParts) {
+  constexpr int kLinks = 600;
+  start();
+  world_.kill(*world_.find_process("ss1_backup"));
+  for (int n = 0; n < kLinks; ++n) link("/link" + std::to_string(n), std::string(8'000, 'x'));
+  size_t longest = 0;
+  cluster_.watch_answers([&](const std::string&, uint16_t type, const Reply& reply) {
+    if (type == wire::LIST_OBJECTS) longest = std::max(longest, reply.message.size());
+  });
+  cluster_.start("ss1_backup");
+  world_.run_for(10s);
+  perform("WAIT");
+  for (const char* name : {"nm", "ss1"}) world_.kill(*world_.find_process(name));
+  cluster_.start("nm",
+                 {"--data", "/new", "--rebuild-from-servers", "ss1_backup", "--rebuild-without", "ss1"});
+  world_.run_for(30s);
+  CommandRun& view = cluster_.client("bob").begin("VIEWFOLDER /");
+  ASSERT_TRUE(world_.run_until([&] { return view.ended(); }, 60s));
+  EXPECT_EQ(std::ranges::count(view.output(), '\n'), kLinks);
+  EXPECT_THAT(longest, testing::AllOf(testing::Gt(kNameBytesAtOnce / 2), testing::Lt(2 * kNameBytesAtOnce)));
+}
+
+TEST_F(LongNames, AListingGoesOnBehindAPathThatOnlyALinkLeadsTo) {
+  start();
+  std::string deep;
+  while (deep.size() < kPathSizeMax - 200) deep += "/a";
+  perform("CREATEFOLDER -p " + deep);
+  link("/link", deep);
+  perform("CREATEFOLDER -p /link" + deep);
+  put("/zzz", "behind them");
+  EXPECT_THAT(perform("SEARCH zzz"), testing::HasSubstr("/zzz"));
+  EXPECT_THAT(perform("VIEW -a"), testing::HasSubstr("/zzz"));
+}
+
+TEST_F(LongNames, WhatWasDeletedThroughALinkComesBackThatWay) {
+  start();
+  perform("CREATEFOLDER -p /d/sub");
+  link("/link", "/d");
+  put("/d/f", "content");
+  for (const char* line :
+       {"DELETE /link/f", "DELETEFOLDER -r /link/sub", "UNDELETE /link/f", "UNDELETE /link/sub"})
+    perform(line);
+  EXPECT_EQ(perform("VIEWFOLDER /d"), "f\nsub/\n");
+}
+
+}  // namespace
+}  // namespace understudy::sim
