@@ -84,9 +84,9 @@ Task<Status> run_undelete(Shell* shell, Command command) {
 Task<Status> run_purge(Shell* shell, Command command) {
   uint64_t files = 0, bytes = 0, left = UINT64_MAX;
   int64_t before_us = 0;
-  std::string waits_for;
+  std::vector<std::string> waits_for;
   Instant moved = shell->env.clock.now();
-  // What is being written in, or has no acting primary, goes when it can: nobody waits for that.
+  // Nobody waits long for what is being written in, or has no acting primary.
   while (left > 0 && shell->env.clock.now() - moved < shell->session.options().timeout) {
     wire::PurgeRequest request;
     *request.mutable_request() = shell->session.next_request();
@@ -99,15 +99,15 @@ Task<Status> run_purge(Shell* shell, Command command) {
     files += reply.files();
     bytes += reply.bytes();
     left = reply.left();
-    waits_for = reply.unreachable_size() > 0 ? reply.unreachable(0) : "";
+    waits_for.assign(reply.unreachable().begin(), reply.unreachable().end());
     if (!waits_for.empty() && reply.files() == 0 && shell->env.clock.now() - moved > std::chrono::seconds(2)) break;
   }
-  if (!waits_for.empty()) {
-    shell->out.note("note: what is on pair " + printable(waits_for) + " goes when it has an acting primary again");
-  } else if (left > 0) {
-    shell->out.note("note: some of it is in use, and goes behind that");
+  for (const std::string& pair : waits_for) {
+    shell->out.note("note: pair " + printable(pair) + " did not answer, so its deleted files are still kept; PURGE again when it does");
   }
-  shell->out.done("nothing that was deleted comes back; its space is being given back", Json().count("files", files).count("bytes", bytes));
+  if (waits_for.empty() && left > 0) shell->out.note("note: some of it is in use, and goes behind that");
+  shell->out.done(fmt::format("nothing {}that was deleted comes back; its space is being given back", waits_for.empty() ? "" : "else "),
+                  Json().count("files", files).count("bytes", bytes).texts("pairs_left", waits_for));
   co_return Status{};
 }
 

@@ -121,26 +121,34 @@ Task<void> TrashCalls::empty(Catalogue::Trash trash, uint64_t* gone) {
   }
 }
 
+bool TrashCalls::still_deleted(const Node& file) {
+  const auto now = catalogue_->deleted_node(file.id);
+  return now && now->access_generation == file.access_generation;
+}
+
 Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool purged, FileId folder) {
   Gone gone;
-  // What was in a folder that is forgotten cannot come back; a deleted file can, until its acting primary has
-  // purged it.
-  const uint64_t deleted_at_index = folder == kNoFile ? catalogue_->applied_index() : 0;
   std::map<PairId, std::vector<Node>> of_pairs;
   for (Node& node : files) of_pairs[node.pair].push_back(std::move(node));
   for (auto& [id, nodes] : of_pairs) {
+    // What was in a folder that is forgotten cannot come back; a deleted file can, until its acting primary
+    // has purged it. That one knows only of the returns that it has seen itself.
+    const bool may_return = folder == kNoFile;
+    const uint64_t deleted_at_index = may_return ? catalogue_->applied_index() : 0;
+    if (may_return) std::erase_if(nodes, [this](const Node& node) { return !still_deleted(node); });
     const auto [pair, acting, other] = catalogue_->halves(id);
-    if (acting == nullptr || !failover_->monitor().serving(pair->name)) {
-      gone.unreachable.insert(pair == nullptr ? "" : pair->name);
+    if (nodes.empty() || pair == nullptr) continue;
+    const std::string name = pair->name;
+    if (acting == nullptr || !failover_->monitor().serving(name)) {
+      gone.unreachable.insert(name);
       continue;
     }
     std::map<uint64_t, uint64_t> sizes;
     for (const Node& node : nodes) sizes[number(node.id)] = node.size_bytes;
     auto deleting =
-        delete_files_at(env_, catalogue_, proposer_, links_, acting->name, std::move(nodes),
+        delete_files_at(env_, catalogue_, proposer_, links_, acting->name, nodes,
                         {.epoch = pair->epoch, .purged = purged, .deleted_at_index = deleted_at_index});
     auto removed = co_await deleting;
-    if (removed.empty()) continue;
     wire::Command done;
     auto* ended = done.mutable_remove_done();
     ended->set_removed_folder(number(folder));
@@ -151,10 +159,13 @@ Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool pu
       *ended->add_files() = std::move(file);
     }
     // Refused: another primary acts by now, and is asked the next time.
-    if (!co_await proposer_->propose(std::move(done))) continue;
-    gone.size.files += size.files;
-    gone.size.bytes += size.bytes;
-    failover_->wake_workers();
+    if (!removed.empty() && co_await proposer_->propose(std::move(done))) {
+      gone.size.files += size.files;
+      gone.size.bytes += size.bytes;
+      failover_->wake_workers();
+    }
+    if (may_return && std::ranges::any_of(nodes, [this](const Node& node) { return still_deleted(node); }))
+      gone.unreachable.insert(name);
   }
   co_return gone;
 }
@@ -197,20 +208,20 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
     reply.set_files(gone.size.files);
     reply.set_bytes(gone.size.bytes);
     if (more && reply.files() > 0) reply.set_left(1);
-    if (!more || reply.files() > 0 ||
-        unreachable.size() - unreachable.count("") >= catalogue_->pairs().size())
-      break;
+    if (!more || reply.files() > 0 || unreachable.size() >= catalogue_->pairs().size()) break;
     progress.made(env_);
     auto others = yield_now(env_);
     co_await others;
   }
   const TreeSize going = catalogue_->going_size(owner);
+  // A pair may have an acting primary again in a moment.
+  const uint64_t waiting = going.files + going.folders + unreachable.size();
+  reply.set_left(reply.left() + waiting);
+  if (waiting > 0 && reply.files() == 0) {
+    auto pause = sleep_for(env_, kLookForRoom);
+    co_await pause;
+  }
   if (going.files + going.folders > 0) {
-    reply.set_left(reply.left() + going.files + going.folders);
-    if (reply.files() == 0) {
-      auto pause = sleep_for(env_, kLookForRoom);
-      co_await pause;
-    }
     if (Catalogue::Trash next = catalogue_->trash(1);
         !next.empty() && next.nodes[0].kind == NodeKind::kFile) {
       const Pair* pair = catalogue_->pair(next.nodes[0].pair);

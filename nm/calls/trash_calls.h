@@ -43,10 +43,11 @@ class TrashCalls {
  private:
   struct Gone {
     TreeSize size;
-    std::set<std::string> unreachable;  // Pairs without an acting primary.
+    std::set<std::string> unreachable;  // Pairs that have no acting primary, or whose one left some.
   };
   // purged: they do not come back. `folder`: the removed one that they were in.
   Task<Gone> delete_files(std::vector<Node> files, bool purged, FileId folder);
+  bool still_deleted(const Node& file);  // And has not been back since.
   Task<Status> forget_folders(std::vector<FileId> folders);
   // True: there is more to do at once.
   Task<bool> empty_some();
