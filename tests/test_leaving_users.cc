@@ -39,8 +39,8 @@ class LeavingUser : public OnePair {
 };
 
 TEST_F(LeavingUser, IsGivenNothing) {
-  for (const char* line :
-       {"GIVE /mine ann", "ADDACCESS -W /mine ann", "APPROVE 1", "DELUSER carl --give-to ann"}) {
+  for (const char* line : {"GIVE /mine ann", "ADDACCESS -W /mine ann", "APPROVE 1", "ADDGROUP team ann",
+                           "DELUSER carl --give-to ann"}) {
     EXPECT_THAT(as("alice", line).output(), HasSubstr("ann is being removed")) << line;
   }
 }

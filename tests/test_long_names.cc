@@ -65,5 +65,18 @@ TEST_F(LongNames, WhatWasDeletedThroughALinkComesBackThatWay) {
   EXPECT_EQ(perform("VIEWFOLDER /d"), "f\nsub/\n");
 }
 
+TEST_F(LongNames, WhatWasDeletedUnderTheTypedPathComesBackFirst) {
+  start();
+  perform("CREATEFOLDER /a");
+  put("/a/f", "from a");
+  perform("DELETE /a/f");
+  perform("MOVE /a /b");
+  put("/b/f", "from b");
+  perform("DELETE /b/f");
+  link("/a", "/b");
+  perform("UNDELETE /a/f");
+  EXPECT_EQ(read("alice", "/b/f"), "from a");
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -169,7 +169,8 @@ void Credentials::forget(const std::string& user) {
 
 void Credentials::password_changed(const std::string& user) {
   // It is no password any more, and the new one is nobody's to keep.
-  if (user == kAdmin && !data_.empty()) unlink(first_password_file(data_).c_str());
+  if (user != kAdmin || data_.empty()) return;
+  for (const char* file : {"/nm1/admin-credentials", "/admin-credentials"}) unlink((data_ + file).c_str());
 }
 
 }  // namespace understudy::client

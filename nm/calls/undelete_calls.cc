@@ -45,12 +45,13 @@ Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* prop
 // What was deleted is kept under its real path, to which the typed one may lead through a link.
 std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
   const auto names = split_path(typed);
-  if (!names || names->empty()) return typed;
+  const auto kept = [catalogue](const std::string& path) { return catalogue->deleted_at(path) || catalogue->removed_at(path); };
+  if (!names || names->empty() || kept(typed)) return typed;
   const auto folder = catalogue->find(folder_of(typed), /*follow_link=*/true);
   const auto above = folder ? catalogue->path_of(folder->id) : std::unexpected(folder.error());
   if (!above) return typed;
   const std::string real = (*above == "/" ? "" : *above) + "/" + names->back();
-  return catalogue->deleted_at(real) || catalogue->removed_at(real) ? real : typed;
+  return kept(real) ? real : typed;
 }
 
 }  // namespace

@@ -145,6 +145,7 @@ void Catalogue::set_group(const wire::SetGroup& command, Change& change) {
   }
   for (const std::string& user : command.add()) {
     if (!people.user(user)) return change.refuse(Code::kNotFound, printable(user) + ": no such user; LIST shows them");
+    if (auto stays = check_not_leaving(user); !stays) return change.refuse(stays.error());
   }
   const auto members = people.members(command.group());
   for (const std::string& user : command.remove()) {

@@ -68,6 +68,12 @@ bool UserRow::leaving() const {
   return hash.ParseFromString(password) && hash.leaving();
 }
 
+void UserRow::mark_leaving() {
+  wire::PasswordHash none;
+  none.set_leaving(true);
+  password = none.SerializeAsString();
+}
+
 std::optional<UserRow> PeopleStore::user_ever(std::string_view name) {
   if (last_user_ && last_user_->name == name) return last_user_;
   auto find = db_->statement("SELECT name, administrator, generation, created_us, password, removed, taken_index FROM users WHERE name = ?1");

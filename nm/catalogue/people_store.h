@@ -29,6 +29,7 @@ struct UserRow {
 
   // A DELUSER has begun, and not ended.
   bool leaving() const;
+  void mark_leaving();
 };
 
 // `user` may be a group: @NAME.

@@ -89,6 +89,7 @@ wire::UserMarks Catalogue::user_marks() {
       mark->set_name(user.name);
       mark->set_generation(user.generation);
       mark->set_removed(user.removed);
+      mark->set_leaving(user.leaving());
       mark->set_administrator(user.administrator);
       if (!user.password.empty()) mark->set_password(checksum(user.password));
       for (const AccessRow& group : store_->people().groups_of(user.name))

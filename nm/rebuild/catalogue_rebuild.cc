@@ -457,7 +457,9 @@ void CatalogueRebuild::take_people() {
     row.generation = mark.generation() + 1;
     row.removed = mark.removed();
     row.administrator = mark.administrator();
-    if (name != kFirstUser && !same_password) {
+    if (mark.leaving()) {
+      row.mark_leaving();
+    } else if (name != kFirstUser && !same_password) {
       row.password.clear();
       if (!row.removed) without_password(name);
     }

@@ -266,7 +266,6 @@ Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
       if (auto node = catalogue_->node(job->object)) {
         if (!keeps_name(*catalogue_, pair->id, *node)) continue;
         record = name_record(*catalogue_, *node);
-        record.set_durability(static_cast<wire::Durability>(catalogue_->durability_set_for(node->id)));
       } else {
         // The name is gone: a record without a kind says so.
         record.set_object_id(number(job->object));

@@ -72,6 +72,7 @@ wire::NameRecord record_of(Catalogue& catalogue, const Node& node, uint32_t user
   put_attributes(record, attributes_of_row(node));
   record.set_link_target(node.link_target);
   record.set_meta_version(node.meta_version);
+  record.set_durability(static_cast<wire::Durability>(catalogue.durability_set_for(node.id)));
   if (auto removed = node.parent == kTrashFolder ? catalogue.removed_folder(node.id) : std::nullopt;
       removed && removed->fate == RemovedFolder::Fate::kKept) {
     record.set_removed_path(removed->path);
