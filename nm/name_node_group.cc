@@ -151,7 +151,18 @@ Task<Status> NameNode::go_on_alone() {
 Task<Status> NameNode::follow_authority() {
   auto known = catalogue_->authority();
   if (!known) co_return Status{};
-  co_return co_await authority_->adopt(std::move(known->content));
+  if (has_others() || authority_->leads_to(known->content))
+    co_return co_await authority_->adopt(std::move(known->content));
+  // A newer authority.pem was put into an older copy of the folder. The log takes it once a storage server
+  // has believed it.
+  if (!vouched_for_) co_return Status{};
+  wire::Command command;
+  auto* set = command.mutable_set_authority();
+  set->set_content(authority_->pem());
+  set->set_fingerprint(authority_->fingerprint());
+  set->set_instead_of(std::move(known->fingerprint));
+  CO_RETURN_IF_ERROR(co_await propose(std::move(command)));
+  co_return Status{};
 }
 
 Task<void> NameNode::keep_authority() {

@@ -47,6 +47,7 @@ Task<Status> ClusterAuthority::load_or_make() {
   auto text = co_await read_small_file(env_, path, kFileSizeMax);
   if (!text && text.error().code == Code::kNotFound) {
     CO_ASSIGN_OR_RETURN(Signer signer, make_signer());
+    made_here_ = true;
     auto stored = co_await store(std::move(signer), {}, {});
     if (stored) log_info("made the cluster's authority, " + fingerprint_text(fingerprint_));
     co_return stored;
@@ -92,6 +93,13 @@ Bytes ClusterAuthority::text_of(const Signer& signer, const std::vector<Bytes>& 
   return secret;
 }
 
+bool ClusterAuthority::leads_to(BytesView pem) const {
+  if (made_here_ || pem == pem_) return true;
+  if (replacing()) return pem == without_previous().pem;
+  const bool same_key = pem.find(to_pem(kPemPrivateKey, signer_.private_key)) != BytesView::npos;
+  return !same_key && pem.find(to_pem(kPemCertificate, signer_.certificate)) != BytesView::npos;
+}
+
 Task<Status> ClusterAuthority::adopt(Bytes pem) {
   const std::string path = options_.folder + kKeyFile;
   co_await adopting_.acquire(1);
@@ -99,7 +107,7 @@ Task<Status> ClusterAuthority::adopt(Bytes pem) {
   if (pem == pem_ && stored_) co_return Status{};
   if (pem != pem_) {
     CO_RETURN_IF_ERROR(co_await take(std::move(pem), path));
-    stored_ = false;
+    stored_ = made_here_ = false;
   }
   CO_RETURN_IF_ERROR(co_await replace_small_file(env_, path, pem_, kSecretFileMode));
   CO_RETURN_IF_ERROR(co_await show_believed());

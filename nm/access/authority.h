@@ -65,6 +65,9 @@ class ClusterAuthority {
   // What the name nodes' log says; nothing to do if it is so already. CORRUPT: all stays as it was. Any other failure is the
   // disk's: it counts, and is to be given once more until the folder has it too.
   Task<Status> adopt(Bytes pem);
+  const Bytes& pem() const { return pem_; }
+  // That one is this one or its next step, or this one was only made because the folder had none.
+  bool leads_to(BytesView pem) const;
   // The same wherever this authority signs: for what name nodes are to agree in without writing it down.
   Bytes secret_for(std::string_view purpose, std::string_view text) const;
 
@@ -86,6 +89,7 @@ class ClusterAuthority {
   Signer signer_;
   Bytes pem_;
   bool stored_ = false;  // The folder has it.
+  bool made_here_ = false;  // At this start, and nothing was adopted since.
   Semaphore adopting_;
   Bytes fingerprint_;
   std::vector<Bytes> fingerprints_;
