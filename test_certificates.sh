@@ -129,4 +129,17 @@ certificate_expired() { "$cli" inspect "$cluster/ss1_backup/server.pem" | grep -
 check 'its certificate expires' until_true 20 certificate_expired
 start_ss ss1_backup
 check 'it comes back by its key' until_true 30 both_in_sync
+
+# ---- The name node's folder is set back behind a further authority, and a server with a newer key comes late.
+check 'a copy' understudy BACKUP "$folder/copy"
+check 'a further authority' understudy ROTATEAUTHORITY
+check 'and the end of the one before' until_true 20 understudy ROTATEAUTHORITY --finish
+end_by KILL nm1 ss1_backup
+mv "$cluster/nm1" "$folder/newer" && cp -a "$folder/copy" "$cluster/nm1" && cp "$folder/newer/authority.pem" "$cluster/nm1"
+start nm1 "$nm" --data "$cluster/nm1" --listen "$at"
+check 'the copy is made whole' until_true 40 eval 'understudy EVENTS | grep -q restored'
+check 'the newer authority stays' cmp "$folder/newer/authority.pem" "$cluster/nm1/authority.pem"
+start_ss ss1_backup --join-token "$cluster/nm1/join-token"
+check 'the late server is taken' until_true 40 both_in_sync
+check 'the log has that authority too' understudy ROTATEAUTHORITY
 finish

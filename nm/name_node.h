@@ -274,6 +274,7 @@ class NameNode : public Proposer {
   KnownLevels levels_{env_, options_.folder};
   Semaphore opening_hints_;
   bool copy_noticed_ = false;   // Names are to be taken over from the storage servers before anything goes on.
+  std::string noticed_by_;      // The server that knows more: it is waited for, known or not.
   bool vouched_for_ = false;
   std::optional<Error> older_group_;  // A storage server knows of names that no name node of the group has.
   Notifier vouched_;

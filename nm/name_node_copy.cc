@@ -33,6 +33,7 @@ Task<Status> NameNode::take_over_names(const ClusterAuthority* authority) {
                           .servers = {},
                           .without = {},
                           .authority = authority};
+    if (copy_noticed_) wanted.servers.push_back(noticed_by_);
     wanted.onto = true;
     wanted.listening = options_.waiting_at;
     Rebuild rebuild(env_, std::move(wanted));
@@ -65,6 +66,7 @@ Error NameNode::noticed_copy(std::string by) {
     return *older_group_;
   }
   if (!std::exchange(copy_noticed_, true)) {
+    noticed_by_ = by;
     log_warning(by +
                 " knows of names that are not here: this folder is an older copy, or did not have all from "
                 "that server yet; "

@@ -107,6 +107,15 @@ TEST_F(SessionsTest, AsManyAreHashedAtOnceAsThereAreProcessors) {
   EXPECT_EQ(said("in"), 10u);
 }
 
+TEST_F(SessionsTest, APasswordThatWasSetMeanwhileIsNotSetBack) {
+  wire::Command own;
+  own.set_user(kFirstUser);
+  own.mutable_set_password()->set_name(kFirstUser);
+  own.mutable_set_password()->set_of_generation(catalogue_->user(kFirstUser)->generation);
+  EXPECT_EQ(apply(own).code(), 0u);
+  EXPECT_EQ(code_from_number(apply(own).code()), Code::kUnauthenticated);
+}
+
 TEST_F(SessionsTest, NothingIsHashedForWhoHasLeft) {
   for (int i = 0; i < 10; ++i) log_in("right-right");
   for (Attempt& attempt : attempts_) attempt.left = true;

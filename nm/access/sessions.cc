@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 
 namespace understudy {
 namespace {
@@ -276,6 +277,7 @@ Task<Result<wire::CommandOutcome>> Sessions::end(Caller caller, bool all) {
     // The same password; its next generation.
     command.set_user(caller.user);
     command.mutable_set_password()->set_name(caller.user);
+    if (proposer_->all_know(kLevelOfCheckedPasswords)) command.mutable_set_password()->set_of_generation(user->generation);
     if (!command.mutable_set_password()->mutable_password()->ParseFromString(user->password)) {
       co_return fail(Code::kInternal, "the password's hash is damaged");
     }

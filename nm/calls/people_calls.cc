@@ -56,13 +56,16 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_password(wire::SetPasswordReque
   if (user != request.user() && !catalogue_->is_administrator(user)) {
     co_return fail(Code::kDenied, user + " may not set another's password; an administrator may");
   }
-  if (!catalogue_->user(request.user())) co_return fail(Code::kNotFound, request.user() + ": no such user; LIST shows them");
+  const auto before = catalogue_->user(request.user());
+  if (!before) co_return fail(Code::kNotFound, request.user() + ": no such user; LIST shows them");
   if (user == request.user()) CO_RETURN_IF_ERROR(co_await sessions_->check_password(user, request.old_password(), std::move(from)));
   auto hash = co_await sessions_->hash(request.password());
   if (!hash) co_return std::unexpected(hash.error());
   wire::Command command;
   command.mutable_set_password()->set_name(request.user());
   *command.mutable_set_password()->mutable_password() = *std::move(hash);
+  // The old password that was checked may have been taken away since.
+  if (user == request.user() && proposer_->all_know(kLevelOfCheckedPasswords)) command.mutable_set_password()->set_of_generation(before->generation);
   CO_ASSIGN_OR_RETURN(auto outcome, co_await change(std::move(command), request.request(), user));
   TaskGroup remembering(env_.executor);
   remembering.spawn(marks_->tell_all());
@@ -184,8 +187,9 @@ std::string PeopleCalls::what_else_gives(FileId object, const wire::SetAccessReq
   }
   // Groups stand in lists by their own names.
   if (request.user().starts_with('@') || catalogue_->right_of(*node, request.user()) <= static_cast<Right>(request.right())) return {};
+  const char* why = object == kRootFolder ? "as everybody may make names at the top" : "by a group";
   return fmt::format("{} has access all the same, {}", request.user(),
-                     catalogue_->is_administrator(request.user()) ? "as an administrator" : "by a group");
+                     catalogue_->is_administrator(request.user()) ? "as an administrator" : why);
 }
 
 Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest request, std::string user, Progress progress) {

@@ -199,6 +199,10 @@ void Catalogue::take_store(Server& server, const wire::RegisterServer& command, 
   server.replaced = false;
   server.announced_lsn = kNoLsn;
   server.confirmed_lsn = kNoLsn;
+  if (command.ends_absence() && was_not_listed(server.name)) store_->put_listed(server.id, {});
+  if (const auto root = command.with_root() ? store_->node(kRootFolder) : std::nullopt; root && root->meta_version != 0) {
+    queue({.target = server.id, .object = root->id, .kind = JobKind::kMetadata, .meta_version = root->meta_version, .created_us = change.now_us});
+  }
   queue_all_names(server.id, command.names_at_once(), change);
   change.outcome.set_pair(store_->pairs[server.pair].name);
   change.outcome.set_new_store(true);

@@ -36,6 +36,9 @@ void Catalogue::set_password(const wire::SetPassword& command, Change& change) {
   }
   auto row = store_->people().user(command.name());
   if (!row) return change.refuse(Code::kNotFound, printable(command.name()) + ": no such user; LIST shows them");
+  if (command.of_generation() != 0 && command.of_generation() != row->generation) {
+    return change.refuse(Code::kUnauthenticated, fmt::format("the sessions of {} were ended meanwhile; log in again: LOGIN {}", row->name, row->name));
+  }
   ++row->generation;
   row->password = command.password().SerializeAsString();
   row->taken_index = change.index;

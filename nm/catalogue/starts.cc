@@ -61,11 +61,15 @@ bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, cons
     if (listed->second.absent) return true;
     if (mark.start() == listed->second.start && mark.index() <= listed->second.index) return false;
   }
-  if (mark.start() == 0) return false;  // Its program is older than marks, or the name node's was.
+  return !stands_in_log(store, mark);
+}
+
+bool stands_in_log(const CatalogueStore& store, const wire::LogMark& mark) {
+  if (mark.start() == 0) return true;  // Its program is older than marks, or the name node's was.
   auto start = std::ranges::find(store.starts, mark.start(), &StartRow::start);
-  if (start == store.starts.end()) return true;
+  if (start == store.starts.end()) return false;
   auto next = std::next(start);
-  return mark.index() > (next == store.starts.end() ? applied : next->first_index - 1);
+  return mark.index() <= (next == store.starts.end() ? store.cluster.applied_index : next->first_index - 1);
 }
 
 bool Catalogue::is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark) const {
@@ -89,6 +93,7 @@ wire::UserMarks Catalogue::user_marks() {
       mark->set_name(user.name);
       mark->set_generation(user.generation);
       mark->set_removed(user.removed);
+      mark->set_created_us(user.created_us);
       mark->set_leaving(user.leaving());
       mark->set_administrator(user.administrator);
       if (!user.password.empty()) mark->set_password(checksum(user.password));

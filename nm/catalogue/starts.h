@@ -16,5 +16,6 @@ class CatalogueStore;
 
 // That server remembers what the catalogue lacks, or may. `mark`: what it kept; without a start: nothing.
 bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, const wire::LogMark& mark);
+bool stands_in_log(const CatalogueStore& store, const wire::LogMark& mark);
 
 }  // namespace understudy

@@ -14,6 +14,8 @@ inline constexpr uint32_t kLevelOfOwedNames = 4;     // RegisterServer.names_at_
 inline constexpr uint32_t kLevelOfLeadingLinks = 5;  // CreateFolder.links_must_lead.
 // RemovedFile.has_parent, RemoveUser.with_removed_folders, PasswordHash.leaving.
 inline constexpr uint32_t kLevelOfWholeRemovals = 6;
-inline constexpr uint32_t kCommandLevel = kLevelOfWholeRemovals;
+inline constexpr uint32_t kLevelOfNewStores = 7;         // RegisterServer.with_root and ends_absence.
+inline constexpr uint32_t kLevelOfCheckedPasswords = 7;  // SetPassword.of_generation.
+inline constexpr uint32_t kCommandLevel = kLevelOfCheckedPasswords;
 
 }  // namespace understudy

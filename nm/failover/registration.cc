@@ -73,6 +73,8 @@ Task<Result<wire::CommandOutcome>> Registration::into_log(wire::RegisterRequest 
   *command.mutable_register_server()->mutable_request() = request;
   if (proposer_->all_know(kLevelOfOwedNames))
     command.mutable_register_server()->set_names_at_once(names_at_once_);
+  command.mutable_register_server()->set_with_root(proposer_->all_know(kLevelOfNewStores));
+  command.mutable_register_server()->set_ends_absence(proposer_->all_know(kLevelOfNewStores));
   const Server* known = catalogue_->server(name);
   if (known == nullptr || known->incarnation != request.incarnation()) {
     auto* event = command.add_events();

@@ -8,7 +8,6 @@
 #include <unordered_map>
 #include <utility>
 
-#include "common/base/checksum.h"
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue/recovered_name.h"
@@ -25,6 +24,7 @@ constexpr int kInTransaction = 10'000;
 constexpr const char* kScratchSchema = R"sql(
 CREATE TABLE seen(id INTEGER, server TEXT, content BLOB, PRIMARY KEY(id, server)) WITHOUT ROWID;
 CREATE TABLE placed(id INTEGER PRIMARY KEY, meta_version INTEGER, folder INTEGER, name TEXT);
+CREATE TABLE renamed_deleted(id INTEGER PRIMARY KEY, name BLOB);
 CREATE TABLE in_tree(id INTEGER PRIMARY KEY);
 CREATE TABLE old_copies(id INTEGER, server TEXT, epoch INTEGER, counter INTEGER, PRIMARY KEY(id, server)) WITHOUT ROWID;
 )sql";
@@ -119,16 +119,6 @@ Status CatalogueRebuild::add_absent(const std::string& name) {
   return {};
 }
 
-void CatalogueRebuild::add_mark(const std::string& server, const wire::KeepMarkReply& kept) {
-  members_[server].mark = kept.mark();
-  wire::UserMarks marks;
-  if (!marks.ParseFromString(kept.people())) return;
-  for (const auto& mark : marks.users()) {
-    auto& newest = people_[mark.name()];
-    if (mark.generation() > newest.generation()) newest = mark;
-  }
-}
-
 Status CatalogueRebuild::add_objects(const std::string& server, const wire::ListObjectsReply& page) {
   for (const auto& object : page.objects()) {
     greatest_ = std::max({greatest_, object.name().meta_version(), object.head().epoch()});
@@ -154,12 +144,14 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   } else {
     cluster.cluster_id = cluster_id_;
     cluster.next_object = greatest_object_ + kRebuildMargin;
+    choose_witness();
     make_members();
   }
   summary_.index = cluster.applied_index = greatest_ + kRebuildMargin;
   take_people();
   cluster.time_us = std::max(cluster.time_us, now_us);
   CO_RETURN_IF_ERROR(summary_.onto ? merge_objects() : for_each_object(true, [this](const auto& all) { insert_object(all); }));
+  take_deleted_from_removed();
   keep_arrivals();
   settle_folders();
   CO_RETURN_IF_ERROR(measure_removed(*store_));
@@ -362,13 +354,23 @@ void CatalogueRebuild::insert_object(const std::vector<Seen>& all) {
   const auto& name = choice.named->object.name();
   const FileId id{name.object_id()};
   if (id == kTrashFolder) return;
+  if (id == kRootFolder) return take_root(name);
   if (name.kind() == wire::KIND_FOLDER) store_->set_durability(id, static_cast<uint8_t>(name.durability()));
-  if (id == kRootFolder) return put_access_list(id, name);
   auto node = chosen_node(choice);
   if (!node) return;
   put_access_list(id, name);
   note_removed(*node, name);
   insert_named(*std::move(node));
+}
+
+void CatalogueRebuild::take_root(const wire::NameRecord& name) {
+  const Node old = *store_->node(kRootFolder);
+  if (name.meta_version() <= old.meta_version) return;
+  Node root = old;
+  root.meta_version = name.meta_version();
+  store_->update_node(old, root);
+  store_->set_durability(kRootFolder, static_cast<uint8_t>(name.durability()));
+  replace_access_list(kRootFolder, name);
 }
 
 // What came with a move that was switched, and nobody was told of that yet, is not to go.
@@ -429,51 +431,6 @@ void CatalogueRebuild::settle_lists() {
     node.meta_version = summary_.index;
     store_->update_node(there, node);
   });
-}
-
-// Passwords stand in no server's log: nobody can log in as such a user before an administrator sets one.
-void CatalogueRebuild::note_user(const std::string& name) {
-  if (name.starts_with('@')) return store_->people().put_group(name.substr(1));
-  if (name == kFirstUser || !check_user_name(name) || store_->people().user(name)) return;
-  const auto before = store_->people().user_ever(name);
-  store_->people().put_user({.name = name, .administrator = false, .generation = before ? before->generation + 1 : 1, .created_us = now_us_, .password = {}});
-  without_password(name);
-}
-
-void CatalogueRebuild::without_password(const std::string& name) {
-  constexpr uint64_t kNamesShown = 10;
-  if (++summary_.users <= kNamesShown) summary_.user_names += (summary_.user_names.empty() ? "" : ", ") + printable(name);
-}
-
-// Nobody gets in who was removed since, or by a password that was changed since. `admin` does: somebody has to.
-void CatalogueRebuild::take_people() {
-  summary_.people_known = !people_.empty();
-  auto& people = store_->people();
-  for (const auto& [name, mark] : people_) {
-    auto user = people.user_ever(name);
-    if (!check_user_name(name) || (user && user->generation >= mark.generation()) || (!user && name == kFirstUser)) continue;
-    const bool same_password = user && !user->password.empty() && checksum(user->password) == mark.password();
-    UserRow row = user.value_or(UserRow{.name = name, .administrator = false, .generation = 0, .created_us = now_us_, .password = {}});
-    row.generation = mark.generation() + 1;
-    row.removed = mark.removed();
-    row.administrator = mark.administrator();
-    if (mark.leaving()) {
-      row.mark_leaving();
-    } else if (name != kFirstUser && !same_password) {
-      row.password.clear();
-      if (!row.removed) without_password(name);
-    }
-    people.put_user(row);
-  }
-  // Who is in which group: as the servers know it, unless the copy is the newest.
-  for (const auto& [name, mark] : people_) {
-    if (summary_.onto && !summary_.was_older) break;
-    for (const AccessRow& group : people.groups_of(name)) people.erase_member(group.user.substr(1), name);
-    for (const std::string& group : mark.groups()) {
-      people.put_group(group);
-      people.put_member(group, name, now_us_);
-    }
-  }
 }
 
 void CatalogueRebuild::insert_named(Node node) {
@@ -598,7 +555,8 @@ void CatalogueRebuild::tell_all_names() {
     }
     store_->put_job(waiting, job);
   };
-  const auto names = store_->names();
+  auto names = store_->names();
+  if (const auto root = store_->node(kRootFolder); root && root->meta_version != 0) names.emplace_back(root->id, root->meta_version);
   tell_old_copies();
   std::vector<std::pair<FileId, PairId>> files;  // That got another name or place here.
   {

@@ -40,6 +40,7 @@ struct RebuildSummary {
   uint64_t came = 0;       // Names that it did not have,
   uint64_t changed = 0;    // had elsewhere, or of another owner or content,
   uint64_t gone = 0;       // and that were deleted since.
+  uint64_t left_groups = 0;  // Memberships that a late server did not know.
   std::string absent;      // Servers that did not come: what only they know comes with them.
   std::string cluster_id;
   std::string database_id;
@@ -79,6 +80,7 @@ class CatalogueRebuild {
   struct Member {
     wire::RegisterRequest request;
     wire::LogMark mark;
+    wire::UserMarks people;
     bool absent = false;
     ServerId id = kNoServer;
     PairId pair = kNoPair;
@@ -103,9 +105,7 @@ class CatalogueRebuild {
   void keep_arrivals();
   void note_old_copies(const std::vector<Seen>& all, const Choice& choice);
   void tell_old_copies();
-  void note_user(const std::string& name);
-  void without_password(const std::string& name);
-  void take_people();
+  void take_root(const wire::NameRecord& name);
   void insert_named(Node node);
   void settle_folders();
   void bring_back(FileId id);
@@ -113,6 +113,16 @@ class CatalogueRebuild {
   void tell_all_names();
   FileId new_id();
   void tell_event(std::string kind, std::string text);
+
+  // take_people.cc
+  bool first_time() const { return !summary_.onto || summary_.was_older; }  // Else for servers that come late.
+  void choose_witness();
+  void note_user(const std::string& name);
+  void without_password(const std::string& name);
+  void take_people();
+  void take_user(const wire::UserMark& mark, const std::optional<UserRow>& user);
+  void take_groups(const wire::UserMark& mark);
+  void take_deleted_from_removed();
 
   // merge_copy.cc
   void merge_members();
@@ -122,9 +132,12 @@ class CatalogueRebuild {
   bool forgotten(const Node& node, const std::vector<Seen>& all);
   Status drop_unlisted();
   void bury(const Node& node, Version tombstone);
+  void keep_deleted(const Node& node, std::string path);
+  void replace_access_list(FileId id, const wire::NameRecord& name);
   void merge_object(const std::vector<Seen>& all);
   void put_aside(const std::optional<Node>& old, Node node);
   Status place_names();
+  Status rename_deleted();
   void end_copy();
 
   std::unique_ptr<CatalogueStore> store_;
@@ -132,12 +145,15 @@ class CatalogueRebuild {
   std::string cluster_id_;
   std::map<std::string, Member> members_;
   std::map<std::string, wire::UserMark> people_;  // The newest that servers remember.
+  const Member* witness_ = nullptr;               // Who heard of them last, if that is news.
+  std::vector<std::string> removed_since_;        // Users of the copy.
   uint64_t greatest_ = 0;  // Epoch, version or meta_version.
   uint64_t greatest_object_ = 16;
   int64_t now_us_ = 0;
   FileId lost_and_found_ = kNoFile;
   std::map<uint64_t, std::pair<PairId, uint32_t>> arrived_;  // By move: to which pair, and which partition.
   std::set<std::string> whole_;  // Servers that have, or had, all that the copy says that they have.
+  std::set<ServerId> uncompared_;  // By the copy, their other halves may lack what they have, without a job for it.
   RebuildSummary summary_;
 };
 

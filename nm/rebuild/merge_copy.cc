@@ -10,6 +10,7 @@
 #include "nm/catalogue/recovered_name.h"
 #include "nm/catalogue/starts.h"
 #include "nm/rebuild/seen_object.h"
+#include "nm/servers/server_calls.h"
 
 namespace understudy {
 namespace {
@@ -41,6 +42,8 @@ std::string RebuildSummary::words_of_copy() const {
   if (was_older) text += "; everybody has to log in anew";
   if (was_older && !people_known)
     text += "; whoever was removed since the copy was made can log in again: see LIST, and DELUSER";
+  if (left_groups > 0)
+    text += "; " + counted(left_groups, "membership") + " that it did not know ended: see GROUPS";
   text += words_of_users();
   return text;
 }
@@ -75,7 +78,8 @@ Result<std::unique_ptr<CatalogueRebuild>> CatalogueRebuild::begin_onto(Env& env,
 std::vector<std::string> CatalogueRebuild::known_servers() const {
   std::vector<std::string> names;
   for (const auto& [id, server] : store_->servers) {
-    if (!server.store_id.empty()) names.push_back(server.name);
+    // Another one may have taken the place of a replaced one since.
+    if (!server.store_id.empty() || server.replaced) names.push_back(server.name);
   }
   return names;
 }
@@ -97,6 +101,7 @@ void CatalogueRebuild::merge_members() {
   // before.
   std::set<uint64_t> lost_starts;
   for (const auto& [id, row] : store_->listed) lost_starts.insert(row.start);
+  uncompared_.insert(store_->unfilled.begin(), store_->unfilled.end());
   for (const auto& [name, member] : members_) {
     if (!is_behind(*store_, member.request, member.mark)) continue;
     const Server* known = store_->server_named(name);
@@ -107,6 +112,9 @@ void CatalogueRebuild::merge_members() {
   }
   // Marks are up to a second old; names tell of that last second too.
   if (summary_.late.empty() && greatest_ > cluster.applied_index) summary_.was_older = true;
+  choose_witness();
+  // The copy's last start ends here, whatever index comes next: a mark beyond it is of what the copy lacks.
+  store_->put_start({.first_index = cluster.applied_index + 1, .start = static_cast<uint64_t>(now_us_)});
   for (auto& [name, member] : members_) {
     greatest_ = std::max(greatest_, member.mark.index());
     Server& server = store_->servers[place_member(name, member).id];
@@ -130,6 +138,9 @@ void CatalogueRebuild::merge_members() {
     if (server.store_id.empty() || members_.contains(server.name)) continue;
     server.failed = true;
     store_->put_listed(id, {.absent = true});
+    // Its jobs are dropped, and with them what tells which files it lacks.
+    if (auto lag = store_->lags.find(id); lag != store_->lags.end() && lag->second.files > 0)
+      store_->set_unfilled(id, true);
     summary_.absent += (summary_.absent.empty() ? "" : ", ") + server.name;
   }
   cluster.next_object = std::max(cluster.next_object, greatest_object_) + kRebuildMargin;
@@ -191,7 +202,8 @@ Status CatalogueRebuild::merge_objects() {
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { take_deletion(all); }));
   RETURN_IF_ERROR(drop_unlisted());
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { merge_object(all); }));
-  return place_names();
+  RETURN_IF_ERROR(place_names());
+  return rename_deleted();
 }
 
 // A server that had it, by the copy, lists it no more: it was deleted, and forgotten by those who knew.
@@ -201,6 +213,8 @@ bool CatalogueRebuild::forgotten(const Node& node, const std::vector<Seen>& all)
     return members_[seen.server].pair != node.pair && from_wire(seen.object.head());
   });
   if (node.kind == NodeKind::kFile && moved) return false;
+  // Or it is still to be rescued from the half that had it alone.
+  if (node.kind == NodeKind::kFile && uncompared_.contains(node.announced_by)) return false;
   return std::ranges::any_of(whole_, [&](const std::string& name) {
     const Member& member = members_[name];
     const bool keeps_it = node.kind != NodeKind::kFile || (node.pair == member.pair && node.announced);
@@ -225,12 +239,22 @@ void CatalogueRebuild::bury(const Node& node, Version tombstone) {
   Node buried = node;
   buried.announced = std::max(node.announced, tombstone);
   store_->update_node(node, buried);
-  store_->bury_node(buried, {.id = node.id,
-                             .path = path,
-                             .deleted_us = now_us_,
-                             .deleted_by = "",
-                             .owner = node.owner,
-                             .size_bytes = node.size_bytes});
+  keep_deleted(buried, path);
+}
+
+void CatalogueRebuild::keep_deleted(const Node& node, std::string path) {
+  store_->bury_node(node, {.id = node.id,
+                           .path = std::move(path),
+                           .deleted_us = now_us_,
+                           .deleted_by = "",
+                           .owner = node.owner,
+                           .size_bytes = node.size_bytes});
+}
+
+void CatalogueRebuild::replace_access_list(FileId id, const wire::NameRecord& name) {
+  for (const AccessRow& row : store_->people().access_list(id, "", kAccessListMax))
+    store_->people().erase_access(id, row.user);
+  put_access_list(id, name);
 }
 
 Status CatalogueRebuild::drop_unlisted() {
@@ -280,17 +304,8 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   const auto& name = choice.named->object.name();
   const FileId id{name.object_id()};
   if (id == kTrashFolder) return;
+  if (id == kRootFolder) return take_root(name);
   auto old = store_->node(id);
-  if (id == kRootFolder) {
-    if (name.meta_version() <= old->meta_version) return;
-    for (const AccessRow& row : store_->people().access_list(id, "", kAccessListMax))
-      store_->people().erase_access(id, row.user);
-    Node root = *old;
-    root.meta_version = name.meta_version();
-    store_->update_node(*old, root);
-    store_->set_durability(id, static_cast<uint8_t>(name.durability()));
-    return put_access_list(id, name);
-  }
   note_old_copies(all, choice);
   const auto buried = store_->deleted_node(id);
   if (choice.newest->object.deleted()) {
@@ -303,6 +318,12 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       moved.announced = tombstone;
       store_->update_node(*buried, moved);
       store_->hide_node(moved);
+    }
+    if (buried && name.meta_version() > buried->meta_version && check_name(name.name())) {
+      auto renamed = scratch_->statement("INSERT OR REPLACE INTO renamed_deleted VALUES(?1, ?2)");
+      (void)renamed.bind(number(id))
+          .bind_blob(name.SerializeAsString())
+          .run();  // Damage shows when they are read.
     }
     return;  // Or the copy knows that it came back.
   }
@@ -334,9 +355,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     node->meta_version = old->meta_version;
     node->placed_us = old->placed_us;
   } else {
-    for (const AccessRow& row : store_->people().access_list(id, "", kAccessListMax))
-      store_->people().erase_access(id, row.user);
-    put_access_list(id, name);
+    replace_access_list(id, name);
     note_removed(*node, name);
     if (name.kind() == wire::KIND_FOLDER) store_->set_durability(id, static_cast<uint8_t>(name.durability()));
   }
@@ -403,13 +422,39 @@ Status CatalogueRebuild::place_names() {
   }
 }
 
+// A deleted file comes back with its last content, so also with its last place, owner and access list.
+Status CatalogueRebuild::rename_deleted() {
+  auto rows = scratch_->statement("SELECT name FROM renamed_deleted ORDER BY id");
+  while (true) {
+    ASSIGN_OR_RETURN(bool found, rows.step());
+    if (!found) return {};
+    wire::NameRecord name;
+    const BytesView record = rows.column_bytes(0);
+    if (!name.ParseFromArray(record.data(), static_cast<int>(record.size())))
+      return fail(Code::kCorrupt, "the scratch database of the rebuilding cannot be read");
+    const FileId id{name.object_id()};
+    std::string path = store_->deleted_path(id);
+    const auto buried = store_->dig_up_node(id);
+    if (!buried) continue;
+    if (std::string last = path_when_deleted(*store_, node_of(name)); !last.empty()) path = std::move(last);
+    Node node = *buried;
+    node.owner = name.owner();
+    node.meta_version = name.meta_version();
+    node.placed_us = name.placed_us();
+    node.access_generation = std::max(node.access_generation, name.access_generation());
+    store_->update_node(*buried, node);
+    replace_access_list(id, name);
+    keep_deleted(node, std::move(path));
+  }
+}
+
 // What the copy must not bring back to life. (Its users cannot be told from those who were removed since.)
 void CatalogueRebuild::end_copy() {
-  if (summary_.was_older) {
-    store_->forget_secrets();
-    for (const auto& [name, member] : members_) store_->forget_server_key(name);
-  }
+  if (summary_.was_older) store_->forget_secrets();
   for (const auto& [id, server] : store_->servers) {
+    // Its certificate may have been renewed since.
+    if (members_.contains(server.name) ? summary_.was_older : !server.store_id.empty())
+      store_->forget_server_key(server.name);
     // With the acting primary here everybody is filled from it; else what the copy keeps for a half may be
     // all that there is.
     const auto acting = store_->servers.find(store_->pairs[server.pair].acting);

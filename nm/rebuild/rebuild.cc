@@ -143,7 +143,9 @@ Task<Status> Rebuild::run() {
   const std::string scratch = options_.folder + "/" + kScratch;
   if (options_.onto) {
     CO_ASSIGN_OR_RETURN(catalogue_, CatalogueRebuild::begin_onto(env_, options_.folder + "/catalogue.db", scratch));
-    options_.servers = catalogue_->known_servers();
+    for (std::string& name : catalogue_->known_servers()) {
+      if (std::ranges::find(options_.servers, name) == options_.servers.end()) options_.servers.push_back(std::move(name));
+    }
   } else {
     CO_ASSIGN_OR_RETURN(catalogue_, CatalogueRebuild::begin(env_, options_.folder + "/" + kNewCatalogue, scratch));
   }

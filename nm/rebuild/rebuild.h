@@ -36,8 +36,8 @@ struct RebuildOptions {
   std::vector<std::string> servers;   // All of them are waited for.
   std::vector<std::string> without;   // May come later.
   const ClusterAuthority* authority = nullptr;  // Outlives it; nullptr: without certificates.
-  // The folder has a catalogue, a copy. Every server of the cluster may come, and those that it knows are waited for, but
-  // no longer than `patience` while others are here.
+  // The folder has a catalogue, a copy. Every server of the cluster may come, and those that it knows are waited for too, but
+  // none longer than `patience` while others are here.
   bool onto = false;
   Duration patience = std::chrono::seconds(10);
   std::function<void(const Address&)> listening;  // May be empty.
