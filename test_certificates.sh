@@ -139,7 +139,7 @@ mv "$cluster/nm1" "$folder/newer" && cp -a "$folder/copy" "$cluster/nm1" && cp "
 start nm1 "$nm" --data "$cluster/nm1" --listen "$at"
 check 'the copy is made whole' until_true 40 eval 'understudy EVENTS | grep -q restored'
 check 'the newer authority stays' cmp "$folder/newer/authority.pem" "$cluster/nm1/authority.pem"
-start_ss ss1_backup --join-token "$cluster/nm1/join-token"
+start_ss ss1_backup
 check 'the late server is taken' until_true 40 both_in_sync
 check 'the log has that authority too' understudy ROTATEAUTHORITY
 finish

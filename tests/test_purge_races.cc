@@ -1,7 +1,9 @@
 // PURGE beside an UNDELETE of the same file: one of them wins, wholly.
 #include <gmock/gmock.h>
 
+#include "ss/core/purge.h"
 #include "tests/one_pair_fixture.h"
+#include "tests/store_fixture.h"
 
 namespace understudy::sim {
 namespace {
@@ -61,6 +63,50 @@ TEST_F(PurgeRaces, AlsoWithAnAccessListThatVersionsCarryInPart) {
   for (uint32_t n = 0; n <= kNameRecordListMax; ++n) readers_.push_back("reader" + std::to_string(n));
   ASSERT_TRUE(cluster_.add_users(readers_));
   at_every_offset();
+}
+
+// The acting primary alone, with a purge that the name node decided on at index 7 of its log.
+class PurgeAtTheStore : public testing::Test {
+ protected:
+  void SetUp() override {
+    ASSERT_TRUE(store_.open());
+    store_.put(1, "content");
+    ASSERT_EQ(store_.remove(1), "3.2");
+  }
+  std::string purge() {
+    Change change = store_.change(1);
+    change.attributes.modified = FileTime{kPurgedUs};
+    change.deleted_at_index = 7;
+    return StoreOnHost::told(store_.await(store_->remove(std::move(change))));
+  }
+  static Task<void> bring_back(FileStore* store, Change change) {
+    change.name.set_meta_version(8);
+    EXPECT_TRUE(co_await store->undelete(std::move(change)));
+  }
+
+  SimWorld world_{1};
+  StoreOnHost store_{world_, "ss1"};
+};
+
+TEST_F(PurgeAtTheStore, WhatWasPurgedDoesNotComeBack) {
+  EXPECT_EQ(purge(), "3.3");
+  EXPECT_EQ(store_.undelete(1), "NOT_FOUND");
+}
+
+TEST_F(PurgeAtTheStore, WhatHasComeBackStays) {
+  store_.spawn(bring_back(store_.operator->(), store_.change(1)));
+  world_.run_for(1s);
+  EXPECT_EQ(purge(), "CONFLICT");
+  EXPECT_EQ(store_.get(1), "content");
+}
+
+TEST_F(PurgeAtTheStore, AlsoWhileItsReturnIsBeingSynced) {
+  store_.disk().set_latency({1us, 2us}, {500ms, 600ms}, {1us, 2us});
+  store_.spawn(bring_back(store_.operator->(), store_.change(1)));
+  world_.run_for(100ms);
+  EXPECT_EQ(purge(), "CONFLICT");
+  world_.run_for(2s);
+  EXPECT_EQ(store_.get(1), "content");
 }
 
 }  // namespace

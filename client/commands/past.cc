@@ -103,7 +103,7 @@ Task<Status> run_purge(Shell* shell, Command command) {
     if (!waits_for.empty() && reply.files() == 0 && shell->env.clock.now() - moved > std::chrono::seconds(2)) break;
   }
   for (const std::string& pair : waits_for) {
-    shell->out.note("note: pair " + printable(pair) + " did not answer, so its deleted files are still kept; PURGE again when it does");
+    shell->out.note("note: pair " + printable(pair) + " cannot purge now, so its deleted files are still kept; see STATUS, and PURGE again");
   }
   if (waits_for.empty() && left > 0) shell->out.note("note: some of it is in use, and goes behind that");
   shell->out.done(fmt::format("nothing {}that was deleted comes back; its space is being given back", waits_for.empty() ? "" : "else "),

@@ -102,7 +102,7 @@ Task<Result<wire::EnrollReply>> TrustCalls::enroll(wire::EnrollRequest request, 
   CO_ASSIGN_OR_RETURN(Bytes key, check_certificate_request(request.request()));
   ServerKeyRow known = catalogue_->server_key(server).value_or(ServerKeyRow{});
   bool shows_its_key = identity.may_be(PeerIdentity::Role::kStorageServer, server) && identity.secured &&
-                       (known.key.empty() ? !catalogue_->server_key(server).has_value() : identity.key == known.key || identity.key == known.previous);
+                       (known.key.empty() ? !catalogue_->server_key(server).has_value() : counts(identity, known));
   bool has_token = token_holds("", request.token_id(), request.token_secret());
   if (!known.key.empty() && key != known.key && !shows_its_key) {
     co_return fail(Code::kUnauthenticated,
@@ -139,10 +139,15 @@ Task<Result<wire::EnrollReply>> TrustCalls::enroll(wire::EnrollRequest request, 
   co_return reply;
 }
 
+// A server that was away when an older copy was made whole may have renewed its key since that copy.
+bool TrustCalls::counts(const PeerIdentity& identity, const ServerKeyRow& known) const {
+  return identity.key == known.key || identity.key == known.previous || catalogue_->was_not_listed(identity.name);
+}
+
 Status TrustCalls::check_key(const PeerIdentity& identity) {
   auto known = catalogue_->server_key(identity.name);
   // A catalogue that was made anew knows no keys; the authority's word counts then.
-  if (!known || (!known->key.empty() && (identity.key == known->key || identity.key == known->previous))) return {};
+  if (!known || (!known->key.empty() && counts(identity, *known))) return {};
   if (catalogue_->server(identity.name) == nullptr) return std::unexpected(has_retired(identity.name));
   return fail(Code::kDenied, identity.name + ": its place was taken, its certificate counts no more; start it with an empty folder and --join-token");
 }

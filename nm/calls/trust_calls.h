@@ -21,6 +21,7 @@ namespace understudy {
 
 class Catalogue;
 class TlsNet;
+struct ServerKeyRow;
 
 struct TrustOptions {
   std::string folder;
@@ -57,6 +58,7 @@ class TrustCalls {
   void describe(const std::string& server, wire::MemberStatus* status);
 
  private:
+  bool counts(const PeerIdentity& identity, const ServerKeyRow& known) const;
   WallTime now() const;  // Log time.
   // The token as it is known from now on; of a repeated request the first one.
   Task<Result<JoinToken>> add_token(std::string kind, JoinToken token, wire::RequestNumber request, std::string user);

@@ -61,7 +61,8 @@ struct StartRow {
   uint64_t objects_from = 0;
 };
 
-// A storage server when names were last taken over from the cluster's servers (nm/rebuild).
+// A storage server when names were last taken over from the cluster's servers (nm/rebuild). The row of kNoServer is of the
+// log that was lost: `index` is how far anybody has told of it, and `start` the time at which the first ones did.
 struct ListedRow {
   bool absent = false;           // It was not there: what it knows is still to be taken over.
   uint64_t start = 0;            // The mark that it had, and what it knew is here.

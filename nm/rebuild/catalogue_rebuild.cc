@@ -151,9 +151,10 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   take_people();
   cluster.time_us = std::max(cluster.time_us, now_us);
   CO_RETURN_IF_ERROR(summary_.onto ? merge_objects() : for_each_object(true, [this](const auto& all) { insert_object(all); }));
-  take_deleted_from_removed();
   keep_arrivals();
   settle_folders();
+  CO_RETURN_IF_ERROR(rename_deleted());
+  take_deleted_from_removed();
   CO_RETURN_IF_ERROR(measure_removed(*store_));
   settle_lists();
   people_are_known_from_now();
@@ -359,6 +360,7 @@ void CatalogueRebuild::insert_object(const std::vector<Seen>& all) {
   auto node = chosen_node(choice);
   if (!node) return;
   put_access_list(id, name);
+  note_users(name);
   note_removed(*node, name);
   insert_named(*std::move(node));
 }
@@ -371,6 +373,7 @@ void CatalogueRebuild::take_root(const wire::NameRecord& name) {
   store_->update_node(old, root);
   store_->set_durability(kRootFolder, static_cast<uint8_t>(name.durability()));
   replace_access_list(kRootFolder, name);
+  note_users(name);
 }
 
 // What came with a move that was switched, and nobody was told of that yet, is not to go.
@@ -392,11 +395,9 @@ void CatalogueRebuild::note_removed(const Node& node, const wire::NameRecord& na
 
 void CatalogueRebuild::put_access_list(FileId id, const wire::NameRecord& name) {
   auto& people = store_->people();
-  note_user(name.owner());
   auto put = [&](const auto& users, const auto& since_us, Right right) {
     for (int i = 0; i < users.size(); ++i) {
       people.put_access(id, {.user = users[i], .right = right, .since_us = i < since_us.size() ? since_us[i] : 0});
-      note_user(users[i]);
     }
   };
   put(name.readers(), name.readers_since_us(), Right::kRead);

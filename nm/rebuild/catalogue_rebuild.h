@@ -40,7 +40,7 @@ struct RebuildSummary {
   uint64_t came = 0;       // Names that it did not have,
   uint64_t changed = 0;    // had elsewhere, or of another owner or content,
   uint64_t gone = 0;       // and that were deleted since.
-  uint64_t left_groups = 0;  // Memberships that a late server did not know.
+  uint64_t left_groups = 0;  // Memberships that a late server knew to have ended.
   std::string absent;      // Servers that did not come: what only they know comes with them.
   std::string cluster_id;
   std::string database_id;
@@ -82,6 +82,7 @@ class CatalogueRebuild {
     wire::LogMark mark;
     wire::UserMarks people;
     bool absent = false;
+    bool late = false;  // It knows more than the copy, or may.
     ServerId id = kNoServer;
     PairId pair = kNoPair;
   };
@@ -115,8 +116,8 @@ class CatalogueRebuild {
   void tell_event(std::string kind, std::string text);
 
   // take_people.cc
-  bool first_time() const { return !summary_.onto || summary_.was_older; }  // Else for servers that come late.
   void choose_witness();
+  void note_users(const wire::NameRecord& name);
   void note_user(const std::string& name);
   void without_password(const std::string& name);
   void take_people();
@@ -146,7 +147,8 @@ class CatalogueRebuild {
   std::map<std::string, Member> members_;
   std::map<std::string, wire::UserMark> people_;  // The newest that servers remember.
   const Member* witness_ = nullptr;               // Who heard of them last, if that is news.
-  std::vector<std::string> removed_since_;        // Users of the copy.
+  std::optional<int64_t> restored_us_;            // If the witness comes late: when the others came.
+  std::set<std::string> removed_since_;           // Names that may have been another user's.
   uint64_t greatest_ = 0;  // Epoch, version or meta_version.
   uint64_t greatest_object_ = 16;
   int64_t now_us_ = 0;

@@ -1,6 +1,5 @@
 // An older copy of a catalogue made whole. Of a name the newest word counts, the copy's or a server's; what
-// was deleted since stays deleted, also where every trace of it is gone by now; users, passwords and events
-// are the copy's.
+// was deleted since stays deleted, also where every trace of it is gone by now. Users are in take_people.cc.
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -42,8 +41,7 @@ std::string RebuildSummary::words_of_copy() const {
   if (was_older) text += "; everybody has to log in anew";
   if (was_older && !people_known)
     text += "; whoever was removed since the copy was made can log in again: see LIST, and DELUSER";
-  if (left_groups > 0)
-    text += "; " + counted(left_groups, "membership") + " that it did not know ended: see GROUPS";
+  if (left_groups > 0) text += "; " + counted(left_groups, "membership") + " had ended: see GROUPS";
   text += words_of_users();
   return text;
 }
@@ -102,8 +100,9 @@ void CatalogueRebuild::merge_members() {
   std::set<uint64_t> lost_starts;
   for (const auto& [id, row] : store_->listed) lost_starts.insert(row.start);
   uncompared_.insert(store_->unfilled.begin(), store_->unfilled.end());
-  for (const auto& [name, member] : members_) {
-    if (!is_behind(*store_, member.request, member.mark)) continue;
+  for (auto& [name, member] : members_) {
+    member.late = is_behind(*store_, member.request, member.mark);
+    if (!member.late) continue;
     const Server* known = store_->server_named(name);
     const auto row = known == nullptr ? store_->listed.end() : store_->listed.find(known->id);
     const bool was_absent = row != store_->listed.end() && row->second.absent;
@@ -202,8 +201,7 @@ Status CatalogueRebuild::merge_objects() {
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { take_deletion(all); }));
   RETURN_IF_ERROR(drop_unlisted());
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { merge_object(all); }));
-  RETURN_IF_ERROR(place_names());
-  return rename_deleted();
+  return place_names();
 }
 
 // A server that had it, by the copy, lists it no more: it was deleted, and forgotten by those who knew.
@@ -356,6 +354,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     node->placed_us = old->placed_us;
   } else {
     replace_access_list(id, name);
+    note_users(name);
     note_removed(*node, name);
     if (name.kind() == wire::KIND_FOLDER) store_->set_durability(id, static_cast<uint8_t>(name.durability()));
   }
@@ -423,6 +422,7 @@ Status CatalogueRebuild::place_names() {
 }
 
 // A deleted file comes back with its last content, so also with its last place, owner and access list.
+// No folders may be in a circle any more.
 Status CatalogueRebuild::rename_deleted() {
   auto rows = scratch_->statement("SELECT name FROM renamed_deleted ORDER BY id");
   while (true) {
@@ -448,12 +448,13 @@ Status CatalogueRebuild::rename_deleted() {
   }
 }
 
-// What the copy must not bring back to life. (Its users cannot be told from those who were removed since.)
+// What the copy must not bring back to life.
 void CatalogueRebuild::end_copy() {
   if (summary_.was_older) store_->forget_secrets();
   for (const auto& [id, server] : store_->servers) {
     // Its certificate may have been renewed since.
-    if (members_.contains(server.name) ? summary_.was_older : !server.store_id.empty())
+    if (auto member = members_.find(server.name);
+        member != members_.end() && (summary_.was_older || member->second.late))
       store_->forget_server_key(server.name);
     // With the acting primary here everybody is filled from it; else what the copy keeps for a half may be
     // all that there is.

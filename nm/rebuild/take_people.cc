@@ -5,7 +5,7 @@
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue/starts.h"
-#include "nm/rebuild/catalogue_rebuild.h"
+#include "nm/rebuild/seen_object.h"
 
 namespace understudy {
 
@@ -19,15 +19,30 @@ void CatalogueRebuild::add_mark(const std::string& server, const wire::KeepMarkR
   }
 }
 
-// One that comes late counts only if it heard more of the lost log than the copy and those before it.
+// Who has heard most of a lost log, if that is more than those before it. The log goes on far behind that
+// one.
 void CatalogueRebuild::choose_witness() {
-  uint64_t heard = 0;
-  for (const auto& [id, row] : store_->listed) heard = std::max(heard, row.index);
+  const auto row = store_->listed.find(kNoServer);
+  const ListedRow lost = row == store_->listed.end() ? ListedRow{} : row->second;
+  uint64_t heard = lost.index;
   for (const auto& [name, member] : members_) {
-    const bool news = first_time() || (member.mark.index() > heard && !stands_in_log(*store_, member.mark));
-    if (!news || member.people.users().empty()) continue;
-    if (witness_ == nullptr || member.mark.index() > witness_->mark.index()) witness_ = &member;
+    if (member.mark.index() <= heard || stands_in_log(*store_, member.mark)) continue;
+    heard = member.mark.index();
+    witness_ = &member;
   }
+  if (witness_ != nullptr && lost.index != 0 && heard < lost.index + kRebuildMargin) {
+    restored_us_ = static_cast<int64_t>(lost.start);
+    store_->put_listed(kNoServer, {.start = lost.start, .index = heard});
+  } else if (witness_ != nullptr || store_->is_copy || lost.index == 0) {
+    heard = std::max(heard, store_->cluster.applied_index);
+    store_->put_listed(kNoServer, {.start = static_cast<uint64_t>(now_us_), .index = heard});
+  }
+}
+
+void CatalogueRebuild::note_users(const wire::NameRecord& name) {
+  note_user(name.owner());
+  for (const std::string& user : name.readers()) note_user(user);
+  for (const std::string& user : name.writers()) note_user(user);
 }
 
 // Passwords stand in no server's log: nobody can log in as such a user before an administrator sets one.
@@ -60,7 +75,7 @@ void CatalogueRebuild::take_people() {
   if (witness_ == nullptr) return;
   for (const wire::UserMark& mark : witness_->people.users()) {
     // What the others had told was raised by one, so this one's next generation bears the same number.
-    const auto user = first_time() ? std::nullopt : store_->people().user(mark.name());
+    const auto user = store_->people().user(mark.name());
     if (user && user->generation == mark.generation() && !user->password.empty() &&
         checksum(user->password) != mark.password())
       take_user(mark, user);
@@ -72,9 +87,9 @@ void CatalogueRebuild::take_user(const wire::UserMark& mark, const std::optional
   const std::string& name = mark.name();
   if (!check_user_name(name) || (!user && name == kFirstUser)) return;
   const bool same_password = user && !user->password.empty() && checksum(user->password) == mark.password();
-  const bool another = user && mark.created_us() != 0 && mark.created_us() != user->created_us;
-  if (user && !user->removed && name != kFirstUser && (mark.removed() || another))
-    removed_since_.push_back(name);
+  const bool another =
+      user ? mark.created_us() != 0 && mark.created_us() != user->created_us : mark.generation() > 1;
+  if (another && name != kFirstUser) removed_since_.insert(name);
   UserRow row = user.value_or(
       UserRow{.name = name, .administrator = false, .generation = 0, .created_us = now_us_, .password = {}});
   if (mark.created_us() != 0) row.created_us = mark.created_us();
@@ -90,16 +105,18 @@ void CatalogueRebuild::take_user(const wire::UserMark& mark, const std::optional
   store_->people().put_user(row);
 }
 
-// Groups may have been changed since the first time, so a server that comes late puts nobody into one.
+// What was said of groups since the others came counts more, so a server that comes late puts nobody into
+// one.
 void CatalogueRebuild::take_groups(const wire::UserMark& mark) {
   auto& people = store_->people();
   for (const AccessRow& row : people.groups_of(mark.name())) {
     const std::string group = row.user.substr(1);
-    if (!first_time() && std::ranges::find(mark.groups(), group) != mark.groups().end()) continue;
+    const bool knows = std::ranges::find(mark.groups(), group) != mark.groups().end();
+    if (restored_us_ && (knows || row.since_us > *restored_us_)) continue;
     people.erase_member(group, mark.name());
-    summary_.left_groups += first_time() ? 0 : 1;
+    if (restored_us_) ++summary_.left_groups;
   }
-  if (!first_time()) return;
+  if (restored_us_) return;
   for (const std::string& group : mark.groups()) {
     people.put_group(group);
     people.put_member(group, mark.name(), now_us_);
@@ -109,19 +126,22 @@ void CatalogueRebuild::take_groups(const wire::UserMark& mark) {
 // No server hears what becomes of deleted files when their user is removed. The next user of that name is not
 // to get them.
 void CatalogueRebuild::take_deleted_from_removed() {
+  constexpr uint32_t kAtOnce = 1000;
   auto& people = store_->people();
-  for (const std::string& user : removed_since_) {
-    for (auto look : {&PeopleStore::owned, &PeopleStore::accessible}) {
-      for (std::optional<int64_t> after = INT64_MIN; after;) {
-        const PeopleStore::Held held = (people.*look)(user, *after);
-        after = held.next_after;
-        for (uint64_t object : held.objects) {
-          if (store_->node(FileId{object})) continue;
-          people.give(FileId{object}, user, kFirstUser);
-          people.erase_access(FileId{object}, user);
-        }
+  auto is_gone = [&](const std::string& name) {
+    if (name.starts_with('@')) return !people.has_group(name.substr(1));
+    return removed_since_.contains(name) || !people.user(name);
+  };
+  for (auto page = store_->deleted(0, kNoFile, "", kAtOnce); !page.empty();
+       page = store_->deleted(page.back().deleted_us, page.back().id, "", kAtOnce)) {
+    for (const DeletedFile& file : page) {
+      if (file.kind != NodeKind::kFile) continue;
+      if (is_gone(file.owner)) people.give(file.id, file.owner, kFirstUser);
+      for (const AccessRow& row : people.access_list(file.id, "", kAccessListMax)) {
+        if (is_gone(row.user)) people.erase_access(file.id, row.user);
       }
     }
+    if (page.size() < kAtOnce) return;
   }
 }
 
