@@ -53,7 +53,7 @@ struct EventRow {
   std::string content;           // A serialized wire::Event.
 };
 
-// A start of a name node on this log: what stands behind first_index, up to the next one's, is its own.
+// A start of a name node on this log, or a merge (nm/rebuild): what stands behind first_index, up to the next one's, is its own.
 struct StartRow {
   uint64_t first_index = 0;
   uint64_t start = 0;

@@ -19,8 +19,8 @@ void CatalogueRebuild::add_mark(const std::string& server, const wire::KeepMarkR
   }
 }
 
-// Who has heard most of a lost log, if that is more than those before it. The log goes on far behind that
-// one.
+// Who has heard most of a lost log, if that is more than those before it. The log that took its place has
+// indices beyond kRebuildMargin: a mark of those tells of a further loss.
 void CatalogueRebuild::choose_witness() {
   const auto row = store_->listed.find(kNoServer);
   const ListedRow lost = row == store_->listed.end() ? ListedRow{} : row->second;
@@ -105,8 +105,7 @@ void CatalogueRebuild::take_user(const wire::UserMark& mark, const std::optional
   store_->people().put_user(row);
 }
 
-// What was said of groups since the others came counts more, so a server that comes late puts nobody into
-// one.
+// A late server puts nobody into a group: they may have been taken out since the others came.
 void CatalogueRebuild::take_groups(const wire::UserMark& mark) {
   auto& people = store_->people();
   for (const AccessRow& row : people.groups_of(mark.name())) {
