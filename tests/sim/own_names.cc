@@ -77,7 +77,7 @@ class OwnNames {
       case Op::Kind::kUndo:
       case Op::Kind::kRevert: return went_back(op, name);
       case Op::Kind::kCheckpoint:
-        if (op.outcome != Op::Outcome::kRefused) name.tags[op.tag] = name.makers;
+        if (op.outcome != Op::Outcome::kRefused) name.tags[op.tag] = op.names_older ? name.ever : name.makers;
         if (op.code == Code::kExists && !done) violated(op, "nobody else gave that name");
         return;
       case Op::Kind::kDelete:

@@ -165,10 +165,14 @@ Task<void> RunClient::edit(std::string path, uint64_t sentence, std::string open
 Task<void> RunClient::go_back(Op::Kind kind, std::string path, std::string tag) {
   Token token = begin(kind, path);
   record_->history.op(token).tag = tag;
+  session_->on_note([record = record_, token](const std::string& text) {
+    if (text.contains("; the checkpoint names version ")) record->history.op(token).names_older = true;
+  });
   auto going = kind == Op::Kind::kUndo         ? session_->undo(path)
                : kind == Op::Kind::kCheckpoint ? session_->checkpoint(path, tag)
                                                : session_->revert(path, tag);
   note(token, co_await going);
+  session_->on_note(nullptr);
 }
 
 Task<void> RunClient::read(std::string path) {
