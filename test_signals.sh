@@ -88,4 +88,9 @@ check 'SIGTERM at the prompt leaves the echo on' has_mode echo
 kill -TERM "$login"
 exec 9>&-
 wait $terminal
+
+# ---- A server that still waits to join, or whose disk is full, has written no pid.
+unnoted=$(pid_of nm1)
+mv "$cluster/nm1/pid" "$folder/pid"
+check 'down stops a server without a pid file' eval 'understudy down && ended "$unnoted"'
 finish

@@ -74,20 +74,32 @@ std::string_view program_of(const std::string& server) {
   return server.starts_with("nm") ? kNameNodeProgram : kStorageProgram;
 }
 
-// The server of that data folder, if it runs: a pid may have gone to another process
-// meanwhile, so the program and its --data must be the right ones.
-std::optional<pid_t> running_server(const fs::path& folder, std::string_view program) {
-  pid_t pid = std::atoi(read_text(folder / "pid").c_str());
-  if (pid <= 0) return std::nullopt;
+// A pid may have gone to another process meanwhile, so the program and its --data must be the right ones.
+bool is_server_of(pid_t pid, const fs::path& folder, std::string_view program) {
+  if (pid <= 0) return false;
   std::error_code error;
   std::string process = "/proc/" + std::to_string(pid);
   std::string name = fs::read_symlink(process + "/exe", error).filename().string();
-  if (error || (name != program && name != std::string(program) + " (deleted)")) return std::nullopt;
+  if (error || (name != program && name != std::string(program) + " (deleted)")) return false;
   std::string arguments = read_text(process + "/cmdline");
-  if (arguments.find(std::string(1, '\0') + folder.string() + std::string(1, '\0')) == arguments.npos) {
-    return std::nullopt;
+  return arguments.contains(std::string(1, '\0') + folder.string() + std::string(1, '\0'));
+}
+
+// The server of that data folder, if it runs and has said so.
+std::optional<pid_t> running_server(const fs::path& folder, std::string_view program) {
+  const pid_t pid = std::atoi(read_text(folder / "pid").c_str());
+  return is_server_of(pid, folder, program) ? std::optional(pid) : std::nullopt;
+}
+
+// Also one that start_server began and that has no `pid` file: it still waits to join, or its disk is full.
+std::optional<pid_t> find_server(const fs::path& folder, std::string_view program) {
+  if (auto pid = running_server(folder, program)) return pid;
+  std::error_code error;
+  for (const auto& entry : fs::directory_iterator("/proc", error)) {
+    const pid_t pid = std::atoi(entry.path().filename().c_str());
+    if (is_server_of(pid, folder, program) && fs::equivalent(entry.path() / "fd/2", folder / "stderr", error)) return pid;
   }
-  return pid;
+  return std::nullopt;
 }
 
 Result<pid_t> spawn_detached(const std::vector<std::string>& arguments, const fs::path& words) {
@@ -262,10 +274,6 @@ fs::path absolute_folder(const std::string& data) {
   std::error_code error;
   fs::path folder = fs::weakly_canonical(fs::absolute(data), error);
   return error ? fs::absolute(data) : folder;
-}
-
-bool ended(pid_t pid, const fs::path& folder, std::string_view program) {
-  return running_server(folder, program) != pid;
 }
 
 }  // namespace
@@ -510,12 +518,12 @@ Result<std::vector<std::string>> stop_cluster(const std::string& folder, Duratio
     if (access((data / name / "pid").c_str(), R_OK) != 0 && errno == EACCES) {
       return fail(Code::kDenied, (data / name).string() + " is another user's; stop it as that one");
     }
-    auto pid = running_server(data / name, program_of(name));
+    auto pid = find_server(data / name, program_of(name));
     if (!pid) continue;
     // The second signal ends it at once: what it acknowledged is on its disk. The last one is for a process that hangs.
     std::vector<int> signals = {SIGKILL, SIGTERM, SIGTERM};
     auto limit = std::chrono::steady_clock::now();
-    while (!ended(*pid, data / name, program_of(name))) {
+    while (is_server_of(*pid, data / name, program_of(name))) {
       if (!signals.empty() && std::chrono::steady_clock::now() >= limit) {
         kill(*pid, signals.back());
         signals.pop_back();
@@ -523,7 +531,7 @@ Result<std::vector<std::string>> stop_cluster(const std::string& folder, Duratio
       }
       std::this_thread::sleep_for(5ms);
     }
-    // It removes its `pid` a moment before it lets go of the folder.
+    // Its threads may hold the folder a moment longer.
     (void)wait_for_folder(data / name);
     stopped.push_back(name);
   }
