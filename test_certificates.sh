@@ -130,6 +130,27 @@ check 'its certificate expires' until_true 20 certificate_expired
 start_ss ss1_backup
 check 'it comes back by its key' until_true 30 both_in_sync
 
+# ---- A server that cannot keep what it is given, as on a full disk: a folder stands where it writes.
+failed_renewals() { grep -c 'renewing the certificate' "$cluster/ss1_backup/log"; }
+more_renewals_fail() {
+  local wanted=$(($(failed_renewals) + $1))
+  until_true 30 eval '[ "$(failed_renewals)" -ge $wanted ]'
+}
+until_true 10 mkdir "$cluster/ss1_backup/server.pem.new"
+for try in first second; do
+  check "three renewals fail, a $try time" more_renewals_fail 3
+  end_by KILL ss1_backup
+  until_true 30 eval '! both_in_sync'
+  start_ss ss1_backup
+  check 'the key on its disk still counts' until_true 30 both_in_sync
+done
+check 'an authority that it cannot take' understudy ROTATEAUTHORITY
+check 'although it asks' more_renewals_fail 3
+check 'the other half has it' until_true 20 eval '[ "$(understudy --json STATUS | grep -o "\"old_authority\":true" | wc -l)" = 1 ]'
+refused 'the old one cannot end' 1 '^error: CONFLICT: ss1_backup has no certificate by the new' "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" ROTATEAUTHORITY --finish
+rmdir "$cluster/ss1_backup/server.pem.new"
+check 'until it could write' until_true 20 understudy ROTATEAUTHORITY --finish
+
 # ---- The name node's folder is set back behind a further authority, and a server with a newer key comes late.
 check 'a copy' understudy BACKUP "$folder/copy"
 check 'a further authority' understudy ROTATEAUTHORITY

@@ -436,7 +436,10 @@ Task<Result<wire::HeartbeatReply>> NameNode::heartbeat(wire::HeartbeatRequest re
   read_notes_->heard(request.reads());
   *reply.mutable_second_copy() = second_copy_for(request.server());
   capabilities_->hand_out(request, &reply);
-  if (trust_) reply.set_trust_generation(trust_->generation());
+  if (trust_) {
+    trust_->heard(request.server(), request.trust_generation());
+    reply.set_trust_generation(trust_->generation());
+  }
   co_return reply;
 }
 

@@ -117,6 +117,10 @@ Task<Result<wire::EnrollReply>> TrustCalls::enroll(wire::EnrollRequest request, 
   }
   CO_ASSIGN_OR_RETURN(ClusterAuthority::Issued issued,
                       authority_->issue(request.request(), PeerIdentity::Role::kStorageServer, server));
+  if (shows_its_key && identity.key != known.key && key != known.key) {
+    CO_RETURN_IF_ERROR(co_await go_back_to(server, identity.key, known));
+    known.key = identity.key;
+  }
   wire::Command command;
   auto* set = command.mutable_set_server_key();
   set->set_server(server);
@@ -137,6 +141,20 @@ Task<Result<wire::EnrollReply>> TrustCalls::enroll(wire::EnrollRequest request, 
   reply.set_trust_generation(authority_->generation());
   reply.set_lifetime_ms(std::chrono::duration_cast<std::chrono::milliseconds>(authority_->certificate_lifetime()).count());
   co_return reply;
+}
+
+// Two keys count, the newest and the one before. The one that a server shows has to stay among them: its last renewal may never have
+// reached its disk, and nor may this one.
+Task<Status> TrustCalls::go_back_to(std::string server, Bytes key, ServerKeyRow known) {
+  wire::Command command;
+  auto* set = command.mutable_set_server_key();
+  set->set_server(std::move(server));
+  set->set_key(std::move(key));
+  set->set_instead_of(std::move(known.key));
+  set->set_authority(std::move(known.authority));
+  set->set_expires_us(known.expires_us);
+  CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(command)));
+  co_return Status();
 }
 
 // A server that was away when an older copy was made whole may have renewed its key since that copy.
@@ -202,11 +220,18 @@ Task<Result<wire::Done>> TrustCalls::revoke_token(wire::RevokeTokenRequest reque
   co_return wire::Done();
 }
 
+// The log knows what was issued; only the server knows whether it could keep that.
+bool TrustCalls::has_old_authority(const std::string& server, const ServerKeyRow& known) const {
+  if (known.authority != authority_->fingerprint()) return true;
+  const auto told = generations_.find(server);
+  return authority_->replacing() && told != generations_.end() && told->second != 0 && told->second != generation();
+}
+
 std::vector<std::string> TrustCalls::without_new_certificate() {
   std::vector<std::string> names;
   for (const auto& [id, server] : catalogue_->servers()) {
     auto key = catalogue_->server_key(server.name);
-    if (!server.store_id.empty() && (!key || key->authority != authority_->fingerprint())) names.push_back(server.name);
+    if (!server.store_id.empty() && (!key || has_old_authority(server.name, *key))) names.push_back(server.name);
   }
   return names;
 }
@@ -257,7 +282,7 @@ void TrustCalls::describe(const std::string& server, wire::MemberStatus* status)
   auto key = catalogue_->server_key(server);
   if (!key || key->key.empty()) return;
   status->set_certificate_expires_us(key->expires_us);
-  status->set_old_authority(key->authority != authority_->fingerprint());
+  status->set_old_authority(has_old_authority(server, *key));
 }
 
 }  // namespace understudy

@@ -5,6 +5,7 @@
 // None of this is there in a cluster that runs with --insecure, nor in the simulator.
 #pragma once
 
+#include <map>
 #include <memory>
 #include <string>
 
@@ -54,11 +55,15 @@ class TrustCalls {
   // certificate that looks well for as long as it lasts.
   Status check_key(const PeerIdentity& identity);
   uint64_t generation() const { return authority_->generation(); }
+  // Which authorities a server has on its disk, by its heartbeat.
+  void heard(const std::string& server, uint64_t generation) { generations_[server] = generation; }
   // What STATUS tells of a server's certificate.
   void describe(const std::string& server, wire::MemberStatus* status);
 
  private:
   bool counts(const PeerIdentity& identity, const ServerKeyRow& known) const;
+  bool has_old_authority(const std::string& server, const ServerKeyRow& known) const;
+  Task<Status> go_back_to(std::string server, Bytes key, ServerKeyRow known);
   WallTime now() const;  // Log time.
   // The token as it is known from now on; of a repeated request the first one.
   Task<Result<JoinToken>> add_token(std::string kind, JoinToken token, wire::RequestNumber request, std::string user);
@@ -77,6 +82,7 @@ class TrustCalls {
   ClusterAuthority* authority_;
   Semaphore token_file_;  // One writer at a time.
   Semaphore changing_;    // One ROTATE_AUTHORITY at a time, so that a repeat finds the first one's answer.
+  std::map<std::string, uint64_t> generations_;
   LogOnce token_files_{"the join token"};
 };
 

@@ -198,9 +198,18 @@ void Enrollment::close_outdated() { tls_->close_outdated(); }
 Task<void> Enrollment::renew_if_due(Peer* name_node) {
   if (!due()) co_return;
   try_again_at_ = env_.clock.now() + try_again_after_;
-  auto key = make_private_key();
-  Status renewed = key ? co_await ask(name_node, *std::move(key), std::nullopt) : std::unexpected(key.error());
+  const Status renewed = co_await renew(name_node);
   if (!renewed) log_warning("renewing the certificate: " + renewed.error().to_string());
+}
+
+// A name has two keys at most. Each try for another one would push out the key that is on the disk.
+Task<Status> Enrollment::renew(Peer* name_node) {
+  if (next_key_.empty()) {
+    CO_ASSIGN_OR_RETURN(next_key_, make_private_key());
+  }
+  CO_RETURN_IF_ERROR(co_await ask(name_node, next_key_, std::nullopt));
+  next_key_.clear();
+  co_return Status();
 }
 
 }  // namespace understudy

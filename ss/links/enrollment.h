@@ -41,6 +41,8 @@ class Enrollment {
   Task<void> renew_if_due(Peer* name_node);
   // Of a heartbeat's answer.
   void heard(uint64_t trust_generation) { generation_heard_ = trust_generation; }
+  // Of the authorities that it has on its disk.
+  uint64_t generation() const { return generation_; }
   bool due() const;
   // While it joins, this server shows no certificate: nobody is to dial and say who it is.
   bool joining() const { return joining_; }
@@ -54,6 +56,7 @@ class Enrollment {
   Task<Result<std::optional<JoinToken>>> read_token();
   Task<Status> join(Address address, JoinToken token);
   Task<Status> ask(Peer* name_node, Bytes private_key, std::optional<JoinToken> token);
+  Task<Status> renew(Peer* name_node);
   Status use(Bytes private_key, std::vector<Bytes> certificates);
   void renew_after(Duration left);
 
@@ -61,6 +64,7 @@ class Enrollment {
   EnrollmentOptions options_;
   TlsNet* tls_;
   Bytes private_key_;
+  Bytes next_key_;  // Of a renewal that has not reached the disk.
   Instant renew_at_{};
   Duration try_again_after_{};
   uint64_t generation_ = 0;
