@@ -25,6 +25,7 @@
 #include "common/wire/latest_connections.h"
 #include "common/wire/peer.h"
 #include "common/wire/peer_crowd.h"
+#include "common/wire/settled_names.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/core/pair_monitor.h"
 #include "nm/disk_scrub.h"
@@ -213,6 +214,7 @@ class NameNode : public Proposer {
   // For an answer to that server.
   wire::SecondCopy second_copy_for(const std::string& server);
   Task<Result<wire::HeartbeatReply>> heartbeat(wire::HeartbeatRequest request, Session* session);
+  Task<Result<wire::KeptFilesReply>> kept_files(wire::KeptFilesRequest request, Session* session);
   Task<Result<wire::SettledNamesReply>> settled_names(wire::SettledNamesRequest request, Session* session);
   Task<Result<wire::AnnounceReply>> announce(wire::AnnounceRequest request, Session* session, ToldContents contents);
   Task<Result<wire::Done>> pass_chunk(wire::PassChunkRequest request, Session* session, Bytes chunk);

@@ -223,6 +223,7 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::REGISTER, Asker::kServer, by<&NameNode::register_server>},
     {wire::HEARTBEAT, Asker::kServer, by<&NameNode::heartbeat>},
     {wire::SETTLED_NAMES, Asker::kServer, by<&NameNode::settled_names>},
+    {wire::KEPT_FILES, Asker::kServer, by<&NameNode::kept_files>},
     {wire::ANNOUNCE, Asker::kServer, announce},
     {wire::PASS_CHUNK, Asker::kServer, pass_chunk},
     {wire::REPLICATE, Asker::kServer, by<&NameNode::replicate>},
@@ -447,6 +448,19 @@ Task<Result<wire::SettledNamesReply>> NameNode::settled_names(wire::SettledNames
   CO_RETURN_IF_ERROR(session->speaks_for(request.server()));
   CO_RETURN_IF_ERROR(co_await raft_->barrier());
   co_return failover_->settled_names(request);
+}
+
+Task<Result<wire::KeptFilesReply>> NameNode::kept_files(wire::KeptFilesRequest request, Session* session) {
+  constexpr int kFilesMax = 1024;
+  if (session->server.empty()) co_return fail(Code::kUnavailable, "register first");
+  if (request.file_ids_size() > kFilesMax) co_return fail(Code::kInvalid, "too many files in one question");
+  wire::KeptFilesReply reply;
+  reply.set_behind(co_await names_->forget_expired());
+  CO_RETURN_IF_ERROR(co_await raft_->barrier());
+  for (const uint64_t id : request.file_ids()) {
+    if (catalogue_->node(FileId{id}) || catalogue_->deleted_node(FileId{id})) reply.add_file_ids(id);
+  }
+  co_return reply;
 }
 
 Task<Result<wire::AnnounceReply>> NameNode::announce(wire::AnnounceRequest request, Session* session, ToldContents contents) {

@@ -132,6 +132,7 @@ class ScriptedNameNode : public PeerHandler {
         reply.set_age_us(names_age_us);
         co_return make_reply(reply);
       }
+      case wire::KEPT_FILES: co_return make_reply(wire::KeptFilesReply());
       case wire::LEAVE:
         if (!parse_message<wire::LeaveRequest>(message)->hand_over()) ++leaves;
         co_return make_reply(wire::Done());

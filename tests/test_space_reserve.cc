@@ -48,6 +48,7 @@ class Listener final : public Partner {
   Task<Result<wire::VersionRecord>> version(FileId, Version, Version) override { co_return away(); }
   Task<Result<wire::FetchedFile>> past(FileId, Version, Version) override { co_return away(); }
   Task<Result<wire::NameRecord>> name(FileId) override { co_return away(); }
+  Task<Result<Kept>> kept(std::vector<FileId>) override { co_return Kept{}; }
   void report(wire::Event event) override { told.push_back(event.kind()); }
   std::vector<std::string> told;
 

@@ -101,6 +101,8 @@ class NamespaceCalls {
   // Ends removals that were begun, expires names that never got a
   // version. True: there may be more to do at once.
   Task<bool> keep_house();
+  // Some names of deleted files whose time is over. True: there are more.
+  Task<bool> forget_expired();
 
  private:
   Task<Result<wire::ChangeReply>> change(wire::Command command, wire::RequestNumber request, std::string user);

@@ -255,6 +255,10 @@ Task<bool> NamespaceCalls::keep_deleted() {
     if (returning_.contains(number(node.id))) continue;
     (void)co_await end_undelete(number(node.id), node.announced, {}, node.owner, env_.clock.now());
   }
+  co_return co_await forget_expired();
+}
+
+Task<bool> NamespaceCalls::forget_expired() {
   if (retention_.deleted.count() < 0) co_return false;
   const auto oldest = catalogue_->oldest_deleted_us();
   if (!oldest) co_return false;

@@ -23,15 +23,16 @@ HeldBytes& HeldBytes::operator+=(const HeldBytes& other) {
   return *this;
 }
 
+bool is_expired(int64_t deleted_us, const RetentionFacts& facts) {
+  return facts.retention.deleted.count() >= 0 && facts.now_us - deleted_us >= microseconds(facts.retention.deleted);
+}
+
 RetentionPlan choose_trims(const std::vector<PastVersion>& line, const RetentionFacts& facts, RetentionPassed* passed) {
   RetentionPlan plan;
   RetentionPassed whole;
   RetentionPassed& before = passed ? *passed : whole;
   const Retention& retention = facts.retention;
-  if (!before.begun) {
-    before.expired = facts.deleted && retention.deleted.count() >= 0 && !line.empty() &&
-                  facts.now_us - line[0].time_us >= microseconds(retention.deleted);
-  }
+  if (!before.begun) before.expired = facts.deleted && !line.empty() && is_expired(line[0].time_us, facts);
   const bool expired = before.expired;
   for (size_t i = 0; i < line.size(); ++i) {
     const PastVersion& at = line[i];

@@ -64,6 +64,9 @@ struct RetentionPassed {
   PastVersion last;
 };
 
+// Whether the time is over in which a file that was deleted then can come back.
+bool is_expired(int64_t deleted_us, const RetentionFacts& facts);
+
 // `line`: newest first, without what was set aside. A long one may come in parts, the newest part first, with the same `passed`.
 RetentionPlan choose_trims(const std::vector<PastVersion>& line, const RetentionFacts& facts, RetentionPassed* passed = nullptr);
 

@@ -3,6 +3,7 @@
 #include "common/base/log.h"
 #include "common/wire/call.h"
 #include "common/wire/convert.h"
+#include "common/wire/settled_names.pb.h"
 
 namespace understudy {
 namespace {
@@ -70,6 +71,21 @@ Task<Result<wire::NameRecord>> RelayedPartner::name(FileId object) {
   CO_ASSIGN_OR_RETURN(Reply reply, co_await fetch(std::move(request)));
   CO_ASSIGN_OR_RETURN(auto answer, parse_message<wire::PartnerFetchReply>(reply.message));
   co_return std::move(*answer.mutable_name());
+}
+
+Task<Result<Partner::Kept>> RelayedPartner::kept(std::vector<FileId> deleted) {
+  wire::KeptFilesRequest request;
+  for (const FileId file : deleted) request.add_file_ids(number(file));
+  auto asking = link_->ask(wire::KEPT_FILES, request.SerializeAsString(), kFetchTimeout);
+  auto reply = co_await asking;
+  Kept kept;
+  // A name node of before takes a call that it does not know for an administrator's. With it the time alone decides.
+  if (!reply && reply.error().code == Code::kDenied) co_return kept;
+  if (!reply) co_return fail(Code::kUnavailable, reply.error().message);
+  CO_ASSIGN_OR_RETURN(auto answer, parse_message<wire::KeptFilesReply>(reply->message));
+  for (const uint64_t id : answer.file_ids()) kept.files.insert(FileId{id});
+  kept.for_now = answer.behind();
+  co_return kept;
 }
 
 void RelayedPartner::report(wire::Event event) {

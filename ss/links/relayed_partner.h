@@ -19,6 +19,7 @@ class RelayedPartner final : public Partner {
   Task<Result<wire::VersionRecord>> version(FileId file, Version parent, Version version) override;
   Task<Result<wire::FetchedFile>> past(FileId file, Version from, Version to) override;
   Task<Result<wire::NameRecord>> name(FileId object) override;
+  Task<Result<Kept>> kept(std::vector<FileId> deleted) override;
   void report(wire::Event event) override;
 
   // Sends reports until destroyed.

@@ -1,6 +1,9 @@
 // What a store that lost something may ask of the other half of its pair, by way of the
-// name node; and whom it tells of damage.
+// name node; what only the name node knows; and whom it tells of damage.
 #pragma once
+
+#include <set>
+#include <vector>
 
 #include "common/base/chunk_hash.h"
 #include "common/base/result.h"
@@ -22,6 +25,12 @@ class Partner {
   virtual Task<Result<wire::FetchedFile>> past(FileId file, Version from, Version to) = 0;
   // From the name node itself; without a kind: the name is gone.
   virtual Task<Result<wire::NameRecord>> name(FileId object) = 0;
+  // From the name node too: which of these deleted files (1,024 at most) have come back, or still may.
+  struct Kept {
+    std::set<FileId> files;
+    bool for_now = false;  // Some of them only for a moment.
+  };
+  virtual Task<Result<Kept>> kept(std::vector<FileId> deleted) = 0;
   // For EVENTS; kept until the name node has it, while the process lives.
   virtual void report(wire::Event event) = 0;
 };

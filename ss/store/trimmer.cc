@@ -136,7 +136,6 @@ Task<Result<bool>> Trimmer::trim_due() {
   std::vector<FileId> some;
   while (!to_look_at_.empty() && some.size() < files_at_once_)
     some.push_back(to_look_at_.extract(to_look_at_.begin()).value());
-  CO_ASSIGN_OR_RETURN(const bool more_deleted, add_expired(&some));
   for (FileId file : some) {
     CO_RETURN_IF_ERROR(without_damage(co_await trim_versions(file, nullptr)));
     if (!turn_is_over()) continue;
@@ -144,27 +143,53 @@ Task<Result<bool>> Trimmer::trim_due() {
     co_await turn;
   }
   CO_RETURN_IF_ERROR(co_await trims_ended());
+  CO_ASSIGN_OR_RETURN(const bool more_deleted, co_await trim_expired());
   CO_ASSIGN_OR_RETURN(const bool more_staged, co_await free_some_chunks());
   auto turn = yield_now(env_);
   co_await turn;
   co_return more_deleted || more_staged || !to_look_at_.empty();
 }
 
+// What the name node keeps is left to the pass through all files, which asks again. True: there are more.
+Task<Result<bool>> Trimmer::trim_expired() {
+  CO_ASSIGN_OR_RETURN(const bool more, add_expired());
+  if (expired_.empty()) co_return more;
+  if (env_.clock.now() < ask_at_) co_return false;
+  const std::vector<FileId> files(expired_.begin(), expired_.end());
+  Result<Partner::Kept> kept = Partner::Kept{};
+  if (core_.partner() != nullptr) kept = co_await core_.partner()->kept(files);
+  if (!kept || kept->for_now) ask_at_ = env_.clock.now() + kTrimEvery;
+  if (!kept) co_return false;
+  for (FileId file : files) {
+    if (!kept->files.contains(file)) {
+      CO_RETURN_IF_ERROR(without_damage(co_await trim_versions(file, nullptr, Forgotten::kYes)));
+    } else if (kept->for_now) {
+      continue;
+    }
+    expired_.erase(file);
+    if (!turn_is_over()) continue;
+    auto turn = yield_now(env_);
+    co_await turn;
+  }
+  CO_RETURN_IF_ERROR(co_await trims_ended());
+  co_return more;
+}
+
 // The oldest deletions first.
-Result<bool> Trimmer::add_expired(std::vector<FileId>* files) {
+Result<bool> Trimmer::add_expired() {
   if (retention_->deleted.count() < 0) return false;
   const int64_t now_us = core_.wall_us();
   const int64_t kept_us = std::chrono::duration_cast<std::chrono::microseconds>(retention_->deleted).count();
   ASSIGN_OR_RETURN(auto deletions, core_.index().deletions(deleted_upto_, files_at_once_));
   for (const auto& deletion : deletions) {
-    if (files->size() >= files_at_once_) return true;
+    if (expired_.size() >= files_at_once_) return true;
     // One that the name node has not heard of may yet turn out to be none.
     if (deletion.originated && deletion.end > core_.announced()) return false;
     const int64_t age_us = now_us - by_wall_clock(deletion.time_us);
     if (age_us >= 0 && age_us < kept_us) return false;
     deleted_upto_ = deletion.lsn;
     // By a clock that was ahead: its time is waited for by step_through_all(), and holds up nobody.
-    if (age_us >= 0 && deletion.has_content) files->push_back(deletion.file);
+    if (age_us >= 0 && deletion.has_content) expired_.insert(deletion.file);
   }
   return deletions.size() == files_at_once_;
 }
@@ -263,7 +288,7 @@ Result<bool> Trimmer::still_holds(FileId file, const Footing& footing) {
 }
 
 // Part by part, so that a past of any length is looked through.
-Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
+Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten) {
   rows_looked_at_ = 1;
   RetentionFacts facts{.retention = *retention_,
                        .now_us = core_.wall_us(),
@@ -274,6 +299,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
   CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
   Footing footing{.head = head ? head->version : Version{}, .deleted = head && head->deleted()};
   uint64_t deleted_bytes = 0;
+  bool to_ask = false;
   const size_t at_once = held || footing.deleted ? kVersionsAtOnce : kVersionsInQuickLook;
   for (Version below;;) {
     CO_ASSIGN_OR_RETURN(const bool holds, still_holds(file, footing));
@@ -301,7 +327,11 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held) {
       if (unannounced || purged) facts.retention.deleted = unannounced ? -1ms : 0ms;
       if (unannounced && purged) later_.insert(file);
       if (purged) read_pins_.forget(file);
+      to_ask = !purged && forgotten == Forgotten::kNotKnown && is_expired(line[0].time_us, facts);
+      if (to_ask) facts.retention.deleted = -1ms;
     }
+    const auto is_left = [&](const VersionRow& row) { return !row.trimmed && row.version != footing.head; };
+    if (to_ask && expired_.size() < kFilesAtOnceMax && std::ranges::any_of(rows, is_left)) expired_.insert(file);
     RetentionPlan plan = choose_trims(line, facts, &passed);
     if (held) held->bytes += plan.held;
     deleted_bytes += plan.held.deleted;

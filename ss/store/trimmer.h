@@ -3,6 +3,9 @@
 // Whatever goes is named by a TRIM record first. It is chosen from what is durable,
 // and right before the record is appended nothing waits: so a change behind it finds
 // nothing of what it takes. Versions that come meanwhile only make the others older.
+//
+// An old tombstone does not prove that a file is gone: its UNDELETE may still be on the way here, from the name node, the other half
+// or another pair. So such a file's past goes only when the name node has forgotten it.
 #pragma once
 
 #include <optional>
@@ -44,7 +47,8 @@ class Trimmer {
 
  private:
   Task<Result<bool>> trim_due();
-  Result<bool> add_expired(std::vector<FileId>* files);
+  Result<bool> add_expired();
+  Task<Result<bool>> trim_expired();
   Task<Result<bool>> free_some_chunks();
   Task<Status> step_through_all();
   Task<Status> forget_names();
@@ -59,8 +63,9 @@ class Trimmer {
     bool deleted = false;  // That is a tombstone.
   };
   Result<bool> still_holds(FileId file, const Footing& footing);
+  enum class Forgotten : bool { kNotKnown, kYes };  // By the name node.
   // `held` outlives the task.
-  Task<Status> trim_versions(FileId file, Held* held);
+  Task<Status> trim_versions(FileId file, Held* held, Forgotten forgotten = Forgotten::kNotKnown);
   Task<Result<bool>> trim_planned(FileId file, Footing footing, std::vector<VersionRow> rows,
                                   std::vector<RetentionPlan::Step> steps);
   Task<Status> trims_ended();
@@ -75,9 +80,11 @@ class Trimmer {
   std::set<FileId> to_look_at_;            // Now,
   std::set<FileId> later_;                 // in a second,
   std::set<FileId> waiting_;               // and when the other half has more.
+  std::set<FileId> expired_;               // By the clock here; the name node is to be asked.
   Lsn deleted_upto_ = kNoLsn;              // So far deletions in the log are old enough, and were looked at.
   FileId staged_at_ = kNoFile;  // So far this round through files with chunks that may be nobody's.
   Instant next_round_{};
+  Instant ask_at_{};             // Not before: the name node was not in reach, or behind.
   uint32_t rows_looked_at_ = 0;  // Of the file that was looked at last.
   uint32_t deleted_ = 0;         // Files, since
   uint32_t files_at_once_ = 64;  // so many were taken together,
