@@ -8,9 +8,16 @@
 
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
+#include "common/env/file_warmer.h"
 #include "common/sqlite/gathered_log.h"
 
 namespace understudy {
+
+struct CheckedVfs::Impl : sqlite3_vfs {
+  std::string name;
+  std::unique_ptr<FileWarmer> file_warmer, log_warmer;
+};
+
 namespace {
 
 constexpr int kFileHeaderSize = 100;
@@ -22,12 +29,21 @@ struct CheckedFile {
   bool headless;       // It was empty when it was opened, and its first page is not written yet.
   Bytes* page;         // One of them, for passing through.
   GatheredLog* log;    // Only of a write-ahead log.
+  const std::unique_ptr<FileWarmer>* warmer;
   // Behind it stands the file of the VFS below.
   sqlite3_file* below() { return reinterpret_cast<sqlite3_file*>(this + 1); }
 };
 
 CheckedFile* checked(sqlite3_file* file) { return reinterpret_cast<CheckedFile*>(file); }
 sqlite3_file* below(sqlite3_file* file) { return checked(file)->below(); }
+
+int read_page(sqlite3_file* file, void* to, int amount, sqlite3_int64 offset) {
+  FileWarmer* warmer = checked(file)->warmer->get();
+  if (warmer != nullptr) warmer->read_begins();
+  const int code = below(file)->pMethods->xRead(below(file), to, amount, offset);
+  if (warmer != nullptr) warmer->read_ended();
+  return code;
+}
 
 void look_at_header(CheckedFile* file, const void* bytes, int amount, sqlite3_int64 offset) {
   if (offset == 0 && amount >= kFileHeaderSize) {
@@ -44,19 +60,18 @@ int close_file(sqlite3_file* file) {
 // Small pieces (the file's header) are read as they are.
 int read_file(sqlite3_file* file, void* to, int amount, sqlite3_int64 offset) {
   CheckedFile* self = checked(file);
-  auto* under = below(file);
   const sqlite3_int64 size = self->page_size;
   if (size == 0 || amount <= kFileHeaderSize) {
-    const int code = under->pMethods->xRead(under, to, amount, offset);
+    const int code = read_page(file, to, amount, offset);
     if (code == SQLITE_OK) look_at_header(self, to, amount, offset);
     // The first page may be read before anything is known of it.
     const bool whole = code == SQLITE_OK && self->page_size != 0 && amount == static_cast<int>(self->page_size) && offset == 0;
     return whole && !page_fits({static_cast<const char*>(to), static_cast<size_t>(amount)}, 0) ? SQLITE_IOERR_DATA : code;
   }
   const sqlite3_int64 begin = offset / size * size;
-  if (offset + amount > begin + size) return under->pMethods->xRead(under, to, amount, offset);
+  if (offset + amount > begin + size) return read_page(file, to, amount, offset);
   self->page->resize(static_cast<size_t>(size));
-  const int code = under->pMethods->xRead(under, self->page->data(), static_cast<int>(size), begin);
+  const int code = read_page(file, self->page->data(), static_cast<int>(size), begin);
   std::memcpy(to, self->page->data() + (offset - begin), static_cast<size_t>(amount));
   if (code != SQLITE_OK) return code;
   if (begin == 0) look_at_header(self, self->page->data(), static_cast<int>(size), 0);
@@ -131,7 +146,7 @@ int close_log(sqlite3_file* file) {
 
 int read_log(sqlite3_file* file, void* to, int amount, sqlite3_int64 offset) {
   const int code = flush_log(file);
-  return code != SQLITE_OK ? code : below(file)->pMethods->xRead(below(file), to, amount, offset);
+  return code != SQLITE_OK ? code : read_page(file, to, amount, offset);
 }
 
 int write_log(sqlite3_file* file, const void* from, int amount, sqlite3_int64 offset) {
@@ -165,6 +180,8 @@ int open_file(sqlite3_vfs* vfs, const char* path, sqlite3_file* file, int flags,
   *self = {};
   const int code = under(vfs)->xOpen(under(vfs), path, self->below(), flags, out_flags);
   if (code != SQLITE_OK) return code;  // Without methods it is not closed.
+  const auto* layer = static_cast<CheckedVfs::Impl*>(vfs);
+  self->warmer = (flags & SQLITE_OPEN_WAL) != 0 ? &layer->log_warmer : &layer->file_warmer;
   if ((flags & SQLITE_OPEN_WAL) != 0) {
     self->log = new GatheredLog();
     self->base.pMethods = &kLogMethods;
@@ -188,17 +205,12 @@ int last_error(sqlite3_vfs* vfs, int size, char* out) { return under(vfs)->xGetL
 
 }  // namespace
 
-struct CheckedVfs::Impl {
-  std::string name;
-  sqlite3_vfs vfs{};
-};
-
 CheckedVfs::CheckedVfs(const std::string& below) : impl_(std::make_unique<Impl>()) {
   sqlite3_vfs* under = sqlite3_vfs_find(below.empty() ? nullptr : below.c_str());
   CHECK(under != nullptr);
   // Nobody else's, in whatever thread: checkpoints open connections of their own.
   impl_->name = "checked-" + std::to_string(reinterpret_cast<uintptr_t>(impl_.get()));
-  sqlite3_vfs& vfs = impl_->vfs;
+  sqlite3_vfs& vfs = *impl_;
   vfs.iVersion = 2;
   vfs.szOsFile = static_cast<int>(sizeof(CheckedFile)) + under->szOsFile;
   vfs.mxPathname = under->mxPathname;
@@ -216,7 +228,12 @@ CheckedVfs::CheckedVfs(const std::string& below) : impl_(std::make_unique<Impl>(
   CHECK(sqlite3_vfs_register(&vfs, 0) == SQLITE_OK);
 }
 
-CheckedVfs::~CheckedVfs() { sqlite3_vfs_unregister(&impl_->vfs); }
+CheckedVfs::~CheckedVfs() { sqlite3_vfs_unregister(impl_.get()); }
+
+void CheckedVfs::set_warmers(std::unique_ptr<FileWarmer> of_file, std::unique_ptr<FileWarmer> of_log) {
+  impl_->file_warmer = std::move(of_file);
+  impl_->log_warmer = std::move(of_log);
+}
 
 const std::string& CheckedVfs::name() const { return impl_->name; }
 

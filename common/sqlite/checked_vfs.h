@@ -21,6 +21,8 @@ struct sqlite3;
 
 namespace understudy {
 
+class FileWarmer;
+
 inline constexpr int kPageChecksumSize = 8;
 
 class CheckedVfs {
@@ -32,6 +34,8 @@ class CheckedVfs {
   CheckedVfs& operator=(const CheckedVfs&) = delete;
 
   const std::string& name() const;
+  // They hear of each read of the database and of its write-ahead log from now on. Either may be null.
+  void set_warmers(std::unique_ptr<FileWarmer> of_file, std::unique_ptr<FileWarmer> of_log);
   // Before the first table is made.
   static void reserve_room(sqlite3* database);
 

@@ -8,6 +8,7 @@
 #include <system_error>
 
 #include "common/env/env.h"
+#include "common/env/file_warmer.h"
 #include "common/sqlite/checked_vfs.h"
 
 namespace understudy {
@@ -198,6 +199,13 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
                               kWriteAheadMax, options.cache_kib_max)
                       .c_str()));
   return db;
+}
+
+// Opening has read the write-ahead log.
+void SqliteDb::keep_warm(Disk& disk) {
+  auto of_file = warmer_of(disk, path_);
+  if (of_file) of_file->warm_now();
+  checked_->set_warmers(std::move(of_file), warmer_of(disk, path_ + "-wal"));
 }
 
 // No stamp if a power cut has torn the first page, which the log then has whole.

@@ -31,6 +31,7 @@ namespace understudy {
 
 struct Env;
 class CheckedVfs;
+class Disk;
 class SqliteDb;
 
 // A prepared statement, lent by its database; resets itself when destroyed. An
@@ -105,6 +106,9 @@ class SqliteDb {
   ~SqliteDb();
   SqliteDb(const SqliteDb&) = delete;
   SqliteDb& operator=(const SqliteDb&) = delete;
+
+  // Once, for a server's own connection: its files come into the page cache where the disk is slow (file_warmer.h). It may block.
+  void keep_warm(Disk& disk);
 
   // Any number of statements without parameters or rows: schemas and pragmas.
   Status execute(const char* sql);

@@ -304,11 +304,12 @@ mode_t file_mask() {
   return mask;
 }
 
-class UvDisk final : public Disk, public DirectReads, public Folders {
+class UvDisk final : public Disk, public DirectReads, public Folders, public FileWarmers {
  public:
   explicit UvDisk(UvLoop& loop) : loop_(loop) {}
 
   Result<std::unique_ptr<Folder>> open_folder(const std::string& path) override { return open_uv_folder(loop_, *this, path); }
+  std::unique_ptr<FileWarmer> warmer_of(const std::string& path) override { return make_warmer(path); }
   bool is_of_others(const std::string& path) override {
     struct stat about;
     return lstat(path.c_str(), &about) == 0 && about.st_uid != 0 && about.st_uid != geteuid();

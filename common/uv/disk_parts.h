@@ -6,6 +6,7 @@
 #include <memory>
 #include <string>
 
+#include "common/env/file_warmer.h"
 #include "common/env/folder.h"
 #include "common/uv/file_bytes.h"
 #include "common/uv/loop.h"
@@ -26,6 +27,8 @@ std::unique_ptr<LocalFile> make_uv_file(UvLoop& loop, Disk& disk, std::shared_pt
 // A deep tree has a descriptor open for each level: as many as the machine allows, where the usual number is
 // too few. False: there are no more.
 bool allow_more_files();
+
+std::unique_ptr<FileWarmer> make_warmer(const std::string& path);
 
 Result<std::unique_ptr<Folder>> open_uv_folder(UvLoop& loop, Disk& disk, const std::string& path);
 

@@ -37,6 +37,7 @@ Bytes serialized(const wire::CommandOutcome& outcome) { return outcome.Serialize
 Result<std::unique_ptr<Catalogue>> Catalogue::open(Env& env, std::string path, Fatal fatal) {
   auto id = fmt::format("{:016x}{:016x}", env.random.next(), env.random.next());
   ASSIGN_OR_RETURN(auto store, CatalogueStore::open(std::move(path), env.disk.sqlite_vfs(), std::move(id)));
+  store->db().keep_warm(env.disk);
   return std::unique_ptr<Catalogue>(new Catalogue(env, std::move(store), std::move(fatal)));
 }
 

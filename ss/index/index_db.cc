@@ -84,6 +84,7 @@ Result<std::unique_ptr<IndexDb>> IndexDb::open(Env& env, std::string path, Store
   ASSIGN_OR_RETURN(auto db, SqliteDb::open(path, {.vfs = env.disk.sqlite_vfs(), .only_writer = true}));
   std::unique_ptr<IndexDb> index(new IndexDb(std::move(db)));
   RETURN_IF_ERROR(index->load(store_id));
+  index->db_->keep_warm(env.disk);
   const auto space = env.disk.space(folder_of(path));
   if (space && space->free_bytes < kRoomBesides + index->totals_.versions * kRoomForOwnVersion) return index;
   // A quota may leave less than the disk says.

@@ -4,8 +4,9 @@
 // and right before the record is appended nothing waits: so a change behind it finds
 // nothing of what it takes. Versions that come meanwhile only make the others older.
 //
-// An old tombstone does not prove that a file is gone: its UNDELETE may still be on the way here, from the name node, the other half
-// or another pair. So such a file's past goes only when the name node has forgotten it.
+// An old tombstone does not prove that a file is gone: its UNDELETE may still be on the way here, from the
+// name node, the other half or another pair. So such a file's past goes only when the name node has forgotten
+// it.
 #pragma once
 
 #include <optional>

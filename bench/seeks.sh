@@ -1,0 +1,52 @@
+#!/usr/bin/env bash
+# A store of FILES (default 1000000) files on rotating disks, with nothing of it in the page cache (bench/seeks/rotating_disk.cc).
+#   return: all machines start, one half lacking CHANGED (default 3000) files from all over the store; until both have them.
+#   stat, read, overwrite: of 1,000 such files by 32 clients, after something has pushed the store out of the cache.
+# One JSON line for each: the milliseconds, how often a server was taken for failed, and the ratio to the time on the real disk.
+# BIN: where the programs are.  `bench/seeks.sh OTHER` compares with the programs in the folder OTHER instead, on rotating disks too.
+set -euo pipefail
+here=$(cd "$(dirname "${BASH_SOURCE[0]}")" && pwd)
+. "$here/ratios.sh"
+. "$here/../scripts/drill.sh"
+cluster=$folder/cluster ours=$bin other=${1:+$(cd "$1" && pwd)}
+trap 'understudy down >&2 || true; rm -rf "$folder"' EXIT
+files=${FILES:-1000000}
+"${CXX:-clang++-19}" -std=c++23 -O2 -shared -fPIC "$here/seeks/rotating_disk.cc" -o "$folder/rotating.so"
+
+on_heap() { measure --text --size 100 --heap /heap --filled "$files" --clients 32 --files-once "$@"; }
+uncache() { sync -f "$folder" && find "$cluster" -type f -exec dd if={} iflag=nocache count=0 status=none \; ; }
+failures() { understudy --timeout 60s EVENTS | grep -c ' failed: ' || true; }
+timed() { # NAME COMMAND…
+  local began took
+  uncache
+  began=$(now_ms)
+  "${@:2}" >&2 || true
+  took=$(($(now_ms) - began))
+  until_true 900 understudy WAIT 60
+  echo "$1 $took $(($(failures) - failed_before))"
+  failed_before=$(failures)
+}
+come_back() { LD_PRELOAD=$1 understudy up && until_true 900 understudy WAIT 60 && until_true 900 in_sync ss1 ss1_backup; }
+round() { # LD_PRELOAD
+  understudy up >&2
+  until_true 60 in_sync ss1 ss1_backup
+  end_by KILL ss1_backup
+  on_heap "${CHANGED:-3000}" overwrite-once >&2
+  until_true 60 member_is ss1_backup state failed
+  failed_before=$(failures)
+  understudy down >&2
+  timed return come_back "$1"
+  for op in stat read overwrite; do timed $op on_heap 1000 $op-once; done
+  understudy down >&2
+}
+
+understudy up >&2
+measure --text --size 100 --heap /heap --filled 0 --files-once "$files" fill >&2
+understudy WAIT 600 >&2
+understudy down >&2
+bin=${other:-$ours}
+round "${other:+$folder/rotating.so}" >"$folder/base"
+bin=$ours
+round "$folder/rotating.so" >"$folder/ours"
+paste -d' ' "$folder/ours" "$folder/base" | awk -v files="$files" '{
+  printf "{\"op\":\"%s\",\"files\":%d,\"ms\":%d,\"failed\":%d,\"base_ms\":%d,\"base_failed\":%d,\"ratio\":%.2f}\n", $1, files, $2, $3, $5, $6, $2 / $5 }'

@@ -1,0 +1,134 @@
+// FileWarmer, with a thread of its own for each sweep.
+#include <fcntl.h>
+#include <sys/mman.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <thread>
+#include <utility>
+#include <vector>
+
+#include "common/env/file_warmer.h"
+#include "common/uv/disk_parts.h"
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+
+// A read that the page cache answers takes a few microseconds.
+constexpr Duration kFromDisk = 50us;
+// A sweep begins when reads have waited about as long as the fastest disk takes for it.
+constexpr Duration kWaitedMin = 50ms;
+constexpr uint64_t kFastestBytesPerMs = 4 << 20;
+// Where others keep pushing the file out of the cache, sweeps take no more than this part of the disk's time.
+constexpr int kPauseInSweeps = 10;
+// So much is read between two seeks of others.
+constexpr uint64_t kSweptAtOnce = 4 << 20;
+constexpr uint64_t kProbes = 8;
+constexpr Duration kSlowProbes = 16ms;
+constexpr Duration kStartWaitsMax = 20s;
+
+// A larger file would push its own beginning out again, or what other servers here need.
+uint64_t swept_bytes_max() {
+  const uint64_t all = uv_get_total_memory(), allowed = uv_get_constrained_memory();
+  return (allowed == 0 ? all : std::min(all, allowed)) / 4;
+}
+
+class UvWarmer final : public FileWarmer {
+ public:
+  UvWarmer(int number, std::string path) : file_(number, std::move(path)) {}
+  ~UvWarmer() override {
+    stopping_ = true;
+    join();
+  }
+
+  void read_begins() override { read_began_ = boot_time(); }
+  void read_ended() override {
+    const Instant now = boot_time();
+    if (now - read_began_ < kFromDisk || sweeping_) return;
+    waited_ += now - read_began_;
+    if (waited_ < kWaitedMin || now < not_before_) return;
+    if (waited_ >= std::chrono::milliseconds(size() / kFastestBytesPerMs)) begin_sweep();
+  }
+
+  void warm_now() override {
+    const uint64_t bytes = size();
+    if (bytes <= kSweptAtOnce) return;
+    const Instant began = boot_time();
+    char byte = 0;
+    for (uint64_t probe = 1; probe <= kProbes; ++probe) read_at(bytes / (kProbes + 1) * probe, &byte, 1);
+    if (boot_time() - began >= kSlowProbes) begin_sweep();
+    while (sweeping_ && boot_time() - began < kStartWaitsMax) std::this_thread::sleep_for(5ms);
+  }
+
+ private:
+  uint64_t size() const {
+    struct stat about{};
+    return fstat(file_.number, &about) == 0 ? static_cast<uint64_t>(about.st_size) : 0;
+  }
+
+  // What cannot be read is met, and told, by whoever needs it.
+  bool read_at(uint64_t offset, char* to, uint64_t bytes) const {
+    return retried([&] { return pread(file_.number, to, bytes, static_cast<off_t>(offset)); }) > 0;
+  }
+
+  void begin_sweep() {
+    waited_ = {};
+    if (size() > swept_bytes_max()) return;
+    join();
+    sweeping_ = true;
+    joinable_ =
+        uv_thread_create(&thread_, [](void* self) { static_cast<UvWarmer*>(self)->sweep(); }, this) == 0;
+    if (!joinable_) sweeping_ = false;
+  }
+
+  void join() {
+    if (std::exchange(joinable_, false)) uv_thread_join(&thread_);
+  }
+
+  void sweep() {
+    const Instant began = boot_time();
+    Bytes piece;
+    for (uint64_t at = 0, end = size(); at < end && !stopping_; at += kSweptAtOnce) {
+      const uint64_t bytes = std::min(kSweptAtOnce, end - at);
+      if (is_in_memory(at, bytes)) continue;
+      piece.resize(bytes);
+      if (!read_at(at, piece.data(), bytes)) break;
+    }
+    const Instant now = boot_time();
+    not_before_ = now + kPauseInSweeps * (now - began);
+    sweeping_ = false;
+  }
+
+  // Descriptor::is_cached cannot tell before Linux 6.5.
+  bool is_in_memory(uint64_t offset, uint64_t bytes) const {
+    void* mapped = mmap(nullptr, bytes, PROT_READ, MAP_SHARED, file_.number, static_cast<off_t>(offset));
+    if (mapped == MAP_FAILED) return false;
+    const auto page = static_cast<uint64_t>(sysconf(_SC_PAGESIZE));
+    std::vector<unsigned char> pages((bytes + page - 1) / page);
+    const bool told = mincore(mapped, bytes, pages.data()) == 0;
+    munmap(mapped, bytes);
+    return told && std::ranges::all_of(pages, [](unsigned char flags) { return (flags & 1) != 0; });
+  }
+
+  const Descriptor file_;
+  Instant read_began_{};
+  Duration waited_{};
+  Instant not_before_{};  // The thread's while it sweeps.
+  uv_thread_t thread_{};
+  bool joinable_ = false;
+  std::atomic<bool> sweeping_ = false;
+  std::atomic<bool> stopping_ = false;
+};
+
+}  // namespace
+
+std::unique_ptr<FileWarmer> make_warmer(const std::string& path) {
+  const int number = retried([&] { return ::open(path.c_str(), O_RDONLY | O_CLOEXEC); });
+  return number < 0 ? nullptr : std::make_unique<UvWarmer>(number, path);
+}
+
+}  // namespace understudy
