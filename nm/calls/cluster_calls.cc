@@ -37,6 +37,12 @@ int64_t milliseconds_of(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
 
+// All but a disk that was given up, and an empty one that has got nothing yet. Of one without a store id nothing is known.
+bool may_hold_files(const Catalogue& catalogue, const Server& server) {
+  const bool got_something = std::max(server.confirmed_lsn, server.announced_lsn) != kNoLsn;
+  return !server.replaced && (catalogue.contents_known(server.id) || got_something || server.store_id.empty());
+}
+
 }  // namespace
 
 ClusterCalls::ClusterCalls(Env& env, const NameNodeFacts& facts, Catalogue* catalogue, Proposer* proposer,
@@ -326,10 +332,21 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
                                                 "them up with REPLACE {0} --force",
                                                 request.server()));
   }
+  // Jobs tell what a half lacks only if it has a disk, and if that was filled or compared.
+  const bool has_files = server != nullptr && may_hold_files(*catalogue_, *server) && pair->files > 0;
+  const bool is_last = other == nullptr || other->replaced;
+  const bool unfilled = has_files && !is_last && !catalogue_->contents_known(other->id);
+  const bool uncounted = unfilled && !failover_->worker(other_name)->is_compared();
+  const uint64_t files = has_files ? pair->files - std::min(pair->files, lacks.wholly_hinted) : 0;
   // What a damaged half waits for has no jobs yet.
   const uint64_t awaited = other == nullptr ? 0 : failover_->damaged_halves().files_awaited(*other);
-  const size_t known = alone.count + awaited;
+  const size_t known = is_last ? files : uncounted ? 0 : alone.count + awaited;
   const bool unannounced = pair != nullptr && (server->may_have_unannounced || pair->acting == server->id);
+  if (is_last && known > 0 && !request.force()) {
+    co_return fail(Code::kConflict, fmt::format("{0}: its disk is the last one of its pair, and alone has {1}; start it with that disk, or "
+                                                "give them up with REPLACE {0} --force",
+                                                request.server(), counted(known, "file")));
+  }
   if (known > 0 && !request.force()) {
     co_return fail(Code::kConflict, fmt::format("{}: its disk alone has the newest version of {}{}; start it with that disk, or give "
                                                 "them up with REPLACE {} --force",
@@ -347,8 +364,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
                                                 "it with that disk, or give that up with REPLACE {0} --force",
                                                 request.server(), other_name));
   }
-  const bool fuller = both_have_disks && catalogue_->contents_known(server->id) && !catalogue_->contents_known(other->id);
-  if (fuller && !server->replaced && pair->files > 0 && !request.force()) {
+  if (unfilled && !request.force()) {
     co_return fail(Code::kConflict, fmt::format("{0}: {1} is yet to be filled from its disk; start it with that disk, or give up what {1} "
                                                 "lacks with REPLACE {0} --force",
                                                 request.server(), other_name));
@@ -371,7 +387,13 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   wire::ChangeReply reply;
   reply.set_raft_index(outcome->raft_index());
   std::string text;
-  if (known > 0) {
+  if (is_last && known > 0) {
+    text = fmt::format("all versions of {} are lost with its earlier disk: EVENTS and INFO name them after PROMOTE {} --force",
+                       counted(known, "file"), outcome->pair());
+  } else if (uncounted && files > 0) {
+    text = fmt::format("what {} lacks of {} is lost with its earlier disk: EVENTS and INFO name them after PROMOTE {} --force", other_name,
+                       counted(files, "file"), outcome->pair());
+  } else if (known > 0) {
     // Hints may have what a damaged half waits for.
     text = fmt::format("the newest version of {} {} lost with its earlier disk: EVENTS and INFO name them", counted(known, "file"),
                        awaited > 0 ? "may be" : "is");
@@ -403,13 +425,15 @@ Task<ClusterCalls::Lacking> ClusterCalls::lacking(ServerId half) {
       if (!job.to || job.kind == JobKind::kDelete) continue;
       if (catalogue_->held_with_hints(half, job.object, false) < job.to) {
         found.alone.add(job.object);
-      } else if (!away.empty()) {
-        const std::vector<Hint> hints = catalogue_->hints(half, job.object);
-        const auto far = std::ranges::find_if(hints, [&](const Hint& hint) { return away.contains(hint.name_node); });
-        if (far == hints.end()) continue;
-        found.far.add(job.object);
-        found.keeper = hints_->away(far->name_node);
+        continue;
       }
+      if (job.from && away.empty()) continue;
+      const std::vector<Hint> hints = catalogue_->hints(half, job.object);
+      if (!hints.empty() && !hints.front().parent) ++found.wholly_hinted;
+      const auto far = std::ranges::find_if(hints, [&](const Hint& hint) { return away.contains(hint.name_node); });
+      if (far == hints.end()) continue;
+      found.far.add(job.object);
+      found.keeper = hints_->away(far->name_node);
     }
   }
 }

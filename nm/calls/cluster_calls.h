@@ -73,6 +73,7 @@ class ClusterCalls {
     SomeFiles alone;     // Only its partner has it.
     SomeFiles far;       // Hints have it too, but not without a name node that is away:
     std::string keeper;  // this one, among others.
+    uint64_t wholly_hinted = 0;  // Files of which hints have every version.
   };
   Task<Lacking> lacking(ServerId half);
   std::string named(const SomeFiles& files);
