@@ -93,13 +93,13 @@ wire::Location NamespaceCalls::place_of(const Node& node) {
   if (node.kind != NodeKind::kFile) return location;
   put_halves(node.pair, &location);
   const auto [pair, acting, other] = catalogue_->halves(node.pair);
-  if (acting != nullptr) {
+  if (acting != nullptr && other != nullptr) {
     auto lacking = catalogue_->job(acting->id, node.id);
     bool announced = lacking && lacking->to && lacking->to >= node.announced && lacking->kind != JobKind::kDelete;
     // The half that is away may have been primary, and have a version that it never came
     // to announce.
     const bool could = catalogue_->made_before(node.id, *pair);
-    bool unannounced = location.pending() && could && other != nullptr && !other->in_sync;
+    bool unannounced = location.pending() && could && !other->in_sync;
     location.set_newest_absent(announced || unannounced);
   }
   return location;

@@ -110,6 +110,7 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::force(std::string pair_name) {
   const std::string other = waits || (acting != nullptr && acting != candidate) ? partner->name : "";
   const bool damaged = failover_->is_damaged(name, candidate->incarnation);
   const ServerId id = candidate->id;
+  const bool has_partner = partner != nullptr;
   // Nothing happened, and the client asks again by itself.
   CO_RETURN_IF_ERROR(failover_->lease_is_over(pair_name));
   if (!candidate->in_sync && catalogue_->hint_totals(id).hints > 0)
@@ -136,7 +137,8 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::force(std::string pair_name) {
             std::to_string(maybe_lost) + (maybe_lost == 1 ? " file" : " files") +
             ", and perhaps more that it never announced";
   } else if (looked && maybe_lost > 0) {
-    text += "; EVENTS and INFO name what the other half does not have either";
+    text += has_partner ? "; EVENTS and INFO name what the other half does not have either"
+                        : "; EVENTS and INFO name what is lost";
   }
   reply.set_text(text);
   co_return reply;

@@ -19,7 +19,8 @@ Task<void> LostDisks::name(std::string acting, std::string replaced) {
   SemaphoreTurn turn(&naming_);
   // It may have got its new disk, and more, since.
   const auto [gone, pair, partner, acts] = catalogue_->half(replaced);
-  if (acts == nullptr || acts->name != acting || !gone->replaced) co_return;
+  if (acts == nullptr || acts->name != acting) co_return;
+  if (acting == replaced ? partner != nullptr : !gone->replaced) co_return;
   Status settled = co_await settle_lost(env_, catalogue_, proposer_, links_, acting, replaced, /*gone=*/true);
   if (!settled) {
     log_info("what is lost with the disk of " + replaced + " is told later: " + settled.error().to_string());
@@ -34,9 +35,10 @@ Task<void> LostDisks::run() {
     std::vector<std::pair<std::string, std::string>> pairs;  // Who acts, and whose disk was given up.
     for (const auto& [id, one] : catalogue_->pairs()) {
       const auto [pair, acting, other] = catalogue_->halves(id);
-      if (acting == nullptr || other == nullptr || !other->replaced) continue;
+      if (acting == nullptr || (other != nullptr && !other->replaced)) continue;
       if (catalogue_->lag(acting->id).files > 0 && monitor_->serving(pair->name)) {
-        pairs.emplace_back(acting->name, other->name);
+        // What the only server of a pair lacks was on its own earlier disk.
+        pairs.emplace_back(acting->name, other == nullptr ? acting->name : other->name);
       }
     }
     for (const auto& [acting, replaced] : pairs) co_await name(acting, replaced);

@@ -28,7 +28,7 @@ class LostDisks {
 
   // Until destroyed.
   Task<void> run();
-  // What only the earlier disk of `replaced` had; `acting` is its other half.
+  // What only the earlier disk of `replaced` had; `acting` is its other half, or itself if it has none.
   Task<void> name(std::string acting, std::string replaced);
 
  private:
