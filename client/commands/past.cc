@@ -76,8 +76,9 @@ Task<Status> run_undelete(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(wire::ChangeReply reply, co_await undeleting);
   std::string line = "brought " + printable(path) + " back";
   if (reply.durability() == "sync" && !reply.second_holder().empty()) line += ", also on " + reply.second_holder();
+  if (!reply.text().empty()) line += "; " + reply.text();
   shell->out.done(line, Json().text("path", path).text("version", version_text(reply.version()))
-                            .text("durability", reply.durability()).text("second_holder", reply.second_holder()));
+                            .text("durability", reply.durability()).text("second_holder", reply.second_holder()).text("note", reply.text()));
   co_return Status{};
 }
 

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/amounts.h"
 #include "common/base/version.h"
@@ -12,6 +13,7 @@
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/calls/deleted_versions.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/prospects.h"
 #include "nm/replication/job_pages.h"
@@ -28,6 +30,8 @@ constexpr Duration kComesAgainWithin = std::chrono::seconds(30);  // A storage s
 
 constexpr uint32_t kEventsMax = 1000;
 constexpr uint32_t kReadersTold = 20;
+constexpr size_t kFilesNamed = 3;  // In a refusal.
+constexpr int kLostInCommand = 100;
 constexpr int64_t kLostShownUs = int64_t{7 * 24 * 3600} * 1'000'000;
 constexpr auto kEventsWaitMax = std::chrono::seconds(10);
 // STATUS is for times of trouble, too: it does not wait long for a server that hangs.
@@ -41,6 +45,19 @@ int64_t milliseconds_of(Duration duration) {
 bool may_hold_files(const Catalogue& catalogue, const Server& server) {
   const bool got_something = std::max(server.confirmed_lsn, server.announced_lsn) != kNoLsn;
   return !server.replaced && (catalogue.contents_known(server.id) || got_something || server.store_id.empty());
+}
+
+// The other half has all that was deleted, unless this one failed as acting primary, or that one was never filled.
+bool may_alone_hold_deleted(const Catalogue& catalogue, const std::string& name) {
+  const auto [server, pair, other, acting] = catalogue.half(name);
+  if (pair == nullptr || !may_hold_files(catalogue, *server)) return false;
+  return server->may_have_unannounced || acting == server || other == nullptr || other->replaced || !catalogue.contents_known(other->id);
+}
+
+std::string named_deleted(const std::vector<LostDeleted>& files) {
+  std::string names;
+  for (size_t i = 0; i < std::min(files.size(), kFilesNamed); ++i) names += (i == 0 ? "" : ", ") + printable(files[i].path);
+  return fmt::format("{} ({}{})", counted(files.size(), "deleted file"), names, files.size() > kFilesNamed ? ", ..." : "");
 }
 
 }  // namespace
@@ -322,6 +339,10 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   Lacking lacks;
   if (left != nullptr) lacks = co_await lacking(left->id);
   const SomeFiles& alone = lacks.alone;
+  std::vector<LostDeleted> deleted;
+  if (!links_->peer(request.server()) && may_alone_hold_deleted(*catalogue_, request.server())) {
+    deleted = co_await deleted_only_on(env_, catalogue_, links_, request.server());
+  }
   if (links_->peer(request.server())) {
     co_return fail(Code::kConflict, request.server() + " is connected and well; stop it first if its place is to be taken");
   }
@@ -369,7 +390,21 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
                                                 "lacks with REPLACE {0} --force",
                                                 request.server(), other_name));
   }
+  if (!deleted.empty() && !request.force()) {
+    co_return fail(Code::kConflict, fmt::format("{0}: its disk alone has the last version of {1}, for UNDELETE; start it with that disk, or "
+                                                "give them up with REPLACE {0} --force",
+                                                request.server(), named_deleted(deleted)));
+  }
+  // No job tells of these later, so they are named ahead of the command, or with it.
   wire::Command command;
+  for (const LostDeleted& one : deleted) {
+    if (command.events_size() == kLostInCommand) {
+      command.mutable_add_events();
+      wire::Command some = std::exchange(command, {});
+      CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(some)));
+    }
+    *command.add_events() = lost_event(one, request.server());
+  }
   *command.mutable_request() = request.request();
   command.set_user(user);
   command.mutable_replace_server()->set_server(request.server());
@@ -398,6 +433,10 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
     text = fmt::format("the newest version of {} {} lost with its earlier disk: EVENTS and INFO name them", counted(known, "file"),
                        awaited > 0 ? "may be" : "is");
   }
+  if (!deleted.empty()) {
+    text += text.empty() ? "" : "; ";
+    text += fmt::format("the last version of {} is lost: EVENTS names them", counted(deleted.size(), "deleted file"));
+  }
   if (unannounced) {
     text += text.empty() ? "" : "; ";
     text += "what it acknowledged last, before it failed as acting primary, and had not announced yet may be lost with its earlier disk";
@@ -407,8 +446,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
 }
 
 void ClusterCalls::SomeFiles::add(FileId file) {
-  constexpr size_t kNamed = 3;
-  if (++count <= kNamed) first.push_back(file);
+  if (++count <= kFilesNamed) first.push_back(file);
 }
 
 // The version jobs of a half that no hint would bring.

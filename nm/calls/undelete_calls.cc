@@ -1,10 +1,12 @@
 // UNDELETE and what belongs to it: deleted files that can come back.
 #include <algorithm>
+#include <utility>
 
 #include "common/base/path.h"
 #include "common/env/env_util.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/calls/deleted_versions.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/trees.h"
 #include "nm/replication/rescue.h"
@@ -117,6 +119,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
   ended.set_user(user);
   ended.mutable_undelete_end()->set_object_id(object_id);
   const AtWork::Busy busy(&returning_, object_id);
+  Epoch looked_under = deleted.epoch;  // Who made the tombstone has what was before it.
   while (true) {
     auto node = catalogue_->node(FileId{object_id});
     const auto buried = node ? std::nullopt : catalogue_->deleted_node(FileId{object_id});
@@ -130,6 +133,14 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
     if (node->state != NodeState::kUndeleting && !second_copy_unknown) break;  // Its version is yet to be announced, or it is deleted again.
     const auto [pair, acting, other] = catalogue_->halves(node->pair);
     if (acting != nullptr && failover_->monitor().serving(pair->name)) {
+      // One whose disk was given up has nothing of it.
+      const std::string may_have = other != nullptr && !other->store_id.empty() ? other->name : "";
+      if (std::exchange(looked_under, pair->epoch) != pair->epoch && !second_copy_unknown) {
+        auto looking = note_of_older_content(links_, acting->name, may_have, node->id, deleted);
+        reply.set_text(co_await looking);
+        continue;
+      }
+      const bool disk_lost = deleted.epoch < pair->lost_before;
       wire::UndeleteFileRequest ask;
       ask.set_file_id(object_id);
       ask.set_epoch(number(pair->epoch));
@@ -137,11 +148,9 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
       ask.set_user(user);
       *ask.mutable_name() = short_name_record(*catalogue_, *node);
       ask.set_durability(sync ? wire::DURABILITY_SYNC : place_of(*node).durability());
-      // One whose disk was given up has nothing of it.
-      const bool may_have = other != nullptr && !other->store_id.empty();
       bool stays_deleted = false;
       auto bringing = second_copy_unknown ? call_server<wire::VersionReply>(links_, acting->name, wire::UNDELETE_FILE, ask)
-                             : bring_back(*node, acting->name, may_have ? other->name : "", ask, &stays_deleted);
+                             : bring_back(*node, acting->name, may_have, ask, &stays_deleted);
       auto version = co_await bringing;
       if (version) {
         *reply.mutable_version() = version->version();
@@ -164,6 +173,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
         ended.mutable_undelete_end()->set_stays_deleted(stays_deleted);
         auto done = co_await proposer_->propose(std::move(ended));
         if (!done) co_return fail(Code::kUnavailable, "outcome unknown: the return is begun (" + done.error().message + ")");
+        if (gone && disk_lost) co_return fail(Code::kNotFound, "its content is kept no more: it was lost with a disk (see EVENTS), or its time is over");
         if (gone) co_return fail(Code::kNotFound, "its content is kept no more, the time for that is over");
         if (stays_deleted) co_return std::unexpected(version.error());
         break;

@@ -1,0 +1,132 @@
+#include "nm/calls/deleted_versions.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+#include "common/base/path.h"
+#include "common/env/sync.h"
+#include "nm/catalogue/catalogue.h"
+#include "nm/servers/server_calls.h"
+
+namespace understudy {
+namespace {
+
+constexpr uint32_t kDeletedInPage = 256;
+constexpr auto kHalfAnswersWithin = std::chrono::seconds(2);
+
+// The versions that one epoch makes of a file are numbered without a gap.
+Version version_before(Version tombstone) {
+  return tombstone.counter > 1 ? Version{tombstone.epoch, tombstone.counter - 1} : Version{};
+}
+
+// Nothing: it does not answer.
+Task<std::optional<bool>> half_has(ServerLinks* links, std::string server, FileId file, Version version) {
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(file));
+  auto asking = call_server<wire::MemberStatReply>(links, server, wire::MEMBER_STAT, ask, kHalfAnswersWithin);
+  const auto stat = co_await asking;
+  if (!stat) co_return std::nullopt;
+  auto leads_to_it = [version](const wire::VersionNumber& one) {
+    return from_wire(one).epoch == version.epoch && from_wire(one) >= version;
+  };
+  co_return leads_to_it(stat->head()) || std::ranges::any_of(stat->recent(), leads_to_it) ||
+      std::ranges::any_of(stat->divergent(), leads_to_it);
+}
+
+struct DeletedInDoubt {
+  LostDeleted file;
+  bool is_lost = false;  // As far as the log tells, until the half does.
+};
+
+Task<void> ask_about_deleted(ServerLinks* links, std::string server, DeletedInDoubt* one, bool* answers) {
+  const auto has = co_await half_has(links, std::move(server), one->file.file, one->file.version);
+  if (has) one->is_lost = !*has;
+  *answers = *answers && has.has_value();
+}
+
+// Nothing: it loses nothing with that disk.
+std::optional<DeletedInDoubt> doubt_of(Catalogue* catalogue, const std::string& name,
+                                       const DeletedFile& deleted) {
+  const auto [server, pair, other, acting] = catalogue->half(name);
+  const auto node = deleted.kind == NodeKind::kFile ? catalogue->deleted_node(deleted.id) : std::nullopt;
+  if (pair == nullptr || !node || node->pair != pair->id) return std::nullopt;
+  const LostDeleted file{deleted.id, deleted.path, version_before(node->announced)};
+  if (other == nullptr || other->replaced) {
+    const auto hints = other == nullptr ? std::vector<Hint>() : catalogue->hints(other->id, file.file);
+    const bool hinted = !hints.empty() && !hints.front().parent && hints.back().version >= file.version;
+    return hinted ? std::nullopt : std::optional(DeletedInDoubt{file, true});
+  }
+  if (!file.version || catalogue->held_with_hints(other->id, file.file, false) >= file.version)
+    return std::nullopt;
+  if (acting == other && node->announced.epoch == pair->epoch)
+    return std::nullopt;  // It deleted the file itself.
+  const auto job = catalogue->job(other->id, file.file);
+  if (job && job->to) return DeletedInDoubt{file, true};
+  // What is missing of these went with an earlier disk, or with one of the pair where they were.
+  const bool written_here =
+      node->announced_by == kNoServer || node->announced_by == server->id || node->announced_by == other->id;
+  if (!written_here || node->announced.epoch < pair->lost_before) return std::nullopt;
+  return DeletedInDoubt{file, false};
+}
+
+}  // namespace
+
+Task<std::vector<LostDeleted>> deleted_only_on(Env& env, Catalogue* catalogue, ServerLinks* links,
+                                               std::string server) {
+  const Server* partner = catalogue->half(server).partner;
+  const std::string other = partner == nullptr ? "" : partner->name;
+  bool answers = partner != nullptr && !partner->replaced;
+  std::vector<LostDeleted> lost;
+  for (DeletedFile after;;) {
+    const std::vector<DeletedFile> page = catalogue->deleted(after.deleted_us, after.id, "", kDeletedInPage);
+    std::vector<DeletedInDoubt> doubts;
+    for (const DeletedFile& deleted : page) {
+      if (auto doubt = doubt_of(catalogue, server, deleted)) doubts.push_back(*std::move(doubt));
+    }
+    if (answers) {
+      TaskGroup asking(env.executor);
+      for (DeletedInDoubt& one : doubts) asking.spawn(ask_about_deleted(links, other, &one, &answers));
+      co_await asking.join();
+    }
+    for (DeletedInDoubt& one : doubts) {
+      if (one.is_lost) lost.push_back(std::move(one.file));
+    }
+    if (page.size() < kDeletedInPage) co_return lost;
+    after = page.back();
+    auto others = yield_now(env);
+    co_await others;
+  }
+}
+
+wire::Event lost_event(const LostDeleted& lost, const std::string& server) {
+  wire::Event event;
+  event.set_kind("lost");
+  event.set_server(server);
+  event.set_file_id(number(lost.file));
+  event.set_path(lost.path);
+  if (lost.version) *event.mutable_version() = to_wire(lost.version);
+  event.set_text(fmt::format(
+      "{}: {} was only on the earlier disk of {}, and is lost with it; the file is deleted, and UNDELETE "
+      "brings an older version at best",
+      printable(lost.path), lost.version ? "version " + lost.version.to_string() : "its last version",
+      server));
+  return event;
+}
+
+Task<std::string> note_of_older_content(ServerLinks* links, std::string acting, std::string other,
+                                        FileId file, Version tombstone) {
+  const Version last = version_before(tombstone);
+  if (!last) co_return "";
+  const std::optional<bool> here = co_await half_has(links, acting, file, last);
+  if (here.value_or(true)) co_return "";
+  std::optional<bool> there = false;
+  if (!other.empty()) there = co_await half_has(links, other, file, last);
+  if (there.value_or(false)) co_return "";
+  co_return fmt::format("this is an older content: its last version, {}, {}", last.to_string(),
+                        there ? "is lost (see EVENTS)" : "may be on " + other + ", which is away");
+}
+
+}  // namespace understudy

@@ -1,0 +1,37 @@
+// The last version of a deleted file, which UNDELETE is to bring back. The log keeps only the tombstone's
+// number, and a half that takes over deletes the file without that version: so it is asked what it has.
+// Nothing is found where the tombstone is the file's first version of its epoch, for then its number does not
+// tell the one before.
+#pragma once
+
+#include <string>
+#include <vector>
+
+#include "common/env/env.h"
+#include "common/env/task.h"
+#include "nm/catalogue/types.h"
+#include "nm/servers/server_links.h"
+
+namespace understudy {
+
+class Catalogue;
+
+struct LostDeleted {
+  FileId file = kNoFile;
+  std::string path;  // That it had.
+  Version version;   // None: not known.
+};
+
+// The deleted files that can come back, and whose last version goes with the disk of `server`. Catalogue and
+// links outlive it.
+Task<std::vector<LostDeleted>> deleted_only_on(Env& env, Catalogue* catalogue, ServerLinks* links,
+                                               std::string server);
+
+wire::Event lost_event(const LostDeleted& lost, const std::string& server);
+
+// What UNDELETE has to say if it is going to bring an older content; else empty. `other` is the half beside
+// `acting`, if that has a disk.
+Task<std::string> note_of_older_content(ServerLinks* links, std::string acting, std::string other,
+                                        FileId file, Version tombstone);
+
+}  // namespace understudy
