@@ -124,6 +124,44 @@ TEST_F(SimIntegrity, HalvesThatDifferAreFoundByComparing) {
   EXPECT_TRUE(std::ranges::equal(one->partitions(), other->partitions()));
 }
 
+// Clients share the read of a chunk, so that one is asked for as by the other half.
+Task<void> read_into(FileStore* store, FileId file, std::vector<std::string>* said) {
+  const auto chunks = co_await store->chunks(file, {});
+  wire::FetchChunkRequest request;
+  request.set_file_id(number(file));
+  if (chunks && !chunks->empty()) request.set_hash(Bytes(chunks->front().hash.view()));
+  auto reading = request.hash().empty() ? store->read(file, {}, 0, 100) : store->fetch_chunk(request);
+  auto bytes = co_await reading;
+  said->push_back(bytes ? bytes->substr(0, 100) : bytes.error().to_string());
+}
+
+Task<std::vector<std::string>> read_twice_at_once(Env& env, FileStore* store, FileId file) {
+  std::vector<std::string> said;
+  TaskGroup readers(env.executor);
+  for (int n = 0; n < 2; ++n) readers.spawn(read_into(store, file, &said));
+  co_await readers.join();
+  co_return said;
+}
+
+// In a version's record, and in a chunk.
+TEST_F(SimIntegrity, WhoMeetsARepairUnderWayReadsToo) {
+  for (const auto& [letter, size] : {std::pair('x', 900), std::pair('y', 100'000)}) {
+    const std::string path = std::string("/") + letter;
+    disk("alice").put(path, Bytes(size, letter));
+    ASSERT_EQ(perform("PUT " + path + " " + path), "");
+    ASSERT_EQ(perform("WAIT"), "");
+    world_.kill(*world_.find_process("ss1_backup"));  // It has the content in memory.
+    start("ss1_backup");
+    ASSERT_TRUE(in_sync());
+    spoil_record("ss1_backup", Bytes(900, letter));
+    const auto node = const_cast<Catalogue*>(cluster_.catalogue())->find(path);
+    ASSERT_TRUE(node);
+    auto& process = *world_.find_process("ss1_backup");
+    FileStore* store = cluster_.server("ss1_backup")->state()->store;
+    EXPECT_EQ(world_.await(process, read_twice_at_once(process.env(), store, node->id)), std::vector(2, Bytes(100, letter)));
+  }
+}
+
 // As long as it was, whatever length that is.
 TEST_F(SimIntegrity, FirstVersionsComeBackToTheirPlaces) {
   constexpr int kFiles = 8;

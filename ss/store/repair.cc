@@ -246,13 +246,13 @@ void Repair::keep_as_damaged(const Attempt& repair) {
 }
 
 // Each repair in a packed segment writes all of it anew, perhaps behind a compaction. No reader waits for that,
-// nor for room on the disk.
+// nor for room on the disk, nor for a repair that somebody else has begun.
 Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
   const Lsn end = end_of_chunk(file, hash, place);
   const bool later = core_.log().is_packed(place.lsn);
   if (!later) {
     co_await mend_now(place.lsn, end);
-    if (!is_damaged(place.lsn)) co_return std::nullopt;
+    if (!is_damaged(place.lsn) && !is_being_repaired(place.lsn, end)) co_return std::nullopt;
   }
   if (auto copy = co_await chunk_from_partner(file, hash)) {
     if (later) mend_soon(place.lsn, end);
@@ -273,7 +273,7 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
   const bool later = core_.log().is_packed(lsn);
   if (!later) {
     co_await mend_now(lsn, row.end);
-    if (!is_damaged(lsn)) co_return nullptr;
+    if (!is_damaged(lsn) && !is_being_repaired(lsn, row.end)) co_return nullptr;
   }
   if (auto copy = co_await version_from_partner(row)) {
     if (later) mend_soon(lsn, row.end);
