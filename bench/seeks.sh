@@ -31,7 +31,7 @@ round() { # LD_PRELOAD
   understudy up >&2
   until_true 60 in_sync ss1 ss1_backup
   end_by KILL ss1_backup
-  on_heap "${CHANGED:-3000}" overwrite-once >&2
+  shuf -i "0-$((files - 1))" -n "${CHANGED:-3000}" | awk -v from="$folder/new" '{ print "PUT " from " /heap/d" int($1 / 100) "/f" $1 }' | understudy -q >&2
   until_true 60 member_is ss1_backup state failed
   failed_before=$(failures)
   understudy down >&2
@@ -43,6 +43,7 @@ round() { # LD_PRELOAD
 understudy up >&2
 measure --text --size 100 --heap /heap --filled 0 --files-once "$files" fill >&2
 understudy WAIT 600 >&2
+understudy GET /heap/d0/f0 "$folder/new" >&2
 understudy down >&2
 bin=${other:-$ours}
 round "${other:+$folder/rotating.so}" >"$folder/base"

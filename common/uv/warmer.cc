@@ -23,8 +23,9 @@ constexpr Duration kFromDisk = 50us;
 // A sweep begins when reads have waited about as long as the fastest disk takes for it.
 constexpr Duration kWaitedMin = 50ms;
 constexpr uint64_t kFastestBytesPerMs = 4 << 20;
-// Where others keep pushing the file out of the cache, sweeps take no more than this part of the disk's time.
-constexpr int kPauseInSweeps = 10;
+// Others may keep pushing the file out of the cache. So for this many times its length, a sweep is repeated
+// only when reads have waited as long as it took: at worst the waiting doubles.
+constexpr int kRecentInSweeps = 10;
 // So much is read between two seeks of others.
 constexpr uint64_t kSweptAtOnce = 4 << 20;
 constexpr uint64_t kProbes = 8;
@@ -50,7 +51,8 @@ class UvWarmer final : public FileWarmer {
     const Instant now = boot_time();
     if (now - read_began_ < kFromDisk || sweeping_) return;
     waited_ += now - read_began_;
-    if (waited_ < kWaitedMin || now < not_before_) return;
+    if (waited_ < kWaitedMin || (now < swept_at_ + kRecentInSweeps * sweep_took_ && waited_ < sweep_took_))
+      return;
     if (waited_ >= std::chrono::milliseconds(size() / kFastestBytesPerMs)) begin_sweep();
   }
 
@@ -98,8 +100,8 @@ class UvWarmer final : public FileWarmer {
       piece.resize(bytes);
       if (!read_at(at, piece.data(), bytes)) break;
     }
-    const Instant now = boot_time();
-    not_before_ = now + kPauseInSweeps * (now - began);
+    swept_at_ = boot_time();
+    sweep_took_ = swept_at_ - began;
     sweeping_ = false;
   }
 
@@ -117,7 +119,8 @@ class UvWarmer final : public FileWarmer {
   const Descriptor file_;
   Instant read_began_{};
   Duration waited_{};
-  Instant not_before_{};  // The thread's while it sweeps.
+  Instant swept_at_{};  // These two are the thread's while it sweeps.
+  Duration sweep_took_{};
   uv_thread_t thread_{};
   bool joinable_ = false;
   std::atomic<bool> sweeping_ = false;
