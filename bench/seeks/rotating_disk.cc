@@ -1,23 +1,57 @@
-// For LD_PRELOAD: the reads of a process take as long as on a rotating disk of its own. A read of something
-// that is not in the page cache waits for the one arm, 8 ms for a seek unless it goes on where the last one
-// ended, and for 150 MB a second. Writes are as fast as the real disk.
+// For LD_PRELOAD: a process has a rotating disk of its own, with one arm. A seek takes 8 ms, and 150 MB pass
+// in a second. A read waits if it is not in the page cache. A sync waits for what was written to its file, in
+// the order of places: over a gap the arm takes as long as for its bytes, or half a seek.
 #include <sys/mman.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/uio.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <chrono>
+#include <map>
 #include <mutex>
 #include <thread>
+#include <utility>
 #include <vector>
 
 namespace {
 
-constexpr std::chrono::microseconds kSeek(8000);
-constexpr off_t kBytesPerUs = 150;
+using Time = std::chrono::microseconds;
+
+constexpr Time kSeek(8000);
 // The kernel has read so much ahead of a reader that goes on.
 constexpr off_t kReadAhead = 1 << 20;
+// A long sync lets others in after so long.
+constexpr Time kTurn(50'000);
+
+Time passing(off_t bytes) { return Time(bytes / 150); }
+
+struct Disk {
+  std::mutex lock;
+  std::chrono::steady_clock::time_point free_at;
+  ino_t read_file = 0;
+  off_t read_end = 0;
+  std::map<ino_t, std::map<off_t, off_t>> written;  // From, to.
+};
+
+Disk& disk() {
+  static auto* one = new Disk;  // Threads may outlive main.
+  return *one;
+}
+
+void take_arm(Time time) {
+  std::unique_lock held(disk().lock);
+  const auto done_at = disk().free_at = std::max(disk().free_at, std::chrono::steady_clock::now()) + time;
+  held.unlock();
+  std::this_thread::sleep_until(done_at);
+}
+
+struct stat about(int file) {
+  struct stat said{};
+  fstat(file, &said);
+  return said;
+}
 
 bool is_cached(int file, off_t from, off_t to) {
   const off_t page = sysconf(_SC_PAGESIZE), first = from / page * page;
@@ -30,33 +64,71 @@ bool is_cached(int file, off_t from, off_t to) {
   return !told || std::ranges::all_of(pages, [](unsigned char flags) { return (flags & 1) != 0; });
 }
 
-void wait_for_disk(int file, off_t from, off_t bytes) {
-  struct stat about{};
-  if (fstat(file, &about) != 0) return;
-  const off_t to = std::min(from + bytes, about.st_size);
+void wait_for_read(int file, off_t from, off_t bytes) {
+  const struct stat it = about(file);
+  const off_t to = std::min(from + bytes, it.st_size);
   if (to <= from || is_cached(file, from, to)) return;
-  static std::mutex arm;
-  static ino_t last_file = 0;
-  static off_t last_end = 0;
-  static std::chrono::steady_clock::time_point free_at;
-  std::unique_lock held(arm);
-  const bool goes_on = about.st_ino == last_file && from >= last_end && from <= last_end + kReadAhead;
-  free_at = std::max(free_at, std::chrono::steady_clock::now()) + (goes_on ? kSeek * 0 : kSeek) +
-            std::chrono::microseconds((to - (goes_on ? last_end : from)) / kBytesPerUs);
-  last_file = about.st_ino;
-  last_end = to;
-  const auto done_at = free_at;
+  std::unique_lock held(disk().lock);
+  const off_t last = std::exchange(disk().read_end, to);
+  const bool goes_on =
+      std::exchange(disk().read_file, it.st_ino) == it.st_ino && from >= last && from <= last + kReadAhead;
   held.unlock();
-  std::this_thread::sleep_until(done_at);
+  take_arm(goes_on ? passing(to - last) : kSeek + passing(to - from));
+}
+
+ssize_t note_write(int file, off_t from, ssize_t bytes) {
+  if (bytes <= 0) return bytes;
+  const std::lock_guard held(disk().lock);
+  off_t& to = disk().written[about(file).st_ino][from];
+  to = std::max(to, from + bytes);
+  return bytes;
+}
+
+void wait_for_sync(int file) {
+  std::unique_lock held(disk().lock);
+  const auto written = std::exchange(disk().written[about(file).st_ino], {});
+  disk().read_file = 0;
+  held.unlock();
+  Time time = kSeek;
+  off_t at = written.empty() ? 0 : written.begin()->first;
+  for (const auto& [from, to] : written) {
+    if (to <= at) continue;
+    time += std::min(passing(std::max<off_t>(from - at, 0)), kSeek / 2) + passing(to - std::max(from, at));
+    at = to;
+    if (time >= kTurn) take_arm(std::exchange(time, {}));
+  }
+  take_arm(time);
 }
 
 }  // namespace
 
-extern "C" ssize_t pread(int file, void* to, size_t bytes, off_t offset) {
-  wait_for_disk(file, offset, static_cast<off_t>(bytes));
+// The parameters of the C library's have reserved names.
+// NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
+extern "C" {
+
+ssize_t pread(int file, void* to, size_t bytes, off_t offset) {
+  wait_for_read(file, offset, static_cast<off_t>(bytes));
   return syscall(SYS_pread64, file, to, bytes, offset);
 }
+ssize_t pread64(int file, void* to, size_t bytes, off64_t offset) { return pread(file, to, bytes, offset); }
 
-extern "C" ssize_t pread64(int file, void* to, size_t bytes, off64_t offset) {
-  return pread(file, to, bytes, offset);
+ssize_t pwrite(int file, const void* from, size_t bytes, off_t offset) {
+  return note_write(file, offset, syscall(SYS_pwrite64, file, from, bytes, offset));
 }
+ssize_t pwrite64(int file, const void* from, size_t bytes, off64_t offset) {
+  return pwrite(file, from, bytes, offset);
+}
+ssize_t pwritev(int file, const iovec* pieces, int count, off_t offset) {
+  return note_write(file, offset, syscall(SYS_pwritev, file, pieces, count, offset, 0));
+}
+
+int fsync(int file) {
+  wait_for_sync(file);
+  return static_cast<int>(syscall(SYS_fsync, file));
+}
+int fdatasync(int file) {
+  wait_for_sync(file);
+  return static_cast<int>(syscall(SYS_fdatasync, file));
+}
+}
+// NOLINTEND(readability-inconsistent-declaration-parameter-name)
