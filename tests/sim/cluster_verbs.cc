@@ -463,6 +463,7 @@ class ClusterStage final : public Stage {
                                                        {"sync_hints", std::to_string(one->sync_hints())},
                                                        {"hint_bytes", one->hint_bytes() > 0 ? "some" : "0"},
                                                        {"oldest_hint_ms", one->oldest_hint_ms() > 0 ? "some" : "0"},
+                                                       {"deleted_files", std::to_string(one->space().deleted_files())},
                                                        {"oldest_job_min", std::to_string(one->oldest_job_ms() / 60'000)}};
     std::string text;
     for (size_t i = 1; i < command.words.size(); ++i) {
