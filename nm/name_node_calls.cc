@@ -451,15 +451,19 @@ Task<Result<wire::SettledNamesReply>> NameNode::settled_names(wire::SettledNames
 }
 
 Task<Result<wire::KeptFilesReply>> NameNode::kept_files(wire::KeptFilesRequest request, Session* session) {
-  constexpr int kFilesMax = 1024;
+  constexpr int kFilesMax = 1024, kRoundsMax = 8;
   if (session->server.empty()) co_return fail(Code::kUnavailable, "register first");
   if (request.file_ids_size() > kFilesMax) co_return fail(Code::kInvalid, "too many files in one question");
-  wire::KeptFilesReply reply;
-  reply.set_behind(co_await names_->forget_expired());
+  Result<bool> more = true;
+  for (int round = 0; round < kRoundsMax && more.value_or(false); ++round) more = co_await names_->forget_expired();
+  // A disk that is too full for forgetting takes no UNDELETE either, and may be waiting for this very room.
+  const bool full = !more && more.error().code == Code::kNoSpace;
   CO_RETURN_IF_ERROR(co_await raft_->barrier());
+  wire::KeptFilesReply reply;
   for (const uint64_t id : request.file_ids()) {
-    if (catalogue_->node(FileId{id}) || catalogue_->deleted_node(FileId{id})) reply.add_file_ids(id);
+    if (catalogue_->node(FileId{id}) || (!full && catalogue_->deleted_node(FileId{id}))) reply.add_file_ids(id);
   }
+  reply.set_behind(reply.file_ids_size() > 0 && more.value_or(!full));
   co_return reply;
 }
 

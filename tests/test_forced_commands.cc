@@ -47,16 +47,16 @@ TEST_F(ForcedCommands, AReplacementCountsAllThatIsLost) {
   EXPECT_THAT(replace.output(), testing::HasSubstr("the newest version of 3000 files is lost"));
 }
 
-TEST_F(ForcedCommands, AReplacementNamesEveryDeletedFileThatIsLost) {
-  put_without_backup(700);
-  for (int i = 1; i <= 600; ++i) end(begin("DELETE /tree/f" + std::to_string(i)));
+TEST_F(ForcedCommands, AReplacementNamesTheLastDeletedFilesThatAreLostAndCountsTheRest) {
+  put_without_backup(1100);
+  for (int i = 1; i <= 1020; ++i) end(begin("DELETE /tree/f" + std::to_string(i)));
   only_the_backup_comes_back();
   const CommandRun& replace = begin("REPLACE ss1 --force");
   end(replace);
-  EXPECT_THAT(replace.output(), testing::HasSubstr("the last version of 600 deleted files is lost"));
+  EXPECT_THAT(replace.output(), testing::HasSubstr("the last version of 1020 deleted files is lost"));
   const CommandRun& events = begin("EVENTS");
   end(events);
-  for (const char* path : {"/tree/f1:", "/tree/f300:", "/tree/f600:"})
+  for (const char* path : {"20 more files", "/tree/f21:", "/tree/f600:", "/tree/f1020:"})
     EXPECT_THAT(events.output(), testing::HasSubstr(path));
 }
 

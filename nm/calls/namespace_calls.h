@@ -102,7 +102,7 @@ class NamespaceCalls {
   // version. True: there may be more to do at once.
   Task<bool> keep_house();
   // Some names of deleted files whose time is over. True: there are more.
-  Task<bool> forget_expired();
+  Task<Result<bool>> forget_expired();
 
  private:
   Task<Result<wire::ChangeReply>> change(wire::Command command, wire::RequestNumber request, std::string user);

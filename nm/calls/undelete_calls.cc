@@ -265,10 +265,10 @@ Task<bool> NamespaceCalls::keep_deleted() {
     if (returning_.contains(number(node.id))) continue;
     (void)co_await end_undelete(number(node.id), node.announced, {}, node.owner, env_.clock.now());
   }
-  co_return co_await forget_expired();
+  co_return (co_await forget_expired()).value_or(false);
 }
 
-Task<bool> NamespaceCalls::forget_expired() {
+Task<Result<bool>> NamespaceCalls::forget_expired() {
   if (retention_.deleted.count() < 0) co_return false;
   const auto oldest = catalogue_->oldest_deleted_us();
   if (!oldest) co_return false;
@@ -277,8 +277,8 @@ Task<bool> NamespaceCalls::forget_expired() {
   wire::Command command;
   command.mutable_forget_deleted()->set_before_us(before_us);
   command.mutable_forget_deleted()->set_limit(kAtOnce);
-  auto forgotten = co_await proposer_->propose(std::move(command));
-  co_return forgotten && forgotten->count() == kAtOnce;
+  CO_ASSIGN_OR_RETURN(const auto forgotten, co_await proposer_->propose(std::move(command)));
+  co_return forgotten.count() == kAtOnce;
 }
 
 }  // namespace understudy

@@ -287,7 +287,10 @@ class Catalogue {
   // For what is thrown away because of its age, and is of the time `oldest_us` or later.
   int64_t age_now_us(int64_t oldest_us) const {
     if (ages_ == nullptr) return now_us();
-    return std::min<int64_t>(now_us(), env_.clock.wall().time_since_epoch().count() - ages_->jumped_since_us(oldest_us));
+    const int64_t wall_us = env_.clock.wall().time_since_epoch().count();
+    // Log time is ahead of the clock since that one was corrected, and alone tells the age of what it has stamped.
+    if (oldest_us > wall_us) return now_us();
+    return std::min<int64_t>(now_us(), wall_us - ages_->jumped_since_us(oldest_us));
   }
   void set_ages(AgeClock* ages) { ages_ = ages; }
   // What was applied last came from another name node, just now.

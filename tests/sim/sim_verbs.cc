@@ -126,11 +126,13 @@ void add_time_verbs(ScriptRunner& runner, SimWorld* world) {
     world->set_clock_rate(world->host(command.words[0]), 1'000'000 + percent * 10'000);
     return "";
   });
-  runner.add_verb("date-ahead", "date-ahead HOST TIME", 2, [world](const ScriptCommand& command) -> Output {
-    ASSIGN_OR_RETURN(Duration forward, parse_duration(command.words[1]));
-    world->host(command.words[0]).clock.jump_wall(forward);
-    return "";
-  });
+  for (const auto& [verb, sign] : {std::pair<std::string, int>("date-ahead", 1), {"date-back", -1}}) {
+    runner.add_verb(verb, verb + " HOST TIME", 2, [world, sign](const ScriptCommand& command) -> Output {
+      ASSIGN_OR_RETURN(Duration far, parse_duration(command.words[1]));
+      world->host(command.words[0]).clock.jump_wall(sign * far);
+      return "";
+    });
+  }
   runner.add_verb("jump", "jump HOST TIME", 2, [world](const ScriptCommand& command) -> Output {
     ASSIGN_OR_RETURN(Duration forward, parse_duration(command.words[1]));
     world->jump_clock(world->host(command.words[0]), forward);

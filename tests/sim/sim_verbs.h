@@ -11,7 +11,7 @@
 //   run TIME
 //   clock HOST PERCENT            its clock runs by so much too fast (-5: too slow)
 //   jump HOST TIME                its clock leaps forward
-//   date-ahead HOST TIME          only its time of day does
+//   date-ahead HOST TIME          only its time of day does; date-back is the reverse
 //   copy HOST FROM TO             a folder, as `cp -a` does; whoever uses either of them is stopped
 //   slow-disk HOST TIME           each sync takes so long
 //   disk-quota HOST BYTES|none, disk-fail HOST read|write|sync|name N, bit-rot HOST FILE BYTE
