@@ -14,12 +14,8 @@
 #include "nm/catalogue/catalogue.h"
 #include "ss/index/index_db.h"
 
-namespace {
-
-std::atomic<bool> seeks_are_slow = false;
-std::atomic<uint64_t> swept_bytes = 0;
-
-}  // namespace
+static std::atomic<bool> seeks_are_slow = false;
+static std::atomic<uint64_t> swept_bytes = 0;
 
 // In the place of the C library's, for SQLite too. The parameters of that one have reserved names.
 // NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
