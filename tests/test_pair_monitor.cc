@@ -444,6 +444,17 @@ TEST_F(PairMonitorTest, OneThatStopsHandsOverFirstAndTakesNothingBack) {
   EXPECT_EQ(Story(), "");
 }
 
+// Its registration said less of its log than an answer that overtook it.
+TEST_F(PairMonitorTest, OneThatServesAndIsOutOfSyncHandsOverAndIsCompared) {
+  Pair();
+  Member("ss1").in_sync = false;
+  Register("ss1", 1, Epoch{11});
+  EXPECT_EQ(Story(), "hand-over to ss1_backup\n");
+  monitor_.draining("ss1");
+  Do(monitor_.handed_over("ss1", true, now_));
+  EXPECT_EQ(Story(), "begin-epoch ss1_backup\nserve ss1_backup epoch 12\nresync ss1\n");
+}
+
 // It may be kept from serving, and its heartbeats must not look like those of a lease.
 TEST_F(PairMonitorTest, AStartWhileItsEpochIsProposedEndsTheLease) {
   Pair();

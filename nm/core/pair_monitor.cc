@@ -221,12 +221,14 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
   // The same member again: whatever lease it may hold is its own.
   if (pair.serve == Serve::kNeedsEpoch) return propose_epoch(pair, *acting, false, now, effects);
   if (pair.serve != Serve::kServing || partner == nullptr || !partner->alive) return;
+  // One that serves is out of sync if it registered anew with a shorter log than was known. Only as a backup is it compared.
+  const bool should_change = partner->server == pair.preferred || acting->stopping || !acting->in_sync;
   if (!partner->in_sync) {
     if (!partner->resyncing && now >= partner->resync_at) {
       partner->resyncing = true;
       effects.push_back({EffectKind::kResync, pair.name, partner->server, pair.epoch});
     }
-  } else if (now >= pair.hand_over_at && !partner->stopping && (partner->server == pair.preferred || acting->stopping)) {
+  } else if (now >= pair.hand_over_at && !partner->stopping && should_change) {
     if (!pair.hand_back_due) pair.hand_back_due = now;
     if (waits_for_upload(pair, *acting)) return;
     pair.handing_over = true;
