@@ -20,7 +20,7 @@ timed() { # NAME COMMAND…
   local began took
   uncache
   began=$(now_ms)
-  "${@:2}" >&2 || true
+  "${@:2}" >&2 || echo "warning: $1 had errors, and its time counts all the same" >&2
   took=$(($(now_ms) - began))
   until_true 900 understudy WAIT 60
   echo "$1 $took $(($(failures) - failed_before))"
