@@ -160,10 +160,9 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
     }
     if (behind) {
       const Version wanted = seen_->newest(file_id);
-      if (co_await seen_->forget_lost(path, file_id)) {
-        answer.lost = wanted;
-        continue;
-      }
+      const Seen::Forgotten forgotten = co_await seen_->forget_if_gone(path, file_id);
+      if (forgotten == Seen::Forgotten::kLost) answer.lost = wanted;
+      if (forgotten != Seen::Forgotten::kNo) continue;
     }
     Error& error = outcome.result.error();
     if (error.code == Code::kNotFound && is_by_name(answer.location) &&

@@ -24,6 +24,11 @@ bool lost_with_disk(const wire::ExplainReply& told, Version missed) {
   return told.has_lost() && from_wire(told.lost().version()) >= missed;
 }
 
+bool has_aside(const wire::CopyStatus& copy, Version version) {
+  return std::ranges::any_of(copy.divergent(),
+                             [version](const auto& one) { return from_wire(one) == version; });
+}
+
 // Nothing: it does not say.
 Task<std::optional<bool>> half_lacks(Links* links, wire::Location location, bool acting, Version version) {
   wire::ReadRequest request;
@@ -44,10 +49,7 @@ Task<std::optional<bool>> half_lacks(Links* links, wire::Location location, bool
 Task<bool> on_neither_half(Locations* locations, Links* links, std::string path, wire::ExplainReply told,
                            Version missed) {
   for (const wire::CopyStatus& copy : told.copies()) {
-    if (!copy.reachable() || !copy.in_sync()) co_return false;
-    for (const auto& version : copy.divergent()) {
-      if (from_wire(version) == missed) co_return false;
-    }
+    if (!copy.reachable() || !copy.in_sync() || has_aside(copy, missed)) co_return false;
   }
   auto has_none = [](const wire::CopyStatus& copy) { return !from_wire(copy.head()); };
   if (std::ranges::all_of(told.copies(), has_none)) co_return !told.copies().empty();
@@ -59,6 +61,24 @@ Task<bool> on_neither_half(Locations* locations, Links* links, std::string path,
     if (!lacks.value_or(false)) co_return false;
   }
   co_return true;
+}
+
+// It was set aside for good: its half is in sync, and does not know it to have come back.
+Task<bool> stands_beside(Locations* locations, Links* links, std::string path, wire::ExplainReply told,
+                         Version missed) {
+  const auto has = std::ranges::find_if(told.copies(), [missed](const wire::CopyStatus& copy) {
+    return copy.reachable() && (copy.in_sync() || copy.acting_primary()) && has_aside(copy, missed);
+  });
+  if (has == told.copies().end()) co_return false;
+  auto locating = locations->find(path, wire::RIGHT_READ);
+  auto location = co_await locating;
+  if (!location || location->file_id() != told.location().file_id()) co_return false;
+  const auto lacks = co_await half_lacks(links, *location, has->acting_primary(), missed);
+  co_return lacks.value_or(false);
+}
+
+std::string which_you_saw(const std::string& path, Version missed) {
+  return fmt::format("note: version {} of {}, which you saw, ", missed.to_string(), printable(path));
 }
 
 }  // namespace
@@ -101,8 +121,7 @@ Task<std::optional<bool>> Seen::lacks(std::string path, uint64_t file_id, Versio
 }
 
 Task<void> Seen::tell(Answer answer, Version missed) {
-  const std::string what =
-      fmt::format("note: version {} of {}, which you saw, ", missed.to_string(), printable(answer.path));
+  const std::string what = which_you_saw(answer.path, missed);
   const std::string now = what_now(answer, missed);
   auto told = co_await locations_->explain(answer.path, answer.file_id);
   if (told && lost_with_disk(*told, missed)) {
@@ -113,7 +132,7 @@ Task<void> Seen::tell(Answer answer, Version missed) {
   bool away = !told, coming = false, beside = false;
   for (int i = 0; told && i < told->copies_size(); ++i) {
     const wire::CopyStatus& copy = told->copies(i);
-    for (const auto& version : copy.divergent()) beside = beside || from_wire(version) == missed;
+    beside = beside || has_aside(copy, missed);
     if (copy.acting_primary()) continue;
     const Version head = from_wire(copy.head());
     away = away || !copy.reachable();
@@ -131,15 +150,20 @@ Task<void> Seen::tell(Answer answer, Version missed) {
         (changed_since ? ", and the other will stand beside it as a checkpoint" : ""));
 }
 
-Task<bool> Seen::forget_lost(std::string path, uint64_t file_id) {
+Task<Seen::Forgotten> Seen::forget_if_gone(std::string path, uint64_t file_id) {
   auto told = co_await locations_->explain(path, file_id);
-  if (!told) co_return false;
+  if (!told) co_return Forgotten::kNo;
   const Version missed = newest(file_id);
   bool lost = lost_with_disk(*told, missed);
   if (!lost) lost = co_await on_neither_half(locations_, links_, path, *told, missed);
-  if (!lost || newest(file_id) != missed) co_return false;
+  bool beside = false;
+  if (!lost) beside = co_await stands_beside(locations_, links_, path, *told, missed);
+  if ((!lost && !beside) || newest(file_id) != missed) co_return Forgotten::kNo;
   files_.erase(file_id);
-  co_return true;
+  if (lost) co_return Forgotten::kLost;
+  note_(which_you_saw(path, missed) +
+        "stands beside the newest one as a checkpoint; the file goes on from an older version");
+  co_return Forgotten::kBeside;
 }
 
 }  // namespace understudy::client

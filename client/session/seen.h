@@ -39,8 +39,10 @@ class Seen {
   };
   // Tells the user of what the session saw and the answer lacks.
   Task<void> answered(Answer answer);
-  // Whether what this session saw of the file went with a disk that was given up; it is forgotten then.
-  Task<bool> forget_lost(std::string path, uint64_t file_id);
+  // What this session saw of the file is forgotten if it will never be the newest again: it went with a disk
+  // that was given up, or stands beside an older one. Of the second the user is told here.
+  enum class Forgotten : uint8_t { kNo, kLost, kBeside };
+  Task<Forgotten> forget_if_gone(std::string path, uint64_t file_id);
 
  private:
   struct File {
