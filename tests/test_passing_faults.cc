@@ -165,6 +165,28 @@ TEST_F(PassingFaults, AReturningHalfIsGivenTimeForWhatOnlyItHas) {
   expect_all_on_both();
 }
 
+// The checkpoint that the acting primary cannot read is no change of the file.
+TEST_F(PassingFaults, TheActingPrimaryIsGivenTimeForWhatHappenedMeanwhile) {
+  put("/a", "one");
+  perform("WAIT");
+  world_.net().set_link("ss1", "nm", {.bytes_per_second = 20'000});
+  put("/a", files_["/a"] = some_bytes(1, 900'000));
+  end("ss1");
+  world_.net().clear_link("ss1", "nm");
+  run_for(10s);
+  perform("CHECKPOINT /a named");
+  // So that its record is not in memory any more.
+  end("ss1_backup");
+  cluster_.start("ss1_backup", kServer);
+  run_for(5s);
+  fail_reads("ss1_backup");
+  cluster_.start("ss1", kServer);
+  run_for(15s);
+  read_again("ss1_backup");
+  run_for(70s);
+  expect_all_on_both();
+}
+
 TEST_F(PassingFaults, OnBothHalves) {
   put_files("old");
   put_files("new");

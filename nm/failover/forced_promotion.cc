@@ -69,7 +69,7 @@ Task<Result<std::string>> ForcedPromotion::choose(std::string pair_name) {
 }
 
 Task<Status> ForcedPromotion::bring_hints(std::string server) {
-  auto restored = co_await delivery_->restore(server);
+  auto restored = co_await delivery_->restore(server, /*by_force=*/true);
   // What no hint has does not come by asking again.
   const bool passes =
       !restored && (restored.error().code == Code::kUnavailable || restored.error().code == Code::kNoSpace);

@@ -415,7 +415,7 @@ Task<void> HintKeeper::restore(std::string target, Incarnation incarnation) {
     Paused paused(worker);
     co_await worker->idle();
     co_await collect_from_waiting_partner(target, epoch);
-    restored = co_await delivery_->restore(target);
+    restored = co_await delivery_->restore(target, /*by_force=*/false);
   }
   const Server* server = catalogue_->server(target);
   if (server == nullptr || server->incarnation != incarnation) co_return;

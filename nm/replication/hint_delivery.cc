@@ -221,13 +221,33 @@ Status HintDelivery::check_keepers(ServerId kept_for, const std::vector<Job>& jo
   return {};
 }
 
+// Whether the hints of a job go before what its target alone has of that file.
+Task<Result<bool>> HintDelivery::goes_before_own(ServerId id, Job job, Checkpoints checkpoints) {
+  if (checkpoints == Checkpoints::kPass || job.kind == JobKind::kDelete) co_return true;
+  for (std::vector<Hint> some; !(some = chain(id, job, kHintsInCall)).empty(); job.from = some.back().version) {
+    for (const Hint& hint : some) {
+      if (hint.sync && checkpoints == Checkpoints::kPromisedPass) co_return true;
+      HintReader* keeper = places_->reader(hint.name_node);
+      if (keeper == nullptr) co_return false;
+      auto record = co_await keeper->version(hint.sync, hint.lsn);
+      if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
+      if (!record) co_return false;  // Nothing behind it fits.
+      if (record->version().kind() != wire::CHANGE_CHECKPOINT) co_return true;
+    }
+  }
+  co_return false;
+}
+
 // As bring(), and what is in their way is set aside. NO_SPACE: the target refuses one.
-Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::string target, ServerId id, std::vector<Job> jobs) {
+Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::string target, ServerId id, std::vector<Job> jobs,
+                                                                           Checkpoints checkpoints) {
   CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs));
   CO_RETURN_IF_ERROR(none_refused(target, done));
   std::vector<std::pair<Job, Version>> diverged;  // With the head that is there instead.
   for (size_t i = 0; i < jobs.size(); ++i) {
-    if (done[i].diverged && !done[i].upto && catalogue_->has_hints(id, jobs[i].object)) diverged.emplace_back(jobs[i], done[i].head);
+    if (!done[i].diverged || done[i].upto || !catalogue_->has_hints(id, jobs[i].object)) continue;
+    CO_ASSIGN_OR_RETURN(const bool goes_before, co_await goes_before_own(id, jobs[i], checkpoints));
+    if (goes_before) diverged.emplace_back(jobs[i], done[i].head);
   }
   if (diverged.empty()) co_return done;
   for (const auto& one : diverged) {
@@ -240,7 +260,7 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::
   co_return done;
 }
 
-Task<Status> HintDelivery::restore(std::string target) {
+Task<Status> HintDelivery::restore(std::string target, bool by_force) {
   // Two at once would each bring everything.
   Semaphore* one = &lines_.try_emplace(target, env_).first->second.restoring;
   co_await one->acquire(1);
@@ -248,6 +268,7 @@ Task<Status> HintDelivery::restore(std::string target) {
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   const ServerId id = server->id;
+  const Checkpoints checkpoints = by_force ? Checkpoints::kPromisedPass : Checkpoints::kWait;
   bool all = true;
   Status keepers;  // Whether all are there that keep something that was promised.
   for (JobPages pages(env_, catalogue_, id);;) {
@@ -259,7 +280,7 @@ Task<Status> HintDelivery::restore(std::string target) {
     if (page.empty()) continue;
     if (keepers) keepers = check_keepers(id, page);
     while (!page.empty()) {
-      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, page));
+      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, page, checkpoints));
       for (size_t i = 0; i < page.size(); ++i) {
         all = all && (done[i].goes_on || done[i].upto == page[i].to || page[i].kind == JobKind::kDelete);
       }
@@ -302,7 +323,7 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
     if (jobs.empty()) continue;
     CO_RETURN_IF_ERROR(check_keepers(id, jobs));
     while (!jobs.empty()) {
-      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, jobs));
+      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, jobs, Checkpoints::kPass));
       CO_RETURN_IF_ERROR(none_left_out(done));
       CO_RETURN_IF_ERROR(co_await end_jobs(target, jobs, done));
       jobs = going_on(std::move(jobs), done);

@@ -60,7 +60,9 @@ class HintDelivery {
 
   // For a target whose acting primary is away: brings all that there are hints for, sets
   // aside what is in their way, ends the jobs. OK: every version that was announced for it is there.
-  Task<Status> restore(std::string target);
+  // A file that only got checkpoints has not changed, so what the target alone has of it is to be its newest again. That takes a
+  // rescue, and so the partner: such hints are left out, unless they are promised and the target is to act `by_force`.
+  Task<Status> restore(std::string target, bool by_force);
   // The acting primary's log may have lost a version after it became a hint. The target gets such hints before
   // the halves are compared, so that the version is rescued like any other that only the target has.
   // It fails while the target refuses one, or a name node is away that keeps a promised one.
@@ -95,7 +97,9 @@ class HintDelivery {
   Task<Status> apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done);
   std::vector<Hint> chain(ServerId target, const Job& job, size_t limit);
   Status check_keepers(ServerId kept_for, const std::vector<Job>& jobs);
-  Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs);
+  enum class Checkpoints : uint8_t { kWait, kPromisedPass, kPass };  // Whether these alone push aside what the target has.
+  Task<Result<bool>> goes_before_own(ServerId id, Job job, Checkpoints checkpoints);
+  Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Checkpoints checkpoints);
   Task<Status> try_what_partner_lost(std::string target);
   Task<Status> set_aside(std::string target, std::vector<std::pair<Job, Version>> jobs);
   Task<Status> end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done);

@@ -35,11 +35,12 @@ Result<uint64_t> Rescue::epoch() const {
   return number(pair->epoch);
 }
 
-Task<Result<RescuePlan>> Rescue::make_plan(HeaderPages at_source, const VersionRecords* versions) {
+Task<Result<RescuePlan>> Rescue::make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass) {
   RescuePlanner planner(*versions);
   while (true) {
     auto changes = co_await at_source.next();
-    if (!changes && changes.error().code == Code::kUnavailable) co_return std::unexpected(changes.error());
+    const Code why = changes ? Code{} : changes.error().code;
+    if (why == Code::kUnavailable || (why == Code::kCorrupt && damage_may_pass)) co_return std::unexpected(changes.error());
     // A line with a gap is one that has changed.
     if (!changes) co_return RescuePlan{.came = std::vector<Version>(versions->size())};
     if (changes->empty()) co_return planner.plan();
@@ -53,7 +54,7 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
   Version head = ahead.head;
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     const HeaderPages at_source(links_, source, ahead.file, ahead.common, head);
-    CO_ASSIGN_OR_RETURN(RescuePlan plan, co_await make_plan(at_source, &versions));
+    CO_ASSIGN_OR_RETURN(RescuePlan plan, co_await make_plan(at_source, &versions, damage_may_pass));
     for (size_t i = 0; i < versions.size(); ++i) {
       if (plan.came[i]) fates_[{ahead.file, from_wire(versions[i].version())}] = fate_of(versions[i], plan.came[i]);
     }

@@ -42,7 +42,7 @@ class Rescue {
   };
   // OK: all of it is durably at `source`, the acting primary, and fates() tells how. UNAVAILABLE: to be begun
   // again later. Anything else: something stayed where it is.
-  // `damage_may_pass`: CORRUPT at once for what the target cannot read, which then is not given up.
+  // `damage_may_pass`: CORRUPT at once for what either half cannot read, which then is not given up.
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
   // Versions that are set aside on one half only, to the other one too.
   Task<Status> even_out(Env& env, LineWindow* line, std::string source);
@@ -68,7 +68,7 @@ class Rescue {
   using AsideFiles = std::map<uint64_t, std::vector<Version>>;
 
   // `versions` outlives it, here and below.
-  Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions);
+  Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass);
   // CONFLICT: the file changed at the source meanwhile.
   Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan);
   // Its fate tells as what it came.
