@@ -11,6 +11,7 @@
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/old_copies.h"
 #include "nm/replication/queue_jobs.h"
+#include "nm/replication/rescue.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
 #include "common/wire/durability.pb.h"
@@ -47,13 +48,14 @@ void cut_job(Job* job, Version upto, const wire::FetchedPart& part) {
 }  // namespace
 
 ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer,
-                                     ServerLinks* links, HintDelivery* delivery, bool direct)
+                                     ServerLinks* links, HintDelivery* delivery, WorkerOf worker_of, bool direct)
     : env_(env),
       target_(std::move(target)),
       catalogue_(catalogue),
       proposer_(proposer),
       links_(links),
       delivery_(delivery),
+      worker_of_(std::move(worker_of)),
       direct_(direct),
       changed_(env.executor),
       finished_(env.executor),
@@ -577,6 +579,28 @@ Task<Status> ReplicationWorker::carry_big(std::string source, wire::VersionRecor
   co_return co_await carry_chunks(&env_.executor, &from, &to, std::move(version), {.line = &chunks_});
 }
 
+// What only the target has behind `keep`. No comparison has found it if the file was deleted on both halves then.
+Task<Status> ReplicationWorker::set_aside(std::string source, FileId file, Version keep, Version head) {
+  Rescue rescue(&env_.executor, target_, catalogue_, links_, worker_of_);
+  // The job does not wait for room there: the next comparison tries again.
+  if (const Status kept = co_await rescue.keep_all_beside(std::move(source), {file, keep, head, {}}); !kept)
+    log_warning("kept on " + target_ + " only: " + kept.error().to_string());
+  const Pair* pair = catalogue_->half(target_).pair;
+  if (pair == nullptr) co_return fail(Code::kUnavailable, target_ + " has no pair");
+  wire::SetAsideRequest aside;
+  aside.set_epoch(number(pair->epoch));
+  auto* item = aside.add_items();
+  item->set_file_id(number(file));
+  *item->mutable_keep() = to_wire(keep);
+  *item->mutable_head() = to_wire(head);
+  CO_ASSIGN_OR_RETURN(const auto reply, co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside));
+  wire::Command told;
+  told.mutable_add_events();
+  for (const auto& one : reply.files()) add_set_aside_events(*catalogue_, target_, one, rescue.fates(), &told);
+  (void)co_await propose_with_events(proposer_, std::move(told));
+  co_return Status{};
+}
+
 // A job that does not fit what its halves hold: look at both, and queue what is
 // really missing. The head of a half that is not acting goes back if it diverged.
 Task<void> ReplicationWorker::repair(std::string source, Job job) {
@@ -589,20 +613,7 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   if (!here) co_return;
   HalvesPlan plan = compare_halves(half_view(*here), half_view(*there));
   if (plan.set_aside) {
-    const auto [server, pair, partner, acting] = catalogue_->half(target_);
-    if (pair == nullptr) co_return;
-    wire::SetAsideRequest aside;
-    aside.set_epoch(number(pair->epoch));
-    auto* item = aside.add_items();
-    item->set_file_id(number(job.object));
-    *item->mutable_keep() = to_wire(plan.keep);
-    *item->mutable_head() = there->head();
-    auto reply = co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside);
-    if (!reply) co_return;
-    wire::Command told;
-    told.mutable_add_events();
-    for (const auto& file : reply->files()) add_set_aside_events(*catalogue_, target_, file, {}, &told);
-    (void)co_await propose_with_events(proposer_, std::move(told));
+    if (!co_await set_aside(source, job.object, plan.keep, from_wire(there->head()))) co_return;
   }
   // Before the job ends, which is all that tells of it.
   if (job.kind != JobKind::kDelete && catalogue_->node(job.object) && lost_on_both(*here, *there, job.to)) {

@@ -7,6 +7,7 @@
 // failure, which its target answers with "already".
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -29,9 +30,11 @@ struct Job;
 
 class ReplicationWorker {
  public:
+  using WorkerOf = std::function<ReplicationWorker*(const std::string& server)>;
+
   // All pointers outlive the worker.
   ReplicationWorker(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                    HintDelivery* delivery, bool direct);
+                    HintDelivery* delivery, WorkerOf worker_of, bool direct);
 
   // Until destroyed.
   Task<void> run();
@@ -83,6 +86,7 @@ class ReplicationWorker {
   Task<Status> carry_names(std::vector<Job> jobs);
   class Receiving;
   Task<Status> remove_at_primary(Job job);
+  Task<Status> set_aside(std::string source, FileId file, Version keep, Version head);
   Task<void> repair(std::string source, Job job);
   RefusedJobs::Attempt attempt() const;
   void refuse(const Job& job, const std::string& why, RefusedJobs::Attempt attempt);
@@ -100,6 +104,7 @@ class ReplicationWorker {
   Proposer* proposer_;
   ServerLinks* links_;
   HintDelivery* delivery_;
+  WorkerOf worker_of_;
   bool direct_;              // The target fetches from the source itself,
   Instant relay_until_{};    // unless it could not a moment ago.
   std::string relayed_why_;

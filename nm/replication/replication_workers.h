@@ -33,7 +33,7 @@ class ReplicationWorkers {
     auto& worker = workers_[server];
     if (!worker) {
       worker = std::make_unique<ReplicationWorker>(env_, server, catalogue_, proposer_, links_, delivery_,
-                                                   direct_);
+                                                   std::bind_front(&ReplicationWorkers::of, this), direct_);
       worker->set_resync_rate(resync_rate_);
       tasks_.spawn(worker->run());
     }

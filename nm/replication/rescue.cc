@@ -6,7 +6,6 @@
 #include "common/base/recovered.h"
 #include "common/wire/chunk_carrier.h"
 #include "nm/catalogue/catalogue.h"
-#include "nm/replication/replication_worker.h"
 
 namespace understudy {
 namespace {
@@ -73,12 +72,22 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
     if (now == head) break;
     head = now;
   }
+  co_return co_await keep_rest_beside(std::move(source), ahead.file, &versions);
+}
+
+Task<Status> Rescue::keep_all_beside(std::string source, Ahead ahead) {
+  HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
+  CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await at_target.all());
+  co_return co_await keep_rest_beside(std::move(source), ahead.file, &versions);
+}
+
+Task<Status> Rescue::keep_rest_beside(std::string source, FileId file, const VersionRecords* versions) {
   Headers beside;
-  for (const auto& header : versions) {
+  for (const auto& header : *versions) {
     const Version version = from_wire(header.version());
-    if (fates_.contains({ahead.file, version})) continue;
+    if (fates_.contains({file, version})) continue;
     if (header.kind() == wire::CHANGE_DELETE) {
-      fates_[{ahead.file, version}] = {.deletion = true};
+      fates_[{file, version}] = {.deletion = true};
     } else {
       beside.push_back(&header);
     }
@@ -90,7 +99,7 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
       const Version version = from_wire(header->version());
       Fate fate = fate_of(*header, {});
       fate.kept_as = recovered_tag(header->time_us(), version);
-      fates_[{ahead.file, version}] = std::move(fate);
+      fates_[{file, version}] = std::move(fate);
     }
     left = left.subspan(kept);
   }

@@ -6,7 +6,6 @@
 // requests that made the versions what came already.
 #pragma once
 
-#include <functional>
 #include <map>
 #include <string>
 #include <vector>
@@ -16,6 +15,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/core/rescue_plan.h"
+#include "nm/replication/replication_worker.h"
 #include "nm/replication/version_pages.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_links.h"
@@ -23,12 +23,11 @@
 namespace understudy {
 
 class Catalogue;
-class ReplicationWorker;
 struct Node;
 
 class Rescue {
  public:
-  using WorkerOf = std::function<ReplicationWorker*(const std::string& server)>;
+  using WorkerOf = ReplicationWorker::WorkerOf;
 
   // All pointers outlive it. `target`: the returning half.
   Rescue(Executor* executor, std::string target, Catalogue* catalogue, ServerLinks* links, WorkerOf worker_of)
@@ -44,6 +43,8 @@ class Rescue {
   // again later. Anything else: something stayed where it is.
   // `damage_may_pass`: CORRUPT at once for what either half cannot read, which then is not given up.
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
+  // The same where none of them can be the newest again.
+  Task<Status> keep_all_beside(std::string source, Ahead ahead);
   // Versions that are set aside on one half only, to the other one too.
   Task<Status> even_out(Env& env, LineWindow* line, std::string source);
   // What a version of unknown size counts for on a line.
@@ -71,6 +72,8 @@ class Rescue {
   Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass);
   // CONFLICT: the file changed at the source meanwhile.
   Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan);
+  // Those that have no fate yet.
+  Task<Status> keep_rest_beside(std::string source, FileId file, const VersionRecords* versions);
   // Its fate tells as what it came.
   Task<Result<Fate>> bring_one(std::string source, Node node, Version expected, wire::VersionRecord record, bool more_follow);
   // Some from the first on, and at least that one, whose chunks `to` has by then.
