@@ -220,6 +220,23 @@ class FaultPlan {
     }
   }
 
+  // One half is cut off from the name nodes, goes on for a moment, and dies. So does the other one, a while after it has taken over.
+  void take_turns(const std::string& pair, std::vector<Step>* steps) {
+    const Duration timeout = 3 * scene_.heartbeat;
+    std::string acting = pair, other = pair + "_backup";
+    for (Duration at = random_.between(2s, 5s); at < scene_.faulty_for; std::swap(acting, other)) {
+      const Duration alone = random_.one_in(4) ? 0ms : random_.between(timeout / 4, timeout);
+      for (const std::string& name : servers_) {
+        if (alone > 0ms && name.starts_with("nm")) steps->push_back({-1, at, {"partition", name, acting, "for", render_duration(alone + 100ms)}});
+      }
+      at += alone;
+      // It is back before the other one fails, right after, or later.
+      const Duration next = timeout + random_.between(500ms, 4s), away = std::max<Duration>(next + random_.between(0s, 5s) - 2s, 100ms);
+      steps->push_back({-1, at, {random_.one_in(4) ? "power-cut" : "kill", acting, "for", render_duration(away)}});
+      at += next + (random_.one_in(3) ? random_.between(0s, 8s) : 0s);
+    }
+  }
+
  private:
   // Now and then one fault comes right behind another.
   Duration pause() { return random_.one_in(4) ? random_.between(1ms, 50ms) : random_.between(200ms, 3s); }
@@ -327,6 +344,8 @@ std::vector<Kind> some_of(size_t count, SimRandom& random) {
   return chosen;
 }
 
+auto by_time(const Step& step) { return std::tie(step.time, step.words); }
+
 // A move of a partition takes some milliseconds: most faults come right behind the beginning of some.
 void add_moves(const Scene& scene, SimRandom random, std::vector<Step>* faults) {
   std::vector<Duration> times;
@@ -337,7 +356,7 @@ void add_moves(const Scene& scene, SimRandom random, std::vector<Step>* faults) 
   for (Duration at : times) {
     faults->push_back({-1, at, {"move-partition", text(random.below(1000)), "ss" + text(1 + random.below(scene.pairs))}});
   }
-  std::ranges::sort(*faults, {}, [](const Step& step) { return std::tie(step.time, step.words); });
+  std::ranges::sort(*faults, {}, by_time);
 }
 
 void choose_durability(Scene& scene, SimRandom& random) {
@@ -365,6 +384,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   scene.clients = static_cast<uint32_t>(2 + random.below(4));
   // Some run long enough for one return to meet the next failure again and again.
   scene.faulty_for = random.one_in(8) ? 60s : 8s + random.between(0s, 10s);
+  if (options.turns) scene.faulty_for = 20s + random.between(0s, 30s);
   if (options.faulty_for > Duration::zero()) scene.faulty_for = options.faulty_for;
 
   SimRandom group = SimRandom(seed).split("name nodes");
@@ -392,6 +412,13 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
     scene.clients = static_cast<uint32_t>(12 + random.below(20));
     pause_max *= 8;
   }
+  if (options.turns) {
+    // What happens to a file between two failures is then often one thing, and now and then nothing.
+    scene.clients = static_cast<uint32_t>(8 + random.below(12));
+    pause_max = random.between(300ms, 2s);
+    works.insert(works.end(), {Work::kPast, Work::kPast, Work::kDeleted, Work::kDeleted});
+    std::erase(works, Work::kBatches);
+  }
   if (std::ranges::find(works, Work::kAccess) != works.end()) {
     scene.guests = static_cast<uint32_t>(1 + random.below(2));
     scene.clients += scene.guests;
@@ -401,7 +428,13 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   }
   const bool moves = scene.pairs > 1 && (options.moves || std::ranges::find(faults, Fault::kMovePartition) != faults.end());
   std::vector<Step> struck;
-  FaultPlan(scene, std::move(faults), random.split("faults")).make(&struck);
+  FaultPlan plan(scene, std::move(faults), random.split("faults"));
+  if (options.turns) {
+    for (const std::string& pair : pair_names(scene)) plan.take_turns(pair, &struck);
+    std::ranges::sort(struck, {}, by_time);
+  } else {
+    plan.make(&struck);
+  }
   if (moves) add_moves(scene, SimRandom(seed).split("moves"), &struck);
   script.steps.insert(script.steps.end(), struck.begin(), struck.end());
   if (scene.name_nodes > 1 && !options.real && !group.one_in(3)) FaultPlan(scene, {}, group).change_group(&script.steps);

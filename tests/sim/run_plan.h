@@ -12,6 +12,7 @@ struct PlanOptions {
   bool real = false;      // Only what can be done to real processes on one machine.
   bool moves = false;     // Partitions move all the time, whatever the seed says.
   bool disks = false;     // Disks hang and cannot read for a while, and none loses anything.
+  bool turns = false;     // The halves fail in turn, each with versions of its own, of files that are seldom touched.
 };
 
 RunScript plan_run(uint64_t seed, const PlanOptions& options = {});
