@@ -253,6 +253,9 @@ Task<Status> Resync::bring_back(std::string source, std::vector<Rescue::Ahead> f
 
 Task<void> Resync::bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached) {
   Status back = co_await rescue_.bring_back(std::move(source), file, damage_may_pass_);
+  // A file without an announced version is kept among the deleted ones only if its deletion ends before this half is in sync.
+  if (const auto node = catalogue_->node(file.file); back && node && node->state == NodeState::kDeleting && !node->announced)
+    back = fail(Code::kUnavailable, "a file that only " + target_ + " has is being deleted");
   if (back) co_return;
   share->failed();
   if (back.error().code == Code::kUnavailable) {
