@@ -163,4 +163,14 @@ check 'the newer authority stays' cmp "$folder/newer/authority.pem" "$cluster/nm
 start_ss ss1_backup
 check 'the late server is taken' until_true 40 both_in_sync
 check 'the log has that authority too' understudy ROTATEAUTHORITY
+
+# ---- The same copy, and the newer authority is lost.
+end_by KILL nm1 ss1 ss1_backup
+rm -r "$cluster/nm1" && cp -a "$folder/copy" "$cluster/nm1"
+start nm1 "$nm" --data "$cluster/nm1" --listen "$at"
+check 'a token comes when no server does' until_true 30 test -s "$cluster/nm1/join-token"
+start_ss ss1 --join-token "$cluster/nm1/join-token"
+start_ss ss1_backup --join-token "$cluster/nm1/join-token"
+check 'they join anew' until_true 40 both_in_sync
+check 'with their files' [ "$(understudy READ /two)" = two ]
 finish

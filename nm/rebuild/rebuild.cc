@@ -160,6 +160,12 @@ Task<Status> Rebuild::run() {
   tasks_.spawn(accept());
   if (options_.onto) tasks_.spawn(look_again());
   while (failure_ && !complete()) {
+    // The servers' certificates may be of an authority that is newer than the copy.
+    const bool nobody_comes = listed_.empty() && being_listed_.empty() && env_.clock.now() >= progress_at_ + options_.patience;
+    if (options_.authority && !token_ && nobody_comes) {
+      CO_RETURN_IF_ERROR(co_await hand_out_token());
+      log_info("no storage server comes; if their authority is newer than this copy, let them join with " + options_.folder + kJoinTokenFile);
+    }
     auto changed = changed_.wait();
     co_await changed;
   }
