@@ -370,6 +370,11 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
                                                 "give them up with REPLACE {0} --force",
                                                 request.server(), counted(known, "file")));
   }
+  if (is_last && catalogue_->was_not_listed(request.server()) && !server->replaced && !request.force()) {
+    co_return fail(Code::kConflict, fmt::format("{0}: its disk is the last one of its pair, and has not told its names since they were taken from "
+                                                "the storage servers; start it with that disk, or give up what it has with REPLACE {0} --force",
+                                                request.server()));
+  }
   if (known > 0 && !request.force()) {
     co_return fail(Code::kConflict, fmt::format("{}: its disk alone has the newest version of {}{}; start it with that disk, or give "
                                                 "them up with REPLACE {} --force",

@@ -30,6 +30,16 @@ void put_tombstone(wire::RemovedFile& file, const wire::VersionReply& tombstone,
 Task<std::vector<wire::RemovedFile>> delete_files_at(Env& env, Catalogue* catalogue, const Proposer* proposer,
                                                      ServerLinks* links, std::string server,
                                                      std::vector<Node> files, Deletion how) {
+  std::vector<wire::RemovedFile> removed;
+  // These are only forgotten. A tombstone would stand above the versions that a late pair brings, and take
+  // them.
+  std::erase_if(files, [&](const Node& node) {
+    if (!how.purged || node.announced_by != kUnknownServer) return false;
+    auto& file = removed.emplace_back();
+    file.set_object_id(number(node.id));
+    file.set_purged(true);
+    return true;
+  });
   wire::DeleteFilesRequest request;
   for (const Node& node : files) {
     auto* file = request.add_files();
@@ -43,7 +53,6 @@ Task<std::vector<wire::RemovedFile>> delete_files_at(Env& env, Catalogue* catalo
     if (!how.purged) *file->mutable_name() = short_name_record(*catalogue, node);
   }
   auto deleted = co_await call_server<wire::DeleteFilesReply>(links, server, wire::DELETE_FILES, request);
-  std::vector<wire::RemovedFile> removed;
   if (!deleted && deleted.error().code != Code::kInvalid) co_return removed;
   if (!deleted) {
     // An older server takes them one by one.

@@ -13,6 +13,8 @@ namespace understudy {
 enum class ServerId : uint64_t {};
 enum class PairId : uint64_t {};
 inline constexpr ServerId kNoServer{0};
+// As who announced a file that a merge took for deleted, because no server listed it: it may be at a pair that is not known here.
+inline constexpr ServerId kUnknownServer{UINT32_MAX};
 inline constexpr PairId kNoPair{0};
 constexpr uint64_t number(ServerId v) { return static_cast<uint64_t>(v); }
 constexpr uint64_t number(PairId v) { return static_cast<uint64_t>(v); }

@@ -122,6 +122,7 @@ Status CatalogueRebuild::add_absent(const std::string& name) {
 Status CatalogueRebuild::add_objects(const std::string& server, const wire::ListObjectsReply& page) {
   for (const auto& object : page.objects()) {
     greatest_ = std::max({greatest_, object.name().meta_version(), object.head().epoch()});
+    saw_arriving_ = saw_arriving_ || object.arriving() != 0;
     greatest_object_ = std::max(greatest_object_, object.name().object_id() & kObjectCountMask);
     RETURN_IF_ERROR(scratch_->statement("INSERT OR REPLACE INTO seen VALUES(?1, ?2, ?3)")
                         .bind(object.name().object_id())
@@ -270,7 +271,7 @@ Status CatalogueRebuild::for_each_object(bool in_steps, const EachObject& each) 
     if (!seen.object.ParseFromArray(content.data(), static_cast<int>(content.size()))) {
       return fail(Code::kCorrupt, "the scratch database of the rebuilding cannot be read");
     }
-    all.push_back(std::move(seen));
+    if (!unswitched_.contains(seen.object.arriving())) all.push_back(std::move(seen));
   }
 }
 

@@ -81,6 +81,7 @@ class CatalogueRebuild {
     wire::RegisterRequest request;
     wire::LogMark mark;
     wire::UserMarks people;
+    std::map<std::string, int64_t> created_us;  // Of those: it tells two users of one name apart.
     bool absent = false;
     bool late = false;  // It knows more than the copy, or may.
     ServerId id = kNoServer;
@@ -124,6 +125,8 @@ class CatalogueRebuild {
   void take_user(const wire::UserMark& mark, const std::optional<UserRow>& user);
   void take_groups(const wire::UserMark& mark);
   void take_deleted_from_removed();
+  wire::NameRecord without_removed_users(const Seen& named);
+  void retell_names();
 
   // merge_copy.cc
   void merge_members();
@@ -139,7 +142,14 @@ class CatalogueRebuild {
   void put_aside(const std::optional<Node>& old, Node node);
   Status place_names();
   Status rename_deleted();
+  std::vector<Job> lacking_alone(const Member& acting);
   void end_copy();
+
+  // merge_moves.cc
+  Status find_unswitched_moves();
+  const Server* unheard_half() const;
+  bool wait_for_unheard(const Node& file);
+  bool is_yet_to_let_go(const Node& known, const Node& found, const std::vector<Seen>& all);
 
   std::unique_ptr<CatalogueStore> store_;
   std::unique_ptr<SqliteDb> scratch_;
@@ -154,6 +164,10 @@ class CatalogueRebuild {
   int64_t now_us_ = 0;
   FileId lost_and_found_ = kNoFile;
   std::map<uint64_t, std::pair<PairId, uint32_t>> arrived_;  // By move: to which pair, and which partition.
+  bool saw_arriving_ = false;
+  std::set<uint64_t> unswitched_;    // Moves whose copies are passed over.
+  const Server* unheard_ = nullptr;  // Of a pair that is away, and may have got files.
+  std::vector<FileId> retold_;       // Names that had a user who is gone.
   std::set<std::string> whole_;  // Servers that have, or had, all that the copy says that they have.
   std::set<ServerId> uncompared_;  // By the copy, their other halves may lack what they have, without a job for it.
   RebuildSummary summary_;

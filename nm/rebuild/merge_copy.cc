@@ -197,14 +197,18 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
 // ---- Names ------------------------------------------------------------------------------
 
 Status CatalogueRebuild::merge_objects() {
+  unheard_ = unheard_half();
+  RETURN_IF_ERROR(find_unswitched_moves());
   // Deletions first: the paths of what can be undeleted are those of the copy.
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { take_deletion(all); }));
   RETURN_IF_ERROR(drop_unlisted());
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { merge_object(all); }));
-  return place_names();
+  RETURN_IF_ERROR(place_names());
+  retell_names();
+  return {};
 }
 
-// A server that had it, by the copy, lists it no more: it was deleted, and forgotten by those who knew.
+// A server that had it, by the copy, lists it no more.
 bool CatalogueRebuild::forgotten(const Node& node, const std::vector<Seen>& all) {
   // Or it moved to another pair since.
   const bool moved = std::ranges::any_of(all, [&](const Seen& seen) {
@@ -227,7 +231,8 @@ void CatalogueRebuild::take_deletion(const std::vector<Seen>& all) {
   const Choice choice = choose(all);
   const Version newest = from_wire(choice.newest->object.head());
   const bool deleted = choice.newest->object.deleted() && newest >= node->announced;
-  if (deleted || (newest <= node->announced && forgotten(*node, all))) bury(*node, newest);
+  if (deleted) return bury(*node, newest);
+  if (newest <= node->announced && forgotten(*node, all) && !wait_for_unheard(*node)) bury(*node, {});
 }
 
 void CatalogueRebuild::bury(const Node& node, Version tombstone) {
@@ -236,6 +241,7 @@ void CatalogueRebuild::bury(const Node& node, Version tombstone) {
   if (path.empty()) return store_->erase_node(node);
   Node buried = node;
   buried.announced = std::max(node.announced, tombstone);
+  if (!tombstone) buried.announced_by = kUnknownServer;
   store_->update_node(node, buried);
   keep_deleted(buried, path);
 }
@@ -283,10 +289,11 @@ Status CatalogueRebuild::drop_unlisted() {
       const bool pair_is_here =
           std::ranges::any_of(members_, [&](const auto& one) { return one.second.pair == node->pair; });
       if (unborn ? !pair_is_here : !forgotten(*node, {})) continue;
-      if (node->kind == NodeKind::kFile)
-        bury(*node, {});
-      else
+      if (node->kind != NodeKind::kFile) {
         names.push_back(*std::move(node));
+      } else if (unborn || !wait_for_unheard(*node)) {
+        bury(*node, {});
+      }
     }
   }
   for (const Node& node : names) {
@@ -299,7 +306,7 @@ Status CatalogueRebuild::drop_unlisted() {
 
 void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   const Choice choice = choose(all);
-  const auto& name = choice.named->object.name();
+  const wire::NameRecord name = without_removed_users(*choice.named);
   const FileId id{name.object_id()};
   if (id == kTrashFolder) return;
   if (id == kRootFolder) return take_root(name);
@@ -314,6 +321,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       Node moved = *store_->dig_up_node(id);
       moved.pair = pair;
       moved.announced = tombstone;
+      if (moved.announced_by == kUnknownServer) moved.announced_by = members_[choice.newest->server].id;
       store_->update_node(*buried, moved);
       store_->hide_node(moved);
     }
@@ -332,6 +340,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     store_->set_durability(id, 0);
     return store_->erase_node(*old);
   }
+  if (old && is_yet_to_let_go(*old, *node, all)) return;
   if (!old) {
     // It was taken for deleted because its pair had it no more, before the one to which it had moved came.
     const bool moved = buried && node->announced == buried->announced && node->pair != buried->pair;
@@ -353,6 +362,11 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     node->meta_version = old->meta_version;
     node->placed_us = old->placed_us;
   } else {
+    const wire::NameRecord& told = choice.named->object.name();
+    if (name.owner() != told.owner() ||
+        name.readers_size() + name.writers_size() != told.readers_size() + told.writers_size())
+      retold_.push_back(id);
+    node->owner = name.owner();
     replace_access_list(id, name);
     note_users(name);
     note_removed(*node, name);
@@ -448,6 +462,27 @@ Status CatalogueRebuild::rename_deleted() {
   }
 }
 
+// The jobs which tell that only its partner has a version. Those of a late one may be long done.
+std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
+  auto listed_head = [&](FileId file) {
+    auto row = scratch_->statement("SELECT content FROM seen WHERE id = ?1 AND server = ?2");
+    row.bind(number(file)).bind_text(acting.request.server());
+    wire::ListedObject object;
+    if (row.step().value_or(false)) (void)object.ParseFromString(Bytes(row.column_bytes(0)));
+    return from_wire(object.head());
+  };
+  std::vector<Job> kept;
+  for (auto page = store_->jobs(acting.id, 0, kNodesAtOnce); !page.empty();
+       page = store_->jobs(acting.id, page.back().sequence, kNodesAtOnce)) {
+    for (const Job& job : page) {
+      const auto node = job.kind == JobKind::kSync ? store_->node(job.object) : std::nullopt;
+      if (node && node->pair == acting.pair && (!acting.late || listed_head(job.object) < job.to))
+        kept.push_back(job);
+    }
+  }
+  return kept;
+}
+
 // What the copy must not bring back to life.
 void CatalogueRebuild::end_copy() {
   if (summary_.was_older) store_->forget_secrets();
@@ -461,7 +496,12 @@ void CatalogueRebuild::end_copy() {
     const auto acting = store_->servers.find(store_->pairs[server.pair].acting);
     const bool filled = members_.contains(server.name) && acting != store_->servers.end() &&
                         members_.contains(acting->second.name);
+    const auto partner = store_->servers.find(store_->pairs[server.pair].other_half(id));
+    const bool alone = filled && acting->first == id && partner != store_->servers.end() &&
+                       !members_.contains(partner->second.name);
+    const std::vector<Job> lacking = alone ? lacking_alone(members_[server.name]) : std::vector<Job>();
     store_->forget_jobs(id, filled);
+    for (const Job& job : lacking) store_->put_job(std::nullopt, job);
   }
   store_->forget_gaps();
   store_->set_copy(false, true);

@@ -14,6 +14,7 @@ void CatalogueRebuild::add_mark(const std::string& server, const wire::KeepMarkR
   member.mark = kept.mark();
   if (!member.people.ParseFromString(kept.people())) return member.people.Clear();
   for (const auto& mark : member.people.users()) {
+    if (mark.created_us() != 0 && !mark.removed()) member.created_us[mark.name()] = mark.created_us();
     auto& newest = people_[mark.name()];
     if (mark.generation() > newest.generation()) newest = mark;
   }
@@ -119,6 +120,42 @@ void CatalogueRebuild::take_groups(const wire::UserMark& mark) {
   for (const std::string& group : mark.groups()) {
     people.put_group(group);
     people.put_member(group, mark.name(), now_us_);
+  }
+}
+
+// A server that was away has not heard of a DELUSER since. What was that user's is not for the next one of
+// that name.
+wire::NameRecord CatalogueRebuild::without_removed_users(const Seen& named) {
+  wire::NameRecord name = named.object.name();
+  const Member& member = members_[named.server];
+  if (!member.late) return name;
+  auto is_gone = [&](const std::string& who) {
+    const auto user = who == kFirstUser ? std::nullopt : store_->people().user_ever(who);
+    if (!user || user->removed) return user.has_value();
+    const auto then = member.created_us.find(who);
+    return then != member.created_us.end() && then->second != user->created_us;
+  };
+  auto take_out = [&](auto* users, auto* since_us) {
+    for (int i = users->size() - 1; i >= 0; --i) {
+      if (!is_gone(users->Get(i))) continue;
+      users->erase(users->begin() + i);
+      if (i < since_us->size()) since_us->erase(since_us->begin() + i);
+    }
+  };
+  if (is_gone(name.owner())) name.set_owner(std::string(kFirstUser));
+  take_out(name.mutable_readers(), name.mutable_readers_since_us());
+  take_out(name.mutable_writers(), name.mutable_writers_since_us());
+  return name;
+}
+
+// When all have their places: the new number is not to decide between two of one name.
+void CatalogueRebuild::retell_names() {
+  for (const FileId id : retold_) {
+    const auto old = store_->node(id);
+    if (!old) continue;
+    Node node = *old;
+    node.meta_version = summary_.index;
+    store_->update_node(*old, node);
   }
 }
 

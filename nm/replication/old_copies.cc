@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/wire/moves.pb.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/rescue.h"
 #include "nm/servers/partition_orders.h"
 #include "nm/servers/server_calls.h"
 
@@ -13,7 +14,67 @@ namespace {
 
 constexpr uint32_t kNodesAtOnce = 1000;
 
+// Those that are connected, the acting primary last.
+std::vector<std::string> halves_there(const Catalogue& catalogue, ServerLinks* links, PairId id) {
+  const Pair* pair = catalogue.pair(id);
+  if (pair == nullptr) return {};
+  std::vector<std::string> halves;
+  for (const ServerId half : {pair->home, pair->backup}) {
+    const Server* server = catalogue.server(half);
+    if (server != nullptr && links->peer(server->name))
+      halves.insert(half == pair->acting ? halves.end() : halves.begin(), server->name);
+  }
+  return halves;
+}
+
+// Tells which versions were kept. `halves`: of the pair whose file it is.
+Task<Result<wire::SetAsideDone>> keep_beside(Rescue* rescue, ServerLinks* links, std::string server,
+                                             FileId file, std::vector<std::string> halves) {
+  if (halves.empty())
+    co_return fail(Code::kUnavailable, "the pair of a file that " + server + " has a copy of is away");
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(file));
+  CO_ASSIGN_OR_RETURN(const auto copy,
+                      co_await call_server<wire::MemberStatReply>(links, server, wire::MEMBER_STAT, ask));
+  CO_ASSIGN_OR_RETURN(const auto own, co_await call_server<wire::MemberStatReply>(links, halves.back(),
+                                                                                  wire::MEMBER_STAT, ask));
+  const Version head = from_wire(copy.head());
+  const HalvesPlan plan = compare_halves(half_view(own), half_view(copy));
+  const bool kept_before =
+      std::ranges::any_of(own.divergent(), [head](const auto& one) { return from_wire(one) == head; });
+  wire::SetAsideDone kept;
+  if (!plan.set_aside || kept_before) co_return kept;
+  for (const std::string& half : halves)
+    CO_RETURN_IF_ERROR(co_await rescue->keep_all_beside(half, {file, plan.keep, head, {}}));
+  kept.set_file_id(number(file));
+  for (const auto& [version, fate] : rescue->fates()) *kept.add_versions() = to_wire(version.second);
+  co_return kept;
+}
+
 }  // namespace
+
+Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+                                std::string server, std::vector<Job> jobs) {
+  for (const Job& job : jobs) {
+    auto node = catalogue->node(job.object);
+    if (!node) node = catalogue->deleted_node(job.object);
+    const Pair* pair = catalogue->half(server).pair;
+    // The versions of one epoch stand in one line.
+    if (!node || pair == nullptr || node->pair == pair->id ||
+        (job.from.epoch == node->announced.epoch && job.from <= node->announced))
+      continue;
+    auto kept =
+        co_await keep_beside(rescue, links, server, job.object, halves_there(*catalogue, links, node->pair));
+    if (!kept && kept.error().code == Code::kUnavailable) co_return std::unexpected(kept.error());
+    if (!kept) log_warning("an old copy on " + server + " goes uncompared: " + kept.error().to_string());
+    if (!kept || kept->versions().empty()) continue;
+    wire::Command told;
+    told.mutable_add_events();
+    add_set_aside_events(*catalogue, server, *kept, rescue->fates(), &told);
+    CO_RETURN_IF_ERROR(co_await propose_with_events(proposer, std::move(told)));
+  }
+  co_return Status{};
+}
 
 bool keeps_name(const Catalogue& catalogue, PairId pair, const Node& file) {
   if (file.kind != NodeKind::kFile || file.pair == pair) return true;

@@ -172,19 +172,26 @@ std::string ReplicationWorker::acting_half() const {
   return acting == nullptr ? "" : acting->name;
 }
 
+Task<Status> ReplicationWorker::let_go(std::vector<Job> old_copies) {
+  Rescue rescue(&env_.executor, target_, catalogue_, links_, worker_of_);
+  CO_RETURN_IF_ERROR(co_await keep_what_diverged(&rescue, catalogue_, proposer_, links_, target_, old_copies));
+  std::vector<FileId> files(old_copies.size());
+  std::ranges::transform(old_copies, files.begin(), &Job::object);
+  co_return co_await drop_old_copies(catalogue_, links_, target_, std::move(files));
+}
+
 Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
   std::string source = acting_half();
-  std::vector<Job> names, versions;
-  std::vector<FileId> old_copies;
+  std::vector<Job> names, versions, old_copies;
   const Instant began = env_.clock.now();
   uint64_t bytes = 0;
   for (const Job& job : jobs) {
     bytes += job.bytes;
-    if (is_old_copy(job)) old_copies.push_back(job.object);
+    if (is_old_copy(job)) old_copies.push_back(job);
     if (job.meta_version != 0 && (!is_old_copy(job) || catalogue_->node(job.object))) names.push_back(job);
     if (job.to) versions.push_back(job);
   }
-  bool ok = old_copies.empty() || co_await drop_old_copies(catalogue_, links_, target_, std::move(old_copies));
+  bool ok = old_copies.empty() || co_await let_go(std::move(old_copies));
   if (ok && !names.empty()) ok = (co_await carry_names(std::move(names))).has_value();
   if (ok && source == target_) {
     // What the log says is gone is gone here too, also if only the other half knew.
@@ -583,8 +590,10 @@ Task<Status> ReplicationWorker::carry_big(std::string source, wire::VersionRecor
 Task<Status> ReplicationWorker::set_aside(std::string source, FileId file, Version keep, Version head) {
   Rescue rescue(&env_.executor, target_, catalogue_, links_, worker_of_);
   // The job does not wait for room there: the next comparison tries again.
-  if (const Status kept = co_await rescue.keep_all_beside(std::move(source), {file, keep, head, {}}); !kept)
-    log_warning("kept on " + target_ + " only: " + kept.error().to_string());
+  if (catalogue_->node(file) || catalogue_->deleted_node(file)) {
+    const Status kept = co_await rescue.keep_all_beside(std::move(source), {file, keep, head, {}});
+    if (!kept) log_warning("kept on " + target_ + " only: " + kept.error().to_string());
+  }
   const Pair* pair = catalogue_->half(target_).pair;
   if (pair == nullptr) co_return fail(Code::kUnavailable, target_ + " has no pair");
   wire::SetAsideRequest aside;

@@ -28,9 +28,9 @@ Fate fate_of(const wire::VersionRecord& version, Version as) {
 
 }  // namespace
 
-Result<uint64_t> Rescue::epoch() const {
-  const Pair* pair = catalogue_->half(target_).pair;
-  if (pair == nullptr) return fail(Code::kInternal, target_ + " has no pair");
+Result<uint64_t> Rescue::epoch_at(const std::string& server) const {
+  const Pair* pair = catalogue_->half(server).pair;
+  if (pair == nullptr) return fail(Code::kInternal, server + " has no pair");
   return number(pair->epoch);
 }
 
@@ -76,6 +76,7 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
 }
 
 Task<Status> Rescue::keep_all_beside(std::string source, Ahead ahead) {
+  fates_.clear();
   HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
   CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await at_target.all());
   co_return co_await keep_rest_beside(std::move(source), ahead.file, &versions);
@@ -182,7 +183,7 @@ Task<Result<VersionRecords>> Rescue::with_chunks(std::string from, std::string t
 }
 
 Task<Result<Version>> Rescue::bring_checkpoint(std::string source, Node node, Version expected, wire::VersionRecord record) {
-  CO_ASSIGN_OR_RETURN(uint64_t under, epoch());
+  CO_ASSIGN_OR_RETURN(uint64_t under, epoch_at(source));
   wire::CheckpointRequest request;
   request.set_file_id(number(node.id));
   request.set_epoch(under);
@@ -197,7 +198,7 @@ Task<Result<Version>> Rescue::bring_checkpoint(std::string source, Node node, Ve
 
 Task<Result<Version>> Rescue::bring_version(std::string source, Node node, Version expected, wire::VersionRecord record,
                                             bool more_follow) {
-  CO_ASSIGN_OR_RETURN(uint64_t under, epoch());
+  CO_ASSIGN_OR_RETURN(uint64_t under, epoch_at(source));
   wire::PutRequest put;
   put.set_file_id(number(node.id));
   put.set_epoch(under);
@@ -291,7 +292,7 @@ Task<Result<wire::VersionReply>> Rescue::undelete(std::string source, Deleted fo
 // Not in the line of the head: nobody sees it who does not ask for it by its number or name.
 Task<Result<size_t>> Rescue::keep_beside(std::string from, std::string to, VersionRecords records) {
   CO_ASSIGN_OR_RETURN(VersionRecords some, co_await with_chunks(from, to, std::move(records)));
-  CO_ASSIGN_OR_RETURN(uint64_t under, epoch());
+  CO_ASSIGN_OR_RETURN(uint64_t under, epoch_at(to));
   wire::KeepAsideRequest request;
   request.set_epoch(under);
   for (auto& record : some) *request.add_versions() = std::move(record);

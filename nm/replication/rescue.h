@@ -43,7 +43,7 @@ class Rescue {
   // again later. Anything else: something stayed where it is.
   // `damage_may_pass`: CORRUPT at once for what either half cannot read, which then is not given up.
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
-  // The same where none of them can be the newest again.
+  // The same where none of them can be the newest again. `source` may be any half, of another pair too. fates() then tells of these alone.
   Task<Status> keep_all_beside(std::string source, Ahead ahead);
   // Versions that are set aside on one half only, to the other one too.
   Task<Status> even_out(Env& env, LineWindow* line, std::string source);
@@ -89,7 +89,7 @@ class Rescue {
   Task<Status> copy_aside(Env& env, LineWindow* line, std::string from, std::string to, AsideFiles has, AsideFiles known);
   Task<void> copy_aside_of(std::string from, std::string to, FileId file, std::vector<Version> versions,
                            std::unique_ptr<LineWindow::Share> share, Status* reached);
-  Result<uint64_t> epoch() const;
+  Result<uint64_t> epoch_at(const std::string& server) const;
 
   Executor* executor_;
   std::string target_;
