@@ -1,4 +1,4 @@
-// The servers' databases on a disk that is slow to seek: they are read in one sweep, and not page by page.
+// The servers' databases on a disk that is slow to seek: they are read in one pass, and not page by page.
 #include <fcntl.h>
 #include <gtest/gtest.h>
 #include <sys/mman.h>
@@ -15,15 +15,15 @@
 #include "ss/index/index_db.h"
 
 static std::atomic<bool> seeks_are_slow = false;
-static std::atomic<uint64_t> swept_bytes = 0;
+static std::atomic<uint64_t> warmed_bytes = 0;
 
 // In the place of the C library's, for SQLite too. The parameters of that one have reserved names.
 // NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
 extern "C" ssize_t pread(int file, void* to, size_t bytes, off_t offset) {
-  const bool sweeps = bytes >= 1 << 20;
-  if (!sweeps && seeks_are_slow) std::this_thread::sleep_for(std::chrono::milliseconds(8));
+  const bool warms = bytes >= 1 << 20;
+  if (!warms && seeks_are_slow) std::this_thread::sleep_for(std::chrono::milliseconds(8));
   const ssize_t got = syscall(SYS_pread64, file, to, bytes, offset);
-  if (sweeps && got > 0) swept_bytes += static_cast<uint64_t>(got);
+  if (warms && got > 0) warmed_bytes += static_cast<uint64_t>(got);
   return got;
 }
 extern "C" ssize_t pread64(int file, void* to, size_t bytes, off64_t offset) {
@@ -72,7 +72,7 @@ class FileWarmerTest : public ::testing::Test {
     mincore(page, 1, &cached);
     munmap(page, 1);
     close(file);
-    swept_bytes = 0;
+    warmed_bytes = 0;
     seeks_are_slow = true;
     return (cached & 1) == 0;
   }
@@ -88,7 +88,7 @@ TEST_F(FileWarmerTest, AnIndexIsInMemoryWhenItIsOpen) {
   if (!move_to_slow_disk()) GTEST_SKIP() << "the temporary folder is in memory";
   const auto index = IndexDb::open(env_, path_, "store");
   ASSERT_TRUE(index) << index.error().to_string();
-  EXPECT_GT(swept_bytes, kMostOfIt);
+  EXPECT_GT(warmed_bytes, kMostOfIt);
 }
 
 TEST_F(FileWarmerTest, SoIsACatalogue) {
@@ -97,7 +97,7 @@ TEST_F(FileWarmerTest, SoIsACatalogue) {
   if (!move_to_slow_disk()) GTEST_SKIP() << "the temporary folder is in memory";
   const auto catalogue = Catalogue::open(env_, path_, nullptr);
   ASSERT_TRUE(catalogue) << catalogue.error().to_string();
-  EXPECT_GT(swept_bytes, kMostOfIt);
+  EXPECT_GT(warmed_bytes, kMostOfIt);
 }
 
 TEST_F(FileWarmerTest, WhatLeftTheCacheComesBackWhileTheLoopIsHeldUp) {
@@ -107,11 +107,11 @@ TEST_F(FileWarmerTest, WhatLeftTheCacheComesBackWhileTheLoopIsHeldUp) {
   (*db)->keep_warm(env_.disk);
   if (!move_to_slow_disk()) GTEST_SKIP() << "the temporary folder is in memory";
   const auto limit = std::chrono::steady_clock::now() + 60s;
-  for (uint64_t row = 0; swept_bytes <= kMostOfIt && std::chrono::steady_clock::now() < limit; ++row) {
+  for (uint64_t row = 0; warmed_bytes <= kMostOfIt && std::chrono::steady_clock::now() < limit; ++row) {
     auto find = (*db)->statement("SELECT length(bytes) FROM filler WHERE id = ?1");
     ASSERT_EQ(find.bind(row * 7919 % kRows + 1).step(), true);
   }
-  EXPECT_GT(swept_bytes, kMostOfIt);
+  EXPECT_GT(warmed_bytes, kMostOfIt);
 }
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Brings a file into the page cache in one sweep, once its scattered reads have waited for the disk long
+// Brings a file into the page cache in one pass, once its scattered reads have waited for the disk long
 // enough. A rotating disk takes as long for one page as for a megabyte, and SQLite reads on the thread that
 // also sends heartbeats (docs/decisions/0032).
 //
@@ -16,10 +16,10 @@ namespace understudy {
 class FileWarmer {
  public:
   virtual ~FileWarmer() = default;
-  // Around each read of the file. A sweep goes on by itself, also while the caller's thread is held up.
+  // Around each read of the file. A pass goes on by itself, also while the caller's thread is held up.
   virtual void read_begins() = 0;
   virtual void read_ended() = 0;
-  // For a start. If the disk is slow to seek, it blocks for a sweep, or for the first seconds of a long one.
+  // For a start. If the disk is slow to seek, it blocks for a pass, or for the first seconds of a long one.
   virtual void warm_now() = 0;
 };
 

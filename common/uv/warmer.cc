@@ -1,4 +1,4 @@
-// FileWarmer, with a thread of its own for each sweep.
+// FileWarmer, with a thread of its own for each pass through the file.
 #include <fcntl.h>
 #include <sys/mman.h>
 #include <sys/stat.h>
@@ -20,20 +20,20 @@ using namespace std::chrono_literals;
 
 // A read that the page cache answers takes a few microseconds.
 constexpr Duration kFromDisk = 50us;
-// A sweep begins when reads have waited about as long as the fastest disk takes for it.
+// A pass begins when reads have waited about as long as the fastest disk takes for it.
 constexpr Duration kWaitedMin = 50ms;
 constexpr uint64_t kFastestBytesPerMs = 4 << 20;
-// Others may keep pushing the file out of the cache. So for this many times its length, a sweep is repeated
+// Others may keep pushing the file out of the cache. So for this many times its length, a pass is repeated
 // only when reads have waited as long as it took: at worst the waiting doubles.
-constexpr int kRecentInSweeps = 10;
+constexpr int kRecentInPasses = 10;
 // So much is read between two seeks of others.
-constexpr uint64_t kSweptAtOnce = 4 << 20;
+constexpr uint64_t kReadAtOnce = 4 << 20;
 constexpr uint64_t kProbes = 8;
 constexpr Duration kSlowProbes = 16ms;
 constexpr Duration kStartWaitsMax = 20s;
 
 // A larger file would push its own beginning out again, or what other servers here need.
-uint64_t swept_bytes_max() {
+uint64_t warmed_bytes_max() {
   const uint64_t all = uv_get_total_memory(), allowed = uv_get_constrained_memory();
   return (allowed == 0 ? all : std::min(all, allowed)) / 4;
 }
@@ -49,21 +49,21 @@ class UvWarmer final : public FileWarmer {
   void read_begins() override { read_began_ = boot_time(); }
   void read_ended() override {
     const Instant now = boot_time();
-    if (now - read_began_ < kFromDisk || sweeping_) return;
+    if (now - read_began_ < kFromDisk || warming_) return;
     waited_ += now - read_began_;
-    if (waited_ < kWaitedMin || (now < swept_at_ + kRecentInSweeps * sweep_took_ && waited_ < sweep_took_))
+    if (waited_ < kWaitedMin || (now < warmed_at_ + kRecentInPasses * pass_took_ && waited_ < pass_took_))
       return;
-    if (waited_ >= std::chrono::milliseconds(size() / kFastestBytesPerMs)) begin_sweep();
+    if (waited_ >= std::chrono::milliseconds(size() / kFastestBytesPerMs)) begin_pass();
   }
 
   void warm_now() override {
     const uint64_t bytes = size();
-    if (bytes <= kSweptAtOnce) return;
+    if (bytes <= kReadAtOnce) return;
     const Instant began = boot_time();
     char byte = 0;
     for (uint64_t probe = 1; probe <= kProbes; ++probe) read_at(bytes / (kProbes + 1) * probe, &byte, 1);
-    if (boot_time() - began >= kSlowProbes) begin_sweep();
-    while (sweeping_ && boot_time() - began < kStartWaitsMax) std::this_thread::sleep_for(5ms);
+    if (boot_time() - began >= kSlowProbes) begin_pass();
+    while (warming_ && boot_time() - began < kStartWaitsMax) std::this_thread::sleep_for(5ms);
   }
 
  private:
@@ -77,32 +77,32 @@ class UvWarmer final : public FileWarmer {
     return retried([&] { return pread(file_.number, to, bytes, static_cast<off_t>(offset)); }) > 0;
   }
 
-  void begin_sweep() {
+  void begin_pass() {
     waited_ = {};
-    if (size() > swept_bytes_max()) return;
+    if (size() > warmed_bytes_max()) return;
     join();
-    sweeping_ = true;
-    joinable_ =
-        uv_thread_create(&thread_, [](void* self) { static_cast<UvWarmer*>(self)->sweep(); }, this) == 0;
-    if (!joinable_) sweeping_ = false;
+    warming_ = true;
+    joinable_ = uv_thread_create(
+                    &thread_, [](void* self) { static_cast<UvWarmer*>(self)->read_through(); }, this) == 0;
+    if (!joinable_) warming_ = false;
   }
 
   void join() {
     if (std::exchange(joinable_, false)) uv_thread_join(&thread_);
   }
 
-  void sweep() {
+  void read_through() {
     const Instant began = boot_time();
     Bytes piece;
-    for (uint64_t at = 0, end = size(); at < end && !stopping_; at += kSweptAtOnce) {
-      const uint64_t bytes = std::min(kSweptAtOnce, end - at);
+    for (uint64_t at = 0, end = size(); at < end && !stopping_; at += kReadAtOnce) {
+      const uint64_t bytes = std::min(kReadAtOnce, end - at);
       if (is_in_memory(at, bytes)) continue;
       piece.resize(bytes);
       if (!read_at(at, piece.data(), bytes)) break;
     }
-    swept_at_ = boot_time();
-    sweep_took_ = swept_at_ - began;
-    sweeping_ = false;
+    warmed_at_ = boot_time();
+    pass_took_ = warmed_at_ - began;
+    warming_ = false;
   }
 
   // Descriptor::is_cached cannot tell before Linux 6.5.
@@ -119,11 +119,11 @@ class UvWarmer final : public FileWarmer {
   const Descriptor file_;
   Instant read_began_{};
   Duration waited_{};
-  Instant swept_at_{};  // These two are the thread's while it sweeps.
-  Duration sweep_took_{};
+  Instant warmed_at_{};  // These two are the thread's during a pass.
+  Duration pass_took_{};
   uv_thread_t thread_{};
   bool joinable_ = false;
-  std::atomic<bool> sweeping_ = false;
+  std::atomic<bool> warming_ = false;
   std::atomic<bool> stopping_ = false;
 };
 
