@@ -3,6 +3,7 @@
 
 #include "common/base/path.h"
 #include "common/wire/convert.h"
+#include "nm/catalogue/catalogue.h"
 #include "tests/one_pair_fixture.h"
 
 namespace understudy::sim {
@@ -40,6 +41,23 @@ TEST_F(LongNames, ReachAHalfAndARebuiltNameNodeInParts) {
   ASSERT_TRUE(world_.run_until([&] { return view.ended(); }, 60s));
   EXPECT_EQ(std::ranges::count(view.output(), '\n'), kLinks);
   EXPECT_THAT(longest, testing::AllOf(testing::Gt(kNameBytesAtOnce / 2), testing::Lt(2 * kNameBytesAtOnce)));
+}
+
+TEST_F(LongNames, ALongAccessListOutlivesAnUndeleteAndARebuild) {
+  start();
+  std::vector<std::string> readers;
+  for (int n = 100; n < 200; ++n) readers.push_back("reader" + std::to_string(n));
+  ASSERT_TRUE(cluster_.add_users(readers));
+  put("/f", "content");
+  for (const std::string& reader : readers) perform("ADDACCESS -R /f " + reader);
+  for (const char* line : {"WAIT", "DELETE /f", "UNDELETE /f", "WAIT"}) perform(line);
+  world_.kill(*world_.find_process("nm"));
+  cluster_.start("nm", {"--data", "/new", "--rebuild-from-servers", "ss1,ss1_backup"});
+  world_.run_for(30s);
+  const auto file = const_cast<Catalogue*>(cluster_.catalogue())->find("/f");
+  ASSERT_TRUE(file);
+  EXPECT_EQ(const_cast<Catalogue*>(cluster_.catalogue())->access_list(file->id, "", 1000).size(),
+            readers.size());
 }
 
 TEST_F(LongNames, AListingGoesOnBehindAPathThatOnlyALinkLeadsTo) {

@@ -1,5 +1,6 @@
 // UNDELETE and what belongs to it: deleted files that can come back.
 #include <algorithm>
+#include <array>
 #include <utility>
 
 #include "common/base/path.h"
@@ -9,6 +10,7 @@
 #include "nm/calls/deleted_versions.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/trees.h"
+#include "nm/replication/queue_jobs.h"
 #include "nm/replication/rescue.h"
 #include "nm/servers/server_calls.h"
 #include "nm/access/sessions.h"
@@ -42,6 +44,21 @@ Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* prop
   item->set_kind(wire::JOB_DELETE);
   *item->mutable_to() = removed->version();
   (void)co_await proposer->propose(std::move(command));
+}
+
+// The version that brought the file back carries only a part of such an access list, and a rebuilding goes by its newest name.
+Task<void> queue_long_list(Catalogue* catalogue, Proposer* proposer, FileId file) {
+  const auto node = catalogue->node(file);
+  const Pair* pair = node ? catalogue->pair(node->pair) : nullptr;
+  if (pair == nullptr || catalogue->access_list(file, "", kNameRecordListMax + 1).size() <= kNameRecordListMax) co_return;
+  NewJobs jobs;
+  wire::NewJob* job = jobs.Add();
+  job->set_object_id(number(file));
+  job->set_kind(wire::JOB_METADATA);
+  job->set_meta_version(node->meta_version);
+  for (const ServerId half : std::array{pair->home, pair->backup}) {
+    if (const Server* server = catalogue->server(half)) (void)co_await queue_jobs(proposer, server->name, jobs);
+  }
 }
 
 // What was deleted is kept under its real path, to which the typed one may lead through a link.
@@ -194,6 +211,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
     auto pause = until_worth_asking(node->pair, end);
     co_await pause;
   }
+  co_await queue_long_list(catalogue_, proposer_, FileId{object_id});
   failover_->wake_workers();
   if (auto path = catalogue_->path_of(FileId{object_id})) reply.set_path(*path);
   co_return reply;
