@@ -147,6 +147,7 @@ class CatalogueRebuild {
 
   // merge_moves.cc
   Status find_unswitched_moves();
+  bool is_heard(PairId pair) const;
   const Server* unheard_half() const;
   bool wait_for_unheard(const Node& file);
   bool is_yet_to_let_go(const Node& known, const Node& found, const std::vector<Seen>& all);

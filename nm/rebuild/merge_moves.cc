@@ -24,6 +24,11 @@ Status CatalogueRebuild::find_unswitched_moves() {
   return {};
 }
 
+bool CatalogueRebuild::is_heard(PairId pair) const {
+  return std::ranges::any_of(
+      members_, [pair](const auto& one) { return one.second.pair == pair && !one.second.request.empty(); });
+}
+
 // A half of a pair that has a disk, and of which nobody has told what is on it; the acting one if there is
 // one.
 const Server* CatalogueRebuild::unheard_half() const {
@@ -33,9 +38,7 @@ const Server* CatalogueRebuild::unheard_half() const {
            !members_.contains(server->second.name);
   };
   for (const auto& [id, pair] : store_->pairs) {
-    const bool heard = std::ranges::any_of(
-        members_, [&](const auto& one) { return one.second.pair == pair.id && !one.second.request.empty(); });
-    if (heard) continue;
+    if (is_heard(id)) continue;
     for (const ServerId half : {pair.acting, pair.home, pair.backup}) {
       if (has_disk(half)) return &store_->servers.at(half);
     }
@@ -56,12 +59,17 @@ bool CatalogueRebuild::wait_for_unheard(const Node& file) {
   return true;
 }
 
-// Only one half of another pair has the file, nothing newer, and its partner is here without it.
+// Its pair is away. Only one half of another pair has the file, nothing newer, and its partner is here
+// without it: not as an older copy of its folder, which has heard less of the name node.
 bool CatalogueRebuild::is_yet_to_let_go(const Node& known, const Node& found, const std::vector<Seen>& all) {
-  if (found.kind != NodeKind::kFile || found.pair == known.pair || found.announced > known.announced)
+  if (found.kind != NodeKind::kFile || is_heard(known.pair) || found.announced > known.announced)
     return false;
+  uint64_t heard = 0;
+  for (const Seen& seen : all) heard = std::max(heard, members_[seen.server].mark.index());
   return std::ranges::any_of(whole_, [&](const std::string& name) {
-    return members_[name].pair == found.pair && std::ranges::find(all, name, &Seen::server) == all.end();
+    const Member& member = members_[name];
+    return member.pair == found.pair && member.mark.index() >= heard &&
+           std::ranges::find(all, name, &Seen::server) == all.end();
   });
 }
 

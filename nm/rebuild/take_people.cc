@@ -148,8 +148,10 @@ wire::NameRecord CatalogueRebuild::without_removed_users(const Seen& named) {
   return name;
 }
 
-// When all have their places: the new number is not to decide between two of one name.
+// When all have their places: the new number is not to decide between two of one name. Nor is it to stand
+// above what a server knows that is yet to come.
 void CatalogueRebuild::retell_names() {
+  if (!summary_.absent.empty()) return;
   for (const FileId id : retold_) {
     const auto old = store_->node(id);
     if (!old) continue;

@@ -268,7 +268,9 @@ Task<Status> HintDelivery::restore(std::string target, bool by_force) {
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   const ServerId id = server->id;
-  const Checkpoints checkpoints = by_force ? Checkpoints::kPromisedPass : Checkpoints::kWait;
+  const Server* partner = catalogue_->half(target).partner;
+  const bool never_returns = partner == nullptr || partner->replaced || !catalogue_->contents_known(partner->id);
+  const Checkpoints checkpoints = never_returns ? Checkpoints::kPass : by_force ? Checkpoints::kPromisedPass : Checkpoints::kWait;
   bool all = true;
   Status keepers;  // Whether all are there that keep something that was promised.
   for (JobPages pages(env_, catalogue_, id);;) {

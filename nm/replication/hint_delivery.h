@@ -61,7 +61,7 @@ class HintDelivery {
   // For a target whose acting primary is away: brings all that there are hints for, sets
   // aside what is in their way, ends the jobs. OK: every version that was announced for it is there.
   // A file that only got checkpoints has not changed, so what the target alone has of it is to be its newest again. That takes a
-  // rescue, and so the partner: such hints are left out, unless they are promised and the target is to act `by_force`.
+  // rescue, and so the partner: such hints are left out, unless they are promised and the target is to act `by_force`, or the partner's disk is gone.
   Task<Status> restore(std::string target, bool by_force);
   // The acting primary's log may have lost a version after it became a hint. The target gets such hints before
   // the halves are compared, so that the version is rescued like any other that only the target has.

@@ -14,66 +14,68 @@ namespace {
 
 constexpr uint32_t kNodesAtOnce = 1000;
 
-// Those that are connected, the acting primary last.
-std::vector<std::string> halves_there(const Catalogue& catalogue, ServerLinks* links, PairId id) {
+// Of a pair: the acting primary, else the other half, if it is connected; or empty.
+std::string half_to_ask(const Catalogue& catalogue, ServerLinks* links, PairId id) {
   const Pair* pair = catalogue.pair(id);
-  if (pair == nullptr) return {};
-  std::vector<std::string> halves;
-  for (const ServerId half : {pair->home, pair->backup}) {
+  if (pair == nullptr) return "";
+  for (const ServerId half : {pair->acting, pair->home, pair->backup}) {
     const Server* server = catalogue.server(half);
-    if (server != nullptr && links->peer(server->name))
-      halves.insert(half == pair->acting ? halves.end() : halves.begin(), server->name);
+    if (server != nullptr && links->peer(server->name)) return server->name;
   }
-  return halves;
+  return "";
 }
 
-// Tells which versions were kept. `halves`: of the pair whose file it is.
-Task<Result<wire::SetAsideDone>> keep_beside(Rescue* rescue, ServerLinks* links, std::string server,
-                                             FileId file, std::vector<std::string> halves) {
-  if (halves.empty())
-    co_return fail(Code::kUnavailable, "the pair of a file that " + server + " has a copy of is away");
+// Tells which versions were kept.
+Task<Result<wire::SetAsideDone>> keep_beside(Rescue* rescue, Catalogue* catalogue, ServerLinks* links,
+                                             std::string server, Node file) {
+  const std::string asked = half_to_ask(*catalogue, links, file.pair);
+  if (asked.empty()) co_return fail(Code::kUnavailable, "that pair is away");
   wire::MemberStatRequest ask;
-  ask.set_file_id(number(file));
+  ask.set_file_id(number(file.id));
   CO_ASSIGN_OR_RETURN(const auto copy,
                       co_await call_server<wire::MemberStatReply>(links, server, wire::MEMBER_STAT, ask));
-  CO_ASSIGN_OR_RETURN(const auto own, co_await call_server<wire::MemberStatReply>(links, halves.back(),
-                                                                                  wire::MEMBER_STAT, ask));
+  CO_ASSIGN_OR_RETURN(const auto own,
+                      co_await call_server<wire::MemberStatReply>(links, asked, wire::MEMBER_STAT, ask));
   const Version head = from_wire(copy.head());
   const HalvesPlan plan = compare_halves(half_view(own), half_view(copy));
-  const bool kept_before =
-      std::ranges::any_of(own.divergent(), [head](const auto& one) { return from_wire(one) == head; });
   wire::SetAsideDone kept;
-  if (!plan.set_aside || kept_before) co_return kept;
-  for (const std::string& half : halves)
-    CO_RETURN_IF_ERROR(co_await rescue->keep_all_beside(half, {file, plan.keep, head, {}}));
-  kept.set_file_id(number(file));
-  for (const auto& [version, fate] : rescue->fates()) *kept.add_versions() = to_wire(version.second);
+  if (!plan.set_aside) co_return kept;
+  const auto [half, pair, partner, acting] = catalogue->half(asked);
+  if (acting != half) co_return fail(Code::kUnavailable, "the acting primary of that pair is away");
+  const std::string other = partner == nullptr ? "" : partner->name;
+  const Rescue::Ahead ahead{file.id, plan.keep, head, {}};
+  CO_RETURN_IF_ERROR(co_await rescue->keep_all_beside(asked, ahead));
+  kept.set_file_id(number(file.id));
+  const bool told_before =
+      std::ranges::any_of(own.divergent(), [head](const auto& one) { return from_wire(one) == head; });
+  if (!told_before) {
+    for (const auto& [version, fate] : rescue->fates()) *kept.add_versions() = to_wire(version.second);
+  }
+  // Or at the next comparison of the halves, which one that is away now has yet to go through.
+  if (Rescue second = *rescue; links->peer(other)) (void)co_await second.keep_all_beside(other, ahead);
   co_return kept;
 }
 
 }  // namespace
 
 Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                                std::string server, std::vector<Job> jobs) {
-  for (const Job& job : jobs) {
-    auto node = catalogue->node(job.object);
-    if (!node) node = catalogue->deleted_node(job.object);
-    const Pair* pair = catalogue->half(server).pair;
-    // The versions of one epoch stand in one line.
-    if (!node || pair == nullptr || node->pair == pair->id ||
-        (job.from.epoch == node->announced.epoch && job.from <= node->announced))
-      continue;
-    auto kept =
-        co_await keep_beside(rescue, links, server, job.object, halves_there(*catalogue, links, node->pair));
-    if (!kept && kept.error().code == Code::kUnavailable) co_return std::unexpected(kept.error());
-    if (!kept) log_warning("an old copy on " + server + " goes uncompared: " + kept.error().to_string());
-    if (!kept || kept->versions().empty()) continue;
-    wire::Command told;
-    told.mutable_add_events();
-    add_set_aside_events(*catalogue, server, *kept, rescue->fates(), &told);
-    CO_RETURN_IF_ERROR(co_await propose_with_events(proposer, std::move(told)));
-  }
-  co_return Status{};
+                                std::string server, Job job) {
+  auto node = catalogue->node(job.object);
+  if (!node) node = catalogue->deleted_node(job.object);
+  const Pair* pair = catalogue->half(server).pair;
+  if (!node || pair == nullptr || node->pair == pair->id) co_return Status{};
+  // The versions of one epoch stand in one line.
+  if (job.from.epoch == node->announced.epoch && job.from <= node->announced) co_return Status{};
+  auto kept = co_await keep_beside(rescue, catalogue, links, server, *node);
+  if (!kept && kept.error().code == Code::kUnavailable)
+    co_return fail(Code::kUnavailable,
+                   "it may have versions of a file that belongs to another pair: " + kept.error().message);
+  if (!kept) log_warning("an old copy on " + server + " goes uncompared: " + kept.error().to_string());
+  if (!kept || kept->versions().empty()) co_return Status{};
+  wire::Command told;
+  told.mutable_add_events();
+  add_set_aside_events(*catalogue, server, *kept, rescue->fates(), &told);
+  co_return co_await propose_with_events(proposer, std::move(told));
 }
 
 bool keeps_name(const Catalogue& catalogue, PairId pair, const Node& file) {

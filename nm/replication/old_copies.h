@@ -22,11 +22,11 @@ inline bool is_old_copy(const Job& job) { return job.kind == JobKind::kMetadata 
 // Whether that pair's servers are to know the file's name: it is there, or is being copied there.
 bool keeps_name(const Catalogue& catalogue, PairId pair, const Node& file);
 
-// Before such jobs are carried out. While a pair was late to a merge, its file may have been written at
+// Before such a job is carried out. While a pair was late to a merge, its file may have been written at
 // another one, from an older copy: the versions that only `server` has then come to stand beside the file's
 // line. UNAVAILABLE: not yet.
 Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                                std::string server, std::vector<Job> jobs);
+                                std::string server, Job job);
 
 // Ends when the server keeps nothing of these; what is its pair's stays. Catalogue and links outlive it.
 Task<Status> drop_old_copies(Catalogue* catalogue, ServerLinks* links, std::string server,

@@ -172,26 +172,40 @@ std::string ReplicationWorker::acting_half() const {
   return acting == nullptr ? "" : acting->name;
 }
 
-Task<Status> ReplicationWorker::let_go(std::vector<Job> old_copies) {
+// The jobs that can go on. An old copy that has to wait is in no other job's way.
+Task<std::vector<Job>> ReplicationWorker::without_needed_copies(std::vector<Job> jobs) {
   Rescue rescue(&env_.executor, target_, catalogue_, links_, worker_of_);
-  CO_RETURN_IF_ERROR(co_await keep_what_diverged(&rescue, catalogue_, proposer_, links_, target_, old_copies));
-  std::vector<FileId> files(old_copies.size());
-  std::ranges::transform(old_copies, files.begin(), &Job::object);
-  co_return co_await drop_old_copies(catalogue_, links_, target_, std::move(files));
+  std::vector<Job> rest;
+  for (const Job& job : jobs) {
+    const RefusedJobs::Attempt began = attempt();
+    Status kept;
+    if (is_old_copy(job)) kept = co_await keep_what_diverged(&rescue, catalogue_, proposer_, links_, target_, job);
+    if (kept) {
+      rest.push_back(job);
+    } else {
+      refuse(job, kept.error().message, began);
+    }
+  }
+  co_return rest;
 }
 
 Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
+  std::vector<Job> possible;
+  const bool has_old_copies = std::ranges::any_of(jobs, is_old_copy);
+  if (has_old_copies) possible = co_await without_needed_copies(jobs);
+  const std::vector<Job>& going = has_old_copies ? possible : jobs;
   std::string source = acting_half();
-  std::vector<Job> names, versions, old_copies;
+  std::vector<Job> names, versions;
+  std::vector<FileId> old_copies;
   const Instant began = env_.clock.now();
   uint64_t bytes = 0;
-  for (const Job& job : jobs) {
+  for (const Job& job : going) {
     bytes += job.bytes;
-    if (is_old_copy(job)) old_copies.push_back(job);
+    if (is_old_copy(job)) old_copies.push_back(job.object);
     if (job.meta_version != 0 && (!is_old_copy(job) || catalogue_->node(job.object))) names.push_back(job);
     if (job.to) versions.push_back(job);
   }
-  bool ok = old_copies.empty() || co_await let_go(std::move(old_copies));
+  bool ok = old_copies.empty() || co_await drop_old_copies(catalogue_, links_, target_, std::move(old_copies));
   if (ok && !names.empty()) ok = (co_await carry_names(std::move(names))).has_value();
   if (ok && source == target_) {
     // What the log says is gone is gone here too, also if only the other half knew.
@@ -205,7 +219,7 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
     ok = rest.has_value() && (rest->empty() || co_await carry_versions(source, *rest));
   }
   if (ok) {
-    for (const Job& job : jobs) {
+    for (const Job& job : going) {
       if (!job.to) done(job);
     }
   }

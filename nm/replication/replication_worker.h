@@ -83,7 +83,7 @@ class ReplicationWorker {
   Task<bool> carry_versions(std::string source, std::vector<Job> jobs);
   Task<bool> pull_versions(std::string source, std::vector<Job> jobs, bool* unreachable);
   Task<Result<std::vector<Job>>> carry_hinted(std::vector<Job> jobs);
-  Task<Status> let_go(std::vector<Job> old_copies);
+  Task<std::vector<Job>> without_needed_copies(std::vector<Job> jobs);
   Task<Status> carry_names(std::vector<Job> jobs);
   class Receiving;
   Task<Status> remove_at_primary(Job job);
