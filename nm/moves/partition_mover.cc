@@ -11,6 +11,7 @@
 #include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/old_copies.h"
+#include "nm/replication/queue_jobs.h"
 #include "nm/replication/replication_worker.h"
 #include "nm/servers/partition_orders.h"
 #include "nm/servers/server_calls.h"
@@ -164,6 +165,9 @@ Task<Status> PartitionMover::copy_and_switch(PartitionMove move) {
   // A later primary of the source may lack what was copied, and have something else.
   if (catalogue_->pair(move.from)->epoch != epoch)
     co_return fail(Code::kUnavailable, "another primary acts by now");
+  // Ahead of the switch: nothing may come between that and the word that lets writers go on.
+  if (wire::Command told = copy_->told_of_other_half(); told.events_size() > 0)
+    CO_RETURN_IF_ERROR(co_await propose_with_events(proposer_, std::move(told)));
   co_return co_await switch_over(move, source_name, since);
 }
 

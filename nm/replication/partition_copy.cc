@@ -94,6 +94,7 @@ Task<Status> PartitionCopy::run() {
 Task<Status> PartitionCopy::compare() {
   CO_ASSIGN_OR_RETURN(Listing here, co_await list(source_, 0, 0));
   looked_upto_ = here.lsn;
+  CO_RETURN_IF_ERROR(co_await look_at_other_half(&here));
   std::map<uint64_t, Wanted> wanted;
   for (const auto& [id, file] : here.files) have_[id] = from_wire(file.head());
   for (const std::string& target : targets_) {
@@ -118,6 +119,17 @@ Task<Status> PartitionCopy::compare() {
     have_[id] = file.from;
     differing_.push_back(file);
   }
+  co_return Status{};
+}
+
+Task<Status> PartitionCopy::look_at_other_half(const Listing* here) {
+  const Server* other = catalogue_->half(source_).partner;
+  const bool any_deleted =
+      std::ranges::any_of(here->files, [](const auto& one) { return one.second.deleted(); });
+  if (other == nullptr || other->store_id.empty() || !any_deleted) co_return Status{};
+  other_ = other->name;
+  CO_ASSIGN_OR_RETURN(const Listing there, co_await list(other_, 0, 0));
+  CO_ASSIGN_OR_RETURN(apart_, co_await deleted_apart(catalogue_, links_, &here->files, other_, &there.files));
   co_return Status{};
 }
 
@@ -300,8 +312,9 @@ void PartitionCopy::add_name(FileId file, uint64_t known, wire::ApplyRequest* re
   }
 }
 
-Task<Status> PartitionCopy::carry_chunks_to(std::string target, wire::VersionRecord version) {
-  ServerChunks from(links_, source_, version);
+Task<Status> PartitionCopy::carry_chunks_to(std::string source, std::string target,
+                                            wire::VersionRecord version) {
+  ServerChunks from(links_, std::move(source), version);
   Receiving to(this, std::move(target), version);
   auto carrying = carry_chunks(&env_.executor, &from, &to, version, {.line = line()});
   co_return co_await carrying;
@@ -330,7 +343,7 @@ Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target,
     std::vector<const wire::VersionRecord*> versions;
     for (const auto& item : part.items()) versions.push_back(&item.version());
     auto carrying = carry_all(&env_.executor, std::move(versions),
-                              std::bind_front(&PartitionCopy::carry_chunks_to, this, target));
+                              std::bind_front(&PartitionCopy::carry_chunks_to, this, source_, target));
     CO_RETURN_IF_ERROR(co_await carrying);
     const auto share = co_await line()->take(part.ByteSizeLong());
     const Instant sent = env_.clock.now();
@@ -374,6 +387,8 @@ Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>
 // this is begun anew.
 Task<Status> PartitionCopy::bring_aside() {
   aside_due_ = false;
+  for (const wire::VersionRecord& header : apart_)
+    CO_RETURN_IF_ERROR(co_await keep_aside(other_, header.file_id(), header.version()));
   wire::ListAsideRequest request;
   request.set_limit(kAsideInListing);
   while (true) {
@@ -383,28 +398,28 @@ Task<Status> PartitionCopy::bring_aside() {
       request.set_after_file_id(file.file_id());
       if (partition_of(FileId{file.file_id()}) != move_.partition) continue;
       for (const auto& version : file.versions())
-        CO_RETURN_IF_ERROR(co_await keep_aside(file.file_id(), version));
+        CO_RETURN_IF_ERROR(co_await keep_aside(source_, file.file_id(), version));
     }
     if (!page.more() || page.files_size() == 0) co_return Status{};
   }
 }
 
 // One at a time: among several, one that cannot be read would be passed over.
-Task<Status> PartitionCopy::keep_aside(uint64_t file, wire::VersionNumber number) {
+Task<Status> PartitionCopy::keep_aside(std::string source, uint64_t file, wire::VersionNumber number) {
   wire::FetchRequest fetch;
   auto* item = fetch.add_items();
   item->set_file_id(file);
   *item->mutable_to() = std::move(number);
   item->set_alone(true);
   CO_ASSIGN_OR_RETURN(auto fetched,
-                      co_await call_server<wire::FetchReply>(links_, source_, wire::FETCH, fetch));
-  if (fetched.files_size() != 1) co_return fail(Code::kInternal, source_ + " answered for other files");
+                      co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch));
+  if (fetched.files_size() != 1) co_return fail(Code::kInternal, source + " answered for other files");
   wire::KeepAsideRequest keep;
   keep.set_arriving(move_.begun);
   keep.mutable_versions()->Swap(fetched.mutable_files(0)->mutable_versions());
   for (const std::string& target : targets_) {
     for (const auto& version : keep.versions()) {
-      if (is_big(version)) CO_RETURN_IF_ERROR(co_await carry_chunks_to(target, version));
+      if (is_big(version)) CO_RETURN_IF_ERROR(co_await carry_chunks_to(source, target, version));
     }
     auto kept = co_await call_server<wire::KeepAsideReply>(links_, target, wire::KEEP_ASIDE, keep);
     if (!kept) co_return std::unexpected(kept.error());

@@ -12,6 +12,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/types.h"
+#include "nm/replication/deleted_apart.h"
 #include "nm/replication/move_pace.h"
 #include "nm/replication/partition_pull.h"
 #include "nm/servers/server_links.h"
@@ -53,6 +54,8 @@ class PartitionCopy {
   // What has changed since the last look: so many files. hurry: users wait for it.
   Task<Result<uint64_t>> catch_up(bool hurry);
   const CopyProgress& progress() const { return progress_; }
+  // Events of the versions that only the source's other half had, and that arrive beside their files.
+  wire::Command told_of_other_half() const { return tell_deleted_apart(*catalogue_, other_, apart_); }
 
  private:
   static constexpr uint64_t kCopiedBytes = 4 << 20;  // At once.
@@ -74,16 +77,17 @@ class PartitionCopy {
   Status check_room() const;
   Task<Result<Listing>> list(std::string server, uint64_t arriving, uint64_t behind_lsn);
   Task<Status> compare();
+  Task<Status> look_at_other_half(const Listing* here);
   Task<Status> bring_all(std::vector<Wanted> wanted);
   Task<Status> bring(std::vector<Wanted>* wanted);
   Task<Status> relay(std::vector<Wanted>* wanted);
   Task<Status> pull(std::vector<Wanted>* wanted);
-  Task<Status> carry_chunks_to(std::string target, wire::VersionRecord version);
+  Task<Status> carry_chunks_to(std::string source, std::string target, wire::VersionRecord version);
   Task<Status> apply(wire::ApplyRequest request, std::set<uint64_t>* misfits);
   Task<Result<wire::ApplyReply>> apply_in_parts(std::string target, wire::ApplyRequest request);
   Task<void> apply_at(std::string target, wire::ApplyRequest request, Result<wire::ApplyReply>* reply);
   Task<Status> bring_aside();
-  Task<Status> keep_aside(uint64_t file, wire::VersionNumber number);
+  Task<Status> keep_aside(std::string source, uint64_t file, wire::VersionNumber number);
   void add_name(FileId file, uint64_t known, wire::ApplyRequest* request);
 
   Env& env_;
@@ -103,6 +107,8 @@ class PartitionCopy {
   uint64_t looked_upto_ = 0;  // In the source's log.
   std::map<uint64_t, Version> have_;  // What both halves of the target have of each file.
   std::vector<Wanted> differing_;
+  std::string other_;     // The source's other half, if it has one,
+  VersionRecords apart_;  // and what that alone has.
   CopyProgress progress_;
 };
 

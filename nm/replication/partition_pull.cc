@@ -12,7 +12,7 @@ namespace understudy {
 namespace {
 
 constexpr uint64_t kPulledBytes = 4 << 20;  // In one call.
-constexpr Duration kDirectAgainAfter = std::chrono::seconds(5);
+constexpr Duration kPullAgainAfter = std::chrono::seconds(5);
 
 bool is_taken(const wire::ApplyOutcome& outcome) {
   return outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY;
@@ -23,7 +23,7 @@ bool is_taken(const wire::ApplyOutcome& outcome) {
 void PartitionPull::failed(const Error& why) {
   log_info(
       fmt::format("partition {} comes through the name node for a while: {}", move_.partition, why.message));
-  not_before_ = env_.clock.now() + kDirectAgainAfter;
+  not_before_ = env_.clock.now() + kPullAgainAfter;
   lent_to_.clear();
 }
 

@@ -250,6 +250,10 @@ Task<Result<Rescue::Deleted>> Rescue::find_deleted(std::string source, FileId fi
   HalfView own = half_view(here);
   Deleted found{.head = own.head};
   if (own.present && !own.deleted && own.head < deleted) found.from = source, found.version = own.head;
+  // The line in which it was deleted may have come beside this one with a move (nm/replication/deleted_apart.h).
+  const Version last{deleted.epoch, deleted.counter - 1};
+  if (own.deleted && std::ranges::any_of(here.divergent(), [last](const auto& one) { return from_wire(one) == last; }))
+    co_return Deleted{.from = source, .version = last, .head = own.head};
   auto there = co_await call_server<wire::MemberStatReply>(links_, target_, wire::MEMBER_STAT, ask, kSoon);
   found.asked = there.has_value();
   HalfView other = there ? half_view(*there) : HalfView{};
