@@ -1,4 +1,5 @@
 // Disks that cannot read for a while, and then can again: what is kept, and what is given up.
+#include "nm/catalogue/catalogue.h"
 #include "ss/storage_server.h"
 #include "ss/store/check.h"
 #include "tests/one_pair_fixture.h"
@@ -186,6 +187,26 @@ TEST_F(PassingFaults, TheActingPrimaryIsGivenTimeForWhatHappenedMeanwhile) {
   run_for(70s);
   expect_all_on_both();
 }
+
+class FailedForAMoment : public PassingFaults, public testing::WithParamInterface<int> {};
+
+// It is back before its return has noticed, and gets only names until it is compared anew.
+TEST_P(FailedForAMoment, WhileItIsFilled) {
+  end("ss1_backup");
+  for (int n = 0; n < 20; ++n) put("/f" + std::to_string(n), some_bytes(n, 900'000));
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 100'000});
+  run_for(GetParam() * 50ms);
+  cluster_.start("ss1_backup", kServer);
+  run_for(2s);
+  world_.pause(*world_.find_process("ss1_backup"));
+  world_.net().clear_link("nm", "ss1_backup");
+  ASSERT_TRUE(world_.run_until([this] { return cluster_.catalogue()->server("ss1_backup")->failed; }, 10s));
+  world_.resume(*world_.find_process("ss1_backup"));
+  EXPECT_TRUE(world_.run_until([this] { return cluster_.catalogue()->server("ss1_backup")->in_sync; }, 60s));
+  EXPECT_EQ(cluster_.server("ss1_backup")->state()->store->file_count(), 20u) << "in sync without them";
+}
+
+INSTANTIATE_TEST_SUITE_P(Offsets, FailedForAMoment, testing::Range(0, 4));
 
 TEST_F(PassingFaults, OnBothHalves) {
   put_files("old");

@@ -335,8 +335,8 @@ std::optional<Duration> ResyncProgress::time_left(Instant now) const {
 Task<Status> Resync::until_jobs_done(Backlog backlog) {
   while (true) {
     const Server* server = catalogue_->server(target_);
-    // A new start of it is compared anew, and gets nothing before.
-    bool same = server != nullptr && server->incarnation == incarnation_;
+    // After a new start or a failure it is compared anew, and gets nothing before. It may be back already from that.
+    const bool same = server != nullptr && server->incarnation == incarnation_ && worker_->is_compared();
     if (!same || server->failed || !links_->peer(target_)) {
       co_return fail(Code::kUnavailable, target_ + " went away during its resync");
     }
