@@ -429,11 +429,10 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   const bool moves = scene.pairs > 1 && (options.moves || std::ranges::find(faults, Fault::kMovePartition) != faults.end());
   std::vector<Step> struck;
   FaultPlan plan(scene, std::move(faults), random.split("faults"));
+  if (!options.turns || group.one_in(2)) plan.make(&struck);
   if (options.turns) {
     for (const std::string& pair : pair_names(scene)) plan.take_turns(pair, &struck);
     std::ranges::sort(struck, {}, by_time);
-  } else {
-    plan.make(&struck);
   }
   if (moves) add_moves(scene, SimRandom(seed).split("moves"), &struck);
   script.steps.insert(script.steps.end(), struck.begin(), struck.end());
