@@ -309,9 +309,13 @@ Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
 Task<Status> ReplicationWorker::remove_at_primary(Job job) {
   const auto [server, pair, other, acting] = catalogue_->half(target_);
   if (pair == nullptr) co_return fail(Code::kUnavailable, target_ + " is unknown");
+  // A comparison queues the deletion of a file that is on its way back, too.
+  if (const auto node = catalogue_->node(job.object); node && node->state != NodeState::kDeleting)
+    co_return node->state == NodeState::kUndeleting ? fail(Code::kUnavailable, "it is being brought back") : Status{};
   wire::DeleteFileRequest request;
   request.set_file_id(number(job.object));
   request.set_epoch(number(pair->epoch));
+  request.set_deleted_at_index(catalogue_->applied_index());
   std::string other_name = other == nullptr ? "" : other->name;
   auto reply = co_await call_server<wire::VersionReply>(links_, target_, wire::DELETE_FILE, request);
   if (!reply) co_return reply.error().code == Code::kNotFound ? Status{} : std::unexpected(reply.error());
