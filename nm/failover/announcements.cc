@@ -41,6 +41,26 @@ bool has_items_only(BytesView apply) {
   return apply.empty();
 }
 
+// A file counts among the deleted ones only if the log knows that it had a version. One that a failed primary
+// made and did not announce is known by its tombstone's parent alone.
+void announce_parents(Catalogue* catalogue, wire::Announced* announced) {
+  auto& items = *announced->mutable_items();
+  for (int i = 0; i < items.size(); ++i) {
+    if (items[i].kind() != wire::CHANGE_DELETE || items[i].version().counter() != 1 ||
+        !from_wire(items[i].parent()))
+      continue;
+    const auto node = catalogue->node(FileId{items[i].file_id()});
+    if (!node || node->announced) continue;
+    wire::AnnounceItem* parent = items.Add();
+    parent->set_file_id(items[i].file_id());
+    *parent->mutable_version() = items[i].parent();
+    parent->set_kind(wire::CHANGE_PUT);
+    parent->set_lsn(items[i].lsn());
+    std::rotate(items.pointer_begin() + i, items.pointer_end() - 1, items.pointer_end());
+    ++i;
+  }
+}
+
 }  // namespace
 
 // Ends with its announcement at the latest, wherever that does.
@@ -130,6 +150,7 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->set_to_lsn(request.to_lsn());
   announced->set_other_lsn(brought.log_end);
   announced->mutable_items()->Swap(request.mutable_items());
+  announce_parents(catalogue_, announced);
   auto proposed = co_await proposer_->propose(std::move(command));
   if (ServerLink* link = links_->find(request.server())) {
     const bool no_room = !proposed && proposed.error().code == Code::kNoSpace;
