@@ -387,8 +387,17 @@ Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>
 // this is begun anew.
 Task<Status> PartitionCopy::bring_aside() {
   aside_due_ = false;
-  for (const wire::VersionRecord& header : apart_)
-    CO_RETURN_IF_ERROR(co_await keep_aside(other_, header.file_id(), header.version()));
+  for (auto at = apart_.begin(); at != apart_.end();) {
+    const Status kept = co_await keep_aside(other_, at->file_id(), at->version());
+    const Code why = kept ? Code{} : kept.error().code;
+    // Nobody could repair it.
+    const bool damaged = why == Code::kCorrupt || why == Code::kNotFound;
+    if (!kept && !damaged) co_return kept;
+    if (damaged)
+      log_warning("a version of a deleted file that only " + other_ +
+                  " has cannot be read: " + kept.error().to_string());
+    at = damaged ? apart_.erase(at) : std::next(at);
+  }
   wire::ListAsideRequest request;
   request.set_limit(kAsideInListing);
   while (true) {

@@ -1,6 +1,7 @@
 #include "nm/replication/rescue.h"
 
 #include <algorithm>
+#include <set>
 
 #include "common/base/log.h"
 #include "common/base/recovered.h"
@@ -243,6 +244,21 @@ static Task<Result<Version>> newest_content(HeaderPages line) {
   }
 }
 
+// The newest content before `deleted` that stands beside the line of `server`, if that line has no newer one; or none.
+static Task<Result<Version>> newer_beside(ServerLinks* links, std::string server, FileId file, wire::MemberStatReply stat, Version deleted) {
+  std::set<Version, std::greater<>> aside;
+  for (const auto& one : stat.divergent()) aside.insert(from_wire(one));
+  for (const auto& one : stat.came_back()) aside.erase(from_wire(one));
+  for (auto at = aside.upper_bound(deleted); at != aside.end(); ++at) {
+    CO_ASSIGN_OR_RETURN(const auto record, co_await fetch_version(links, server, file, *at));
+    if (record.kind() == wire::CHANGE_DELETE || record.kind() == wire::CHANGE_CHECKPOINT) continue;
+    const HeaderPages line(links, server, file, {}, from_wire(stat.head()));
+    CO_ASSIGN_OR_RETURN(const Version own, co_await newest_content(line));
+    co_return !record.trimmed() && *at > own ? *at : Version{};
+  }
+  co_return Version{};
+}
+
 Task<Result<Rescue::Deleted>> Rescue::find_deleted(std::string source, FileId file, Version deleted) {
   wire::MemberStatRequest ask;
   ask.set_file_id(number(file));
@@ -251,9 +267,12 @@ Task<Result<Rescue::Deleted>> Rescue::find_deleted(std::string source, FileId fi
   Deleted found{.head = own.head};
   if (own.present && !own.deleted && own.head < deleted) found.from = source, found.version = own.head;
   // The line in which it was deleted may have come beside this one with a move (nm/replication/deleted_apart.h).
-  const Version last{deleted.epoch, deleted.counter - 1};
-  if (own.deleted && std::ranges::any_of(here.divergent(), [last](const auto& one) { return from_wire(one) == last; }))
-    co_return Deleted{.from = source, .version = last, .head = own.head};
+  Version beside_line;
+  if (own.deleted && own.head != deleted) {
+    auto beside = co_await newer_beside(links_, source, file, here, deleted);
+    if (!beside && beside.error().code == Code::kUnavailable) co_return std::unexpected(beside.error());
+    if (beside && *beside) found.from = source, found.version = beside_line = *beside;
+  }
   auto there = co_await call_server<wire::MemberStatReply>(links_, target_, wire::MEMBER_STAT, ask, kSoon);
   found.asked = there.has_value();
   HalfView other = there ? half_view(*there) : HalfView{};
@@ -266,7 +285,7 @@ Task<Result<Rescue::Deleted>> Rescue::find_deleted(std::string source, FileId fi
   const HeaderPages at_source(links_, source, file, plan.keep, plan.job ? own.head : plan.keep);
   CO_ASSIGN_OR_RETURN(const Version content, co_await newest_content(at_target));
   CO_ASSIGN_OR_RETURN(const Version changed, co_await newest_content(at_source));
-  if (content > std::max(plan.keep, changed)) found.from = target_, found.version = content;
+  if (content > std::max({plan.keep, changed, beside_line})) found.from = target_, found.version = content;
   co_return found;
 }
 
