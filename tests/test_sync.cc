@@ -371,6 +371,9 @@ TEST(QuickCheckTest, TimesAreComparedAsExactlyAsBothSidesKeepThem) {
   EXPECT_TRUE(client::same_time(exact, exact));
   EXPECT_TRUE(client::same_time(exact, micro));
   EXPECT_TRUE(client::same_time(second, exact));
+  EXPECT_TRUE(client::same_time(exact, {exact.us, 700}));
+  EXPECT_TRUE(client::same_time({second.us + 120'000, 0}, exact));
+  EXPECT_FALSE(client::same_time({second.us + 110'000, 0}, exact));
   EXPECT_FALSE(client::same_time(exact, {exact.us, 788}));
   EXPECT_FALSE(client::same_time(micro, {micro.us + 1, 5}));
   EXPECT_FALSE(client::same_time(second, {second.us - 1, 999}));

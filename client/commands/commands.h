@@ -4,6 +4,7 @@
 
 #include <string>
 
+#include "client/files/disk_traits.h"
 #include "client/shell/shell.h"
 #include "common/base/path.h"
 
@@ -19,7 +20,7 @@ Task<Status> run_delete(Shell* shell, Command command);
 // Written so short a while ago that the next write might not show in its time.
 bool is_young(Env& env, const FileInfo& info);
 // A local file as the newest version. One that changes while it is read is read again, up to three times; changed: it did so
-// to the end, and is stored as it was read. whole: with its mode and time.
+// to the end, and is stored as it was read. whole: with its time, and its mode unless `options` have one.
 Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options, bool whole,
                                                 bool* changed);
 Status changed_meanwhile(const std::string& local);
@@ -58,7 +59,7 @@ struct ListedFile {
 // fetched; if it cannot be, a note says so.
 Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedFile listed, Sink* sink);
 // By size, time and those bits of the mode, as the file's server knows them. A version before `listed` is not the same.
-Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path, uint32_t mode_bits, Version listed = {});
+Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, DiskTraits traits, std::string path, uint32_t mode_bits, Version listed = {});
 // documents.cc
 Task<Status> run_write(Shell* shell, Command command);
 Task<Status> run_locks(Shell* shell, Command command);

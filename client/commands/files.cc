@@ -138,6 +138,7 @@ bool is_young(Env& env, const FileInfo& info) {
 
 Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options, bool whole,
                                                 bool* changed) {
+  const std::optional<uint32_t> mode = options.attributes.mode;
   for (int left = 2;; --left) {
     CO_ASSIGN_OR_RETURN(auto source, FileSource::open(shell->env, local));
     if (is_young(shell->env, source->info())) {
@@ -145,7 +146,7 @@ Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local,
       co_await rest;
       CO_ASSIGN_OR_RETURN(source, FileSource::open(shell->env, local));
     }
-    if (whole) options.attributes = source->info().attributes();
+    if (whole) options.attributes = {mode.value_or(source->info().mode), source->info().attributes().modified};
     if (left == 0) source->take_as_it_is();
     auto uploading = shell->session.upload(path, source.get(), options);
     auto reply = co_await uploading;

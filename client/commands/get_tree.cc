@@ -4,6 +4,7 @@
 // folder, takes a single name and follows no link: what stands in the way is replaced, at every level.
 #include "client/commands/folders_ahead.h"
 #include "client/commands/local_tree.h"
+#include "client/files/namesakes.h"
 #include "client/files/quick_check.h"
 
 namespace understudy::client {
@@ -26,8 +27,13 @@ struct Place {
         folder(std::move(opened)),
         local(std::move(local)),
         remote(std::move(remote)),
-        attributes(std::move(wanted)) {
+        attributes(std::move(wanted)),
+        traits(tree->disks.traits_of(*folder)) {
     ++open->count;
+    if (!traits.modes) {
+      attributes.mode.reset();
+      return;
+    }
     if (attributes.mode) *attributes.mode &= kFolderModeTaken;
     auto before = folder->info(".");
     if (!before) return;
@@ -43,10 +49,8 @@ struct Place {
     --open->count;
     open->closed.notify_all();
     auto set = folder->set_attributes(attributes);
-    const size_t failed = tree->failures.size();
     // Of a folder that was there for all, a disk's own say, the time is not the user's to set.
-    if (depth > 0 || set || set.error().code != Code::kDenied) tree->check(local, set);
-    tree->folders_not_set += tree->failures.size() - failed;
+    if (depth > 0 || set || set.error().code != Code::kDenied) tree->check_harmless(local, set);
     // One by one: a tree may be deeper than destructors can call each other.
     for (auto next = std::move(above); next && next.use_count() == 1;) next = std::move(next->above);
   }
@@ -59,6 +63,7 @@ struct Place {
   std::string local;
   std::string remote;
   Attributes attributes;
+  const DiskTraits traits;
 };
 
 // A folder that is yet to be entered.
@@ -180,20 +185,23 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
     modified = attributes_of(entry).modified;
   CO_ASSIGN_OR_RETURN(auto* file, co_await sink.file());
   if (options.remove) remove_folder_in_the_way(tree, *place, name);
-  CO_RETURN_IF_ERROR(file->finish(downloaded->attributes));
+  const Status finished = file->finish(downloaded->attributes);
+  if (!file->is_in_place()) co_return finished;
+  tree->check_harmless(join_local(place->local, name), finished);
   tree->moved(downloaded->size_bytes);
   co_return Status{};
 }
 
 // Whether the store's file is here already: then it does not travel again.
-bool is_here(Folder& folder, const wire::Entry& entry) {
+bool is_here(const Place& place, const wire::Entry& entry) {
   if (entry.pending() || !entry.has_mode())
     return false;  // Without a mode its size and time may be an older version's.
   TreeEntry wanted{
       .kind = FileInfo::Kind::kFile, .size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
   *wanted.attributes.mode &= kModeTaken;
-  auto here = folder.info(entry.name());
-  return here && difference(wanted, entry_of(*here)) == Difference::kNone;
+  auto here = place.folder->info(entry.name());
+  return here &&
+         difference(wanted, entry_of(place.traits.completed(*here, wanted.attributes))) == Difference::kNone;
 }
 
 Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
@@ -201,10 +209,10 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
   auto here = place->folder->info(name);
   if (here && here->kind == FileInfo::Kind::kFile) {
     std::string remote = join_remote(place->remote, name);
-    auto comparing =
-        options.checksum
-            ? same_content(tree, join_local(place->local, name), remote, listed_file(entry), kModeTaken)
-            : same_on_server(tree->shell, *here, remote, kModeTaken, listed_file(entry).version);
+    auto comparing = options.checksum ? same_content(tree, join_local(place->local, name), remote,
+                                                     listed_file(entry), place->traits.mode_bits(kModeTaken))
+                                      : same_on_server(tree->shell, *here, place->traits, remote, kModeTaken,
+                                                       listed_file(entry).version);
     auto same = co_await comparing;
     if (!same && same.error().code == Code::kUnavailable) co_return std::unexpected(std::move(same).error());
     if (same && *same) {
@@ -219,13 +227,13 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
 Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
   RETURN_IF_ERROR(clear_the_way(folder, entry.name()));
   const std::string temporary = temporary_name(tree->shell->env);
-  RETURN_IF_ERROR(folder.make_link(entry.link_target(), temporary));
-  Status done;
+  Status done = folder.make_link(entry.link_target(), temporary);
+  if (!done) return by_final_name(std::move(done).error(), temporary, entry.name());
   if (auto time = attributes_of(entry).modified) done = folder.set_link_time(temporary, *time);
   if (done) done = folder.rename(temporary, folder, entry.name());
   if (!done) {
     static_cast<void>(folder.remove(temporary));
-    return done;
+    return by_final_name(std::move(done).error(), temporary, entry.name());
   }
   ++tree->links;
   return {};
@@ -262,10 +270,14 @@ Task<Status> unless_pair_is_away(Tree* tree, std::string pair, Task<Status> gett
 
 Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled,
                          std::shared_ptr<Place> place, FoldersAhead* ahead, std::vector<Deeper>* deeper) {
+  Namesakes namesakes(tree->shell->env, place->folder.get(), /*may_try=*/true);
   for (bool more = true, first = true; more && !tree->stopped; first = false) {
     CO_ASSIGN_OR_RETURN(const FolderPage page, co_await ahead->next_page(place->remote));
     if (page.gone()) co_return co_await why_gone(tree, place->remote);
     if (first) ++tree->folders;
+    std::vector<std::string_view> names;
+    for (const wire::Entry& entry : page.entries()) names.emplace_back(entry.name());
+    const auto without_place = namesakes.without_place(names);
     for (const wire::Entry& entry : page.entries()) {
       if (tree->stopped) break;
       const std::string& name = entry.name();
@@ -273,6 +285,10 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
       // Nobody's name leads out of the folder, whatever the name node says.
       if (auto valid = check_name(name); !valid) {
         tree->check(join_remote(place->remote, name), valid);
+      } else if (const auto why = without_place.find(name); why != without_place.end()) {
+        tree->check(local, std::unexpected(why->second));
+      } else if (entry.kind() == wire::KIND_LINK && !place->traits.links) {
+        tree->check_harmless(local, no_links());
       } else if (entry.kind() == wire::KIND_FOLDER) {
         deeper->push_back({place, name, attributes_of(entry)});
       } else if (options.spare_folders && has_folder(*place, name)) {
@@ -281,7 +297,7 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
         tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
       } else if (entry.kind() == wire::KIND_LINK) {
         tree->check(local, get_link(tree, *place->folder, entry));
-      } else if (settled->covers(entry.pair()) && !options.checksum && is_here(*place->folder, entry)) {
+      } else if (settled->covers(entry.pair()) && !options.checksum && is_here(*place, entry)) {
         tree->unchanged_file(entry.size_bytes());
       } else {
         // Without a mode the name node does not know the content's size and time for sure.

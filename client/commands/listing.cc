@@ -73,6 +73,12 @@ Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<P
   co_return pages;
 }
 
+std::vector<std::string_view> names_in(const StoredFolder& folder) {
+  std::vector<std::string_view> names;
+  for (const StoredEntry& entry : folder) names.emplace_back(entry.name);
+  return names;
+}
+
 void append_page(FolderPage page, StoredFolder* into) {
   const size_t before = into->size();
   for (wire::Entry& entry : *page.mutable_entries()) into->push_back(stored_entry(entry));

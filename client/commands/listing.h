@@ -23,6 +23,7 @@ struct StoredEntry {
 };
 // Sorted by name.
 using StoredFolder = std::vector<StoredEntry>;
+std::vector<std::string_view> names_in(const StoredFolder& folder);
 
 using FolderPage = wire::ListFoldersReply::Folder;
 struct PageWanted {

@@ -13,6 +13,7 @@
 #include "client/commands/small_files.h"
 #include "client/commands/tree.h"
 #include "client/files/data_folder.h"
+#include "client/files/namesakes.h"
 #include "client/files/quick_check.h"
 
 namespace understudy::client {
@@ -27,6 +28,7 @@ struct PutFolder {
   wire::NodeKind in_the_way = wire::KIND_NONE;  // What has its name there.
   Attributes there;                             // In the store, of the topmost.
   bool top = false;
+  DiskTraits traits{};  // Of one that the store has.
 };
 
 // A file or a link that is to be written.
@@ -36,6 +38,7 @@ struct PutEntry {
   FileInfo info;
   bool sized_alike = false;
   wire::NodeKind there = wire::KIND_NONE;
+  std::optional<uint32_t> mode;  // In place of the local one.
 };
 
 // What the store had in a folder, and the local one had not.
@@ -90,12 +93,14 @@ class PutTree {
   Task<void> replace_folders();
   void check_top(const std::string& local);
   void would_put(const std::string& local, const std::string& remote);
-  Task<Status> put_if_other(FileInfo info, std::string local, std::string remote, ListedFile listed);
+  Task<Status> put_if_other(PutEntry entry, DiskTraits traits, ListedFile listed);
   Task<void> put_link(std::string local, FileInfo info, std::string remote);
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
   Task<Status> remove_extra_folder(std::string remote);
   Task<void> remove_extra(std::string remote, wire::NodeKind kind);
+  void spare_what_cannot_be_here(const PutFolder& folder, const StoredFolder& there,
+                                 std::vector<const StoredEntry*>* extra);
   Task<void> remove_extras(std::span<const Extras> some);
   Task<void> finish_all();
   // A name in the store that is of another kind here: whether it makes way.
@@ -256,9 +261,11 @@ void PutTree::would_put(const std::string& local, const std::string& remote) {
 }
 
 // The name node does not know enough of it: its server does, or the content has to be compared.
-Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string remote, ListedFile listed) {
-  auto comparing = options_.checksum ? same_content(&tree_, local, remote, listed, kModeBits)
-                                     : same_on_server(shell_, info, remote, kModeBits);
+Task<Status> PutTree::put_if_other(PutEntry entry, DiskTraits traits, ListedFile listed) {
+  auto& [local, remote, info, sized_alike, there, mode] = entry;
+  auto comparing = options_.checksum
+                       ? same_content(&tree_, local, remote, listed, traits.mode_bits(kModeBits))
+                       : same_on_server(shell_, info, traits, remote, kModeBits);
   auto same = co_await comparing;
   if (!same && same.error().code == Code::kCorrupt) {
     shell_->out.note("note: " + printable_whole(remote) +
@@ -274,7 +281,8 @@ Task<Status> PutTree::put_if_other(FileInfo info, std::string local, std::string
     would_put(local, remote);
     co_return Status{};
   }
-  auto putting = put_whole_file(shell_, &tree_, std::move(local), std::move(remote), {.likely_same = true});
+  auto putting = put_whole_file(shell_, &tree_, std::move(local), std::move(remote),
+                                {.attributes = {mode, {}}, .likely_same = true});
   co_return co_await putting;
 }
 
@@ -303,6 +311,11 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
   if (there && there->pending && info.kind != FileInfo::Kind::kFile && !options_.replace) there = nullptr;
   std::string local = join_local(folder->local, name);
   std::string remote = join_remote(folder->remote, name);
+  std::optional<uint32_t> mode;
+  if (there && there->info.kind == info.kind) {
+    info = folder->traits.completed(std::move(info), there->info.attributes);
+    if (!folder->traits.modes) mode = there->info.attributes.mode;
+  }
   const Difference differs = there ? difference(entry_of(info), there->info) : Difference::kContent;
   const auto kind_there = there ? there->kind : wire::KIND_NONE;
   std::string_view kind_here = "file";
@@ -341,7 +354,9 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_return;
   }
   if (look) {
-    auto spawning = tree_.spawn_read(local, put_if_other(info, local, remote, {there->version, there->pair}),
+    auto spawning = tree_.spawn_read(local,
+                                     put_if_other({local, remote, info, sized_alike, kind_there, mode},
+                                                  folder->traits, {there->version, there->pair}),
                                      info.size_bytes);
     co_await spawning;
     co_return;
@@ -354,24 +369,25 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     ++tree_.without_room;
     co_return;
   }
-  PutEntry entry{std::move(local), std::move(remote), std::move(info), sized_alike, kind_there};
+  PutEntry entry{std::move(local), std::move(remote), std::move(info), sized_alike, kind_there, mode};
   if (differs != Difference::kKind) co_return co_await put(std::move(entry));
   (kind_there == wire::KIND_FOLDER ? over_folders_ : of_other_kind_).push_back(std::move(entry));
   if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();
 }
 
 Task<void> PutTree::put(PutEntry entry) {
-  auto& [local, remote, info, sized_alike, there] = entry;
+  auto& [local, remote, info, sized_alike, there, mode] = entry;
   if (info.kind != FileInfo::Kind::kFile) {
     auto linking = put_link(std::move(local), std::move(info), std::move(remote));
     co_await linking;
   } else if (info.size_bytes <= SmallFiles::kSizeMax) {
-    auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes);
+    auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes, mode);
     co_await adding;
   } else {
-    auto spawning =
-        tree_.spawn(local, put_whole_file(shell_, &tree_, local, remote, {.likely_same = sized_alike}),
-                    Tree::weight(info.size_bytes));
+    auto spawning = tree_.spawn(
+        local,
+        put_whole_file(shell_, &tree_, local, remote, {.attributes = {mode, {}}, .likely_same = sized_alike}),
+        Tree::weight(info.size_bytes));
     co_await spawning;
   }
 }
@@ -421,6 +437,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     co_return;
   }
   ++tree_.folders;
+  if (!there.empty()) folder.traits = tree_.disks.traits_of(folder.local);
   auto next = there.begin();
   std::vector<const StoredEntry*> extra;
   for (const std::string& name : *names) {
@@ -446,6 +463,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   }
   while (next != there.end()) extra.push_back(&*next++);
   if (!options_.remove) co_return;
+  if (!extra.empty()) spare_what_cannot_be_here(folder, there, &extra);
   Extras later{folder, {}};
   for (const StoredEntry* entry : extra) {
     if (tree_.stopped) co_return;
@@ -459,6 +477,23 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     }
   }
   if (!later.entries.empty()) extras_.push_back(std::move(later));
+}
+
+// That this disk does not have it says nothing.
+void PutTree::spare_what_cannot_be_here(const PutFolder& folder, const StoredFolder& there,
+                                        std::vector<const StoredEntry*>* extra) {
+  std::map<std::string, Error> without_place;
+  if (const auto here = folders_of(shell_->env).open_folder(join_local(folder.local, ".")))
+    without_place = Namesakes(shell_->env, here->get(), /*may_try=*/false).without_place(names_in(there));
+  std::erase_if(*extra, [&](const StoredEntry* entry) {
+    Status fits = entry->kind == wire::KIND_LINK && !folder.traits.links ? no_links() : Status();
+    if (const auto why = without_place.find(entry->name); why != without_place.end())
+      fits = std::unexpected(why->second);
+    if (!fits)
+      shell_->out.note("note: " + printable_whole(join_remote(folder.remote, entry->name)) +
+                       " stays: " + fits.error().message);
+    return !fits;
+  });
 }
 
 // The listings may be hours old: a name stays that is here by now, or is another entry's in the store.
@@ -580,7 +615,10 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
       co_return fail(Code::kUnavailable, "no server takes writes now; nothing was changed, try again");
   }
   if (location) top.id = location->file_id();
-  if (location && path != "/") top.there = attributes_of(location->name());
+  if (location && path != "/") {
+    top.there = attributes_of(location->name());
+    top.attributes = LocalDisks(shell->env).traits_of(local).completed(info, top.there).attributes();
+  }
   PutTree putting(shell, path, options, std::move(settled.but));
   auto running = putting.run(std::move(top));
   co_return co_await running;

@@ -25,13 +25,14 @@ Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::st
   co_return changed ? changed_meanwhile(local) : Status{};
 }
 
-Task<void> SmallFiles::add(std::string local, std::string remote, uint64_t size_bytes) {
+Task<void> SmallFiles::add(std::string local, std::string remote, uint64_t size_bytes,
+                           std::optional<uint32_t> mode) {
   if (gathered_.size() == kTogetherMax || bytes_ + size_bytes > kChunkSizeMax) {
     auto flushing = flush();
     co_await flushing;
   }
   bytes_ += size_bytes;
-  gathered_.push_back({.local = std::move(local), .remote = std::move(remote)});
+  gathered_.push_back({.local = std::move(local), .remote = std::move(remote), .attributes = {mode, {}}});
 }
 
 Task<void> SmallFiles::flush() {
@@ -53,12 +54,14 @@ Task<void> SmallFiles::read(Gathered* file) {
   // What grew since, or is being written, is put with more care.
   file->alone = (*source)->info().size_bytes > kSizeMax || is_young(shell_->env, (*source)->info());
   if (file->alone) co_return;
-  file->attributes = (*source)->info().attributes();
+  const Attributes own = (*source)->info().attributes();
+  file->attributes.modified = own.modified;
   auto reading = (*source)->read(0, kSizeMax + 1);
   auto content = co_await reading;
   if (content) {
     file->alone = content->size() > kSizeMax;
     file->content = *std::move(content);
+    if (!file->alone && !file->attributes.mode) file->attributes.mode = own.mode;
   } else if ((*source)->changed()) {
     file->alone = true;
   } else {
@@ -66,9 +69,10 @@ Task<void> SmallFiles::read(Gathered* file) {
   }
 }
 
-Task<void> SmallFiles::put_alone(std::string local, std::string remote) {
-  auto putting = put_whole_file(shell_, tree_, local, std::move(remote));
-  tree_->check(local, co_await putting);
+Task<void> SmallFiles::put_alone(Gathered file) {
+  auto putting =
+      put_whole_file(shell_, tree_, file.local, std::move(file.remote), {.attributes = file.attributes});
+  tree_->check(file.local, co_await putting);
 }
 
 // Each tells of itself what went wrong.
@@ -88,7 +92,7 @@ Task<Status> SmallFiles::put(std::vector<Gathered> files) {
     if (!file.read) {
       tree_->check(file.local, tree_->unless_vanished_here(file.local, file.read));
     } else if (file.alone || !fits) {
-      alone.spawn(put_alone(std::move(file.local), std::move(file.remote)));
+      alone.spawn(put_alone(std::move(file)));
     } else {
       bytes += file.content.size();
       names.push_back(std::move(file.local));

@@ -20,8 +20,8 @@ class SmallFiles {
   // Both outlive it.
   SmallFiles(Shell* shell, Tree* tree) : shell_(shell), tree_(tree) {}
 
-  // Waits while enough of them are under way.
-  Task<void> add(std::string local, std::string remote, uint64_t size_bytes);
+  // Waits while enough of them are under way. `mode`: in place of the file's own.
+  Task<void> add(std::string local, std::string remote, uint64_t size_bytes, std::optional<uint32_t> mode);
   // What was gathered goes now.
   Task<void> flush();
 
@@ -36,7 +36,7 @@ class SmallFiles {
   };
   Task<Status> put(std::vector<Gathered> files);
   Task<void> read(Gathered* file);
-  Task<void> put_alone(std::string local, std::string remote);
+  Task<void> put_alone(Gathered file);
 
   Shell* shell_;
   Tree* tree_;

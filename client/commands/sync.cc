@@ -94,8 +94,8 @@ Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path,
   co_return read->size_bytes == source->info().size_bytes;
 }
 
-Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path, uint32_t mode_bits,
-                                  Version listed) {
+Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, DiskTraits traits, std::string path,
+                                  uint32_t mode_bits, Version listed) {
   auto asking = shell->session.stat(std::move(path), false);
   auto stat = co_await asking;
   if (!stat && stat.error().code == Code::kNotFound) co_return false;
@@ -105,7 +105,7 @@ Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, std::string path,
       .kind = FileInfo::Kind::kFile, .size_bytes = stat->size_bytes(), .attributes = attributes_of(*stat)};
   if (there.attributes.mode) *there.attributes.mode &= mode_bits;
   here.mode &= mode_bits;
-  co_return difference(entry_of(here), there) == Difference::kNone;
+  co_return difference(entry_of(traits.completed(here, there.attributes)), there) == Difference::kNone;
 }
 
 Task<Status> run_sync(Shell* shell, Command command) {

@@ -9,6 +9,7 @@
 #include "client/commands/local_tree.h"
 #include "client/commands/renames.h"
 #include "client/files/data_folder.h"
+#include "client/files/namesakes.h"
 #include "client/files/quick_check.h"
 
 namespace understudy::client {
@@ -35,7 +36,8 @@ class SyncBack {
     std::string way{};    // From the top: names, each with a slash.
   };
   Task<void> compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there);
-  Task<bool> differs(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
+  Task<bool> differs(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
+                     std::string remote);
   Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string remote);
   void met(const StoredEntry& stored, const Error& error) {
     if (nobody_answered(error) && unsettled_.contains(stored.pair)) tree_->away.give_up(stored.pair);
@@ -85,17 +87,19 @@ Task<Status> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at,
   co_return Status{};
 }
 
-Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, std::string local,
+Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
                              std::string remote) {
   TreeEntry wanted = stored->info;
   if (wanted.attributes.mode) *wanted.attributes.mode &= kModeTaken;
-  const bool alike = difference(wanted, entry_of(here)) == Difference::kNone;
+  const bool alike =
+      difference(wanted, entry_of(traits.completed(here, wanted.attributes))) == Difference::kNone;
   const bool look = stored->kind == wire::KIND_FILE && here.kind == FileInfo::Kind::kFile &&
                     (stored->unsure || wanted.size_bytes == here.size_bytes);
   if ((!options_.checksum && !stored->unsure) || !look) co_return !alike;
-  auto comparing = options_.checksum ? same_content(tree_, std::move(local), std::move(remote),
-                                                    {stored->version, stored->pair}, kModeTaken)
-                                     : same_on_server(shell_, here, std::move(remote), kModeTaken);
+  auto comparing = options_.checksum
+                       ? same_content(tree_, std::move(local), std::move(remote),
+                                      {stored->version, stored->pair}, traits.mode_bits(kModeTaken))
+                       : same_on_server(shell_, here, traits, std::move(remote), kModeTaken);
   auto same = co_await comparing;
   if (!same) met(*stored, same.error());
   co_return !same || !*same;
@@ -126,6 +130,10 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     }
     names = *std::move(listed);
   }
+  const DiskTraits traits = folder && options_.dry_run ? tree_->disks.traits_of(*folder) : DiskTraits();
+  std::map<std::string, Error> without_place;
+  if (folder)
+    without_place = Namesakes(shell_->env, folder.get(), /*may_try=*/false).without_place(names_in(there));
   std::vector<std::string> extra;
   // A disk that ignores letter case, as most sticks do, finds a name that it lists in another spelling.
   std::vector<FileInfo> spelled_otherwise;
@@ -136,6 +144,10 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     if (listed) ++here;
     if (!check_name(stored.name)) continue;
     std::string local = join_local(at.local, stored.name), remote = join_remote(at.remote, stored.name);
+    if (const auto why = without_place.find(stored.name); why != without_place.end()) {
+      if (options_.dry_run) tree_->check(local, std::unexpected(why->second));
+      continue;
+    }
     std::optional<FileInfo> info;
     if (folder) {
       if (auto found = folder->info(stored.name)) info = *std::move(found);
@@ -147,9 +159,13 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
       deeper_.push_back({both ? folder : nullptr, stored.name, local, remote, stored.id, at.spared,
                          at.way + stored.name + "/"});
     if (!options_.dry_run || both || stored.pending) continue;
+    if (stored.kind == wire::KIND_LINK && !traits.links) {
+      tree_->check(local, no_links());
+      continue;
+    }
     bool brings = !info;
     if (info && !tree_->away.is_given_up(stored.pair)) {
-      auto comparing = differs(&stored, *info, local, remote);
+      auto comparing = differs(&stored, *info, traits, local, remote);
       brings = co_await comparing;
       if (brings) brings = !co_await stays(&stored, *info, remote);
     }
@@ -198,7 +214,7 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
     tree_->stopped = {Code::kUnavailable, held_back + "the newest version of " +
                                               counted(tree_->outdated, "file") +
                                               " is missing; all else is done: see STATUS, and try again"};
-  } else if (const size_t failed = tree_->failures.size() - tree_->folders_not_set; failed > 0) {
+  } else if (const size_t failed = tree_->failures.size() - tree_->without_harm; failed > 0) {
     tree_->held_back = {
         tree_->failures.back().code,
         held_back + counted(failed, "name") + " could not be fetched, as listed; all else is done"};
@@ -222,7 +238,7 @@ Task<void> SyncBack::fetch_and_delete(FolderPair top, std::shared_ptr<Folder> ta
   if (!std::exchange(tree_->folders_spared, {}).empty()) {
     // It goes through the whole tree once more, and counts it anew.
     const uint64_t unchanged = tree_->unchanged;
-    tree_->files = tree_->folders = tree_->links = tree_->bytes = tree_->folders_not_set = 0;
+    tree_->files = tree_->folders = tree_->links = tree_->bytes = tree_->without_harm = 0;
     tree_->failures.clear();
     options.spare_folders = options.checksum = false;
     const bool whole = co_await fetch(top, target, options);

@@ -7,6 +7,7 @@
 
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
+#include "client/files/disk_traits.h"
 #include "client/session/half_away.h"
 #include "client/session/patience.h"
 #include "common/env/folder.h"
@@ -39,6 +40,7 @@ struct Tree {
         open_files(shell->env.executor, open_max(shell->env)),
         reads(shell->env, kReads),
         bar(shell->out, std::move(what), 0),
+        disks(shell->env),
         tasks(shell->env.executor) {}
 
   // `path`: of the entry that it is about, for whoever reads that it failed.
@@ -82,6 +84,12 @@ struct Tree {
     } else if (!stopped) {
       stopped = std::move(told);
     }
+  }
+  // The same where no content is missing for it: a mode or time was not set, or the disk takes no links.
+  void check_harmless(const std::string& path, const Status& status) {
+    const size_t before = failures.size();
+    check(path, status);
+    without_harm += failures.size() - before;
   }
   // When all else is done: files that were left out for their pair, or for a half of it, end the command as a
   // timeout does. So nothing is deleted that may be one of them under its old name.
@@ -180,11 +188,12 @@ struct Tree {
   Semaphore open_files;  // Local ones.
   LineWindow reads;
   ProgressBar bar;
+  LocalDisks disks;
   AwayPairs away;
-  std::vector<Error> failures;              // Of single entries.
-  std::optional<Error> stopped;             // What ends it all.
-  std::optional<Error> held_back;           // Why nothing was deleted, though all else is done.
-  size_t folders_not_set = 0;               // Of the failures: a local folder has not got its mode or time.
+  std::vector<Error> failures;     // Of single entries.
+  std::optional<Error> stopped;    // What ends it all.
+  std::optional<Error> held_back;  // Why nothing was deleted, though all else is done.
+  size_t without_harm = 0;         // Of the failures, those that leave no content out: see check_harmless().
   std::vector<std::string> folders_spared;  // Local ones that stand where a file or link belongs.
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.

@@ -177,6 +177,12 @@ void remove_unfinished_files() {
 // A long name leaves no room for an ending, so a temporary name is its own.
 std::string temporary_name(Env& env) { return fmt::format(".understudy-{:016x}.part", env.random.next()); }
 
+Status by_final_name(Error error, const std::string& temporary, const std::string& name) {
+  if (const size_t at = error.message.find(temporary); at != std::string::npos)
+    error.message.replace(at, temporary.size(), printable(name));
+  return std::unexpected(std::move(error));
+}
+
 Status clear_the_way(Folder& folder, const std::string& name, bool dry_run) {
   auto info = folder.info(name);
   if (!info || info->kind != FileInfo::Kind::kFolder) return {};
@@ -232,13 +238,6 @@ FileSink::~FileSink() {
 
 void FileSink::drop() { static_cast<void>(folder_->remove(temporary_)); }
 
-// The temporary file is gone by the time that somebody reads it.
-Status FileSink::by_final_name(Error error) const {
-  if (const size_t at = error.message.find(temporary_); at != std::string::npos)
-    error.message.replace(at, temporary_.size(), printable(name_));
-  return std::unexpected(std::move(error));
-}
-
 Task<Status> FileSink::write(Bytes bytes) {
   const uint64_t begin = std::exchange(size_, size_ + bytes.size());
   // Runs of blocks that are all zeros, or none of them.
@@ -254,7 +253,7 @@ Task<Status> FileSink::write(Bytes bytes) {
         pieces.push_back(from == 0 && is_end ? std::move(bytes) : bytes.substr(from, at - from));
         auto writing = size_ <= kWrittenHereMax ? file_->write_here(begin + from, std::move(pieces))
                                                 : file_->write(begin + from, std::move(pieces), Sync::kNo);
-        if (Status written = co_await writing; !written) co_return by_final_name(std::move(written).error());
+        if (Status written = co_await writing; !written) co_return by_final_name(std::move(written).error(), temporary_, name_);
       }
       from = at;
     }
@@ -273,7 +272,7 @@ Status FileSink::restart() {
 
 Status FileSink::finish(Attributes attributes) {
   if (ends_in_hole_) RETURN_IF_ERROR(file_->truncate(size_));
-  if (Status written = file_->check_written(); !written) return by_final_name(std::move(written).error());
+  if (Status written = file_->check_written(); !written) return by_final_name(std::move(written).error(), temporary_, name_);
   if (attributes.mode) {
     *attributes.mode &= kModeTaken;
   } else {
@@ -286,8 +285,8 @@ Status FileSink::finish(Attributes attributes) {
   RETURN_IF_ERROR(clear_the_way(*folder_, name_));
   RETURN_IF_ERROR(folder_->rename(temporary_, *folder_, name_));
   file_.reset();
-  if (!set) return fail(set.error().code, "it is there, but without its mode and time: " + set.error().message);
-  return {};
+  if (set) return {};
+  return by_final_name({set.error().code, set.error().message + "; it is there, but without its mode and time"}, temporary_, name_);
 }
 
 std::string join_local(const std::string& folder, const std::string& name) {

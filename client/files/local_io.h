@@ -98,6 +98,8 @@ Status clear_the_way(Folder& folder, const std::string& name, bool dry_run = fal
 
 // For what gets its real name when it is whole.
 std::string temporary_name(Env& env);
+// That name is gone by the time that somebody reads of it.
+Status by_final_name(Error error, const std::string& temporary, const std::string& name);
 
 // Writes beside the final name under a temporary one, for nobody else to read; finish() puts it in place. Runs of zeros
 // become holes. Not finished, nothing of it stays, also when the process is interrupted.
@@ -110,11 +112,12 @@ class FileSink : public Sink {
   Task<Status> write(Bytes bytes) override;
   Status restart() override;
   Status finish(Attributes attributes);
+  // Also behind an error of finish(), if that was only about its mode or time.
+  bool is_in_place() const { return !file_; }
   void drop();
 
  private:
   FileSink(Env& env, std::shared_ptr<Folder> folder, std::string name, std::string temporary, std::unique_ptr<LocalFile> file);
-  Status by_final_name(Error error) const;
   Env& env_;
   std::shared_ptr<Folder> folder_;
   std::string name_;

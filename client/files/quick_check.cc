@@ -5,7 +5,12 @@ namespace {
 
 constexpr int64_t kSecond = 1'000'000;
 
-bool whole_second(const FileTime& time) { return time.ns == 0 && time.us % kSecond == 0; }
+bool is_rounded_from(const FileTime& rounded, const FileTime& exact) {
+  if (rounded.us == exact.us && rounded.ns == exact.ns / 100 * 100) return true;
+  const auto down_to = [&](int64_t unit) { return exact.us - (exact.us % unit + unit) % unit; };
+  return rounded.ns == 0 &&
+         (rounded.us == exact.us || rounded.us == down_to(kSecond / 100) || rounded.us == down_to(kSecond));
+}
 
 bool known_same(const std::optional<FileTime>& one, const std::optional<FileTime>& other) {
   return !one || !other || same_time(*one, *other);
@@ -16,8 +21,7 @@ bool known_same(const std::optional<FileTime>& one, const std::optional<FileTime
 int64_t second_of(const FileTime& time) { return time.us / kSecond - (time.us % kSecond < 0 ? 1 : 0); }
 
 bool same_time(const FileTime& one, const FileTime& other) {
-  if (one.us == other.us) return one.ns == other.ns || one.ns == 0 || other.ns == 0;
-  return (whole_second(one) || whole_second(other)) && second_of(one) == second_of(other);
+  return one == other || is_rounded_from(one, other) || is_rounded_from(other, one);
 }
 
 TreeEntry entry_of(const FileInfo& info) {

@@ -26,7 +26,8 @@ enum class Difference : uint8_t {
 
 Difference difference(const TreeEntry& wanted, const TreeEntry& there);
 
-// A side that keeps whole microseconds or seconds only has rounded the other's time down.
+// A side that keeps less of a time has rounded the other's down: to 100 ns (NTFS), a microsecond, 10 ms
+// (exFAT) or a second.
 bool same_time(const FileTime& one, const FileTime& other);
 // Equal for all times that are the same.
 int64_t second_of(const FileTime& time);

@@ -210,6 +210,7 @@ Status inspect_database(const std::string& path, Output* out) {
   auto opened = SqliteDb::open(path, {.read_only = true});
   if (!opened) return fail(opened.error().code, "an SQLite database that cannot be opened: " + opened.error().message);
   auto db = *std::move(opened);
+  if (db->is_without_locks()) out->note("its server runs; on this file system what it writes meanwhile may seem damaged");
   std::vector<std::string> tables;
   {
     auto list = db->statement("SELECT name FROM sqlite_schema WHERE type = 'table' ORDER BY name");

@@ -27,6 +27,9 @@ class LocalFile : public File {
   virtual std::optional<FileTime> changed_at() const { return std::nullopt; }
 };
 
+// kForeign: NTFS, a share of Windows, or a disk behind FUSE. What it keeps depends on how it is mounted.
+enum class FileSystem : uint8_t { kUnix, kFat, kExFat, kForeign };
+
 class Folder {
  public:
   virtual ~Folder() = default;
@@ -48,6 +51,8 @@ class Folder {
   // DENIED where the folder's mode forbids that, and is not the user's to change.
   virtual Status may_remove(const std::string& name) = 0;
   virtual Status set_attributes(const Attributes& attributes) = 0;  // Of the folder itself.
+  virtual uint64_t device() = 0;                                    // Tells file systems apart.
+  virtual FileSystem file_system() = 0;
 };
 
 class Folders {

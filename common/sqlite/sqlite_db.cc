@@ -10,6 +10,7 @@
 #include "common/env/env.h"
 #include "common/env/file_warmer.h"
 #include "common/sqlite/checked_vfs.h"
+#include "common/sqlite/system_vfs.h"
 
 namespace understudy {
 namespace {
@@ -166,8 +167,21 @@ bool SqliteStatement::column_is_null(int index) const {
 }
 
 Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions options) {
+  const std::string vfs = options.vfs.empty() ? system_vfs_for(path) : options.vfs;
+  ASSIGN_OR_RETURN(auto db, open_by(vfs, path, options));
+  if (!options.read_only || vfs == options.vfs) return db;
+  // A server that has locked others out does not let go.
+  sqlite3_busy_timeout(db->handle_, 0);
+  if (const Status read = db->execute("PRAGMA schema_version"); read || read.error().code != Code::kUnavailable) return db;
+  ASSIGN_OR_RETURN(db, open_by(kVfsWithoutLocks, std::move(path), std::move(options)));
+  RETURN_IF_ERROR(db->execute("PRAGMA locking_mode=EXCLUSIVE"));
+  db->without_locks_ = true;
+  return db;
+}
+
+Result<std::unique_ptr<SqliteDb>> SqliteDb::open_by(const std::string& vfs, std::string path, SqliteOptions options) {
   sqlite3* handle = nullptr;
-  auto checked = std::make_unique<CheckedVfs>(options.vfs);
+  auto checked = std::make_unique<CheckedVfs>(vfs);
   const int how = options.read_only ? SQLITE_OPEN_READONLY | SQLITE_OPEN_URI : SQLITE_OPEN_READWRITE | SQLITE_OPEN_CREATE;
   const std::string name = options.read_only ? read_only_name(path, checked->name()) : path;
   int code = sqlite3_open_v2(name.c_str(), &handle, how | SQLITE_OPEN_NOMUTEX, checked->name().c_str());

@@ -144,12 +144,15 @@ class SqliteDb {
   Status stamp_as_copy();
 
   const std::string& path() const { return path_; }
+  // Of a look at the database of a running server (system_vfs.h): what that writes meanwhile may seem damaged.
+  bool is_without_locks() const { return without_locks_; }
   // Of its pages, since it was opened.
   CacheCounts cache_counts() const;
 
  private:
   friend class SqliteStatement;
   SqliteDb(sqlite3* handle, std::string path, SqliteOptions options);
+  static Result<std::unique_ptr<SqliteDb>> open_by(const std::string& vfs, std::string path, SqliteOptions options);
   Error error(int code, std::string_view doing) const;
   void note_lost(const Error& error);
   void keep_read_lock(bool kept);
@@ -164,6 +167,7 @@ class SqliteDb {
   sqlite3* handle_;
   std::string path_;
   SqliteOptions options_;
+  bool without_locks_ = false;
   bool begun_ = false;
   uint64_t commits_ = 0;       // Also those without a stamp.
   Stamp stamp_;                // Of the last commit.

@@ -253,8 +253,8 @@ class UvFile final : public LocalFile, public DirectIo {
 
   Status set_attributes(const Attributes& attributes) override {
     if (attributes.modified) {
-      const timespec times[2] = {{0, UTIME_OMIT}, system_time(*attributes.modified)};
-      if (futimens(file_->number, times) != 0) return name_error(file_->path, errno);
+      const auto times = times_to_set(*attributes.modified);
+      if (futimens(file_->number, times.data()) != 0) return name_error(file_->path, errno);
     }
     if (attributes.mode && fchmod(file_->number, *attributes.mode & kModeBits) != 0) return name_error(file_->path, errno);
     return {};
@@ -414,8 +414,8 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
 
   Status set_attributes(const std::string& path, uint32_t mode, WallTime modified) override {
     if (mode != 0 && chmod(path.c_str(), mode & kModeBits) != 0) return name_error(path, errno);
-    const timespec times[2] = {{0, UTIME_OMIT}, system_time({modified.time_since_epoch().count()})};
-    if (utimensat(AT_FDCWD, path.c_str(), times, AT_SYMLINK_NOFOLLOW) != 0) return name_error(path, errno);
+    const auto times = times_to_set({modified.time_since_epoch().count()});
+    if (utimensat(AT_FDCWD, path.c_str(), times.data(), AT_SYMLINK_NOFOLLOW) != 0) return name_error(path, errno);
     return {};
   }
 
@@ -437,7 +437,11 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
     int number = retried([&] { return ::open(path.c_str(), O_RDWR | O_CREAT | O_CLOEXEC, 0644); });
     if (number < 0) return name_error(path, errno);
     Descriptor file(number, path);
-    if (retried([&] { return fallocate(number, 0, 0, static_cast<off_t>(size)); }) != 0) {
+    // XFS wants the whole range free, also what it has allocated already.
+    struct stat about;
+    const off_t from = fstat(number, &about) == 0 && about.st_blocks * 512 >= about.st_size ? about.st_size : 0;
+    const off_t more = static_cast<off_t>(size) - from;
+    if (more > 0 && retried([&] { return fallocate(number, 0, from, more); }) != 0) {
       if (errno != EOPNOTSUPP && errno != ENOSYS) return bytes_error(path + ": allocating", errno);
       RETURN_IF_ERROR(fill_up(file, size));
     }
@@ -469,7 +473,7 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
   // of inodes, and no reserve helps.)
   template <class Call>
   int with_room(const std::string& path, Call call) {
-    constexpr uint64_t kNameNeeds = 64 << 10;
+    constexpr uint64_t kNameNeeds = 2 << 20;  // XFS refuses one while some hundred KiB are free.
     while (true) {
       int result = call();
       if (result >= 0 || bytes_code(errno) != Code::kNoSpace || reserve() == nullptr) return result;
@@ -511,10 +515,11 @@ FileInfo file_info(const struct stat& about) {
   return info;
 }
 
-timespec system_time(const FileTime& time) {
+// The time of access too: exfat-fuse ignores a call that leaves it out.
+std::array<timespec, 2> times_to_set(const FileTime& time) {
   const auto since = std::chrono::microseconds(time.us);
   const auto seconds = std::chrono::floor<std::chrono::seconds>(since);
-  return {seconds.count(), std::chrono::nanoseconds(since - seconds).count() + time.ns};
+  return {{{0, UTIME_NOW}, {seconds.count(), std::chrono::nanoseconds(since - seconds).count() + time.ns}}};
 }
 
 std::unique_ptr<LocalFile> make_uv_file(UvLoop& loop, Disk& disk, std::shared_ptr<Descriptor> file) {

@@ -3,6 +3,7 @@
 
 #include <sys/stat.h>
 
+#include <array>
 #include <memory>
 #include <string>
 
@@ -19,7 +20,8 @@ std::unexpected<Error> read_error(const Descriptor& file, uint64_t offset, int e
 
 // Without a link's target.
 FileInfo file_info(const struct stat& about);
-timespec system_time(const FileTime& time);
+// For utimensat(), of a time of modification.
+std::array<timespec, 2> times_to_set(const FileTime& time);
 
 // An open file, which is no folder.
 std::unique_ptr<LocalFile> make_uv_file(UvLoop& loop, Disk& disk, std::shared_ptr<Descriptor> file);

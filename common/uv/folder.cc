@@ -2,7 +2,10 @@
 // descriptor.
 #include <dirent.h>
 #include <fcntl.h>
+#include <linux/magic.h>
 #include <sys/resource.h>
+#include <sys/sysmacros.h>
+#include <sys/vfs.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -97,12 +100,14 @@ class UvFolder final : public Folder {
   }
 
   Status make_link(const std::string& target, const std::string& name) override {
-    return done(symlinkat(target.c_str(), folder_.number, name.c_str()), name);
+    if (symlinkat(target.c_str(), folder_.number, name.c_str()) == 0) return {};
+    if (errno != EPERM && errno != ENOSYS && errno != EOPNOTSUPP) return error(name);
+    return fail(Code::kInvalid, path_of(name) + ": this file system takes no links");
   }
 
   Status set_link_time(const std::string& name, const FileTime& time) override {
-    const timespec times[2] = {{0, UTIME_OMIT}, system_time(time)};
-    return done(utimensat(folder_.number, name.c_str(), times, AT_SYMLINK_NOFOLLOW), name);
+    const auto times = times_to_set(time);
+    return done(utimensat(folder_.number, name.c_str(), times.data(), AT_SYMLINK_NOFOLLOW), name);
   }
 
   Status rename(const std::string& from, Folder& into, const std::string& to) override {
@@ -133,11 +138,31 @@ class UvFolder final : public Folder {
       return done(result, ".");
     };
     if (attributes.modified) {
-      const timespec times[2] = {{0, UTIME_OMIT}, system_time(*attributes.modified)};
-      RETURN_IF_ERROR(set([&](int at, const char* name) { return utimensat(at, name, times, 0); }));
+      const auto times = times_to_set(*attributes.modified);
+      RETURN_IF_ERROR(set([&](int at, const char* name) { return utimensat(at, name, times.data(), 0); }));
     }
     if (!attributes.mode) return {};
     return set([&](int at, const char* name) { return fchmodat(at, name, *attributes.mode & kModeBits, 0); });
+  }
+
+  uint64_t device() override {
+    struct stat about;
+    return fstat(folder_.number, &about) == 0 ? about.st_dev : 0;
+  }
+
+  FileSystem file_system() override {
+    constexpr uint32_t kNtfs3 = 0x7366746e;  // The headers of Debian 12 lack it.
+    struct statfs about;
+    if (fstatfs(folder_.number, &about) != 0) return FileSystem::kUnix;
+    switch (static_cast<uint32_t>(about.f_type)) {
+      case MSDOS_SUPER_MAGIC: return FileSystem::kFat;
+      case EXFAT_SUPER_MAGIC: return FileSystem::kExFat;
+      case kNtfs3:
+      case CIFS_SUPER_MAGIC:
+      case SMB2_SUPER_MAGIC: return FileSystem::kForeign;
+      case FUSE_SUPER_MAGIC: return major(device()) != 0 ? FileSystem::kForeign : FileSystem::kUnix;
+      default: return FileSystem::kUnix;
+    }
   }
 
  private:

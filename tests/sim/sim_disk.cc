@@ -4,6 +4,7 @@
 #include <cstring>
 #include <ranges>
 
+#include "common/base/letters.h"
 #include "tests/sim/sim_vfs.h"
 #include "tests/sim/sim_world.h"
 
@@ -158,10 +159,16 @@ InodeRef SimDisk::make_inode(FileInfo::Kind kind) {
   return inode;
 }
 
+std::string SimDisk::spelled(const SimInode& folder, const std::string& name) const {
+  if (!is_stick()) return name;
+  const auto found = std::ranges::find(folder.entries, folded_letters(name), [](const auto& entry) { return folded_letters(entry.first); });
+  return found == folder.entries.end() ? name : found->first;
+}
+
 InodeRef SimDisk::find(const std::string& path) const {
   InodeRef inode = root_;
   for (const std::string& part : parts_of(path)) {
-    auto found = inode->entries.find(part);
+    auto found = inode->entries.find(spelled(*inode, part));
     if (found == inode->entries.end()) return nullptr;
     inode = found->second;
   }
@@ -175,10 +182,11 @@ InodeRef SimDisk::parent_of(const std::string& path, std::string& name) const {
   parts.pop_back();
   InodeRef inode = root_;
   for (const std::string& part : parts) {
-    auto found = inode->entries.find(part);
+    auto found = inode->entries.find(spelled(*inode, part));
     if (found == inode->entries.end() || found->second->kind != FileInfo::Kind::kFolder) return nullptr;
     inode = found->second;
   }
+  name = spelled(*inode, name);
   return inode;
 }
 
@@ -212,7 +220,7 @@ Result<InodeRef> SimDisk::open(const std::string& path, OpenMode mode) {
 Status SimDisk::make_folder(const std::string& path) {
   InodeRef folder = root_;
   for (const std::string& part : parts_of(path)) {
-    auto found = folder->entries.find(part);
+    auto found = folder->entries.find(spelled(*folder, part));
     InodeRef next = found == folder->entries.end() ? nullptr : found->second;
     if (next && next->kind != FileInfo::Kind::kFolder) return fail(Code::kNotFolder, path + ": not a folder");
     if (!next) {
@@ -252,6 +260,7 @@ Status SimDisk::remove(const std::string& path) {
 }
 
 Status SimDisk::make_link(const std::string& target, const std::string& path) {
+  if (is_stick()) return fail(Code::kInvalid, path + ": this file system takes no links");
   std::string name;
   InodeRef folder = parent_of(path, name);
   if (!folder) return fail(Code::kNotFound, path + ": no such folder");

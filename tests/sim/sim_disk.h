@@ -24,6 +24,7 @@
 #include <vector>
 
 #include "common/env/env.h"
+#include "common/env/folder.h"
 #include "tests/sim/sim_random.h"
 
 namespace understudy::sim {
@@ -88,6 +89,10 @@ class SimDisk {
     quota_ = used_bytes() + bytes;
     total_.reset();
   }
+  // As FAT: it ignores letter case, and has one mode, no links and even seconds. It may say that it is something else.
+  void be_a_stick(FileSystem told = FileSystem::kFat) { file_system_ = told; }
+  FileSystem file_system() const { return file_system_; }
+  bool is_stick() const { return file_system_ != FileSystem::kUnix; }
   void set_latency(DiskLatency write, DiskLatency sync, DiskLatency read);
   // Turns one bit of what is stored, in the cache and durably. False: no such byte.
   bool flip_bit(const std::string& path, uint64_t byte, unsigned bit = 0);
@@ -161,6 +166,8 @@ class SimDisk {
   };
   static void make_durable(const NameChange& change);
 
+  // As `folder` has it, if it has.
+  std::string spelled(const SimInode& folder, const std::string& name) const;
   InodeRef parent_of(const std::string& path, std::string& name) const;
   void change_names(NameChange change);
   uint64_t used_bytes() const;
@@ -182,6 +189,7 @@ class SimDisk {
   };
   std::optional<Failure> failure_;
   std::optional<uint64_t> quota_;
+  FileSystem file_system_ = FileSystem::kUnix;
   bool quota_shows_ = true;
   std::optional<uint64_t> total_;  // As it says itself; empty: a large one.
   DiskLatency write_latency_{std::chrono::microseconds(5), std::chrono::microseconds(30)};

@@ -250,6 +250,8 @@ class SimFolder final : public Folder {
   Status remove(const std::string& name) override { return view().remove(in(name)); }
   Status may_remove(const std::string&) override { return {}; }
   Status set_attributes(const Attributes& attributes) override { return set_known(path_, attributes); }
+  uint64_t device() override { return 1; }
+  FileSystem file_system() override { return process_.host().disk.file_system(); }
 
  private:
   Status set_known(const std::string& path, const Attributes& attributes) {
@@ -301,7 +303,10 @@ Result<FileInfo> SimDiskView::info(const std::string& path) {
   RETURN_IF_ERROR(called(DiskCall::kName));
   InodeRef inode = disk().find(path);
   if (!inode) return fail(Code::kNotFound, path + ": no such file");
-  return FileInfo{inode->kind, inode->content.size(), inode->mode, inode->modified, inode->link_target};
+  FileInfo info{inode->kind, inode->content.size(), inode->mode, inode->modified, inode->link_target};
+  if (disk().is_stick()) info.mode = 0777;
+  if (disk().file_system() == FileSystem::kFat) info.modified -= info.modified.time_since_epoch() % std::chrono::seconds(2);
+  return info;
 }
 
 Status SimDiskView::make_folder(const std::string& path) {

@@ -1,0 +1,57 @@
+#include "client/files/namesakes.h"
+
+#include <algorithm>
+
+#include "client/files/local_io.h"
+#include "common/base/letters.h"
+#include "common/base/path.h"
+
+namespace understudy::client {
+
+std::map<std::string, Error> Namesakes::without_place(const std::vector<std::string_view>& names) {
+  ++calls_;
+  listed_.reset();
+  std::vector<std::pair<std::string, const Holder*>> losers;
+  for (const std::string_view next : names) {
+    if (!check_name(next)) continue;
+    std::string name(next);
+    const auto [at, first] = holders_.try_emplace(folded_letters(name), name, calls_);
+    Holder& holder = at->second;
+    if (first || holder.name == name || !are_one(holder.name, name)) continue;
+    if (holder.call == calls_ && is_listed(name)) std::swap(holder.name, name);
+    losers.emplace_back(std::move(name), &holder);
+  }
+  std::map<std::string, Error> why;
+  for (auto& [name, holder] : losers) {
+    why[std::move(name)] = {Code::kExists, "this disk takes it for " + printable(holder->name) +
+                                               ", which the store has too; rename one of them there"};
+  }
+  return why;
+}
+
+bool Namesakes::is_listed(const std::string& name) {
+  if (!listed_) listed_ = folder_->list().value_or(std::vector<std::string>());
+  return std::ranges::binary_search(*listed_, name);
+}
+
+bool Namesakes::are_one(const std::string& one, const std::string& other) {
+  const bool found = folder_->info(one).has_value();
+  if (found != folder_->info(other).has_value()) return false;
+  if (found) return !is_listed(one) || !is_listed(other);
+  return may_try_ && tried_as_one(one, other);
+}
+
+// A new folder treats letter case as the one above it does.
+bool Namesakes::tried_as_one(const std::string& one, const std::string& other) {
+  const std::string temporary = temporary_name(env_);
+  if (!folder_->make_folder(temporary)) return false;
+  bool found = false;
+  if (const auto inner = folder_->open_folder(temporary); inner && (*inner)->make_folder(one)) {
+    found = (*inner)->info(other).has_value();
+    static_cast<void>((*inner)->remove(one));
+  }
+  static_cast<void>(folder_->remove(temporary));
+  return found;
+}
+
+}  // namespace understudy::client

@@ -1,0 +1,90 @@
+#!/usr/bin/env bash
+# Servers on a full btrfs and a full XFS, and trees on exFAT. The disks are files, mounted in a namespace of this drill's own;
+# what cannot be mounted here is skipped.
+if [ -z "${OWN_MOUNTS:-}" ]; then
+  [ -w /dev/loop-control ] && unshare -m true 2>/dev/null && exec unshare -m env OWN_MOUNTS=1 bash "$0" "$@"
+  echo 'skipped no disk of its own may be made here'
+  echo '0 passed, 0 failed, 1 skipped'
+  exit 0
+fi
+. "$(dirname "${BASH_SOURCE[0]}")/scripts/drill.sh"
+PATH=$PATH:/usr/sbin:/sbin
+disk=$folder/disk
+mkdir "$disk"
+trap 'stop_all; umount -ql "$disk"' EXIT
+
+plug_in() { # TYPE SIZE
+  truncate -s "$2" "$folder/image" && "mkfs.${1%-fuse}" "$folder/image" && mount -t "$1" -o loop "$folder/image" "$disk" ||
+    { rm -f "$folder/image"; return 1; }
+} >/dev/null 2>&1
+pull_out() { stop_all; umount -l "$disk"; rm "$folder/image"; }
+leave_free() { fallocate -l $(($(df -B1 --output=avail "$disk" | tail -n 1) - $1)) "$disk/hog"; }
+fill() { for _ in 1 2; do dd if=/dev/zero bs=4k >>"$disk/more"; sync -f "$disk"; done 2>/dev/null; true; }
+says() { [[ $("${@:2}" 2>&1 | tee /dev/stderr) == *"$1"* ]]; }
+all_run() { for server in nm1 ss1 ss1_backup; do ! ended "$(pid_of $server)" || return 1; done; }
+mkdir "$folder/tree"
+for n in 1 2 3 4; do head -c 3000000 /dev/urandom >"$folder/tree/$n"; done
+
+if plug_in btrfs 256M; then
+  cluster=$disk/cluster
+  check 'a cluster starts on btrfs' understudy up
+  check 'and takes files' understudy PUT -r "$folder/tree" /tree
+  check 'no server maps a file of it for writing' bash -c "! grep ' rw-s .*$disk' $(printf '/proc/%s/maps ' $(server_pids))"
+  check 'a backup is made' understudy BACKUP "$disk/backup"
+  check 'its catalogue can be looked at' says 'the catalogue of a name node' "$bin/understudy" inspect "$cluster/nm1/catalogue.db"
+  understudy WAIT >/dev/null 2>&1
+  leave_free 20000000
+  fill
+  understudy DELETE /tree/1 >/dev/null 2>&1
+  fill
+  check 'when it is full, reads go on' cmp <(understudy READ /tree/2) "$folder/tree/2"
+  check 'and all servers run' all_run
+  pull_out
+else
+  skip 'btrfs cannot be mounted here'
+fi
+
+if plug_in xfs 320M; then
+  cluster=$disk/cluster
+  reserve_is_whole() { [ "$(stat -c %s "$cluster/nm1/reserve")" = $((32 << 20)) ]; }
+  check 'a cluster starts on XFS' understudy up --reserve 32MiB
+  check 'and takes files' understudy PUT -r "$folder/tree" /tree
+  check 'with a reserve' until_true 30 reserve_is_whole
+  understudy down >/dev/null 2>&1
+  leave_free 28000000
+  check 'it starts with less room than a reserve takes' understudy up --reserve 32MiB
+  check 'and a file fits' understudy PUT "$folder/tree/1" /tree/5
+  check 'the reserve has stayed' reserve_is_whole
+  understudy WAIT >/dev/null 2>&1
+  fill
+  check 'on the full disk all is deleted' understudy DELETEFOLDER -r /tree
+  check 'and purged' understudy PURGE
+  check 'which gives space back' until_true 30 understudy PUT "$folder/tree/1" /again
+  pull_out
+else
+  skip 'XFS cannot be mounted here'
+fi
+
+if plug_in exfat-fuse 64M; then
+  cluster=$folder/cluster
+  mkdir -p "$folder"/home/{Photos,photos}
+  for name in Photos/one photos/two key; do echo "$name" >"$folder/home/$name"; done
+  ln -s key "$folder/home/link"
+  chmod 600 "$folder/home/key"
+  touch -d '2015-06-01 12:00:01.123456789' "$folder/home/key"
+  check 'a cluster starts' understudy up
+  check 'and takes a tree' understudy PUT -r "$folder/home" /home
+  check 'exFAT takes one of two spellings' says 'this disk takes it for Photos' understudy GET -r /home "$disk/home"
+  check 'a file has its time there' test "$(stat -c %Y "$disk/home/key")" = "$(stat -c %Y "$folder/home/key")"
+  check 'nothing is fetched twice' says '2 files unchanged' understudy SYNC --back --delete /home "$disk/home"
+  echo more >>"$disk/home/key"
+  check 'the way back' understudy SYNC --delete "$disk/home" /home
+  understudy GET -r /home "$folder/back" >/dev/null 2>&1
+  check 'has deleted nothing' test -f "$folder/back/photos/two" -a -L "$folder/back/link"
+  check 'and left the changed file its mode' test "$(stat -c '%a %s' "$folder/back/key")" = '600 9'
+  pull_out
+else
+  skip 'exFAT cannot be mounted here'
+fi
+check 'no disk stays mounted' bash -c "! mountpoint $disk"
+finish
