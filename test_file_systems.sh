@@ -23,9 +23,9 @@ fill() { for _ in 1 2; do dd if=/dev/zero bs=4k >>"$disk/more"; sync -f "$disk";
 says() { [[ $("${@:2}" 2>&1 | tee /dev/stderr) == *"$1"* ]]; }
 all_run() { for server in nm1 ss1 ss1_backup; do ! ended "$(pid_of $server)" || return 1; done; }
 mkdir "$folder/tree"
-for n in 1 2 3 4; do head -c 3000000 /dev/urandom >"$folder/tree/$n"; done
+for n in 1 2 3 4 5 6 7 8 9; do head -c 3000000 /dev/urandom >"$folder/tree/$n"; done
 
-if plug_in btrfs 256M; then
+if plug_in btrfs 320M; then
   cluster=$disk/cluster
   check 'a cluster starts on btrfs' understudy up
   check 'and takes files' understudy PUT -r "$folder/tree" /tree
@@ -44,16 +44,16 @@ else
   skip 'btrfs cannot be mounted here'
 fi
 
-if plug_in xfs 320M; then
+if plug_in xfs 400M; then
   cluster=$disk/cluster
-  reserve_is_whole() { [ "$(stat -c %s "$cluster/nm1/reserve")" = $((32 << 20)) ]; }
-  check 'a cluster starts on XFS' understudy up --reserve 32MiB
+  reserve_is_whole() { [ "$(stat -c %s "$cluster/nm1/reserve")" = $((48 << 20)) ]; }
+  check 'a cluster starts on XFS' understudy up --reserve 48MiB
   check 'and takes files' understudy PUT -r "$folder/tree" /tree
   check 'with a reserve' until_true 30 reserve_is_whole
   understudy down >/dev/null 2>&1
-  leave_free 28000000
-  check 'it starts with less room than a reserve takes' understudy up --reserve 32MiB
-  check 'and a file fits' understudy PUT "$folder/tree/1" /tree/5
+  leave_free 45000000
+  check 'it starts with less room than a reserve takes' understudy up --reserve 48MiB
+  check 'and a file fits' understudy PUT "$folder/tree/1" /tree/new
   check 'the reserve has stayed' reserve_is_whole
   understudy WAIT >/dev/null 2>&1
   fill

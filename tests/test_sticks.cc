@@ -49,6 +49,8 @@ TEST_P(StickTest, OfTwoSpellingsOneIsLeftOutAndNothingIsDeleted) {
   EXPECT_THAT(said, HasSubstr("1 name deleted"));
   EXPECT_EQ(does("READ /t/readme"), "/in/readme");
   EXPECT_EQ(does("READ /t/été/two"), "/in/été/two");
+  ASSERT_TRUE(stick().remove("/s/README"));
+  EXPECT_THAT(bob("SYNC --delete /s /t"), Not(HasSubstr("deleted")));
 }
 
 TEST_P(StickTest, TheSpellingThatIsThereKeepsItsPlace) {
@@ -66,6 +68,10 @@ TEST_P(StickTest, AChangeOfCaseAloneIsCarriedOut) {
   ASSERT_TRUE(stick().rename("/s/a", "/s/between") && stick().rename("/s/between", "/s/A"));
   EXPECT_THAT(bob("SYNC --delete /s /t"), HasSubstr("1 name deleted"));
   EXPECT_EQ(does("READ /t/A"), "/in/a");
+  does("MOVE /t/sub /t/SUB");
+  bob("SYNC --back --delete /t /s");
+  EXPECT_THAT(names("/s"), ElementsAre("A", "SUB", "b"));
+  EXPECT_EQ(stick().peek("/s/SUB/c"), "/in/sub/c");
 }
 
 TEST_P(StickTest, AnOrdinaryDiskTakesBothSpellings) {

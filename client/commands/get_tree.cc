@@ -28,7 +28,7 @@ struct Place {
         local(std::move(local)),
         remote(std::move(remote)),
         attributes(std::move(wanted)),
-        traits(tree->disks.traits_of(*folder)) {
+        traits(tree->disks.traits_of(*folder, /*to_fill=*/true)) {
     ++open->count;
     if (!traits.modes) {
       attributes.mode.reset();
@@ -270,7 +270,7 @@ Task<Status> unless_pair_is_away(Tree* tree, std::string pair, Task<Status> gett
 
 Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled,
                          std::shared_ptr<Place> place, FoldersAhead* ahead, std::vector<Deeper>* deeper) {
-  Namesakes namesakes(tree->shell->env, place->folder.get(), /*may_try=*/true);
+  Namesakes namesakes(tree->shell->env, place->folder.get(), place->traits, /*may_try=*/true);
   for (bool more = true, first = true; more && !tree->stopped; first = false) {
     CO_ASSIGN_OR_RETURN(const FolderPage page, co_await ahead->next_page(place->remote));
     if (page.gone()) co_return co_await why_gone(tree, place->remote);
@@ -286,7 +286,7 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
       if (auto valid = check_name(name); !valid) {
         tree->check(join_remote(place->remote, name), valid);
       } else if (const auto why = without_place.find(name); why != without_place.end()) {
-        tree->check(local, std::unexpected(why->second));
+        tree->check(local, taken_for(why->second));
       } else if (entry.kind() == wire::KIND_LINK && !place->traits.links) {
         tree->check_harmless(local, no_links());
       } else if (entry.kind() == wire::KIND_FOLDER) {

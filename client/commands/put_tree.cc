@@ -482,13 +482,16 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
 // That this disk does not have it says nothing.
 void PutTree::spare_what_cannot_be_here(const PutFolder& folder, const StoredFolder& there,
                                         std::vector<const StoredEntry*>* extra) {
-  std::map<std::string, Error> without_place;
+  std::map<std::string, std::string> namesakes;
   if (const auto here = folders_of(shell_->env).open_folder(join_local(folder.local, ".")))
-    without_place = Namesakes(shell_->env, here->get(), /*may_try=*/false).without_place(names_in(there));
+    namesakes =
+        Namesakes(shell_->env, here->get(), folder.traits, /*may_try=*/false).without_place(names_in(there));
+  // If neither is here any more, nobody knows which one was.
+  for (const auto& [name, other] : std::map(namesakes)) namesakes.emplace(other, name);
   std::erase_if(*extra, [&](const StoredEntry* entry) {
     Status fits = entry->kind == wire::KIND_LINK && !folder.traits.links ? no_links() : Status();
-    if (const auto why = without_place.find(entry->name); why != without_place.end())
-      fits = std::unexpected(why->second);
+    if (const auto other = namesakes.find(entry->name); other != namesakes.end())
+      fits = taken_for(other->second);
     if (!fits)
       shell_->out.note("note: " + printable_whole(join_remote(folder.remote, entry->name)) +
                        " stays: " + fits.error().message);

@@ -11,6 +11,7 @@
 #include "client/files/data_folder.h"
 #include "client/files/namesakes.h"
 #include "client/files/quick_check.h"
+#include "common/base/letters.h"
 
 namespace understudy::client {
 namespace {
@@ -36,6 +37,9 @@ class SyncBack {
     std::string way{};    // From the top: names, each with a slash.
   };
   Task<void> compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there);
+  void take_spellings(Folder& folder, const StoredFolder& there,
+                      const std::map<std::string, std::string>& without_place,
+                      std::vector<std::string>* names);
   Task<bool> differs(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
                      std::string remote);
   Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string remote);
@@ -120,6 +124,28 @@ Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string
   co_return answer&& lacks_listed(*answer, stored->version) && may_be_newer(here, *answer, stored->info);
 }
 
+// An old spelling that stayed here would replace the new one in the store, on the way back.
+void SyncBack::take_spellings(Folder& folder, const StoredFolder& there,
+                              const std::map<std::string, std::string>& without_place,
+                              std::vector<std::string>* names) {
+  std::map<std::u32string, std::string*> only_here;
+  for (std::string& name : *names) {
+    if (!std::ranges::binary_search(there, name, {}, &StoredEntry::name))
+      only_here[folded_letters(name)] = &name;
+  }
+  if (only_here.empty()) return;
+  std::vector<std::pair<std::string*, std::string>> changes;
+  for (const StoredEntry& stored : there) {
+    const auto here = only_here.find(folded_letters(stored.name));
+    if (here == only_here.end() || without_place.contains(stored.name) || !check_name(stored.name)) continue;
+    if (std::ranges::binary_search(*names, stored.name) || !folder.info(stored.name)) continue;
+    if (respell(shell_->env, folder, *here->second, stored.name))
+      changes.emplace_back(here->second, stored.name);
+  }
+  for (auto& [name, spelling] : changes) *name = std::move(spelling);
+  std::ranges::sort(*names);
+}
+
 Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there) {
   std::vector<std::string> names;
   if (folder) {
@@ -131,9 +157,12 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     names = *std::move(listed);
   }
   const DiskTraits traits = folder && options_.dry_run ? tree_->disks.traits_of(*folder) : DiskTraits();
-  std::map<std::string, Error> without_place;
+  std::map<std::string, std::string> without_place;
   if (folder)
-    without_place = Namesakes(shell_->env, folder.get(), /*may_try=*/false).without_place(names_in(there));
+    without_place =
+        Namesakes(shell_->env, folder.get(), traits, /*may_try=*/false).without_place(names_in(there));
+  if (folder && options_.remove && !options_.dry_run && !at.spared)
+    take_spellings(*folder, there, without_place, &names);
   std::vector<std::string> extra;
   // A disk that ignores letter case, as most sticks do, finds a name that it lists in another spelling.
   std::vector<FileInfo> spelled_otherwise;
@@ -145,7 +174,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     if (!check_name(stored.name)) continue;
     std::string local = join_local(at.local, stored.name), remote = join_remote(at.remote, stored.name);
     if (const auto why = without_place.find(stored.name); why != without_place.end()) {
-      if (options_.dry_run) tree_->check(local, std::unexpected(why->second));
+      if (options_.dry_run) tree_->check(local, taken_for(why->second));
       continue;
     }
     std::optional<FileInfo> info;

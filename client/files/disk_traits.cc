@@ -15,18 +15,20 @@ FileInfo DiskTraits::completed(FileInfo here, const Attributes& stored) const {
   return here;
 }
 
-DiskTraits LocalDisks::traits_of(Folder& folder) {
-  const uint64_t device = folder.device();
-  if (const auto known = known_.find(device); known != known_.end()) return known->second;
-  std::optional<DiskTraits> traits = DiskTraits();
-  switch (folder.file_system()) {
-    case FileSystem::kUnix: break;
-    case FileSystem::kFat: traits = {.modes = false, .links = false, .odd_seconds = false}; break;
-    case FileSystem::kExFat: traits = {.modes = false, .links = false}; break;
-    case FileSystem::kForeign: traits = tried(folder); break;
+DiskTraits LocalDisks::traits_of(Folder& folder, bool to_fill) {
+  constexpr DiskTraits kStick{.modes = false, .links = false, .letter_case = false};
+  const auto [at, is_new] = known_.try_emplace(folder.device());
+  std::optional<DiskTraits>& traits = at->second;
+  if (!traits && (is_new || to_fill)) {
+    const FileSystem system = folder.file_system();
+    if (system == FileSystem::kForeign) {
+      traits = tried(folder, to_fill);
+    } else {
+      traits = system == FileSystem::kUnix ? DiskTraits() : kStick;
+      traits->odd_seconds = system != FileSystem::kFat;
+    }
   }
-  if (traits) known_[device] = *traits;
-  return traits.value_or(DiskTraits());
+  return traits.value_or(to_fill ? DiskTraits() : kStick);
 }
 
 DiskTraits LocalDisks::traits_of(const std::string& folder) {
@@ -34,13 +36,13 @@ DiskTraits LocalDisks::traits_of(const std::string& folder) {
   return opened ? traits_of(**opened) : DiskTraits();
 }
 
-std::optional<DiskTraits> LocalDisks::tried(Folder& folder) {
+std::optional<DiskTraits> LocalDisks::tried(Folder& folder, bool to_fill) {
   constexpr uint32_t kOddMode = 0601;
   const auto before = folder.info(".");
   if (!before) return std::nullopt;
   const Attributes time{{}, before->attributes().modified};
   // Whoever could not put the time back leaves the folder alone.
-  if (!folder.set_attributes(time)) return std::nullopt;
+  if (!to_fill && !folder.set_attributes(time)) return std::nullopt;
   const std::string name = temporary_name(env_);
   if (auto file = folder.make_file(name)) {
     static_cast<void>((*file)->set_attributes({kOddMode, {}}));
@@ -48,13 +50,15 @@ std::optional<DiskTraits> LocalDisks::tried(Folder& folder) {
     return std::nullopt;
   }
   const auto shown = folder.info(name);
+  const bool letter_case = !folder.info(".U" + name.substr(2));
   static_cast<void>(folder.remove(name));
   const Status linked = folder.make_link("link", name);
   if (linked) static_cast<void>(folder.remove(name));
   static_cast<void>(folder.set_attributes(time));
   if (!shown) return std::nullopt;
   return DiskTraits{.modes = shown->mode == kOddMode,
-                    .links = linked || linked.error().code == Code::kNoSpace};
+                    .links = linked || linked.error().code == Code::kNoSpace,
+                    .letter_case = letter_case};
 }
 
 }  // namespace understudy::client

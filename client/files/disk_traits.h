@@ -11,6 +11,7 @@ struct DiskTraits {
   bool modes = true;  // FAT, exFAT and NTFS show one mode for all files.
   bool links = true;
   bool odd_seconds = true;
+  bool letter_case = true;  // Single folders of ext4 may ignore it all the same.
 
   // Of `bits`, those that are to be compared.
   uint32_t mode_bits(uint32_t bits) const { return modes ? bits : 0; }
@@ -25,15 +26,16 @@ class LocalDisks {
  public:
   explicit LocalDisks(Env& env) : env_(env) {}
   // Where the kind of file system does not tell, it makes a file and a link in `folder` for a moment, and
-  // puts the folder's time back. A disk on which that cannot be tried is taken to keep everything.
-  DiskTraits traits_of(Folder& folder);
+  // puts the folder's time back. Where it cannot, the disk is taken for a stick, so that nothing is taken
+  // from the store for what it lacks. `to_fill`: the folder is written to anyway.
+  DiskTraits traits_of(Folder& folder, bool to_fill = false);
   DiskTraits traits_of(const std::string& folder);
 
  private:
-  std::optional<DiskTraits> tried(Folder& folder);
+  std::optional<DiskTraits> tried(Folder& folder, bool to_fill);
 
   Env& env_;
-  std::map<uint64_t, DiskTraits> known_;
+  std::map<uint64_t, std::optional<DiskTraits>> known_;  // Nothing: it could not be tried.
 };
 
 }  // namespace understudy::client

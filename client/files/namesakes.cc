@@ -8,7 +8,7 @@
 
 namespace understudy::client {
 
-std::map<std::string, Error> Namesakes::without_place(const std::vector<std::string_view>& names) {
+std::map<std::string, std::string> Namesakes::without_place(const std::vector<std::string_view>& names) {
   ++calls_;
   listed_.reset();
   std::vector<std::pair<std::string, const Holder*>> losers;
@@ -21,24 +21,25 @@ std::map<std::string, Error> Namesakes::without_place(const std::vector<std::str
     if (holder.call == calls_ && is_listed(name)) std::swap(holder.name, name);
     losers.emplace_back(std::move(name), &holder);
   }
-  std::map<std::string, Error> why;
-  for (auto& [name, holder] : losers) {
-    why[std::move(name)] = {Code::kExists, "this disk takes it for " + printable(holder->name) +
-                                               ", which the store has too; rename one of them there"};
-  }
-  return why;
+  std::map<std::string, std::string> all;
+  for (auto& [name, holder] : losers) all[std::move(name)] = holder->name;
+  return all;
+}
+
+const Result<std::vector<std::string>>& Namesakes::listed() {
+  if (!listed_) listed_ = folder_->list();
+  return *listed_;
 }
 
 bool Namesakes::is_listed(const std::string& name) {
-  if (!listed_) listed_ = folder_->list().value_or(std::vector<std::string>());
-  return std::ranges::binary_search(*listed_, name);
+  return listed() && std::ranges::binary_search(*listed(), name);
 }
 
 bool Namesakes::are_one(const std::string& one, const std::string& other) {
   const bool found = folder_->info(one).has_value();
   if (found != folder_->info(other).has_value()) return false;
-  if (found) return !is_listed(one) || !is_listed(other);
-  return may_try_ && tried_as_one(one, other);
+  if (found && listed()) return !is_listed(one) || !is_listed(other);
+  return may_try_ ? tried_as_one(one, other) : !traits_.letter_case;
 }
 
 // A new folder treats letter case as the one above it does.
@@ -52,6 +53,19 @@ bool Namesakes::tried_as_one(const std::string& one, const std::string& other) {
   }
   static_cast<void>(folder_->remove(temporary));
   return found;
+}
+
+Status taken_for(const std::string& other) {
+  return fail(Code::kExists, "this disk takes it for " + printable(other) +
+                                 ", which the store has too; rename one of them there");
+}
+
+Status respell(Env& env, Folder& folder, const std::string& from, const std::string& to) {
+  const std::string temporary = temporary_name(env);
+  RETURN_IF_ERROR(folder.rename(from, folder, temporary));
+  const Status renamed = folder.rename(temporary, folder, to);
+  if (!renamed) static_cast<void>(folder.rename(temporary, folder, from));
+  return renamed;
 }
 
 }  // namespace understudy::client

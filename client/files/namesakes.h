@@ -7,26 +7,29 @@
 #include <unordered_map>
 #include <vector>
 
-#include "common/env/folder.h"
+#include "client/files/disk_traits.h"
 
 namespace understudy::client {
 
 class Namesakes {
  public:
-  // Both outlive it. `may_try`: of names that are not there yet it finds out by trying them in a temporary
-  // folder.
-  Namesakes(Env& env, Folder* folder, bool may_try) : env_(env), folder_(folder), may_try_(may_try) {}
+  // `env` and `folder` outlive it. `may_try`: where neither the disk's traits nor the names that are there
+  // tell, it tries the names in a temporary folder.
+  Namesakes(Env& env, Folder* folder, DiskTraits traits, bool may_try)
+      : env_(env), folder_(folder), traits_(traits), may_try_(may_try) {}
 
-  // Takes the next names of the folder, and tells of those that have no place why not.
-  std::map<std::string, Error> without_place(const std::vector<std::string_view>& names);
+  // Takes the next names of the folder. Gives those that have no place, each with the name that has it.
+  std::map<std::string, std::string> without_place(const std::vector<std::string_view>& names);
 
  private:
+  const Result<std::vector<std::string>>& listed();
   bool is_listed(const std::string& name);
   bool are_one(const std::string& one, const std::string& other);
   bool tried_as_one(const std::string& one, const std::string& other);
 
   Env& env_;
   Folder* folder_;
+  const DiskTraits traits_;
   const bool may_try_;
   struct Holder {
     std::string name;
@@ -34,7 +37,12 @@ class Namesakes {
   };
   std::unordered_map<std::u32string, Holder> holders_;
   uint64_t calls_ = 0;
-  std::optional<std::vector<std::string>> listed_;  // Within one call.
+  std::optional<Result<std::vector<std::string>>> listed_;  // Within one call.
 };
+
+Status taken_for(const std::string& other);
+
+// Gives an entry of `folder` another spelling, by way of a temporary name: such disks ignore a direct rename.
+Status respell(Env& env, Folder& folder, const std::string& from, const std::string& to);
 
 }  // namespace understudy::client
