@@ -180,6 +180,16 @@ Task<void> FailoverDriver::member_failed(Effect effect) {
   update_facts();
 }
 
+Task<bool> FailoverDriver::compare_anew(std::string server, Incarnation incarnation, wire::Command events) {
+  events.mutable_member_failed()->set_server(server);
+  events.mutable_member_failed()->set_incarnation(incarnation);
+  events.mutable_member_failed()->set_connected(true);
+  workers_.of(server)->set_compared(false);
+  const auto outcome = co_await proposer_->propose(std::move(events));
+  facts_changed();
+  co_return outcome.has_value();
+}
+
 Task<void> FailoverDriver::serve(Effect effect) {
   // Its epoch may have been proposed for its start before.
   if (const Server* server = catalogue_->server(effect.server); server != nullptr && damaged_halves_.is_held(*server))

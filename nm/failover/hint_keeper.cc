@@ -113,6 +113,9 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
   const bool in_sync = other->in_sync;
   const bool source_waits = waiting_partner_of(target) != nullptr;
   const ServerId source_id = acting->id;
+  uncompared_.erase(source);
+  if (!in_sync) uncompared_.erase(target);
+  if (target_here && is_to_be_compared(*pair, *acting, *other)) co_return co_await have_compared(target, incarnation, epoch);
   if (catalogue_->hint_totals(target_id).hints == 0) co_await tell(target);
   // It may have got its place back since.
   if (catalogue_->hint_totals(source_id).hints == 0) co_await tell(source);
@@ -126,6 +129,21 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
   // Its lease must be over: it may be there, and only cut off from here.
   const bool alone = (!source_here || source_waits) && env_.clock.now() >= failover_->monitor().lease_over_at(pair_name);
   if (target_here && !in_sync && alone) co_await restore_in_time(target, incarnation);
+}
+
+// A half is restored so that it can take over. If its partner is back before that, only a comparison finds what the restored
+// one has alone. A name node that has started since knows of that by the acting primary's jobs.
+bool HintKeeper::is_to_be_compared(const Pair& pair, const Server& acting, const Server& other) {
+  if (!other.in_sync || !acting.in_sync || !failover_->is_alive(acting.name) || !failover_->monitor().serving(pair.name)) return false;
+  if (uncompared_.contains(other.name)) return true;
+  if (compared_in_[other.name] == pair.epoch || catalogue_->lag(acting.id).files == 0) return false;
+  constexpr uint32_t kJobsLookedAt = 256;
+  return std::ranges::any_of(catalogue_->jobs(acting.id, 0, kJobsLookedAt), [](const Job& job) { return job.to && job.kind != JobKind::kDelete; });
+}
+
+Task<void> HintKeeper::have_compared(std::string target, Incarnation incarnation, Epoch epoch) {
+  log_info(target + " is compared with its partner, which is back");
+  if (co_await failover_->compare_anew(target, incarnation, {})) compared_in_[target] = epoch;
 }
 
 // The acting primary's disk was given up, or set back: with what the hints have, a half may be in sync, and act.
@@ -442,6 +460,7 @@ Task<void> HintKeeper::restore(std::string target, Incarnation incarnation) {
   event->set_text(target + " has everything that was announced" + (by_hints ? ", from hints" : ""));
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) log_info(target + " is not in sync: " + outcome.error().to_string());
+  uncompared_.insert(target);
   failover_->facts_changed();
 }
 

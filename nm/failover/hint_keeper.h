@@ -24,6 +24,7 @@
 namespace understudy {
 
 class Catalogue;
+struct Pair;
 class FailoverDriver;
 class HintStore;
 
@@ -67,6 +68,8 @@ class HintKeeper {
   Task<void> restore(std::string target, Incarnation incarnation);
   Task<void> restore_in_time(std::string target, Incarnation incarnation);
   Task<void> restore_either(PairId pair);
+  bool is_to_be_compared(const Pair& pair, const Server& acting, const Server& other);
+  Task<void> have_compared(std::string target, Incarnation incarnation, Epoch epoch);
   Task<void> look_after_pair(PairId pair, bool collecting);
   Task<void> tell(std::string target);
   Task<void> tell_damaged(std::string target);
@@ -83,6 +86,8 @@ class HintKeeper {
   std::map<std::string, Instant> restore_at_;  // No restore from hints is tried before this.
   // The starts of each server, and of a partner that waits for it, for which one was tried last.
   std::map<std::string, std::pair<Incarnation, Incarnation>> restored_;
+  std::set<std::string> uncompared_;  // In sync by a restore, and yet to act.
+  std::map<std::string, Epoch> compared_in_;  // The last epoch in which have_compared() was called.
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
   UnfitHints unfit_;
   bool budget_told_ = false;
