@@ -61,6 +61,18 @@ if plug_in xfs 400M; then
   check 'and purged' understudy PURGE
   check 'which gives space back' until_true 30 understudy PUT "$folder/tree/1" /again
   pull_out
+
+  cluster=$folder/pulled
+  plug_in xfs 400M && mkdir "$cluster" "$disk/ss1" && ln -s "$disk/ss1" "$cluster/ss1"
+  check 'one half has a disk of its own' understudy up
+  understudy PUT "$folder/tree/1" /file >/dev/null 2>&1
+  check 'and a file' understudy WAIT
+  half=$(pid_of ss1)
+  check 'the disk is pulled out' xfs_io -x -c shutdown "$disk"
+  check 'its server ends, though nothing is written' until_true 30 ended "$half"
+  check 'and the other one acts' until_true 30 pair_is ss1 acting_primary ss1_backup
+  ended "$half" || kill -KILL "$half"
+  pull_out
 else
   skip 'XFS cannot be mounted here'
 fi

@@ -120,6 +120,8 @@ class File {
   virtual Status truncate(uint64_t size) = 0;
   // That path leads to no file, or to another one. Blocking; false where it cannot be told.
   virtual bool is_not_at(const std::string& /*path*/) const { return false; }
+  // Of one that is written to: its disk was pulled out, or its file system has given up. It wakes no disk that sleeps.
+  virtual bool has_lost_its_disk() { return false; }
 };
 
 // Held until destroyed; two processes never hold one lock at once, and the death

@@ -201,6 +201,8 @@ Status SegmentFiles::check_there(Lsn base) const {
 
 Status SegmentFiles::look_for_gone() {
   if (empty()) return {};
+  if (const auto& written = segments_.at(last()).file; written && written->has_lost_its_disk())
+    return fail(Code::kCorrupt, folder_ + ": its disk has gone, or has turned read-only");
   auto at = segments_.lower_bound(looked_upto_);
   for (int i = 0; i < kLookedForAtOnce && at != segments_.end() && at->first != last(); ++i, ++at)
     RETURN_IF_ERROR(check_there(at->first));

@@ -7,6 +7,7 @@
 #include <sys/resource.h>
 #include <sys/stat.h>
 #include <sys/statvfs.h>
+#include <sys/sysmacros.h>
 #include <sys/uio.h>
 #include <unistd.h>
 
@@ -251,6 +252,19 @@ class UvFile final : public LocalFile, public DirectIo {
     return fstat(file_->number, &own) == 0 && (own.st_dev != named.st_dev || own.st_ino != named.st_ino);
   }
 
+  bool has_lost_its_disk() override {
+    const int again = retried([&] { return ::open(file_->path.c_str(), O_RDWR | O_CLOEXEC); });
+    if (again < 0) return errno == EIO || errno == EROFS;
+    ::close(again);
+    // Before Linux 6.5 a file system does not hear that its device has gone.
+    struct stat about;
+    if (fstat(file_->number, &about) != 0) return false;
+    const std::string device = "/sys/dev/block/" + std::to_string(major(about.st_dev)) + ":" + std::to_string(minor(about.st_dev));
+    if (access(device.c_str(), F_OK) != 0) return errno == ENOENT && had_device_;
+    had_device_ = true;
+    return false;
+  }
+
   Status set_attributes(const Attributes& attributes) override {
     if (attributes.modified) {
       const auto times = times_to_set(*attributes.modified);
@@ -286,6 +300,7 @@ class UvFile final : public LocalFile, public DirectIo {
   Disk& disk_;
   std::shared_ptr<Descriptor> file_;
   std::weak_ptr<DirectRun> last_run_;
+  bool had_device_ = false;
 };
 
 // flock belongs to the open file description, so that two locks of one process conflict too.

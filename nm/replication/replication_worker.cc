@@ -650,7 +650,8 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
     done(job);
     co_return;
   }
-  if (!plan.set_aside && !plan.metadata && plan.from == job.from && plan.to == job.to) {
+  const bool same_versions = !plan.set_aside && plan.from == job.from && plan.to == job.to;
+  if (same_versions && !plan.metadata) {
     // The job was right; what it needs cannot be had now (a damaged chunk, say). It
     // stays, and is tried again, but not in a circle.
     log_warning("the versions of " + std::to_string(number(job.object)) + " cannot be brought to " + target_ + " now");
@@ -674,6 +675,8 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   }
   if (plan.metadata) fresh->set_meta_version(half_view(*here).meta_version);
   (void)co_await proposer_->propose(std::move(command));
+  // Only its name was added, which stays behind for as long as the versions do.
+  if (same_versions) co_await sleep_for(env_, kRetryAfter);
 }
 
 }  // namespace understudy
