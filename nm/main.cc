@@ -266,7 +266,7 @@ int run(int argc, char** argv) {
   add_manual_option(app, kProgram);
   app.add_option("--data", flags.data, "Data folder")->required();
   app.add_option("--listen", flags.listen, "Address to listen on; port 0 lets the kernel choose");
-  app.add_option("--join", flags.join, "HOST:PORT[,HOST:PORT...] of name nodes that are there: this one joins them; nothing once it has");
+  app.add_option("--join", flags.join, "HOST:PORT[,HOST:PORT...] of name nodes that are there: this one joins them, or looks for them there");
   app.add_option("--join-token", flags.join_token, "A file with what lets it join: a copy of name-node-token in a name node's data folder");
   app.add_option("--advertise", flags.advertise, "HOST:PORT at which the others reach this name node, where that is not --listen");
   app.add_flag("--alone", flags.alone, "All other name nodes are lost for good: go on without them; what only they had is lost with them");

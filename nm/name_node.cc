@@ -35,6 +35,7 @@
 #include "nm/calls/read_notes.h"
 #include "nm/calls/trash_calls.h"
 #include "nm/raft/raft_node.h"
+#include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
 #include "nm/servers/full_disks.h"
 #include "nm/servers/mark_teller.h"
@@ -205,6 +206,7 @@ Task<void> NameNode::answer_the_last() {
 // Those first that use others.
 void NameNode::close_parts() {
   drop_connections();
+  address_checks_.reset();
   group_.reset();
   trust_.reset();
   cluster_.reset();
@@ -311,6 +313,7 @@ Task<Status> NameNode::open_log() {
       [this](raft::MemberId from, uint16_t type, Bytes message) { return from_member(from, type, std::move(message)); },
       [this](const std::string& why) { end_as_given_up(why); });
   members_->set_observer(observer_);
+  members_->look_also_at(options_.join, [this] { return raft_ && raft_->raft().leader() == raft::kNobody; });
   contacts_ = std::make_unique<Contacts>(env_, members_.get());
   RaftNodeOptions raft;
   raft.folder = options_.folder + "/raft";
@@ -441,7 +444,9 @@ Task<Status> NameNode::lead() {
   balancer_ = std::make_unique<Balancer>(env_, options_.balances_by_itself, catalogue_.get(), this, &links_, failover_.get());
   cluster_ = std::make_unique<ClusterCalls>(env_, NameNodeFacts{me_.number, address_, options_.folder, options_.durability}, catalogue_.get(), this, &links_,
                                             failover_.get(), names_.get(), hint_places_.get());
-  group_ = std::make_unique<GroupCalls>(env_, GroupFacts{me_, shown_address(), options_.folder}, catalogue_.get(), raft_.get(), this, trust_.get(), full_disks_.get());
+  group_ = std::make_unique<GroupCalls>(env_, GroupFacts{me_, shown_address(), options_.folder}, catalogue_.get(), raft_.get(), this, trust_.get(), full_disks_.get(),
+                                        members_.get());
+  address_checks_ = std::make_unique<AddressChecks>(env_, catalogue_.get(), this, &links_);
   failover_->begin();
   tasks_.spawn(failover_->run());
   if (trust_) tasks_.spawn(trust_->run());

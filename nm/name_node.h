@@ -82,6 +82,7 @@ class HintStore;
 class SyncCalls;
 class FailoverDriver;
 class ForcedPromotion;
+class AddressChecks;
 class GroupCalls;
 class FullDisks;
 class HalvesKeeper;
@@ -239,6 +240,7 @@ class NameNode : public Proposer {
   Task<void> end_as_member(std::string why, std::string more = {});
   Status listen();
   Address shown_address() const;
+  Address logged_address() const;  // Where the others look for it.
   bool has_others() const;
   Task<void> keep_role();
   void meet_members();
@@ -330,6 +332,7 @@ class NameNode : public Proposer {
   std::unique_ptr<ClusterCalls> cluster_;
   std::unique_ptr<TrustCalls> trust_;  // nullptr: without certificates.
   std::unique_ptr<GroupCalls> group_;
+  std::unique_ptr<AddressChecks> address_checks_;
   std::unique_ptr<Listener> listener_;
   Promise<Status> ended_;
   Promise<Unit> started_;

@@ -18,6 +18,7 @@
 #include "nm/failover/forced_promotion.h"
 #include "nm/failover/registration.h"
 #include "nm/failover/halves_keeper.h"
+#include "nm/core/machines.h"
 #include "nm/core/reachable_address.h"
 #include "nm/name_node_session.h"
 #include "nm/calls/namespace_calls.h"
@@ -32,6 +33,7 @@
 #include "common/wire/name_nodes.pb.h"
 #include "nm/calls/group_calls.h"
 #include "nm/raft/member_links.h"
+#include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
 #include "nm/servers/full_disks.h"
 
@@ -262,11 +264,13 @@ Status NameNode::greet_member(const wire::HelloRequest& request, Session* sessio
     return fail(Code::kConflict, printable(request.name()) + " belongs to another group of name nodes, which was given up; start it with an "
                                                              "empty --data and --join");
   }
+  if (other.to() != raft::kNobody && other.to() != me_.id) return fail(Code::kUnavailable, me_.name() + " answers there");
   session->member = other.member();
-  machines_[other.member()] = other.machine();
+  machines_[other.member()] = whole_machine(other.machine());
   levels_.heard(other.member(), other.commands());
-  members_->arrived(other.member(), session->peer);
-  if (group_) group_->moved(other.member(), other.address(), session->peer->address());
+  const Address at = other.address().empty() ? "" : reachable_address(other.address(), session->peer->address(), logged_address());
+  members_->arrived(other.member(), {session->peer, at, other.dialled()});
+  if (group_) group_->moved(other.member(), at);
   return {};
 }
 
@@ -301,6 +305,7 @@ Task<Result<wire::HelloReply>> NameNode::hello(wire::HelloRequest request, Sessi
   reply.set_protocol_version(kProtocolVersion);
   reply.set_cluster_id(cluster);
   reply.set_name(me_.name());
+  if (session->member != raft::kNobody) members_->tell_sightings(&reply);
   if (has_others()) *reply.mutable_leadership() = leadership();
   if (request.hears_leadership()) hearers_[session->number] = session;
   if (request.role() == wire::HelloRequest::STORAGE_SERVER && is_server_name(request.name()) &&
@@ -408,6 +413,7 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
                 ", so clients find it on this machine only; others need its --advertise HOST:PORT");
   }
   CO_ASSIGN_OR_RETURN(auto reply, co_await registration_->take(session->peer, session->number, std::move(request)));
+  address_checks_->registered(server, shown);
   session->server = server;
   vouched_for_ = true;
   vouched_.notify_all();

@@ -122,6 +122,11 @@ Status NameNode::listen() {
 
 Address NameNode::shown_address() const { return options_.advertise.empty() ? address_ : options_.advertise; }
 
+Address NameNode::logged_address() const {
+  const raft::Member* self = raft_ ? raft::find(raft_->raft().membership(), me_.id) : nullptr;
+  return self == nullptr ? shown_address() : name_node_member(*self).address;
+}
+
 bool NameNode::has_others() const { return raft_ && raft_->raft().membership().size() > 1; }
 
 // Those that are given up and come back after all belong to an earlier group, and end when they hear so.

@@ -104,6 +104,12 @@ TEST(Campaign, NothingPromisedIsBroken) {
   totals.print();
 }
 
+TEST(Campaign, HalvesFailInTurn) {
+  if (is_set("SEED") || is_set("SCRIPT") || is_set("FIRST")) GTEST_SKIP();
+  Totals totals;
+  for (uint64_t seed : {1, 2}) expect_unbroken("turns-" + std::to_string(seed), plan_run(seed, {.turns = true}), &totals);
+}
+
 // Each broke something once; docs/hacking.md says how one comes here.
 TEST(Campaign, WhatItFoundStaysFound) {
   if (is_set("SEED") || is_set("SCRIPT")) GTEST_SKIP();

@@ -105,6 +105,14 @@ uint64_t start_time(const std::string& pid) {
   return value;
 }
 
+// Not in a /proc of another PID namespace, nor in a time namespace that shifts them.
+bool start_times_are_comparable() {
+  char self[32];
+  const ssize_t size = readlink("/proc/self", self, sizeof self);
+  if (size <= 0 || std::string_view(self, static_cast<size_t>(size)) != std::to_string(getpid())) return false;
+  return read_proc("/proc/self/timens_offsets").find_first_of("123456789") == std::string::npos;
+}
+
 ProcessIdentity identity_of_self() {
   ProcessIdentity self;
   std::string boot = read_proc("/proc/sys/kernel/random/boot_id");
@@ -113,6 +121,7 @@ ProcessIdentity identity_of_self() {
   self.start_time = start_time("self");
   if (boot.size() < 36 || stat("/proc/self/ns/pid", &space) != 0 || self.start_time == 0) return self;
   self.machine = boot.substr(0, 36) + "/" + std::to_string(space.st_ino);
+  if (!start_times_are_comparable()) self.start_time = 0;
   return self;
 }
 
@@ -157,7 +166,7 @@ class UvProcesses final : public Processes {
 
   Future<Status> died(ProcessIdentity process) override {
     auto answer = [&](Status status) { return ready_future<Status>(loop_, std::move(status)); };
-    if (self_.machine.empty() || process.machine != self_.machine || process.pid == 0 || process.start_time == 0) {
+    if (self_.machine.empty() || self_.start_time == 0 || process.machine != self_.machine || process.pid == 0 || process.start_time == 0) {
       return answer(fail(Code::kUnavailable, "that process is not on this machine"));
     }
     std::string pid = std::to_string(process.pid);

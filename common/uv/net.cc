@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <cstring>
 #include <deque>
+#include <list>
 #include <optional>
 
 #include "common/base/log.h"
@@ -489,7 +490,8 @@ class UvListener final : public Listener {
   Acceptor* acceptor_;
 };
 
-// One connect: look the name up, try its addresses in turn, all within one timeout.
+// One connect: look the name up, try its addresses in turn, all within one timeout. One that is silent is
+// waited for beside the next (RFC 8305).
 // Deletes itself once libuv holds no request of it.
 class Connecting {
  public:
@@ -535,48 +537,77 @@ class Connecting {
     try_next();
   }
 
+  struct Attempt {
+    Connecting* owner;
+    Stream* stream;
+    uv_connect_t request{};
+  };
+
   void try_next() {
-    const bool unknown = candidates_.empty() && no_such_host_;
+    constexpr auto kHeadStart = std::chrono::milliseconds(250);
+    if (next_timer_) clock_.cancel(*std::exchange(next_timer_, std::nullopt));
     while (!ended_ && !loop_.shutting_down() && tried_ < candidates_.size()) {
-      stream_ = new Stream(loop_, buffer_);
-      request_.data = this;
-      auto connected = [](uv_connect_t* request, int status) {
-        auto* self = static_cast<Connecting*>(request->data);
-        Stream* stream = std::exchange(self->stream_, nullptr);
-        if (status == 0 && !self->ended_) {
-          stream->open();
-          return self->end(std::make_unique<UvConnection>(stream));
-        }
-        self->why_ = uv_words(status);
-        stream->release();
-        self->try_next();
-      };
-      const sockaddr_storage& to = candidates_[tried_++];
-      if (int fd = socket(to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); fd >= 0) {
-        CHECK(uv_tcp_open(stream_->tcp(), fd) == 0);
-        spare_pacing(stream_->tcp(), to);
+      if (!begin(candidates_[tried_++])) continue;
+      if (tried_ < candidates_.size()) {
+        next_timer_ = clock_.schedule(clock_.now() + kHeadStart, [this] {
+          next_timer_.reset();
+          try_next();
+        });
       }
-      int status = uv_tcp_connect(&request_, stream_->tcp(), reinterpret_cast<const sockaddr*>(&to), connected);
-      if (status == 0) return;
-      why_ = uv_words(status);
-      std::exchange(stream_, nullptr)->release();
+      return;
     }
+    if (!attempts_.empty()) return;
+    const bool unknown = candidates_.empty() && no_such_host_;
     end(fail(unknown ? Code::kInvalid : Code::kUnavailable, "cannot connect to " + address_ + ": " + why_));
+    delete this;
+  }
+
+  bool begin(const sockaddr_storage& to) {
+    Attempt& attempt = attempts_.emplace_back(this, new Stream(loop_, buffer_));
+    attempt.request.data = &attempt;
+    if (int fd = socket(to.ss_family, SOCK_STREAM | SOCK_NONBLOCK | SOCK_CLOEXEC, 0); fd >= 0) {
+      CHECK(uv_tcp_open(attempt.stream->tcp(), fd) == 0);
+      spare_pacing(attempt.stream->tcp(), to);
+    }
+    const int status = uv_tcp_connect(&attempt.request, attempt.stream->tcp(), reinterpret_cast<const sockaddr*>(&to),
+                                      [](uv_connect_t* request, int status) {
+                                        auto* ended = static_cast<Attempt*>(request->data);
+                                        ended->owner->connected(ended, status);
+                                      });
+    if (status == 0) return true;
+    why_ = uv_words(status);
+    attempt.stream->release();
+    attempts_.pop_back();
+    return false;
+  }
+
+  void connected(const Attempt* attempt, int status) {
+    Stream* stream = attempt->stream;
+    attempts_.remove_if([attempt](const Attempt& one) { return &one == attempt; });
+    if (status == 0 && !ended_) {
+      stream->open();
+      end(std::make_unique<UvConnection>(stream));
+    } else {
+      if (status != 0) why_ = uv_words(status);
+      stream->release();
+    }
+    try_next();
   }
 
   void timed_out() {
     timer_.reset();
-    ended_ = true;
-    promise_.try_set(fail(Code::kUnavailable, "cannot connect to " + address_ + ": no answer in time"));
-    // The request's callback follows, with ECANCELED, and ends the rest.
-    if (stream_) stream_->shutdown();
+    end(fail(Code::kUnavailable, "cannot connect to " + address_ + ": no answer in time"));
     if (looking_up_) uv_cancel(reinterpret_cast<uv_req_t*>(&look_up_));
   }
 
+  // The callbacks of what is still under way follow, with ECANCELED.
   void end(Connected result) {
-    if (timer_) clock_.cancel(*timer_);
+    if (std::exchange(ended_, true)) return;
+    for (auto* timer : {&timer_, &next_timer_}) {
+      if (*timer) clock_.cancel(*std::exchange(*timer, std::nullopt));
+    }
     promise_.try_set(std::move(result));
-    delete this;
+    for (Attempt& attempt : attempts_) attempt.stream->shutdown();
   }
 
   UvLoop& loop_;
@@ -584,11 +615,10 @@ class Connecting {
   Clock& clock_;
   Address address_;
   Promise<Connected> promise_;
-  std::optional<TimerId> timer_;
+  std::optional<TimerId> timer_, next_timer_;
   std::vector<sockaddr_storage> candidates_;
   size_t tried_ = 0;
-  Stream* stream_ = nullptr;
-  uv_connect_t request_;
+  std::list<Attempt> attempts_;
   uv_getaddrinfo_t look_up_;
   bool looking_up_ = false;
   bool no_such_host_ = false;

@@ -112,6 +112,7 @@ wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& s
     status.set_disk_free_bytes(link->last_heartbeat.disk_free_bytes());
     status.set_reserve_bytes(link->last_heartbeat.reserve_bytes());
     status.set_reserve_wanted_bytes(link->last_heartbeat.reserve_wanted_bytes());
+    status.set_address_unreached(link->address_unreached);
     status.set_disk_waits(link->last_heartbeat.disk_waits());
     *status.mutable_scrub() = link->last_heartbeat.scrub();
     status.set_program_version(link->last_heartbeat.program_version());

@@ -13,6 +13,7 @@
 #include "nm/calls/trust_calls.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/reachable_address.h"
+#include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
 #include "nm/servers/full_disks.h"
 
@@ -36,7 +37,7 @@ int64_t whole_ms(Duration duration) {
 }  // namespace
 
 GroupCalls::GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-                       TrustCalls* trust, FullDisks* full_disks)
+                       TrustCalls* trust, FullDisks* full_disks, MemberLinks* links)
     : env_(env),
       facts_(std::move(facts)),
       catalogue_(catalogue),
@@ -44,6 +45,7 @@ GroupCalls::GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNod
       proposer_(proposer),
       trust_(trust),
       full_disks_(full_disks),
+      links_(links),
       leads_since_(env.clock.now()),
       joining_(env.executor, 1) {}
 
@@ -118,6 +120,12 @@ Task<Result<wire::JoinNameNodesReply>> GroupCalls::join(wire::JoinNameNodesReque
   const Address own = reachable_address(
       facts_.address, request.asked().empty() ? facts_.address : request.asked(), facts_.address);
   const Address address = reachable_address(request.address(), there->address(), own);
+  if (host_of(address) == "127.0.1.1" && !is_this_machine(host_of(there->address()))) {
+    co_return fail(
+        Code::kInvalid,
+        "it listens on " + address +
+            ", which other machines cannot reach; give --listen an address instead of its host's name");
+  }
   there.reset();
   if (address.empty() || address.size() > 300 || address.find(' ') != address.npos)
     co_return fail(Code::kInvalid, "it names no address");
@@ -188,12 +196,18 @@ Task<void> GroupCalls::promote_filled() {
   }
 }
 
-void GroupCalls::moved(raft::MemberId member, const Address& shown, const Address& seen) {
+void GroupCalls::moved(raft::MemberId member, const Address& address) {
   somebody_came_ = true;
-  if (shown.empty()) return;
-  const auto known = members();
-  auto self = std::ranges::find(known, facts_.self.id, &NameNodeMember::id);
-  moved_[member] = reachable_address(shown, seen, self == known.end() ? facts_.address : self->address);
+  if (!address.empty()) moved_[member] = address;
+}
+
+// Empty: nothing new is known.
+Address GroupCalls::address_now(const NameNodeMember& member) const {
+  if (member.id == facts_.self.id)
+    return is_every_address(host_of(facts_.address)) ? links_->dialled_instead_of(member.address)
+                                                     : facts_.address;
+  const auto moved = moved_.find(member.id);
+  return moved != moved_.end() ? moved->second : links_->found_elsewhere(member.id);
 }
 
 // What a name node kept that is none any more is lost: while it counted, sync writes would build on it.
@@ -255,12 +269,9 @@ Task<void> GroupCalls::run() {
     co_await pause;
     const auto known = members();
     if (known.size() < 2) continue;
-    moved_[facts_.self.id] = is_every_address(host_of(facts_.address)) ? Address() : facts_.address;
-    for (const NameNodeMember& member : known) {
-      auto now = moved_.find(member.id);
-      if (now == moved_.end() || now->second.empty() || now->second == member.address) continue;
-      NameNodeMember there = member;
-      there.address = now->second;
+    for (NameNodeMember there : known) {
+      const Address now = address_now(there);
+      if (now.empty() || std::exchange(there.address, now) == now) continue;
       auto changing = settle(raft_member(there));
       (void)co_await changing;
     }

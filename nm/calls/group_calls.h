@@ -20,6 +20,7 @@
 namespace understudy {
 
 class Catalogue;
+class MemberLinks;
 class MetricsPage;
 class Peer;
 class RaftNode;
@@ -36,12 +37,12 @@ class GroupCalls {
  public:
   // All pointers outlive it. `trust`: nullptr without certificates.
   GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-             TrustCalls* trust, FullDisks* full_disks);
+             TrustCalls* trust, FullDisks* full_disks, MemberLinks* links);
 
   // Makes voters of those that have everything, and tells who is away.
   Task<void> run();
-  // A member has come, and says where it is now; its connection comes from `seen`.
-  void moved(raft::MemberId member, const Address& shown, const Address& seen);
+  // A member has come, and is at that address now; empty: it does not say.
+  void moved(raft::MemberId member, const Address& address);
 
   Task<Result<wire::JoinNameNodesReply>> join(wire::JoinNameNodesRequest request, std::weak_ptr<Peer> peer);
   Result<wire::Done> still_member(const wire::StillMemberRequest& request, const PeerIdentity& asker);
@@ -55,6 +56,7 @@ class GroupCalls {
 
  private:
   std::vector<NameNodeMember> members() const;
+  Address address_now(const NameNodeMember& member) const;
   Task<Status> settle(raft::Member member);
   Task<Status> take_out(NameNodeMember member, bool force);
   Task<void> tell(std::string kind, std::string server, std::string text);
@@ -76,6 +78,7 @@ class GroupCalls {
   Proposer* proposer_;
   TrustCalls* trust_;
   FullDisks* full_disks_;
+  MemberLinks* links_;
   Instant leads_since_;
   Semaphore joining_;  // One after the other: each gets a number that is free.
   std::map<raft::MemberId, Address> moved_;

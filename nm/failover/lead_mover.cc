@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/wire/commands.pb.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/machines.h"
 #include "nm/core/pair_monitor.h"
 #include "nm/raft/raft_node.h"
 
@@ -92,7 +93,8 @@ LeadMover::Heirs LeadMover::best_first(Heirs heirs) const {
   std::set<std::string> with_lone_halves;
   for (const auto& [id, pair] : catalogue_->pairs()) {
     const auto [same, acting, other] = catalogue_->halves(id);
-    if (acting != nullptr && other != nullptr && !other->in_sync) with_lone_halves.insert(acting->machine);
+    if (acting != nullptr && other != nullptr && !other->in_sync)
+      with_lone_halves.insert(whole_machine(acting->machine));
   }
   for (Heir& heir : heirs) heir.beside_lone_half = with_lone_halves.contains(machines_->at(heir.member));
   std::ranges::sort(heirs, {},
@@ -111,7 +113,7 @@ Task<LeadMover::Heirs> LeadMover::ask(Heirs heirs, Names names) {
 
 LeadMover::Heirs LeadMover::heirs_elsewhere() const {
   Heirs all = heirs();
-  const std::string own = env_.processes.self().machine;
+  const std::string own = whole_machine(env_.processes.self().machine);
   std::erase_if(all, [&](const Heir& one) { return machines_->at(one.member) == own; });
   return all;
 }

@@ -7,6 +7,7 @@
 #include "common/env/wait_until.h"
 #include "common/wire/chunk_carrier.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/machines.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/failover/hint_keeper.h"
 #include "nm/replication/lost_versions.h"
@@ -25,8 +26,8 @@ constexpr Duration kPatience = 20s;
 
 // Who has both halves on one machine was promised no second one.
 bool SyncCalls::is_second_machine(const Server& source, const Server& target) const {
-  const std::string machine = env_.processes.self().machine;
-  return machine.empty() || source.machine != machine || target.machine == machine;
+  const std::string machine = whole_machine(env_.processes.self().machine);
+  return machine.empty() || whole_machine(source.machine) != machine || whole_machine(target.machine) == machine;
 }
 
 Status SyncCalls::hints_back_up(const Server& source, const Server& target) {

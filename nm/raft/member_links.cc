@@ -3,7 +3,9 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/base/path.h"
 #include "common/wire/call.h"
+#include "nm/core/reachable_address.h"
 #include "nm/raft/raft_wire.h"
 
 namespace understudy {
@@ -14,6 +16,7 @@ using namespace std::chrono_literals;
 constexpr Duration kMemberDialTimeout = 3s;  // Two round trips, also by satellite.
 constexpr Duration kDialAgainMin = 10ms;
 constexpr Duration kDialAgainMax = 250ms;
+constexpr Duration kDialRefusedMax = 2s;   // Each refusal is a line in the other one's log.
 constexpr Duration kSilentAfter = 1500ms;  // Without a leader everybody speaks more often.
 
 }  // namespace
@@ -22,7 +25,9 @@ struct MemberLinks::Link {
   Link(Env& env, NameNodeMember member) : member(std::move(member)), tasks(env.executor) {}
   NameNodeMember member;
   std::shared_ptr<Peer> peer;
-  std::string refusal;  // The last one that was logged.
+  Address dialled;
+  bool met_another = false;  // Since it was last found.
+  std::string refusal;       // The last one that was logged.
   TaskGroup tasks;
 };
 
@@ -47,10 +52,30 @@ void MemberLinks::set_members(const std::vector<NameNodeMember>& others) {
   }
 }
 
+void MemberLinks::look_also_at(std::vector<Address> addresses, std::function<bool()> is_lost) {
+  also_at_ = std::move(addresses);
+  is_lost_ = std::move(is_lost);
+}
+
+std::vector<Address> MemberLinks::addresses_of(const NameNodeMember& member) const {
+  std::vector<Address> all{member.address};
+  auto add = [&all](const Address& address) {
+    if (!address.empty() && std::ranges::find(all, address) == all.end()) all.push_back(address);
+  };
+  if (const auto came = arrived_.find(member.id); came != arrived_.end()) add(came->second.at);
+  if (reaches(member.id)) return all;
+  if (const auto heard = heard_of_.find(member.id); heard != heard_of_.end()) add(heard->second);
+  if (is_lost_ && is_lost_()) std::ranges::for_each(also_at_, add);
+  return all;
+}
+
 Task<void> MemberLinks::keep(std::shared_ptr<Link> link) {
   Duration again = kDialAgainMin;
-  while (true) {
-    auto connecting = env_.net.connect(link->member.address, kMemberDialTimeout);
+  for (size_t next = 0;;) {
+    const std::vector<Address> addresses = addresses_of(link->member);
+    if (next >= addresses.size()) next = 0;
+    link->dialled = addresses[next++];
+    auto connecting = env_.net.connect(link->dialled, kMemberDialTimeout);
     auto connection = co_await connecting;
     if (connection && (*connection)->identity().may_be(PeerIdentity::Role::kNameNode)) {
       auto peer = std::make_shared<Peer>(env_, *std::move(connection), static_cast<PeerHandler*>(this),
@@ -58,35 +83,74 @@ Task<void> MemberLinks::keep(std::shared_ptr<Link> link) {
       TaskGroup greeting(env_.executor);
       greeting.spawn(greet(link, peer));
       co_await peer->run();
-      if (link->peer) again = kDialAgainMin;
+      if (link->peer) {
+        again = kDialAgainMin;
+        next = 0;
+      }
       link->peer.reset();
       co_await peer->join_handlers();
     }
     auto pause = sleep_for(env_, again);
     co_await pause;
-    again = std::min(again * 2, kDialAgainMax);
+    again = std::min(again * 2, link->met_another ? kDialRefusedMax : kDialAgainMax);
   }
 }
 
 Task<void> MemberLinks::greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> peer) {
   wire::HelloRequest hello = hello_();
   hello.mutable_name_node()->set_to(link->member.id);
+  hello.mutable_name_node()->set_dialled(link->dialled);
   auto greeted = co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kMemberDialTimeout);
+  // An older program takes a greeting that is meant for another one.
+  if (greeted && greeted->name() != link->member.name())
+    greeted = fail(Code::kUnavailable, printable(greeted->name()) + " answers there");
   if (greeted) {
+    for (const auto& seen : greeted->sightings()) {
+      if (links_.contains(seen.member())) heard_of_[seen.member()] = seen.address();
+    }
     link->peer = peer;
     link->refusal.clear();
+    link->met_another = false;
     co_return;
   }
-  if (std::exchange(link->refusal, greeted.error().message) != link->refusal) {
-    log_info(link->member.name() + " at " + link->member.address + ": " + greeted.error().to_string());
+  link->met_another |= greeted.error().message.ends_with(" answers there");
+  const bool counts = link->dialled == link->member.address || greeted.error().code == Code::kStaleEpoch;
+  if (counts && std::exchange(link->refusal, greeted.error().message) != link->refusal) {
+    log_info(link->member.name() + " at " + link->dialled + ": " + greeted.error().to_string());
     if (greeted.error().code == Code::kStaleEpoch) given_up_(greeted.error().message);
   }
   peer->close();
 }
 
-void MemberLinks::arrived(raft::MemberId member, std::weak_ptr<Peer> peer) {
-  const auto before = std::exchange(arrived_[member], peer).lock();
-  if (before && before != peer.lock()) before->close();
+void MemberLinks::arrived(raft::MemberId member, Arrival arrival) {
+  const auto before = std::exchange(arrived_[member], arrival).peer.lock();
+  if (before && before != arrival.peer.lock()) before->close();
+}
+
+void MemberLinks::tell_sightings(wire::HelloReply* reply) const {
+  for (const auto& [member, arrival] : arrived_) {
+    if (arrival.at.empty() || !links_.contains(member)) continue;
+    wire::Sighting* seen = reply->add_sightings();
+    seen->set_member(member);
+    seen->set_address(arrival.at);
+  }
+}
+
+Address MemberLinks::found_elsewhere(raft::MemberId member) const {
+  const auto link = links_.find(member);
+  const auto came = arrived_.find(member);
+  if (link == links_.end() || came == arrived_.end() || !link->second->peer) return "";
+  return link->second->dialled == link->second->member.address ? "" : came->second.at;
+}
+
+Address MemberLinks::dialled_instead_of(const Address& address) const {
+  Address found;
+  for (const auto& [member, arrival] : arrived_) {
+    if (!answers(member)) continue;
+    if (arrival.dialled == address || arrival.dialled.empty()) return "";
+    if (!is_this_machine(host_of(arrival.dialled))) found = arrival.dialled;
+  }
+  return found;
 }
 
 std::shared_ptr<Peer> MemberLinks::peer(raft::MemberId member) const {
@@ -94,7 +158,7 @@ std::shared_ptr<Peer> MemberLinks::peer(raft::MemberId member) const {
       link != links_.end() && link->second->peer && !link->second->peer->closed())
     return link->second->peer;
   auto arrived = arrived_.find(member);
-  auto peer = arrived == arrived_.end() ? nullptr : arrived->second.lock();
+  auto peer = arrived == arrived_.end() ? nullptr : arrived->second.peer.lock();
   return peer && !peer->closed() ? peer : nullptr;
 }
 

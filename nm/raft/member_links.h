@@ -1,5 +1,8 @@
 // This name node's connections to the others of its group: one that it dials to each, and, for as long as it
 // does not know where another one is, those by which that one came.
+//
+// The log has their addresses, and only a leader can change it. So one that does not answer at its address is
+// also looked for where it, or a third one, has said that it is.
 #pragma once
 
 #include <functional>
@@ -38,13 +41,25 @@ class MemberLinks final : private PeerHandler {
   void set_observer(RequestObserver* observer) { observer_ = observer; }
   // Whom to be connected to, without this one.
   void set_members(const std::vector<NameNodeMember>& others);
+  // And at these addresses, while `is_lost` says so.
+  void look_also_at(std::vector<Address> addresses, std::function<bool()> is_lost);
+  struct Arrival {
+    std::weak_ptr<Peer> peer;
+    Address at;       // Where that member is.
+    Address dialled;  // Where it has found this one.
+  };
   // That member came by this connection. It has given up the one before, so nobody is to wait for answers
   // there.
-  void arrived(raft::MemberId member, std::weak_ptr<Peer> peer);
+  void arrived(raft::MemberId member, Arrival arrival);
+  void tell_sightings(wire::HelloReply* reply) const;
+  // Where a member is that was not found at its address; else empty.
+  Address found_elsewhere(raft::MemberId member) const;
+  // Where the others find this one, if none of them does at `address`; else empty.
+  Address dialled_instead_of(const Address& address) const;
   // That connection has ended. False: it came by another one since.
   bool left(raft::MemberId member, const Peer* peer) {
     auto last = arrived_.find(member);
-    return last != arrived_.end() && last->second.lock().get() == peer;
+    return last != arrived_.end() && last->second.peer.lock().get() == peer;
   }
   bool reaches(raft::MemberId member) const { return peer(member) != nullptr; }
   // A connection may stand while the other end hangs, or is cut off.
@@ -66,6 +81,7 @@ class MemberLinks final : private PeerHandler {
   struct Link;
   Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes message, Bytes body) override;
   std::shared_ptr<Peer> peer(raft::MemberId member) const;
+  std::vector<Address> addresses_of(const NameNodeMember& member) const;
   Task<void> keep(std::shared_ptr<Link> link);
   Task<void> greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> peer);
 
@@ -75,7 +91,10 @@ class MemberLinks final : private PeerHandler {
   Heard heard_;
   GivenUp given_up_;
   std::map<raft::MemberId, std::shared_ptr<Link>> links_;
-  std::map<raft::MemberId, std::weak_ptr<Peer>> arrived_;
+  std::map<raft::MemberId, Arrival> arrived_;
+  std::map<raft::MemberId, Address> heard_of_;  // From a third one.
+  std::vector<Address> also_at_;
+  std::function<bool()> is_lost_;
   std::map<raft::MemberId, Instant> heard_at_;
 };
 

@@ -20,6 +20,7 @@ struct ServerLink {
   bool reads_by_name = false;
   bool moves_partitions = false;          // Its program knows how.
   std::string announcement_refused{};     // Why, if its last one was.
+  bool address_unreached = false;         // address_checks.h.
   std::string partner_told{};             // It lets no other server fetch from it.
   int64_t clock_ahead_us = 0;             // Of this machine's, about, when that came:
   wire::HeartbeatRequest last_heartbeat;  // For STATUS and WAIT; its capability_key decides which key signs (capabilities.cc).

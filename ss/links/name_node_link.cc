@@ -245,7 +245,9 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
 // A server that was taken once does not end because a stranger answers at its name node's address.
 Error NameNodeLink::for_now(const Error& error) const {
   bool stranger = error.code == Code::kUnauthenticated || error.code == Code::kInvalid;
-  return (ever_registered_ || !group_.empty()) && stranger ? Error{Code::kUnavailable, error.message} : error;
+  // Nor because its name is not known yet, as just after the machine's start.
+  const bool unresolved = error.message.starts_with("cannot connect to ") && !state_->cluster_id.empty();
+  return (ever_registered_ || !group_.empty() || unresolved) && stranger ? Error{Code::kUnavailable, error.message} : error;
 }
 
 wire::RegisterRequest NameNodeLink::registration() {

@@ -1,0 +1,69 @@
+#!/usr/bin/env bash
+# Servers whose addresses change, or lead nowhere. They are started by hand, on ports that the kernel chooses.
+. "$(dirname "${BASH_SOURCE[0]}")/scripts/drill.sh"
+cluster=$folder/cluster
+export XDG_CONFIG_HOME=$folder/config
+
+address_of() { cat "$cluster/$1/address"; }
+start() { # PROGRAM SERVER OPTION…
+  rm -f "$cluster/$2/address"
+  "$bin/understudy-$1" --data "$cluster/$2" "${@:3}" >/dev/null 2>&1 &
+  disown
+  until_true 30 test -s "$cluster/$2/address"
+}
+client() { understudy --nm "$(address_of nm1)" --timeout 3s "$@"; }
+all_are_listed() {
+  local listed server
+  listed=$(client --json NAMENODES) || return 1
+  for server in nm1 nm2 nm3; do
+    grep "\"name\":\"$server\"" <<<"$listed" | grep "\"address\":\"$(address_of $server)\"" | grep '"votes":true' |
+      grep -qE '"silent_ms":[0-9]{1,3}[,}]' || return 1
+  done
+}
+status_says() { client STATUS | grep "$1"; }
+
+check 'a cluster with three name nodes starts' understudy up --name-nodes 3
+check 'all vote' until_true 30 all_are_listed
+check 'a file goes in' understudy PUT "${BASH_SOURCE[0]}" /file
+
+two=$(address_of nm2) three=$(address_of nm3)
+end_by KILL nm2 nm3
+start nm nm2 --listen "$three"
+start nm nm3 --listen "$two"
+check 'two of them have swapped their addresses' until_true 30 all_are_listed
+
+end_by KILL nm1 nm2 nm3 ss1 ss1_backup
+start nm nm1 --listen 127.0.0.1:0
+for server in nm2 nm3; do start nm $server --listen 127.0.0.1:0 --join "$(address_of nm1)"; done
+check 'all have new addresses' until_true 30 all_are_listed
+
+start ss ss1 --name ss1 --nm "$(address_of nm1)"
+start ss ss1_backup --name ss1_backup --nm "$(address_of nm1)" --advertise 127.0.0.1:0
+check 'the file is there' until_true 30 client READ /file
+check 'STATUS tells of an address that leads nowhere' until_true 30 status_says 'ss1_backup .*NOT REACHED'
+check 'and so does an event' until_true 30 bash -c "'$bin/understudy' --data '$cluster' --nm $(address_of nm1) EVENTS | grep 'unreachable: ss1_backup'"
+
+# ss1 gets a PID namespace of its own, as in a container, and its partner the boot id of another machine.
+if unshare -pf --mount-proc true 2>/dev/null; then
+  stop_all
+  cluster=$folder/contained
+  echo 00000000-0000-0000-0000-000000000000 >"$folder/boot_id"
+  check 'a cluster with one name node starts' understudy up
+  end_by KILL ss1 ss1_backup
+  unshare -pf --mount-proc --kill-child "$bin/understudy-ss" --data "$cluster/ss1" --name ss1 --nm "$(address_of nm1)" >/dev/null 2>&1 &
+  container=$!
+  trap 'kill -KILL $container; stop_all' EXIT
+  unshare -m sh -c 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"' "$folder/boot_id" \
+    "$bin/understudy-ss" --data "$cluster/ss1_backup" --name ss1_backup --nm "$(address_of nm1)" >/dev/null 2>&1 &
+  disown -a
+  check 'both halves are in sync' until_true 30 in_sync ss1 ss1_backup
+  end_by KILL ss1_backup
+  check 'one has failed' until_true 30 member_is ss1_backup state failed
+  refused() { client --durability sync PUT "${BASH_SOURCE[0]}" /sync 2>&1 | grep 'shares its machine with the name node'; }
+  check 'a container beside the name node is no second machine' refused
+  kill -KILL $container
+  until_true 30 ended $container
+else
+  skip 'no namespace may be made here'
+fi
+finish
