@@ -143,7 +143,9 @@ bool HintKeeper::is_to_be_compared(const Pair& pair, const Server& acting, const
 
 Task<void> HintKeeper::have_compared(std::string target, Incarnation incarnation, Epoch epoch) {
   log_info(target + " is compared with its partner, which is back");
-  if (co_await failover_->compare_anew(target, incarnation, {})) compared_in_[target] = epoch;
+  if (!co_await failover_->compare_anew(target, incarnation, {})) co_return;
+  compared_in_[target] = epoch;
+  uncompared_.erase(target);
 }
 
 // The acting primary's disk was given up, or set back: with what the hints have, a half may be in sync, and act.

@@ -1,6 +1,7 @@
 #include "nm/raft/member_links.h"
 
 #include <algorithm>
+#include <set>
 
 #include "common/base/log.h"
 #include "common/base/path.h"
@@ -71,12 +72,19 @@ std::vector<Address> MemberLinks::addresses_of(const NameNodeMember& member) con
 
 Task<void> MemberLinks::keep(std::shared_ptr<Link> link) {
   Duration again = kDialAgainMin;
+  std::set<Address> answered;
   for (size_t next = 0;;) {
     const std::vector<Address> addresses = addresses_of(link->member);
     if (next >= addresses.size()) next = 0;
     link->dialled = addresses[next++];
     auto connecting = env_.net.connect(link->dialled, kMemberDialTimeout);
     auto connection = co_await connecting;
+    if (!connection) answered.erase(link->dialled);
+    // It may only have been down when its own address was tried, so that gets another try first.
+    if (connection && link->dialled != link->member.address && answered.insert(link->dialled).second) {
+      next = 0;
+      continue;
+    }
     if (connection && (*connection)->identity().may_be(PeerIdentity::Role::kNameNode)) {
       auto peer = std::make_shared<Peer>(env_, *std::move(connection), static_cast<PeerHandler*>(this),
                                          PeerOptions{.limits = kMemberFrameLimits, .observer = observer_});
@@ -86,6 +94,7 @@ Task<void> MemberLinks::keep(std::shared_ptr<Link> link) {
       if (link->peer) {
         again = kDialAgainMin;
         next = 0;
+        answered.clear();
       }
       link->peer.reset();
       co_await peer->join_handlers();
