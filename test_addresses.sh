@@ -43,24 +43,45 @@ check 'the file is there' until_true 30 client READ /file
 check 'STATUS tells of an address that leads nowhere' until_true 30 status_says 'ss1_backup .*NOT REACHED'
 check 'and so does an event' until_true 30 bash -c "'$bin/understudy' --data '$cluster' --nm $(address_of nm1) EVENTS | grep 'unreachable: ss1_backup'"
 
+# In a network of its own a name has two addresses, and what is sent to the first one vanishes.
+second_address_answers() {
+  ip link set lo up && ip link add near up type veth peer name far && ip link set far up &&
+    ip address add fd00::1/64 dev near nodad && ip address add 10.0.0.1/24 dev near &&
+    ip neighbour add fd00::2 lladdr 02:00:00:00:00:02 dev near || return 2
+  printf 'fd00::2 both\n10.0.0.1 both\n' >"$folder/hosts" && mount --bind "$folder/hosts" /etc/hosts || return 2
+  getent ahosts both | head -n 1 | grep -q fd00::2 || return 2
+  cluster=$folder/two
+  start nm nm1 --listen 10.0.0.1:0
+  until_true 20 "$bin/understudy" --data "$cluster" --nm "both:$(address_of nm1 | cut -d: -f2)" --timeout 3s STATUS
+}
+status=2
+if unshare -nm true 2>/dev/null; then
+  unshare -nm env bin="$bin" folder="$folder" slower="$slower" bash -c "$(declare -f); second_address_answers" >/dev/null 2>&1
+  status=$?
+fi
+if [ $status = 2 ]; then skip 'no network of its own may be made here'; else check "a name's second address is tried" test $status = 0; fi
+
 # ss1 gets a PID namespace of its own, as in a container, and its partner the boot id of another machine.
 if unshare -pf --mount-proc true 2>/dev/null; then
   stop_all
   cluster=$folder/contained
   echo 00000000-0000-0000-0000-000000000000 >"$folder/boot_id"
   check 'a cluster with one name node starts' understudy up
+  check 'and is in sync' until_true 30 in_sync ss1 ss1_backup
   end_by KILL ss1 ss1_backup
+  rm "$cluster"/ss*/{pid,address}
   unshare -pf --mount-proc --kill-child "$bin/understudy-ss" --data "$cluster/ss1" --name ss1 --nm "$(address_of nm1)" >/dev/null 2>&1 &
   container=$!
   trap 'kill -KILL $container; stop_all' EXIT
   unshare -m sh -c 'mount --bind "$0" /proc/sys/kernel/random/boot_id && exec "$@"' "$folder/boot_id" \
     "$bin/understudy-ss" --data "$cluster/ss1_backup" --name ss1_backup --nm "$(address_of nm1)" >/dev/null 2>&1 &
   disown -a
-  check 'both halves are in sync' until_true 30 in_sync ss1 ss1_backup
+  until_true 30 test -s "$cluster/ss1/address" -a -s "$cluster/ss1_backup/address"
+  check 'both halves are back' until_true 30 in_sync ss1 ss1_backup
   end_by KILL ss1_backup
   check 'one has failed' until_true 30 member_is ss1_backup state failed
-  refused() { client --durability sync PUT "${BASH_SOURCE[0]}" /sync 2>&1 | grep 'shares its machine with the name node'; }
-  check 'a container beside the name node is no second machine' refused
+  refused() { client --durability sync PUT "${BASH_SOURCE[0]}" /sync 2>&1 | tee /dev/stderr | grep 'shares its machine with the name node'; }
+  check 'a container beside the name node is no second machine' until_true 30 refused
   kill -KILL $container
   until_true 30 ended $container
 else
