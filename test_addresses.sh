@@ -26,10 +26,11 @@ check 'a cluster with three name nodes starts' understudy up --name-nodes 3
 check 'all vote' until_true 30 all_are_listed
 check 'a file goes in' understudy PUT "${BASH_SOURCE[0]}" /file
 
-two=$(address_of nm2) three=$(address_of nm3)
-end_by KILL nm2 nm3
+one=$(address_of nm1) two=$(address_of nm2) three=$(address_of nm3)
+end_by KILL nm1 nm2 nm3
 start nm nm2 --listen "$three"
 start nm nm3 --listen "$two"
+start nm nm1 --listen "$one"
 check 'two of them have swapped their addresses' until_true 30 all_are_listed
 
 end_by KILL nm1 nm2 nm3 ss1 ss1_backup
@@ -40,7 +41,7 @@ check 'all have new addresses' until_true 30 all_are_listed
 start ss ss1 --name ss1 --nm "$(address_of nm1)"
 start ss ss1_backup --name ss1_backup --nm "$(address_of nm1)" --advertise 127.0.0.1:0
 check 'the file is there' until_true 30 client READ /file
-check 'STATUS tells of an address that leads nowhere' until_true 30 status_says 'ss1_backup .*NOT REACHED'
+check 'STATUS tells of an address that leads nowhere' until_true 30 status_says 'ss1_backup .*UNREACHABLE'
 check 'and so does an event' until_true 30 bash -c "'$bin/understudy' --data '$cluster' --nm $(address_of nm1) EVENTS | grep 'unreachable: ss1_backup'"
 
 # In a network of its own a name has two addresses, and what is sent to the first one vanishes.

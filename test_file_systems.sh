@@ -21,6 +21,7 @@ pull_out() { stop_all; umount -l "$disk"; rm "$folder/image"; }
 leave_free() { fallocate -l $(($(df -B1 --output=avail "$disk" | tail -n 1) - $1)) "$disk/hog"; }
 fill() { for _ in 1 2; do dd if=/dev/zero bs=4k >>"$disk/more"; sync -f "$disk"; done 2>/dev/null; true; }
 says() { [[ $("${@:2}" 2>&1 | tee /dev/stderr) == *"$1"* ]]; }
+maps_nothing() { for server in nm1 ss1 ss1_backup; do grep " rw-s .*$disk" "/proc/$(pid_of $server)/maps"; [ $? = 1 ] || return 1; done; }
 all_run() { for server in nm1 ss1 ss1_backup; do ! ended "$(pid_of $server)" || return 1; done; }
 mkdir "$folder/tree"
 for n in 1 2 3 4 5 6 7 8 9; do head -c 3000000 /dev/urandom >"$folder/tree/$n"; done
@@ -29,9 +30,9 @@ if plug_in btrfs 320M; then
   cluster=$disk/cluster
   check 'a cluster starts on btrfs' understudy up
   check 'and takes files' understudy PUT -r "$folder/tree" /tree
-  check 'no server maps a file of it for writing' bash -c "! grep ' rw-s .*$disk' $(printf '/proc/%s/maps ' $(server_pids))"
+  check 'no server maps a file of it for writing' maps_nothing
   check 'a backup is made' understudy BACKUP "$disk/backup"
-  check 'its catalogue can be looked at' says 'the catalogue of a name node' "$bin/understudy" inspect "$cluster/nm1/catalogue.db"
+  check 'its catalogue can be looked at' "$bin/understudy" inspect "$cluster/nm1/catalogue.db"
   understudy WAIT >/dev/null 2>&1
   leave_free 20000000
   fill

@@ -103,7 +103,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.count("disk_free_bytes", member.disk_free_bytes()).text("store_id", member.store_id());
   object.count("reserve_bytes", member.reserve_bytes()).count("reserve_wanted_bytes", member.reserve_wanted_bytes());
   object.count("hints", member.hints()).count("hint_bytes", member.hint_bytes()).count("sync_hints", member.sync_hints());
-  object.number("oldest_hint_ms", member.oldest_hint_ms()).truth("address_unreached", member.address_unreached());
+  object.number("oldest_hint_ms", member.oldest_hint_ms()).truth("unreachable", member.address_unreached());
   object.number("certificate_expires_us", member.certificate_expires_us()).truth("old_authority", member.old_authority());
   const auto& space = member.space();
   object.count("stored_bytes", space.stored()).count("live_bytes", space.live());
@@ -187,7 +187,7 @@ std::string member_line(const wire::MemberStatus& member, const std::string& ver
   if (reserve.empty() && member.space().stored() > 0 && member.disk_free_bytes() < kContentFreeBytes) {
     line += ", DISK FULL: " + format_size(member.disk_free_bytes()) + " free, content is refused";
   }
-  if (member.address_unreached()) line += ", NOT REACHED at this address, see EVENTS";
+  if (member.address_unreached()) line += ", UNREACHABLE at this address, see EVENTS";
   if (member.disk_waits()) line += ", DISK HANGS or is very slow";
   const auto& scrub = member.scrub();
   if (scrub.last_end_us() > 0) line += ", last scrubbed " + format_time(scrub.last_end_us()) + ", " + format_size(scrub.last_bytes());

@@ -66,9 +66,9 @@ class FailoverDriver {
   // Jobs were queued for somebody: look.
   void wake_workers() { workers_.wake_all(); }
   // What the log says of a pair changed by another's command: decide anew.
+  void facts_changed();
   // A half that is here counts as not in sync, until it was compared with its partner and filled.
   Task<bool> compare_anew(std::string server, Incarnation incarnation, wire::Command events);
-  void facts_changed();
   // Names what only the earlier disk of `replaced` had; `acting` is its other half.
   Task<void> name_lost(std::string acting, std::string replaced) {
     return lost_disks_.name(std::move(acting), std::move(replaced));
