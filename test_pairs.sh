@@ -7,8 +7,8 @@ cluster=$folder/cluster
 event() { understudy EVENTS | grep -q "  $1: "; }
 whole() { in_sync $(for pair in "$@"; do echo "$pair" "${pair}_backup"; done); }
 
-# writer N: puts, appends to and reads files until the file `stop` is there. What they are to be stands in own/, and in
-# wrong-N what went wrong, beside notes.
+# writer N DURABILITY: puts and reads files until the file `stop` is there. What they are to be stands in own/, and in
+# wrong-N what went wrong, beside notes. Only sync writers append: an async PUT may be away with the server that was killed.
 writer() {
   local round=0
   mkdir -p "$folder/own/w$1" "$folder/in/w$1"
@@ -17,13 +17,13 @@ writer() {
     echo "writer $1, round $round" >"$folder/in/w$1/$round"
     echo "writer $1, round $round" >"$folder/own/w$1/$round"
     echo "PUT $folder/in/w$1/$round /load/w$1/$round"
-    if [ $((round % 3)) = 0 ]; then
+    if [ "$2" = sync ] && [ $((round % 3)) = 0 ]; then
       echo "APPEND /load/w$1/$round more"
       printf more >>"$folder/own/w$1/$round"
     fi
     echo "READ /load/w$1/$((round / 2 + 1))"
     sleep 0.05
-  done | "$bin/understudy" --data "$cluster" --keep-going >"$folder/said-$1" 2>"$folder/wrong-$1"
+  done | "$bin/understudy" --data "$cluster" --durability "$2" --keep-going >"$folder/said-$1" 2>"$folder/wrong-$1"
 }
 same_tree() { rm -rf "$2" && understudy GET -r "$1" "$2" && diff -r "$3" "$2"; }
 
@@ -45,10 +45,10 @@ check 'four pairs start' understudy up --pairs 4 --heartbeat-interval 300ms --he
 check 'a tree of 16 MB' understudy PUT -r "$folder/tree" /tree
 check 'is on two machines' understudy WAIT
 check 'a folder for those who write' understudy CREATEFOLDER -p /load
-for i in 1 2 3; do
-  understudy CREATEFOLDER "/load/w$i"
-  writer $i &
-done
+for i in 1 2 3; do understudy CREATEFOLDER "/load/w$i"; done
+writer 1 async &
+writer 2 async &
+writer 3 sync &
 
 pairs=5
 check 'a fifth pair joins' understudy up --pairs 5
