@@ -166,6 +166,47 @@ TEST_F(ShortWays, ATreeIsReadByPathsAsFarAsOneMay) {
   EXPECT_EQ(read("bob", deep(10) + "/f"), "DENIED");
 }
 
+TEST_F(ShortWays, OneSlowAnswerCostsOneQuestionToTheNameNode) {
+  start();
+  make_tree("/t");
+  world_.run_for(2s);
+  for (int n = 0; n < 10; ++n) read("alice", file("/t", n));
+  SimClient& alice = cluster_.client("alice");
+  SimProcess& primary = *world_.find_process("ss1");
+  world_.pause(primary);
+  EXPECT_FALSE(alice.await(alice.session().read(file("/t", 10), {.length = 100}), 40ms));
+  world_.resume(primary);
+  world_.run_for(20ms);
+  by_name_ = 0;
+  for (int n = 11; n < 31; ++n) EXPECT_EQ(read("alice", file("/t", n)), file("/t", n));
+  EXPECT_EQ(by_name_, 20);
+  // While it hangs, only the first read waits for it twice.
+  world_.pause(primary);
+  read("alice", file("/t", 31));
+  for (int n = 32; n < 36; ++n) {
+    const Instant began = world_.now();
+    EXPECT_EQ(read("alice", file("/t", n)), file("/t", n));
+    EXPECT_LT(world_.now() - began, 2 * client::SessionOptions().hedge_after);
+  }
+}
+
+TEST_F(ShortWays, ATreeNeedsNoNeighbours) {
+  start();
+  make_tree("/t");
+  SimClient& alice = cluster_.client("alice");
+  wire::LocateRequest request;
+  request.set_path(file("/t", 0));
+  request.set_with_folder(true);
+  request.set_with_neighbours(true);
+  for (const bool with_tree : {false, true}) {
+    request.set_with_tree(with_tree);
+    auto told =
+        *alice.await(alice.session().ask<wire::LocateReply>(wire::LOCATE, request.SerializeAsString()), 60s);
+    ASSERT_TRUE(told);
+    EXPECT_EQ(told->neighbours_size(), with_tree ? 0 : kFolders - 1);
+  }
+}
+
 TEST_F(ShortWays, TheNeighboursOfALinkAreNotThoseOfItsFolder) {
   start();
   make_tree("/t");

@@ -101,6 +101,8 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
       *behind = *behind || (too_old && halves[i].epoch != 0);
       if (decides) {
         *server = halves[i].at.server();
+        if (env_.clock.now() < calls.overdue_at(question.patience))
+          locations_->folders()->answered_in_time(*server);
         co_return outcome;
       }
       Error& error = outcome.result.error();

@@ -19,7 +19,6 @@ constexpr int kAskedOneByOne = 12;
 constexpr int kCreditMax = 8;
 constexpr Duration kPauseMin = 100ms;
 constexpr Duration kPauseMax = 10s;
-// A server that is silent is asked by way of the name node, which knows whether another one acts.
 constexpr Duration kBehindSilence = 1s;
 
 // Up to the last slash.
@@ -84,6 +83,10 @@ void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply
 
 void KnownFolders::pause() { not_before_ = std::max(not_before_, env_.clock.now() + kLocationLife); }
 
+void KnownFolders::was_silent(const std::string& server) {
+  silent_until_[server] = env_.clock.now() + kBehindSilence;
+}
+
 void KnownFolders::forget_all() {
   std::exchange(folders_, {});
   std::exchange(trees_, {});
@@ -108,6 +111,8 @@ const wire::Location* KnownFolders::place_of(const std::string& path, Start* sta
   start->of_tree = known == folders.end() || (now >= known->second.until && now >= known->second.not_before);
   const Folder* folder = start->of_tree ? tree_around(path, now) : &known->second;
   if (folder == nullptr || !folder->way || now < not_before_ || now < folder->not_before) return nullptr;
+  const auto silent = silent_until_.find(folder->way->location->primary().server());
+  if (silent != silent_until_.end() && now < silent->second) return nullptr;
   start->path_size = folder->way->path_size;
   wire::Location& location = folder->way->to(path);
   location.mutable_name()->set_meta_version(index_);
@@ -116,7 +121,6 @@ const wire::Location* KnownFolders::place_of(const std::string& path, Start* sta
 
 void KnownFolders::ended(const std::string& path, Start start, End end, uint64_t file_id) {
   const Instant now = env_.clock.now();
-  if (end == End::kSilence) not_before_ = std::max(not_before_, now + kBehindSilence);
   Folders& all = start.of_tree ? trees_ : folders_for(path);
   auto known = all.find(std::string_view(path).substr(0, start.path_size));
   if (known == all.end()) return;

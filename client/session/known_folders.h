@@ -66,8 +66,12 @@ class KnownFolders {
   // anything is waited for. nullptr: ask the name node.
   const wire::Location* place_of(const std::string& path, Start* start);
   // What came of it.
-  enum class End : uint8_t { kFound, kNotFound, kSilence };
+  enum class End : uint8_t { kFound, kNotFound };
   void ended(const std::string& path, Start start, End end, uint64_t file_id = 0);
+  // Nothing came in time. That server is asked by way of the name node, which knows whether another one acts,
+  // until it answers in time again, or for a second.
+  void was_silent(const std::string& server);
+  void answered_in_time(const std::string& server) { silent_until_.erase(server); }
   // The location of a file that was found so some seconds ago, for when no name node can be asked.
   struct Place {
     wire::Location location;
@@ -123,6 +127,7 @@ class KnownFolders {
   std::unordered_map<std::string, Found> found_;  // Files, by path. Never iterated.
   uint64_t index_ = 0;
   Instant not_before_{};
+  std::map<std::string, Instant> silent_until_;  // By server.
 };
 
 // Whether it is by the name in its folder that the location says which file it is.

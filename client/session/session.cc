@@ -98,7 +98,11 @@ Task<std::optional<Session::Named<ReplyMessage>>> Session::ask_by_name(std::stri
   auto outcome = co_await calling;
   using End = KnownFolders::End;
   if (!outcome.result || !answer.message.ParseFromString(outcome.result->message)) {
-    folders->ended(path, start, !outcome.result && env_.clock.now() >= silent_at ? End::kSilence : End::kNotFound);
+    if (!outcome.result && env_.clock.now() >= silent_at) {
+      folders->was_silent(answer.server);
+    } else {
+      folders->ended(path, start, End::kNotFound);
+    }
     co_return std::nullopt;
   }
   const uint64_t file_id = answer.message.file_id();

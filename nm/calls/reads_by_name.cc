@@ -29,7 +29,8 @@ void NamespaceCalls::tell_of_folder(const wire::LocateRequest& request, const No
   *location.mutable_primary() = catalogue_->endpoint(*acting);
   *reply->mutable_folder() = std::move(location);
   if (request.with_tree()) tell_of_tree(path, *pair, user, reply);
-  if (!request.with_neighbours() || slash == 0) return;
+  const bool in_tree = reply->has_tree() && reply->tree().name().size() < slash;
+  if (!request.with_neighbours() || slash == 0 || in_tree) return;
   // The same of a link that led to the folder.
   auto named = catalogue_->find(path.substr(0, slash), /*follow_link=*/false);
   if (named && named->id == folder->id) tell_of_neighbours(*folder, *pair, user, reply);
