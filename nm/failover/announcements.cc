@@ -148,7 +148,10 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->set_epoch(request.epoch());
   announced->set_from_lsn(request.from_lsn());
   announced->set_to_lsn(request.to_lsn());
-  announced->set_other_lsn(brought.log_end);
+  // A half that is being filled may have another log by now.
+  const Server* partner = catalogue_->half(request.server()).partner;
+  const uint64_t held_upto = partner != nullptr && partner->in_sync ? request.other_lsn() : 0;
+  announced->set_other_lsn(std::max(brought.log_end, held_upto));
   announced->mutable_items()->Swap(request.mutable_items());
   announce_parents(catalogue_, announced);
   auto proposed = co_await proposer_->propose(std::move(command));

@@ -118,6 +118,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
   wire::ReplicateReply reply;
   *reply.mutable_outcomes() = std::move(*applied->mutable_outcomes());
   reply.set_holder(target);
+  reply.set_holder_lsn(applied->lsn());
   co_return reply;
 }
 

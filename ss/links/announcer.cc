@@ -56,7 +56,11 @@ Announcer::Sent Announcer::send(Peer* peer, Lsn from, AnnounceBatch batch, Durat
   request.set_epoch(number(state_->fence.serving()));
   request.set_from_lsn(number(from));
   request.set_to_lsn(batch.items.back().lsn());
-  for (auto& item : batch.items) request.mutable_items()->Add(std::move(item));
+  for (auto& item : batch.items) {
+    const Lsn held_at = item.held() ? state_->sync_writes->held_at(FileId{item.file_id()}) : kNoLsn;
+    request.set_other_lsn(std::max(request.other_lsn(), number(held_at)));
+    request.mutable_items()->Add(std::move(item));
+  }
   Bytes body;
   contents.append_to(body);
   const Instant now = state_->env.clock.now();

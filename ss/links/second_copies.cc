@@ -94,6 +94,7 @@ Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, std::vec
   answer.outcomes.assign(applied.outcomes().begin(), applied.outcomes().end());
   answer.holder = other.server();
   answer.other_half = true;
+  answer.holder_lsn = Lsn{applied.lsn()};
   for (const auto& outcome : answer.outcomes) {
     // What it refuses is for the name node to settle.
     if (outcome.outcome() == wire::ApplyOutcome::REFUSED) co_return fail(Code::kUnavailable, outcome.text());
@@ -115,6 +116,7 @@ Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, std:
   answer.outcomes.assign(reply->outcomes().begin(), reply->outcomes().end());
   answer.holder = reply->holder();
   answer.other_half = !reply->hinted();
+  answer.holder_lsn = Lsn{reply->holder_lsn()};
   co_return answer;
 }
 

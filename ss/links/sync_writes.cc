@@ -450,7 +450,7 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
     if (!checkpoint) file.readable = std::max(file.readable, version);
     if (answer.other_half) {
       if (held_by_other_.size() >= kHeldRememberedMax) held_by_other_.clear();
-      held_by_other_[pushed.file] = version;
+      held_by_other_[pushed.file] = {version, answer.holder_lsn};
     } else {
       held_by_other_.erase(pushed.file);
     }
@@ -461,14 +461,19 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
 }
 
 SyncWrites::Held SyncWrites::held(FileId file, Version version) const {
-  if (auto at = held_by_other_.find(file); at != held_by_other_.end() && version <= at->second) return Held::kByOtherHalf;
+  if (auto at = held_by_other_.find(file); at != held_by_other_.end() && version <= at->second.version) return Held::kByOtherHalf;
   auto at = files_.find(file);
   return at == files_.end() || version <= at->second.held ? Held::kNo : Held::kNotYet;
 }
 
+Lsn SyncWrites::held_at(FileId file) const {
+  const auto at = held_by_other_.find(file);
+  return at == held_by_other_.end() ? kNoLsn : at->second.at;
+}
+
 void SyncWrites::announced(FileId file, Version version) {
   auto at = held_by_other_.find(file);
-  if (at != held_by_other_.end() && version >= at->second) held_by_other_.erase(at);
+  if (at != held_by_other_.end() && version >= at->second.version) held_by_other_.erase(at);
 }
 
 Task<void> SyncWrites::look_at_limits() {

@@ -41,6 +41,7 @@ class SecondHolders {
     std::vector<wire::ApplyOutcome> outcomes;  // As many as versions.
     std::string holder;
     bool other_half = false;  // Not a hint.
+    Lsn holder_lsn = kNoLsn;  // How far the other half's log is durable with them.
   };
   virtual ~SecondHolders() = default;
   // Why no second holder can be had now; ok: one may.
@@ -90,6 +91,8 @@ class SyncWrites {
   // holder, worth a short wait. kNo: nothing to wait for (async, or kept as a hint).
   enum class Held : uint8_t { kNo, kNotYet, kByOtherHalf };
   Held held(FileId file, Version version) const;
+  // Of kByOtherHalf: an older copy of that half's folder has a shorter log than this.
+  Lsn held_at(FileId file) const;
   void announced(FileId file, Version version);
   // Whether a push is bringing it to the other half, or is about to, and none has failed.
   bool brings(FileId file, Version version) const;
@@ -156,7 +159,11 @@ class SyncWrites {
   SecondHolders* holders_;
   std::map<FileId, File> files_;
   // Up to which version the other half holds a file in this epoch, until that is announced.
-  std::unordered_map<FileId, Version> held_by_other_;  // Never iterated.
+  struct HeldByOther {
+    Version version;
+    Lsn at = kNoLsn;
+  };
+  std::unordered_map<FileId, HeldByOther> held_by_other_;  // Never iterated.
   std::string why_;           // The last push that failed.
   size_t small_pushes_ = 0;   // Under way,
   Epoch pushed_in_ = kNoEpoch;  // all in this epoch.
