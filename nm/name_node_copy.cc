@@ -10,6 +10,7 @@
 #include "common/wire/convert.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/failover/registration.h"
 #include "nm/name_node_session.h"
 #include "nm/raft/raft_node.h"
 #include "nm/rebuild/backup.h"
@@ -118,9 +119,16 @@ Task<Status> NameNode::check_newest(std::string server, Peer* peer, wire::Regist
         Code::kUnavailable,
         printable(server) + " did not say what it remembers of the name node: " + kept.error().message);
   }
-  if (catalogue_->is_behind(request, kept ? kept->mark() : wire::LogMark()))
-    co_return std::unexpected(noticed_copy(server));
-  co_return Status{};
+  if (!catalogue_->is_behind(request, kept ? kept->mark() : wire::LogMark())) co_return Status{};
+  // That server has vouched for this log already. What only this folder remembers happened elsewhere, and a
+  // merge would make its deletions and overwrites count here.
+  if (registration_->knows_other_start(request)) {
+    co_return fail(Code::kConflict,
+                   printable(server) +
+                       ": its data folder was used with another copy of this name node, as in a "
+                       "test of a restore; check --nm and --data");
+  }
+  co_return std::unexpected(noticed_copy(server));
 }
 
 Task<Result<wire::BackupReply>> NameNode::backup(wire::BackupRequest request, std::string user) {

@@ -47,6 +47,13 @@ Task<Status> Registration::no_other_runs(wire::RegisterRequest request) {
   co_return Status{};
 }
 
+bool Registration::knows_other_start(const wire::RegisterRequest& request) const {
+  const Server* known = catalogue_->server(request.server());
+  const auto last = registered_.find(request.server());
+  return known != nullptr && known->store_id == request.store_id() && last != registered_.end() &&
+         last->second.incarnation != request.incarnation();
+}
+
 // An older copy of its folder was put back.
 Task<void> Registration::tell_set_back(std::string name) {
   const auto [server, pair, partner, acting] = catalogue_->half(name);

@@ -32,6 +32,8 @@ class Registration {
   // `connection_number`: connections that came later have a greater one.
   Task<Result<wire::RegisterReply>> take(std::weak_ptr<Peer> connection, uint64_t connection_number,
                                          wire::RegisterRequest request);
+  // Whether another start of the same data folder, or of a copy of it, has registered here.
+  bool knows_other_start(const wire::RegisterRequest& request) const;
 
  private:
   Task<Status> no_other_runs(wire::RegisterRequest request);
