@@ -44,6 +44,16 @@ check 'a pair joins by token' until_true 30 both_in_sync
 understudy() { "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" "$@"; }
 check "a server's key is readable by its owner only" [ "$(stat -c %a "$cluster/ss1/server.pem")" = 600 ]
 refused 'a name that has a key' 1 '^error: UNAUTHENTICATED: ss1 has a key already' "$ss" --name ss1 --data "$folder/e4" --nm "$at" --join-token "$cluster/nm1/join-token"
+start other "$nm" --data "$cluster/other" --listen 127.0.0.1:0
+until_true 30 test -s "$cluster/other/join-token" -a -s "$cluster/other/address"
+end_by TERM ss1_backup
+cp "$cluster/ss1_backup/server.pem" "$folder/own.pem"
+refused "another cluster's token" 1 '^error: INVALID: this is cluster' "$ss" --name ss1_backup --data "$cluster/ss1_backup" \
+  --nm "$(cat "$cluster/other/address")" --join-token "$cluster/other/join-token"
+check 'leaves a server its certificate' cmp "$cluster/ss1_backup/server.pem" "$folder/own.pem"
+end_by TERM other
+start_ss ss1_backup
+check 'with which it returns' until_true 30 both_in_sync
 check 'no secret in a log' [ -z "$(grep -rlF "$(cut -d: -f4 "$cluster/nm1/join-token")" "$cluster"/*/log "$folder"/output.*)" ]
 
 # ---- Clients.

@@ -283,7 +283,8 @@ Task<Result<wire::HelloReply>> NameNode::hello(wire::HelloRequest request, Sessi
   if (!name_node || !request.has_name_node()) CO_RETURN_IF_ERROR(co_await until_somebody_leads());
   const std::string& cluster = catalogue_->cluster_id();
   if (!request.cluster_id().empty() && !cluster.empty() && request.cluster_id() != cluster) {
-    co_return fail(Code::kInvalid, "this is cluster " + cluster + ", not " + request.cluster_id());
+    co_return fail(Code::kInvalid, "this is cluster " + cluster + ", not " + printable(request.cluster_id()) +
+                                       "; check the name node's address, and that it runs on its own data folder");
   }
   if (name_node) CO_RETURN_IF_ERROR(greet_member(request, session));
   if (!latest_.came(request.client(), request.connection(), session->peer.get())) {

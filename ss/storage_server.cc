@@ -164,7 +164,7 @@ Task<Status> StorageServer::serve() {
 }
 
 Task<void> StorageServer::enroll() {
-  auto begun = co_await options_.enrollment->begin();
+  auto begun = co_await options_.enrollment->begin(state_->cluster_id);
   if (!begun) co_return end(begun.error());
   enrolled_ = true;
   changed_.notify_all();
@@ -174,7 +174,7 @@ Task<void> StorageServer::enroll() {
 Task<void> StorageServer::watch_token() {
   for (;;) {
     co_await sleep_for(env_, kLookForToken);
-    if (!link_->registered()) co_await options_.enrollment->rejoin_if_told();
+    if (!link_->registered()) co_await options_.enrollment->rejoin_if_told(state_->cluster_id);
   }
 }
 

@@ -31,7 +31,7 @@ Task<void> run_peer(std::shared_ptr<Peer> peer) { co_await peer->run(); }
 
 Enrollment::Enrollment(Env& env, EnrollmentOptions options, TlsNet* tls) : env_(env), options_(std::move(options)), tls_(tls) {}
 
-Task<Status> Enrollment::begin() {
+Task<Status> Enrollment::begin(std::string cluster_id) {
   Status loaded = co_await load();
   if (!loaded && loaded.error().code != Code::kNotFound) co_return loaded;
   CO_ASSIGN_OR_RETURN(auto token, co_await read_token());
@@ -46,7 +46,7 @@ Task<Status> Enrollment::begin() {
   Duration backoff = kBackoffMin;
   for (size_t turn = 0;; ++turn) {
     const Address address = options_.name_nodes[turn % options_.name_nodes.size()];
-    Status joined = co_await join(address, *token);
+    Status joined = co_await join(address, *token, cluster_id);
     bool passing = !joined && (joined.error().code == Code::kUnavailable || joined.error().code == Code::kNoSpace);
     if (joined || !passing) co_return joined;
     if (turn == options_.name_nodes.size()) log_warning("no name node gives this server a certificate, trying on: " + joined.error().to_string());
@@ -120,7 +120,7 @@ Task<Result<std::optional<JoinToken>>> Enrollment::read_token() {
   co_return std::move(*token);
 }
 
-Task<Status> Enrollment::join(Address address, JoinToken token) {
+Task<Status> Enrollment::join(Address address, JoinToken token, std::string cluster_id) {
   // Nothing is shown yet, and nobody believed but the authority that the token names. The key of an earlier
   // try is kept, and kept on disk: the name belongs to it if that one's answer was lost.
   Bytes key = private_key_;
@@ -144,19 +144,20 @@ Task<Status> Enrollment::join(Address address, JoinToken token) {
   hello.set_protocol_version(kProtocolVersion);
   hello.set_role(wire::HelloRequest::STORAGE_SERVER);
   hello.set_name(options_.name);
+  hello.set_cluster_id(std::move(cluster_id));
   auto greeted = co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kTimeout);
   if (!greeted) co_return std::unexpected(greeted.error());
   co_return co_await ask(peer.get(), std::move(key), std::move(token));
 }
 
-Task<void> Enrollment::rejoin_if_told() {
+Task<void> Enrollment::rejoin_if_told(std::string cluster_id) {
   auto token = co_await read_token();
   if (!token || !*token || tls_->credentials()->believes((*token)->authority)) co_return;
   const TlsMaterial before = tls_->credentials()->material();
   for (const Address& address : options_.name_nodes) {
     joining_ = true;
     ++shown_;
-    Status joined = co_await join(address, **token);
+    Status joined = co_await join(address, **token, cluster_id);
     joining_ = false;
     if (joined) co_return log_info("joined the cluster's new authority, as " + options_.token_file + " says");
     // Nobody else is locked out meanwhile.

@@ -32,11 +32,11 @@ class Enrollment {
   Enrollment(Env& env, EnrollmentOptions options, TlsNet* tls);
 
   // Ends when there is a certificate that can be shown. Waits for a name node if it must; an error is for
-  // good, with what to do about it.
-  Task<Status> begin();
+  // good, with what to do about it. `cluster_id`: of the data folder, if it has one; no other cluster is joined.
+  Task<Status> begin(std::string cluster_id);
   // While no name node is in reach: whether the token file names another authority than those believed, as when the
   // cluster's was lost; then it joins again with it. The file is only looked at.
-  Task<void> rejoin_if_told();
+  Task<void> rejoin_if_told(std::string cluster_id);
   // Over a registered connection, when it is time or the authorities changed.
   Task<void> renew_if_due(Peer* name_node);
   // Of a heartbeat's answer.
@@ -54,7 +54,7 @@ class Enrollment {
  private:
   Task<Status> load();
   Task<Result<std::optional<JoinToken>>> read_token();
-  Task<Status> join(Address address, JoinToken token);
+  Task<Status> join(Address address, JoinToken token, std::string cluster_id);
   Task<Status> ask(Peer* name_node, Bytes private_key, std::optional<JoinToken> token);
   Task<Status> renew(Peer* name_node);
   Status use(Bytes private_key, std::vector<Bytes> certificates);
