@@ -59,6 +59,23 @@ check "and its understudy's" as_unit understudy-ss@.service two ss1_backup
 before=$(state)
 check "it is set up again" set_up
 check "which changes nothing" test "$(state)" = "$before"
+line_of() { grep -o 'join .*' "$1"; }
+other_cluster() { "$bin/understudy" setup --root "$folder/other" --address 127.0.0.1 --port 0 >"$folder/said.other"; }
+# mistyped TOKEN: nobody answers at that address, and who has waited long enough interrupts it.
+mistyped() {
+  "$bin/understudy" join 127.0.0.1:1 "$1" --root "$folder/five" --port 0 &
+  until_true 20 test -s "$folder/five/var/lib/understudy/ss1_backup/server.pem"
+  local begun=$?
+  kill $! && wait $!
+  return $begun
+}
+check "another cluster is set up" other_cluster
+read -ra other < <(line_of "$folder/said.other")
+token=$(cat "$folder/two/etc/understudy/ss1_backup.token")
+check "whose line the second machine refuses" refused 'belongs to the cluster at' "$bin/understudy" "${other[@]}" --root "$folder/two" --port 0
+check "and keeps its token" test "$(cat "$folder/two/etc/understudy/ss1_backup.token")" = "$token"
+check "a machine is given a wrong address" mistyped "${other[2]}"
+check "and joins with the right one" timeout 30 "$bin/understudy" "${other[@]}" --root "$folder/five" --port 0
 check "a token that is none is refused" refused 'join token' "$bin/understudy" join 127.0.0.1:1 nonsense --root "$folder/three"
 check "and nothing was begun" test ! -e "$folder/three"
 # A port that somebody has: one line, and no settings that the next try would meet.

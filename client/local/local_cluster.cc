@@ -503,6 +503,25 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
   return cluster;
 }
 
+bool stop_server(const std::string& folder, const std::string& name, Duration patience) {
+  auto pid = find_server(folder, program_of(name));
+  if (!pid) return false;
+  // The second signal ends it at once: what it acknowledged is on its disk. The last one is for a process that hangs.
+  std::vector<int> signals = {SIGKILL, SIGTERM, SIGTERM};
+  auto limit = std::chrono::steady_clock::now();
+  while (is_server_of(*pid, folder, program_of(name))) {
+    if (!signals.empty() && std::chrono::steady_clock::now() >= limit) {
+      kill(*pid, signals.back());
+      signals.pop_back();
+      limit += signals.size() == 2 ? patience : Duration(kSecondSignalLimit);
+    }
+    std::this_thread::sleep_for(5ms);
+  }
+  // Its threads may hold the folder a moment longer.
+  (void)wait_for_folder(folder);
+  return true;
+}
+
 Result<std::vector<std::string>> stop_cluster(const std::string& folder, Duration patience) {
   fs::path data = absolute_folder(folder);
   std::vector<std::string> stopped;
@@ -518,22 +537,7 @@ Result<std::vector<std::string>> stop_cluster(const std::string& folder, Duratio
     if (access((data / name / "pid").c_str(), R_OK) != 0 && errno == EACCES) {
       return fail(Code::kDenied, (data / name).string() + " is another user's; stop it as that one");
     }
-    auto pid = find_server(data / name, program_of(name));
-    if (!pid) continue;
-    // The second signal ends it at once: what it acknowledged is on its disk. The last one is for a process that hangs.
-    std::vector<int> signals = {SIGKILL, SIGTERM, SIGTERM};
-    auto limit = std::chrono::steady_clock::now();
-    while (is_server_of(*pid, data / name, program_of(name))) {
-      if (!signals.empty() && std::chrono::steady_clock::now() >= limit) {
-        kill(*pid, signals.back());
-        signals.pop_back();
-        limit += signals.size() == 2 ? patience : Duration(kSecondSignalLimit);
-      }
-      std::this_thread::sleep_for(5ms);
-    }
-    // Its threads may hold the folder a moment longer.
-    (void)wait_for_folder(data / name);
-    stopped.push_back(name);
+    if (stop_server((data / name).string(), name, patience)) stopped.push_back(name);
   }
   return stopped;
 }

@@ -51,6 +51,8 @@ Result<std::vector<std::string>> stop_cluster(const std::string& data, Duration 
 // error with its own last words.
 Result<Address> start_server(const std::string& folder, const std::string& name, std::vector<std::string> arguments,
                              const std::string& as_user = {});
+// False: it did not run.
+bool stop_server(const std::string& folder, const std::string& name, Duration patience);
 // Where the server of that folder listens, if it runs.
 std::optional<Address> address_of_running(const std::string& folder, const std::string& name);
 // DIR/cluster.json, by which clients find the cluster. `ca`: whom to believe, where the folder does not tell.

@@ -19,6 +19,7 @@
 #include "client/local/local_cluster.h"
 #include "client/shell/options.h"
 #include "common/base/amounts.h"
+#include "common/base/path.h"
 #include "common/tls/certificates.h"
 #include "common/tls/join_token.h"
 
@@ -184,6 +185,13 @@ class Machine {
     if (!address && is_new) fs::remove(config_file, error);
     return address;
   }
+  void stop(const std::string& name, const std::string& unit) {
+    if (has_systemd()) {
+      (void)systemctl({"--quiet", "stop", unit});
+    } else {
+      stop_server((data() / name).string(), name, kStartedWithin);
+    }
+  }
 
  private:
   Result<Address> start_here(const std::string& name, const fs::path& config_file) {
@@ -306,19 +314,46 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   return done;
 }
 
+std::string text_of(const fs::path& path) {
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  return text.str();
+}
+
+// An earlier `join` may have left settings that name another name node.
+Status meet_earlier_join(Machine& machine, const Wanted& wanted, const fs::path& server_file,
+                         const fs::path& token_file, const std::string& unit) {
+  std::string settings = text_of(server_file);
+  const size_t line = settings.find("\nnm=");
+  if (line == settings.npos) return {};
+  const size_t begin = line + 4, size = settings.find('\n', begin) - begin;
+  const std::string earlier = settings.substr(begin, size);
+  if (earlier == wanted.name_node) return {};
+  if (!text_of(machine.data() / wanted.name / "server.pem").contains(kPemCertificate)) {
+    machine.stop(wanted.name, unit);
+    return machine.write(server_file, settings.replace(begin, size, wanted.name_node));
+  }
+  if (ca_word(first_line_of(token_file)) == ca_word(wanted.token) || earlier.contains(wanted.name_node))
+    return {};
+  return fail(Code::kConflict, wanted.name + " belongs to the cluster at " + printable(earlier) +
+                                   "; give another --name, or change " + server_file.string() +
+                                   " if that name node has moved");
+}
+
 Result<MachineSetUp> join(const Wanted& wanted) {
   Machine machine(wanted.root);
   RETURN_IF_ERROR(machine.prepare());
   const fs::path token_file = machine.config() / (wanted.name + ".token");
+  const fs::path server_file = machine.config() / (wanted.name + ".conf");
+  const std::string unit = "understudy-ss@" + wanted.name + ".service";
+  RETURN_IF_ERROR(meet_earlier_join(machine, wanted, server_file, token_file, unit));
   RETURN_IF_ERROR(machine.write_secret(token_file, wanted.token + "\n"));
   const uint64_t port = wanted.port.value_or(kPort + 1);
-  const fs::path server_file = machine.config() / (wanted.name + ".conf");
   // On all addresses: the name node sees by which one others reach it.
   const std::string settings = std::string(kHeading) + "nm=" + wanted.name_node +
                                "\njoin-token=" + token_file.string() +
                                "\nlisten=0.0.0.0:" + std::to_string(port) + "\n" + metrics_line(port);
-  auto started =
-      machine.start(wanted.name, server_file, settings, "understudy-ss@" + wanted.name + ".service");
+  auto started = machine.start(wanted.name, server_file, settings, unit);
   if (!started) {
     std::error_code error;
     if (!fs::exists(server_file)) fs::remove(token_file, error);
