@@ -190,6 +190,39 @@ TEST_F(ShortWays, OneSlowAnswerCostsOneQuestionToTheNameNode) {
   }
 }
 
+struct CountedLogins final : client::TokenKeeper {
+  void keep(const std::string&, const Bytes&) override { ++count; }
+  void forget(const std::string&) override {}
+  void choose(const std::string&) override {}
+  void password_changed(const std::string&) override {}
+  int count = 0;
+};
+
+Task<void> look_up_root(client::Session* session, int* found) {
+  *found += (co_await session->look_up("/", false)).has_value();
+}
+
+Task<int> look_ups_at_once(Env& env, client::SessionOptions options, int count) {
+  client::Session session(env, std::move(options));
+  int found = 0;
+  TaskGroup all(env.executor);
+  for (int n = 0; n < count; ++n) all.spawn(look_up_root(&session, &found));
+  co_await all.join();
+  co_return found;
+}
+
+TEST_F(ShortWays, RequestsThatFindTheirSessionOverShareOneLogIn) {
+  start({}, {"--session-life", "1m"});
+  perform("WHOAMI");
+  world_.run_for(2min);
+  SimClient& alice = cluster_.client("alice");
+  client::SessionOptions options = alice.session().options();
+  CountedLogins logins;
+  options.keeper = &logins;
+  EXPECT_EQ(alice.await(look_ups_at_once(alice.env(), options, 20), 5min), 20);
+  EXPECT_EQ(logins.count, 1);
+}
+
 TEST_F(ShortWays, ATreeNeedsNoNeighbours) {
   start();
   make_tree("/t");

@@ -122,22 +122,30 @@ Task<Status> Account::set_password(std::string user, std::string old_password, s
   co_return co_await entering;
 }
 
+// By the password. One log-in serves all requests that wait for it: each costs the name node a slow hash.
+Task<Status> Account::replace_token(Bytes refused) {
+  const uint64_t before = replacements_;
+  co_await replacing_.acquire(1);
+  const SemaphoreTurn turn(&replacing_);
+  if (options_->token != refused) co_return Status{};
+  if (replacements_ == before) {
+    auto entering = login(options_->user, options_->password);
+    replaced_ = co_await entering;
+    ++replacements_;
+  }
+  co_return replaced_;
+}
+
 Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience) {
   auto renewing = renew_in_time();
   co_await renewing;
-  if (options_->token.empty() && !options_->password.empty()) {
-    auto entering = login(options_->user, options_->password);
-    CO_RETURN_IF_ERROR(co_await entering);
-  }
+  if (options_->token.empty() && !options_->password.empty()) CO_RETURN_IF_ERROR(co_await replace_token({}));
   Bytes token = options_->token;
   auto asking = name_nodes_->ask(type, request, patience);
   auto answer = co_await asking;
   bool refused = !answer && answer.error().code == Code::kUnauthenticated;
   if (!refused || options_->password.empty()) co_return answer;
-  if (token == options_->token) {
-    auto entering = login(options_->user, options_->password);
-    CO_RETURN_IF_ERROR(co_await entering);
-  }
+  CO_RETURN_IF_ERROR(co_await replace_token(std::move(token)));
   auto again = name_nodes_->ask(type, std::move(request), patience);
   co_return co_await again;
 }

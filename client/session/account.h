@@ -8,6 +8,7 @@
 #include "client/session/name_nodes.h"
 #include "client/session/request_numbers.h"
 #include "client/session/session_options.h"
+#include "common/env/sync.h"
 #include "common/wire/identity.pb.h"
 
 namespace understudy::client {
@@ -38,6 +39,7 @@ class Account {
  private:
   void take_token(const Bytes& token);
   Task<Status> enter(wire::LoginRequest request);
+  Task<Status> replace_token(Bytes refused);
   int64_t now_us() const { return env_.clock.wall().time_since_epoch().count(); }
 
   Env& env_;
@@ -48,6 +50,9 @@ class Account {
   std::function<void()> entered_;
   int64_t renew_at_us_ = INT64_MAX;  // By this machine's clock; about is enough.
   bool entering_ = false;
+  Semaphore replacing_{env_.executor, 1};
+  uint64_t replacements_ = 0;  // That have ended,
+  Status replaced_;            // and how the last one did.
 };
 
 }  // namespace understudy::client
