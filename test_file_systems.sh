@@ -26,6 +26,30 @@ all_run() { for server in nm1 ss1 ss1_backup; do ! ended "$(pid_of $server)" || 
 mkdir "$folder/tree"
 for n in 1 2 3 4 5 6 7 8 9; do head -c 3000000 /dev/urandom >"$folder/tree/$n"; done
 
+# A disk inside a tree goes away while its first file is being read.
+pulled_from_tree() {
+  local client status
+  "$bin/understudy" --data "$cluster" -q SYNC --delete "$folder/home" /home 2>"$folder/said" &
+  client=$!
+  until ls -l "/proc/$client/fd" | grep -q 'photos/[1-9]'; do kill -0 $client || return 1; done
+  kill -STOP $client && umount -l "$folder/home/photos" && kill -CONT $client
+  wait $client
+  status=$?
+  cat "$folder/said"
+  [ $status = 1 ] && grep -q 'photos: its disk went away' "$folder/said"
+}
+mkdir -p "$folder/home/photos"
+if mount -t tmpfs none "$folder/home/photos"; then
+  cluster=$folder/on-a-plain-disk
+  check 'a cluster starts' understudy up
+  mkdir "$folder/home/photos/old" && echo old >"$folder/home/photos/old/one"
+  check 'a tree with a disk in it is stored' understudy SYNC "$folder/home" /home
+  for n in 1 2 3 4 5; do for file in "$folder"/tree/*; do cp "$file" "$folder/home/photos/$n${file##*/}"; done; done
+  check 'that this disk goes away is an error' pulled_from_tree
+  check 'and nothing of it is deleted' understudy READ /home/photos/old/one
+  stop_all
+fi
+
 if plug_in btrfs 320M; then
   cluster=$disk/cluster
   check 'a cluster starts on btrfs' understudy up

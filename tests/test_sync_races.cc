@@ -255,6 +255,54 @@ TEST_F(SyncRace, ACommandThatWroteSomethingDoesNotSayThatNothingChanged) {
   EXPECT_THAT(syncing.output(), Not(HasSubstr("nothing was changed")));
 }
 
+TEST_F(SyncRace, NoLocalLinkThatAppearsIsFollowed) {
+  file("/secret/c", "secret");
+  file("/secret/deep/d", "secret");
+  file("/secret/big", Bytes(3 << 20, 's'));
+  int refused = 0;
+  for (int moment = 0; moment < 12; ++moment) {
+    const std::string in = fmt::format("/in{}", moment), tree = fmt::format("/t{}", moment);
+    for (const char* name : {"/c", "/sub/c", "/sub/deep/d"}) file(in + name, "own");
+    for (const char* name : {"/big", "/sub/big"}) file(in + name, some_bytes(1, 3 << 20));
+    world_.run_for(3s);
+    slow_down("nm");
+    auto& syncing = cluster_.client("alice").begin(fmt::format("SYNC {} {}", in, tree));
+    world_.run_for(moment * 500ms + 100ms);
+    for (const std::string name : {"/c", "/big", "/sub"}) {
+      ASSERT_TRUE(disk().rename(in + name, in + "-old" + name.substr(1)));
+      ASSERT_TRUE(disk().make_link(name == "/sub" ? "/secret" : "/secret" + name, in + name));
+    }
+    until_ended(syncing);
+    world_.net().clear_link("alice", "nm");
+    for (const char* name : {"/c", "/big", "/sub/c", "/sub/big", "/sub/deep/d"}) {
+      const std::string stored = run("READ " + tree + name).output();
+      EXPECT_FALSE(stored.starts_with("secret") || stored.starts_with("sssss")) << moment << name;
+    }
+    refused += syncing.status() == 1 && syncing.output().contains("became a link meanwhile");
+  }
+  EXPECT_GT(refused, 0);
+}
+
+TEST_F(SyncRace, WhatWentAwayWithAHalfIsSentAgain) {
+  does("SYNC /in /t");
+  does("WAIT");
+  file("/in/a", "changed");
+  file("/in/new", "new");
+  world_.run_for(3s);
+  // It dies when the versions are announced, and not yet copied.
+  world_.pause(*world_.find_process("ss1_backup"));
+  does("SYNC /in /t");
+  world_.run_for(500ms);
+  for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));
+  cluster_.start("ss1_backup");
+  world_.run_for(10s);
+  ASSERT_THAT(run("READ /t/new", "bob").output(), HasSubstr("only on the half of ss1 that is away"));
+  EXPECT_THAT(does("SYNC /in /t"), HasSubstr("3 files unchanged"));
+  EXPECT_EQ(run("READ /t/a", "bob").output(), "changed");
+  EXPECT_EQ(run("READ /t/new", "bob").output(), "new");
+  EXPECT_THAT(does("SYNC /in /t"), HasSubstr("5 files unchanged"));
+}
+
 TEST_F(SyncRace, ADiskThatIsPulledOutDeletesNothing) {
   does("PUT -r /in /t");
   file("/stick/big", some_bytes(1, 8 << 20));

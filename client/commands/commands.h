@@ -20,9 +20,10 @@ Task<Status> run_delete(Shell* shell, Command command);
 // Written so short a while ago that the next write might not show in its time.
 bool is_young(Env& env, const FileInfo& info);
 // A local file as the newest version. One that changes while it is read is read again, up to three times; changed: it did so
-// to the end, and is stored as it was read. whole: with its time, and its mode unless `options` have one.
-Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options, bool whole,
-                                                bool* changed);
+// to the end, and is stored as it was read. One `of_tree` keeps its time, and its mode unless `options` have one.
+class SourceTree;
+Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options,
+                                                const SourceTree* of_tree, bool* changed);
 Status changed_meanwhile(const std::string& local);
 // info.cc
 Task<Status> run_info(Shell* shell, Command command);

@@ -1,5 +1,6 @@
 // CREATE, READ, PUT, GET, APPEND, DELETE.
 #include "client/commands/commands.h"
+#include "client/files/source_tree.h"
 #include "common/base/chunk_hash.h"
 
 namespace understudy::client {
@@ -23,12 +24,12 @@ std::string missing_words(const ReadAnswer& answer) {
 
 void note_whose(Shell* shell, const ReadAnswer& answer) {
   if (answer.lost) {
-    shell->out.note("note: version " + answer.lost.to_string() + ", which you saw, was lost with a disk (EVENTS and INFO tell); this is version " +
+    shell->out.urgent_note("note: version " + answer.lost.to_string() + ", which you saw, was lost with a disk (EVENTS and INFO tell); this is version " +
                     answer.version.to_string());
   }
   if (answer.newer_waits) shell->out.note("note: a newer version waits for a second machine, and can be read as soon as it has one");
   if (answer.linearizable) {
-    if (answer.newer_away) shell->out.note("note: this is version " + answer.version.to_string() + "; " + missing_words(answer));
+    if (answer.newer_away) shell->out.urgent_note("note: this is version " + answer.version.to_string() + "; " + missing_words(answer));
     return;
   }
   shell->out.note("note: " + answer.server + " answered with version " + answer.version.to_string() +
@@ -114,12 +115,12 @@ Task<Status> run_put(Shell* shell, Command command) {
     bar.set_total(info->size_bytes);
   }
   auto uploading = local == "-" ? shell->session.upload(path, &input, options)
-                                : put_local_file(shell, local, path, options, /*whole=*/false, &changed);
+                                : put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed);
   auto reply = co_await uploading;
   if (!reply && reply.error().code == Code::kIsFolder && local != "-") {
     // Into it, as MOVE does.
     CO_ASSIGN_OR_RETURN(path, resolve_path(path, last_name(local)));
-    auto within = put_local_file(shell, local, path, options, /*whole=*/false, &changed);
+    auto within = put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed);
     reply = co_await within;
   }
   if (!reply) co_return std::unexpected(std::move(reply).error());
@@ -136,17 +137,18 @@ bool is_young(Env& env, const FileInfo& info) {
   return age >= Duration(0) && age < kTimeStep;
 }
 
-Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options, bool whole,
-                                                bool* changed) {
+Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options,
+                                                const SourceTree* of_tree, bool* changed) {
+  auto open = [&] { return of_tree != nullptr ? of_tree->open_file(local) : FileSource::open(shell->env, local); };
   const std::optional<uint32_t> mode = options.attributes.mode;
   for (int left = 2;; --left) {
-    CO_ASSIGN_OR_RETURN(auto source, FileSource::open(shell->env, local));
+    CO_ASSIGN_OR_RETURN(auto source, open());
     if (is_young(shell->env, source->info())) {
       auto rest = sleep_for(shell->env, kTimeStep);
       co_await rest;
-      CO_ASSIGN_OR_RETURN(source, FileSource::open(shell->env, local));
+      CO_ASSIGN_OR_RETURN(source, open());
     }
-    if (whole) options.attributes = {mode.value_or(source->info().mode), source->info().attributes().modified};
+    if (of_tree != nullptr) options.attributes = {mode.value_or(source->info().mode), source->info().attributes().modified};
     if (left == 0) source->take_as_it_is();
     auto uploading = shell->session.upload(path, source.get(), options);
     auto reply = co_await uploading;

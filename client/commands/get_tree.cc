@@ -170,7 +170,7 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
     const bool stays = here && may_be_newer(*here, *downloaded, newest);
     if (stays && !downloaded->newer_away) downloaded->newer_away = listed;
     if (downloaded->newer_away) {
-      tree->shell->out.note(
+      tree->shell->out.urgent_note(
           "note: " + printable_whole(remote) + ": " + missing_words(*downloaded) + "; " +
           (stays ? "the local file stays" : "this is version " + downloaded->version.to_string()));
     }

@@ -86,6 +86,9 @@ void append_page(FolderPage page, StoredFolder* into) {
   for (uint32_t lost : page.lost()) {
     if (before + lost < into->size()) (*into)[before + lost].info.size_bytes = UINT64_MAX;
   }
+  for (uint32_t absent : page.absent()) {
+    if (before + absent < into->size()) (*into)[before + absent].absent = true;
+  }
 }
 
 Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders) {

@@ -29,6 +29,7 @@ struct PutFolder {
   Attributes there;                             // In the store, of the topmost.
   bool top = false;
   DiskTraits traits{};  // Of one that the store has.
+  uint64_t device = 0;  // Until it is listed, that of the folder above.
 };
 
 // A file or a link that is to be written.
@@ -91,7 +92,7 @@ class PutTree {
   Task<void> put(PutEntry entry);
   Task<void> replace_other_kinds();
   Task<void> replace_folders();
-  void check_top(const std::string& local);
+  void check_disks(const std::string& top);
   void would_put(const std::string& local, const std::string& remote);
   Task<Status> put_if_other(PutEntry entry, DiskTraits traits, ListedFile listed);
   Task<void> put_link(std::string local, FileInfo info, std::string remote);
@@ -112,6 +113,8 @@ class PutTree {
   // can.
   const bool deletes_last_ = !options_.dry_run || !unsettled_.empty();
   std::vector<Extras> extras_;
+  std::map<std::string, uint64_t>
+      mounted_;  // Folders that are disks of their own, with the device above each.
   Session::InTree in_tree_;
   Shell* shell_;
   Disk& disk_;
@@ -245,11 +248,16 @@ Task<Status> PutTree::remove_extra_folder(std::string remote) {
 }
 
 // A disk that goes away takes all that is on it along, and leaves an empty folder at the most.
-void PutTree::check_top(const std::string& local) {
+void PutTree::check_disks(const std::string& top) {
   if (tree_.gone == 0) return;
-  auto names = disk_.list(local);
-  if (names && !names->empty()) return;
-  tree_.check(local, fail(Code::kNotFound, "all that was in it vanished while it was read"));
+  const size_t before = tree_.failures.size();
+  for (const auto& [local, above] : mounted_) {
+    if (auto now = tree_.source->open_folder(local); !now || (*now)->device() == above)
+      tree_.check(local, fail(Code::kNotFound, "its disk went away while it was read"));
+  }
+  if (auto names = disk_.list(top); !names || names->empty())
+    tree_.check(top, fail(Code::kNotFound, "all that was in it vanished while it was read"));
+  if (tree_.failures.size() == before) return;
   extras_.clear();
   over_folders_.clear();
 }
@@ -316,7 +324,10 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     info = folder->traits.completed(std::move(info), there->info.attributes);
     if (!folder->traits.modes) mode = there->info.attributes.mode;
   }
-  const Difference differs = there ? difference(entry_of(info), there->info) : Difference::kContent;
+  Difference differs = there ? difference(entry_of(info), there->info) : Difference::kContent;
+  // The half that has it may never return.
+  const bool absent = there && there->absent && differs != Difference::kKind;
+  if (absent) differs = Difference::kContent;
   const auto kind_there = there ? there->kind : wire::KIND_NONE;
   std::string_view kind_here = "file";
   if (info.kind == FileInfo::Kind::kFolder) kind_here = "folder";
@@ -333,7 +344,8 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
                        " is the data folder of a server or cluster; left out");
       co_return;
     }
-    PutFolder deeper{.local = local, .remote = remote, .attributes = info.attributes()};
+    PutFolder deeper{
+        .local = local, .remote = remote, .attributes = info.attributes(), .device = folder->device};
     if (differs == Difference::kKind) deeper.in_the_way = kind_there;
     if (there && differs != Difference::kKind) deeper.id = there->id;
     if (options_.dry_run && deeper.id == 0) tree_.would("make", remote);
@@ -347,7 +359,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
   const bool is_file = info.kind == FileInfo::Kind::kFile;
   const bool sized_alike = there && there->info.size_bytes == info.size_bytes;
   const bool look = is_file && differs != Difference::kKind && there && !there->pending && sized_alike &&
-                    (there->unsure || options_.checksum);
+                    !absent && (there->unsure || options_.checksum);
   if (differs == Difference::kNone && !look && !there->pending) {
     if (is_file) tree_.unchanged_file(info.size_bytes);
     if (!is_file) ++tree_.links;
@@ -423,7 +435,8 @@ Task<void> PutTree::replace_folders() {
 }
 
 Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
-  auto names = disk_.list(folder.local);
+  const auto open = tree_.source->open_folder(folder.local);
+  auto names = open ? (*open)->list() : std::unexpected(open.error());
   if (!names) {
     // Nothing in it can be compared, so nothing of it is removed.
     Status listed = std::unexpected(std::move(names).error());
@@ -437,6 +450,8 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     co_return;
   }
   ++tree_.folders;
+  const uint64_t above = std::exchange(folder.device, (*open)->device());
+  if (!folder.top && folder.device != above) mounted_[folder.local] = above;
   if (!there.empty()) folder.traits = tree_.disks.traits_of(folder.local);
   auto next = there.begin();
   std::vector<const StoredEntry*> extra;
@@ -451,7 +466,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
       tree_.check(local, fail(Code::kInvalid, why.substr(std::min(why.size(), why.find(": ") + 2))));
       continue;
     }
-    auto info = disk_.info(local);
+    auto info = (*open)->info(name);
     if (!info) {
       tree_.check(local, tree_.unless_vanished_here(local, std::unexpected(std::move(info).error())));
     } else if (info->kind == FileInfo::Kind::kOther) {
@@ -544,6 +559,7 @@ Task<void> PutTree::finish_all() {
 Task<Status> PutTree::run(PutFolder top) {
   const std::string path = top.remote, local = top.local;
   in_tree_.set_id(top.id);
+  tree_.source.emplace(shell_->env, local);
   if (options_.renames && top.id != 0) {
     const FolderPair both{.local = local, .remote = path, .id = top.id};
     co_await follow_renames(&tree_, both, nullptr, unsettled_);
@@ -573,7 +589,7 @@ Task<Status> PutTree::run(PutFolder top) {
   }
   next.reset();
   co_await finish_all();
-  check_top(local);
+  check_disks(local);
   tree_.stop_for_away_pairs();
   co_await replace_folders();
   for (std::span<const Extras> left = extras_; !left.empty() && !tree_.stopped;) {

@@ -18,7 +18,7 @@ Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::st
   if (tree->stopped) co_return Status{};
   bool changed = false;
   auto putting =
-      put_local_file(shell, local, std::move(remote), std::move(options), /*whole=*/true, &changed);
+      put_local_file(shell, local, std::move(remote), std::move(options), &*tree->source, &changed);
   auto reply = co_await putting;
   if (!reply) co_return tree->unless_vanished_here(local, std::unexpected(std::move(reply).error()));
   tree->moved(reply->size_bytes());
@@ -46,7 +46,7 @@ Task<void> SmallFiles::flush() {
 Task<void> SmallFiles::read(Gathered* file) {
   co_await tree_->open_files.acquire(1);
   const SemaphoreTurn turn(&tree_->open_files);
-  auto source = FileSource::open(shell_->env, file->local);
+  auto source = tree_->source->open_next_file(file->local);
   if (!source) {
     file->read = std::unexpected(std::move(source).error());
     co_return;

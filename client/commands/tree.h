@@ -8,6 +8,7 @@
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
 #include "client/files/disk_traits.h"
+#include "client/files/source_tree.h"
 #include "client/session/half_away.h"
 #include "client/session/patience.h"
 #include "common/env/folder.h"
@@ -160,7 +161,8 @@ struct Tree {
         .count("unchanged", unchanged)
         .count("removed", removed)
         .count("vanished", gone)
-        .count("renamed", renamed);
+        .count("renamed", renamed)
+        .count("outdated", outdated);
     const bool nothing = files + folders + links == 0;
     if (!stopped && !(nothing && failures.size() == 1)) {
       std::string text = fmt::format("{} {}: {}, {}, {}, {}", what, printable(path), counted(files, "file"),
@@ -189,6 +191,7 @@ struct Tree {
   LineWindow reads;
   ProgressBar bar;
   LocalDisks disks;
+  std::optional<SourceTree> source;  // On the way into the store.
   AwayPairs away;
   std::vector<Error> failures;     // Of single entries.
   std::optional<Error> stopped;    // What ends it all.

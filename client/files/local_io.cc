@@ -128,7 +128,7 @@ Result<std::unique_ptr<FileSource>> FileSource::open(Env& env, std::string path)
   }
   auto file = env.disk.open(path, OpenMode::kRead);
   if (!file) return std::unexpected(std::move(file).error());
-  return std::unique_ptr<FileSource>(new FileSource(env, std::move(path), *std::move(file), *std::move(info)));
+  return std::make_unique<FileSource>(env, std::move(path), *std::move(file), *std::move(info));
 }
 
 Task<Result<Bytes>> FileSource::read(uint64_t offset, uint32_t size) {

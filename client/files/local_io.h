@@ -63,6 +63,9 @@ class FileSource : public Source {
  public:
   // NOT_FOUND, IS_FOLDER, or the system's words.
   static Result<std::unique_ptr<FileSource>> open(Env& env, std::string path);
+  // `info`: from before it was opened.
+  FileSource(Env& env, std::string path, std::unique_ptr<File> file, FileInfo info)
+      : env_(env), path_(std::move(path)), file_(std::move(file)), info_(std::move(info)), changed_at_(changed_at()) {}
   Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override;
   const FileInfo& info() const { return info_; }
   // Whether somebody wrote the file while it was read, as was seen at its end: then that read is refused with CONFLICT,
@@ -71,8 +74,6 @@ class FileSource : public Source {
   void take_as_it_is() { as_it_is_ = true; }
 
  private:
-  FileSource(Env& env, std::string path, std::unique_ptr<File> file, FileInfo info)
-      : env_(env), path_(std::move(path)), file_(std::move(file)), info_(std::move(info)), changed_at_(changed_at()) {}
   std::optional<FileTime> changed_at() const;
   bool is_as_before() const;
   Env& env_;

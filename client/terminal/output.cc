@@ -31,7 +31,10 @@ void Output::done(std::string_view text, const Json& object) {
 }
 
 void Output::note(std::string_view text) {
-  if (quiet_) return;
+  if (!quiet_) urgent_note(text);
+}
+
+void Output::urgent_note(std::string_view text) {
   flush();
   wipe_progress();
   console_.write(Console::Stream::kError, wrapped(text, console_.columns(Console::Stream::kError)) + "\n");

@@ -40,6 +40,8 @@ class Output {
   void done(std::string_view text, const Json& object);
   // To standard error, unless -q.
   void note(std::string_view text);
+  // With -q too: what was read is known not to be what was written last.
+  void urgent_note(std::string_view text);
   void error(const Error& error);
   // False once standard output takes nothing more (its reader has gone).
   bool flush();

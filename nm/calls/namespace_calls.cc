@@ -82,6 +82,14 @@ wire::Location NamespaceCalls::location(const Node& node, const std::string& use
   return location;
 }
 
+// Of its newest announced version.
+bool NamespaceCalls::is_only_on_other_half(const Node& file) {
+  const auto [pair, acting, other] = catalogue_->halves(file.pair);
+  if (acting == nullptr || other == nullptr || catalogue_->lag(acting->id).jobs == 0) return false;
+  const auto lacking = catalogue_->job(acting->id, file.id);
+  return lacking && lacking->to && lacking->to >= file.announced && lacking->kind != JobKind::kDelete;
+}
+
 wire::Location NamespaceCalls::place_of(const Node& node) {
   wire::Location location;
   location.set_file_id(number(node.id));
@@ -94,13 +102,11 @@ wire::Location NamespaceCalls::place_of(const Node& node) {
   put_halves(node.pair, &location);
   const auto [pair, acting, other] = catalogue_->halves(node.pair);
   if (acting != nullptr && other != nullptr) {
-    auto lacking = catalogue_->job(acting->id, node.id);
-    bool announced = lacking && lacking->to && lacking->to >= node.announced && lacking->kind != JobKind::kDelete;
     // The half that is away may have been primary, and have a version that it never came
     // to announce.
     const bool could = catalogue_->made_before(node.id, *pair);
     bool unannounced = location.pending() && could && !other->in_sync;
-    location.set_newest_absent(announced || unannounced);
+    location.set_newest_absent(is_only_on_other_half(node) || unannounced);
   }
   return location;
 }

@@ -1,0 +1,59 @@
+#include "client/files/source_tree.h"
+
+#include <algorithm>
+
+#include "common/base/path.h"
+
+namespace understudy::client {
+namespace {
+
+std::unexpected<Error> became_a_link(std::string_view local) {
+  return fail(Code::kConflict, printable_whole(local) + ": became a link meanwhile; run the command again");
+}
+
+std::string folder_of(const std::string& local) { return local.substr(0, local.rfind('/') + 1); }
+
+Result<std::unique_ptr<FileSource>> file_in(Env& env, Folder& folder, const std::string& local) {
+  ASSIGN_OR_RETURN(FileInfo info, folder.info(last_name(local)));
+  if (info.kind == FileInfo::Kind::kLink) return became_a_link(local);
+  ASSIGN_OR_RETURN(auto file, folder.open_file(last_name(local)));
+  return std::make_unique<FileSource>(env, local, std::move(file), std::move(info));
+}
+
+}  // namespace
+
+Result<std::unique_ptr<Folder>> SourceTree::open_folder(const std::string& local) const {
+  auto top = folders_of(env_).open_folder(top_);
+  // The user may have named a link.
+  if (!top) top = folders_of(env_).open_folder(join_local(top_, "."));
+  ASSIGN_OR_RETURN(std::unique_ptr<Folder> folder, std::move(top));
+  for (size_t begin = top_.size(), end = 0; begin < local.size(); begin = end + 1) {
+    end = std::min(local.find('/', begin), local.size());
+    if (end == begin) continue;
+    const std::string name = local.substr(begin, end - begin);
+    auto inner = folder->open_folder(name);
+    if (!inner) {
+      const auto info = folder->info(name);
+      if (info && info->kind == FileInfo::Kind::kLink) return became_a_link(local.substr(0, end));
+    }
+    ASSIGN_OR_RETURN(folder, std::move(inner));
+  }
+  return folder;
+}
+
+Result<std::unique_ptr<FileSource>> SourceTree::open_file(const std::string& local) const {
+  ASSIGN_OR_RETURN(const auto folder, open_folder(folder_of(local)));
+  return file_in(env_, *folder, local);
+}
+
+Result<std::unique_ptr<FileSource>> SourceTree::open_next_file(const std::string& local) {
+  std::string path = folder_of(local);
+  if (last_ && path == last_path_) {
+    if (auto file = file_in(env_, *last_, local)) return file;
+  }
+  ASSIGN_OR_RETURN(last_, open_folder(path));
+  last_path_ = std::move(path);
+  return file_in(env_, *last_, local);
+}
+
+}  // namespace understudy::client
