@@ -123,10 +123,12 @@ Task<Status> NameNode::check_newest(std::string server, Peer* peer, wire::Regist
   // That server has vouched for this log already. What only this folder remembers happened elsewhere, and a
   // merge would make its deletions and overwrites count here.
   if (registration_->knows_other_start(request)) {
-    co_return fail(Code::kConflict,
-                   printable(server) +
-                       ": its data folder was used with another copy of this name node, as in a "
-                       "test of a restore; check --nm and --data");
+    const std::string why =
+        printable(server) + " at " + peer->address() +
+        " has a data folder that was used with another copy of this name node, as in a test of "
+        "a restore; keep it away, or restart the name node if it is the real one";
+    co_await tell_turned_away(server, why);
+    co_return fail(Code::kConflict, why);
   }
   co_return std::unexpected(noticed_copy(server));
 }

@@ -32,8 +32,8 @@ void note_whose(Shell* shell, const ReadAnswer& answer) {
     if (answer.newer_away) shell->out.urgent_note("note: this is version " + answer.version.to_string() + "; " + missing_words(answer));
     return;
   }
-  shell->out.note("note: " + answer.server + " answered with version " + answer.version.to_string() +
-                  ", which may not be the newest");
+  const std::string text = "note: " + answer.server + " answered with version " + answer.version.to_string() + ", which may not be the newest";
+  answer.outdated ? shell->out.urgent_note(text) : shell->out.note(text);
 }
 
 void end_line(Shell* shell, const OutputSink& sink) {

@@ -74,8 +74,9 @@ Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedF
     }
   }
   if (read && read->version < listed.version) {
-    shell->out.note("note: " + printable_whole(path) + ": " + read->server + " answered with version " +
-                    read->version.to_string() + ", which may not be the newest");
+    shell->out.urgent_note("note: " + printable_whole(path) + ": " + read->server +
+                           " answered with version " + read->version.to_string() +
+                           ", which may not be the newest");
   }
   co_return read;
 }

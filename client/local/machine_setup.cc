@@ -328,13 +328,12 @@ Status meet_earlier_join(Machine& machine, const Wanted& wanted, const fs::path&
   if (line == settings.npos) return {};
   const size_t begin = line + 4, size = settings.find('\n', begin) - begin;
   const std::string earlier = settings.substr(begin, size);
-  if (earlier == wanted.name_node) return {};
+  if (("," + earlier + ",").contains("," + wanted.name_node + ",")) return {};
   if (!text_of(machine.data() / wanted.name / "server.pem").contains(kPemCertificate)) {
     machine.stop(wanted.name, unit);
     return machine.write(server_file, settings.replace(begin, size, wanted.name_node));
   }
-  if (ca_word(first_line_of(token_file)) == ca_word(wanted.token) || earlier.contains(wanted.name_node))
-    return {};
+  if (ca_word(first_line_of(token_file)) == ca_word(wanted.token)) return {};
   return fail(Code::kConflict, wanted.name + " belongs to the cluster at " + printable(earlier) +
                                    "; give another --name, or change " + server_file.string() +
                                    " if that name node has moved");
@@ -365,6 +364,9 @@ Result<MachineSetUp> join(const Wanted& wanted) {
   }
   MachineSetUp done{.started = {wanted.name}, .name_node = wanted.name_node};
   done.text = wanted.name + " runs, and gets all that its partner has; STATUS tells when that is done";
+  if (!text_of(server_file).contains(wanted.name_node))
+    done.text +=
+        "\nit keeps the name node's earlier address; if that has changed, correct " + server_file.string();
   return done;
 }
 

@@ -409,7 +409,8 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   answer.server = std::move(looked->server);
   answer.lost = looked->lost;
   const Version announced = from_wire(looked->location.announced());
-  if (!want.version && looked->location.newest_absent() && announced > answer.version) answer.newer_away = announced;
+  answer.outdated = !want.version && announced > answer.version;
+  if (answer.outdated && looked->location.newest_absent()) answer.newer_away = announced;
   co_return answer;
 }
 
