@@ -2,6 +2,7 @@
 # A store of FILES (default 1000000) files on rotating disks, with nothing of it in the page cache (bench/seeks/rotating_disk.cc).
 #   return: all machines start, one half lacking CHANGED (default 3000) files from all over the store; until both have them.
 #   stat, read, overwrite: of 1,000 such files by 32 clients, after something has pushed the store out of the cache.
+#   puts-beside-reads: the mean time of one client's sync puts, while 32 others read such files.
 # One JSON line for each: the milliseconds, how often a server was taken for failed, and the ratio to the time on the real disk.
 # BIN: where the programs are.  `bench/seeks.sh OTHER` compares with the programs in the folder OTHER instead, on rotating disks too.
 set -euo pipefail
@@ -26,6 +27,19 @@ timed() { # NAME COMMAND…
   echo "$1 $took $(($(failures) - failed_before))"
   failed_before=$(failures)
 }
+puts_beside_reads() {
+  local reader rate
+  uncache
+  "$bin/understudy-bench" --data "$cluster" --no-baseline --text --size 100 --heap /heap --filled "$files" --clients 32 \
+    --files-once 50000 read-once >&2 &
+  reader=$!
+  sleep 5 # Its clients connect.
+  rate=$(SECONDS_EACH=10 measure --sync --clients 1 put | sed 's/.*"ops_per_s":\([0-9.]*\).*/\1/')
+  kill $reader 2>/dev/null || true
+  wait $reader || true
+  until_true 900 understudy WAIT 60
+  echo "puts-beside-reads $(awk -v rate="$rate" 'BEGIN { print 1000 / rate }') $(($(failures) - failed_before))"
+}
 come_back() { LD_PRELOAD=$1 understudy up && until_true 900 understudy WAIT 60 && until_true 900 in_sync ss1 ss1_backup; }
 round() { # LD_PRELOAD
   understudy up >&2
@@ -37,6 +51,7 @@ round() { # LD_PRELOAD
   understudy down >&2
   timed return come_back "$1"
   for op in stat read overwrite; do timed $op on_heap 1000 $op-once; done
+  puts_beside_reads
   understudy down >&2
 }
 

@@ -13,6 +13,7 @@
 #include <cstdlib>
 #include <filesystem>
 #include <fstream>
+#include <semaphore>
 
 #include "common/uv/uv_runtime.h"
 #include "tests/env_conformance.h"
@@ -29,6 +30,10 @@ enum class Direct : uint8_t { kTakes, kTakesInPart, kRefuses };
 Direct direct = Direct::kTakes;
 std::atomic<int> direct_writes = 0;
 std::atomic<int> reads = 0;
+// While this is set, each read waits for a permit; a sync notes how many have ended, and lets all go.
+std::counting_semaphore<>* read_permits = nullptr;
+std::atomic<int> reads_before_sync = 0;
+constexpr int kHeldReads = 40;  // More than there are threads.
 off_t bad_byte = -1;  // No read gets past it.
 
 class UvWorld : public EnvWorld {
@@ -311,6 +316,30 @@ TEST(UvRuntimeTest, AnEmptyAnswerInTheMiddleOfAFileIsNoEnd) {
   EXPECT_EQ(back, "ytes");
 }
 
+Task<void> write_behind_reads(Env& env, std::string path) {
+  auto file = env.disk.open(path, OpenMode::kCreate);
+  auto filling = (*file)->write(0, {"bytes"}, Sync::kNo);
+  EXPECT_TRUE(co_await filling);
+  reads = 0;
+  std::vector<Future<Result<Bytes>>> reading;
+  for (int i = 0; i < kHeldReads; ++i) reading.push_back((*file)->read(0, 5));
+  auto writing = (*file)->write(5, {"more"}, Sync::kYes);
+  read_permits->release();
+  EXPECT_TRUE(co_await writing);
+  for (auto& read : reading) EXPECT_EQ((co_await read).value_or(""), "bytes");
+}
+
+TEST(UvRuntimeTest, AWriteGoesAheadOfReadsThatWaitForTheDisk) {
+  UvWorld world;
+  std::counting_semaphore<> permits(0);
+  read_permits = &permits;
+  says_nothing_is_there = true;
+  world.run(write_behind_reads(world.env(0), world.folder() + "/file"));
+  says_nothing_is_there = false;
+  read_permits = nullptr;
+  EXPECT_LE(reads_before_sync, 1);
+}
+
 Task<void> leave_all_open(Env& env, Address silent, std::string folder) {
   TaskGroup group(env.executor);
   group.spawn(env_conformance::wait_for(env.net.connect(silent, 1h)));
@@ -330,6 +359,10 @@ TEST(UvRuntimeTest, EndsCleanlyInTheMiddle) {
 
 // In the place of the C library's.
 extern "C" int fdatasync(int file) {
+  if (understudy::read_permits != nullptr) {
+    understudy::reads_before_sync = understudy::reads.load();
+    understudy::read_permits->release(understudy::kHeldReads);
+  }
   if (!understudy::no_room_to_sync) return static_cast<int>(syscall(SYS_fdatasync, file));
   errno = ENOSPC;
   return -1;
@@ -341,6 +374,7 @@ extern "C" ssize_t preadv2(int file, const iovec* pieces, int count, off_t offse
 }
 
 extern "C" ssize_t pread(int file, void* bytes, size_t size, off_t offset) {
+  if (understudy::read_permits != nullptr) (void)understudy::read_permits->try_acquire_for(std::chrono::seconds(5));
   if (understudy::bad_byte >= offset && understudy::bad_byte < offset + static_cast<off_t>(size)) {
     errno = EIO;
     return -1;

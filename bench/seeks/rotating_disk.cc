@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <chrono>
 #include <map>
 #include <mutex>
@@ -111,6 +112,18 @@ ssize_t pread(int file, void* to, size_t bytes, off_t offset) {
   return syscall(SYS_pread64, file, to, bytes, offset);
 }
 ssize_t pread64(int file, void* to, size_t bytes, off64_t offset) { return pread(file, to, bytes, offset); }
+
+// Even with RWF_NOWAIT the kernel would begin to read, from the real disk.
+ssize_t preadv2(int file, const iovec* pieces, int count, off_t offset, int flags) {
+  const off_t to = std::min(offset + static_cast<off_t>(pieces[0].iov_len), about(file).st_size);
+  if (to <= offset || is_cached(file, offset, to))
+    return syscall(SYS_preadv2, file, pieces, count, offset, 0, flags);
+  errno = EAGAIN;
+  return -1;
+}
+ssize_t preadv64v2(int file, const iovec* pieces, int count, off64_t offset, int flags) {
+  return preadv2(file, pieces, count, offset, flags);
+}
 
 ssize_t pwrite(int file, const void* from, size_t bytes, off_t offset) {
   return note_write(file, offset, syscall(SYS_pwrite64, file, from, bytes, offset));

@@ -11,6 +11,7 @@ class DirectRun::Item final : public PoolItem {
   Item(std::shared_ptr<Descriptor> file, std::vector<Read> reads)
       : file_(std::move(file)), reads_(std::move(reads)) {}
 
+  bool gives_way() const override { return true; }
   void work() override {
     if (reads_.size() > 1 && read_together() == 0) return;
     // A bad block fails only the read that it is in.

@@ -83,6 +83,7 @@ class ReadItem final : public PoolItem {
     return fstat(number_, &info) == 0 && offset_ + done_ >= static_cast<uint64_t>(info.st_size);
   }
 
+  bool gives_way() const override { return true; }
   void work() override {
     while (done_ < size_) {
       ssize_t count = retried([&] { return pread(number_, bytes_.data() + done_, size_ - done_, offset_ + done_); });
@@ -121,6 +122,7 @@ class DirectReadItem final : public PoolItem {
   DirectReadItem(std::shared_ptr<Descriptor> file, uint64_t offset, uint32_t size, Promise<Result<Bytes>> promise)
       : file_(std::move(file)), offset_(offset), size_(size), promise_(std::move(promise)) {}
 
+  bool gives_way() const override { return true; }
   void work() override { error_ = read_bytes_direct(*file_, offset_, size_, bytes_); }
 
   void done() override {

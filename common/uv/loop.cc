@@ -101,15 +101,37 @@ void UvLoop::arm_timer() {
   uv_timer_start(&timer_, fired, static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)), 0);
 }
 
+// The pool serves first who came first. So it is only asked for a turn, and whose turn that is shows when it begins.
 void UvLoop::submit(std::unique_ptr<PoolItem> item) {
-  PoolItem* raw = item.release();
-  raw->request_.data = raw;
-  auto work = [](uv_work_t* request) { static_cast<PoolItem*>(request->data)->work(); };
-  auto done = [](uv_work_t* request, int) {
-    std::unique_ptr<PoolItem> owned(static_cast<PoolItem*>(request->data));
-    owned->done();
+  struct Turn {
+    uv_work_t request;
+    UvLoop* loop;
+    std::unique_ptr<PoolItem> item;
   };
-  CHECK(uv_queue_work(&loop_, &raw->request_, work, done) == 0);
+  {
+    const std::lock_guard held(waiting_lock_);
+    (item->gives_way() ? giving_way_ : waiting_).push_back(std::move(item));
+  }
+  auto* turn = new Turn{.request = {}, .loop = this, .item = nullptr};
+  turn->request.data = turn;
+  auto work = [](uv_work_t* request) {
+    auto* begun = static_cast<Turn*>(request->data);
+    begun->item = begun->loop->take_next();
+    begun->item->work();
+  };
+  auto done = [](uv_work_t* request, int) {
+    const std::unique_ptr<Turn> ended(static_cast<Turn*>(request->data));
+    ended->item->done();
+  };
+  CHECK(uv_queue_work(&loop_, &turn->request, work, done) == 0);
+}
+
+std::unique_ptr<PoolItem> UvLoop::take_next() {
+  const std::lock_guard held(waiting_lock_);
+  auto& queue = waiting_.empty() ? giving_way_ : waiting_;
+  std::unique_ptr<PoolItem> item = std::move(queue.front());
+  queue.pop_front();
+  return item;
 }
 
 Instant boot_time() {

@@ -10,6 +10,7 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
+#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
@@ -45,10 +46,8 @@ class PoolItem {
   virtual ~PoolItem() = default;
   virtual void work() = 0;
   virtual void done() = 0;
-
- private:
-  friend class UvLoop;
-  uv_work_t request_;
+  // Reads do: clients can ask for any number at once, and a write behind them would wait for a seek for each.
+  virtual bool gives_way() const { return false; }
 };
 
 class UvLoop final : public Executor {
@@ -75,6 +74,7 @@ class UvLoop final : public Executor {
 
  private:
   void arm_timer();
+  std::unique_ptr<PoolItem> take_next();
 
   uv_loop_t loop_;
   uv_async_t keep_alive_;  // A loop without active handles would not wait in a poll.
@@ -85,6 +85,8 @@ class UvLoop final : public Executor {
   std::deque<Ref<Resumable>> ready_;
   std::vector<Flushable*> dirty_;
   bool shutting_down_ = false;
+  std::mutex waiting_lock_;
+  std::deque<std::unique_ptr<PoolItem>> waiting_, giving_way_;  // For a thread of the pool.
 };
 
 // CLOCK_BOOTTIME.
