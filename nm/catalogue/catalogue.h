@@ -517,7 +517,7 @@ class Catalogue {
   Reach reach_of(FileId folder, std::string_view user);
   void rights_changed(const Change& change);
   void take_from(const std::string& user, Change& change);
-  std::map<std::string, Right> rights_from_above(const Node& node);
+  std::map<std::string, Right> rights_from_above(const Node& node, FileId going_to);
   void came_into_folder(const Node& node, const std::map<std::string, Right>& before, Change& change);
   void inherit(FileId folder, const Node& made, const Change& change);
   // removal.cc

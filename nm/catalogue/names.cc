@@ -282,7 +282,7 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
   const bool elsewhere = node.parent != from->there->parent && store_->cluster.lists_in_tree;
   std::map<std::string, Right> before;
   if (elsewhere) {
-    before = rights_from_above(*from->there);
+    before = rights_from_above(*from->there, node.parent);
     node.placed_us = change.now_us;
     store_->people().erase_limits(node.id);
   }

@@ -198,10 +198,12 @@ void Catalogue::take_from(const std::string& user, Change& change) {
   change.outcome.add_taken_from(user);
 }
 
-// Everybody to whom the folders above give something there.
-std::map<std::string, Right> Catalogue::rights_from_above(const Node& node) {
+// Everybody to whom the folders above give something that they may lack in `going_to`.
+std::map<std::string, Right> Catalogue::rights_from_above(const Node& node, FileId going_to) {
   std::map<std::string, Right> rights;
-  for (FileId at = node.parent; at != kNoFile;) {
+  // Without limits, rights only grow on the way down: what is above both places gives the same in both.
+  const bool only_grow = !store_->people().has_limits();
+  for (FileId at = node.parent; at != kNoFile && !(only_grow && is_under(going_to, at));) {
     auto folder = store_->node(at);
     if (!folder) break;
     if (!folder->owner.empty()) rights[folder->owner];
