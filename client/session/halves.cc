@@ -164,6 +164,7 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
       const Version wanted = seen_->newest(file_id);
       const Seen::Forgotten forgotten = co_await seen_->forget_if_gone(path, file_id);
       if (forgotten == Seen::Forgotten::kLost) answer.lost = wanted;
+      if (forgotten == Seen::Forgotten::kBeside) answer.beside = wanted;
       if (forgotten != Seen::Forgotten::kNo) continue;
     }
     Error& error = outcome.result.error();

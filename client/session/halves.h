@@ -28,7 +28,8 @@ class Halves {
     Reply reply;
     wire::Location location;
     std::string server;  // Who answered.
-    Version lost;        // As in ReadAnswer.
+    Version lost;        // As in ReadAnswer,
+    Version beside;      // and this too.
   };
 
   // All outlive it.

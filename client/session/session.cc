@@ -408,6 +408,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   answer.file = FileId{looked->location.file_id()};
   answer.server = std::move(looked->server);
   answer.lost = looked->lost;
+  answer.beside = looked->beside;
   const Version announced = from_wire(looked->location.announced());
   answer.outdated = !want.version && announced > answer.version;
   if (answer.outdated && looked->location.newest_absent()) answer.newer_away = announced;

@@ -55,6 +55,7 @@ struct ReadAnswer {
   Attributes attributes;
   bool linearizable = false;
   std::string server;        // Who answered.
+  Version beside{};          // Not none: this session saw it, and it is a checkpoint beside the file by now.
   bool outdated = false;     // A newer version was announced.
   Version newer_away{};      // Not none: it was announced, and the acting primary lacks it.
   bool newer_waits = false;  // A newer version is not on two machines yet, as it is to be.

@@ -185,7 +185,7 @@ Task<void> RunClient::read(std::string path) {
   op.file = answer->file;
   op.version = answer->version;
   op.linearizable = answer->linearizable;
-  op.told_lost = static_cast<bool>(answer->lost);
+  op.told_lost = answer->lost || answer->beside;
   op.server = answer->server;
   op.tokens = tokens_of(kept.content);
   std::string where = to_string(op);

@@ -53,7 +53,7 @@ struct Op {
   Epoch epoch = kNoEpoch;       // That the acknowledgement names.
   bool sync = false;            // Acknowledged as durable on two machines.
   bool linearizable = false;    // Of a READ.
-  bool told_lost = false;       // Of a READ: the session was told that what it saw of the file went with a disk.
+  bool told_lost = false;       // Of a READ: the session was told that what it saw of the file went with a disk, or stands beside it.
   bool names_older = false;     // Of a CHECKPOINT: the session was told that it names another version than it saw.
   std::string server;           // Who answered a READ.
   Bytes content;                // Of a READ, unless it was empty; dropped once inspected.
