@@ -13,6 +13,7 @@ class AnswerFlow {
   // A stream pauses for so long when a packet is lost.
   static constexpr Duration kPause = std::chrono::milliseconds(250);
   static constexpr Duration kLongPatience = std::chrono::milliseconds(500);
+  static constexpr Duration kShortPatience = std::chrono::milliseconds(100);
   static constexpr Duration kRoundTripMax = std::chrono::milliseconds(300);
 
   struct Asked {
@@ -40,7 +41,8 @@ class AnswerFlow {
   // When the server has had a call for `patience` without answering it, unless more comes until then.
   Instant overdue_at(Instant asked, Duration patience) const {
     const Instant from = patience >= kLongPatience ? std::max(asked, progressed_at_) : asked;
-    const Instant plain = from + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_);
+    const Instant plain = std::max(from + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_),
+                                   patience <= kShortPatience ? as_slow_as_before(asked) : from);
     // Calls that it takes together it answers in any order, however far apart they were made.
     const bool overtaken = passed_ >= asked + patience;
     const bool flows = amid_answer_ || heard_at_ > asked;
@@ -54,6 +56,13 @@ class AnswerFlow {
   }
 
  private:
+  // A server that has just answered slowly is busy, not silent. A read that is sent elsewhere too stays in
+  // its queue, and the asker is free to add the next: that queue would grow without an end.
+  Instant as_slow_as_before(Instant asked) const {
+    const Duration slow = std::min(2 * (queued_ - std::min(queued_, round_trip_)), 4 * kPause);
+    return std::min(asked, heard_at_) + slow;
+  }
+
   Instant heard_at_ = Instant::min();
   Instant progressed_at_ = Instant::min();
   Instant taken_{};

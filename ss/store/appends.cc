@@ -25,7 +25,8 @@ Result<Head> StoreCore::head_of(FileId file) {
   }
   ASSIGN_OR_RETURN(auto row, index_->head(file));
   if (!row) return Head{};
-  return Head{row->version, row->deleted(), unpacked_mode(row->mode_and_ns), row->lsn, cache_.find(row->lsn)};
+  return Head{row->version, row->deleted(),        unpacked_mode(row->mode_and_ns),
+              row->lsn,     cache_.find(row->lsn), row->size_bytes};
 }
 
 StoredVersionRef StoreCore::in_flight(FileId file, RequestId request) const {

@@ -10,7 +10,7 @@ namespace understudy {
 Task<Result<StoredVersionRef>> Contents::load_head(FileId file) {
   CO_ASSIGN_OR_RETURN(Head head, core_.head_of(file));
   if (!head.version || head.loaded) co_return head.loaded;
-  co_return co_await load(head.lsn, 0);
+  co_return co_await load(head.lsn, head.size_bytes);
 }
 
 Task<Result<StoredVersionRef>> Contents::load(Lsn lsn, uint64_t size_hint) {

@@ -43,6 +43,7 @@ struct Head {
   std::optional<uint32_t> mode;
   Lsn lsn{};
   StoredVersionRef loaded;  // If it is in memory.
+  uint64_t size_bytes = 0;  // If not.
 };
 
 // What could not be read when the log was opened.

@@ -9,6 +9,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
+// On a disk that users keep busy each read waits for all of theirs. So behind a slow one several go together,
+// and a batch ends before who asked for it gives up.
+constexpr Duration kSlowFetch = 20ms;
+constexpr int kFetchedAhead = 32;
+constexpr Duration kFetchTimeMax = 5s;
+
 // Of versions in one reply, about; a single one may be larger.
 constexpr uint64_t kFetchBytesMax = 4 << 20;
 constexpr size_t kLinksAtOnce = 256;  // Of a file's history, looked up in a row.
@@ -229,13 +235,30 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   co_return Status{};
 }
 
+// What goes wrong is met again by who needs it.
+Task<void> ReplicaSource::load_ahead(FileId file) {
+  const auto head = core_.head_of(file);
+  if (head && head->version && !head->loaded) (void)co_await contents_.load_here(head->lsn, head->size_bytes);
+}
+
 Task<Result<wire::FetchReply>> ReplicaSource::fetch(wire::FetchRequest request) {
   wire::FetchReply reply;
   Fetching fetching{.for_repair = request.for_repair(), .headers_only = request.headers_only()};
   fetching.bytes_max = std::min(request.bytes_max() ? request.bytes_max() : kFetchBytesMax, kFetchBytesMax);
-  for (const auto& item : request.items()) {
+  const bool for_copy = !request.for_repair() && !request.headers_only();
+  const Instant began = env_.clock.now();
+  for (int i = 0; i < request.items_size(); ++i) {
+    const auto& item = request.items(i);
+    const Instant before = env_.clock.now();
+    if (for_copy && before >= began + kFetchTimeMax) fetching.bytes_max = 0;
     fetching.alone = item.alone();
     auto file = co_await fetch_file(item, &fetching);
+    if (for_copy && env_.clock.now() >= before + kSlowFetch && fetching.bytes_used < fetching.bytes_max) {
+      TaskGroup ahead(env_.executor);
+      for (int next = i + 1; next < std::min(i + 1 + kFetchedAhead, request.items_size()); ++next)
+        ahead.spawn(load_ahead(FileId{request.items(next).file_id()}));
+      co_await ahead.join();
+    }
     const bool one_of_many = !file && file.error().code == Code::kCorrupt && request.items_size() > 1;
     if (one_of_many) {
       // It holds up no other file.

@@ -35,6 +35,7 @@ class ReplicaSource {
                                                       Fetching* fetching);
   Task<Result<wire::FetchedFile::Outcome>> fetch_back(Version from, VersionRow to, wire::FetchedFile* fetched,
                                                       Fetching* fetching);
+  Task<void> load_ahead(FileId file);
   Result<bool> are_linked(Version at, const std::vector<VersionRow>& rows);
   Task<Status> add_fetched(VersionRow row, std::optional<Version> onto, wire::FetchedFile* fetched,
                            Fetching* fetching);
