@@ -23,18 +23,20 @@ TEST(AnswerFlowTest, AnswersExcuseAServerUntilItPassesACallOver) {
   flow.answered(flow.ask(asked + 4s), asked + 6s);
   EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 6001ms + 2 * AnswerFlow::kPause);
   flow.answered(flow.ask(asked + 6s), asked + 7s);
-  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 4 * AnswerFlow::kPause);
+  EXPECT_EQ(flow.overdue_at(asked, 30ms), asked + 31ms);
 }
 
-TEST(AnswerFlowTest, AServerThatWasSlowJustNowGetsTwiceAsLong) {
+TEST(AnswerFlowTest, AServerThatReadSlowlyJustNowGetsTwiceAsLong) {
   const Instant now{1h};
   AnswerFlow flow;
   flow.answered(flow.ask(now - 1s), now - 999ms);
   flow.answered(flow.ask(now - 201ms), now);
+  EXPECT_EQ(flow.overdue_at(now, 30ms), now + 31ms) << "a write may have waited for the other half";
+  flow.answered(flow.ask(now - 201ms, /*is_read=*/true), now);
   EXPECT_EQ(flow.overdue_at(now, 30ms), now + 400ms);
   EXPECT_EQ(flow.overdue_at(now + 390ms, 30ms), now + 421ms);
   EXPECT_EQ(flow.overdue_at(now, 200ms), now + 201ms) << "whether it still acts is asked as soon as ever";
-  flow.answered(flow.ask(now), now + 1ms);
+  flow.answered(flow.ask(now, /*is_read=*/true), now + 1ms);
   EXPECT_EQ(flow.overdue_at(now + 1ms, 30ms), now + 32ms);
 }
 

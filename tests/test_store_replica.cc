@@ -112,6 +112,25 @@ TEST_F(StoreReplicaTest, HalvesBecomeEqual) {
   EXPECT_TRUE(two_.get(2) == big + "tail");
 }
 
+TEST_F(StoreReplicaTest, OnABusyDiskFilesAreFetchedTogetherAndInTime) {
+  constexpr int kFiles = 400;
+  wire::FetchRequest request;
+  for (uint64_t file = 1; file <= kFiles; ++file) {
+    one_.put(file, "small");
+    request.add_items()->set_file_id(file);
+  }
+  ASSERT_TRUE(one_.reopen());
+  const Duration read = std::chrono::milliseconds(500);
+  one_.disk().set_latency({}, {}, {read, read});
+  const Instant began = world_.now();
+  const auto reply = one_.await(one_->fetch(request)).value();
+  EXPECT_LT(world_.now() - began, 15 * read);
+  ASSERT_EQ(reply.files_size(), kFiles);
+  const auto came = std::ranges::count(reply.files(), wire::FetchedFile::OK, &wire::FetchedFile::outcome);
+  EXPECT_GT(came, 100);
+  EXPECT_EQ(reply.files(kFiles - 1).outcome(), wire::FetchedFile::NOT_YET);
+}
+
 TEST_F(StoreReplicaTest, AFileOfManyChunksTravelsWithItsLists) {
   ChunkRefs chunks;
   for (int i = 0; i < 3000; ++i) {

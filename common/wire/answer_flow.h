@@ -19,8 +19,9 @@ class AnswerFlow {
   struct Asked {
     Instant at{};
     Instant taken{};  // The server was known then to have taken the calls that were made up to here.
+    bool is_read = false;
   };
-  Asked ask(Instant now) const { return {now, taken_}; }
+  Asked ask(Instant now, bool is_read = false) const { return {now, taken_, is_read}; }
 
   void part_came(Instant now) {
     heard_at_ = now;
@@ -36,13 +37,15 @@ class AnswerFlow {
     passed_ = std::max(passed_, asked.taken);
     if (asked.at != Instant{}) queued_ = now - asked.at;
     round_trip_ = std::min(round_trip_, now - asked.at);
+    if (asked.is_read) slow_until_ = now + std::min(2 * (queued_ - round_trip_), 4 * kPause);
   }
 
   // When the server has had a call for `patience` without answering it, unless more comes until then.
   Instant overdue_at(Instant asked, Duration patience) const {
     const Instant from = patience >= kLongPatience ? std::max(asked, progressed_at_) : asked;
-    const Instant plain = std::max(from + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_),
-                                   patience <= kShortPatience ? as_slow_as_before(asked) : from);
+    const Instant plain =
+        std::max(from + patience + (heard_at_ == Instant::min() ? Duration{} : round_trip_),
+                 patience <= kShortPatience ? std::min(slow_until_, asked + 4 * kPause) : from);
     // Calls that it takes together it answers in any order, however far apart they were made.
     const bool overtaken = passed_ >= asked + patience;
     const bool flows = amid_answer_ || heard_at_ > asked;
@@ -56,15 +59,11 @@ class AnswerFlow {
   }
 
  private:
-  // A server that has just answered slowly is busy, not silent. A read that is sent elsewhere too stays in
-  // its queue, and the asker is free to add the next: that queue would grow without an end.
-  Instant as_slow_as_before(Instant asked) const {
-    const Duration slow = std::min(2 * (queued_ - std::min(queued_, round_trip_)), 4 * kPause);
-    return std::min(asked, heard_at_) + slow;
-  }
-
   Instant heard_at_ = Instant::min();
   Instant progressed_at_ = Instant::min();
+  // A server that has just read slowly is busy, not silent. A read that is sent elsewhere too stays in its
+  // queue, and the asker is free to add the next: that queue would grow without an end.
+  Instant slow_until_ = Instant::min();
   Instant taken_{};
   Instant passed_{};                     // It had those before another was made, which it has answered.
   Duration round_trip_ = kRoundTripMax;  // The shortest.

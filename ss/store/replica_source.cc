@@ -208,9 +208,14 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_back(Version from,
 // `onto`: in the place of its parent, which is gone.
 Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> onto,
                                         wire::FetchedFile* fetched, Fetching* fetching) {
-  auto loading = fetching->for_repair ? contents_.load_here(row.lsn, row.size_bytes)
-                                      : contents_.load(row.lsn, row.size_bytes);
-  auto loaded = co_await loading;
+  Result<StoredVersionRef> loaded;
+  if (const auto ahead = fetching->ahead.find(row.lsn); ahead != fetching->ahead.end()) {
+    loaded = ahead->second;
+  } else {
+    auto loading = fetching->for_repair ? contents_.load_here(row.lsn, row.size_bytes)
+                                        : contents_.load(row.lsn, row.size_bytes);
+    loaded = co_await loading;
+  }
   const bool for_copy = !fetching->for_repair && !fetching->headers_only && !fetching->alone;
   if (for_copy && !loaded && loaded.error().code == Code::kCorrupt)
     note_unreadable(row.file, row.version, {});
@@ -236,9 +241,11 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
 }
 
 // What goes wrong is met again by who needs it.
-Task<void> ReplicaSource::load_ahead(FileId file) {
+Task<void> ReplicaSource::load_ahead(FileId file, Fetching* fetching) {
   const auto head = core_.head_of(file);
-  if (head && head->version && !head->loaded) (void)co_await contents_.load_here(head->lsn, head->size_bytes);
+  if (!head || !head->version || head->loaded) co_return;
+  if (auto loaded = co_await contents_.load_here(head->lsn, head->size_bytes))
+    fetching->ahead[head->lsn] = *std::move(loaded);
 }
 
 Task<Result<wire::FetchReply>> ReplicaSource::fetch(wire::FetchRequest request) {
@@ -247,16 +254,20 @@ Task<Result<wire::FetchReply>> ReplicaSource::fetch(wire::FetchRequest request) 
   fetching.bytes_max = std::min(request.bytes_max() ? request.bytes_max() : kFetchBytesMax, kFetchBytesMax);
   const bool for_copy = !request.for_repair() && !request.headers_only();
   const Instant began = env_.clock.now();
-  for (int i = 0; i < request.items_size(); ++i) {
+  for (int i = 0, loaded_upto = 0; i < request.items_size(); ++i) {
     const auto& item = request.items(i);
     const Instant before = env_.clock.now();
     if (for_copy && before >= began + kFetchTimeMax) fetching.bytes_max = 0;
     fetching.alone = item.alone();
     auto file = co_await fetch_file(item, &fetching);
-    if (for_copy && env_.clock.now() >= before + kSlowFetch && fetching.bytes_used < fetching.bytes_max) {
+    const Instant now = env_.clock.now();
+    const bool goes_on = now < began + kFetchTimeMax && fetching.bytes_used < fetching.bytes_max;
+    if (for_copy && !item.alone() && goes_on && i + 1 >= loaded_upto && now >= before + kSlowFetch) {
+      fetching.ahead.clear();
+      loaded_upto = std::min(i + 1 + kFetchedAhead, request.items_size());
       TaskGroup ahead(env_.executor);
-      for (int next = i + 1; next < std::min(i + 1 + kFetchedAhead, request.items_size()); ++next)
-        ahead.spawn(load_ahead(FileId{request.items(next).file_id()}));
+      for (int next = i + 1; next < loaded_upto; ++next)
+        ahead.spawn(load_ahead(FileId{request.items(next).file_id()}, &fetching));
       co_await ahead.join();
     }
     const bool one_of_many = !file && file.error().code == Code::kCorrupt && request.items_size() > 1;

@@ -28,6 +28,7 @@ class ReplicaSource {
     bool alone = false;
     uint64_t bytes_max = 0;
     uint64_t bytes_used = 0;
+    std::map<Lsn, StoredVersionRef> ahead{};  // Read before their turn.
   };
   // The pointers outlive the task.
   Task<Result<wire::FetchedFile>> fetch_file(wire::FetchItem item, Fetching* fetching);
@@ -35,7 +36,7 @@ class ReplicaSource {
                                                       Fetching* fetching);
   Task<Result<wire::FetchedFile::Outcome>> fetch_back(Version from, VersionRow to, wire::FetchedFile* fetched,
                                                       Fetching* fetching);
-  Task<void> load_ahead(FileId file);
+  Task<void> load_ahead(FileId file, Fetching* fetching);
   Result<bool> are_linked(Version at, const std::vector<VersionRow>& rows);
   Task<Status> add_fetched(VersionRow row, std::optional<Version> onto, wire::FetchedFile* fetched,
                            Fetching* fetching);
