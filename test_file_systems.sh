@@ -74,6 +74,7 @@ if plug_in xfs 400M; then
   reserve_is_whole() { [ "$(stat -c %s "$cluster/nm1/reserve")" = $((48 << 20)) ]; }
   check 'a cluster starts on XFS' understudy up --reserve 48MiB
   check 'and takes files' understudy PUT -r "$folder/tree" /tree
+  check 'on both halves' understudy WAIT
   check 'with a reserve' until_true 30 reserve_is_whole
   understudy down >/dev/null 2>&1
   leave_free 45000000
