@@ -32,7 +32,9 @@ pulled_from_tree() {
   "$bin/understudy" --data "$cluster" -q SYNC --delete "$folder/home" /home 2>"$folder/said" &
   client=$!
   until ls -l "/proc/$client/fd" | grep -q 'photos/[1-9]'; do kill -0 $client || return 1; done
-  kill -STOP $client && umount -l "$folder/home/photos" && kill -CONT $client
+  kill -STOP $client
+  umount -l "$folder/home/photos"
+  kill -CONT $client
   wait $client
   status=$?
   cat "$folder/said"
@@ -43,10 +45,12 @@ if mount -t tmpfs none "$folder/home/photos"; then
   cluster=$folder/on-a-plain-disk
   check 'a cluster starts' understudy up
   mkdir "$folder/home/photos/old" && echo old >"$folder/home/photos/old/one"
+  echo extra >"$folder/home/extra"
   check 'a tree with a disk in it is stored' understudy SYNC "$folder/home" /home
+  rm "$folder/home/extra"
   for n in 1 2 3 4 5; do for file in "$folder"/tree/*; do cp "$file" "$folder/home/photos/$n${file##*/}"; done; done
   check 'that this disk goes away is an error' pulled_from_tree
-  check 'and nothing of it is deleted' understudy READ /home/photos/old/one
+  check 'and nothing is deleted' understudy READ /home/extra
   stop_all
 fi
 

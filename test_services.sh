@@ -63,7 +63,7 @@ line_of() { grep -o 'join .*' "$1"; }
 other_cluster() { "$bin/understudy" setup --root "$folder/other" --address 127.0.0.1 --port 0 >"$folder/said.other"; }
 # mistyped TOKEN: nobody answers at that address, and who has waited long enough interrupts it.
 mistyped() {
-  "$bin/understudy" join 127.0.0.1:1 "$1" --root "$folder/five" --port 0 &
+  "$bin/understudy" join 127.0.0.1:0 "$1" --root "$folder/five" --port 0 &
   until_true 20 test -s "$folder/five/var/lib/understudy/ss1_backup/server.pem"
   local begun=$?
   kill $! && wait $!

@@ -1,5 +1,5 @@
 // Tells a server that is slow with a call from a line that is long, or full of the answers to earlier calls.
-// Asking again, or elsewhere, only helps against the first. Pure.
+// Asking elsewhere only helps against the first, and not if the server is merely busy. Pure.
 #pragma once
 
 #include <algorithm>
