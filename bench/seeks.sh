@@ -3,6 +3,7 @@
 #   return: all machines start, one half lacking CHANGED (default 3000) files from all over the store; until both have them.
 #   stat, read, overwrite: of 1,000 such files by 32 clients, after something has pushed the store out of the cache.
 #   puts-beside-reads: the mean time of one client's sync puts, while 32 others read such files.
+#   big-put-beside-downloads: a sync put of 20 MB, while eight clients fetch big files over and over.
 # One JSON line for each: the milliseconds, how often a server was taken for failed, and the ratio to the time on the real disk.
 # BIN: where the programs are.  `bench/seeks.sh OTHER` compares with the programs in the folder OTHER instead, on rotating disks too.
 set -euo pipefail
@@ -35,10 +36,27 @@ puts_beside_reads() {
   reader=$!
   sleep 5 # Its clients connect.
   rate=$(SECONDS_EACH=10 measure --sync --clients 1 put | sed 's/.*"ops_per_s":\([0-9.]*\).*/\1/')
-  kill $reader 2>/dev/null || true
+  kill $reader 2>/dev/null || echo "warning: the readers ended before the puts did" >&2
   wait $reader || true
   until_true 900 understudy WAIT 60
   echo "puts-beside-reads $(awk -v rate="$rate" 'BEGIN { print 1000 / rate }') $(($(failures) - failed_before))"
+}
+random_mb() { head -c "$1000000" /dev/urandom >"$folder/random"; }
+download() { while [ -e "$folder/reading" ]; do understudy -q GET "/big$1" - | { head -c 1 >"$folder/began$1" && cat >/dev/null; }; done; }
+big_put_beside_downloads() {
+  local n began took readers=()
+  random_mb 20
+  uncache
+  rm -f "$folder"/began*
+  touch "$folder/reading"
+  for n in {1..8}; do download $n & readers+=($!); done
+  for n in {1..8}; do until_true 60 test -s "$folder/began$n"; done
+  began=$(now_ms)
+  understudy --durability sync --timeout 300s PUT "$folder/random" /second-copy >&2
+  took=$(($(now_ms) - began))
+  rm "$folder/reading"
+  wait "${readers[@]}"
+  echo "big-put-beside-downloads $took $(($(failures) - failed_before))"
 }
 come_back() { LD_PRELOAD=$1 understudy up && until_true 900 understudy WAIT 60 && until_true 900 in_sync ss1 ss1_backup; }
 round() { # LD_PRELOAD
@@ -52,11 +70,13 @@ round() { # LD_PRELOAD
   timed return come_back "$1"
   for op in stat read overwrite; do timed $op on_heap 1000 $op-once; done
   puts_beside_reads
+  big_put_beside_downloads
   understudy down >&2
 }
 
 understudy up >&2
 measure --text --size 100 --heap /heap --filled 0 --files-once "$files" fill >&2
+for n in {1..8}; do random_mb 100 && understudy PUT "$folder/random" "/big$n" >&2; done
 understudy WAIT 600 >&2
 understudy GET /heap/d0/f0 "$folder/new" >&2
 understudy down >&2

@@ -15,6 +15,7 @@
 #include <fstream>
 #include <semaphore>
 
+#include "common/uv/pool_queue.h"
 #include "common/uv/uv_runtime.h"
 #include "tests/env_conformance.h"
 
@@ -239,7 +240,7 @@ Task<void> read_all_direct(Env& env, std::string path, Ranges ranges, std::strin
   std::vector<Future<Status>> reading;
   for (size_t i = 0; i < ranges.size(); ++i) {
     auto look = [to = &seen[i]](BytesView bytes) { *to = bytes; };
-    reading.push_back(dynamic_cast<DirectIo&>(**file).read_direct(ranges[i].first, ranges[i].second, look));
+    reading.push_back(dynamic_cast<DirectIo&>(**file).read_direct(ranges[i].first, ranges[i].second, ReadFor::kUser, look));
   }
   file->reset();  // What is under way keeps it open.
   for (size_t i = 0; i < ranges.size(); ++i) {
@@ -338,6 +339,28 @@ TEST(UvRuntimeTest, AWriteGoesAheadOfReadsThatWaitForTheDisk) {
   says_nothing_is_there = false;
   read_permits = nullptr;
   EXPECT_LE(reads_before_sync, 1);
+}
+
+struct NamedItem final : PoolItem {
+  explicit NamedItem(char its_name) : name(its_name) {}
+  void work() override {}
+  void done() override {}
+  std::optional<ReadFor> read_for() const override {
+    if (name == 'w') return std::nullopt;
+    return name == 'c' ? ReadFor::kCopy : ReadFor::kUser;
+  }
+  char name;
+};
+
+TEST(PoolQueue, ReadsForUsersAndForCopiesTakeTurnsBehindWrites) {
+  const auto order_of = [](std::string names) {
+    PoolQueue queue;
+    for (const char name : names) queue.add(std::make_unique<NamedItem>(name));
+    for (char& name : names) name = dynamic_cast<NamedItem&>(*queue.take()).name;
+    return names;
+  };
+  EXPECT_EQ(order_of("uuuuccw"), "wcucuuu");
+  EXPECT_EQ(order_of("ccccuuww"), "wwcucucc");
 }
 
 Task<void> leave_all_open(Env& env, Address silent, std::string folder) {

@@ -10,6 +10,9 @@
 
 namespace understudy {
 
+// On a busy disk neither waits for all reads of the other.
+enum class ReadFor : bool { kUser, kCopy };
+
 class DirectIo {
  public:
   virtual ~DirectIo() = default;
@@ -20,7 +23,7 @@ class DirectIo {
   // `look` gets what File::read would give, unless that fails. It may run on another thread, as a worker's job does,
   // and copies what it wants to keep.
   using Look = std::function<void(BytesView)>;
-  virtual Future<Status> read_direct(uint64_t offset, uint32_t size, Look look) = 0;
+  virtual Future<Status> read_direct(uint64_t offset, uint32_t size, ReadFor whom, Look look) = 0;
 };
 
 inline Future<Status> write_past_cache(File& file, uint64_t offset, std::vector<Bytes> pieces, Sync sync) {

@@ -142,9 +142,10 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   }
   const uint32_t first_size = kRecordHeaderSize + size_hint;
   const bool unread = !checking->header;
-  if (DirectIo* direct = unread && through == Through::kPastCache ? way_past_cache(*file, offset, first_size) : nullptr) {
+  if (DirectIo* direct = unread && through != Through::kCache ? way_past_cache(*file, offset, first_size) : nullptr) {
     // Checked by the thread that has read it, while its processor still holds the bytes.
-    auto first = direct->read_direct(offset, first_size, [checking](BytesView bytes) { checking->look(bytes); });
+    const ReadFor whom = through == Through::kForCopy ? ReadFor::kCopy : ReadFor::kUser;
+    auto first = direct->read_direct(offset, first_size, whom, [checking](BytesView bytes) { checking->look(bytes); });
     CO_RETURN_IF_ERROR(co_await first);
   } else if (unread) {
     auto first = file->read(offset, first_size);

@@ -20,7 +20,8 @@ namespace understudy {
 
 class LogReader;
 
-enum class Through : bool { kCache, kPastCache };
+// kForCopy is past the cache too, and takes turns with the reads of users.
+enum class Through : uint8_t { kCache, kPastCache, kForCopy };
 
 struct SegmentLogOptions {
   std::string folder;

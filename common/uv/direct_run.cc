@@ -8,10 +8,10 @@ namespace understudy {
 
 class DirectRun::Item final : public PoolItem {
  public:
-  Item(std::shared_ptr<Descriptor> file, std::vector<Read> reads)
-      : file_(std::move(file)), reads_(std::move(reads)) {}
+  Item(std::shared_ptr<Descriptor> file, ReadFor whom, std::vector<Read> reads)
+      : file_(std::move(file)), whom_(whom), reads_(std::move(reads)) {}
 
-  bool gives_way() const override { return true; }
+  std::optional<ReadFor> read_for() const override { return whom_; }
   void work() override {
     if (reads_.size() > 1 && read_together() == 0) return;
     // A bad block fails only the read that it is in.
@@ -34,17 +34,19 @@ class DirectRun::Item final : public PoolItem {
   }
 
   std::shared_ptr<Descriptor> file_;
+  ReadFor whom_;
   std::vector<Read> reads_;
 };
 
 Future<Status> DirectRun::read(UvLoop& loop, std::weak_ptr<DirectRun>* last, std::shared_ptr<Descriptor> file,
-                               uint64_t offset, uint32_t size, DirectIo::Look look) {
+                               uint64_t offset, uint32_t size, ReadFor whom, DirectIo::Look look) {
   std::shared_ptr<DirectRun> run = last->lock();
   if (!run || !run->takes(offset, size)) {
     *last = run = std::make_shared<DirectRun>(loop, std::move(file));
     run->self_ = run;
     loop.flush_later(run.get());
   }
+  if (whom == ReadFor::kCopy) run->whom_ = whom;
   return run->reads_.emplace_back(offset, size, std::move(look), Promise<Status>(loop)).promise.future();
 }
 
@@ -57,7 +59,7 @@ bool DirectRun::takes(uint64_t offset, uint32_t size) const {
 
 void DirectRun::flush() {
   const std::shared_ptr<DirectRun> last_owner = std::move(self_);
-  loop_.submit(std::make_unique<Item>(std::move(file_), std::move(reads_)));
+  loop_.submit(std::make_unique<Item>(std::move(file_), whom_, std::move(reads_)));
 }
 
 }  // namespace understudy

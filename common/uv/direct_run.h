@@ -16,7 +16,7 @@ class DirectRun final : public Flushable {
  public:
   // `last` is the file's last run; the read joins it if it can, else it begins the next.
   static Future<Status> read(UvLoop& loop, std::weak_ptr<DirectRun>* last, std::shared_ptr<Descriptor> file,
-                             uint64_t offset, uint32_t size, DirectIo::Look look);
+                             uint64_t offset, uint32_t size, ReadFor whom, DirectIo::Look look);
 
   DirectRun(UvLoop& loop, std::shared_ptr<Descriptor> file) : loop_(loop), file_(std::move(file)) {}
   void flush() override;
@@ -35,6 +35,7 @@ class DirectRun final : public Flushable {
 
   UvLoop& loop_;
   std::shared_ptr<Descriptor> file_;
+  ReadFor whom_ = ReadFor::kUser;
   std::vector<Read> reads_;          // Their beginnings and their ends both ascend.
   std::shared_ptr<DirectRun> self_;  // Until the turn ends.
 };

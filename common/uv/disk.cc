@@ -83,7 +83,7 @@ class ReadItem final : public PoolItem {
     return fstat(number_, &info) == 0 && offset_ + done_ >= static_cast<uint64_t>(info.st_size);
   }
 
-  bool gives_way() const override { return true; }
+  std::optional<ReadFor> read_for() const override { return ReadFor::kUser; }
   void work() override {
     while (done_ < size_) {
       ssize_t count = retried([&] { return pread(number_, bytes_.data() + done_, size_ - done_, offset_ + done_); });
@@ -122,7 +122,7 @@ class DirectReadItem final : public PoolItem {
   DirectReadItem(std::shared_ptr<Descriptor> file, uint64_t offset, uint32_t size, Promise<Result<Bytes>> promise)
       : file_(std::move(file)), offset_(offset), size_(size), promise_(std::move(promise)) {}
 
-  bool gives_way() const override { return true; }
+  std::optional<ReadFor> read_for() const override { return ReadFor::kUser; }
   void work() override { error_ = read_bytes_direct(*file_, offset_, size_, bytes_); }
 
   void done() override {
@@ -213,8 +213,8 @@ class UvFile final : public LocalFile, public DirectIo {
 
   bool is_cached(uint64_t offset, uint32_t size) const override { return file_->is_cached(offset, size); }
 
-  Future<Status> read_direct(uint64_t offset, uint32_t size, Look look) override {
-    return DirectRun::read(loop_, &last_run_, file_, offset, size, std::move(look));
+  Future<Status> read_direct(uint64_t offset, uint32_t size, ReadFor whom, Look look) override {
+    return DirectRun::read(loop_, &last_run_, file_, offset, size, whom, std::move(look));
   }
 
   Future<Status> write(uint64_t offset, std::vector<Bytes> pieces, Sync sync) override {

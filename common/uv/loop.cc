@@ -108,15 +108,12 @@ void UvLoop::submit(std::unique_ptr<PoolItem> item) {
     UvLoop* loop;
     std::unique_ptr<PoolItem> item;
   };
-  {
-    const std::lock_guard held(waiting_lock_);
-    (item->gives_way() ? giving_way_ : waiting_).push_back(std::move(item));
-  }
+  waiting_.add(std::move(item));
   auto* turn = new Turn{.request = {}, .loop = this, .item = nullptr};
   turn->request.data = turn;
   auto work = [](uv_work_t* request) {
     auto* begun = static_cast<Turn*>(request->data);
-    begun->item = begun->loop->take_next();
+    begun->item = begun->loop->waiting_.take();
     begun->item->work();
   };
   auto done = [](uv_work_t* request, int) {
@@ -124,14 +121,6 @@ void UvLoop::submit(std::unique_ptr<PoolItem> item) {
     ended->item->done();
   };
   CHECK(uv_queue_work(&loop_, &turn->request, work, done) == 0);
-}
-
-std::unique_ptr<PoolItem> UvLoop::take_next() {
-  const std::lock_guard held(waiting_lock_);
-  auto& queue = waiting_.empty() ? giving_way_ : waiting_;
-  std::unique_ptr<PoolItem> item = std::move(queue.front());
-  queue.pop_front();
-  return item;
 }
 
 Instant boot_time() {

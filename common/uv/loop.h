@@ -10,12 +10,12 @@
 #include <algorithm>
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <string>
 #include <thread>
 #include <vector>
 
 #include "common/env/env.h"
+#include "common/uv/pool_queue.h"
 #include "common/uv/timer_heap.h"
 
 namespace understudy {
@@ -37,17 +37,6 @@ class Flushable {
  public:
   virtual ~Flushable() = default;
   virtual void flush() = 0;
-};
-
-// work() runs on a pool thread and touches only the item's own plain data; done()
-// runs on the loop, and the item is destroyed after it.
-class PoolItem {
- public:
-  virtual ~PoolItem() = default;
-  virtual void work() = 0;
-  virtual void done() = 0;
-  // Reads do: clients can ask for any number at once, and a write behind them would wait for a seek for each.
-  virtual bool gives_way() const { return false; }
 };
 
 class UvLoop final : public Executor {
@@ -74,7 +63,6 @@ class UvLoop final : public Executor {
 
  private:
   void arm_timer();
-  std::unique_ptr<PoolItem> take_next();
 
   uv_loop_t loop_;
   uv_async_t keep_alive_;  // A loop without active handles would not wait in a poll.
@@ -85,8 +73,7 @@ class UvLoop final : public Executor {
   std::deque<Ref<Resumable>> ready_;
   std::vector<Flushable*> dirty_;
   bool shutting_down_ = false;
-  std::mutex waiting_lock_;
-  std::deque<std::unique_ptr<PoolItem>> waiting_, giving_way_;  // For a thread of the pool.
+  PoolQueue waiting_;
 };
 
 // CLOCK_BOOTTIME.

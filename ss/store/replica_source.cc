@@ -303,8 +303,8 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
   }
   const ChunkRefInfo ref{hash, place->size};
   // Whoever asks has it from then on.
-  auto reading = request.for_repair() ? contents_.read_chunk_here(file, ref, Through::kPastCache)
-                                      : contents_.read_chunk(file, ref, Through::kPastCache);
+  auto reading = request.for_repair() ? contents_.read_chunk_here(file, ref, Through::kForCopy)
+                                      : contents_.read_chunk(file, ref, Through::kForCopy);
   auto bytes = co_await reading;
   if (request.for_repair()) co_return bytes;
   if (!bytes && bytes.error().code == Code::kCorrupt) note_unreadable(file, version, hash);

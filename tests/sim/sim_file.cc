@@ -56,7 +56,7 @@ class SimFile final : public LocalFile, public DirectIo {
 
   bool is_cached(uint64_t, uint32_t) const override { return false; }
 
-  Future<Status> read_direct(uint64_t offset, uint32_t size, Look look) override {
+  Future<Status> read_direct(uint64_t offset, uint32_t size, ReadFor, Look look) override {
     Promise<Status> promise(process_.env().executor);
     read_then(offset, size, [promise, look = std::move(look)](Result<Bytes> bytes) {
       if (bytes) look(*bytes);
