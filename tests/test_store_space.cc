@@ -240,6 +240,18 @@ TEST_F(StoreSpaceTest, WritersWhoLeaveNoQuietMomentWaitForOne) {
   for (uint64_t n = writers.done - 5; n <= writers.done; ++n) EXPECT_EQ(ss_.get(1, {Epoch{3}, n}).size(), writers.bytes);
 }
 
+TEST_F(StoreSpaceTest, AnOverwriteDoesNotReadThePastOfItsFile) {
+  open({.versions = 100});
+  for (uint64_t n = 1; n <= 60; ++n) ASSERT_EQ(ss_.put(1, some_bytes(n, 70'000)), "3." + std::to_string(n));
+  world_.run_for(5s);
+  ASSERT_TRUE(ss_.reopen());
+  retain({.versions = 100});
+  ss_.disk().set_latency({1ms, 1ms}, {1ms, 1ms}, /*read=*/{1s, 1s});
+  ASSERT_EQ(ss_.put(1, some_bytes(61, 70'000)), "3.61");
+  ASSERT_FALSE(ss_.engine().index().staged().empty());
+  EXPECT_TRUE(world_.run_until([&] { return ss_.engine().index().staged().empty(); }, 10s));
+}
+
 TEST_F(StoreSpaceTest, AnUploadKeepsOnlyItsOwnChunks) {
   open({.versions = 1});
   const Bytes known = some_bytes(1, 100'000), fresh = some_bytes(2, 100'000);

@@ -251,7 +251,7 @@ Status IndexDb::apply_version(const VersionRow& row) {
 }
 
 Status IndexDb::apply_chunk(const ChunkRow& row) {
-  RETURN_IF_ERROR(note_staged(row.file));
+  RETURN_IF_ERROR(note_staged(row.file, row.lsn));
   return statement("INSERT OR REPLACE INTO chunks VALUES(?1, ?2, ?3, ?4)")
       .bind(number(row.file))
       .bind_blob(row.hash.view())

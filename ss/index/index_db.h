@@ -178,8 +178,9 @@ class IndexDb {
   Result<std::vector<Deletion>> deletions(Lsn after, size_t count_max);
   // How many versions the file of the last version fed has, about.
   uint64_t last_versions() const { return last_versions_; }
-  // Files with chunks of which some came since end_staged(), and so may belong to no version.
-  const std::set<FileId>& staged() const { return staged_; }
+  // Files whose chunks from that position on may belong to no version: they came since end_staged(). It is
+  // kNoLsn once versions have gone, and behind a start.
+  const std::map<FileId, Lsn>& staged() const { return staged_; }
   Status end_staged(FileId file);
   // Bytes of the log in [base, end) that are known to be dead, about; forgotten once they are given back.
   Result<uint64_t> dead_bytes(Lsn base, Lsn end);
@@ -249,7 +250,7 @@ class IndexDb {
   Status forget_name(const NameRow& name);
   Status trim_version(FileId file, const TrimRow::Trimmed& trimmed);
   Status add_dead(Lsn lsn, uint64_t bytes);
-  Status note_staged(FileId file);
+  Status note_staged(FileId file, Lsn from);
   Result<bool> has_chunk(FileId file);
   Result<bool> may_have(FileId id);
   std::optional<ObjectRow> looked_up(ObjectRow object);
@@ -285,7 +286,7 @@ class IndexDb {
   Epoch epoch_served_ = kNoEpoch;
   Lsn synced_ = kNoLsn;
   uint64_t last_versions_ = 0;
-  std::set<FileId> staged_;
+  std::map<FileId, Lsn> staged_;
   std::unordered_map<FileId, uint64_t> arriving_files_;  // Never iterated.
   std::map<uint64_t, ArrivingFiles> arriving_;           // By move.
   std::vector<IndexRecord> uncommitted_;

@@ -136,7 +136,7 @@ Status IndexDb::apply_trim(const TrimRow& trim) {
   // What they named may belong to nobody now.
   if (!trim.versions.empty()) {
     ASSIGN_OR_RETURN(const bool has_chunks, has_chunk(trim.file));
-    if (has_chunks) RETURN_IF_ERROR(note_staged(trim.file));
+    if (has_chunks) RETURN_IF_ERROR(note_staged(trim.file, kNoLsn));
   }
   for (const auto& chunk : trim.chunks) {
     RETURN_IF_ERROR(statement("DELETE FROM chunks WHERE file_id = ?1 AND hash = ?2 AND lsn = ?3")
@@ -217,8 +217,10 @@ Status IndexDb::clear_dead(Lsn base, Lsn end, uint64_t bytes) {
   return dead > bytes ? add_dead(base, dead - bytes) : Status();
 }
 
-Status IndexDb::note_staged(FileId file) {
-  if (!staged_.insert(file).second) return {};
+Status IndexDb::note_staged(FileId file, Lsn from) {
+  const auto [at, fresh] = staged_.try_emplace(file, from);
+  at->second = std::min(at->second, from);
+  if (!fresh) return {};
   return statement("INSERT OR IGNORE INTO staged VALUES(?1)").bind(number(file)).run();
 }
 
@@ -234,7 +236,7 @@ Status IndexDb::restore_staged() {
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
     if (!found) return {};
-    staged_.insert(FileId{find.column_uint64(0)});
+    staged_.emplace(FileId{find.column_uint64(0)}, kNoLsn);
   }
 }
 

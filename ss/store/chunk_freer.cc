@@ -93,11 +93,16 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
     CO_RETURN_IF_ERROR(co_await flush);
   }
   const Instant began = env_.clock.now();
-  CO_ASSIGN_OR_RETURN(const size_t versions, co_await note_named_in_file(file));
-  CO_ASSIGN_OR_RETURN(auto unnamed, co_await unnamed_chunks(file));
+  Lsn from = staged_from(file);
+  CO_ASSIGN_OR_RETURN(auto unnamed, co_await unnamed_chunks(file, from));
+  if (!unnamed.empty() && from != kNoLsn) {
+    // An older version may name one that was damaged, and stored anew.
+    from = kNoLsn;
+    CO_ASSIGN_OR_RETURN(unnamed, co_await unnamed_chunks(file, from));
+  }
   const Instant now = env_.clock.now();
   const Duration rest =
-      std::max<Duration>(kRestAfterWalk * (now - began), versions >= kManyVersions ? kRestMin : 0s);
+      std::max<Duration>(kRestAfterWalk * (now - began), walk_.versions >= kManyVersions ? kRestMin : 0s);
   if (rest >= kRestWorthKeeping) not_before_[file] = now + rest;
   const bool none = unnamed.empty();
   if (none) trimmed_while_pinned_.erase(file);
@@ -106,7 +111,8 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
     CO_ASSIGN_OR_RETURN(const bool quiet, co_await quiet_moment(file));
     // From here to the append nothing waits.
     if (!quiet || core_.pins().may_need_others(file) || core_.failure()) co_return Status{};
-    if (none) co_return core_.pins().holds(file) ? Status{} : core_.index().end_staged(file);
+    if (none && (core_.pins().holds(file) || staged_from(file) < from)) co_return Status{};
+    if (none) co_return core_.index().end_staged(file);
     wire::TrimRecord record;
     record.set_file_id(number(file));
     for (; at < unnamed.size() && record.chunks_size() < kChunksInRecord; ++at) {
@@ -133,16 +139,22 @@ bool ChunkFreer::is_needed(FileId file, const ChunkHash& hash) const {
   return walk_.named.contains(hash) || core_.pins().find(file, hash);
 }
 
-// How many versions have content.
-Task<Result<size_t>> ChunkFreer::note_named_in_file(FileId file) {
-  size_t versions = 0;
+Lsn ChunkFreer::staged_from(FileId file) const {
+  const auto& staged = core_.index().staged();
+  const auto found = staged.find(file);
+  return found == staged.end() ? kNoLsn : found->second;
+}
+
+// From the newest version back to the first that stands before that position.
+Task<Status> ChunkFreer::note_named_in_file(FileId file, Lsn from) {
   for (Version below;;) {
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_of(file, below, kRowsAtOnce));
-    if (rows.empty()) co_return versions;
+    if (rows.empty()) co_return Status{};
     below = rows.back().version;
     for (const VersionRow& row : rows) {
+      if (row.lsn < from) co_return Status{};
       if (row.trimmed || row.size_bytes == 0) continue;
-      ++versions;
+      ++walk_.versions;
       CO_RETURN_IF_ERROR(co_await note_named_in_version(row.lsn));
     }
   }
@@ -190,14 +202,15 @@ Task<Status> ChunkFreer::note_named(FileId file, ChunkRefs entries, uint32_t lev
 }
 
 // A list chunk comes before what it names: that is older, unless it was damaged and stored anew.
-Task<Result<std::vector<ChunkRow>>> ChunkFreer::unnamed_chunks(FileId file) {
+Task<Result<std::vector<ChunkRow>>> ChunkFreer::unnamed_chunks(FileId file, Lsn from) {
+  CO_RETURN_IF_ERROR(co_await note_named_in_file(file, from));
   std::vector<ChunkRow> unnamed;
   for (std::optional<ChunkHash> after;;) {
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().chunks_of(file, after, kRowsAtOnce));
     if (rows.empty()) break;
     after = rows.back().hash;
     for (const ChunkRow& row : rows) {
-      if (!walk_.named.contains(row.hash)) unnamed.push_back(row);
+      if (row.lsn >= from && !walk_.named.contains(row.hash)) unnamed.push_back(row);
     }
     auto turn = yield_now(env_);
     co_await turn;

@@ -1,5 +1,6 @@
 // The chunks of a file that none of its versions names any more, and that go. All versions are looked
 // through, a page at a time, while the file is written to: what comes meanwhile is looked at behind the rest.
+// Where no version has gone, and the new versions name all new chunks, the older ones are not read.
 #pragma once
 
 #include <deque>
@@ -36,18 +37,21 @@ class ChunkFreer {
   bool is_to_be_left(FileId file) const;
   bool is_needed(FileId file, const ChunkHash& hash) const;
   bool is_in_flight(FileId file) const;
+  Lsn staged_from(FileId file) const;
   Task<Result<bool>> quiet_moment(FileId file);
   // Chunks that versions name, into walk_.named.
-  Task<Result<size_t>> note_named_in_file(FileId file);
+  Task<Status> note_named_in_file(FileId file, Lsn from);
   Task<Status> note_named_in_new(size_t at_most);
   Task<Status> note_named_in_version(Lsn lsn);
   Task<Status> note_named(FileId file, ChunkRefs entries, uint32_t level);
-  Task<Result<std::vector<ChunkRow>>> unnamed_chunks(FileId file);
+  // Of the chunks and the versions from that position on.
+  Task<Result<std::vector<ChunkRow>>> unnamed_chunks(FileId file, Lsn from);
 
   // Whose chunks are being looked through: what is named, and which versions and lists came meanwhile.
   struct Walk {
     FileId file = kNoFile;
     std::set<ChunkHash> named;
+    size_t versions = 0;  // That were read.
     std::deque<Lsn> fresh;
     std::deque<std::pair<ChunkRefs, uint32_t>> fresh_lists;
     size_t unread() const { return fresh.size() + fresh_lists.size(); }

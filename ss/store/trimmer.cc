@@ -211,7 +211,7 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
       staged_at_ = kNoFile;
       break;
     }
-    staged_at_ = *next;
+    staged_at_ = next->first;
     CO_RETURN_IF_ERROR(without_damage(co_await chunk_freer_.free_chunks(staged_at_, &under_way_)));
     if (!turn_is_over()) continue;
     auto turn = yield_now(env_);
