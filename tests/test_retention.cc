@@ -160,6 +160,12 @@ TEST(Compaction, SmallNeighboursBecomeOne) {
   EXPECT_FALSE(choose_compaction(disk_of({segment(0, 5, 0), segment(2, 6, 0)})));
 }
 
+TEST(Compaction, ALongDeadStretchIsGivenBackInParts) {
+  std::vector<SegmentFacts> segments{segment(0, 1, 0)};
+  for (uint64_t n = 1; n < 100; ++n) segments.push_back(segment(n, 64, 64));
+  EXPECT_EQ(choose_compaction(disk_of(segments)), (SegmentRun{Lsn{0}, Lsn{4 << 26}}));
+}
+
 TEST(Compaction, SegmentsSuitTheDisk) {
   EXPECT_EQ(segment_size_for(1 << 20), 4u << 20);
   EXPECT_EQ(segment_size_for(uint64_t{8} << 30), 16u << 20);

@@ -11,6 +11,8 @@ constexpr uint64_t kSegmentSizeMax = 64 << 20;
 constexpr uint64_t kScarce = 48 << 20;
 // Less than this is not worth a sync and a rename.
 constexpr uint64_t kWorthwhile = 64 << 10;
+// All of a run is read before any of it is given back. In whole segments.
+constexpr uint64_t kRunMax = 4;
 
 }  // namespace
 
@@ -44,9 +46,16 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   size_t first = *best, last = *best;
   uint64_t live = segments[*best].live_in_full();
   const uint64_t most = std::min(facts.segment_size, room);
-  auto small = [&](size_t i) { return segments[i].live_in_full() <= facts.segment_size / 4 && live + segments[i].live_in_full() <= most; };
-  while (first > 0 && adjoin(first - 1) && small(first - 1)) live += segments[--first].live_in_full();
-  while (last + 1 < segments.size() && adjoin(last) && small(last + 1)) live += segments[++last].live_in_full();
+  uint64_t bytes = segments[*best].bytes;
+  auto joins = [&](const SegmentFacts& next) {
+    if (next.live_in_full() > facts.segment_size / 4 || live + next.live_in_full() > most) return false;
+    if (bytes + next.bytes > kRunMax * facts.segment_size) return false;
+    live += next.live_in_full();
+    bytes += next.bytes;
+    return true;
+  };
+  while (first > 0 && adjoin(first - 1) && joins(segments[first - 1])) --first;
+  while (last + 1 < segments.size() && adjoin(last) && joins(segments[last + 1])) ++last;
   return SegmentRun{segments[first].base, segments[last].end};
 }
 
