@@ -420,6 +420,7 @@ Task<Status> PartitionCopy::keep_aside(std::string source, uint64_t file, wire::
   item->set_file_id(file);
   *item->mutable_to() = std::move(number);
   item->set_alone(true);
+  item->set_for_copy(true);
   CO_ASSIGN_OR_RETURN(auto fetched,
                       co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch));
   if (fetched.files_size() != 1) co_return fail(Code::kInternal, source + " answered for other files");

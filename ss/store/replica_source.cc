@@ -60,11 +60,10 @@ bool ReplicaSource::is_given_up(const VersionRow& row) {
   event.set_kind("damaged");
   event.set_file_id(number(row.file));
   *event.mutable_version() = to_wire(row.version);
-  event.set_text(
-      fmt::format("version {} was damaged here before the other half had it; it is in sync without the "
-                  "content of that one, "
-                  "which is lost",
-                  row.version.to_string()));
+  const char* what = row.aside ? "was set aside, and neither half has it whole; it moves without its content"
+                               : "was damaged here before the other half had it; it is in sync without the "
+                                 "content of that one";
+  event.set_text(fmt::format("version {} {}, which is lost", row.version.to_string(), what));
   core_.report(std::move(event));
   return true;
 }
@@ -258,7 +257,7 @@ Task<Result<wire::FetchReply>> ReplicaSource::fetch(wire::FetchRequest request) 
     const auto& item = request.items(i);
     const Instant before = env_.clock.now();
     if (for_copy && before >= began + kFetchTimeMax) fetching.bytes_max = 0;
-    fetching.alone = item.alone();
+    fetching.alone = item.alone() && !item.for_copy();
     auto file = co_await fetch_file(item, &fetching);
     const Instant now = env_.clock.now();
     const bool goes_on = now < began + kFetchTimeMax && fetching.bytes_used < fetching.bytes_max;

@@ -25,7 +25,7 @@ class ReplicaSource {
   struct Fetching {
     bool for_repair = false;
     bool headers_only = false;
-    bool alone = false;
+    bool alone = false;  // And for no copy.
     uint64_t bytes_max = 0;
     uint64_t bytes_used = 0;
     std::map<Lsn, StoredVersionRef> ahead{};  // Read before their turn.

@@ -36,6 +36,7 @@ struct Told {
       FileVersion version{FileId{event.file_id()}, {Epoch{event.version().epoch()}, event.version().counter()}};
       if (event.kind() == "divergent" || event.kind() == "rescued") aside.insert(version);
       if (event.kind() == "rescued") rescued.insert(version);
+      if (event.text().contains("it moves without its content")) moved_empty.insert(version);
       if (event.kind() == "lost") lost.insert(version.first);
       if (event.text().find("versions of the past may be missing here") != std::string::npos) gaps.insert(event.server());
     }
@@ -44,6 +45,7 @@ struct Told {
   // Servers that were promoted, and failed before the halves were compared. What their partner alone had is the newest again, without a rescue.
   std::set<std::string> acted_between;
   std::set<FileVersion> aside, rescued;
+  std::set<FileVersion> moved_empty;  // Set aside, and damaged on both halves of the pair that they left.
   std::set<FileId> lost;
 };
 
@@ -386,7 +388,8 @@ class StateCheck {
     OneContent contents(violations_);
     for (const auto& half : state_.halves) {
       for (const auto& [at, kept] : half.versions) {
-        if (!kept.unreadable.empty() && !may_be_damaged(half, at)) violations_->add("lost", kept.unreadable);
+        const bool explained = may_be_damaged(half, at) || (!history_.losses.empty() && told_.moved_empty.contains(at));
+        if (!kept.unreadable.empty() && !explained) violations_->add("lost", kept.unreadable);
         if (kept.trimmed) continue;
         std::string where = half.server + " " + name_of(at.first, at.second);
         check_content(history_, where, kept.tokens, violations_);

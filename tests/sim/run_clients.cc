@@ -178,14 +178,18 @@ Task<void> RunClient::go_back(Op::Kind kind, std::string path, std::string tag) 
 Task<void> RunClient::read(std::string path) {
   Token token = begin(Op::Kind::kRead, path);
   KeptSink kept;
+  session_->on_note([record = record_, token](const std::string& text) {
+    if (text.contains("which you saw, stands beside")) record->history.op(token).told_lost = true;
+  });
   auto reading = session_->download(path, {}, &kept);
   auto answer = co_await reading;
+  session_->on_note(nullptr);
   if (!answer) co_return end(token, std::unexpected(answer.error()));
   Op& op = record_->history.op(token);
   op.file = answer->file;
   op.version = answer->version;
   op.linearizable = answer->linearizable;
-  op.told_lost = answer->lost || answer->beside;
+  op.told_lost |= answer->lost || answer->beside;
   op.server = answer->server;
   op.tokens = tokens_of(kept.content);
   std::string where = to_string(op);
