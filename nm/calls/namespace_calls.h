@@ -132,6 +132,7 @@ class NamespaceCalls {
   bool is_sync(const wire::UndeleteRequest& request);
   std::string no_second_copy(const std::string& path);
   Task<bool> keep_deleted();
+  bool has_expired(const std::string& path);
   Task<Result<wire::ChangeReply>> undelete_folder(wire::UndeleteRequest request, std::string user, Progress progress);
   // Names that never got a version, and that nobody is bringing a content for.
   Task<void> expire_names();

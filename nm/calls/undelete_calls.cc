@@ -77,7 +77,7 @@ std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
 
 // Intent, the acting primary's version, end; what is cut short goes on with housekeeping.
 Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest request, std::string user, Progress progress) {
-  while (co_await keep_deleted()) progress.made(env_);
+  while (co_await keep_deleted() && has_expired(path_of_deleted(catalogue_, request.path()))) progress.made(env_);
   request.set_path(path_of_deleted(catalogue_, request.path()));
   co_await make_way(request.path(), user);
   auto removed = catalogue_->removed_at(request.path());
@@ -284,6 +284,14 @@ Task<bool> NamespaceCalls::keep_deleted() {
     (void)co_await end_undelete(number(node.id), node.announced, {}, node.owner, env_.clock.now());
   }
   co_return (co_await forget_expired()).value_or(false);
+}
+
+// Something that is still kept at that path has outlived its time.
+bool NamespaceCalls::has_expired(const std::string& path) {
+  const auto is_over = [this](int64_t us) { return us < catalogue_->age_now_us(us) - retention_.deleted.count() * 1000; };
+  const auto removed = catalogue_->removed_at(path);
+  const auto deleted = catalogue_->deleted_at(path);
+  return (removed && is_over(removed->folder.removed_us)) || (deleted && is_over(deleted->deleted_us));
 }
 
 Task<Result<bool>> NamespaceCalls::forget_expired() {
