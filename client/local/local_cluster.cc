@@ -19,6 +19,7 @@
 #include <sstream>
 #include <thread>
 
+#include "client/local/file_text.h"
 #include "client/local/free_address.h"
 #include "client/shell/grammar.h"
 #include "client/shell/options.h"
@@ -43,13 +44,6 @@ constexpr std::string_view kStorageProgram = "understudy-ss";
 constexpr std::string_view kBackupEnding = "_backup";
 constexpr std::string_view kRetiredWords = "has retired with its pair";
 
-std::string read_text(const fs::path& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream text;
-  text << file.rdbuf();
-  return text.str();
-}
-
 bool contains(const std::vector<std::string>& names, std::string_view name) {
   return std::ranges::find(names, name) != names.end();
 }
@@ -60,9 +54,7 @@ bool has_file(const fs::path& folder, std::string_view name) {
 }
 
 // The cluster let that server go (RETIRE): it ended with such words.
-bool has_retired(const fs::path& folder) { return read_text(folder / "stderr").contains(kRetiredWords); }
-
-std::string first_line(const std::string& text) { return text.substr(0, text.find('\n')); }
+bool has_retired(const fs::path& folder) { return text_of(folder / "stderr").contains(kRetiredWords); }
 
 std::string last_line(std::string text) {
   while (!text.empty() && text.back() == '\n') text.pop_back();
@@ -81,13 +73,13 @@ bool is_server_of(pid_t pid, const fs::path& folder, std::string_view program) {
   std::string process = "/proc/" + std::to_string(pid);
   std::string name = fs::read_symlink(process + "/exe", error).filename().string();
   if (error || (name != program && name != std::string(program) + " (deleted)")) return false;
-  std::string arguments = read_text(process + "/cmdline");
+  std::string arguments = text_of(process + "/cmdline");
   return arguments.contains(std::string(1, '\0') + folder.string() + std::string(1, '\0'));
 }
 
 // The server of that data folder, if it runs and has said so.
 std::optional<pid_t> running_server(const fs::path& folder, std::string_view program) {
-  const pid_t pid = std::atoi(read_text(folder / "pid").c_str());
+  const pid_t pid = std::atoi(text_of(folder / "pid").c_str());
   return is_server_of(pid, folder, program) ? std::optional(pid) : std::nullopt;
 }
 
@@ -153,7 +145,7 @@ Status wait_for_folder(const fs::path& folder) {
 
 std::optional<Address> address_of_running(const std::string& folder, const std::string& name) {
   if (!running_server(folder, program_of(name))) return std::nullopt;
-  Address address = first_line(read_text(fs::path(folder) / "address"));
+  Address address = first_line_of(fs::path(folder) / "address");
   if (address.empty()) return std::nullopt;  // It is starting, or stopping.
   return address;
 }
@@ -181,11 +173,11 @@ Result<Address> start_server(const std::string& data, const std::string& name, s
     // An index that is built anew takes about a minute for each million files.
     const auto now_written = fs::last_write_time(folder / "index.db-wal", error);
     if (std::exchange(written, now_written) != now_written) limit = std::chrono::steady_clock::now() + kStartLimit;
-    std::string address = read_text(folder / "address");
-    if (address.ends_with('\n')) return first_line(address);
+    std::string address = text_of(folder / "address");
+    if (address.ends_with('\n')) return address.substr(0, address.find('\n'));
     int status = 0;
     if (waitpid(*pid, &status, WNOHANG) == *pid) {
-      std::string words = last_line(read_text(folder / "stderr"));
+      std::string words = last_line(text_of(folder / "stderr"));
       if (words.empty() && fs::space(folder, error).available == 0) {
         return fail(Code::kNoSpace, name + " cannot start: no space left in " + folder.string() + "; make room");
       }
@@ -225,7 +217,7 @@ namespace {
 
 OptionValues kept_options(const fs::path& data) {
   OptionValues options;
-  std::istringstream lines(read_text(data / kOptionsFile));
+  std::istringstream lines(text_of(data / kOptionsFile));
   for (std::string line; std::getline(lines, line);) {
     size_t equals = line.find('=');
     if (equals != line.npos && !line.starts_with('#')) options["--" + line.substr(0, equals)] = line.substr(equals + 1);
@@ -287,7 +279,7 @@ std::string default_data_folder() {
 }
 
 Result<std::vector<Address>> read_name_nodes(const std::string& data) {
-  std::string text = read_text(fs::path(data) / "cluster.json");
+  std::string text = text_of(fs::path(data) / "cluster.json");
   std::vector<Address> addresses;
   // Of all that `up` wrote only the addresses matter here.
   constexpr std::string_view kField = "\"address\":\"";
@@ -379,7 +371,7 @@ Status start_further_name_nodes(const fs::path& data, const UpOptions& options, 
       fs::remove_all(folder, error);
     }
     if (running_server(folder, kNameNodeProgram)) {
-      cluster->name_nodes.push_back(first_line(read_text(folder / "address")));
+      cluster->name_nodes.push_back(first_line_of(folder / "address"));
       continue;
     }
     std::vector<std::string> arguments;
@@ -447,7 +439,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
       if (auto has = kept.find(name); !is_kept(name) || (has != kept.end() && has->second == value)) continue;
       cluster.not_taken += (cluster.not_taken.empty() ? "" : " ") + name + " " + value;
     }
-    cluster.name_nodes = {first_line(read_text(name_node / "address"))};
+    cluster.name_nodes = {first_line_of(name_node / "address")};
   } else {
     // Taken out, or its disk was lost, while others went on: it joins those.
     std::string others;

@@ -13,9 +13,9 @@
 #include <cstring>
 #include <filesystem>
 #include <fstream>
-#include <sstream>
 #include <thread>
 
+#include "client/local/file_text.h"
 #include "client/local/local_cluster.h"
 #include "client/shell/options.h"
 #include "common/base/amounts.h"
@@ -96,18 +96,6 @@ std::expected<Wanted, Refusal> parse(const std::vector<std::string>& words) {
     return refused({Code::kInvalid, wanted.name_node + ": the name node is HOST:PORT"}, true);
   if (auto token = parse_join_token(wanted.token); !token) return refused(token.error(), true);
   return wanted;
-}
-
-std::string read_all(const fs::path& path) {
-  std::ifstream file(path, std::ios::binary);
-  std::ostringstream text;
-  text << file.rdbuf();
-  return text.str();
-}
-
-std::string first_line_of(const fs::path& path) {
-  std::string text = read_all(path);
-  return text.substr(0, text.find('\n'));
 }
 
 // The first address of this machine that others may reach; empty: it has none.
@@ -314,12 +302,6 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   return done;
 }
 
-std::string text_of(const fs::path& path) {
-  std::ostringstream text;
-  text << std::ifstream(path).rdbuf();
-  return text.str();
-}
-
 // An earlier `join` may have left settings that name another name node.
 Status meet_earlier_join(Machine& machine, const Wanted& wanted, const fs::path& server_file,
                          const fs::path& token_file, const std::string& unit) {
@@ -386,7 +368,7 @@ std::optional<MachineCluster> cluster_of_machine() {
   }
   auto nodes = read_name_nodes(kConfigFolder);
   if (!nodes) return std::nullopt;
-  const std::string text = read_all(std::string(kConfigFolder) + "/cluster.json");
+  const std::string text = text_of(std::string(kConfigFolder) + "/cluster.json");
   constexpr std::string_view kField = "\"ca\":\"";
   const size_t at = text.find(kField);
   if (at == std::string::npos) return std::nullopt;
