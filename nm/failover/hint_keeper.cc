@@ -308,6 +308,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     std::vector<Lsn> lsns;
     uint64_t whole_upto = after;
     bool in_part = false;
+    uint64_t room = room_for_expiring();
     for (int i = 0; i < fetched->files_size(); ++i) {
       auto& file = *fetched->mutable_files(i);
       const Job* job = job_of_item[static_cast<size_t>(i)];
@@ -316,6 +317,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) whole_upto = std::min(whole_upto, job->sequence - 1);
       if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT) continue;
       for (auto& version : *file.mutable_versions()) {
+        if (!co_await takes_room(source, &version, &room)) break;
         versions.push_back(std::move(version));
         lsns.push_back(job->newest_lsn);
       }
@@ -329,6 +331,21 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     }
     left_a_rest_ |= in_part && *kept > 0;
   }
+}
+
+// A job counts only bytes that are new to its file, while a hint has all that the version before lacks. What is
+// stored in vain would take the room of other hints.
+Task<bool> HintKeeper::takes_room(std::string source, const wire::VersionRecord* version, uint64_t* room) {
+  const wire::ChangeKind kind = version->kind();
+  const bool goes_on = kind == wire::CHANGE_APPEND || kind == wire::CHANGE_EDIT || kind == wire::CHANGE_CHECKPOINT;
+  if (!is_big(*version) || goes_on) co_return true;
+  Result<uint64_t> bytes = version->size_bytes();
+  if (*bytes > *room) {
+    HintWriter scales(&env_.executor, store_, links_, std::move(source), /*sync=*/false, *room);
+    bytes = co_await scales.weigh(*version);
+  }
+  if (bytes) *room -= *bytes;
+  co_return bytes.has_value();
 }
 
 Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, Epoch epoch, bool sync,

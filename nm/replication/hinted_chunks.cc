@@ -70,6 +70,12 @@ Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   co_return places;
 }
 
+Task<Result<uint64_t>> HintWriter::weigh(wire::VersionRecord version) {
+  weighing_ = true;
+  CO_RETURN_IF_ERROR(co_await keep(std::move(version)));
+  co_return bytes_;
+}
+
 bool HintWriter::is_before(const ChunkHash& chunk, uint32_t level) const {
   const auto known = before_.chunks.find(level);
   return known != before_.chunks.end() && known->second.contains(chunk);
@@ -111,6 +117,9 @@ Task<Result<std::vector<uint32_t>>> HintWriter::missing(ChunkRefs list, uint32_t
       missing.push_back(i);
     }
   }
+  if (weighing_ && level == 0) {
+    for (const uint32_t i : std::exchange(missing, {})) CO_RETURN_IF_ERROR(count(list[i], list[i].size));
+  }
   co_return missing;
 }
 
@@ -126,11 +135,18 @@ Task<Status> HintWriter::room_on_disk(uint64_t bytes) {
   co_return fail(Code::kNoSpace, "the name node's disk has no room for more hints");
 }
 
+Status HintWriter::count(const ChunkRefInfo& ref, uint64_t bytes) {
+  over_budget_ = bytes_ + bytes > budget_;
+  if (over_budget_) return fail(Code::kNoSpace, "the hints would take more than --hint-bytes or the name node's disk");
+  bytes_ += bytes;
+  if (weighing_) stored_[ref.hash] = kNoLsn;
+  return {};
+}
+
 // A list goes behind all that it names.
 Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
-  over_budget_ = bytes_ + bytes.size() > budget_;
-  if (over_budget_) co_return fail(Code::kNoSpace, "the hints would take more than --hint-bytes or the name node's disk");
-  bytes_ += bytes.size();
+  CO_RETURN_IF_ERROR(count(ref, bytes.size()));
+  if (weighing_) co_return Status{};
   wire::HintChunk head;
   head.set_file_id(file_id_);
   head.set_hash(Bytes(ref.hash.view()));

@@ -50,6 +50,9 @@ class HintWriter final : private ChunkTarget {
   // NO_SPACE beyond the budget.
   Task<Result<std::vector<Lsn>>> keep(wire::VersionRecord version);
 
+  // Instead of keep(): what that would store, by the lists alone. NO_SPACE beyond the budget.
+  Task<Result<uint64_t>> weigh(wire::VersionRecord version);
+
   uint64_t bytes() const { return bytes_; }          // Stored so far.
   bool is_over_budget() const { return over_budget_; }
   Lsn first() const { return first_; }               // Of all; the greatest number if there is none.
@@ -57,6 +60,7 @@ class HintWriter final : private ChunkTarget {
  private:
   Task<Result<std::vector<uint32_t>>> missing(ChunkRefs list, uint32_t level) override;
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override;
+  Status count(const ChunkRefInfo& ref, uint64_t bytes);
   Task<Status> room_on_disk(uint64_t bytes);
   Task<Result<wire::VersionRecord>> record_before(wire::VersionRecord version);
   // Reads what the version before has down to this level, except under lists that this version has too.
@@ -74,6 +78,7 @@ class HintWriter final : private ChunkTarget {
   std::function<Task<void>()> make_room_;
   uint64_t bytes_ = 0;
   bool over_budget_ = false;
+  bool weighing_ = false;
   Lsn first_{UINT64_MAX};
   std::map<ChunkHash, Lsn> stored_;
   // Of the version that is being kept: the one before it, down to `level`, by level.
