@@ -250,8 +250,9 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::
     if (goes_before) diverged.emplace_back(jobs[i], done[i].head);
   }
   if (diverged.empty()) co_return done;
-  for (const auto& one : diverged) {
-    auto aside = co_await set_aside(target, {one});
+  for (const auto& [job, head] : diverged) {
+    // What the target made itself and nobody else has stays there, beside what was acknowledged since.
+    auto aside = co_await aside_.set_aside(target, job.object, job.from, head, {});
     // NOT_FOUND: an older copy of its folder, which lacks what the hints go onto. The other files still get theirs.
     if (!aside && aside.error().code != Code::kNotFound) co_return std::unexpected(aside.error());
   }
@@ -350,28 +351,6 @@ Task<Status> HintDelivery::bring_what_it_lost(std::string target) {
     }
   }
   co_return Status{};
-}
-
-// What the target made itself and nobody else has stays there, beside what was
-// acknowledged since.
-Task<Status> HintDelivery::set_aside(std::string target, std::vector<std::pair<Job, Version>> jobs) {
-  const auto [server, pair, partner, acting] = catalogue_->half(target);
-  if (pair == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
-  wire::SetAsideRequest aside;
-  aside.set_epoch(number(pair->epoch));
-  for (const auto& [job, head] : jobs) {
-    auto* item = aside.add_items();
-    item->set_file_id(number(job.object));
-    *item->mutable_keep() = to_wire(job.from);
-    *item->mutable_head() = to_wire(head);
-  }
-  auto reply = co_await call_server<wire::SetAsideReply>(links_, target, wire::SET_ASIDE, aside);
-  if (!reply) co_return std::unexpected(reply.error());
-  wire::Command told;
-  told.mutable_add_events();
-  for (const auto& file : reply->files()) add_set_aside_events(*catalogue_, target, file, {}, &told);
-  if (told.events_size() == 0) co_return Status{};
-  co_return co_await propose_with_events(proposer_, std::move(told));
 }
 
 Task<Status> HintDelivery::end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done) {

@@ -22,6 +22,7 @@
 #include "common/wire/durability.pb.h"
 #include "nm/catalogue/types.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/replication/aside_teller.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -101,13 +102,13 @@ class HintDelivery {
   Task<Result<bool>> goes_before_own(ServerId id, Job job, Checkpoints checkpoints);
   Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Checkpoints checkpoints);
   Task<Status> try_what_partner_lost(std::string target);
-  Task<Status> set_aside(std::string target, std::vector<std::pair<Job, Version>> jobs);
   Task<Status> end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done);
 
   Env& env_;
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;
+  AsideTeller aside_{catalogue_, proposer_, links_};
   HintPlaces* places_;
   std::map<std::string, Delivered> delivered_;
   std::map<std::string, std::string> waits_for_;

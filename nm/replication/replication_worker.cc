@@ -400,7 +400,9 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
       progress = true;
       continue;
     }
-    if (gone || file.applied().outcome() == wire::ApplyOutcome::NOT_ON_HEAD) {
+    // As after a DELETE of a file that was about to come back: its tombstone is the one that it had.
+    const bool names_none = jobs[i].from == jobs[i].to;
+    if (gone || names_none || file.applied().outcome() == wire::ApplyOutcome::NOT_ON_HEAD) {
       co_await repair(source, jobs[i]);
       progress = true;
       continue;
@@ -612,20 +614,7 @@ Task<Status> ReplicationWorker::set_aside(std::string source, FileId file, Versi
     const Status kept = co_await rescue.keep_all_beside(std::move(source), {file, keep, head, {}});
     if (!kept) log_warning("kept on " + target_ + " only: " + kept.error().to_string());
   }
-  const Pair* pair = catalogue_->half(target_).pair;
-  if (pair == nullptr) co_return fail(Code::kUnavailable, target_ + " has no pair");
-  wire::SetAsideRequest aside;
-  aside.set_epoch(number(pair->epoch));
-  auto* item = aside.add_items();
-  item->set_file_id(number(file));
-  *item->mutable_keep() = to_wire(keep);
-  *item->mutable_head() = to_wire(head);
-  CO_ASSIGN_OR_RETURN(const auto reply, co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside));
-  wire::Command told;
-  told.mutable_add_events();
-  for (const auto& one : reply.files()) add_set_aside_events(*catalogue_, target_, one, rescue.fates(), &told);
-  (void)co_await propose_with_events(proposer_, std::move(told));
-  co_return Status{};
+  co_return co_await aside_.set_aside(target_, file, keep, head, rescue.fates());
 }
 
 // A job that does not fit what its halves hold: look at both, and queue what is

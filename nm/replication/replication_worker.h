@@ -20,6 +20,7 @@
 #include "common/env/task.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/core/refused_jobs.h"
+#include "nm/replication/aside_teller.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -104,6 +105,7 @@ class ReplicationWorker {
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;
+  AsideTeller aside_{catalogue_, proposer_, links_};
   HintDelivery* delivery_;
   WorkerOf worker_of_;
   bool direct_;              // The target fetches from the source itself,

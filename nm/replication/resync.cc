@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/aside_teller.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/lost_names.h"
 #include "nm/replication/lost_versions.h"
@@ -28,18 +29,6 @@ constexpr uint64_t kRescuesNamed = 2000;
 constexpr int kSetAsideInCall = 500;  // Files.
 constexpr auto kShortRound = std::chrono::milliseconds(500);
 constexpr auto kLookAgain = std::chrono::milliseconds(200);  // What goes without the worker: a connection, a deleted file's jobs.
-
-// The versions of `done` that `listed` does not name.
-wire::SetAsideDone unlisted(const wire::SetAsideDone& done, const wire::SetAsideDone& listed) {
-  wire::SetAsideDone rest;
-  rest.set_file_id(done.file_id());
-  rest.set_name(done.name());
-  for (const auto& version : done.versions()) {
-    bool known = std::ranges::any_of(listed.versions(), [&](auto& one) { return from_wire(one) == from_wire(version); });
-    if (!known) *rest.add_versions() = version;
-  }
-  return rest;
-}
 
 HalfView view_of(const std::map<uint64_t, wire::FileDigest>& files, uint64_t id) {
   auto at = files.find(id);
