@@ -107,7 +107,10 @@ Task<Result<PartSummary>> TextIndex::summarize(FileId file, Version version, uin
 Task<Result<TextIndex::TextRef>> TextIndex::build(FileId file, Version version) {
   Building building(this, file);
   CO_ASSIGN_OR_RETURN(VersionInfo info, store_->info(file, version));
-  CO_ASSIGN_OR_RETURN(auto chunks, co_await store_->chunks(file, version));
+  ChunkRefs chunks;
+  if (info.size_bytes > kInlineSizeMax) {
+    CO_ASSIGN_OR_RETURN(chunks, co_await store_->chunks(file, version));
+  }
   // Inline: as long as a chunk may be, and not worth remembering but in `text`.
   const bool is_inline = chunks.empty() && info.size_bytes > 0;
   if (is_inline) chunks.push_back({{}, static_cast<uint32_t>(info.size_bytes)});
