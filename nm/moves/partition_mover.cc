@@ -281,9 +281,11 @@ Task<Status> PartitionMover::order(PairId pair, bool also_absent) {
     std::swap(*at, names.front());
   for (const std::string& name : names) {
     const Server* server = catalogue_->server(name);
-    if (server->store_id.empty() || (!also_absent && !server->in_sync)) continue;
+    const bool needed = also_absent || server->in_sync;
+    // One that is on its way back may have been told for the last time already.
+    if (server->store_id.empty() || (!needed && !links_->peer(name))) continue;
     Status told = co_await order_partitions(catalogue_, links_, name);
-    if (!told && all) all = std::move(told);
+    if (!told && needed && all) all = std::move(told);
   }
   co_return all;
 }
