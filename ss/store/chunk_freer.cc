@@ -19,6 +19,7 @@ constexpr int kRestAfterWalk = 20;
 constexpr Duration kRestWorthKeeping = 1s;
 constexpr size_t kManyVersions = 5000;  // Of which it takes its time in any case.
 constexpr Duration kRestMin = 5s;
+constexpr Duration kRestAfterDamage = 1min;  // As often as a repair is tried.
 // Changes in flight at the end of the walk are waited for.
 constexpr int kSyncsWaitedFor = 50;
 constexpr size_t kReadWhileHeld = 256;  // Versions.
@@ -34,6 +35,7 @@ void ChunkFreer::note_list(FileId file, ChunkRefs named, uint32_t level) {
 }
 
 void ChunkFreer::note_trim(FileId file) {
+  if (unreadable_.contains(file)) not_before_.erase(file);
   if (core_.pins().holds(file)) trimmed_while_pinned_.insert(file);
 }
 
@@ -80,6 +82,16 @@ Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* u
     if (env_.clock.now() < at->second) co_return Status{};
     not_before_.erase(at);
   }
+  const Status freed = co_await look_and_free(file, under_way);
+  if (freed || freed.error().code != Code::kCorrupt) {
+    unreadable_.erase(file);
+    co_return freed;
+  }
+  not_before_[file] = env_.clock.now() + kRestAfterDamage;
+  co_return unreadable_.insert(file).second ? freed : Status{};
+}
+
+Task<Status> ChunkFreer::look_and_free(FileId file, std::vector<Future<Status>>* under_way) {
   if (core_.is_trimming(file) || is_to_be_left(file)) co_return Status{};
   struct OneWalk {
     Walk* walk;

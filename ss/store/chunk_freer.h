@@ -34,6 +34,7 @@ class ChunkFreer {
   void note_list(FileId file, ChunkRefs named, uint32_t level);
 
  private:
+  Task<Status> look_and_free(FileId file, std::vector<Future<Status>>* under_way);
   bool is_to_be_left(FileId file) const;
   bool is_needed(FileId file, const ChunkHash& hash) const;
   bool is_in_flight(FileId file) const;
@@ -66,6 +67,7 @@ class ChunkFreer {
   Notifier let_in_;
   Turns turns_{env_, 4096};  // Of chunks: more than writers add in a turn of theirs.
   std::map<FileId, Instant> not_before_;
+  std::set<FileId> unreadable_;  // At the last look, which has said so.
 };
 
 }  // namespace understudy
