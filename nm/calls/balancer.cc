@@ -536,7 +536,9 @@ void Balancer::describe(wire::StatusReply* status) const {
     left_ms =
         std::max(left_ms, static_cast<int64_t>(elapsed * work(left) / (work(began_left_) - work(left))));
   }
-  status->set_balance_left_ms(left_ms);
+  const auto waits = [](const auto& move) { return !move.waits_for().empty(); };
+  const bool stands = !status->moves().empty() && std::ranges::all_of(status->moves(), waits);
+  status->set_balance_left_ms(stands ? -1 : left_ms);
 }
 
 }  // namespace understudy
