@@ -21,6 +21,7 @@ using namespace std::chrono_literals;
 
 constexpr uint32_t kJobsAtOnce = 256;
 constexpr uint64_t kFetchBytes = 4 << 20;
+constexpr size_t kUnreadableMax = 4096;  // A bound on memory.
 constexpr Duration kHintsLookedAtEvery = 100ms;
 
 // While it lives, no job is carried to the target: its versions are being restored.
@@ -167,7 +168,9 @@ Task<void> HintKeeper::restore_in_time(std::string target, Incarnation incarnati
   const std::pair starts(incarnation, source == nullptr ? 0 : source->incarnation);
   const bool fresh = restored_[target] != starts;
   if (fresh) restore_at_[target] = {};
+  if (fresh) without_room_.erase(target);
   if (env_.clock.now() < restore_at_[target]) co_return;
+  if (without_room_[target].is_waiting(kNoFile, env_.clock.now(), links_->free_bytes(target))) co_return;
   restored_[target] = starts;
   // By hints alone nobody can make good what a damaged log lost.
   if (failover_->is_damaged(target, incarnation)) {
@@ -317,7 +320,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) whole_upto = std::min(whole_upto, job->sequence - 1);
       if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT) continue;
       for (auto& version : *file.mutable_versions()) {
-        if (!co_await takes_room(source, &version, &room)) break;
+        if (!co_await check_readable(source, &version) || !co_await takes_room(source, &version, &room)) break;
         versions.push_back(std::move(version));
         lsns.push_back(job->newest_lsn);
       }
@@ -331,6 +334,15 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     }
     left_a_rest_ |= in_part && *kept > 0;
   }
+}
+
+// Else each attempt would store all that stands before the damaged chunk once more.
+Task<Status> HintKeeper::check_readable(std::string source, const wire::VersionRecord* version) {
+  const auto known = unreadable_.find(FileId{version->file_id()});
+  if (known == unreadable_.end() || !is_big(*version)) co_return Status{};
+  HintWriter scales(&env_.executor, store_, links_, std::move(source), /*sync=*/false, UINT64_MAX);
+  CO_RETURN_IF_ERROR(co_await scales.weigh(*version, known->second));
+  co_return Status{};
 }
 
 // A job counts only bytes that are new to its file, while a hint has all that the version before lacks. What is
@@ -383,9 +395,13 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   for (const wire::VersionRecord& version : versions) {
     if (sync && attempt.is_hopeless(FileId{version.file_id()}, from_wire(version.version()))) co_return std::unexpected(no_room);
   }
+  for (const wire::VersionRecord& version : versions) {
+    if (sync) CO_RETURN_IF_ERROR(co_await check_readable(source, &version));
+  }
   const uint64_t refusals = store_->refusals(sync);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
+  std::vector<FileId> read_whole;
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];
     wire::HintRecord record;
@@ -403,7 +419,12 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     if (is_big(version)) {
       const uint64_t before = chunks.bytes();
       auto places = co_await chunks.keep(version);
+      if (chunks.unreadable()) {
+        if (unreadable_.size() >= kUnreadableMax) unreadable_.clear();
+        unreadable_[FileId{version.file_id()}] = *chunks.unreadable();
+      }
       if (!places && !chunks.is_over_budget()) co_return std::unexpected(std::move(places).error());
+      read_whole.push_back(FileId{version.file_id()});
       for (Lsn place : places.value_or(std::vector<Lsn>())) record.add_chunk_lsns(number(place));
       bytes = places ? bytes + chunks.bytes() - before : UINT64_MAX;
     }
@@ -423,6 +444,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   auto outcome = co_await proposer_->propose(std::move(command));
   if (outcome || outcome.error().code == Code::kUnavailable) undecided_ = !outcome;
   if (!outcome) co_return std::unexpected(outcome.error());
+  for (const FileId file : read_whole) unreadable_.erase(file);
   co_return outcome->count();
 }
 
@@ -446,6 +468,7 @@ Task<void> HintKeeper::restore(std::string target, Incarnation incarnation) {
   const Pair* pair = catalogue_->half(target).pair;
   if (pair == nullptr) co_return;
   const Epoch epoch = pair->epoch;
+  const RefusedJobs::Attempt attempt{.began = env_.clock.now(), .free_bytes = links_->free_bytes(target)};
   Status restored;
   {
     ReplicationWorker* worker = failover_->worker(target);
@@ -464,6 +487,7 @@ Task<void> HintKeeper::restore(std::string target, Incarnation incarnation) {
     const Code why = restored.error().code;
     // What no hint has does not come by asking again soon.
     if (why == Code::kConflict) restore_at_[target] = env_.clock.now() + settings_.hint_interval;
+    if (why == Code::kNoSpace) without_room_[target].refuse(kNoFile, restored.error().message, attempt, env_.clock.now());
     if (const Server* source = waiting_partner_of(target); source != nullptr && (why == Code::kConflict || why == Code::kNoSpace))
       failover_->damaged_halves().stop_waiting(source->name);
     co_return;

@@ -10,10 +10,12 @@
 #include <string>
 #include <vector>
 
+#include "common/base/chunk_hash.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
 #include "common/wire/durability.pb.h"
 #include "nm/catalogue/types.h"
+#include "nm/core/refused_jobs.h"
 #include "nm/core/unfit_hints.h"
 #include "nm/failover/durability_settings.h"
 #include "nm/failover/hint_turns.h"
@@ -49,6 +51,7 @@ class HintKeeper {
 
  private:
   Task<void> collect(std::string target, std::string source, Epoch epoch);
+  Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
   Task<bool> takes_room(std::string source, const wire::VersionRecord* version, uint64_t* room);
   Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
   // For hints that are not promised. The gaps that ended ones have left among them count as taken.
@@ -91,6 +94,8 @@ class HintKeeper {
   std::map<std::string, Epoch> compared_in_;  // The last epoch in which have_compared() was called.
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
   UnfitHints unfit_;
+  std::map<FileId, ChunkHash> unreadable_;  // At which the last hint of each file failed.
+  std::map<std::string, RefusedJobs> without_room_;  // Halves, for a restore from hints.
   bool budget_told_ = false;
   bool left_a_rest_ = false;  // Of a file with many new versions: the next round begins at once.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.

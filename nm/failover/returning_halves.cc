@@ -1,6 +1,7 @@
 #include "nm/failover/returning_halves.h"
 
 #include "common/base/log.h"
+#include "common/base/path.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/replication_workers.h"
@@ -40,13 +41,53 @@ Task<std::optional<Status>> ReturningHalves::bring_in_sync(std::string name) {
     co_await ended;
   }
   if (started_anew(name, incarnation)) co_return std::nullopt;
-  Status filled = co_await fill(name, incarnation);
+  const RefusedJobs::Attempt attempt{.began = env_.clock.now(), .free_bytes = free_bytes_of_pair(name)};
+  FileId no_room = kNoFile;
+  Status filled = co_await fill(name, incarnation, &no_room);
   if (started_anew(name, incarnation)) co_return std::nullopt;
+  if (filled) without_room_.erase(name);
   if (!filled) log_warning("resync of " + name + " to be tried again: " + filled.error().to_string());
+  if (!filled && no_room != kNoFile) co_await wait_for_room(name, incarnation, no_room, attempt);
+  if (started_anew(name, incarnation)) co_return std::nullopt;
   co_return filled;
 }
 
-Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation) {
+uint64_t ReturningHalves::free_bytes_of_pair(const std::string& name) const {
+  const Server* partner = catalogue_->half(name).partner;
+  return links_->free_bytes(name) + (partner == nullptr ? 0 : links_->free_bytes(partner->name));
+}
+
+// Each attempt copies as much as fits. The next one comes when it may end otherwise.
+Task<void> ReturningHalves::wait_for_room(std::string name, Incarnation incarnation, FileId file,
+                                          RefusedJobs::Attempt attempt) {
+  const Pair* pair = catalogue_->half(name).pair;
+  if (pair == nullptr) co_return;
+  const Epoch epoch = pair->epoch;
+  const bool first = !without_room_[name].has(file);
+  without_room_[name].refuse(file, "", attempt, env_.clock.now());
+  if (first) {
+    const std::string path = catalogue_->path_of(file).value_or(catalogue_->deleted_path(file));
+    wire::Command command;
+    command.mutable_add_events();
+    auto* event = command.add_events();
+    event->set_kind("refused");
+    event->set_server(name);
+    event->set_file_id(number(file));
+    event->set_path(path);
+    event->set_text(name + " is not in sync until both halves have room for " + printable(path) +
+                    ", of which one has versions alone");
+    (void)co_await proposer_->propose(std::move(command));
+  }
+  while (without_room_[name].is_waiting(file, env_.clock.now(), free_bytes_of_pair(name))) {
+    const auto [server, now, partner, acting] = catalogue_->half(name);
+    const bool as_before = !started_anew(name, incarnation) && acting != nullptr && now->epoch == epoch &&
+                           links_->peer(name) && links_->peer(acting->name);
+    if (!as_before || (!catalogue_->node(file) && !catalogue_->deleted_node(file))) co_return;
+    co_await sleep_for(env_, RefusedJobs::kFirstWait);
+  }
+}
+
+Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, FileId* no_room) {
   Resync resync(env_, name, catalogue_, proposer_, links_,
                 [this](const std::string& server) { return workers_->of(server); });
   UnderWay under_way(this, name, &resync);
@@ -59,6 +100,7 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation) {
     resync.wait_for_disk();
   const Status compared = co_await resync.run();
   if (resync.met_damage()) unreadable_since_.try_emplace(name, incarnation, env_.clock.now());
+  *no_room = resync.no_room();
   CO_RETURN_IF_ERROR(compared);
   unreadable_since_.erase(name);
   finishing_.insert(name);

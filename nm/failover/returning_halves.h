@@ -12,6 +12,7 @@
 #include "common/env/task.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/catalogue/types.h"
+#include "nm/core/refused_jobs.h"
 #include "nm/replication/resync.h"
 #include "nm/servers/server_links.h"
 
@@ -49,7 +50,10 @@ class ReturningHalves {
 
  private:
   class UnderWay;
-  Task<Status> fill(std::string server, Incarnation incarnation);
+  Task<Status> fill(std::string server, Incarnation incarnation, FileId* no_room);
+  Task<void> wait_for_room(std::string server, Incarnation incarnation, FileId file,
+                           RefusedJobs::Attempt attempt);
+  uint64_t free_bytes_of_pair(const std::string& server) const;
   Task<Status> until_hints_are_gone(ServerId target);
   bool started_anew(const std::string& server, Incarnation incarnation) const;
 
@@ -62,6 +66,7 @@ class ReturningHalves {
   Notifier ended_;
   std::map<std::string, Resync*> under_way_;  // Each lives in its task.
   std::set<std::string> finishing_;
+  std::map<std::string, RefusedJobs> without_room_;  // By the half that has those files.
   std::map<std::string, std::pair<Incarnation, Instant>>
       unreadable_since_;                       // Something that only that half has.
   std::map<std::string, Incarnation> filled_;  // The start of each that was filled last.

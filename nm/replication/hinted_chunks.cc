@@ -11,6 +11,22 @@ namespace {
 
 constexpr size_t kListsRemembered = 16;
 
+// Notes which chunk its source cannot read.
+class Watched final : public ChunkSource {
+ public:
+  Watched(ChunkSource* source, std::optional<ChunkHash>* unreadable) : source_(source), unreadable_(unreadable) {}
+  Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override {
+    auto bytes = co_await source_->chunk(ref, level);
+    const Code why = bytes ? Code{} : bytes.error().code;
+    if (why == Code::kCorrupt || why == Code::kNotFound) *unreadable_ = ref.hash;
+    co_return bytes;
+  }
+
+ private:
+  ChunkSource* source_;
+  std::optional<ChunkHash>* unreadable_;
+};
+
 }  // namespace
 
 void HintedChunks::add(HintReader* store, bool sync, const wire::HintRecord& hint) {
@@ -61,7 +77,8 @@ Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   for (const ChunkRefInfo& ref : top_before) before_.chunks[before_.level].emplace(ref.hash, ref);
   // One after the other: what is in memory here is nobody's budget.
   ServerChunks from(links_, source_, version);
-  CO_RETURN_IF_ERROR(co_await carry_chunks(executor_, &from, this, version, {.chunks = 1, .lists = 1}));
+  Watched watched(&from, &unreadable_);
+  CO_RETURN_IF_ERROR(co_await carry_chunks(executor_, &watched, this, version, {.chunks = 1, .lists = 1}));
   CO_ASSIGN_OR_RETURN(const ChunkRefs top, chunks_of(version));
   std::vector<Lsn> places;
   places.reserve(top.size());
@@ -70,7 +87,8 @@ Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   co_return places;
 }
 
-Task<Result<uint64_t>> HintWriter::weigh(wire::VersionRecord version) {
+Task<Result<uint64_t>> HintWriter::weigh(wire::VersionRecord version, std::optional<ChunkHash> suspect) {
+  suspect_ = suspect;
   weighing_ = true;
   CO_RETURN_IF_ERROR(co_await keep(std::move(version)));
   co_return bytes_;
@@ -118,7 +136,13 @@ Task<Result<std::vector<uint32_t>>> HintWriter::missing(ChunkRefs list, uint32_t
     }
   }
   if (weighing_ && level == 0) {
-    for (const uint32_t i : std::exchange(missing, {})) CO_RETURN_IF_ERROR(count(list[i], list[i].size));
+    for (const uint32_t i : std::exchange(missing, {})) {
+      if (list[i].hash == suspect_) {
+        missing.push_back(i);
+      } else {
+        CO_RETURN_IF_ERROR(count(list[i], list[i].size));
+      }
+    }
   }
   co_return missing;
 }

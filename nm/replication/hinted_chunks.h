@@ -6,6 +6,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -51,7 +52,10 @@ class HintWriter final : private ChunkTarget {
   Task<Result<std::vector<Lsn>>> keep(wire::VersionRecord version);
 
   // Instead of keep(): what that would store, by the lists alone. NO_SPACE beyond the budget.
-  Task<Result<uint64_t>> weigh(wire::VersionRecord version);
+  // `suspect`: that chunk is read as well, if it would be stored.
+  Task<Result<uint64_t>> weigh(wire::VersionRecord version, std::optional<ChunkHash> suspect = {});
+  // The chunk that the source could not read, if that is why keep() failed.
+  const std::optional<ChunkHash>& unreadable() const { return unreadable_; }
 
   uint64_t bytes() const { return bytes_; }          // Stored so far.
   bool is_over_budget() const { return over_budget_; }
@@ -79,6 +83,7 @@ class HintWriter final : private ChunkTarget {
   uint64_t bytes_ = 0;
   bool over_budget_ = false;
   bool weighing_ = false;
+  std::optional<ChunkHash> suspect_, unreadable_;
   Lsn first_{UINT64_MAX};
   std::map<ChunkHash, Lsn> stored_;
   // Of the version that is being kept: the one before it, down to `level`, by level.

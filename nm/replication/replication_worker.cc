@@ -528,8 +528,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
 }
 
 RefusedJobs::Attempt ReplicationWorker::attempt() const {
-  const ServerLink* link = links_->find(target_);
-  return {env_.clock.now(), link == nullptr ? 0 : link->last_heartbeat.disk_free_bytes()};
+  return {env_.clock.now(), links_->free_bytes(target_)};
 }
 
 // It stays in the queue, and others go before it.

@@ -15,12 +15,6 @@ constexpr uint32_t kFilesInPage = 2000;
 constexpr auto kSoon = std::chrono::milliseconds(300);  // A user waits meanwhile.
 constexpr int kAttempts = 3;  // The file may change at the acting primary while it is being brought.
 
-// The primary may just be getting its lease, or be giving it away, or its disk be full: to be tried again.
-Error as_passing(const Error& error) {
-  const bool passing = error.code == Code::kMoved || error.code == Code::kStaleEpoch || error.code == Code::kNoSpace;
-  return passing ? Error{Code::kUnavailable, error.message} : error;
-}
-
 Fate fate_of(const wire::VersionRecord& version, Version as) {
   Fate fate{.as = as};
   if (version.kind() == wire::CHANGE_CHECKPOINT) fate.tag = fate.kept_as = version.tag();
@@ -28,6 +22,15 @@ Fate fate_of(const wire::VersionRecord& version, Version as) {
 }
 
 }  // namespace
+
+// The primary may just be getting its lease, or be giving it away, or its disk be full: to be tried again. Nobody
+// waits for room for a file that was purged.
+Error Rescue::as_passing(FileId file, const Error& error) {
+  const bool needs_room = error.code == Code::kNoSpace && (catalogue_->node(file) || catalogue_->deleted_node(file));
+  if (needs_room) no_room_ = file;
+  const bool passing = needs_room || error.code == Code::kMoved || error.code == Code::kStaleEpoch;
+  return passing ? Error{Code::kUnavailable, error.message} : error;
+}
 
 Result<uint64_t> Rescue::epoch_at(const std::string& server) const {
   const Pair* pair = catalogue_->half(server).pair;
@@ -134,7 +137,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   auto carrying = carry_all(executor_, std::move(ahead), std::bind_front(&ReplicationWorker::carry_big, worker_of_(source), target_));
   // Of any other error: what stands before that version still comes.
   if (const Status carried = co_await carrying; !carried) {
-    if (Error why = as_passing(carried.error()); why.code == Code::kUnavailable) co_return std::unexpected(std::move(why));
+    if (Error why = as_passing(node.id, carried.error()); why.code == Code::kUnavailable) co_return std::unexpected(std::move(why));
   }
   for (std::span left(to_come); !left.empty();) {
     CO_ASSIGN_OR_RETURN(VersionRecords fetched, co_await fetch_versions(links_, target_, left));
@@ -148,7 +151,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
       }
       const bool is_content = whole.kind() != wire::CHANGE_CHECKPOINT;
       auto fate = co_await bring_one(source, node, head, std::move(whole), version < last);
-      if (!fate) co_return std::unexpected(as_passing(fate.error()));
+      if (!fate) co_return std::unexpected(as_passing(node.id, fate.error()));
       head = fate->as;
       if (is_content) came[version] = head;
       fates_[{node.id, version}] = *std::move(fate);
@@ -178,7 +181,7 @@ Task<Result<VersionRecords>> Rescue::with_chunks(std::string from, std::string t
   auto carrying = carry_files(executor_, versions_in(records), std::bind_front(&ReplicationWorker::carry_big, worker_of_(to), from));
   const NotCarried failed = co_await carrying;
   const auto end = std::ranges::find_if(records, [&](const auto& record) { return failed.contains(&record); });
-  if (end == records.begin()) co_return std::unexpected(as_passing(failed.at(&*end)));
+  if (end == records.begin()) co_return std::unexpected(as_passing(FileId{end->file_id()}, failed.at(&*end)));
   records.erase(end, records.end());
   co_return records;
 }
@@ -320,7 +323,7 @@ Task<Result<size_t>> Rescue::keep_beside(std::string from, std::string to, Versi
   request.set_epoch(under);
   for (auto& record : some) *request.add_versions() = std::move(record);
   auto kept = co_await call_server<wire::KeepAsideReply>(links_, to, wire::KEEP_ASIDE, request);
-  if (!kept) co_return std::unexpected(as_passing(kept.error()));
+  if (!kept) co_return std::unexpected(as_passing(FileId{request.versions(0).file_id()}, kept.error()));
   co_return some.size();
 }
 

@@ -51,6 +51,8 @@ class Rescue {
   static constexpr uint64_t kBytesGuess = 64 << 10;
 
   const Fates& fates() const { return fates_; }
+  // The file that is to be brought later because a disk is full, if there is one.
+  FileId no_room() const { return no_room_; }
 
   // For an UNDELETE of a file whose tombstone is `deleted`: what has to be brought to `source`, because only the target
   // has its newest content, or because `source` never heard of the deletion.
@@ -90,6 +92,7 @@ class Rescue {
   Task<void> copy_aside_of(std::string from, std::string to, FileId file, std::vector<Version> versions,
                            std::unique_ptr<LineWindow::Share> share, Status* reached);
   Result<uint64_t> epoch_at(const std::string& server) const;
+  Error as_passing(FileId file, const Error& error);
 
   Executor* executor_;
   std::string target_;
@@ -97,6 +100,7 @@ class Rescue {
   ServerLinks* links_;
   WorkerOf worker_of_;
   Fates fates_;
+  FileId no_room_ = kNoFile;
 };
 
 }  // namespace understudy

@@ -45,6 +45,7 @@ class Resync {
   // Before run(). What only the target has and cannot read then ends it with UNAVAILABLE, and met_damage().
   void wait_for_disk() { damage_may_pass_ = true; }
   bool met_damage() const { return damage_.has_value(); }
+  FileId no_room() const { return rescue_.no_room(); }
 
   // OK: every version announced when the comparison ended is confirmed by the target.
   Task<Status> run();

@@ -24,6 +24,7 @@ std::string fate_text(const std::string& path, bool deleted, const std::string& 
     return fate->kept_as == fate->tag ? text : text + ", as " + fate->kept_as + ": its name was taken since";
   }
   if (deleted) text += ", and the file was deleted since";
+  if (path.empty()) return text;
   if (fate == nullptr || fate->kept_as.empty()) {
     return text + "; it is set aside there: LISTCHECKPOINTS " + path + ", or READ " + path + " --version " + version;
   }
@@ -54,8 +55,9 @@ void add_set_aside_events(Catalogue& catalogue, const std::string& server, const
     event->set_file_id(file.file_id());
     event->set_path(shown);
     *event->mutable_version() = number;
-    event->set_text(shown + ": " + fate_text(printable(shown), !path, from_wire(number).to_string(), where,
-                                             fate == fates.end() ? nullptr : &fate->second));
+    event->set_text((shown.empty() ? "a file that has no name any more" : shown) + ": " +
+                    fate_text(printable(shown), !path, from_wire(number).to_string(), where,
+                              fate == fates.end() ? nullptr : &fate->second));
   }
 }
 

@@ -63,6 +63,11 @@ class ServerLinks {
     const ServerLink* link = find(server);
     return link == nullptr ? 0 : link->last_heartbeat.log_end_lsn();
   }
+  // Of its disk at its last heartbeat. 0: it is not here.
+  uint64_t free_bytes(const std::string& server) {
+    const ServerLink* link = find(server);
+    return link == nullptr ? 0 : link->last_heartbeat.disk_free_bytes();
+  }
   // In the last heartbeat that came from it, also if it has gone since.
   bool told_of_damage(const std::string& server) const {
     return damaged_.contains(server) && damaged_.at(server);
