@@ -24,6 +24,10 @@ constexpr uint64_t kFetchedAtLeast = 16 << 10;
 constexpr uint64_t kFetchedOfDeleted = 2 << 10;
 constexpr uint32_t kAsideInListing = 1000;
 
+bool is_unreadable(const Status& status) {
+  return !status && (status.error().code == Code::kCorrupt || status.error().code == Code::kNotFound);
+}
+
 }  // namespace
 
 // What goes to one half of the target, as fast as it may.
@@ -388,10 +392,8 @@ Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>
 Task<Status> PartitionCopy::bring_aside() {
   aside_due_ = false;
   for (auto at = apart_.begin(); at != apart_.end();) {
-    const Status kept = co_await keep_aside(other_, at->file_id(), at->version());
-    const Code why = kept ? Code{} : kept.error().code;
-    // Nobody could repair it.
-    const bool damaged = why == Code::kCorrupt || why == Code::kNotFound;
+    const Status kept = co_await keep_aside(other_, at->file_id(), at->version(), Asked::kWhole);
+    const bool damaged = is_unreadable(kept);  // Nobody could repair it.
     if (!kept && !damaged) co_return kept;
     if (damaged)
       log_warning("a version of a deleted file that only " + other_ +
@@ -407,23 +409,37 @@ Task<Status> PartitionCopy::bring_aside() {
       request.set_after_file_id(file.file_id());
       if (partition_of(FileId{file.file_id()}) != move_.partition) continue;
       for (const auto& version : file.versions())
-        CO_RETURN_IF_ERROR(co_await keep_aside(source_, file.file_id(), version));
+        CO_RETURN_IF_ERROR(co_await keep_aside_of_either(file.file_id(), version));
     }
     if (!page.more() || page.files_size() == 0) co_return Status{};
   }
 }
 
+// Its content is given up only when the source's other half cannot give it either.
+Task<Status> PartitionCopy::keep_aside_of_either(uint64_t file, wire::VersionNumber number) {
+  Status kept = co_await keep_aside(source_, file, number, Asked::kIfThere);
+  if (!is_unreadable(kept)) co_return kept;
+  if (const Server* other = catalogue_->half(source_).partner; other != nullptr && !other->store_id.empty()) {
+    kept = co_await keep_aside(other->name, file, number, Asked::kWhole);
+    if (!is_unreadable(kept)) co_return kept;
+  }
+  co_return co_await keep_aside(source_, file, number, Asked::kWhatIsLeft);
+}
+
 // One at a time: among several, one that cannot be read would be passed over.
-Task<Status> PartitionCopy::keep_aside(std::string source, uint64_t file, wire::VersionNumber number) {
+Task<Status> PartitionCopy::keep_aside(std::string source, uint64_t file, wire::VersionNumber number,
+                                       Asked asked) {
   wire::FetchRequest fetch;
   auto* item = fetch.add_items();
   item->set_file_id(file);
   *item->mutable_to() = std::move(number);
   item->set_alone(true);
-  item->set_for_copy(true);
+  item->set_for_copy(asked == Asked::kWhatIsLeft);
   CO_ASSIGN_OR_RETURN(auto fetched,
                       co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch));
   if (fetched.files_size() != 1) co_return fail(Code::kInternal, source + " answered for other files");
+  if (asked == Asked::kWhole && fetched.files(0).versions().empty())
+    co_return fail(Code::kNotFound, source + " does not have it");
   wire::KeepAsideRequest keep;
   keep.set_arriving(move_.begun);
   keep.mutable_versions()->Swap(fetched.mutable_files(0)->mutable_versions());

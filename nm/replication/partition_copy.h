@@ -87,7 +87,10 @@ class PartitionCopy {
   Task<Result<wire::ApplyReply>> apply_in_parts(std::string target, wire::ApplyRequest request);
   Task<void> apply_at(std::string target, wire::ApplyRequest request, Result<wire::ApplyReply>* reply);
   Task<Status> bring_aside();
-  Task<Status> keep_aside(std::string source, uint64_t file, wire::VersionNumber number);
+  // A version that is gone by now is an error for kWhole alone. kWhatIsLeft: in the end, without its content.
+  enum class Asked : uint8_t { kWhole, kIfThere, kWhatIsLeft };
+  Task<Status> keep_aside(std::string source, uint64_t file, wire::VersionNumber number, Asked asked);
+  Task<Status> keep_aside_of_either(uint64_t file, wire::VersionNumber number);
   void add_name(FileId file, uint64_t known, wire::ApplyRequest* request);
 
   Env& env_;

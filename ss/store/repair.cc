@@ -90,7 +90,7 @@ Result<LogRecord> in_place_of(const VersionRow& row, wire::VersionRecord record)
   record.clear_inline_content();
   wire::LocalVersion local;
   local.set_originated(row.originated);
-  local.set_aside(row.aside);
+  local.set_aside(row.aside && !row.originated);  // One that was made here is set aside by a later record.
   local.set_new_bytes(row.new_bytes);
   *local.mutable_version() = std::move(record);
   const uint64_t size = number(row.end) - number(row.lsn);
