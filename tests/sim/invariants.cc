@@ -546,7 +546,7 @@ class StateCheck {
   void check_acknowledged() {
     for (const Op& op : history_.ops()) {
       if (op.outcome != Op::Outcome::kDone || !makes_version(op.kind)) continue;
-      bool found = false, in_line = false;
+      bool found = false, in_line = false, unreadable = false;
       for (const auto& half : state_.halves) {
         auto file = half.files.find(op.file);
         if (file == half.files.end()) continue;
@@ -555,6 +555,7 @@ class StateCheck {
         found |= on_line || set_aside;
         in_line |= on_line;
         const FinalState::Kept* version = kept(half, op.file, op.version);
+        unreadable |= version != nullptr && !version->unreadable.empty();  // Then run() asks why.
         if (version == nullptr || version->trimmed || op.kind == Op::Kind::kUndo || op.kind == Op::Kind::kRevert) continue;
         if (std::ranges::find(version->tokens, op.token) == version->tokens.end()) {
           violations_->add("lost", to_string(op) + ": that version on " + half.server + " is " + list_of(version->tokens));
@@ -571,7 +572,7 @@ class StateCheck {
         violations_->add("lost", to_string(op) + ": acknowledged in sync mode, and set aside");
       } else if (!told_.aside.contains({op.file, op.version})) {
         violations_->add("lost", to_string(op) + ": is set aside, and no event says so");
-      } else if (!changed_behind(op)) {
+      } else if (!unreadable && !changed_behind(op)) {
         violations_->add("lost", to_string(op) + ": is set aside, and nobody changed the file since");
       }
     }

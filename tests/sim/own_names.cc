@@ -60,7 +60,7 @@ class OwnNames {
     }
     bool done = op.outcome == Op::Outcome::kDone;
     // Rule `there` (invariants.cc) says whether that may be.
-    if (!done && !history_.losses.empty() && op.error.find("its versions are lost with a disk") != std::string::npos) {
+    if (!done && !history_.losses.empty() && op.error.contains(" lost with a disk")) {
       name.doomed = true;
       return;
     }
