@@ -33,6 +33,18 @@ struct Paused {
   ~Paused() { worker->pause(false); }
 };
 
+// With the version before it.
+bool may_share_nothing(const wire::VersionRecord& version) {
+  const wire::ChangeKind kind = version.kind();
+  return is_big(version) && kind != wire::CHANGE_APPEND && kind != wire::CHANGE_EDIT && kind != wire::CHANGE_CHECKPOINT;
+}
+
+uint64_t bytes_at_most(const wire::FetchReply& fetched) {
+  uint64_t bytes = 0;
+  for (const auto* version : versions_in(fetched)) bytes += may_share_nothing(*version) ? version->size_bytes() : 0;
+  return bytes;
+}
+
 std::string counted(uint64_t hints) { return fmt::format("{} hint{}", hints, hints == 1 ? "" : "s"); }
 
 }  // namespace
@@ -311,7 +323,11 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     std::vector<Lsn> lsns;
     uint64_t whole_upto = after;
     bool in_part = false;
-    uint64_t room = room_for_expiring();
+    // A job counts only bytes that are new to its file, while a hint has all that the version before lacks. What is
+    // stored in vain would take the room of other hints.
+    const uint64_t room = room_for_expiring();
+    const bool all_fit = bytes_at_most(*fetched) <= room;
+    HintWriter scales(&env_.executor, store_, links_, source, /*sync=*/false, room);
     for (int i = 0; i < fetched->files_size(); ++i) {
       auto& file = *fetched->mutable_files(i);
       const Job* job = job_of_item[static_cast<size_t>(i)];
@@ -320,7 +336,8 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
       if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) whole_upto = std::min(whole_upto, job->sequence - 1);
       if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT) continue;
       for (auto& version : *file.mutable_versions()) {
-        if (!co_await check_readable(source, &version) || !co_await takes_room(source, &version, &room)) break;
+        if (!co_await check_readable(source, &version)) break;
+        if (!all_fit && may_share_nothing(version) && !co_await scales.weigh(version)) break;
         versions.push_back(std::move(version));
         lsns.push_back(job->newest_lsn);
       }
@@ -341,23 +358,7 @@ Task<Status> HintKeeper::check_readable(std::string source, const wire::VersionR
   const auto known = unreadable_.find(FileId{version->file_id()});
   if (known == unreadable_.end() || !is_big(*version)) co_return Status{};
   HintWriter scales(&env_.executor, store_, links_, std::move(source), /*sync=*/false, UINT64_MAX);
-  CO_RETURN_IF_ERROR(co_await scales.weigh(*version, known->second));
-  co_return Status{};
-}
-
-// A job counts only bytes that are new to its file, while a hint has all that the version before lacks. What is
-// stored in vain would take the room of other hints.
-Task<bool> HintKeeper::takes_room(std::string source, const wire::VersionRecord* version, uint64_t* room) {
-  const wire::ChangeKind kind = version->kind();
-  const bool goes_on = kind == wire::CHANGE_APPEND || kind == wire::CHANGE_EDIT || kind == wire::CHANGE_CHECKPOINT;
-  if (!is_big(*version) || goes_on) co_return true;
-  Result<uint64_t> bytes = version->size_bytes();
-  if (*bytes > *room) {
-    HintWriter scales(&env_.executor, store_, links_, std::move(source), /*sync=*/false, *room);
-    bytes = co_await scales.weigh(*version);
-  }
-  if (bytes) *room -= *bytes;
-  co_return bytes.has_value();
+  co_return co_await scales.weigh(*version, known->second);
 }
 
 Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, Epoch epoch, bool sync,

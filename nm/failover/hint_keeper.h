@@ -52,7 +52,6 @@ class HintKeeper {
  private:
   Task<void> collect(std::string target, std::string source, Epoch epoch);
   Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
-  Task<bool> takes_room(std::string source, const wire::VersionRecord* version, uint64_t* room);
   Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
   // For hints that are not promised. The gaps that ended ones have left among them count as taken.
   uint64_t room_for_expiring() const;

@@ -1,5 +1,7 @@
 #include "nm/failover/returning_halves.h"
 
+#include <algorithm>
+
 #include "common/base/log.h"
 #include "common/base/path.h"
 #include "common/env/wait_until.h"
@@ -41,44 +43,54 @@ Task<std::optional<Status>> ReturningHalves::bring_in_sync(std::string name) {
     co_await ended;
   }
   if (started_anew(name, incarnation)) co_return std::nullopt;
-  const RefusedJobs::Attempt attempt{.began = env_.clock.now(), .free_bytes = free_bytes_of_pair(name)};
+  const Attempts attempts = attempts_at_pair(name);
   FileId no_room = kNoFile;
   Status filled = co_await fill(name, incarnation, &no_room);
   if (started_anew(name, incarnation)) co_return std::nullopt;
-  if (filled) without_room_.erase(name);
+  if (filled) std::erase_if(without_room_, [&](const auto& half) { return attempts.contains(half.first); });
   if (!filled) log_warning("resync of " + name + " to be tried again: " + filled.error().to_string());
-  if (!filled && no_room != kNoFile) co_await wait_for_room(name, incarnation, no_room, attempt);
+  if (!filled && no_room != kNoFile) co_await wait_for_room(name, incarnation, no_room, attempts);
   if (started_anew(name, incarnation)) co_return std::nullopt;
   co_return filled;
 }
 
-uint64_t ReturningHalves::free_bytes_of_pair(const std::string& name) const {
+ReturningHalves::Attempts ReturningHalves::attempts_at_pair(const std::string& name) const {
+  Attempts attempts;
   const Server* partner = catalogue_->half(name).partner;
-  return links_->free_bytes(name) + (partner == nullptr ? 0 : links_->free_bytes(partner->name));
+  for (const std::string& half : {name, partner == nullptr ? name : partner->name})
+    attempts[half] = {.began = env_.clock.now(), .free_bytes = links_->free_bytes(half)};
+  return attempts;
+}
+
+Task<void> ReturningHalves::tell_no_room(std::string name, FileId file) {
+  const std::string path = catalogue_->path_of(file).value_or(catalogue_->deleted_path(file));
+  wire::Command command;
+  command.mutable_add_events();
+  auto* event = command.add_events();
+  event->set_kind("refused");
+  event->set_server(name);
+  event->set_file_id(number(file));
+  event->set_path(path);
+  event->set_text(name + " is not in sync until both halves have room for " +
+                  (path.empty() ? "a file that was deleted with its folder" : printable(path)) +
+                  ", some of whose versions are on one half only");
+  (void)co_await proposer_->propose(std::move(command));
 }
 
 // Each attempt copies as much as fits. The next one comes when it may end otherwise.
 Task<void> ReturningHalves::wait_for_room(std::string name, Incarnation incarnation, FileId file,
-                                          RefusedJobs::Attempt attempt) {
+                                          Attempts attempts) {
   const Pair* pair = catalogue_->half(name).pair;
   if (pair == nullptr) co_return;
   const Epoch epoch = pair->epoch;
   const bool first = !without_room_[name].has(file);
-  without_room_[name].refuse(file, "", attempt, env_.clock.now());
-  if (first) {
-    const std::string path = catalogue_->path_of(file).value_or(catalogue_->deleted_path(file));
-    wire::Command command;
-    command.mutable_add_events();
-    auto* event = command.add_events();
-    event->set_kind("refused");
-    event->set_server(name);
-    event->set_file_id(number(file));
-    event->set_path(path);
-    event->set_text(name + " is not in sync until both halves have room for " + printable(path) +
-                    ", of which one has versions alone");
-    (void)co_await proposer_->propose(std::move(command));
-  }
-  while (without_room_[name].is_waiting(file, env_.clock.now(), free_bytes_of_pair(name))) {
+  for (const auto& [half, attempt] : attempts)
+    without_room_[half].refuse(file, "", attempt, env_.clock.now());
+  if (first) co_await tell_no_room(name, file);
+  const auto is_as_full = [&](const auto& half) {
+    return without_room_[half.first].is_waiting(file, env_.clock.now(), links_->free_bytes(half.first));
+  };
+  while (std::ranges::all_of(attempts, is_as_full)) {
     const auto [server, now, partner, acting] = catalogue_->half(name);
     const bool as_before = !started_anew(name, incarnation) && acting != nullptr && now->epoch == epoch &&
                            links_->peer(name) && links_->peer(acting->name);

@@ -51,9 +51,10 @@ class ReturningHalves {
  private:
   class UnderWay;
   Task<Status> fill(std::string server, Incarnation incarnation, FileId* no_room);
-  Task<void> wait_for_room(std::string server, Incarnation incarnation, FileId file,
-                           RefusedJobs::Attempt attempt);
-  uint64_t free_bytes_of_pair(const std::string& server) const;
+  using Attempts = std::map<std::string, RefusedJobs::Attempt>;  // By half.
+  Attempts attempts_at_pair(const std::string& server) const;
+  Task<void> wait_for_room(std::string server, Incarnation incarnation, FileId file, Attempts attempts);
+  Task<void> tell_no_room(std::string server, FileId file);
   Task<Status> until_hints_are_gone(ServerId target);
   bool started_anew(const std::string& server, Incarnation incarnation) const;
 
@@ -66,7 +67,7 @@ class ReturningHalves {
   Notifier ended_;
   std::map<std::string, Resync*> under_way_;  // Each lives in its task.
   std::set<std::string> finishing_;
-  std::map<std::string, RefusedJobs> without_room_;  // By the half that has those files.
+  std::map<std::string, RefusedJobs> without_room_;  // For both halves of a pair.
   std::map<std::string, std::pair<Incarnation, Instant>>
       unreadable_since_;                       // Something that only that half has.
   std::map<std::string, Incarnation> filled_;  // The start of each that was filled last.

@@ -20,6 +20,7 @@ namespace understudy {
 namespace {
 
 constexpr Duration kTryAgainMin = std::chrono::milliseconds(50);
+constexpr Duration kOrderedInPassing = std::chrono::milliseconds(200);
 constexpr Duration kTryAgainMax = std::chrono::seconds(2);
 // So few are copied while their writers wait.
 constexpr uint64_t kFewChanges = 16;
@@ -281,11 +282,14 @@ Task<Status> PartitionMover::order(PairId pair, bool also_absent) {
     std::swap(*at, names.front());
   for (const std::string& name : names) {
     const Server* server = catalogue_->server(name);
-    const bool needed = also_absent || server->in_sync;
-    // One that is on its way back may have been told for the last time already.
-    if (server->store_id.empty() || (!needed && !links_->peer(name))) continue;
+    if (server->store_id.empty()) continue;
+    if (!also_absent && !server->in_sync) {
+      // One that is on its way back may have been told for the last time already.
+      if (links_->peer(name)) (void)co_await order_partitions(catalogue_, links_, name, kOrderedInPassing);
+      continue;
+    }
     Status told = co_await order_partitions(catalogue_, links_, name);
-    if (!told && needed && all) all = std::move(told);
+    if (!told && all) all = std::move(told);
   }
   co_return all;
 }

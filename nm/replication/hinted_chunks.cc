@@ -87,11 +87,17 @@ Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   co_return places;
 }
 
-Task<Result<uint64_t>> HintWriter::weigh(wire::VersionRecord version, std::optional<ChunkHash> suspect) {
+Task<Status> HintWriter::weigh(wire::VersionRecord version, std::optional<ChunkHash> suspect) {
   suspect_ = suspect;
   weighing_ = true;
-  CO_RETURN_IF_ERROR(co_await keep(std::move(version)));
-  co_return bytes_;
+  weighed_.clear();
+  const uint64_t before = bytes_;
+  const auto kept = co_await keep(std::move(version));
+  if (kept) co_return Status{};
+  bytes_ = before;
+  last_ = {};
+  for (const ChunkHash& chunk : weighed_) stored_.erase(chunk);
+  co_return std::unexpected(kept.error());
 }
 
 bool HintWriter::is_before(const ChunkHash& chunk, uint32_t level) const {
@@ -163,7 +169,7 @@ Status HintWriter::count(const ChunkRefInfo& ref, uint64_t bytes) {
   over_budget_ = bytes_ + bytes > budget_;
   if (over_budget_) return fail(Code::kNoSpace, "the hints would take more than --hint-bytes or the name node's disk");
   bytes_ += bytes;
-  if (weighing_) stored_[ref.hash] = kNoLsn;
+  if (weighing_ && stored_.emplace(ref.hash, kNoLsn).second) weighed_.push_back(ref.hash);
   return {};
 }
 

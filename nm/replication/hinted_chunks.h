@@ -51,9 +51,9 @@ class HintWriter final : private ChunkTarget {
   // NO_SPACE beyond the budget.
   Task<Result<std::vector<Lsn>>> keep(wire::VersionRecord version);
 
-  // Instead of keep(): what that would store, by the lists alone. NO_SPACE beyond the budget.
+  // Instead of keep(): counts what that would store, by the lists alone. One that fails counts for nothing.
   // `suspect`: that chunk is read as well, if it would be stored.
-  Task<Result<uint64_t>> weigh(wire::VersionRecord version, std::optional<ChunkHash> suspect = {});
+  Task<Status> weigh(wire::VersionRecord version, std::optional<ChunkHash> suspect = {});
   // The chunk that the source could not read, if that is why keep() failed.
   const std::optional<ChunkHash>& unreadable() const { return unreadable_; }
 
@@ -83,6 +83,7 @@ class HintWriter final : private ChunkTarget {
   uint64_t bytes_ = 0;
   bool over_budget_ = false;
   bool weighing_ = false;
+  std::vector<ChunkHash> weighed_;  // For the last version.
   std::optional<ChunkHash> suspect_, unreadable_;
   Lsn first_{UINT64_MAX};
   std::map<ChunkHash, Lsn> stored_;

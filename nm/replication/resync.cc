@@ -286,6 +286,7 @@ Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, w
   sum_up_rescued(&listed);
   CO_RETURN_IF_ERROR(co_await propose_with_events(proposer_, std::move(listed)));
   auto done = co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside);
+  if (!done && done.error().code == Code::kNoSpace) not_set_aside_ = FileId{aside.items(0).file_id()};
   if (!done) co_return std::unexpected(done.error());
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
   // The acting primary never gets what was set aside, so nothing waits for it any more.

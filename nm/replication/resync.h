@@ -45,7 +45,8 @@ class Resync {
   // Before run(). What only the target has and cannot read then ends it with UNAVAILABLE, and met_damage().
   void wait_for_disk() { damage_may_pass_ = true; }
   bool met_damage() const { return damage_.has_value(); }
-  FileId no_room() const { return rescue_.no_room(); }
+  // The file for which a disk had no room, if that is why it ended.
+  FileId no_room() const { return not_set_aside_ != kNoFile ? not_set_aside_ : rescue_.no_room(); }
 
   // OK: every version announced when the comparison ended is confirmed by the target.
   Task<Status> run();
@@ -73,6 +74,7 @@ class Resync {
   ReplicationWorker* worker_;
   ResyncProgress progress_;
   Rescue rescue_;
+  FileId not_set_aside_ = kNoFile;
   bool damage_may_pass_ = false;
   std::optional<std::string> damage_;
   uint64_t rescues_ = 0;  // Versions that came back.

@@ -5,12 +5,6 @@
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
-namespace {
-
-// Longer than it takes to drop a partition; what is not done by then goes on, and is asked for again.
-constexpr Duration kOrderTimeout = std::chrono::minutes(2);
-
-}  // namespace
 
 wire::PartitionOrders partition_orders(const Catalogue& catalogue, PairId pair) {
   wire::PartitionOrders orders;
@@ -32,7 +26,8 @@ wire::PartitionOrders partition_orders(const Catalogue& catalogue, PairId pair) 
   return orders;
 }
 
-Task<Status> order_partitions(Catalogue* catalogue, ServerLinks* links, std::string server) {
+Task<Status> order_partitions(Catalogue* catalogue, ServerLinks* links, std::string server,
+                              Duration timeout) {
   const Pair* pair = catalogue->half(server).pair;
   if (pair == nullptr) co_return fail(Code::kInternal, server + " has no pair");
   // A program from before moves has nothing that it could let go of.
@@ -41,7 +36,7 @@ Task<Status> order_partitions(Catalogue* catalogue, ServerLinks* links, std::str
   wire::OrderPartitionsRequest request;
   *request.mutable_orders() = partition_orders(*catalogue, pair->id);
   const auto type = static_cast<wire::MessageType>(wire::ORDER_PARTITIONS);
-  auto done = co_await call_server<wire::Done>(links, server, type, request, kOrderTimeout);
+  auto done = co_await call_server<wire::Done>(links, server, type, request, timeout);
   if (!done) co_return std::unexpected(done.error());
   co_return Status{};
 }

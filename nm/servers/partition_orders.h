@@ -15,6 +15,8 @@ class Catalogue;
 
 wire::PartitionOrders partition_orders(const Catalogue& catalogue, PairId pair);
 // Ends when the server fits them. Both outlive it.
-Task<Status> order_partitions(Catalogue* catalogue, ServerLinks* links, std::string server);
+// The usual timeout is longer than it takes to drop a partition; what is not done by then goes on.
+Task<Status> order_partitions(Catalogue* catalogue, ServerLinks* links, std::string server,
+                              Duration timeout = std::chrono::minutes(2));
 
 }  // namespace understudy

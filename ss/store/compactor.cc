@@ -106,6 +106,7 @@ Task<Status> Compactor::close_last_segment() {
 // The best run of segments, until none is worth it.
 Task<Status> Compactor::compact_one() {
   CompactionFacts facts;
+  uint64_t hurry = 1;
   for (size_t runs_left = 0;;) {
     const bool looks = runs_left == 0;
     if (looks) {
@@ -141,7 +142,7 @@ Task<Status> Compactor::compact_one() {
       if (run->end > core_.index().synced()) co_return Status{};
     }
     // The more there is to give back, the faster: so it ends growing, whatever is written and deleted.
-    const uint64_t hurry = 1 + reclaimable_ / kBacklog;
+    hurry = std::max(hurry, 1 + reclaimable_ / kBacklog);
     const uint64_t rate = space.free_bytes < space.total_bytes / 8 ? 0 : hurry * core_.options().compaction_bytes_per_second;
     uint64_t bytes = 0;
     std::vector<SegmentFacts> parts;
