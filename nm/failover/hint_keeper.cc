@@ -33,6 +33,9 @@ struct Paused {
   ~Paused() { worker->pause(false); }
 };
 
+// Of its hint, without chunks.
+uint64_t record_bytes(const wire::VersionRecord& version) { return version.inline_content().size() + 256; }
+
 // With the version before it.
 bool may_share_nothing(const wire::VersionRecord& version) {
   const wire::ChangeKind kind = version.kind();
@@ -325,7 +328,8 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     bool in_part = false;
     // A job counts only bytes that are new to its file, while a hint has all that the version before lacks. What is
     // stored in vain would take the room of other hints.
-    const uint64_t room = room_for_expiring();
+    uint64_t room = room_for_expiring();
+    for (const auto* version : versions_in(*fetched)) room -= std::min(room, record_bytes(*version));
     const bool all_fit = bytes_at_most(*fetched) <= room;
     HintWriter scales(&env_.executor, store_, links_, source, /*sync=*/false, room);
     for (int i = 0; i < fetched->files_size(); ++i) {
@@ -416,7 +420,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     item->set_kind(version.kind());
     item->set_time_us(version.time_us());
     put_attributes(*item, attributes_of(version));
-    uint64_t bytes = version.inline_content().size() + 256;
+    uint64_t bytes = record_bytes(version);
     if (is_big(version)) {
       const uint64_t before = chunks.bytes();
       auto places = co_await chunks.keep(version);

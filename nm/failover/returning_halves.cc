@@ -81,7 +81,8 @@ Task<void> ReturningHalves::tell_no_room(std::string name, FileId file) {
 Task<void> ReturningHalves::wait_for_room(std::string name, Incarnation incarnation, FileId file,
                                           Attempts attempts) {
   const Pair* pair = catalogue_->half(name).pair;
-  if (pair == nullptr) co_return;
+  const auto is_purged = [&] { return !catalogue_->node(file) && !catalogue_->deleted_node(file); };
+  if (pair == nullptr || is_purged()) co_return;
   const Epoch epoch = pair->epoch;
   const bool first = !without_room_[name].has(file);
   for (const auto& [half, attempt] : attempts)
@@ -94,14 +95,15 @@ Task<void> ReturningHalves::wait_for_room(std::string name, Incarnation incarnat
     const auto [server, now, partner, acting] = catalogue_->half(name);
     const bool as_before = !started_anew(name, incarnation) && acting != nullptr && now->epoch == epoch &&
                            links_->peer(name) && links_->peer(acting->name);
-    if (!as_before || (!catalogue_->node(file) && !catalogue_->deleted_node(file))) co_return;
+    if (!as_before || is_purged()) co_return;
     co_await sleep_for(env_, RefusedJobs::kFirstWait);
   }
 }
 
 Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, FileId* no_room) {
-  Resync resync(env_, name, catalogue_, proposer_, links_,
-                [this](const std::string& server) { return workers_->of(server); });
+  Resync resync(
+      env_, name, catalogue_, proposer_, links_,
+      [this](const std::string& server) { return workers_->of(server); }, &told_[name]);
   UnderWay under_way(this, name, &resync);
   // A version that is not rescued now never becomes its file's newest again.
   constexpr Duration kWaitForDisk = std::chrono::seconds(20);

@@ -67,7 +67,8 @@ class ReturningHalves {
   Notifier ended_;
   std::map<std::string, Resync*> under_way_;  // Each lives in its task.
   std::set<std::string> finishing_;
-  std::map<std::string, RefusedJobs> without_room_;  // For both halves of a pair.
+  std::map<std::string, std::set<std::string>> told_;  // From one resync of a half to its next.
+  std::map<std::string, RefusedJobs> without_room_;    // For both halves of a pair.
   std::map<std::string, std::pair<Incarnation, Instant>>
       unreadable_since_;                       // Something that only that half has.
   std::map<std::string, Incarnation> filled_;  // The start of each that was filled last.

@@ -47,14 +47,15 @@ struct Paused {
 }  // namespace
 
 Resync::Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-               Rescue::WorkerOf worker_of)
+               Rescue::WorkerOf worker_of, std::set<std::string>* told)
     : env_(env),
       target_(std::move(target)),
       catalogue_(catalogue),
       proposer_(proposer),
       links_(links),
       worker_(worker_of(target_)),
-      rescue_(&env.executor, target_, catalogue, links, worker_of) {}
+      rescue_(&env.executor, target_, catalogue, links, worker_of),
+      told_(told) {}
 
 Task<Status> Resync::run() {
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
@@ -283,11 +284,17 @@ Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, w
   wire::Command listed;
   listed.mutable_add_events();
   for (const auto& [id, file] : diverged) add_set_aside_events(*catalogue_, target_, file, rescue_.fates(), &listed);
+  auto& events = *listed.mutable_events();
+  std::set<std::string> telling;
+  const auto was_told = [&](const wire::Event& event) { return told_->contains(*telling.insert(event.SerializeAsString()).first); };
+  events.erase(std::remove_if(events.begin(), events.end(), was_told), events.end());
   sum_up_rescued(&listed);
   CO_RETURN_IF_ERROR(co_await propose_with_events(proposer_, std::move(listed)));
+  *told_ = std::move(telling);
   auto done = co_await call_server<wire::SetAsideReply>(links_, target_, wire::SET_ASIDE, aside);
   if (!done && done.error().code == Code::kNoSpace) not_set_aside_ = FileId{aside.items(0).file_id()};
   if (!done) co_return std::unexpected(done.error());
+  told_->clear();
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
   // The acting primary never gets what was set aside, so nothing waits for it any more.
   wire::Command settled;

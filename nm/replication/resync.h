@@ -7,6 +7,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "common/env/env.h"
@@ -38,9 +39,9 @@ struct ResyncProgress {
 
 class Resync {
  public:
-  // All pointers outlive it.
+  // All pointers outlive it. `told`: events of versions that attempts before this one could not set aside.
   Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-         Rescue::WorkerOf worker_of);
+         Rescue::WorkerOf worker_of, std::set<std::string>* told);
 
   // Before run(). What only the target has and cannot read then ends it with UNAVAILABLE, and met_damage().
   void wait_for_disk() { damage_may_pass_ = true; }
@@ -75,6 +76,7 @@ class Resync {
   ResyncProgress progress_;
   Rescue rescue_;
   FileId not_set_aside_ = kNoFile;
+  std::set<std::string>* told_;
   bool damage_may_pass_ = false;
   std::optional<std::string> damage_;
   uint64_t rescues_ = 0;  // Versions that came back.
