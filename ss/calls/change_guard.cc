@@ -26,8 +26,10 @@ Task<Result<VersionInfo>> ChangeGuard::run(Asked asked, Writers writers, Task<Re
   }
   auto answering =
       answered(asked, writers, std::move(change), PartitionGate::Change(&state_->partitions, asked.file));
-  auto running = asked.carried ? carried(asked, std::move(answering))
-                               : state_->changes.run(asked.file, asked.request, std::move(answering));
+  auto running = asked.deletes ? state_->changes.run(
+                                     asked.file, asked.request,
+                                     state_->sync_writes->delete_behind(asked.file, std::move(answering)))
+                               : carried(asked, std::move(answering));
   co_return co_await running;
 }
 
@@ -74,6 +76,8 @@ Task<Result<VersionInfo>> ChangeGuard::in_turn(Asked asked, Writers writers,
   } else if (!state_->gates.try_share(asked.file, hold)) {
     hold = co_await state_->gates.share(asked.file);
   }
+  // It may have waited.
+  CO_RETURN_IF_ERROR(state_->fence.check_change(asked.epoch, state_->env.clock.now()));
   CO_RETURN_IF_ERROR(state_->guard.still_counts(asked.file, asked.access_generation));
   CO_RETURN_IF_ERROR(state_->guard.still_counts(asked.user, asked.taken_index));
   const UnderWay::Change under_way(&state_->under_way, asked.user);

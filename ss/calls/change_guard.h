@@ -36,7 +36,8 @@ class ChangeGuard {
           user(change.user),
           access_generation(change.access_generation),
           taken_index(change.taken_index),
-          sync(change.sync) {}
+          sync(change.sync),
+          deletes(change.kind == wire::CHANGE_DELETE) {}
     FileId file;
     RequestId request;
     Epoch epoch;
@@ -44,8 +45,7 @@ class ChangeGuard {
     uint64_t access_generation;
     uint64_t taken_index;
     bool sync;
-    bool carried =
-        true;  // To a second holder, if one is promised. A tombstone is the name node's to bring there.
+    bool deletes;
   };
 
   // `change`: not begun yet; it is, if it may be, as a task of its own that ends whatever becomes of the

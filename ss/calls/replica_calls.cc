@@ -366,8 +366,7 @@ Task<Result<Reply>> ReplicaCalls::delete_file(wire::DeleteFileRequest request) {
                 .exclusive = request.only_unborn(),
                 .deleted_at_index = request.deleted_at_index()};
   if (request.purge()) change.attributes.modified = FileTime{kPurgedUs};
-  ChangeGuard::Asked asked(change);
-  asked.carried = false;
+  const ChangeGuard::Asked asked(change);
   auto done = co_await changes_.run(asked, ChangeGuard::Writers::kNone, state_->store->remove(std::move(change)));
   if (done) state_->uploads.give_up(asked.file);
   co_return version_reply(*state_, done);

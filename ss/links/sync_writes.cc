@@ -29,8 +29,12 @@ constexpr Duration kRetryMax = 200ms;
 // Then the asker hears that the outcome is unknown, and may ask again.
 constexpr Duration kPatience = 10s;
 constexpr Duration kReaderPatience = 2s;
+// Not longer: to delete may be the only way to make room for a second copy.
+constexpr Duration kDeletionPatience = 2s;
 constexpr Duration kHeldLookedAtEvery = 500ms;
 constexpr size_t kHeldRememberedMax = 1 << 16;
+
+constexpr std::string_view kOvertaken = "outcome unknown: the file was deleted before a second machine confirmed the change";
 
 bool may_pass(Code code) {
   return code == Code::kUnavailable || code == Code::kMoved || code == Code::kStaleEpoch;
@@ -58,7 +62,7 @@ class SyncWrites::ChangeUnderWay {
 
 SyncWrites::SyncWrites(Env& env, FileStore* store, EpochFence* fence, SecondHolders* holders)
     : env_(env), store_(store), fence_(fence), holders_(holders), budget_(LineBudget::among_servers(kPushBytes)),
-      work_(env.executor), tasks_(env.executor) {}
+      deletions_(env.executor), work_(env.executor), tasks_(env.executor) {}
 
 // What is durable now is what readers go on with.
 SyncWrites::File& SyncWrites::open(FileId file) {
@@ -85,10 +89,29 @@ void SyncWrites::want(FileId file) {
     if (newest->head > open.wanted) open.bytes_to_send = std::max(open.bytes_to_send, 2 * newest->size_bytes);
     open.wanted = std::max(open.wanted, newest->head);
     open.size_bytes = newest->size_bytes;
-  } else if (newest.error().code == Code::kNotFound) {
-    open.wanted = open.held;  // Removed: that is the name node's to know.
   }
   if (open.wanted > open.held) work_.notify_all();
+}
+
+void SyncWrites::File::give_up() {
+  wanted = held;
+  changed.notify_all();
+}
+
+bool SyncWrites::is_deleted(FileId file) const {
+  const auto newest = store_->info(file, {});
+  return !newest && newest.error().code == Code::kNotFound;
+}
+
+Task<Result<VersionInfo>> SyncWrites::delete_behind(FileId file, Task<Result<VersionInfo>> deletion) {
+  FileGates::Hold first;
+  if (!deletions_.try_share(file, first)) first = co_await deletions_.share(file);
+  const Instant end = env_.clock.now() + kDeletionPatience;
+  while (files_.contains(file) && holders_->possible() && env_.clock.now() < end) {
+    auto changed = files_.at(file).changed.wait();
+    co_await changed;
+  }
+  co_return co_await deletion;
 }
 
 void SyncWrites::close_if_settled(FileId file) {
@@ -107,6 +130,10 @@ Status SyncWrites::room_for(const Change& change, uint64_t new_bytes) const {
 }
 
 Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change) {
+  if ((sync || files_.contains(file)) && deletions_.is_open(file)) {
+    auto deleted = deletions_.alone(file);
+    co_await deleted;
+  }
   auto before_it = files_.find(file);
   const bool waits = before_it != files_.end() && before_it->second.held < before_it->second.wanted;
   if (sync || waits) {
@@ -139,7 +166,10 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
   auto held = co_await until_held(file, newest, epoch, kPatience);
   if (!held) co_return std::unexpected(held.error());
   CO_RETURN_IF_ERROR(fence_->check_acknowledge(epoch, env_.clock.now()));
-  if (auto still = files_.find(file); done && still != files_.end()) done->second_holder = still->second.holder;
+  const auto still = files_.find(file);
+  if (!done || still == files_.end()) co_return done;
+  if (sync && still->second.held < done->version) co_return fail(Code::kUnavailable, std::string(kOvertaken));
+  done->second_holder = still->second.holder;
   co_return done;
 }
 
@@ -150,7 +180,7 @@ Task<Status> SyncWrites::until_held(FileId file, Version version, Epoch epoch, D
       co_return fail(Code::kUnavailable, "outcome unknown: the epoch ended before a second holder confirmed the change");
     }
     auto at = files_.find(file);
-    if (at == files_.end() || at->second.held >= version) co_return Status{};
+    if (at == files_.end() || at->second.held >= std::min(version, at->second.wanted)) co_return Status{};
     if (env_.clock.now() >= end) {
       const File& open = at->second;
       const bool queues = open.big && !open.has_failed();
@@ -335,13 +365,14 @@ void SyncWrites::chunk_leaves(FileId file, uint64_t bytes) {
   sent_at_ = at->second.sent_at = env_.clock.now();
 }
 
-// Tried again, a little later each time.
+// Tried again, a little later each time, until the file is deleted.
 void SyncWrites::put_off(FileId id, const std::string& why) {
   why_ = why;
   auto at = files_.find(id);
   if (at == files_.end()) return;
   File& file = at->second;
   file.from = file.held;
+  if (is_deleted(id)) return file.give_up();
   file.not_before = env_.clock.now() + file.retry;
   tasks_.spawn(wake_after(file.retry));
   file.retry = std::min<Duration>(file.retry * 2, kRetryMax);
@@ -429,6 +460,8 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
   auto at = files_.find(pushed.file);
   if (at == files_.end()) return;
   File& file = at->second;
+  // The name node keeps no hint of a file that it has removed, and confirms it all the same.
+  if (!answer.other_half && is_deleted(pushed.file)) return file.give_up();
   for (size_t i = 0; i < pushed.versions.size(); ++i) {
     const wire::ApplyOutcome& outcome = answer.outcomes[pushed.first + i];
     if (outcome.outcome() == wire::ApplyOutcome::NOT_ON_HEAD) {

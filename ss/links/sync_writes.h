@@ -26,6 +26,7 @@
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
+#include "ss/store/file_gates.h"
 #include "ss/store/file_store.h"
 
 namespace understudy {
@@ -63,6 +64,9 @@ class SyncWrites {
   // yet, it ends once a second holder has the newest one. UNAVAILABLE: outcome unknown. STALE_EPOCH: no second holder can
   // be had; nothing was appended.
   Task<Result<VersionInfo>> carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change);
+  // Runs `deletion` once what was written before it is held twice, or after a moment; sync changes that come later wait for it.
+  // Of one that it overtakes the outcome is unknown. The tombstone itself is the name node's to bring to the other half.
+  Task<Result<VersionInfo>> delete_behind(FileId file, Task<Result<VersionInfo>> deletion);
   // For what is about to be appended and adds so much. STALE_EPOCH: no second holder has room for it.
   Status room_for(const Change& change, uint64_t new_bytes) const;
 
@@ -108,6 +112,7 @@ class SyncWrites {
     explicit File(Executor& executor) : changed(executor) {}
     bool is_due(Instant now) const;
     bool has_failed() const;
+    void give_up();  // The file is deleted: no more of it is pushed.
     Version readable;       // The newest confirmed content: what readers get. {}: none yet.
     Version held;           // The newest confirmed record; checkpoints count here.
     Version wanted;         // The newest durable record here. A push sends (from, wanted].
@@ -139,6 +144,7 @@ class SyncWrites {
   File& open(FileId file);
   Result<std::optional<Version>> kept_content(FileId file, Version version) const;
   void want(FileId file);
+  bool is_deleted(FileId file) const;
   void close_if_settled(FileId file);
   Task<Status> until_held(FileId file, Version version, Epoch epoch, Duration limit);
   std::vector<FileId> take_small(bool rest);
@@ -176,6 +182,7 @@ class SyncWrites {
   Lsn remembered_ = kNoLsn;   // Up to here the store says that all is held twice.
   bool unremembered_ = false;  // There may be more to say,
   bool not_remembered_ = false;  // and it could not be said.
+  FileGates deletions_;  // Shared by those under way.
   Notifier work_;
   TaskGroup tasks_;
 };

@@ -45,6 +45,7 @@ class FileGates {
   [[nodiscard]] bool try_share(FileId file, Hold& hold);
   Task<Hold> share(FileId file);
   Task<Hold> alone(FileId file);
+  bool is_open(FileId file) const { return gates_.contains(file); }  // Somebody holds or awaits it.
   size_t open() const { return gates_.size(); }
 
  private:
