@@ -161,15 +161,18 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
     work_.notify_all();
   }
   Version newest = at->second.wanted;
-  if (!done && may_pass(done.error().code)) co_return done;
+  if (!done && (may_pass(done.error().code) || is_deleted(file))) co_return done;
   // Also a refusal tells of the newest version.
   auto held = co_await until_held(file, newest, epoch, kPatience);
   if (!held) co_return std::unexpected(held.error());
   CO_RETURN_IF_ERROR(fence_->check_acknowledge(epoch, env_.clock.now()));
   const auto still = files_.find(file);
   if (!done || still == files_.end()) co_return done;
-  if (sync && still->second.held < done->version) co_return fail(Code::kUnavailable, std::string(kOvertaken));
-  done->second_holder = still->second.holder;
+  if (still->second.held >= done->version) {
+    done->second_holder = still->second.holder;
+  } else if (sync) {
+    co_return fail(Code::kUnavailable, std::string(kOvertaken));
+  }
   co_return done;
 }
 
