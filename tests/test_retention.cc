@@ -136,6 +136,17 @@ SegmentFacts segment(uint64_t n, uint64_t mib, uint64_t dead_mib) {
   return {Lsn{n << 26}, Lsn{(n + 1) << 26}, mib << 20, dead_mib << 20};
 }
 
+TEST(Retention, AShortTimeForDeletedFilesKeepsNoStoreBusy) {
+  Retention retention;
+  retention.age = 0s;
+  retention.deleted = 0s;
+  EXPECT_EQ(rest_after_pass(retention, 80'000), 80s);
+  EXPECT_EQ(rest_after_pass(retention, 80'000'000), 10min);
+  // What goes by age is found by the pass alone.
+  retention.age = 4s;
+  EXPECT_EQ(rest_after_pass(retention, 80'000), 0s);
+}
+
 TEST(Compaction, HalfDeadIsWorthIt) {
   EXPECT_FALSE(choose_compaction(disk_of({})));
   EXPECT_FALSE(choose_compaction(disk_of({segment(0, 64, 20), segment(1, 64, 31)})));

@@ -81,4 +81,11 @@ Duration retention_pass(const Retention& retention) {
   return std::clamp<Duration>(shortest / 4, 1s, 10min);
 }
 
+Duration rest_after_pass(const Retention& retention, uint64_t versions) {
+  Retention by_age = retention;
+  by_age.deleted = -1ms;
+  if (retention_pass(by_age) == retention_pass(retention)) return {};
+  return std::min<Duration>(retention_pass(by_age), static_cast<int64_t>(versions) * 1ms);
+}
+
 }  // namespace understudy

@@ -72,5 +72,8 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
 
 // How often the files are to be looked through: a part of the shortest time that is set.
 Duration retention_pass(const Retention& retention);
+// The least pause after a pass through so many versions. Deleted files have a queue of their own, and the pass only finds
+// what that has left: however short their time is, it keeps no store busy.
+Duration rest_after_pass(const Retention& retention, uint64_t versions);
 
 }  // namespace understudy

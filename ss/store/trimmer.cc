@@ -229,11 +229,13 @@ Task<Status> Trimmer::step_through_all() {
     next_pass_ = now + retention_pass(*retention_);
     pass_at_.emplace();
     pass_ = {};
+    rows_in_pass_ = 0;
   }
   CO_ASSIGN_OR_RETURN(auto files, core_.index().files_with_past(*pass_at_, files_in_step_));
   for (FileId file : files) {
     pass_at_->emplace(file);
     CO_RETURN_IF_ERROR(without_damage(co_await trim_versions(file, &pass_)));
+    rows_in_pass_ += rows_looked_at_;
     if (!turn_is_over()) continue;
     auto turn = yield_now(env_);
     co_await turn;
@@ -246,6 +248,7 @@ Task<Status> Trimmer::step_through_all() {
     const bool late = env_.clock.now() > next_pass_;
     files_in_step_ =
         late ? std::min(2 * files_in_step_, kFilesInStepMax) : std::max(files_in_step_ / 2, kFilesInStepMin);
+    next_pass_ = std::max(next_pass_, env_.clock.now() + rest_after_pass(*retention_, rows_in_pass_));
   }
   co_return Status{};
 }

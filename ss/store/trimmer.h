@@ -93,7 +93,8 @@ class Trimmer {
   Instant next_pass_{};
   std::optional<std::optional<FileId>> pass_at_;  // A pass through all files is under way, behind that one.
   size_t files_in_step_ = 256;                    // Of the pass.
-  Held pass_, held_;                              // Of the pass under way, and of the last one.
+  uint64_t rows_in_pass_ = 0;
+  Held pass_, held_;  // Of the pass under way, and of the last one.
 };
 
 }  // namespace understudy
