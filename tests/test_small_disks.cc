@@ -152,6 +152,21 @@ TEST_F(SmallDisks, AHintThatWasBrokenOffGivesItsSpaceBack) {
   EXPECT_GT(free_bytes("nm"), before - 10 * kMiB);
 }
 
+TEST_F(SmallDisks, NoMoreHintsAreCollectedForAHalfThatIsBack) {
+  start_with({"--hint-interval", "1s"});
+  kill_backup();
+  world_.net().set_link("nm", "ss1", {.latency_min = 50ms, .latency_max = 50ms});
+  const uint64_t before = free_bytes("nm");
+  ASSERT_TRUE(put_file("/big", 30 * kMiB).starts_with("put "));
+  ASSERT_TRUE(world_.run_until([&] { return free_bytes("nm") < before - 3 * kMiB; }, 60s));
+  cluster_.start("ss1_backup", kServer);
+  uint64_t least = before;
+  for (const Instant end = world_.now() + 30s; world_.now() < end; world_.run_for(50ms))
+    least = std::min(least, free_bytes("nm"));
+  EXPECT_GT(least, before - 15 * kMiB);
+  EXPECT_TRUE(output_of("WAIT").starts_with("both halves hold it all"));
+}
+
 TEST_F(SmallDisks, APurgeDoesNotWaitForWhoeverHasReadTheFile) {
   start_with({});
   const uint64_t before = free_bytes("ss1");

@@ -21,6 +21,7 @@ using namespace std::chrono_literals;
 
 constexpr uint32_t kJobsAtOnce = 256;
 constexpr uint64_t kFetchBytes = 4 << 20;
+constexpr uint64_t kSmallHintBytes = 64 << 10;  // Where such a one does not fit, the room counts as used up.
 constexpr size_t kUnreadableMax = 4096;  // A bound on memory.
 constexpr Duration kHintsLookedAtEvery = 100ms;
 
@@ -124,7 +125,7 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
   const ServerId target_id = other->id;
   const Epoch epoch = pair->epoch;
   const Incarnation incarnation = other->incarnation;
-  const bool target_here = failover_->is_alive(target) && links_->peer(target);
+  const bool target_here = is_here(target);
   const bool source_here = failover_->is_alive(source);
   const bool in_sync = other->in_sync;
   const bool source_waits = waiting_partner_of(target) != nullptr;
@@ -136,6 +137,7 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
   // It may have got its place back since.
   if (catalogue_->hint_totals(source_id).hints == 0) co_await tell(source);
   if (target_here) gave_way_.erase(target);
+  if (target_here) budget_told_.erase(target);
   if (collecting) {
     co_await expire(target);
     if (!target_here && source_here && settings_.hints && failover_->monitor().serving(pair_name)) {
@@ -172,7 +174,7 @@ Task<void> HintKeeper::restore_either(PairId id) {
   for (ServerId half : {pair->home, pair->backup}) {
     const Server* server = catalogue_->server(half);
     if (server == nullptr || server->in_sync || !catalogue_->contents_known(half)) continue;
-    if (failover_->is_alive(server->name) && links_->peer(server->name)) halves.emplace_back(server->name, server->incarnation);
+    if (is_here(server->name)) halves.emplace_back(server->name, server->incarnation);
   }
   for (const auto& [server, incarnation] : halves) co_await restore_in_time(server, incarnation);
 }
@@ -280,6 +282,45 @@ Task<void> HintKeeper::tell_expired(std::string target, uint64_t hints, std::str
   (void)co_await proposer_->propose(std::move(told));
 }
 
+bool HintKeeper::is_here(const std::string& server) const { return failover_->is_alive(server) && links_->peer(server); }
+
+// A half that is back gets the versions from its partner, unless that one waits for it.
+bool HintKeeper::is_collected_for(const std::string& target) const {
+  return !gave_way_.contains(target) && (!is_here(target) || waiting_partner_of(target) != nullptr);
+}
+
+// The first jobs of `page` that lack hints, until there are `enough` bytes. A big one that does not fit is passed over.
+HintKeeper::Batch HintKeeper::choose_batch(const std::vector<Job>& page, uint64_t enough) {
+  Batch batch;
+  uint64_t room = room_for_expiring();
+  for (const Job& job : page) {
+    batch.upto = job.sequence;
+    // What waits for longer than a hint lives comes by resync.
+    if (!job.to || job.kind == JobKind::kDelete || job.created_us < oldest_kept_us()) continue;
+    const Version have = catalogue_->held_with_hints(job.target, job.object, /*promised=*/false);
+    if (have >= job.to) continue;
+    uint64_t bytes = job.bytes;
+    if (bytes > room && have != job.from) {
+      for (const Hint& hint : catalogue_->hints(job.target, job.object)) bytes -= std::min(bytes, hint.bytes);
+    }
+    if (bytes > room) {
+      batch.has_unfit = true;
+      batch.is_last = bytes <= kSmallHintBytes;
+      if (batch.is_last) break;
+      continue;
+    }
+    room -= bytes;
+    auto* item = batch.fetch.add_items();
+    item->set_file_id(number(job.object));
+    *item->mutable_from() = to_wire(have);
+    *item->mutable_to() = to_wire(job.to);
+    batch.jobs.push_back(job);
+    batch.bytes += job.bytes;
+    if (batch.bytes >= enough) break;
+  }
+  return batch;
+}
+
 // Contents of the jobs that no hint has yet, in their order, until the budget is used up.
 Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epoch) {
   const Server* server = catalogue_->server(target);
@@ -287,67 +328,51 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
   const ServerId id = server->id;
   uint64_t after = 0;
   LineBudget line = LineBudget::among_servers(kFetchBytes);
-  while (true) {
-    std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
-    if (page.empty() || gave_way_.contains(target)) co_return;
+  for (bool ends = false; !ends;) {
     auto turn = yield_now(env_);
     co_await turn;
-    wire::FetchRequest fetch;
-    fetch.set_bytes_max(std::min(kFetchBytes, line.bytes * 3 / 2));
-    std::vector<const Job*> job_of_item;
-    uint64_t bytes = 0;
-    for (const Job& job : page) {
-      after = job.sequence;
-      // What waits for longer than a hint lives comes by resync.
-      if (!job.to || job.kind == JobKind::kDelete || job.created_us < oldest_kept_us()) continue;
-      Version have = catalogue_->held_with_hints(id, job.object, /*promised=*/false);
-      if (have >= job.to) continue;
-      auto* item = fetch.add_items();
-      item->set_file_id(number(job.object));
-      *item->mutable_from() = to_wire(have);
-      *item->mutable_to() = to_wire(job.to);
-      job_of_item.push_back(&job);
-      bytes += job.bytes;
-      if (bytes >= line.bytes) break;
+    const std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
+    if (page.empty() || !is_collected_for(target)) co_return;
+    Batch batch = choose_batch(page, line.bytes);
+    after = batch.upto;
+    ends = batch.is_last;
+    if (batch.has_unfit && budget_told_.insert(target).second) {
+      log_warning(fmt::format("a hint for {} would take more than --hint-bytes leaves, or the disk can spare; what does not fit comes by resync", target));
     }
-    if (fetch.items_size() == 0) continue;
-    if (bytes > room_for_expiring()) {
-      if (!std::exchange(budget_told_, true)) {
-        log_warning(fmt::format("the hints for {} reach --hint-bytes, or what the disk can spare; what is beyond comes by resync", target));
-      }
-      co_return;
-    }
-    budget_told_ = false;
+    if (batch.jobs.empty()) continue;
+    batch.fetch.set_bytes_max(std::min(kFetchBytes, line.bytes * 3 / 2));
     const Instant asked = env_.clock.now();
-    auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch);
-    if (!fetched || fetched->files_size() != fetch.items_size()) co_return;
+    auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, batch.fetch);
+    if (!fetched || fetched->files_size() != batch.fetch.items_size()) co_return;
     line.carried(fetched->ByteSizeLong(), env_.clock.now() - asked, fetched->ByteSizeLong() >= line.bytes);
     std::vector<wire::VersionRecord> versions;
     std::vector<Lsn> lsns;
-    uint64_t whole_upto = after;
     bool in_part = false;
     // A job counts only bytes that are new to its file, while a hint has all that the version before lacks. What is
     // stored in vain would take the room of other hints.
-    uint64_t room = room_for_expiring();
+    uint64_t for_records = room_for_expiring(), room = for_records;
     for (const auto* version : versions_in(*fetched)) room -= std::min(room, record_bytes(*version));
-    const bool all_fit = bytes_at_most(*fetched) <= room;
+    const bool all_fit = bytes_at_most(*fetched) + batch.bytes <= room;
     HintWriter scales(&env_.executor, store_, links_, source, /*sync=*/false, room);
     for (int i = 0; i < fetched->files_size(); ++i) {
       auto& file = *fetched->mutable_files(i);
-      const Job* job = job_of_item[static_cast<size_t>(i)];
+      const Job& job = batch.jobs[static_cast<size_t>(i)];
       // The rest of a long past waits for the next round, and what stands behind it does not.
       in_part |= file.outcome() == wire::FetchedFile::NOT_YET;
-      if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) whole_upto = std::min(whole_upto, job->sequence - 1);
+      if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) after = std::min(after, job.sequence - 1);
       if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT) continue;
       for (auto& version : *file.mutable_versions()) {
-        if (!co_await check_readable(source, &version)) break;
-        if (!all_fit && may_share_nothing(version) && !co_await scales.weigh(version)) break;
+        if (record_bytes(version) > for_records || !co_await check_readable(source, &version)) break;
+        if (!all_fit && is_big(version) && !co_await scales.weigh(version)) break;
+        for_records -= record_bytes(version);
         versions.push_back(std::move(version));
-        lsns.push_back(job->newest_lsn);
+        lsns.push_back(job.newest_lsn);
       }
     }
-    after = whole_upto;
-    if (versions.empty()) continue;
+    if (versions.empty()) {
+      ends |= for_records < kSmallHintBytes;
+      continue;
+    }
     auto kept = co_await keep(target, source, epoch, /*sync=*/false, std::move(versions), std::move(lsns));
     if (!kept) {
       log_info("hints for " + target + " are not kept now: " + kept.error().to_string());
@@ -406,6 +431,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   const uint64_t refusals = store_->refusals(sync);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
+  if (!sync) chunks.only_while([this, target] { return is_collected_for(target); });
   std::vector<FileId> read_whole;
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];

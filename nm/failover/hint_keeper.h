@@ -50,6 +50,17 @@ class HintKeeper {
   uint64_t room_bytes(const std::string& target) const;
 
  private:
+  struct Batch {
+    wire::FetchRequest fetch;
+    std::vector<Job> jobs;  // Of its items.
+    uint64_t bytes = 0;     // Of these jobs.
+    uint64_t upto = 0;      // The last job that was looked at.
+    bool has_unfit = false;
+    bool is_last = false;  // Not even a small file fits behind it.
+  };
+  Batch choose_batch(const std::vector<Job>& page, uint64_t enough);
+  bool is_here(const std::string& server) const;
+  bool is_collected_for(const std::string& target) const;
   Task<void> collect(std::string target, std::string source, Epoch epoch);
   Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
   Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
@@ -95,7 +106,7 @@ class HintKeeper {
   UnfitHints unfit_;
   std::map<FileId, ChunkHash> unreadable_;  // At which the last hint of each file failed.
   std::map<std::string, RefusedJobs> without_room_;  // Halves, for a restore from hints.
-  bool budget_told_ = false;
+  std::set<std::string> budget_told_;  // Once for each absence.
   bool left_a_rest_ = false;  // Of a file with many new versions: the next round begins at once.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
   uint32_t keeping_[2] = {};  // Under way between the store and the log: those that expire, and promised ones.

@@ -175,6 +175,7 @@ Status HintWriter::count(const ChunkRefInfo& ref, uint64_t bytes) {
 
 // A list goes behind all that it names.
 Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
+  if (wanted_ && !wanted_()) co_return fail(Code::kUnavailable, "they are not needed any more");
   CO_RETURN_IF_ERROR(count(ref, bytes.size()));
   if (weighing_) co_return Status{};
   wire::HintChunk head;

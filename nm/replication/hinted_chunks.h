@@ -46,6 +46,8 @@ class HintWriter final : private ChunkTarget {
 
   // Awaited before a chunk is refused for it.
   void when_disk_is_short(std::function<Task<void>()> make_room) { make_room_ = std::move(make_room); }
+  // Asked before each chunk is stored; UNAVAILABLE once it says no.
+  void only_while(std::function<bool()> wanted) { wanted_ = std::move(wanted); }
 
   // Where each of version.chunks stands in the store; kNoLsn: the version before has it.
   // NO_SPACE beyond the budget.
@@ -80,6 +82,7 @@ class HintWriter final : private ChunkTarget {
   bool sync_;
   uint64_t budget_;
   std::function<Task<void>()> make_room_;
+  std::function<bool()> wanted_;
   uint64_t bytes_ = 0;
   bool over_budget_ = false;
   bool weighing_ = false;
