@@ -5,6 +5,7 @@
 
 #include "common/base/path.h"
 #include "common/env/env_util.h"
+#include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/calls/deleted_versions.h"
@@ -12,6 +13,7 @@
 #include "nm/calls/trees.h"
 #include "nm/replication/queue_jobs.h"
 #include "nm/replication/rescue.h"
+#include "nm/replication/undeletes.h"
 #include "nm/servers/server_calls.h"
 #include "nm/access/sessions.h"
 #include "nm/calls/answers.h"
@@ -21,30 +23,7 @@ namespace {
 
 constexpr uint32_t kAtOnce = 256;
 constexpr auto kPatience = std::chrono::seconds(10);
-
-// A DELETE was begun meanwhile, and answered with the tombstone that was there: what came back behind that one is
-// nobody's, and goes again.
-Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* proposer, wire::UndeleteFileRequest done) {
-  PairId id = kNoPair;
-  for (const auto& [one, pair] : catalogue->pairs()) {
-    if (number(pair.epoch) == done.epoch()) id = one;
-  }
-  const auto [pair, acting, other] = catalogue->halves(id);
-  if (acting == nullptr) co_return;
-  const std::string other_name = other == nullptr ? "" : other->name;
-  wire::DeleteFileRequest request;
-  request.set_file_id(done.file_id());
-  request.set_epoch(done.epoch());
-  auto removed = co_await call_server<wire::VersionReply>(links, acting->name, wire::DELETE_FILE, request);
-  if (!removed || other_name.empty()) co_return;
-  wire::Command command;
-  command.mutable_add_jobs()->set_target(other_name);
-  auto* item = command.mutable_add_jobs()->add_items();
-  item->set_object_id(done.file_id());
-  item->set_kind(wire::JOB_DELETE);
-  *item->mutable_to() = removed->version();
-  (void)co_await proposer->propose(std::move(command));
-}
+constexpr auto kAnnouncedWithin = std::chrono::seconds(1);
 
 // The version that brought the file back carries only a part of such an access list, and a rebuilding goes by its newest name.
 Task<void> queue_long_list(Catalogue* catalogue, Proposer* proposer, FileId file) {
@@ -58,6 +37,15 @@ Task<void> queue_long_list(Catalogue* catalogue, Proposer* proposer, FileId file
   job->set_meta_version(node->meta_version);
   for (const ServerId half : std::array{pair->home, pair->backup}) {
     if (const Server* server = catalogue->server(half)) (void)co_await queue_jobs(proposer, server->name, jobs);
+  }
+}
+
+// Writers are asked to try again until then, so the answer waits a moment.
+Task<void> until_return_is_announced(Env& env, Catalogue* catalogue, FileId file) {
+  for (const Instant end = env.clock.now() + kAnnouncedWithin; env.clock.now() < end;) {
+    const auto node = catalogue->node(file);
+    if (!node || node->state != NodeState::kUndeleting) break;
+    co_await wait_until(env, {&catalogue->applied()}, end);
   }
 }
 
@@ -185,6 +173,11 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
       }
       const bool return_announced = second_copy_unknown || (after && after->announced > deleted);  // If it is returning by now, then for another request.
       if (return_announced && (version || !sync)) break;
+      // Its announcement ends it. Without one nobody would miss that version if its disk were lost: housekeeping asks again.
+      if (version && version->version().epoch() == ask.epoch() && from_wire(version->version()) > deleted) {
+        co_await until_return_is_announced(env_, catalogue_, FileId{object_id});
+        break;
+      }
       if (!return_announced && (version || gone || stays_deleted)) {
         ended.mutable_undelete_end()->set_gone(gone);
         ended.mutable_undelete_end()->set_stays_deleted(stays_deleted);

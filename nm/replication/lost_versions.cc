@@ -5,6 +5,7 @@
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/job_pages.h"
+#include "nm/replication/undeletes.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
@@ -90,7 +91,7 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     for (size_t i = 0; i < page.size(); ++i) {
       const Job& job = page[i];
       const bool is_lost = found[i].is_lost;
-      CO_ASSIGN_OR_RETURN(const auto here, std::move(found[i].here));
+      CO_ASSIGN_OR_RETURN(auto here, std::move(found[i].here));
       auto* item = ended.mutable_jobs_done()->add_items();
       item->set_object_id(number(job.object));
       *item->mutable_to() = to_wire(job.to);
@@ -98,6 +99,11 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       item->set_bytes(job.bytes);
       item->set_lost(is_lost);
       if (!is_lost) continue;
+      if (here.deleted()) {
+        CO_ASSIGN_OR_RETURN(const Version back, co_await undelete_again(catalogue, links, proposer, source, job.object));
+        here.set_deleted(!back);
+        if (back) *here.mutable_head() = to_wire(back);
+      }
       // The source has lost it itself, and the target never had it.
       const bool own_loss = same_disk && job.kind == JobKind::kSync;
       const std::string how = own_loss ? "is on neither half, and is lost" : "was only on the earlier disk of " + target + ", and is lost with it";

@@ -1,0 +1,26 @@
+// The name node's own requests around a file that comes back at its acting primary.
+#pragma once
+
+#include <string>
+
+#include "common/env/task.h"
+#include "common/wire/understudy.pb.h"
+#include "nm/catalogue/proposer.h"
+#include "nm/servers/server_links.h"
+
+namespace understudy {
+
+class Catalogue;
+
+// A DELETE was begun while `done` was carried out, and answered with the tombstone that was there: what came
+// back behind that one is nobody's, and goes again. All pointers outlive it.
+Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* proposer,
+                        wire::UndeleteFileRequest done);
+
+// The version that brought a file back is lost with a disk, and `acting` stands at the tombstone before it:
+// the file comes back once more. Its version; none: it has no name any more, or no content there. An error:
+// try again later.
+Task<Result<Version>> undelete_again(Catalogue* catalogue, ServerLinks* links, Proposer* proposer,
+                                     std::string acting, FileId file);
+
+}  // namespace understudy
