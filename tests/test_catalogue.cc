@@ -675,6 +675,27 @@ TEST_F(CatalogueTest, AFileIsBackWhenItsHintIsPromised) {
   refused(Code::kExists, back);
 }
 
+// A half that takes over deletes the file by itself, and may tell of that late.
+TEST_F(CatalogueTest, ASecondTombstoneSparesAFileOnItsWayBack) {
+  const uint64_t e = make_pair();
+  const uint64_t f = file_on_both(e);
+  done(removed(f, e, 2));
+  Command back;
+  back.mutable_undelete_intent()->set_path("/f");
+  done(back);
+  const uint64_t lsn = number(server("ss1").announced_lsn);
+  Command late = announce("ss1", e, lsn, lsn + 10);
+  add_item(late, f, 3, 2, lsn + 10, wire::CHANGE_DELETE);
+  late.mutable_announced()->set_spares_returns(true);
+  done(late);
+  ASSERT_TRUE(catalogue_->find("/f"));
+  EXPECT_EQ(catalogue_->find("/f")->state, NodeState::kUndeleting);
+  Command returned = announce("ss1", e, lsn + 10, lsn + 20);
+  add_item(returned, f, 4, 3, lsn + 20, wire::CHANGE_UNDELETE);
+  done(returned);
+  EXPECT_EQ(catalogue_->find("/f")->state, NodeState::kLive);
+}
+
 TEST_F(CatalogueTest, WhatTheOtherHalfHoldsAlreadyIsNoJob) {
   const uint64_t e = make_pair();
   const uint64_t f = done(file("/f")).object_id();

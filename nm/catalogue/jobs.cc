@@ -91,6 +91,10 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
   }
   const ServerId other = pair.other_half(server->id);
   for (const auto& item : command.items()) {
+    if (command.spares_returns() && item.kind() == wire::CHANGE_DELETE) {
+      const auto node = store_->node(FileId{item.file_id()});
+      if (node && node->state == NodeState::kUndeleting) continue;
+    }
     announce_item(*server, pair, item, change);
     // Before other_lsn was told, tombstones were never held.
     if (item.held() && item.kind() == wire::CHANGE_DELETE && command.other_lsn() != 0) has_tombstone(other, item);

@@ -153,6 +153,7 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   const uint64_t held_upto = partner != nullptr && partner->in_sync ? request.other_lsn() : 0;
   announced->set_other_lsn(std::max(brought.log_end, held_upto));
   announced->mutable_items()->Swap(request.mutable_items());
+  announced->set_spares_returns(!deleted.empty() && proposer_->all_know(kLevelOfSparedReturns));
   announce_parents(catalogue_, announced);
   auto proposed = co_await proposer_->propose(std::move(command));
   if (ServerLink* link = links_->find(request.server())) {
