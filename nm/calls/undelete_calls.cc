@@ -40,11 +40,12 @@ Task<void> queue_long_list(Catalogue* catalogue, Proposer* proposer, FileId file
   }
 }
 
-// Writers are asked to try again until then, so the answer waits a moment.
-Task<void> until_return_is_announced(Env& env, Catalogue* catalogue, FileId file) {
-  for (const Instant end = env.clock.now() + kAnnouncedWithin; env.clock.now() < end;) {
+// False: not by `end`.
+Task<bool> until_return_is_announced(Env& env, Catalogue* catalogue, FileId file, Instant end) {
+  while (true) {
     const auto node = catalogue->node(file);
-    if (!node || node->state != NodeState::kUndeleting) break;
+    if (!node || node->state != NodeState::kUndeleting) co_return true;
+    if (env.clock.now() >= end) co_return false;
     co_await wait_until(env, {&catalogue->applied()}, end);
   }
 }
@@ -145,7 +146,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
         reply.set_text(co_await looking);
         continue;
       }
-      const bool disk_lost = deleted.epoch < pair->lost_before;
+      const bool disk_lost = pair->lost_before != kNoEpoch;
       wire::UndeleteFileRequest ask;
       ask.set_file_id(object_id);
       ask.set_epoch(number(pair->epoch));
@@ -173,10 +174,16 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
       }
       const bool return_announced = second_copy_unknown || (after && after->announced > deleted);  // If it is returning by now, then for another request.
       if (return_announced && (version || !sync)) break;
-      // Its announcement ends it. Without one nobody would miss that version if its disk were lost: housekeeping asks again.
+      // Its announcement ends it. Without one nobody would miss that version if its disk were lost.
       if (version && version->version().epoch() == ask.epoch() && from_wire(version->version()) > deleted) {
-        co_await until_return_is_announced(env_, catalogue_, FileId{object_id});
-        break;
+        const Instant soon = std::min<Instant>(end, env_.clock.now() + kAnnouncedWithin);
+        if (co_await until_return_is_announced(env_, catalogue_, FileId{object_id}, soon)) break;
+        if (soon == end) co_return fail(Code::kUnavailable, "outcome unknown: the return is begun, and its server has not confirmed it");
+        // Who acts next may answer otherwise.
+        reply.clear_version();
+        reply.clear_durability();
+        reply.clear_second_holder();
+        continue;
       }
       if (!return_announced && (version || gone || stays_deleted)) {
         ended.mutable_undelete_end()->set_gone(gone);

@@ -217,6 +217,8 @@ class Catalogue {
   std::optional<Node> deleted_node(FileId id) { return answered(store_->deleted_node(id)); }
   // The path that it had; empty: it is none of them.
   std::string deleted_path(FileId id) { return answered(store_->deleted_path(id)); }
+  // Its path, or the one that it had when it was deleted or removed with a folder; empty: none is known.
+  std::string last_path(FileId id);
   std::optional<int64_t> oldest_deleted_us() { return answered(store_->oldest_deleted_us()); }
   // What has its name again, and nothing more yet.
   std::vector<Node> returning_files(uint32_t limit);
@@ -437,6 +439,9 @@ class Catalogue {
   Status keep_hints_of(uint64_t name_node);
   // False: it lost what it had confirmed (or never had it), and jobs do not tell what it lacks.
   bool contents_known(ServerId server) const;
+  // Its target acted without that version, and made the file's newest one itself. The version belongs beside that line, and only a
+  // comparison of the halves puts it there.
+  bool is_outdated(const Job& job);
   // Which version of a file the target has with the hints for it (promised: with those alone).
   Version held_with_hints(ServerId target, FileId object, bool promised);
 

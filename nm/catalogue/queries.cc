@@ -36,6 +36,11 @@ Result<std::string> Catalogue::path_of(FileId id) {
   return join_path(names);
 }
 
+std::string Catalogue::last_path(FileId id) {
+  const auto there = node(id);
+  return there ? answered(path_when_deleted(*store_, *there)) : deleted_path(id);
+}
+
 bool Catalogue::is_under(FileId id, FileId folder) {
   FileId at = id;
   while (at != folder && at != kNoFile) at = folder_above(at);

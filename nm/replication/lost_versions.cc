@@ -5,6 +5,7 @@
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/job_pages.h"
+#include "nm/replication/queue_jobs.h"
 #include "nm/replication/undeletes.h"
 #include "nm/servers/server_calls.h"
 
@@ -41,12 +42,11 @@ bool lacks(const wire::MemberStatReply& stat, Version version) {
 
 void tell_lost(Catalogue* catalogue, const Job& job, const std::string& target, const std::string& how, const wire::MemberStatReply& left,
                wire::Command* command) {
-  auto path = catalogue->path_of(job.object);
   auto* event = command->add_events();
   event->set_kind("lost");
   event->set_server(target);
   event->set_file_id(number(job.object));
-  event->set_path(path ? *path : "");
+  event->set_path(catalogue->last_path(job.object));
   *event->mutable_version() = to_wire(job.to);
   const bool something = left.has_file() && !left.deleted();
   event->set_text(printable(event->path()) + ": version " + job.to.to_string() + " " + how + "; " +
@@ -88,6 +88,7 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     TaskGroup looking(env.executor);
     for (size_t i = 0; i < page.size(); ++i) looking.spawn(look_for(links, source, gone ? "" : target, page[i], &found[i]));
     co_await looking.join();
+    NewJobs names;
     for (size_t i = 0; i < page.size(); ++i) {
       const Job& job = page[i];
       const bool is_lost = found[i].is_lost;
@@ -99,6 +100,13 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       item->set_bytes(job.bytes);
       item->set_lost(is_lost);
       if (!is_lost) continue;
+      // The name that an UNDELETE gave travels in its version alone.
+      if (const auto node = catalogue->node(job.object); node && node->returned_index != 0) {
+        wire::NewJob* name = names.Add();
+        name->set_object_id(number(job.object));
+        name->set_kind(wire::JOB_METADATA);
+        name->set_meta_version(node->meta_version);
+      }
       if (here.deleted()) {
         CO_ASSIGN_OR_RETURN(const Version back, co_await undelete_again(catalogue, links, proposer, source, job.object));
         here.set_deleted(!back);
@@ -110,6 +118,7 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       tell_lost(catalogue, job, target, how, here, &ended);
     }
     if (ended.jobs_done().items_size() == 0) continue;
+    if (!names.empty()) CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, source, std::move(names)));
     auto outcome = co_await proposer->propose(std::move(ended));
     if (!outcome) co_return std::unexpected(outcome.error());
   }

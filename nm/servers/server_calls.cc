@@ -38,7 +38,7 @@ void add_set_aside_events(Catalogue& catalogue, const std::string& server, const
                           const Fates& fates, wire::Command* command) {
   const FileId id{file.file_id()};
   auto path = catalogue.path_of(id);
-  const std::string before = catalogue.deleted_path(id);
+  const std::string before = path ? "" : catalogue.last_path(id);
   std::string shown = path ? *path : before.empty() ? file.name() : before;
   const auto [half, pair, partner, acting] = catalogue.half(server);
   // Such a job names what the partner once had (nm/replication/missing_versions.h).

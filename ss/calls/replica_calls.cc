@@ -431,6 +431,7 @@ Task<Result<Reply>> ReplicaCalls::undelete_file(wire::UndeleteFileRequest reques
                 .sync = request.durability() == wire::DURABILITY_SYNC};
   const ChangeGuard::Asked asked(change);
   auto done = co_await changes_.run(asked, ChangeGuard::Writers::kBeside, state_->store->undelete(std::move(change)));
+  if (done) announcer_->hurry();
   co_return version_reply(*state_, done);
 }
 

@@ -198,10 +198,14 @@ Task<void> Announcer::keeps_up() {
   }
 }
 
-Task<Status> Announcer::flush() {
-  Lsn upto = state_->store->durable_lsn();
-  awaited_ = upto;
+void Announcer::hurry() {
+  awaited_ = state_->store->durable_lsn();
   hurried_.notify_all();
+}
+
+Task<Status> Announcer::flush() {
+  hurry();
+  const Lsn upto = awaited_;
   // While others write there may always be more to announce: that need not be waited for.
   while (std::max(looked_through_, confirmed_) < upto) {
     if (state_->fence.serving() == kNoEpoch) {

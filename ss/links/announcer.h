@@ -35,6 +35,8 @@ class Announcer {
   // Until all that is durable now is announced and confirmed. MOVED: this server
   // is not serving, so there is nobody to announce for.
   Task<Status> flush();
+  // Somebody waits for the announcement of what is durable now.
+  void hurry();
 
   // For who brings many files at once: until few enough wait to be announced that their contents are still in memory
   // then. Not for long, and not while the name node is silent.
