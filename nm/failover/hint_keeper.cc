@@ -92,16 +92,50 @@ uint64_t HintKeeper::room_for_expiring() const {
   return std::min(room_beside(std::max(all.bytes, all.sync_bytes + on_disk)), store_->room_bytes(/*sync=*/false));
 }
 
-Task<void> HintKeeper::run() {
+std::vector<PairId> HintKeeper::pairs() const {
+  std::vector<PairId> all;
+  for (const auto& [id, pair] : catalogue_->pairs()) all.push_back(id);
+  return all;
+}
+
+// Beside the rest: a round can take minutes, and another pair may need its hints to act at all.
+Task<void> HintKeeper::keep_collecting() {
   Instant collect_at = env_.clock.now();
   while (true) {
     auto pause = sleep_for(env_, kHintsLookedAtEvery);
     co_await pause;
-    const bool collecting = std::exchange(left_a_rest_, false) || env_.clock.now() >= collect_at;
-    if (collecting) collect_at = env_.clock.now() + settings_.hint_interval;
-    std::vector<PairId> pairs;
-    for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
-    for (PairId pair : pairs) co_await look_after_pair(pair, collecting);
+    if (!std::exchange(left_a_rest_, false) && env_.clock.now() < collect_at) continue;
+    collect_at = env_.clock.now() + settings_.hint_interval;
+    std::vector<PairId> with_big;
+    for (const PairId pair : pairs()) {
+      if (co_await collect_for_pair(pair, Sizes::kSmall)) with_big.push_back(pair);
+    }
+    for (const PairId pair : with_big) co_await collect_for_pair(pair, Sizes::kBig);
+  }
+}
+
+Task<bool> HintKeeper::collect_for_pair(PairId id, Sizes sizes) {
+  const auto [pair, acting, other] = catalogue_->halves(id);
+  if (acting == nullptr || other == nullptr || is_unable(*pair, *acting)) co_return false;
+  const std::string target = other->name, source = acting->name, pair_name = pair->name;
+  const Epoch epoch = pair->epoch;
+  if (sizes == Sizes::kSmall) co_await expire(target);
+  if (is_here(target) || !failover_->is_alive(source) || !settings_.hints || !failover_->monitor().serving(pair_name)) co_return false;
+  co_return co_await collect(target, source, epoch, sizes);
+}
+
+// An older copy of its folder was put back, say: it is here, and cannot act.
+bool HintKeeper::is_unable(const Pair& pair, const Server& acting) const {
+  return !acting.in_sync && failover_->is_alive(acting.name) && !failover_->monitor().serving(pair.name);
+}
+
+Task<void> HintKeeper::run() {
+  TaskGroup collecting(env_.executor);
+  collecting.spawn(keep_collecting());
+  while (true) {
+    auto pause = sleep_for(env_, kHintsLookedAtEvery);
+    co_await pause;
+    for (const PairId pair : pairs()) co_await look_after_pair(pair);
     for (bool sync : {false, true}) trim(sync);
   }
 }
@@ -114,12 +148,10 @@ void HintKeeper::trim(bool sync) {
   store_->trim(sync, needed);
 }
 
-Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
+Task<void> HintKeeper::look_after_pair(PairId id) {
   const auto [pair, acting, other] = catalogue_->halves(id);
   if (pair == nullptr) co_return;
-  // An older copy of its folder was put back, say: it is here, and cannot act.
-  const bool unable = acting != nullptr && !acting->in_sync && failover_->is_alive(acting->name) && !failover_->monitor().serving(pair->name);
-  if (acting == nullptr || unable) co_return co_await restore_either(id);
+  if (acting == nullptr || is_unable(*pair, *acting)) co_return co_await restore_either(id);
   if (other == nullptr) co_return;
   const std::string target = other->name, source = acting->name, pair_name = pair->name;
   const ServerId target_id = other->id;
@@ -138,12 +170,6 @@ Task<void> HintKeeper::look_after_pair(PairId id, bool collecting) {
   if (catalogue_->hint_totals(source_id).hints == 0) co_await tell(source);
   if (target_here) gave_way_.erase(target);
   if (target_here) budget_told_.erase(target);
-  if (collecting) {
-    co_await expire(target);
-    if (!target_here && source_here && settings_.hints && failover_->monitor().serving(pair_name)) {
-      co_await collect(target, source, epoch);
-    }
-  }
   // Its lease must be over: it may be there, and only cut off from here.
   const bool alone = (!source_here || source_waits) && env_.clock.now() >= failover_->monitor().lease_over_at(pair_name);
   if (target_here && !in_sync && alone) co_await restore_in_time(target, incarnation);
@@ -290,15 +316,18 @@ bool HintKeeper::is_collected_for(const std::string& target) const {
 }
 
 // The first jobs of `page` that lack hints, until there are `enough` bytes. A big one that does not fit is passed over.
-HintKeeper::Batch HintKeeper::choose_batch(const std::vector<Job>& page, uint64_t enough) {
+HintKeeper::Batch HintKeeper::choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes) {
   Batch batch;
   uint64_t room = room_for_expiring();
   for (const Job& job : page) {
     batch.upto = job.sequence;
     // What waits for longer than a hint lives comes by resync.
     if (!job.to || job.kind == JobKind::kDelete || job.created_us < oldest_kept_us()) continue;
+    const bool big = job.bytes > kFetchBytes;
+    batch.has_big |= big;
+    if (sizes == (big ? Sizes::kSmall : Sizes::kBig)) continue;
     const Version have = catalogue_->held_with_hints(job.target, job.object, /*promised=*/false);
-    if (have >= job.to) continue;
+    if (have >= job.to || catalogue_->is_outdated(job)) continue;
     uint64_t bytes = job.bytes;
     if (bytes > room && have != job.from) {
       for (const Hint& hint : catalogue_->hints(job.target, job.object)) bytes -= std::min(bytes, hint.bytes);
@@ -321,21 +350,24 @@ HintKeeper::Batch HintKeeper::choose_batch(const std::vector<Job>& page, uint64_
   return batch;
 }
 
-// Contents of the jobs that no hint has yet, in their order, until the budget is used up.
-Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epoch) {
+// Contents of the jobs that no hint has yet, in their order, until the budget is used up. True: there are big ones, and there is room left.
+Task<bool> HintKeeper::collect(std::string target, std::string source, Epoch epoch, Sizes sizes) {
   const Server* server = catalogue_->server(target);
-  if (server == nullptr) co_return;
+  if (server == nullptr) co_return false;
   const ServerId id = server->id;
   uint64_t after = 0;
   LineBudget line = LineBudget::among_servers(kFetchBytes);
+  bool has_big = false;
   for (bool ends = false; !ends;) {
     auto turn = yield_now(env_);
     co_await turn;
     const std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
-    if (page.empty() || !is_collected_for(target)) co_return;
-    Batch batch = choose_batch(page, line.bytes);
+    if (!is_collected_for(target)) co_return false;
+    if (page.empty()) co_return has_big;
+    Batch batch = choose_batch(page, line.bytes, sizes);
     after = batch.upto;
     ends = batch.is_last;
+    has_big |= batch.has_big;
     if (batch.has_unfit && budget_told_.insert(target).second) {
       log_warning(fmt::format("a hint for {} would take more than --hint-bytes leaves, or the disk can spare; what does not fit comes by resync", target));
     }
@@ -343,7 +375,7 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     batch.fetch.set_bytes_max(std::min(kFetchBytes, line.bytes * 3 / 2));
     const Instant asked = env_.clock.now();
     auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, batch.fetch);
-    if (!fetched || fetched->files_size() != batch.fetch.items_size()) co_return;
+    if (!fetched || fetched->files_size() != batch.fetch.items_size()) co_return false;
     line.carried(fetched->ByteSizeLong(), env_.clock.now() - asked, fetched->ByteSizeLong() >= line.bytes);
     std::vector<wire::VersionRecord> versions;
     std::vector<Lsn> lsns;
@@ -376,10 +408,11 @@ Task<void> HintKeeper::collect(std::string target, std::string source, Epoch epo
     auto kept = co_await keep(target, source, epoch, /*sync=*/false, std::move(versions), std::move(lsns));
     if (!kept) {
       log_info("hints for " + target + " are not kept now: " + kept.error().to_string());
-      co_return;
+      co_return has_big;
     }
     left_a_rest_ |= in_part && *kept > 0;
   }
+  co_return false;
 }
 
 // Else each attempt would store all that stands before the damaged chunk once more.
@@ -490,7 +523,7 @@ Task<void> HintKeeper::collect_from_waiting_partner(std::string target, Epoch ep
   while (const Server* source = settings_.hints ? waiting_partner_of(target) : nullptr) {
     const ServerId id = catalogue_->server(target)->id;
     const uint64_t before = catalogue_->hint_totals(id).hints;
-    co_await collect(target, source->name, epoch);
+    co_await collect(target, source->name, epoch, Sizes::kAll);
     if (catalogue_->hint_totals(id).hints <= before) break;
   }
 }

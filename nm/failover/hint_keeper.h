@@ -50,18 +50,24 @@ class HintKeeper {
   uint64_t room_bytes(const std::string& target) const;
 
  private:
+  enum class Sizes : uint8_t { kSmall, kBig, kAll };  // Of jobs. Small ones get their hints first.
   struct Batch {
     wire::FetchRequest fetch;
     std::vector<Job> jobs;  // Of its items.
     uint64_t bytes = 0;     // Of these jobs.
     uint64_t upto = 0;      // The last job that was looked at.
+    bool has_big = false;   // Among those that were looked at.
     bool has_unfit = false;
     bool is_last = false;  // Not even a small file fits behind it.
   };
-  Batch choose_batch(const std::vector<Job>& page, uint64_t enough);
+  Batch choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes);
   bool is_here(const std::string& server) const;
   bool is_collected_for(const std::string& target) const;
-  Task<void> collect(std::string target, std::string source, Epoch epoch);
+  std::vector<PairId> pairs() const;
+  bool is_unable(const Pair& pair, const Server& acting) const;
+  Task<void> keep_collecting();
+  Task<bool> collect_for_pair(PairId pair, Sizes sizes);
+  Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);
   Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
   Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
   // For hints that are not promised. The gaps that ended ones have left among them count as taken.
@@ -84,7 +90,7 @@ class HintKeeper {
   Task<void> restore_either(PairId pair);
   bool is_to_be_compared(const Pair& pair, const Server& acting, const Server& other);
   Task<void> have_compared(std::string target, Incarnation incarnation, Epoch epoch);
-  Task<void> look_after_pair(PairId pair, bool collecting);
+  Task<void> look_after_pair(PairId pair);
   Task<void> tell(std::string target);
   Task<void> tell_damaged(std::string target);
 

@@ -24,8 +24,9 @@ constexpr uint64_t kBatchBytes = 4 << 20;
 // With their chunks. Each batch leaves a long line idle for some round trips.
 constexpr LineBudget kJobBytes{kBatchBytes, kBatchBytes, 16 << 20, std::chrono::seconds(1)};
 constexpr size_t kBatchesAtOnce = 2;
-// While each of them is busy with a big file, jobs up to this size have a batch of their own.
-constexpr uint64_t kPassingJobBytes = 1 << 20;
+// While each of them is busy with a file that is so many times as big, the jobs of each class of size have a batch of their own.
+constexpr uint64_t kPassedTimes = 4;
+constexpr uint64_t kSmallJobBytes = 1 << 20, kMiddleJobBytes = 16 << 20, kLargeJobBytes = 256 << 20;
 // Jobs that cannot be carried now are passed over, so many pages in one turn.
 constexpr int kPagesInTurn = 4;
 constexpr auto kRestBehindPages = std::chrono::milliseconds(10);
@@ -59,8 +60,8 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       direct_(direct),
       changed_(env.executor),
       finished_(env.executor),
-      in_order_{.job_bytes_max = UINT64_MAX},
-      passing_{.job_bytes_max = kPassingJobBytes},
+      in_order_{0, UINT64_MAX},
+      passing_{{{0, kSmallJobBytes}, {kSmallJobBytes + 1, kMiddleJobBytes}, {kMiddleJobBytes + 1, kLargeJobBytes}}},
       resync_rate_(env),
       chunks_(env, LineBudget::among_servers(UINT64_MAX)),
       batch_(LineBudget::among_servers(kBatchBytes)),
@@ -68,7 +69,8 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       tasks_(env.executor) {}
 
 void ReplicationWorker::wake() {
-  in_order_.woken = passing_.woken = true;
+  in_order_.woken = true;
+  for (Intake& intake : passing_) intake.woken = true;
   changed_.notify_all();
 }
 
@@ -77,8 +79,14 @@ void ReplicationWorker::pause(bool paused) {
   if (paused_ == 0) wake();
 }
 
+void ReplicationWorker::hold_back(std::set<FileId> files) {
+  held_back_ = std::move(files);
+  rest_compared_ = !held_back_.empty();
+  wake();
+}
+
 Task<void> ReplicationWorker::idle() {
-  while (in_order_.batches + passing_.batches > 0) {
+  while (in_order_.batches > 0 || std::ranges::any_of(passing_, [](const Intake& intake) { return intake.batches > 0; })) {
     auto finished = finished_.wait();
     co_await finished;
   }
@@ -87,9 +95,14 @@ Task<void> ReplicationWorker::idle() {
 // nullptr: no batch is to be begun now.
 ReplicationWorker::Intake* ReplicationWorker::intake_to_fill() {
   if (paused_ > 0 || !links_->peer(target_)) return nullptr;
-  const bool held_up = big_batches_ == kBatchesAtOnce && passing_.batches == 0;
-  Intake* intake = in_order_.batches < kBatchesAtOnce ? &in_order_ : held_up ? &passing_ : nullptr;
-  return intake != nullptr && (intake->woken || intake->after != 0) ? intake : nullptr;
+  if (in_order_.batches < kBatchesAtOnce) return in_order_.may_find_more() ? &in_order_ : nullptr;
+  if (big_batches_.size() < kBatchesAtOnce) return nullptr;
+  Intake* best = nullptr;
+  for (Intake& intake : passing_) {
+    if (intake.batches > 0 || !intake.may_find_more() || intake.job_bytes_max * kPassedTimes > *big_batches_.begin()) continue;
+    if (best == nullptr || intake.looked < best->looked) best = &intake;
+  }
+  return best;
 }
 
 Task<void> ReplicationWorker::run() {
@@ -100,6 +113,7 @@ Task<void> ReplicationWorker::run() {
       co_await changed;
       continue;
     }
+    intake->looked = ++looks_;
     if (intake->after == 0) {
       intake->woken = false;
       intake->upto = catalogue_->last_job_sequence();
@@ -113,7 +127,7 @@ Task<void> ReplicationWorker::run() {
     for (const Job& job : batch) under_way_.emplace(job.object, 0);
     if (is_big_batch(batch) && refused_.has(batch.front().object)) tried_again_ = batch.front().object;
     ++intake->batches;
-    big_batches_ += is_big_batch(batch);
+    if (intake == &in_order_ && is_big_batch(batch)) big_batches_.insert(batch.front().bytes);
     intake->woken = true;  // There may be more behind this batch.
     tasks_.spawn(carry(intake, std::move(batch)));
   }
@@ -127,7 +141,7 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
   const Server* server = catalogue_->server(target_);
   if (server == nullptr) return batch;
   bool target_acts = acting_half() == target_;
-  bool names_only = !server->in_sync && !compared_;
+  bool names_only = !server->in_sync && !compared_ && !rest_compared_;
   // It is not compared before it has room for its hints. Of a file that cannot be undeleted nothing is to be rescued.
   const bool purges_too = names_only && !target_acts && !delivery_->waits_for(target_).empty();
   auto is_purge = [&](const Job& job) { return purges_too && job.kind == JobKind::kDelete && !catalogue_->deleted_node(job.object); };
@@ -141,7 +155,7 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
     if (page.empty()) return batch;
     after = page.back().sequence;
     for (Job& job : page) {
-      if (job.bytes > intake->job_bytes_max) continue;
+      if (job.bytes < intake->job_bytes_min || job.bytes > intake->job_bytes_max || held_back_.contains(job.object)) continue;
       if (under_way_.contains(job.object) || refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job))) continue;
       if (is_big_job(job) && refused_.has(job.object) && under_way_.contains(tried_again_)) continue;
       if (job.to && !is_purge(job) && (names_only || (target_acts && job.kind != JobKind::kDelete))) {
@@ -232,7 +246,7 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
     co_await pause;
   }
   --intake->batches;
-  big_batches_ -= is_big_batch(jobs);
+  if (intake == &in_order_ && is_big_batch(jobs)) big_batches_.erase(big_batches_.find(jobs.front().bytes));
   finished_.notify_all();
   wake();
 }

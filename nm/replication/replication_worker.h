@@ -7,9 +7,11 @@
 // failure, which its target answers with "already".
 #pragma once
 
+#include <array>
 #include <functional>
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -54,7 +56,16 @@ class ReplicationWorker {
   Notifier& jobs_ended() { return finished_; }
   // A target that is not in sync gets no versions before its heads were compared: what
   // only it has would be in their way.
-  void set_compared(bool compared) { compared_ = compared; }
+  void set_compared(bool compared) {
+    compared_ = compared;
+    rest_compared_ = false;
+    doubts_ += !compared;
+  }
+  // How often it had to be compared anew.
+  uint64_t doubts() const { return doubts_; }
+  // All was compared but these files: it gets the versions of the others. None: that is over.
+  void hold_back(std::set<FileId> files);
+  bool holds_back() const { return !held_back_.empty(); }
   bool is_compared() const { return compared_; }
   // Why bytes go through here although the path is direct; empty: they do not.
   const std::string& relayed_why() const { return relayed_why_; }
@@ -70,7 +81,10 @@ class ReplicationWorker {
  private:
   // Batches that take their jobs by one rule.
   struct Intake {
+    bool may_find_more() const { return woken || after != 0; }
+    uint64_t job_bytes_min;
     uint64_t job_bytes_max;
+    uint64_t looked = 0;  // At the queue: they take turns.
     size_t batches = 0;  // Under way.
     bool woken = false;
     // A look through the queue that takes several turns goes on behind `after`. 0: the next begins with the first job.
@@ -114,10 +128,15 @@ class ReplicationWorker {
   Notifier changed_;
   Notifier finished_;
   Intake in_order_;
-  Intake passing_;
-  size_t big_batches_ = 0;  // Of those in order: that consist of one job with more bytes than a batch ever has.
+  std::array<Intake, 3> passing_;
+  uint64_t looks_ = 0;
+  // The sizes of those in order that consist of one job with more bytes than a batch ever has.
+  std::multiset<uint64_t> big_batches_;
   int paused_ = 0;  // By so many.
   bool compared_ = false;
+  bool rest_compared_ = false;
+  uint64_t doubts_ = 0;
+  std::set<FileId> held_back_;
   ByteRate resync_rate_;
   // Objects in a batch, until their JobsDone is committed, with the bytes of the chunks that were carried.
   std::map<FileId, uint64_t> under_way_;

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <set>
 #include <span>
 
@@ -25,6 +26,7 @@ namespace {
 
 constexpr uint32_t kFilesCompared = 2000;
 constexpr uint64_t kRescuedBytesMin = 16 << 10;
+constexpr uint64_t kRescuedLastBytes = 16 << 20;
 constexpr uint64_t kRescuesNamed = 2000;
 constexpr int kSetAsideInCall = 500;  // Files.
 constexpr auto kShortRound = std::chrono::milliseconds(500);
@@ -42,6 +44,15 @@ struct Paused {
   Paused(const Paused&) = delete;
   Paused& operator=(const Paused&) = delete;
   ~Paused() { worker->pause(false); }
+};
+
+// While it lives, the target gets the versions of all files but these.
+struct HeldBack {
+  ReplicationWorker* worker;
+  HeldBack(ReplicationWorker* w, std::set<FileId> files) : worker(w) { worker->hold_back(std::move(files)); }
+  HeldBack(const HeldBack&) = delete;
+  HeldBack& operator=(const HeldBack&) = delete;
+  ~HeldBack() { worker->hold_back({}); }
 };
 
 }  // namespace
@@ -70,10 +81,20 @@ Task<Status> Resync::run() {
   }
   std::optional<Backlog> backlog;
   {
-    Paused paused(worker_);
+    std::optional<Paused> paused(worker_);
     co_await worker_->idle();
     CO_RETURN_IF_ERROR(co_await worker_->hints()->bring_what_partner_lost(target_));
+    const uint64_t doubts = worker_->doubts();
     CO_RETURN_IF_ERROR(co_await compare(source));
+    std::optional<HeldBack> big_ones;
+    if (!last_there_.empty()) {
+      std::set<FileId> files;
+      for (const auto& [id, file] : last_there_) files.insert(FileId{id});
+      if (worker_->doubts() != doubts) co_return fail(Code::kUnavailable, target_ + " went away during its resync");
+      big_ones.emplace(worker_, std::move(files));
+      paused.reset();
+      CO_RETURN_IF_ERROR(co_await compare_listed(source, &last_here_, &last_there_, BigOnes::kNow));
+    }
     CO_RETURN_IF_ERROR(co_await rescue_.even_out(env_, &rescued_, source));
     CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
     worker_->set_compared(true);
@@ -122,7 +143,7 @@ Task<Status> Resync::compare(std::string source) {
     CO_ASSIGN_OR_RETURN(const auto queued, co_await list_queued(catalogue_, links_, source, target_, left));
     left = left.subspan(queued.looked_at);
     whole.insert(whole.end(), queued.unexplained.begin(), queued.unexplained.end());
-    CO_RETURN_IF_ERROR(co_await compare_listed(source, &queued.at_source, &queued.at_target));
+    CO_RETURN_IF_ERROR(co_await compare_listed(source, &queued.at_source, &queued.at_target, BigOnes::kLast));
     auto others = yield_now(env_);
     co_await others;
   }
@@ -142,10 +163,16 @@ Task<Status> Resync::compare_partitions(std::string source, std::vector<uint32_t
   if (!there) co_return std::unexpected(there.error());
   auto here = co_await list_partitions(links_, source, partitions);
   if (!here) co_return std::unexpected(here.error());
-  co_return co_await compare_listed(std::move(source), &*here, &*there);
+  co_return co_await compare_listed(std::move(source), &*here, &*there, BigOnes::kLast);
 }
 
-Task<Status> Resync::compare_listed(std::string source, const Listed* here, const Listed* there) {
+// About. Of a version that was not announced nobody here knows the size.
+uint64_t Resync::bytes_to_rescue(FileId file, Version newest) const {
+  const auto node = catalogue_->node(file);
+  return node && node->announced == newest ? std::max(node->size_bytes, kRescuedBytesMin) : Rescue::kBytesGuess;
+}
+
+Task<Status> Resync::compare_listed(std::string source, const Listed* here, const Listed* there, BigOnes big_ones) {
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
   if (pair == nullptr) co_return fail(Code::kInternal, target_ + " has no pair");
   wire::SetAsideRequest aside;
@@ -194,6 +221,11 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       auto others = yield_now(env_);
       co_await others;
     }
+    if (big_ones == BigOnes::kLast) {
+      // It may have been listed before.
+      last_here_.erase(id);
+      last_there_.erase(id);
+    }
     HalfView source_view = view_of(*here, id), target_view = view_of(*there, id);
     if (is_another_pairs(FileId{id}, source_view, target_view)) {
       // A half lets go of a partition once, so a copy that reached it later would stay for good.
@@ -204,7 +236,13 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     }
     // A deletion that the log has stands, although the acting primary is yet to hear of it.
     if (target_view.deleted && !catalogue_->node(FileId{id})) continue;
-    one(id, source_view, target_view, compare_halves(source_view, target_view));
+    const HalvesPlan plan = compare_halves(source_view, target_view);
+    if (big_ones == BigOnes::kLast && plan.set_aside && bytes_to_rescue(FileId{id}, target_view.head) > kRescuedLastBytes) {
+      if (here->contains(id)) last_here_[id] = here->at(id);
+      last_there_[id] = there->at(id);
+    } else {
+      one(id, source_view, target_view, plan);
+    }
   }
   // Or at the next comparison: nothing else depends on it.
   for (auto& [half, files] : left_behind) (void)co_await drop_old_copies(catalogue_, links_, half, std::move(files));
@@ -225,16 +263,18 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   co_return co_await queue_jobs(proposer_, target_, std::move(*jobs.mutable_add_jobs()->mutable_items()));
 }
 
-// Several files at once: each takes some round trips and a sync.
+// Several files at once: each takes some round trips and a sync. The smallest go first.
 Task<Status> Resync::bring_back(std::string source, std::vector<Rescue::Ahead> files) {
+  std::vector<std::pair<uint64_t, size_t>> by_size;
+  by_size.reserve(files.size());
+  for (size_t i = 0; i < files.size(); ++i) by_size.emplace_back(bytes_to_rescue(files[i].file, files[i].newest), i);
+  std::ranges::sort(by_size);
   Status reached;
   TaskGroup bringing(env_.executor);
-  for (const Rescue::Ahead& file : files) {
-    const auto node = catalogue_->node(file.file);
-    const bool announced = node && node->announced == file.newest;
-    auto share = co_await rescued_.take(announced ? std::max(node->size_bytes, kRescuedBytesMin) : Rescue::kBytesGuess);
+  for (const auto& sized : by_size) {
+    auto share = co_await rescued_.take(sized.first);
     if (!reached) break;
-    bringing.spawn(bring_one_back(source, file, std::move(share), &reached));
+    bringing.spawn(bring_one_back(source, files[sized.second], std::move(share), &reached));
   }
   co_await bringing.join();
   if (reached && met_damage()) co_return fail(Code::kUnavailable, *damage_);

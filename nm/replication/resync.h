@@ -58,8 +58,11 @@ class Resync {
   bool is_another_pairs(FileId id, const HalfView& source, const HalfView& target);
   Task<Status> compare_partitions(std::string source, std::vector<uint32_t> partitions);
   using Listed = std::map<uint64_t, wire::FileDigest>;
+  // Big files that are to be rescued wait for all others, and then hold none of them up.
+  enum class BigOnes : bool { kLast, kNow };
   // Both outlive it.
-  Task<Status> compare_listed(std::string source, const Listed* here, const Listed* there);
+  Task<Status> compare_listed(std::string source, const Listed* here, const Listed* there, BigOnes big_ones);
+  uint64_t bytes_to_rescue(FileId file, Version newest) const;
   Task<Status> bring_back(std::string source, std::vector<Rescue::Ahead> files);
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
@@ -75,6 +78,7 @@ class Resync {
   ReplicationWorker* worker_;
   ResyncProgress progress_;
   Rescue rescue_;
+  Listed last_here_, last_there_;  // The big ones, at the source and at the target.
   FileId not_set_aside_ = kNoFile;
   std::set<std::string>* told_;
   bool damage_may_pass_ = false;

@@ -26,6 +26,7 @@ constexpr uint64_t kFullPushBytes = 512 << 10;
 constexpr size_t kBigPushesAtOnce = 4;  // Whatever their sizes.
 constexpr Duration kRetryMin = 10ms;
 constexpr Duration kRetryMax = 200ms;
+constexpr uint64_t kPassingPart = 8;    // Beyond those, one goes that is at most such a part of the smallest.
 // Then the asker hears that the outcome is unknown, and may ask again.
 constexpr Duration kPatience = 10s;
 constexpr Duration kReaderPatience = 2s;
@@ -321,11 +322,13 @@ std::vector<FileId> SyncWrites::take_small(bool rest) {
 }
 
 std::optional<FileId> SyncWrites::take_big() {
-  if (big_pushes_ >= kBigPushesAtOnce && (big_bytes_ >= big_budget_.bytes || !holders_->is_other_half())) return std::nullopt;
+  const bool full = big_pushes_.size() >= kBigPushesAtOnce && (big_bytes_ >= big_budget_.bytes || !holders_->is_other_half());
+  const uint64_t bytes_max = full ? *big_pushes_.begin() / kPassingPart : UINT64_MAX;
+  if (bytes_max < kInlineSizeMax) return std::nullopt;
   Instant now = env_.clock.now();
   std::optional<FileId> oldest;
   for (const auto& [id, file] : files_) {
-    if (file.big && file.is_due(now) && (!oldest || file.wanted_at < files_.at(*oldest).wanted_at)) oldest = id;
+    if (file.big && file.push_bytes <= bytes_max && file.is_due(now) && (!oldest || file.wanted_at < files_.at(*oldest).wanted_at)) oldest = id;
   }
   if (oldest) files_.at(*oldest).pushing = true;
   return oldest;
@@ -347,12 +350,12 @@ Task<void> SyncWrites::push(Epoch epoch, std::vector<FileId> files, bool alone) 
 Task<void> SyncWrites::push_big(Epoch epoch, FileId file) {
   const uint64_t size = files_.at(file).push_bytes;
   const Instant began = env_.clock.now();
-  ++big_pushes_;
+  const auto counted = big_pushes_.insert(size);
   big_bytes_ += size;
   co_await push(epoch, {file}, /*alone=*/true);
   const bool failed = files_.contains(file) && files_.at(file).has_failed();
   big_budget_.carried(size, env_.clock.now() - began, !failed && big_bytes_ >= big_budget_.bytes / 2);
-  --big_pushes_;
+  big_pushes_.erase(counted);
   big_bytes_ -= size;
   work_.notify_all();
 }

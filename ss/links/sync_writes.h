@@ -18,6 +18,7 @@
 
 #include <map>
 #include <optional>
+#include <set>
 #include <string>
 #include <unordered_map>
 #include <vector>
@@ -175,7 +176,7 @@ class SyncWrites {
   Epoch pushed_in_ = kNoEpoch;  // all in this epoch.
   bool backlog_ = false;
   LineBudget budget_;         // Of all of them.
-  size_t big_pushes_ = 0;
+  std::multiset<uint64_t> big_pushes_;  // Their sizes.
   uint64_t big_bytes_ = 0;
   LineBudget big_budget_ = LineBudget::among_servers(16 << 20);
   Instant sent_at_ = Instant::min();  // Of any file.
