@@ -97,6 +97,18 @@ TEST_F(SmallBesideBig, DocumentsGetTheirHintsBeforeAVideo) {
   EXPECT_LT(until_hints("ss1_backup", 3), 2min);
 }
 
+TEST_F(SmallBesideBig, AStreamOfDocumentsDoesNotKeepAVideoFromItsHint) {
+  kill("ss1_backup");
+  put("/video", 5'000'000);
+  for (int n = 0; n < 20; ++n) put(fmt::format("/f{}", n), 10);
+  set_lines_of("nm", {.latency_min = 100ms, .latency_max = 100ms});
+  for (int n = 0; n < 1200; ++n) {
+    begin_put(fmt::format("writer{}", n % 10), fmt::format("/g{}", n), 10);
+    world_.run_for(50ms);
+  }
+  EXPECT_GT(member("ss1_backup").hint_bytes(), 5'000'000u);
+}
+
 TEST_F(SmallBesideBig, TheHintOfAVideoKeepsNoOtherPairFromActing) {
   end(begin("CREATEFOLDER /one"));
   end(begin("SETPLACE /one ss1"));

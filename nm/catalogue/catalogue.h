@@ -439,9 +439,6 @@ class Catalogue {
   Status keep_hints_of(uint64_t name_node);
   // False: it lost what it had confirmed (or never had it), and jobs do not tell what it lacks.
   bool contents_known(ServerId server) const;
-  // Its target acted without that version, and made the file's newest one itself. The version belongs beside that line, and only a
-  // comparison of the halves puts it there.
-  bool is_outdated(const Job& job);
   // Which version of a file the target has with the hints for it (promised: with those alone).
   Version held_with_hints(ServerId target, FileId object, bool promised);
 

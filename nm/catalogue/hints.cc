@@ -72,11 +72,6 @@ Version Catalogue::held_with_hints(ServerId target, FileId object, bool promised
   return node ? node->announced : Version{};
 }
 
-bool Catalogue::is_outdated(const Job& job) {
-  const auto node = job.to && job.kind != JobKind::kDelete ? this->node(job.object) : std::nullopt;
-  return node && node->announced_by == job.target && node->announced > job.to;
-}
-
 void Catalogue::add_hints(const wire::AddHints& command, Change& change) {
   Server* target = store_->server_named(command.target());
   Server* source = store_->server_named(command.server());

@@ -64,6 +64,7 @@ HintKeeper::HintKeeper(Env& env, DurabilitySettings settings, uint64_t name_node
       failover_(failover),
       store_(store),
       delivery_(delivery),
+      collecting_(env.executor, 1),
       turns_(env.executor) {}
 
 uint64_t HintKeeper::staying_bytes(const std::string& target) const {
@@ -327,7 +328,7 @@ HintKeeper::Batch HintKeeper::choose_batch(const std::vector<Job>& page, uint64_
     batch.has_big |= big;
     if (sizes == (big ? Sizes::kSmall : Sizes::kBig)) continue;
     const Version have = catalogue_->held_with_hints(job.target, job.object, /*promised=*/false);
-    if (have >= job.to || catalogue_->is_outdated(job)) continue;
+    if (have >= job.to) continue;
     uint64_t bytes = job.bytes;
     if (bytes > room && have != job.from) {
       for (const Hint& hint : catalogue_->hints(job.target, job.object)) bytes -= std::min(bytes, hint.bytes);
@@ -352,9 +353,12 @@ HintKeeper::Batch HintKeeper::choose_batch(const std::vector<Job>& page, uint64_
 
 // Contents of the jobs that no hint has yet, in their order, until the budget is used up. True: there are big ones, and there is room left.
 Task<bool> HintKeeper::collect(std::string target, std::string source, Epoch epoch, Sizes sizes) {
+  co_await collecting_.acquire(1);
+  const SemaphoreTurn alone(&collecting_);
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return false;
   const ServerId id = server->id;
+  const uint64_t upto = catalogue_->last_job_sequence();  // While others write, there may always be more.
   uint64_t after = 0;
   LineBudget line = LineBudget::among_servers(kFetchBytes);
   bool has_big = false;
@@ -363,7 +367,7 @@ Task<bool> HintKeeper::collect(std::string target, std::string source, Epoch epo
     co_await turn;
     const std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
     if (!is_collected_for(target)) co_return false;
-    if (page.empty()) co_return has_big;
+    if (page.empty() || after >= upto) co_return has_big;
     Batch batch = choose_batch(page, line.bytes, sizes);
     after = batch.upto;
     ends = batch.is_last;
@@ -393,6 +397,7 @@ Task<bool> HintKeeper::collect(std::string target, std::string source, Epoch epo
       in_part |= file.outcome() == wire::FetchedFile::NOT_YET;
       if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) after = std::min(after, job.sequence - 1);
       if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT) continue;
+      if (co_await may_be_set_aside(source, job)) continue;
       for (auto& version : *file.mutable_versions()) {
         if (record_bytes(version) > for_records || !co_await check_readable(source, &version)) break;
         if (!all_fit && is_big(version) && !co_await scales.weigh(version)) break;
@@ -413,6 +418,16 @@ Task<bool> HintKeeper::collect(std::string target, std::string source, Epoch epo
     left_a_rest_ |= in_part && *kept > 0;
   }
   co_return false;
+}
+
+// After two failovers: the target acted without that version, and what it wrote has taken its place at the source. As a hint it would
+// take the place of the newer one.
+Task<bool> HintKeeper::may_be_set_aside(std::string source, Job job) {
+  if (const auto node = catalogue_->node(job.object); !node || node->announced <= job.to) co_return false;
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(job.object));
+  const auto stat = co_await call_server<wire::MemberStatReply>(links_, std::move(source), wire::MEMBER_STAT, ask);
+  co_return !stat || std::ranges::any_of(stat->divergent(), [&](const auto& one) { return from_wire(one) == job.to; });
 }
 
 // Else each attempt would store all that stands before the damaged chunk once more.

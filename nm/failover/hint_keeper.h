@@ -68,6 +68,7 @@ class HintKeeper {
   Task<void> keep_collecting();
   Task<bool> collect_for_pair(PairId pair, Sizes sizes);
   Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);
+  Task<bool> may_be_set_aside(std::string source, Job job);
   Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
   Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
   // For hints that are not promised. The gaps that ended ones have left among them count as taken.
@@ -116,6 +117,7 @@ class HintKeeper {
   bool left_a_rest_ = false;  // Of a file with many new versions: the next round begins at once.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
   uint32_t keeping_[2] = {};  // Under way between the store and the log: those that expire, and promised ones.
+  Semaphore collecting_;  // One at a time: each counts on all the room that is left.
   HintTurns turns_;
 };
 

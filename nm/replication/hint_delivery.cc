@@ -279,7 +279,7 @@ Task<Status> HintDelivery::restore(std::string target, bool by_force) {
     if (page.empty()) break;
     // Of a deleted file what was promised two machines, so that it can be undeleted.
     auto nothing = [&](const Job& job) { return job.kind == JobKind::kDelete && !catalogue_->has_hints(id, job.object); };
-    std::erase_if(page, [&](const Job& job) { return !job.to || nothing(job) || catalogue_->is_outdated(job); });
+    std::erase_if(page, [&](const Job& job) { return !job.to || nothing(job); });
     if (page.empty()) continue;
     if (keepers) keepers = check_keepers(id, page);
     while (!page.empty()) {
@@ -297,7 +297,7 @@ Task<Status> HintDelivery::restore(std::string target, bool by_force) {
   for (JobPages pages(env_, catalogue_, id); all;) {
     const std::vector<Job> page = co_await pages.next();
     if (page.empty()) break;
-    all = std::ranges::none_of(page, [this](const Job& job) { return job.to && job.kind != JobKind::kDelete && !catalogue_->is_outdated(job); });
+    all = std::ranges::none_of(page, [](const Job& job) { return job.to && job.kind != JobKind::kDelete; });
   }
   if (!catalogue_->contents_known(id)) co_return fail(Code::kConflict, target + " is not filled");
   if (!all) co_return fail(Code::kConflict, "no hint has all that " + target + " lacks");

@@ -169,7 +169,10 @@ Task<Status> Resync::compare_partitions(std::string source, std::vector<uint32_t
 // About. Of a version that was not announced nobody here knows the size.
 uint64_t Resync::bytes_to_rescue(FileId file, Version newest) const {
   const auto node = catalogue_->node(file);
-  return node && node->announced == newest ? std::max(node->size_bytes, kRescuedBytesMin) : Rescue::kBytesGuess;
+  if (node && node->announced == newest) return std::max(node->size_bytes, kRescuedBytesMin);
+  const Server* acting = catalogue_->half(target_).acting;
+  const auto lacking = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, file);
+  return std::max(lacking ? lacking->bytes : 0, Rescue::kBytesGuess);
 }
 
 Task<Status> Resync::compare_listed(std::string source, const Listed* here, const Listed* there, BigOnes big_ones) {
