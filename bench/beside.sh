@@ -4,7 +4,7 @@
 # video is rescued from a half that had failed.
 # BIG_MIB (default 100) of each video.  bench/lines/machines.sh has the settings of the lines.
 set -euo pipefail
-RATE=${RATE:-100mbit} NAME_NODE_ON=1 CLIENT_ON=1
+export RATE=${RATE:-100mbit} NAME_NODE_ON=1 CLIENT_ON=1
 . "$(dirname "${BASH_SOURCE[0]}")/lines/machines.sh"
 
 # put PATH SIZE [OPTION...]

@@ -300,6 +300,7 @@ class Catalogue {
   int64_t failure_timeout_ms() const { return store_->cluster.failure_timeout_ms; }  // NoteLease's.
   const std::map<ServerId, Server>& servers() const { return store_->servers; }
   const std::map<PairId, Pair>& pairs() const { return store_->pairs; }
+  std::vector<PairId> pair_ids() const;  // For who waits between one pair and the next.
   const Server* server(std::string_view name) const { return store_->server_named(name); }
   const Server* server(ServerId id) const;
   const Pair* pair(std::string_view name) const { return store_->pair_named(name); }

@@ -36,6 +36,13 @@ Result<std::string> Catalogue::path_of(FileId id) {
   return join_path(names);
 }
 
+std::vector<PairId> Catalogue::pair_ids() const {
+  std::vector<PairId> all;
+  all.reserve(pairs().size());
+  for (const auto& [id, pair] : pairs()) all.push_back(id);
+  return all;
+}
+
 std::string Catalogue::last_path(FileId id) {
   const auto there = node(id);
   return there ? answered(path_when_deleted(*store_, *there)) : deleted_path(id);

@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "common/base/line_budget.h"
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
@@ -19,9 +18,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr uint32_t kJobsAtOnce = 256;
-constexpr uint64_t kFetchBytes = 4 << 20;
-constexpr uint64_t kSmallHintBytes = 64 << 10;  // Where such a one does not fit, the room counts as used up.
 constexpr size_t kUnreadableMax = 4096;  // A bound on memory.
 constexpr Duration kHintsLookedAtEvery = 100ms;
 
@@ -33,21 +29,6 @@ struct Paused {
   Paused& operator=(const Paused&) = delete;
   ~Paused() { worker->pause(false); }
 };
-
-// Of its hint, without chunks.
-uint64_t record_bytes(const wire::VersionRecord& version) { return version.inline_content().size() + 256; }
-
-// With the version before it.
-bool may_share_nothing(const wire::VersionRecord& version) {
-  const wire::ChangeKind kind = version.kind();
-  return is_big(version) && kind != wire::CHANGE_APPEND && kind != wire::CHANGE_EDIT && kind != wire::CHANGE_CHECKPOINT;
-}
-
-uint64_t bytes_at_most(const wire::FetchReply& fetched) {
-  uint64_t bytes = 0;
-  for (const auto* version : versions_in(fetched)) bytes += may_share_nothing(*version) ? version->size_bytes() : 0;
-  return bytes;
-}
 
 std::string counted(uint64_t hints) { return fmt::format("{} hint{}", hints, hints == 1 ? "" : "s"); }
 
@@ -64,7 +45,7 @@ HintKeeper::HintKeeper(Env& env, DurabilitySettings settings, uint64_t name_node
       failover_(failover),
       store_(store),
       delivery_(delivery),
-      collecting_(env.executor, 1),
+      collector_(env, settings, catalogue, links, failover, store, this),
       turns_(env.executor) {}
 
 uint64_t HintKeeper::staying_bytes(const std::string& target) const {
@@ -93,38 +74,6 @@ uint64_t HintKeeper::room_for_expiring() const {
   return std::min(room_beside(std::max(all.bytes, all.sync_bytes + on_disk)), store_->room_bytes(/*sync=*/false));
 }
 
-std::vector<PairId> HintKeeper::pairs() const {
-  std::vector<PairId> all;
-  for (const auto& [id, pair] : catalogue_->pairs()) all.push_back(id);
-  return all;
-}
-
-// Beside the rest: a round can take minutes, and another pair may need its hints to act at all.
-Task<void> HintKeeper::keep_collecting() {
-  Instant collect_at = env_.clock.now();
-  while (true) {
-    auto pause = sleep_for(env_, kHintsLookedAtEvery);
-    co_await pause;
-    if (!std::exchange(left_a_rest_, false) && env_.clock.now() < collect_at) continue;
-    collect_at = env_.clock.now() + settings_.hint_interval;
-    std::vector<PairId> with_big;
-    for (const PairId pair : pairs()) {
-      if (co_await collect_for_pair(pair, Sizes::kSmall)) with_big.push_back(pair);
-    }
-    for (const PairId pair : with_big) co_await collect_for_pair(pair, Sizes::kBig);
-  }
-}
-
-Task<bool> HintKeeper::collect_for_pair(PairId id, Sizes sizes) {
-  const auto [pair, acting, other] = catalogue_->halves(id);
-  if (acting == nullptr || other == nullptr || is_unable(*pair, *acting)) co_return false;
-  const std::string target = other->name, source = acting->name, pair_name = pair->name;
-  const Epoch epoch = pair->epoch;
-  if (sizes == Sizes::kSmall) co_await expire(target);
-  if (is_here(target) || !failover_->is_alive(source) || !settings_.hints || !failover_->monitor().serving(pair_name)) co_return false;
-  co_return co_await collect(target, source, epoch, sizes);
-}
-
 // An older copy of its folder was put back, say: it is here, and cannot act.
 bool HintKeeper::is_unable(const Pair& pair, const Server& acting) const {
   return !acting.in_sync && failover_->is_alive(acting.name) && !failover_->monitor().serving(pair.name);
@@ -132,11 +81,11 @@ bool HintKeeper::is_unable(const Pair& pair, const Server& acting) const {
 
 Task<void> HintKeeper::run() {
   TaskGroup collecting(env_.executor);
-  collecting.spawn(keep_collecting());
+  collecting.spawn(collector_.run());
   while (true) {
     auto pause = sleep_for(env_, kHintsLookedAtEvery);
     co_await pause;
-    for (const PairId pair : pairs()) co_await look_after_pair(pair);
+    for (const PairId pair : catalogue_->pair_ids()) co_await look_after_pair(pair);
     for (bool sync : {false, true}) trim(sync);
   }
 }
@@ -170,7 +119,7 @@ Task<void> HintKeeper::look_after_pair(PairId id) {
   // It may have got its place back since.
   if (catalogue_->hint_totals(source_id).hints == 0) co_await tell(source);
   if (target_here) gave_way_.erase(target);
-  if (target_here) budget_told_.erase(target);
+  if (target_here) collector_.is_back(target);
   // Its lease must be over: it may be there, and only cut off from here.
   const bool alone = (!source_here || source_waits) && env_.clock.now() >= failover_->monitor().lease_over_at(pair_name);
   if (target_here && !in_sync && alone) co_await restore_in_time(target, incarnation);
@@ -316,120 +265,6 @@ bool HintKeeper::is_collected_for(const std::string& target) const {
   return !gave_way_.contains(target) && (!is_here(target) || waiting_partner_of(target) != nullptr);
 }
 
-// The first jobs of `page` that lack hints, until there are `enough` bytes. A big one that does not fit is passed over.
-HintKeeper::Batch HintKeeper::choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes) {
-  Batch batch;
-  uint64_t room = room_for_expiring();
-  for (const Job& job : page) {
-    batch.upto = job.sequence;
-    // What waits for longer than a hint lives comes by resync.
-    if (!job.to || job.kind == JobKind::kDelete || job.created_us < oldest_kept_us()) continue;
-    const bool big = job.bytes > kFetchBytes;
-    batch.has_big |= big;
-    if (sizes == (big ? Sizes::kSmall : Sizes::kBig)) continue;
-    const Version have = catalogue_->held_with_hints(job.target, job.object, /*promised=*/false);
-    if (have >= job.to) continue;
-    uint64_t bytes = job.bytes;
-    if (bytes > room && have != job.from) {
-      for (const Hint& hint : catalogue_->hints(job.target, job.object)) bytes -= std::min(bytes, hint.bytes);
-    }
-    if (bytes > room) {
-      batch.has_unfit = true;
-      batch.is_last = bytes <= kSmallHintBytes;
-      if (batch.is_last) break;
-      continue;
-    }
-    room -= bytes;
-    auto* item = batch.fetch.add_items();
-    item->set_file_id(number(job.object));
-    *item->mutable_from() = to_wire(have);
-    *item->mutable_to() = to_wire(job.to);
-    batch.jobs.push_back(job);
-    batch.bytes += job.bytes;
-    if (batch.bytes >= enough) break;
-  }
-  return batch;
-}
-
-// Contents of the jobs that no hint has yet, in their order, until the budget is used up. True: there are big ones, and there is room left.
-Task<bool> HintKeeper::collect(std::string target, std::string source, Epoch epoch, Sizes sizes) {
-  co_await collecting_.acquire(1);
-  const SemaphoreTurn alone(&collecting_);
-  const Server* server = catalogue_->server(target);
-  if (server == nullptr) co_return false;
-  const ServerId id = server->id;
-  const uint64_t upto = catalogue_->last_job_sequence();  // While others write, there may always be more.
-  uint64_t after = 0;
-  LineBudget line = LineBudget::among_servers(kFetchBytes);
-  bool has_big = false;
-  for (bool ends = false; !ends;) {
-    auto turn = yield_now(env_);
-    co_await turn;
-    const std::vector<Job> page = catalogue_->jobs(id, after, kJobsAtOnce);
-    if (!is_collected_for(target)) co_return false;
-    if (page.empty() || after >= upto) co_return has_big;
-    Batch batch = choose_batch(page, line.bytes, sizes);
-    after = batch.upto;
-    ends = batch.is_last;
-    has_big |= batch.has_big;
-    if (batch.has_unfit && budget_told_.insert(target).second) {
-      log_warning(fmt::format("a hint for {} would take more than --hint-bytes leaves, or the disk can spare; what does not fit comes by resync", target));
-    }
-    if (batch.jobs.empty()) continue;
-    batch.fetch.set_bytes_max(std::min(kFetchBytes, line.bytes * 3 / 2));
-    const Instant asked = env_.clock.now();
-    auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, batch.fetch);
-    if (!fetched || fetched->files_size() != batch.fetch.items_size()) co_return false;
-    line.carried(fetched->ByteSizeLong(), env_.clock.now() - asked, fetched->ByteSizeLong() >= line.bytes);
-    std::vector<wire::VersionRecord> versions;
-    std::vector<Lsn> lsns;
-    bool in_part = false;
-    // A job counts only bytes that are new to its file, while a hint has all that the version before lacks. What is
-    // stored in vain would take the room of other hints.
-    uint64_t for_records = room_for_expiring(), room = for_records;
-    for (const auto* version : versions_in(*fetched)) room -= std::min(room, record_bytes(*version));
-    const bool all_fit = bytes_at_most(*fetched) + batch.bytes <= room;
-    HintWriter scales(&env_.executor, store_, links_, source, /*sync=*/false, room);
-    for (int i = 0; i < fetched->files_size(); ++i) {
-      auto& file = *fetched->mutable_files(i);
-      const Job& job = batch.jobs[static_cast<size_t>(i)];
-      // The rest of a long past waits for the next round, and what stands behind it does not.
-      in_part |= file.outcome() == wire::FetchedFile::NOT_YET;
-      if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) after = std::min(after, job.sequence - 1);
-      if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT) continue;
-      if (co_await may_be_set_aside(source, job)) continue;
-      for (auto& version : *file.mutable_versions()) {
-        if (record_bytes(version) > for_records || !co_await check_readable(source, &version)) break;
-        if (!all_fit && is_big(version) && !co_await scales.weigh(version)) break;
-        for_records -= record_bytes(version);
-        versions.push_back(std::move(version));
-        lsns.push_back(job.newest_lsn);
-      }
-    }
-    if (versions.empty()) {
-      ends |= for_records < kSmallHintBytes;
-      continue;
-    }
-    auto kept = co_await keep(target, source, epoch, /*sync=*/false, std::move(versions), std::move(lsns));
-    if (!kept) {
-      log_info("hints for " + target + " are not kept now: " + kept.error().to_string());
-      co_return has_big;
-    }
-    left_a_rest_ |= in_part && *kept > 0;
-  }
-  co_return false;
-}
-
-// After two failovers: the target acted without that version, and what it wrote has taken its place at the source. As a hint it would
-// take the place of the newer one.
-Task<bool> HintKeeper::may_be_set_aside(std::string source, Job job) {
-  if (const auto node = catalogue_->node(job.object); !node || node->announced <= job.to) co_return false;
-  wire::MemberStatRequest ask;
-  ask.set_file_id(number(job.object));
-  const auto stat = co_await call_server<wire::MemberStatReply>(links_, std::move(source), wire::MEMBER_STAT, ask);
-  co_return !stat || std::ranges::any_of(stat->divergent(), [&](const auto& one) { return from_wire(one) == job.to; });
-}
-
 // Else each attempt would store all that stands before the damaged chunk once more.
 Task<Status> HintKeeper::check_readable(std::string source, const wire::VersionRecord* version) {
   const auto known = unreadable_.find(FileId{version->file_id()});
@@ -494,7 +329,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     item->set_kind(version.kind());
     item->set_time_us(version.time_us());
     put_attributes(*item, attributes_of(version));
-    uint64_t bytes = record_bytes(version);
+    uint64_t bytes = hint_record_bytes(version);
     if (is_big(version)) {
       const uint64_t before = chunks.bytes();
       auto places = co_await chunks.keep(version);
@@ -538,7 +373,7 @@ Task<void> HintKeeper::collect_from_waiting_partner(std::string target, Epoch ep
   while (const Server* source = settings_.hints ? waiting_partner_of(target) : nullptr) {
     const ServerId id = catalogue_->server(target)->id;
     const uint64_t before = catalogue_->hint_totals(id).hints;
-    co_await collect(target, source->name, epoch, Sizes::kAll);
+    co_await collector_.collect_all(target, source->name, epoch);
     if (catalogue_->hint_totals(id).hints <= before) break;
   }
 }

@@ -1,5 +1,5 @@
-// Keeps hints: for a half that is away it takes in, every hint interval, what its jobs
-// would bring, as far as the byte budget goes; lets go of those that are older than
+// Keeps hints: stores what sync writes and the collector bring for a half that is away,
+// as far as the byte budget goes; lets go of those that are older than
 // their time limit, or in the way of promised ones (the jobs stay, so resync brings what they held); and restores a
 // half that returned while its acting primary is away, or damaged, from what was hinted for it.
 #pragma once
@@ -18,6 +18,7 @@
 #include "nm/core/refused_jobs.h"
 #include "nm/core/unfit_hints.h"
 #include "nm/failover/durability_settings.h"
+#include "nm/failover/hint_collector.h"
 #include "nm/failover/hint_turns.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/catalogue/proposer.h"
@@ -49,42 +50,28 @@ class HintKeeper {
   // So many more bytes of promised hints may be kept. Other hints give way to them.
   uint64_t room_bytes(const std::string& target) const;
 
- private:
-  enum class Sizes : uint8_t { kSmall, kBig, kAll };  // Of jobs. Small ones get their hints first.
-  struct Batch {
-    wire::FetchRequest fetch;
-    std::vector<Job> jobs;  // Of its items.
-    uint64_t bytes = 0;     // Of these jobs.
-    uint64_t upto = 0;      // The last job that was looked at.
-    bool has_big = false;   // Among those that were looked at.
-    bool has_unfit = false;
-    bool is_last = false;  // Not even a small file fits behind it.
-  };
-  Batch choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes);
-  bool is_here(const std::string& server) const;
-  bool is_collected_for(const std::string& target) const;
-  std::vector<PairId> pairs() const;
-  bool is_unable(const Pair& pair, const Server& acting) const;
-  Task<void> keep_collecting();
-  Task<bool> collect_for_pair(PairId pair, Sizes sizes);
-  Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);
-  Task<bool> may_be_set_aside(std::string source, Job job);
-  Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
-  Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
+  // ---- For the collector.
   // For hints that are not promised. The gaps that ended ones have left among them count as taken.
   uint64_t room_for_expiring() const;
+  // In NM time: what is older is not kept.
+  int64_t oldest_kept_us() const;
+  Task<void> expire(std::string target);
+  Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
+  bool is_here(const std::string& server) const;
+  bool is_collected_for(const std::string& target) const;
+  bool is_unable(const Pair& pair, const Server& acting) const;
+
+ private:
+  Task<void> collect_from_waiting_partner(std::string target, Epoch epoch);
   // Of all hints but those that would give way.
   uint64_t staying_bytes(const std::string& target) const;
   uint64_t room_beside(uint64_t bytes) const { return settings_.hint_bytes_max - std::min(settings_.hint_bytes_max, bytes); }
-  Task<void> expire(std::string target);
   Task<void> give_way(std::string target, std::string limit);
   Task<void> free_the_disk();
   void trim(bool sync);
   // Those that are not promised; how many.
   Task<uint64_t> drop_before(std::string target, int64_t before_us);
   Task<void> tell_expired(std::string target, uint64_t hints, std::string how);
-  // In NM time: what is older is not kept.
-  int64_t oldest_kept_us() const;
   const Server* waiting_partner_of(const std::string& target) const;
   Task<void> restore(std::string target, Incarnation incarnation);
   Task<void> restore_in_time(std::string target, Incarnation incarnation);
@@ -113,11 +100,9 @@ class HintKeeper {
   UnfitHints unfit_;
   std::map<FileId, ChunkHash> unreadable_;  // At which the last hint of each file failed.
   std::map<std::string, RefusedJobs> without_room_;  // Halves, for a restore from hints.
-  std::set<std::string> budget_told_;  // Once for each absence.
-  bool left_a_rest_ = false;  // Of a file with many new versions: the next round begins at once.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
   uint32_t keeping_[2] = {};  // Under way between the store and the log: those that expire, and promised ones.
-  Semaphore collecting_;  // One at a time: each counts on all the room that is left.
+  HintCollector collector_;
   HintTurns turns_;
 };
 

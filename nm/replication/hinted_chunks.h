@@ -18,6 +18,9 @@
 
 namespace understudy {
 
+// What the hint of a version takes without its chunks.
+inline uint64_t hint_record_bytes(const wire::VersionRecord& version) { return version.inline_content().size() + 256; }
+
 // On the way out: the chunks that some hints of one file name.
 class HintedChunks final : public ChunkSource {
  public:

@@ -1,0 +1,206 @@
+#include "nm/failover/hint_collector.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/base/line_budget.h"
+#include "common/base/log.h"
+#include "common/env/env_util.h"
+#include "nm/catalogue/catalogue.h"
+#include "nm/failover/failover_driver.h"
+#include "nm/failover/hint_keeper.h"
+#include "nm/replication/hinted_chunks.h"
+#include "nm/servers/server_calls.h"
+
+namespace understudy {
+namespace {
+
+constexpr uint32_t kJobsInHintPage = 256;
+constexpr uint64_t kFetchBytes = 4 << 20;
+constexpr uint64_t kSmallHintBytes = 64 << 10;  // Where such a one does not fit, the room counts as used up.
+constexpr Duration kRoundsLookedAtEvery = std::chrono::milliseconds(100);
+
+// With the version before it.
+bool may_share_nothing(const wire::VersionRecord& version) {
+  const wire::ChangeKind kind = version.kind();
+  return is_big(version) && kind != wire::CHANGE_APPEND && kind != wire::CHANGE_EDIT &&
+         kind != wire::CHANGE_CHECKPOINT;
+}
+
+uint64_t bytes_at_most(const wire::FetchReply& fetched) {
+  uint64_t bytes = 0;
+  for (const auto* version : versions_in(fetched))
+    bytes += may_share_nothing(*version) ? version->size_bytes() : 0;
+  return bytes;
+}
+
+}  // namespace
+
+HintCollector::HintCollector(Env& env, DurabilitySettings settings, Catalogue* catalogue, ServerLinks* links,
+                             FailoverDriver* failover, HintStore* store, HintKeeper* keeper)
+    : env_(env),
+      settings_(settings),
+      catalogue_(catalogue),
+      links_(links),
+      failover_(failover),
+      store_(store),
+      keeper_(keeper),
+      collecting_(env.executor, 1) {}
+
+Task<void> HintCollector::run() {
+  Instant collect_at = env_.clock.now();
+  while (true) {
+    auto pause = sleep_for(env_, kRoundsLookedAtEvery);
+    co_await pause;
+    if (!std::exchange(left_a_rest_, false) && env_.clock.now() < collect_at) continue;
+    collect_at = env_.clock.now() + settings_.hint_interval;
+    std::vector<PairId> with_big;
+    for (const PairId pair : catalogue_->pair_ids()) {
+      if (co_await collect_for_pair(pair, Sizes::kSmall)) with_big.push_back(pair);
+    }
+    for (const PairId pair : with_big) co_await collect_for_pair(pair, Sizes::kBig);
+  }
+}
+
+Task<bool> HintCollector::collect_for_pair(PairId id, Sizes sizes) {
+  const auto [pair, acting, other] = catalogue_->halves(id);
+  if (acting == nullptr || other == nullptr || keeper_->is_unable(*pair, *acting)) co_return false;
+  const std::string target = other->name, source = acting->name, pair_name = pair->name;
+  const Epoch epoch = pair->epoch;
+  if (sizes == Sizes::kSmall) co_await keeper_->expire(target);
+  if (keeper_->is_here(target) || !failover_->is_alive(source) || !settings_.hints ||
+      !failover_->monitor().serving(pair_name))
+    co_return false;
+  co_return co_await collect(target, source, epoch, sizes);
+}
+
+Task<void> HintCollector::collect_all(std::string target, std::string source, Epoch epoch) {
+  co_await collect(std::move(target), std::move(source), epoch, Sizes::kAll);
+}
+
+// The first jobs of `page` that lack hints, until there are `enough` bytes. A big one that does not fit is
+// passed over.
+HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes) {
+  Batch batch;
+  uint64_t room = keeper_->room_for_expiring();
+  for (const Job& job : page) {
+    batch.upto = job.sequence;
+    // What waits for longer than a hint lives comes by resync.
+    if (!job.to || job.kind == JobKind::kDelete || job.created_us < keeper_->oldest_kept_us()) continue;
+    const bool big = job.bytes > kFetchBytes;
+    batch.has_big |= big;
+    if (sizes == (big ? Sizes::kSmall : Sizes::kBig)) continue;
+    const Version have = catalogue_->held_with_hints(job.target, job.object, /*promised=*/false);
+    if (have >= job.to) continue;
+    uint64_t bytes = job.bytes;
+    if (bytes > room && have != job.from) {
+      for (const Hint& hint : catalogue_->hints(job.target, job.object)) bytes -= std::min(bytes, hint.bytes);
+    }
+    if (bytes > room) {
+      batch.has_unfit = true;
+      batch.is_last = bytes <= kSmallHintBytes;
+      if (batch.is_last) break;
+      continue;
+    }
+    room -= bytes;
+    auto* item = batch.fetch.add_items();
+    item->set_file_id(number(job.object));
+    *item->mutable_from() = to_wire(have);
+    *item->mutable_to() = to_wire(job.to);
+    batch.jobs.push_back(job);
+    batch.bytes += job.bytes;
+    if (batch.bytes >= enough) break;
+  }
+  return batch;
+}
+
+// Contents of the jobs that no hint has yet, in their order, until the budget is used up. True: there are big
+// ones, and there is room left.
+Task<bool> HintCollector::collect(std::string target, std::string source, Epoch epoch, Sizes sizes) {
+  co_await collecting_.acquire(1);
+  const SemaphoreTurn alone(&collecting_);
+  const Server* server = catalogue_->server(target);
+  if (server == nullptr) co_return false;
+  const ServerId id = server->id;
+  const uint64_t upto = catalogue_->last_job_sequence();  // While others write, there may always be more.
+  uint64_t after = 0;
+  LineBudget line = LineBudget::among_servers(kFetchBytes);
+  bool has_big = false;
+  for (bool ends = false; !ends;) {
+    auto turn = yield_now(env_);
+    co_await turn;
+    const std::vector<Job> page = catalogue_->jobs(id, after, kJobsInHintPage);
+    if (!keeper_->is_collected_for(target)) co_return false;
+    if (page.empty() || after >= upto) co_return has_big;
+    Batch batch = choose_batch(page, line.bytes, sizes);
+    after = batch.upto;
+    ends = batch.is_last;
+    has_big |= batch.has_big;
+    if (batch.has_unfit && budget_told_.insert(target).second) {
+      log_warning(
+          fmt::format("a hint for {} would take more than --hint-bytes leaves, or the disk can spare; what "
+                      "does not fit comes by resync",
+                      target));
+    }
+    if (batch.jobs.empty()) continue;
+    batch.fetch.set_bytes_max(std::min(kFetchBytes, line.bytes * 3 / 2));
+    const Instant asked = env_.clock.now();
+    auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, batch.fetch);
+    if (!fetched || fetched->files_size() != batch.fetch.items_size()) co_return false;
+    line.carried(fetched->ByteSizeLong(), env_.clock.now() - asked, fetched->ByteSizeLong() >= line.bytes);
+    std::vector<wire::VersionRecord> versions;
+    std::vector<Lsn> lsns;
+    bool in_part = false;
+    // A job counts only bytes that are new to its file, while a hint has all that the version before lacks.
+    // What is stored in vain would take the room of other hints.
+    uint64_t for_records = keeper_->room_for_expiring(), room = for_records;
+    for (const auto* version : versions_in(*fetched)) room -= std::min(room, hint_record_bytes(*version));
+    const bool all_fit = bytes_at_most(*fetched) + batch.bytes <= room;
+    HintWriter scales(&env_.executor, store_, links_, source, /*sync=*/false, room);
+    for (int i = 0; i < fetched->files_size(); ++i) {
+      auto& file = *fetched->mutable_files(i);
+      const Job& job = batch.jobs[static_cast<size_t>(i)];
+      // The rest of a long past waits for the next round, and what stands behind it does not.
+      in_part |= file.outcome() == wire::FetchedFile::NOT_YET;
+      if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) after = std::min(after, job.sequence - 1);
+      if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT)
+        continue;
+      if (co_await may_be_set_aside(source, job)) continue;
+      for (auto& version : *file.mutable_versions()) {
+        if (hint_record_bytes(version) > for_records || !co_await keeper_->check_readable(source, &version))
+          break;
+        if (!all_fit && is_big(version) && !co_await scales.weigh(version)) break;
+        for_records -= hint_record_bytes(version);
+        versions.push_back(std::move(version));
+        lsns.push_back(job.newest_lsn);
+      }
+    }
+    if (versions.empty()) {
+      ends |= for_records < kSmallHintBytes;
+      continue;
+    }
+    auto kept =
+        co_await keeper_->keep(target, source, epoch, /*sync=*/false, std::move(versions), std::move(lsns));
+    if (!kept) {
+      log_info("hints for " + target + " are not kept now: " + kept.error().to_string());
+      co_return has_big;
+    }
+    left_a_rest_ |= in_part && *kept > 0;
+  }
+  co_return false;
+}
+
+// After two failovers: the target acted without that version, and what it wrote has taken its place at the
+// source. As a hint it would take the place of the newer one.
+Task<bool> HintCollector::may_be_set_aside(std::string source, Job job) {
+  if (const auto node = catalogue_->node(job.object); !node || node->announced <= job.to) co_return false;
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(job.object));
+  const auto stat =
+      co_await call_server<wire::MemberStatReply>(links_, std::move(source), wire::MEMBER_STAT, ask);
+  co_return !stat ||
+      std::ranges::any_of(stat->divergent(), [&](const auto& one) { return from_wire(one) == job.to; });
+}
+
+}  // namespace understudy

@@ -1,0 +1,64 @@
+// For a half that is away, fetches every hint interval what its jobs would bring, and has it kept as hints.
+// A round can take minutes, so it is a task of its own: another pair may need its hints to act at all.
+#pragma once
+
+#include <set>
+#include <string>
+#include <vector>
+
+#include "common/env/env.h"
+#include "common/env/sync.h"
+#include "common/env/task.h"
+#include "common/wire/understudy.pb.h"
+#include "nm/catalogue/types.h"
+#include "nm/failover/durability_settings.h"
+#include "nm/servers/server_links.h"
+
+namespace understudy {
+
+class Catalogue;
+class FailoverDriver;
+class HintKeeper;
+class HintStore;
+
+class HintCollector {
+ public:
+  // All pointers outlive it.
+  HintCollector(Env& env, DurabilitySettings settings, Catalogue* catalogue, ServerLinks* links,
+                FailoverDriver* failover, HintStore* store, HintKeeper* keeper);
+
+  // Until destroyed.
+  Task<void> run();
+  // One round for that half, now.
+  Task<void> collect_all(std::string target, std::string source, Epoch epoch);
+  void is_back(const std::string& target) { budget_told_.erase(target); }
+
+ private:
+  enum class Sizes : uint8_t { kSmall, kBig, kAll };  // Of jobs. Small ones get their hints first.
+  struct Batch {
+    wire::FetchRequest fetch;
+    std::vector<Job> jobs;  // Of its items.
+    uint64_t bytes = 0;     // Of these jobs.
+    uint64_t upto = 0;      // The last job that was looked at.
+    bool has_big = false;   // Among those that were looked at.
+    bool has_unfit = false;
+    bool is_last = false;  // Not even a small file fits behind it.
+  };
+  Batch choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes);
+  Task<bool> collect_for_pair(PairId pair, Sizes sizes);
+  Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);
+  Task<bool> may_be_set_aside(std::string source, Job job);
+
+  Env& env_;
+  DurabilitySettings settings_;
+  Catalogue* catalogue_;
+  ServerLinks* links_;
+  FailoverDriver* failover_;
+  HintStore* store_;
+  HintKeeper* keeper_;
+  std::set<std::string> budget_told_;  // Once for each absence.
+  bool left_a_rest_ = false;           // Of a file with many new versions: the next round begins at once.
+  Semaphore collecting_;               // One at a time: each counts on all the room that is left.
+};
+
+}  // namespace understudy
