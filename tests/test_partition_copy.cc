@@ -95,6 +95,20 @@ TEST_F(PartitionCopies, GoFromPairToPairDirectly) {
   EXPECT_TRUE(holds(noise(20 << 20, 1)));
 }
 
+TEST_F(PartitionCopies, OneAfterTheOtherShareAConnection) {
+  begin({"--replication-path", "direct"}, 8);
+  std::vector<std::string> paths;
+  for (int n = 0; n < 12; ++n) {
+    const std::string folder = "/d" + std::to_string(n);
+    run("CREATEFOLDER " + folder);
+    run("PUT /a " + paths.emplace_back(folder + "/f"));
+  }
+  EXPECT_EQ(move("ss2", 1min), "ss2");
+  const size_t sockets = world_.net().open_sockets();
+  for (const std::string& path : paths) EXPECT_EQ(move("ss2", 1min, path.c_str()), "ss2");
+  EXPECT_LE(world_.net().open_sockets(), sockets + 2);
+}
+
 TEST_F(PartitionCopies, GoThroughTheNameNodeWherePairsDoNotReachEachOther) {
   begin({"--replication-path", "direct"}, 4 << 20);
   world_.net().partition("ss1", "ss2");

@@ -31,11 +31,14 @@ std::shared_ptr<DirectLink> PullCalls::link_to(const wire::PullPartitionRequest&
   std::erase_if(sources_, [&](const auto& one) {
     return one.second.link.use_count() == 1 && now - one.second.used > kSourceKept;
   });
-  Source& source = sources_[request.move()];
   const Lent lent{.move = request.move(), .epoch = request.source_epoch()};
-  if (!source.link || source.link->lent() != lent) source.link = std::make_shared<DirectLink>(state_, lent);
-  source.used = now;
-  return source.link;
+  const auto [first, last] = sources_.equal_range(request.source().server());
+  auto at = std::find_if(first, last, [&](const auto& one) { return one.second.link->lent() == lent; });
+  if (at == last) at = std::find_if(first, last, [](const auto& one) { return one.second.link.use_count() == 1; });
+  if (at == last) at = sources_.emplace(request.source().server(), Source{std::make_shared<DirectLink>(state_, lent)});
+  at->second.link->ask_for(lent);
+  at->second.used = now;
+  return at->second.link;
 }
 
 Task<Result<wire::PullPartitionReply>> PullCalls::pull_partition(wire::PullPartitionRequest request) {

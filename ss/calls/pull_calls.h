@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <string>
 #include <vector>
 
 #include "common/env/task.h"
@@ -34,14 +35,14 @@ class PullCalls {
   Task<Status> pull_chunks(DirectLink* link, wire::Endpoint source, Instant until, wire::VersionRecord version);
   std::shared_ptr<DirectLink> link_to(const wire::PullPartitionRequest& request);
 
-  // To the acting primary of another pair, for one move.
+  // To the acting primary of another pair, for one move at a time.
   struct Source {
     std::shared_ptr<DirectLink> link;
     Instant used{};
   };
   ServerState* state_;
   DirectLink* direct_;
-  std::map<uint64_t, Source> sources_;  // By move.
+  std::multimap<std::string, Source> sources_;  // By server.
 };
 
 }  // namespace understudy

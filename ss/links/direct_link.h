@@ -55,6 +55,8 @@ class DirectLink {
   // How often: who was about to ask is not to dial again.
   uint64_t hang_ups() const { return hang_ups_; }
   const std::optional<Lent>& lent() const { return lent_; }
+  // Of a link to another pair that nobody is using: it goes on with another move.
+  void ask_for(Lent lent) { lent_ = lent; }
 
  private:
   class Asking;
