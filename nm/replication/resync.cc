@@ -18,6 +18,7 @@
 #include "nm/replication/queue_jobs.h"
 #include "nm/replication/queued_differences.h"
 #include "nm/replication/replication_worker.h"
+#include "nm/replication/undeletes.h"
 #include "nm/servers/partition_orders.h"
 #include "nm/servers/server_calls.h"
 
@@ -218,6 +219,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   for (const auto& [id, file] : *here) ids.insert(id);
   for (const auto& [id, file] : *there) ids.insert(id);
   std::map<std::string, std::vector<FileId>> left_behind;  // By the half that has them.
+  std::vector<FileId> came_back;  // At the target, while the source was away.
   uint32_t looked_at = 0;
   for (uint64_t id : ids) {
     if (++looked_at % kFilesCompared == 0) {
@@ -239,6 +241,10 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     }
     // A deletion that the log has stands, although the acting primary is yet to hear of it.
     if (target_view.deleted && !catalogue_->node(FileId{id})) continue;
+    if (source_view.deleted) {
+      const auto node = catalogue_->node(FileId{id});
+      if (node && node->state == NodeState::kLive && node->announced > source_view.head) came_back.push_back(FileId{id});
+    }
     const HalvesPlan plan = compare_halves(source_view, target_view);
     if (big_ones == BigOnes::kLast && plan.set_aside && bytes_to_rescue(FileId{id}, target_view.head) > kRescuedLastBytes) {
       if (here->contains(id)) last_here_[id] = here->at(id);
@@ -247,6 +253,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       one(id, source_view, target_view, plan);
     }
   }
+  CO_RETURN_IF_ERROR(co_await undelete_at_source(source, std::move(came_back)));
   // Or at the next comparison: nothing else depends on it.
   for (auto& [half, files] : left_behind) (void)co_await drop_old_copies(catalogue_, links_, half, std::move(files));
   const ListedHalf acts{source, here}, returns{target_, there};
@@ -264,6 +271,17 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     CO_RETURN_IF_ERROR(co_await set_aside(std::move(some), std::move(known)));
   }
   co_return co_await queue_jobs(proposer_, target_, std::move(*jobs.mutable_add_jobs()->mutable_items()));
+}
+
+// Else its tombstone would go before the versions of a file that has a name. UNAVAILABLE: what was listed is not true any more.
+Task<Status> Resync::undelete_at_source(std::string source, std::vector<FileId> files) {
+  bool any = false;
+  for (const FileId file : files) {
+    CO_ASSIGN_OR_RETURN(const Version back, co_await undelete_again(catalogue_, links_, proposer_, source, file));
+    any = any || back;
+  }
+  if (any) co_return fail(Code::kUnavailable, source + " has brought back files that it had as deleted");
+  co_return Status{};
 }
 
 // Several files at once: each takes some round trips and a sync. The smallest go first.

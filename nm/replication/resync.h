@@ -63,6 +63,7 @@ class Resync {
   // Both outlive it.
   Task<Status> compare_listed(std::string source, const Listed* here, const Listed* there, BigOnes big_ones);
   uint64_t bytes_to_rescue(FileId file, Version newest) const;
+  Task<Status> undelete_at_source(std::string source, std::vector<FileId> files);
   Task<Status> bring_back(std::string source, std::vector<Rescue::Ahead> files);
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);

@@ -17,9 +17,9 @@ class Catalogue;
 Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* proposer,
                         wire::UndeleteFileRequest done);
 
-// The version that brought a file back is lost with a disk, and `acting` stands at the tombstone before it:
-// the file comes back once more. Its version; none: it has no name any more, or no content there. An error:
-// try again later.
+// `acting` stands at a tombstone, and the version that brought the file back is lost or on the other half
+// only: the file comes back once more. Its version; none: it has no name any more, or no content there. An
+// error: try again later.
 Task<Result<Version>> undelete_again(Catalogue* catalogue, ServerLinks* links, Proposer* proposer,
                                      std::string acting, FileId file);
 
