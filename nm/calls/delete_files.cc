@@ -25,6 +25,7 @@ void put_tombstone(wire::RemovedFile& file, const wire::VersionReply& tombstone,
   *file.mutable_version() = tombstone.version();
   file.set_lsn(tombstone.lsn());
   file.set_has_parent(from_wire(tombstone.parent()) && proposer.all_know(kLevelOfWholeRemovals));
+  file.set_from_own_line(proposer.all_know(kLevelOfOwnLines));
 }
 
 Task<std::vector<wire::RemovedFile>> delete_files_at(Env& env, Catalogue* catalogue, const Proposer* proposer,

@@ -440,6 +440,8 @@ class Catalogue {
   Status keep_hints_of(uint64_t name_node);
   // False: it lost what it had confirmed (or never had it), and jobs do not tell what it lacks.
   bool contents_known(ServerId server) const;
+  // Of the hints of a file for that target; none: no hint is promised.
+  Version last_promised(ServerId target, FileId object);
   // Which version of a file the target has with the hints for it (promised: with those alone).
   Version held_with_hints(ServerId target, FileId object, bool promised);
 
@@ -530,7 +532,11 @@ class Catalogue {
   void remove_folder(const wire::RemoveFolder& command, Change& change);
   void remove_link(const wire::RemoveLink& command, Change& change);
   void purge_nodes(const wire::PurgeNodes& command, Change& change);
-  void erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change, bool has_parent = false);
+  struct Erasing {  // As in wire::RemovedFile.
+    bool has_parent;
+    bool from_own_line;
+  };
+  void erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change, Erasing how);
   void erase_name(const Node& node, const Change& change);
   // removed_folders.cc
   void purge_file(const Node& node, Version tombstone, Lsn lsn, const Change& change);
@@ -585,7 +591,7 @@ class Catalogue {
   void jobs_done(const wire::JobsDone& command, Change& change);
   bool job_done(ServerId target, const wire::JobDone& item);
   void add_jobs(const wire::AddJobs& command, Change& change);
-  void announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item, const Change& change);
+  void announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item, const Change& change, bool from_own_line);
   void has_tombstone(ServerId target, const wire::AnnounceItem& item);
   // hints.cc
   void set_durability(const wire::SetDurability& command, Change& change);

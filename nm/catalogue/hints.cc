@@ -63,6 +63,11 @@ HintTotals Catalogue::all_hints() const {
   return all;
 }
 
+Version Catalogue::last_promised(ServerId target, FileId object) {
+  const auto last = answered(store_->last_hint(target, object, /*promised=*/true));
+  return last ? last->version : Version{};
+}
+
 Version Catalogue::held_with_hints(ServerId target, FileId object, bool promised) {
   if (const auto last = store_->last_hint(target, object, promised)) return last->version;
   if (!contents_known(target)) return {};

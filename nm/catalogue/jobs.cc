@@ -95,7 +95,7 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
       const auto node = store_->node(FileId{item.file_id()});
       if (node && node->state == NodeState::kUndeleting) continue;
     }
-    announce_item(*server, pair, item, change);
+    announce_item(*server, pair, item, change, command.from_own_line());
     // Before other_lsn was told, tombstones were never held.
     if (item.held() && item.kind() == wire::CHANGE_DELETE && command.other_lsn() != 0) has_tombstone(other, item);
   }
@@ -108,14 +108,14 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
 }
 
 void Catalogue::announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item,
-                              const Change& change) {
+                              const Change& change, bool from_own_line) {
   FileId id{item.file_id()};
   Version version = from_wire(item.version());
   auto old = store_->node(id);
   if (!old || old->kind != NodeKind::kFile) return;  // Removed by now: its DELETE job is there.
   if (old->pair != pair.id) return;  // It moved away, with all that counts.
   if (version <= old->announced) return;  // Of a file that has come back: its tombstone, told late.
-  if (item.kind() == wire::CHANGE_DELETE) return erase_file(*old, version, Lsn{item.lsn()}, change);
+  if (item.kind() == wire::CHANGE_DELETE) return erase_file(*old, version, Lsn{item.lsn()}, change, {.has_parent = false, .from_own_line = from_own_line});
   store_->erase_lost(id);
   Node node = *old;
   if (node.state == NodeState::kPending || node.state == NodeState::kUndeleting) node.state = NodeState::kLive;

@@ -59,7 +59,7 @@ void Catalogue::remove_done(const wire::RemoveDone& command, Change& change) {
     if (file.purged()) {
       purge_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change);
     } else {
-      erase_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change, file.has_parent());
+      erase_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change, {.has_parent = file.has_parent(), .from_own_line = file.from_own_line()});
     }
     ++gone;
     ++size.files;
@@ -70,17 +70,21 @@ void Catalogue::remove_done(const wire::RemoveDone& command, Change& change) {
   change.outcome.set_count(gone);
 }
 
-void Catalogue::erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change, bool has_parent) {
+void Catalogue::erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change, Erasing how) {
   const Pair* pair = this->pair(node.pair);
   ServerId target = pair ? pair->other_half(pair->acting) : kNoServer;
   Version from = node.announced;
+  if (how.from_own_line && target != kNoServer) {
+    const auto lacking = store_->job(pair->acting, node.id);
+    if (lacking && lacking->to && lacking->to >= node.announced) from = lacking->from;
+  }
   if (auto waiting = target == kNoServer ? std::nullopt : store_->job(target, node.id)) {
     if (waiting->to) from = waiting->from;
   }
   // What was promised two machines is to come back from any of them as long as it can be undeleted.
   const bool removal_queued = tombstone && target != kNoServer;
   drop_jobs(node.id, /*but_promised=*/removal_queued);
-  bury(node, tombstone, has_parent, change);
+  bury(node, tombstone, how.has_parent, change);
   if (!removal_queued) return;
   queue({.target = target,
          .object = node.id,

@@ -17,6 +17,7 @@ inline constexpr uint32_t kLevelOfWholeRemovals = 6;
 inline constexpr uint32_t kLevelOfNewStores = 7;         // RegisterServer.with_root and ends_absence.
 inline constexpr uint32_t kLevelOfCheckedPasswords = 7;  // SetPassword.of_generation.
 inline constexpr uint32_t kLevelOfSparedReturns = 8;     // Announced.spares_returns.
+inline constexpr uint32_t kLevelOfOwnLines = 8;          // from_own_line.
 inline constexpr uint32_t kCommandLevel = kLevelOfSparedReturns;
 
 }  // namespace understudy

@@ -154,6 +154,7 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->set_other_lsn(std::max(brought.log_end, held_upto));
   announced->mutable_items()->Swap(request.mutable_items());
   announced->set_spares_returns(!deleted.empty() && proposer_->all_know(kLevelOfSparedReturns));
+  announced->set_from_own_line(!deleted.empty() && proposer_->all_know(kLevelOfOwnLines));
   announce_parents(catalogue_, announced);
   auto proposed = co_await proposer_->propose(std::move(command));
   if (ServerLink* link = links_->find(request.server())) {

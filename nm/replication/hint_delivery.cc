@@ -63,17 +63,31 @@ std::vector<Job> going_on(std::vector<Job> jobs, const std::vector<HintDelivery:
 
 }  // namespace
 
-// The hints of a job from what the target has on, without a gap.
+// The hints of a job from what the target has on, without a gap. The promised ones make a line by themselves: another hint among
+// them may be of a line that was given up since.
 std::vector<Hint> HintDelivery::chain(ServerId target, const Job& job, size_t limit) {
+  const bool may_be_promised = catalogue_->hint_totals(target).sync_hints > 0;
+  const Version promised = may_be_promised ? catalogue_->last_promised(target, job.object) : Version{};
+  std::vector<Hint> usable = chain_by(target, job, limit, promised);
+  return usable.empty() && promised ? chain_by(target, job, limit, {}) : usable;
+}
+
+// Up to `promised`, only by promised ones.
+std::vector<Hint> HintDelivery::chain_by(ServerId target, const Job& job, size_t limit, Version promised) {
   std::vector<Hint> usable;
-  Version behind = job.from;
-  for (const Hint& hint : catalogue_->hints(target, job.object, behind, limit + 1)) {
-    if (hint.version <= behind) continue;
-    if (hint.parent != behind || hint.version > job.to || usable.size() == limit) break;
-    behind = hint.version;
-    usable.push_back(hint);
+  Version behind = job.from, seen = job.from;
+  while (true) {
+    const std::vector<Hint> some = catalogue_->hints(target, job.object, seen, limit + 2);
+    for (const Hint& hint : some) {
+      if (hint.version <= seen) continue;
+      seen = hint.version;
+      if (!hint.sync && hint.version < promised) continue;
+      if (hint.parent != behind || hint.version > job.to || usable.size() == limit) return usable;
+      behind = hint.version;
+      usable.push_back(hint);
+    }
+    if (some.size() < limit + 2) return usable;
   }
-  return usable;
 }
 
 Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string target, std::vector<Job> jobs, ServerId kept_for) {

@@ -97,6 +97,7 @@ class HintDelivery {
   Task<Status> carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, wire::VersionRecord version);
   Task<Status> apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done);
   std::vector<Hint> chain(ServerId target, const Job& job, size_t limit);
+  std::vector<Hint> chain_by(ServerId target, const Job& job, size_t limit, Version promised);
   Status check_keepers(ServerId kept_for, const std::vector<Job>& jobs);
   enum class Checkpoints : uint8_t { kWait, kPromisedPass, kPass };  // Whether these alone push aside what the target has.
   Task<Result<bool>> goes_before_own(ServerId id, Job job, Checkpoints checkpoints);
