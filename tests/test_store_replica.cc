@@ -25,8 +25,9 @@ class StoreReplicaTest : public testing::Test {
     return from.await(from->fetch(wanted(file, behind, bytes_max))).value().files(0);
   }
   // "APPLIED", ... or the code of the error.
-  std::string apply(StoreOnHost& to, const wire::VersionRecord& version) {
+  std::string apply(StoreOnHost& to, const wire::VersionRecord& version, bool of_line = false) {
     wire::ApplyRequest request;
+    request.set_of_line(of_line);
     request.set_epoch(number(Epoch{version.version().epoch()}));
     *request.add_items()->mutable_version() = version;
     auto reply = to.await(to->apply(request));
@@ -331,6 +332,26 @@ TEST_F(StoreReplicaTest, WhatDivergedIsSetAsideAndStays) {
     std::string before = one_.dump();
     ASSERT_TRUE(opened == 0 ? one_.reopen() : one_.rebuild());
     EXPECT_EQ(one_.dump(), before);
+  }
+}
+
+TEST_F(StoreReplicaTest, WhatWasSetAsideComesBackOnlyFromTheActingPrimarysLine) {
+  one_.put(1, "common");
+  one_.put(1, "newest");
+  replicate(one_, two_, 1);
+  const Version common{Epoch{3}, 1};
+  EXPECT_EQ(set_aside(two_, 1, common), "f1 3.2");
+  const auto newest = fetch(one_, 1, common).versions(0);
+  EXPECT_EQ(apply(two_, newest), "NOT_ON_HEAD");
+  EXPECT_EQ(apply(two_, newest, /*of_line=*/true), "APPLIED");
+  for (int opened = 0; opened < 3; ++opened) {
+    EXPECT_EQ(two_.get(1), "newest");
+    EXPECT_EQ(two_->divergent_count(), 0u);
+    EXPECT_EQ(two_.tags(1), one_.tags(1));
+    EXPECT_EQ(digests(one_), digests(two_));
+    const std::string before = two_.dump();
+    ASSERT_TRUE(opened == 0 ? two_.reopen() : two_.rebuild());
+    EXPECT_EQ(two_.dump(), before);
   }
 }
 

@@ -166,7 +166,8 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
       if (file.outcome() == wire::FetchedFile::NOT_YET && i > 0) after = std::min(after, job.sequence - 1);
       if (file.outcome() == wire::FetchedFile::GONE || file.outcome() == wire::FetchedFile::NOT_A_DESCENDANT)
         continue;
-      if (co_await may_be_set_aside(source, job)) continue;
+      // After two failovers. As a hint it would take the place of the version that has taken its own.
+      if (file.set_aside()) continue;
       for (auto& version : *file.mutable_versions()) {
         if (hint_record_bytes(version) > for_records || !co_await keeper_->check_readable(source, &version))
           break;
@@ -189,18 +190,6 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
     left_a_rest_ |= in_part && *kept > 0;
   }
   co_return false;
-}
-
-// After two failovers: the target acted without that version, and what it wrote has taken its place at the
-// source. As a hint it would take the place of the newer one.
-Task<bool> HintCollector::may_be_set_aside(std::string source, Job job) {
-  if (const auto node = catalogue_->node(job.object); !node || node->announced <= job.to) co_return false;
-  wire::MemberStatRequest ask;
-  ask.set_file_id(number(job.object));
-  const auto stat =
-      co_await call_server<wire::MemberStatReply>(links_, std::move(source), wire::MEMBER_STAT, ask);
-  co_return !stat ||
-      std::ranges::any_of(stat->divergent(), [&](const auto& one) { return from_wire(one) == job.to; });
 }
 
 }  // namespace understudy

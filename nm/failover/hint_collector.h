@@ -47,7 +47,6 @@ class HintCollector {
   Batch choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes);
   Task<bool> collect_for_pair(PairId pair, Sizes sizes);
   Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);
-  Task<bool> may_be_set_aside(std::string source, Job job);
 
   Env& env_;
   DurabilitySettings settings_;

@@ -467,6 +467,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   wire::ApplyRequest apply;
   apply.set_epoch(epoch);
   apply.set_pair(pair_name);
+  apply.set_of_line(true);
   std::vector<size_t> job_of_item;
   // kMisfit: what the target has is not what the job was made for; it is worked out anew.
   enum class Carried : uint8_t { kNotYet, kWhole, kPart, kMisfit, kRefused };
@@ -476,6 +477,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   const NotCarried failed = co_await carry_files(&env_.executor, versions_in(*fetched), std::bind_front(&ReplicationWorker::carry_big, this, source));
   for (size_t i = 0; i < jobs.size(); ++i) {
     wire::FetchedFile& file = *fetched->mutable_files(static_cast<int>(i));
+    if (file.set_aside()) file.set_outcome(wire::FetchedFile::NOT_A_DESCENDANT);
     if (file.outcome() == wire::FetchedFile::NOT_YET) {
       if (file.versions_size() == 0) continue;
       cut_job(&jobs[i], from_wire(file.versions(file.versions_size() - 1).version()), file.part());

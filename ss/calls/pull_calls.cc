@@ -23,6 +23,7 @@ Task<Result<wire::PullReply>> PullCalls::pull(wire::PullRequest request) {
   wire::ApplyRequest apply;
   apply.set_epoch(request.epoch());
   apply.set_pair(request.pair());
+  apply.set_of_line(true);
   co_return co_await bring(direct_, std::move(request), std::move(apply), nullptr);
 }
 
@@ -88,6 +89,10 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
   for (auto& file : *fetched.mutable_files()) {
     auto* pulled = reply.add_files();
     pulled->set_file_id(file.file_id());
+    if (file.set_aside() && apply.of_line()) {
+      pulled->set_fetched(wire::FetchedFile::NOT_A_DESCENDANT);
+      continue;
+    }
     pulled->set_fetched(file.outcome());
     if (file.has_part()) *pulled->mutable_part() = file.part();
     if (named != nullptr) named->push_back(0);

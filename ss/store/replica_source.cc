@@ -82,6 +82,7 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
   if (to && (!head || head->version != to)) {
     CO_ASSIGN_OR_RETURN(row, core_.index().version(file, to));
   }
+  fetched.set_set_aside(row && row->aside);
   if (!row) {
     fetched.set_outcome(wire::FetchedFile::GONE);
   } else if (item.alone()) {

@@ -94,7 +94,7 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
 
 // Appends the version if it fits; does not wait for it to be durable.
 Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecord record, uint64_t arriving,
-                                                              bool deleted) {
+                                                              bool deleted, bool of_line) {
   const FileId file{record.file_id()};
   const Version wanted = from_wire(record.version());
   const Version parent = from_wire(record.parent());
@@ -117,7 +117,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     co_return outcome;
   }
   // What both halves had and was set aside all the same (set_aside_file) comes again.
-  if (!fills && ((known && !known->rescued) || head.version != parent)) {
+  if (!fills && ((known && !known->rescued && !of_line) || head.version != parent)) {
     outcome.set_outcome(wire::ApplyOutcome::NOT_ON_HEAD);
     outcome.set_text(fmt::format("{}: {} goes onto {}, but the head is {}{}", name_of(file),
                                  wanted.to_string(), parent.to_string(), head.version.to_string(),
@@ -181,8 +181,8 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
   for (auto& item : *request.mutable_items()) {
     if (item.has_version()) {
       const bool is_deleted = deleted.contains(item.version().file_id());
-      auto outcome =
-          co_await apply_version(std::move(*item.mutable_version()), request.arriving(), is_deleted);
+      auto outcome = co_await apply_version(std::move(*item.mutable_version()), request.arriving(),
+                                            is_deleted, request.of_line());
       if (outcome) {
         *reply.add_outcomes() = *std::move(outcome);
       } else {
