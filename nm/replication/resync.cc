@@ -241,11 +241,12 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     }
     // A deletion that the log has stands, although the acting primary is yet to hear of it.
     if (target_view.deleted && !catalogue_->node(FileId{id})) continue;
-    if (source_view.deleted) {
+    const HalvesPlan plan = compare_halves(source_view, target_view);
+    // Where the target went on from that very tombstone, the rescue brings the file back.
+    if (source_view.deleted && (plan.job || !plan.set_aside)) {
       const auto node = catalogue_->node(FileId{id});
       if (node && node->state == NodeState::kLive && node->announced > source_view.head) came_back.push_back(FileId{id});
     }
-    const HalvesPlan plan = compare_halves(source_view, target_view);
     if (big_ones == BigOnes::kLast && plan.set_aside && bytes_to_rescue(FileId{id}, target_view.head) > kRescuedLastBytes) {
       if (here->contains(id)) last_here_[id] = here->at(id);
       last_there_[id] = there->at(id);
