@@ -12,12 +12,15 @@ put() {
   head -c "$2" /dev/urandom >"$folder$1"
   understudy -q "${@:3}" PUT "$folder$1" "$1"
 }
+big_ones=()  # Processes that end with the big files. Only a wait for each tells whether it failed.
 # measure STEP COMMAND...
 measure() {
-  local began small
+  local began small pid
   began=$(now_ms)
-  small=$(milliseconds "${@:2}")
-  wait
+  "${@:2}"
+  small=$(($(now_ms) - began))
+  for pid in "${big_ones[@]}"; do wait "$pid"; done
+  big_ones=()
   understudy -q WAIT
   awk -v step="$1" -v small="$small" -v big=$(($(now_ms) - began)) 'BEGIN {
     printf "{\"op\":\"beside\",\"step\":\"%s\",\"ms\":%d,\"big_ms\":%d,\"ratio\":%.2f}\n", step, small, big, small / big }'
@@ -30,16 +33,21 @@ video=${BIG_MIB:-100}M
 end_by KILL ss1_backup
 for n in 1 2; do put /video$n "$video"; done
 start_half ss1_backup 2 &
+big_ones+=($!)
 sleep 2
 measure photo put_to ss1_backup /photo 3M
 
-for n in 1 2 3 4; do put /sync$n "$video" --durability sync & done
-sleep 12
+for n in 1 2 3 4; do
+  put /sync$n "$video" --durability sync &
+  big_ones+=($!)
+done
+sleep 12  # No command shows that an upload is stored and waits for its second copy.
 measure sync_write put /letter 200K --durability sync
 
 put /rescued "$((3 * ${BIG_MIB:-100}))M"
 end_by KILL ss1
 until_true 60 member_is ss1_backup acting_primary true
 start_half ss1 1 &
+big_ones+=($!)
 sleep 2
 measure rescue put_to ss1 /document 1K

@@ -111,7 +111,7 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   if (kind == NodeKind::kFolder && scope != kRootFolder) {
     pairs = co_await pairs_for_folder(scope, end, &goals);
   } else if (kind != NodeKind::kFile) {
-    for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(id);
+    pairs = catalogue_->pair_ids();
   }
   wire::WaitReply all;
   all.set_done(true);

@@ -24,9 +24,9 @@ constexpr size_t kFilesInPush = 256;
 constexpr uint64_t kPushBytes = 4 << 20;
 constexpr uint64_t kFullPushBytes = 512 << 10;
 constexpr size_t kBigPushesAtOnce = 4;  // Whatever their sizes.
+constexpr uint64_t kPassingPart = 8;    // Beyond those, one goes that is at most such a part of the smallest.
 constexpr Duration kRetryMin = 10ms;
 constexpr Duration kRetryMax = 200ms;
-constexpr uint64_t kPassingPart = 8;    // Beyond those, one goes that is at most such a part of the smallest.
 // Then the asker hears that the outcome is unknown, and may ask again.
 constexpr Duration kPatience = 10s;
 constexpr Duration kReaderPatience = 2s;
