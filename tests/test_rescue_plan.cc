@@ -8,12 +8,12 @@ namespace {
 
 using Records = std::vector<wire::VersionRecord>;
 
-// "1.2 w7": version 1.2, written by request 7. c: a checkpoint, d: a deletion.
+// "1.2 w7": version 1.2, written by request 7. c: a checkpoint, d: a deletion, u: an UNDELETE.
 wire::VersionRecord record(uint64_t epoch, uint64_t counter, char what, uint64_t request) {
   wire::VersionRecord made;
   made.mutable_version()->set_epoch(epoch);
   made.mutable_version()->set_counter(counter);
-  made.set_kind(what == 'c' ? wire::CHANGE_CHECKPOINT : what == 'd' ? wire::CHANGE_DELETE : wire::CHANGE_PUT);
+  made.set_kind(what == 'c' ? wire::CHANGE_CHECKPOINT : what == 'd' ? wire::CHANGE_DELETE : what == 'u' ? wire::CHANGE_UNDELETE : wire::CHANGE_PUT);
   made.mutable_request()->set_client(request == 0 ? 0 : 1);
   made.mutable_request()->set_sequence(request);
   return made;
@@ -30,6 +30,8 @@ RescuePlan plan_rescue(const Records& source, const Records& target) {
 std::string text(const RescuePlan& plan) {
   std::string text = plan.bring ? "bring" : "beside";
   for (Version version : plan.came) text += " " + (version ? version.to_string() : "-");
+  if (plan.bring && plan.onto == RescuePlan::Onto::kTombstone) text += " back";
+  if (plan.bring && plan.overtaken) text += (plan.onto == RescuePlan::Onto::kOvertaken ? " onto " : " past ") + std::to_string(plan.overtaken->request().sequence());
   return text;
 }
 
@@ -53,6 +55,34 @@ TEST(RescuePlan, OneThatWasCutShortGoesOn) {
 TEST(RescuePlan, WhatCameBeforeAChangeIsNotKeptTwice) {
   EXPECT_EQ(text(plan_rescue({record(2, 1, 'w', 7), record(2, 2, 'w', 20)}, kTarget)), "beside 2.1 - -");
   EXPECT_EQ(text(plan_rescue({record(2, 1, 'w', 20), record(2, 2, 'w', 7)}, kTarget)), "beside 2.2 - -");
+}
+
+// After two failovers the acting primary may be the half with the older line.
+TEST(RescuePlan, WhatWasWrittenBeforeIsOvertaken) {
+  const Records later = {record(2, 1, 'w', 7), record(2, 2, 'w', 9)};
+  const auto first = record(1, 2, 'w', 20), second = record(1, 3, 'w', 21), named = record(3, 1, 'c', 0);
+  EXPECT_EQ(text(plan_rescue({first, second}, later)), "bring - - onto 21");
+  EXPECT_EQ(text(plan_rescue({first, named}, later)), "bring - - onto 20");
+  EXPECT_EQ(text(plan_rescue({first, named, record(3, 2, 'w', 7)}, later)), "bring 3.2 - past 20");
+  EXPECT_EQ(text(plan_rescue({first, record(3, 1, 'w', 22)}, later)), "beside - -");
+}
+
+TEST(RescuePlan, AnOlderDeletionStopsNothing) {
+  const Records later = {record(2, 1, 'w', 7)};
+  const auto written = record(1, 2, 'w', 20), deleted = record(1, 3, 'd', 0);
+  EXPECT_EQ(text(plan_rescue({written, deleted}, later)), "bring - back");
+  EXPECT_EQ(text(plan_rescue({written, deleted, record(1, 4, 'u', 21)}, later)), "bring - onto 21");
+  EXPECT_EQ(text(plan_rescue({written, deleted, record(3, 1, 'u', 21)}, later)), "beside -");
+  // The name node's own UNDELETE.
+  EXPECT_EQ(text(plan_rescue({written, deleted, record(3, 1, 'u', 0)}, later)), "bring - onto 20");
+  EXPECT_EQ(text(plan_rescue({deleted, record(3, 1, 'u', 0)}, later)), "bring -");
+}
+
+TEST(RescuePlan, ACopyOfSomethingOlderOvertakesNothing) {
+  const Records older = {record(1, 2, 'w', 7), record(1, 3, 'w', 9)};
+  EXPECT_EQ(text(plan_rescue(older, {record(2, 1, 'w', 7)})), "beside 1.2");
+  EXPECT_EQ(text(plan_rescue(older, {record(2, 1, 'w', 0)})), "beside -");
+  EXPECT_EQ(text(plan_rescue(older, {record(2, 1, 'w', 20), record(2, 2, 'w', 7)})), "beside - 1.2");
 }
 
 // Requests without a number are no proof of anything.

@@ -22,6 +22,8 @@ Version newest_common(const HalfView& source, const HalfView& target) {
 
 }  // namespace
 
+bool is_in_line(const HalfView& half, Version version) { return half.present && version <= newest_of(half, version.epoch); }
+
 HalvesPlan compare_halves(const HalfView& source, const HalfView& target) {
   HalvesPlan plan;
   if (source.present && source.deleted && target.present && target.deleted) return plan;

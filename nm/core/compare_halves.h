@@ -18,6 +18,8 @@ struct HalfView {
   std::vector<Version> ancestors;
 };
 
+bool is_in_line(const HalfView& half, Version version);
+
 struct HalvesPlan {
   bool set_aside = false;   // The target's head goes back to `keep` first; what is behind it diverged.
   Version keep;             // None: it keeps nothing of this file.

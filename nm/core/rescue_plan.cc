@@ -1,11 +1,15 @@
 #include "nm/core/rescue_plan.h"
 
+#include <utility>
+
 namespace understudy {
 namespace {
 
 bool is_checkpoint(const wire::VersionRecord& record) { return record.kind() == wire::CHANGE_CHECKPOINT; }
 
 RequestId request_of(const wire::VersionRecord& record) { return {record.request().client(), record.request().sequence()}; }
+
+Version version_of(const wire::VersionRecord& record) { return {Epoch{record.version().epoch()}, record.version().counter()}; }
 
 }  // namespace
 
@@ -15,15 +19,42 @@ RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
   for (size_t i = 0; i < target.size(); ++i) {
     const RequestId request = request_of(target[i]);
     if (request) made_by_.emplace(request, i);
-    if (!is_checkpoint(target[i])) contents_.push_back(request);
+    if (is_checkpoint(target[i]) || target[i].kind() == wire::CHANGE_DELETE) continue;
+    contents_.push_back(request);
+    newest_ = version_of(target[i]);
+    if (request && target[i].kind() != wire::CHANGE_UNDELETE) newest_written_ = newest_;
   }
 }
 
-void RescuePlanner::see(const wire::VersionRecord& change) {
+bool RescuePlanner::lets_them_come(const wire::VersionRecord& change) {
+  using enum RescuePlan::Onto;
   const RequestId request = request_of(change);
-  if (!is_checkpoint(change)) plan_.bring = plan_.bring && request && next_ < contents_.size() && contents_[next_++] == request;
-  for (auto [same, end] = made_by_.equal_range(request); same != end; ++same)
-    plan_.came[same->second] = {Epoch{change.version().epoch()}, change.version().counter()};
+  if (next_ == contents_.size()) return false;
+  if (request && contents_[next_] == request) {
+    ++next_;
+    plan_.onto = kItsParent;
+    return true;
+  }
+  if (change.kind() == wire::CHANGE_DELETE) {
+    // Whether the file is deleted now, the name node's log says.
+    deleted_ = std::exchange(plan_.overtaken, std::nullopt);
+    plan_.onto = kTombstone;
+    return version_of(change) < newest_;
+  }
+  if (change.kind() == wire::CHANGE_UNDELETE && !request && plan_.onto == kTombstone) {
+    // The name node's own, in place of the target's (nm/replication/undeletes.h).
+    plan_.overtaken = deleted_;
+    plan_.onto = deleted_ ? kOvertaken : kItsParent;
+    return true;
+  }
+  plan_.overtaken = change;
+  plan_.onto = kOvertaken;
+  return !made_by_.contains(request) && version_of(change) < newest_written_;
+}
+
+void RescuePlanner::see(const wire::VersionRecord& change) {
+  if (!is_checkpoint(change)) plan_.bring = plan_.bring && lets_them_come(change);
+  for (auto [same, end] = made_by_.equal_range(request_of(change)); same != end; ++same) plan_.came[same->second] = version_of(change);
 }
 
 }  // namespace understudy

@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <vector>
 
 #include "common/base/types.h"
@@ -17,10 +18,17 @@ struct RescuePlan {
   // For each version of the target: as which one of the acting primary it came back already, by an
   // earlier rescue that was cut short; none: it is yet to come.
   std::vector<Version> came;
+  // The acting primary's newest content that the target never had, if that is older than the target's newest.
+  std::optional<wire::VersionRecord> overtaken{};
+  // What the next one to come goes onto.
+  enum class Onto : uint8_t { kItsParent, kOvertaken, kTombstone };
+  Onto onto = Onto::kItsParent;
 };
 
 // The file stood still at the acting primary if nothing happened there but checkpoints, which change no content,
 // and what an earlier rescue brought: versions under the requests that made the target's, in their order.
+// After two failovers each half may lack versions of the other. Then what happened there before the target's
+// newest content is no change since.
 class RescuePlanner {
  public:
   // What the returning half has behind the newest common version, oldest first.
@@ -30,10 +38,15 @@ class RescuePlanner {
   const RescuePlan& plan() const { return plan_; }
 
  private:
+  bool lets_them_come(const wire::VersionRecord& change);
+
   RescuePlan plan_;
-  std::multimap<RequestId, size_t> made_by_;  // The target's versions.
-  std::vector<RequestId> contents_;           // Of those that are no checkpoints.
-  size_t next_ = 0;                           // Of these: what the acting primary's next change of the content must be.
+  std::multimap<RequestId, size_t> made_by_;    // The target's versions.
+  std::vector<RequestId> contents_;             // Of those that are no checkpoints and no deletions.
+  size_t next_ = 0;                             // Of these: what the acting primary's next change of the content must be.
+  Version newest_;                              // Of these.
+  Version newest_written_;                      // The same, but no UNDELETE; none: they overtake no content.
+  std::optional<wire::VersionRecord> deleted_;  // What was overtaken, and deleted then.
 };
 
 }  // namespace understudy

@@ -10,6 +10,7 @@
 #include "nm/replication/missing_versions.h"
 #include "nm/replication/queue_jobs.h"
 #include "nm/replication/remote_hints.h"
+#include "nm/replication/version_pages.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
 
@@ -235,18 +236,35 @@ Status HintDelivery::check_keepers(ServerId kept_for, const std::vector<Job>& jo
   return {};
 }
 
-// Whether the hints of a job go before what its target alone has of that file.
-Task<Result<bool>> HintDelivery::goes_before_own(ServerId id, Job job, Checkpoints checkpoints) {
-  if (checkpoints == Checkpoints::kPass || job.kind == JobKind::kDelete) co_return true;
+// Any of the hints of a job. Two failovers leave an acting primary with a job that spans versions of its own line.
+Task<Result<bool>> HintDelivery::partner_has_lost(std::string target, ServerId id, Job job) {
+  const Server* partner = catalogue_->half(target).partner;
+  if (partner == nullptr) co_return true;
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(job.object));
+  CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links_, partner->name, wire::MEMBER_STAT, ask));
+  const HalfView line = half_view(stat);
+  const auto is_lost = [&](const Hint& hint) { return hint.version > job.from && !is_in_line(line, hint.version); };
+  co_return std::ranges::any_of(catalogue_->hints(id, job.object), is_lost);
+}
+
+// Whether the hints of a job go before what its target alone has of that file, up to `head`.
+Task<Result<bool>> HintDelivery::goes_before_own(std::string target, ServerId id, Job job, Version head, Passing passing) {
+  if (passing == Passing::kAll || job.kind == JobKind::kDelete) co_return true;
+  if (passing == Passing::kLostByPartner) co_return co_await partner_has_lost(std::move(target), id, job);
+  const HeaderPages line(links_, std::move(target), job.object, job.from, head);
+  const auto content = co_await newest_content(line);
+  if (!content && content.error().code == Code::kUnavailable) co_return std::unexpected(content.error());
+  const Version own = content.value_or(Version{});
   for (std::vector<Hint> some; !(some = chain(id, job, kHintsInCall)).empty(); job.from = some.back().version) {
     for (const Hint& hint : some) {
-      if (hint.sync && checkpoints == Checkpoints::kPromisedPass) co_return true;
+      if (hint.sync && passing == Passing::kPromisedToo) co_return true;
       HintReader* keeper = places_->reader(hint.name_node);
       if (keeper == nullptr) co_return false;
       auto record = co_await keeper->version(hint.sync, hint.lsn);
       if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
       if (!record) co_return false;  // Nothing behind it fits.
-      if (record->version().kind() != wire::CHANGE_CHECKPOINT) co_return true;
+      if (record->version().kind() != wire::CHANGE_CHECKPOINT && (hint.sync || hint.version > own)) co_return true;
     }
   }
   co_return false;
@@ -254,13 +272,13 @@ Task<Result<bool>> HintDelivery::goes_before_own(ServerId id, Job job, Checkpoin
 
 // As bring(), and what is in their way is set aside. NO_SPACE: the target refuses one.
 Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::string target, ServerId id, std::vector<Job> jobs,
-                                                                           Checkpoints checkpoints) {
+                                                                           Passing passing) {
   CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs));
   CO_RETURN_IF_ERROR(none_refused(target, done));
   std::vector<std::pair<Job, Version>> diverged;  // With the head that is there instead.
   for (size_t i = 0; i < jobs.size(); ++i) {
     if (!done[i].diverged || done[i].upto || !catalogue_->has_hints(id, jobs[i].object)) continue;
-    CO_ASSIGN_OR_RETURN(const bool goes_before, co_await goes_before_own(id, jobs[i], checkpoints));
+    CO_ASSIGN_OR_RETURN(const bool goes_before, co_await goes_before_own(target, id, jobs[i], done[i].head, passing));
     if (goes_before) diverged.emplace_back(jobs[i], done[i].head);
   }
   if (diverged.empty()) co_return done;
@@ -285,7 +303,7 @@ Task<Status> HintDelivery::restore(std::string target, bool by_force) {
   const ServerId id = server->id;
   const Server* partner = catalogue_->half(target).partner;
   const bool never_returns = partner == nullptr || partner->replaced || !catalogue_->contents_known(partner->id);
-  const Checkpoints checkpoints = never_returns ? Checkpoints::kPass : by_force ? Checkpoints::kPromisedPass : Checkpoints::kWait;
+  const Passing passing = never_returns ? Passing::kAll : by_force ? Passing::kPromisedToo : Passing::kContents;
   bool all = true;
   Status keepers;  // Whether all are there that keep something that was promised.
   for (JobPages pages(env_, catalogue_, id);;) {
@@ -297,7 +315,7 @@ Task<Status> HintDelivery::restore(std::string target, bool by_force) {
     if (page.empty()) continue;
     if (keepers) keepers = check_keepers(id, page);
     while (!page.empty()) {
-      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, page, checkpoints));
+      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, page, passing));
       for (size_t i = 0; i < page.size(); ++i) {
         all = all && (done[i].goes_on || done[i].upto == page[i].to || page[i].kind == JobKind::kDelete);
       }
@@ -340,7 +358,7 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
     if (jobs.empty()) continue;
     CO_RETURN_IF_ERROR(check_keepers(id, jobs));
     while (!jobs.empty()) {
-      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, jobs, Checkpoints::kPass));
+      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, jobs, Passing::kLostByPartner));
       CO_RETURN_IF_ERROR(none_left_out(done));
       CO_RETURN_IF_ERROR(co_await end_jobs(target, jobs, done));
       jobs = going_on(std::move(jobs), done);

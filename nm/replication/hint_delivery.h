@@ -99,9 +99,16 @@ class HintDelivery {
   std::vector<Hint> chain(ServerId target, const Job& job, size_t limit);
   std::vector<Hint> chain_by(ServerId target, const Job& job, size_t limit, Version promised);
   Status check_keepers(ServerId kept_for, const std::vector<Job>& jobs);
-  enum class Checkpoints : uint8_t { kWait, kPromisedPass, kPass };  // Whether these alone push aside what the target has.
-  Task<Result<bool>> goes_before_own(ServerId id, Job job, Checkpoints checkpoints);
-  Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Checkpoints checkpoints);
+  // Which hints push aside what only their target has.
+  enum class Passing : uint8_t {
+    kContents,        // Those that are promised, or newer than that.
+    kPromisedToo,     // Also a promised checkpoint.
+    kLostByPartner,   // Any, unless the partner has it: then the comparison of the halves decides.
+    kAll,
+  };
+  Task<Result<bool>> goes_before_own(std::string target, ServerId id, Job job, Version head, Passing passing);
+  Task<Result<bool>> partner_has_lost(std::string target, ServerId id, Job job);
+  Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Passing passing);
   Task<Status> try_what_partner_lost(std::string target);
   Task<Status> end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done);
 

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <set>
+#include <utility>
 
 #include "common/base/log.h"
 #include "common/base/recovered.h"
@@ -64,7 +65,8 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
     auto node = catalogue_->node(ahead.file);
     if (plan.bring && node && node->kind == NodeKind::kFile && node->state != NodeState::kDeleting) {
       Status brought = co_await bring(source, *node, head, &versions, std::move(plan));
-      if (brought || brought.error().code == Code::kUnavailable) co_return brought;
+      if (brought) break;
+      if (brought.error().code == Code::kUnavailable) co_return brought;
       if (damage_may_pass && brought.error().code == Code::kCorrupt) co_return brought;
       log_info("set aside without a rescue: " + brought.error().to_string());
     }
@@ -111,11 +113,27 @@ Task<Status> Rescue::keep_rest_beside(std::string source, FileId file, const Ver
   co_return Status{};
 }
 
+Task<Status> Rescue::name_overtaken(std::string source, Node node, Version head, RescuePlan plan) {
+  wire::VersionRecord own = *std::move(plan.overtaken);
+  const Version version = from_wire(own.version());
+  own.set_tag(recovered_tag(own.time_us(), version));
+  // The same at each attempt, and no client's: theirs are odd.
+  own.mutable_request()->set_client(2 * number(version.epoch));
+  own.mutable_request()->set_sequence(version.counter);
+  if (plan.onto == RescuePlan::Onto::kOvertaken) {
+    const auto named = co_await bring_checkpoint(std::move(source), node, head, own);
+    if (!named && named.error().code != Code::kExists) co_return std::unexpected(as_passing(node.id, named.error()));
+  }
+  fates_[{node.id, version}] = {.kept_as = own.tag(), .overtaken = true};
+  co_return Status{};
+}
+
 // Again as versions of the acting primary, compare-and-set on what it has, each under the request that
 // made it: so a client that repeats one of them still gets one answer, and each checkpoint names
 // what it named. Nobody reads them before the newest is there: an older content would have
 // a newer number than what a session saw.
 Task<Status> Rescue::bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan) {
+  using enum RescuePlan::Onto;
   std::map<Version, Version> came;
   Headers to_come;
   Version last;  // The newest content that is yet to come.
@@ -124,8 +142,12 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
     const wire::VersionRecord& header = (*versions)[i];
     if (plan.came[i]) {
       came[from_wire(header.version())] = plan.came[i];
+      to_come.clear();  // Checkpoints, as below.
       continue;
     }
+    // Such a checkpoint would name another content. So it goes beside the line.
+    const bool misplaced = plan.onto != kItsParent && contents == 0 && header.kind() == wire::CHANGE_CHECKPOINT;
+    if (misplaced || header.kind() == wire::CHANGE_DELETE) continue;
     to_come.push_back(&header);
     if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
     last = from_wire(header.version());
@@ -139,6 +161,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   if (const Status carried = co_await carrying; !carried) {
     if (Error why = as_passing(node.id, carried.error()); why.code == Code::kUnavailable) co_return std::unexpected(std::move(why));
   }
+  if (plan.overtaken) CO_RETURN_IF_ERROR(co_await name_overtaken(source, node, head, plan));
   for (std::span left(to_come); !left.empty();) {
     CO_ASSIGN_OR_RETURN(VersionRecords fetched, co_await fetch_versions(links_, target_, left));
     CO_ASSIGN_OR_RETURN(VersionRecords some, co_await with_chunks(target_, source, std::move(fetched)));
@@ -148,6 +171,13 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
       if (whole.trimmed()) co_return fail(Code::kNotFound, "the content of version " + version.to_string() + " is gone");
       if (auto target = came.find(from_wire(whole.undo_target())); target != came.end()) {
         *whole.mutable_undo_target() = to_wire(target->second);
+      }
+      // It is no append to that one, and no edit of it.
+      if (const auto onto = std::exchange(plan.onto, kItsParent); onto != kItsParent) {
+        whole.set_kind(onto == kTombstone ? wire::CHANGE_UNDELETE : wire::CHANGE_PUT);
+        whole.clear_undo_target();
+        whole.clear_edit_record();
+        whole.clear_tag();
       }
       const bool is_content = whole.kind() != wire::CHANGE_CHECKPOINT;
       auto fate = co_await bring_one(source, node, head, std::move(whole), version < last);
@@ -233,18 +263,6 @@ Task<Result<wire::VersionReply>> Rescue::put(std::string source, wire::PutReques
   if (!primary) co_return fail(Code::kUnavailable, source + " is not connected");
   co_return co_await call<wire::VersionReply>(primary.get(), wire::PUT, put, kServerCallTimeout,
                                               std::move(*record.mutable_inline_content()));
-}
-
-// The newest content of a line; none: there is none, or it was trimmed.
-static Task<Result<Version>> newest_content(HeaderPages line) {
-  for (Version newest;;) {
-    CO_ASSIGN_OR_RETURN(const VersionRecords page, co_await line.next());
-    if (page.empty()) co_return newest;
-    for (const auto& record : page) {
-      if (record.kind() == wire::CHANGE_DELETE || record.kind() == wire::CHANGE_CHECKPOINT) continue;
-      newest = record.trimmed() ? Version{} : from_wire(record.version());
-    }
-  }
 }
 
 // The newest content before `deleted` that stands beside the line of `server`, if that line has no newer one; or none.

@@ -74,6 +74,8 @@ class Rescue {
   Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass);
   // CONFLICT: the file changed at the source meanwhile.
   Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan);
+  // Gives the acting primary's own content the name that it would have beside the line.
+  Task<Status> name_overtaken(std::string source, Node node, Version head, RescuePlan plan);
   // Those that have no fate yet.
   Task<Status> keep_rest_beside(std::string source, FileId file, const VersionRecords* versions);
   // Its fate tells as what it came.

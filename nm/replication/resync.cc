@@ -269,7 +269,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       known.insert(diverged.extract(aside.items(i).file_id()));
       *some.add_items() = aside.items(i);
     }
-    CO_RETURN_IF_ERROR(co_await set_aside(std::move(some), std::move(known)));
+    CO_RETURN_IF_ERROR(co_await set_aside(source, std::move(some), std::move(known)));
   }
   co_return co_await queue_jobs(proposer_, target_, std::move(*jobs.mutable_add_jobs()->mutable_items()));
 }
@@ -335,16 +335,21 @@ void Resync::sum_up_rescued(wire::Command* command) {
 }
 
 // What is to be set aside is listed first: once it is, a later comparison finds nothing.
-Task<Status> Resync::set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged) {
+Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged) {
+  wire::Command listed;
+  listed.mutable_add_events();
   for (auto& item : *aside.mutable_items()) {
     const FileId file{item.file_id()};
     auto fate = rescue_.fates().lower_bound({file, Version{}});
     for (; fate != rescue_.fates().end() && fate->first.first == file; ++fate) {
       if (fate->second.as) *item.add_came() = to_wire(fate->first.second);
+      if (!fate->second.overtaken) continue;
+      wire::SetAsideDone own;
+      own.set_file_id(item.file_id());
+      *own.add_versions() = to_wire(fate->first.second);
+      add_set_aside_events(*catalogue_, source, own, rescue_.fates(), &listed);
     }
   }
-  wire::Command listed;
-  listed.mutable_add_events();
   for (const auto& [id, file] : diverged) add_set_aside_events(*catalogue_, target_, file, rescue_.fates(), &listed);
   auto& events = *listed.mutable_events();
   std::set<std::string> telling;

@@ -66,7 +66,7 @@ class Resync {
   Task<Status> undelete_at_source(std::string source, std::vector<FileId> files);
   Task<Status> bring_back(std::string source, std::vector<Rescue::Ahead> files);
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
-  Task<Status> set_aside(wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
+  Task<Status> set_aside(std::string source, wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
   void sum_up_rescued(wire::Command* command);
   Task<Status> until_jobs_done(Backlog backlog);
 

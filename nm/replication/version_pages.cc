@@ -50,6 +50,17 @@ Task<Result<VersionRecords>> HeaderPages::all() {
   }
 }
 
+Task<Result<Version>> newest_content(HeaderPages line) {
+  for (Version newest;;) {
+    CO_ASSIGN_OR_RETURN(const VersionRecords page, co_await line.next());
+    if (page.empty()) co_return newest;
+    for (const auto& record : page) {
+      if (record.kind() == wire::CHANGE_DELETE || record.kind() == wire::CHANGE_CHECKPOINT) continue;
+      newest = record.trimmed() ? Version{} : from_wire(record.version());
+    }
+  }
+}
+
 Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string server, FileId file,
                                                 Version version) {
   wire::FetchRequest fetch;

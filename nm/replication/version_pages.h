@@ -33,6 +33,9 @@ class HeaderPages {
   Version to_;
 };
 
+// The newest content of a line; none: there is none, or it was trimmed.
+Task<Result<Version>> newest_content(HeaderPages line);
+
 // With its inline content, wherever it stands. NOT_FOUND: it is not there any more.
 Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string server, FileId file,
                                                 Version version);

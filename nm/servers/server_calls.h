@@ -59,6 +59,7 @@ struct Fate {
   std::string kept_as;  // The checkpoint by which it is found; empty: none.
   std::string tag;      // It is a checkpoint, of that name.
   bool deletion = false;
+  bool overtaken = false;  // It is the acting primary's own, and newer ones came back onto it.
 };
 using Fates = std::map<std::pair<FileId, Version>, Fate>;
 
