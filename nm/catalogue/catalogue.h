@@ -488,8 +488,8 @@ class Catalogue {
     std::optional<Node> stop;  // What has the next name, and is no folder.
   };
   Walk walk_folders(const std::vector<std::string>& names);
-  Page walk(std::string_view after, uint32_t limit, uint32_t looked_at_max,
-            const std::function<bool(const Node&)>& wanted);
+  template <class Row>
+  Page walk(std::string_view after, uint32_t limit, const std::function<std::optional<Node>(Row)>& if_wanted);
   FileId next_id();
   Node new_node(const Place& place, NodeKind kind, const Change& change);
   uint64_t next_job() { return store_->cluster.next_job++; }

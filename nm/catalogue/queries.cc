@@ -61,12 +61,12 @@ Result<std::vector<Node>> Catalogue::list_folder(std::string_view path, std::str
   return answered(store_->children(folder.id, after, limit));
 }
 
-Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, uint32_t looked_at_max,
-                                const std::function<bool(const Node&)>& wanted) {
+template <class Row>
+Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, const std::function<std::optional<Node>(Row)>& if_wanted) {
   Page page;
   struct Level {
     std::string path;  // Without the slash at the end: "" for the root.
-    Children children;
+    Children<Row> children;
   };
   std::vector<Level> open;
   if (!after.empty() && !after.starts_with('/')) return page;
@@ -77,40 +77,42 @@ Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, uint32_t
   for (const auto part : std::views::split(after, '/')) {
     const std::string name(part.begin(), part.end());
     if (name.empty()) continue;
-    open.push_back({path, Children(store_.get(), folder, name)});
+    open.push_back({path, Children<Row>(store_.get(), folder, name)});
     const auto node = store_->child(folder, name);
     folder = node && node->kind == NodeKind::kFolder ? node->id : kNoFile;
     if (folder == kNoFile) break;
     path += "/" + name;
   }
-  if (folder != kNoFile) open.push_back({path, Children(store_.get(), folder)});
+  if (folder != kNoFile) open.push_back({path, Children<Row>(store_.get(), folder)});
   for (uint32_t looked_at = 0; !open.empty();) {
     auto child = open.back().children.next();
     if (!child) {
       open.pop_back();
       continue;
     }
-    if (page.found.size() >= limit || looked_at++ >= looked_at_max) {
+    if (page.found.size() >= limit || looked_at++ >= kNodesLookedAtMax) {
       page.more = true;
       return page;
     }
     page.next_after = open.back().path + "/" + child->name;
-    if (child->kind == NodeKind::kFolder) open.push_back({page.next_after, Children(store_.get(), child->id)});
-    if (wanted(*child)) page.found.push_back({page.next_after, *std::move(child)});
+    if (child->kind == NodeKind::kFolder) open.push_back({page.next_after, Children<Row>(store_.get(), child->id)});
+    if (auto node = if_wanted(*std::move(child))) page.found.push_back({page.next_after, *std::move(node)});
   }
   page.next_after.clear();
   return page;
 }
 
 Catalogue::Page Catalogue::view(std::string_view after, uint32_t limit, std::string_view owner) {
-  return answered(walk(after, limit, kNodesLookedAtMax, [&](const Node& node) {
-    return node.kind != NodeKind::kFolder && (owner.empty() || node.owner == owner);
+  return answered(walk<Node>(after, limit, [&](Node node) {
+    const bool wanted = node.kind != NodeKind::kFolder && (owner.empty() || node.owner == owner);
+    return wanted ? std::optional(std::move(node)) : std::nullopt;
   }));
 }
 
 Catalogue::Page Catalogue::search(std::string_view text, std::string_view after, uint32_t limit) {
   const NameMatch wanted(text);
-  return answered(walk(after, limit, kNodesLookedAtMax, [&](const Node& node) { return wanted(node.name); }));
+  using Name = CatalogueStore::Name;
+  return answered(walk<Name>(after, limit, [&](const Name& one) { return wanted(one.name) ? store_->node(one.id) : std::nullopt; }));
 }
 
 std::vector<Node> Catalogue::nodes_of_partition(uint32_t partition, FileId after, uint32_t limit) {

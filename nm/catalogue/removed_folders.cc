@@ -17,17 +17,17 @@ Catalogue::Trash Catalogue::trash(uint32_t limit, std::optional<FileId> behind) 
   trash.purged = folder->fate == RemovedFolder::Fate::kPurged;
   struct Level {
     Node folder;
-    Children children;
+    Children<Node> children;
   };
   std::vector<Level> open;
-  open.push_back({*std::move(top), Children(store_.get(), trash.folder)});
+  open.push_back({*std::move(top), Children<Node>(store_.get(), trash.folder)});
   while (!open.empty() && trash.nodes.size() < limit) {
     auto child = open.back().children.next();
     if (!child) {
       trash.nodes.push_back(std::move(open.back().folder));
       open.pop_back();
     } else if (const FileId id = child->id; child->kind == NodeKind::kFolder) {
-      open.push_back({*std::move(child), Children(store_.get(), id)});
+      open.push_back({*std::move(child), Children<Node>(store_.get(), id)});
     } else {
       trash.nodes.push_back(*std::move(child));
     }

@@ -535,6 +535,16 @@ std::vector<Node> CatalogueStore::children(FileId folder, std::string_view after
   return found;
 }
 
+std::vector<CatalogueStore::Name> CatalogueStore::names_in(FileId folder, std::string_view after, uint32_t limit) {
+  auto find = settled("SELECT id, name, kind FROM nodes WHERE parent = ?1 AND name > ?2 ORDER BY name LIMIT ?3");
+  find.bind(number(folder)).bind_text(after).bind(uint64_t{limit});
+  std::vector<Name> found;
+  while (step(find)) {
+    found.push_back({FileId{find.column_uint64(0)}, std::string(find.column_bytes(1)), static_cast<NodeKind>(find.column_uint64(2))});
+  }
+  return found;
+}
+
 std::vector<Node> CatalogueStore::nodes_of_partition(uint32_t partition, FileId after, uint32_t limit) {
   static const std::string sql =
       fmt::format("SELECT {} FROM nodes WHERE id > ?1 AND id <= ?2 AND state != 3 ORDER BY id LIMIT ?3", kNodeColumns);
