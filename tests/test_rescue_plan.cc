@@ -1,6 +1,7 @@
 // What becomes of the versions that only a returning half has.
 #include <gtest/gtest.h>
 
+#include "common/base/recovered.h"
 #include "nm/core/rescue_plan.h"
 
 namespace understudy {
@@ -60,11 +61,15 @@ TEST(RescuePlan, WhatCameBeforeAChangeIsNotKeptTwice) {
 // After two failovers the acting primary may be the half with the older line.
 TEST(RescuePlan, WhatWasWrittenBeforeIsOvertaken) {
   const Records later = {record(2, 1, 'w', 7), record(2, 2, 'w', 9)};
-  const auto first = record(1, 2, 'w', 20), second = record(1, 3, 'w', 21), named = record(3, 1, 'c', 0);
+  const auto first = record(1, 2, 'w', 20), second = record(1, 3, 'w', 21);
+  auto named = record(3, 1, 'c', 0);
+  named.set_tag(recovered_tag(first.time_us(), {Epoch{1}, 2}));
   EXPECT_EQ(text(plan_rescue({first, second}, later)), "bring - - onto 21");
   EXPECT_EQ(text(plan_rescue({first, named}, later)), "bring - - onto 20");
   EXPECT_EQ(text(plan_rescue({first, named, record(3, 2, 'w', 7)}, later)), "bring 3.2 - past 20");
   EXPECT_EQ(text(plan_rescue({first, record(3, 1, 'w', 22)}, later)), "beside - -");
+  // A client's request was carried out on both halves.
+  EXPECT_EQ(text(plan_rescue({first, record(1, 3, 'w', 7)}, later)), "beside 1.3 -");
 }
 
 TEST(RescuePlan, AnOlderDeletionStopsNothing) {

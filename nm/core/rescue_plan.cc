@@ -2,6 +2,8 @@
 
 #include <utility>
 
+#include "common/base/recovered.h"
+
 namespace understudy {
 namespace {
 
@@ -32,8 +34,8 @@ bool RescuePlanner::lets_them_come(const wire::VersionRecord& change) {
   if (next_ == contents_.size()) return false;
   if (request && contents_[next_] == request) {
     ++next_;
-    plan_.onto = kItsParent;
-    return true;
+    // A rescue names what it overtakes first. Else a client has repeated its request here.
+    return std::exchange(plan_.onto, kItsParent) != kOvertaken || named_ == version_of(*plan_.overtaken);
   }
   if (change.kind() == wire::CHANGE_DELETE) {
     // Whether the file is deleted now, the name node's log says.
@@ -54,6 +56,10 @@ bool RescuePlanner::lets_them_come(const wire::VersionRecord& change) {
 
 void RescuePlanner::see(const wire::VersionRecord& change) {
   if (!is_checkpoint(change)) plan_.bring = plan_.bring && lets_them_come(change);
+  if (is_checkpoint(change) && plan_.overtaken) {
+    const Version own = version_of(*plan_.overtaken);
+    if (change.tag() == recovered_tag(plan_.overtaken->time_us(), own)) named_ = own;
+  }
   for (auto [same, end] = made_by_.equal_range(request_of(change)); same != end; ++same) plan_.came[same->second] = version_of(change);
 }
 

@@ -46,6 +46,7 @@ class RescuePlanner {
   size_t next_ = 0;                             // Of these: what the acting primary's next change of the content must be.
   Version newest_;                              // Of these.
   Version newest_written_;                      // The same, but no UNDELETE; none: they overtake no content.
+  Version named_;                               // What an earlier rescue overtook.
   std::optional<wire::VersionRecord> deleted_;  // What was overtaken, and deleted then.
 };
 

@@ -142,7 +142,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
     const wire::VersionRecord& header = (*versions)[i];
     if (plan.came[i]) {
       came[from_wire(header.version())] = plan.came[i];
-      to_come.clear();  // Checkpoints, as below.
+      if (header.kind() != wire::CHANGE_CHECKPOINT && contents == 0) to_come.clear();  // Checkpoints, as below.
       continue;
     }
     // Such a checkpoint would name another content. So it goes beside the line.

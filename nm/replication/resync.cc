@@ -260,7 +260,10 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   const ListedHalf acts{source, here}, returns{target_, there};
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, acts, returns));
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, returns, acts));
+  const bool rescues = !ahead.empty();
   CO_RETURN_IF_ERROR(co_await bring_back(source, std::move(ahead)));
+  // Announced before the originals are set aside: if the source fails then, the log knows what the target lacks.
+  if (rescues) CO_RETURN_IF_ERROR(co_await call_server<wire::FlushReply>(links_, source, wire::FLUSH, wire::FlushRequest()));
   for (int at = 0; at < aside.items_size(); at += kSetAsideInCall) {
     wire::SetAsideRequest some;
     some.set_epoch(aside.epoch());
