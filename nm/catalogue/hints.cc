@@ -110,7 +110,8 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
     auto job = store_->job(target.id, object);
     if (!job || !job->to || job->kind == JobKind::kDelete || version > job->to) return false;
   } else {
-    if (version > old->announced) {
+    const bool hides = command.keeps_missing() && would_hide_missing(*old, store_->pairs[source.pair], item.kind(), behind);
+    if (version > old->announced && !hides) {
       store_->erase_lost(object);
       Node node = *old;
       const bool returns = node.state == NodeState::kUndeleting && item.kind() != wire::CHANGE_DELETE;

@@ -95,7 +95,7 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
       const auto node = store_->node(FileId{item.file_id()});
       if (node && node->state == NodeState::kUndeleting) continue;
     }
-    announce_item(*server, pair, item, change, command.from_own_line());
+    announce_item(*server, pair, item, change, command);
     // Before other_lsn was told, tombstones were never held.
     if (item.held() && item.kind() == wire::CHANGE_DELETE && command.other_lsn() != 0) has_tombstone(other, item);
   }
@@ -107,24 +107,34 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
   change.outcome.set_count(static_cast<uint64_t>(command.items_size()));
 }
 
+// A checkpoint changes no content. Readers, listings and REPLACE know of a missing version only while it is the announced one.
+bool Catalogue::would_hide_missing(const Node& node, const Pair& pair, wire::ChangeKind kind, Version parent) {
+  if (kind != wire::CHANGE_CHECKPOINT || parent == node.announced) return false;
+  const auto lacking = store_->job(pair.acting, node.id);
+  return lost().contains(node.id) || (lacking && lacking->kind != JobKind::kDelete && lacking->to && lacking->to >= node.announced);
+}
+
 void Catalogue::announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item,
-                              const Change& change, bool from_own_line) {
+                              const Change& change, const wire::Announced& command) {
   FileId id{item.file_id()};
   Version version = from_wire(item.version());
   auto old = store_->node(id);
   if (!old || old->kind != NodeKind::kFile) return;  // Removed by now: its DELETE job is there.
   if (old->pair != pair.id) return;  // It moved away, with all that counts.
   if (version <= old->announced) return;  // Of a file that has come back: its tombstone, told late.
-  if (item.kind() == wire::CHANGE_DELETE) return erase_file(*old, version, Lsn{item.lsn()}, change, {.has_parent = false, .from_own_line = from_own_line});
-  store_->erase_lost(id);
-  Node node = *old;
-  if (node.state == NodeState::kPending || node.state == NodeState::kUndeleting) node.state = NodeState::kLive;
-  node.announced = version;
-  node.size_bytes = item.size_bytes();
-  node.announced_by = server.id;
-  node.announced_lsn = Lsn{item.lsn()};
-  note_attributes(node, item);
-  store_->update_node(*old, node);
+  if (item.kind() == wire::CHANGE_DELETE) return erase_file(*old, version, Lsn{item.lsn()}, change, {.has_parent = false, .from_own_line = command.from_own_line()});
+  const Version parent = from_wire(item.parent());
+  if (!command.keeps_missing() || !would_hide_missing(*old, pair, item.kind(), parent)) {
+    store_->erase_lost(id);
+    Node node = *old;
+    if (node.state == NodeState::kPending || node.state == NodeState::kUndeleting) node.state = NodeState::kLive;
+    node.announced = version;
+    node.size_bytes = item.size_bytes();
+    node.announced_by = server.id;
+    node.announced_lsn = Lsn{item.lsn()};
+    note_attributes(node, item);
+    store_->update_node(*old, node);
+  }
 
   ServerId target = pair.other_half(server.id);
   if (target == kNoServer) return;
@@ -142,7 +152,6 @@ void Catalogue::announce_item(const Server& server, const Pair& pair, const wire
     }
     return;
   }
-  Version parent = from_wire(item.parent());
   queue({.target = target,
          .object = id,
          .kind = kind_of_version(parent),

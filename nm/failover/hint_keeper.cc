@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/hint_store.h"
 #include "nm/replication/hinted_chunks.h"
@@ -327,6 +328,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     item->set_lsn(i < lsns.size() ? number(lsns[i]) : 0);
     item->set_size_bytes(version.size_bytes());
     item->set_kind(version.kind());
+    if (version.kind() == wire::CHANGE_CHECKPOINT) hints->set_keeps_missing(proposer_->all_know(kLevelOfKeptMissing));
     item->set_time_us(version.time_us());
     put_attributes(*item, attributes_of(version));
     uint64_t bytes = hint_record_bytes(version);
