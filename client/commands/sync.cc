@@ -66,6 +66,8 @@ Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedF
   if (location && location->epoch() != 0 && session.options().read_from == ReadFrom::kPrimary) {
     // The listed one may have gone with its server by now: then whatever is the newest.
     for (const Version version : {listed.version, Version{}}) {
+      // It may be a checkpoint of the content before the missing one, and a read of it would not say so.
+      if (version && location->has_lacked() && from_wire(location->lacked()) < version) continue;
       CO_RETURN_IF_ERROR(sink->restart());
       auto again = session.download(path, {.version = version}, sink);
       read = co_await again;

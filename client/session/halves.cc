@@ -176,7 +176,8 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
     }
     bool stale_path = error.code == Code::kNotFound && was_known && !looked_afresh;
     if (!may_pass(error.code) && !stale_path) {
-      if (error.code == Code::kNotFound && question.of_version && answer.location.newest_absent())
+      if (error.code == Code::kNotFound && question.of_version &&
+          (answer.location.newest_absent() || answer.location.has_lacked()))
         co_return fail(Code::kUnavailable, printable(path) + ": " + std::string(kVersionAway));
       auto wording = locations_->refusal(std::move(error), path, answer.location);
       Error refusal = co_await wording;

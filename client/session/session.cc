@@ -412,6 +412,9 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   const Version announced = from_wire(looked->location.announced());
   answer.outdated = !want.version && announced > answer.version;
   if (answer.outdated && looked->location.newest_absent()) answer.newer_away = announced;
+  // A checkpoint that was made since is the newest announced version, and no newer content.
+  const Version lacked = from_wire(looked->location.lacked());
+  if (!want.version && lacked > answer.version) answer.newer_away = lacked;
   co_return answer;
 }
 

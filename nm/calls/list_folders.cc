@@ -68,7 +68,8 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
       for (const Node& child : nodes) {
         if (catalogue_->lost().contains(child.id))
           folder->add_lost(static_cast<uint32_t>(folder->entries_size()));
-        if (child.kind == NodeKind::kFile && is_only_on_other_half(child))
+        const Version lacked = child.kind == NodeKind::kFile ? only_on_other_half(child) : Version{};
+        if (lacked && lacked >= child.announced)
           folder->add_absent(static_cast<uint32_t>(folder->entries_size()));
         *folder->add_entries() = entry(child, child.name, false, user);
         bytes += child.name.size() + child.link_target.size() + kEntryBytes;

@@ -110,14 +110,15 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
     auto job = store_->job(target.id, object);
     if (!job || !job->to || job->kind == JobKind::kDelete || version > job->to) return false;
   } else {
-    const bool hides = command.keeps_missing() && would_hide_missing(*old, store_->pairs[source.pair], item.kind(), behind);
-    if (version > old->announced && !hides) {
-      store_->erase_lost(object);
+    if (version > old->announced) {
       Node node = *old;
+      if (!command.keeps_missing() || !would_hide_missing(object, store_->pairs[source.pair], item.kind())) {
+        store_->erase_lost(object);
+        node.size_bytes = item.size_bytes();
+      }
       const bool returns = node.state == NodeState::kUndeleting && item.kind() != wire::CHANGE_DELETE;
       if (node.state == NodeState::kPending || returns) node.state = NodeState::kLive;
       node.announced = version;
-      node.size_bytes = item.size_bytes();
       node.announced_by = source.id;
       node.announced_lsn = Lsn{item.lsn()};
       if (item.kind() != wire::CHANGE_CHECKPOINT) note_attributes(node, item);

@@ -107,11 +107,11 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
   change.outcome.set_count(static_cast<uint64_t>(command.items_size()));
 }
 
-// A checkpoint changes no content. Readers, listings and REPLACE know of a missing version only while it is the announced one.
-bool Catalogue::would_hide_missing(const Node& node, const Pair& pair, wire::ChangeKind kind, Version parent) {
-  if (kind != wire::CHANGE_CHECKPOINT || parent == node.announced) return false;
-  const auto lacking = store_->job(pair.acting, node.id);
-  return lost().contains(node.id) || (lacking && lacking->kind != JobKind::kDelete && lacking->to && lacking->to >= node.announced);
+// A checkpoint changes no content. By the size and time of a missing version SYNC --back knows a local copy of it.
+bool Catalogue::would_hide_missing(FileId file, const Pair& pair, wire::ChangeKind kind) {
+  if (kind != wire::CHANGE_CHECKPOINT) return false;
+  const auto lacking = store_->job(pair.acting, file);
+  return lost().contains(file) || (lacking && lacking->kind != JobKind::kDelete && lacking->to);
 }
 
 void Catalogue::announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item,
@@ -123,18 +123,17 @@ void Catalogue::announce_item(const Server& server, const Pair& pair, const wire
   if (old->pair != pair.id) return;  // It moved away, with all that counts.
   if (version <= old->announced) return;  // Of a file that has come back: its tombstone, told late.
   if (item.kind() == wire::CHANGE_DELETE) return erase_file(*old, version, Lsn{item.lsn()}, change, {.has_parent = false, .from_own_line = command.from_own_line()});
-  const Version parent = from_wire(item.parent());
-  if (!command.keeps_missing() || !would_hide_missing(*old, pair, item.kind(), parent)) {
+  Node node = *old;
+  if (!command.keeps_missing() || !would_hide_missing(id, pair, item.kind())) {
     store_->erase_lost(id);
-    Node node = *old;
-    if (node.state == NodeState::kPending || node.state == NodeState::kUndeleting) node.state = NodeState::kLive;
-    node.announced = version;
     node.size_bytes = item.size_bytes();
-    node.announced_by = server.id;
-    node.announced_lsn = Lsn{item.lsn()};
     note_attributes(node, item);
-    store_->update_node(*old, node);
   }
+  if (node.state == NodeState::kPending || node.state == NodeState::kUndeleting) node.state = NodeState::kLive;
+  node.announced = version;
+  node.announced_by = server.id;
+  node.announced_lsn = Lsn{item.lsn()};
+  store_->update_node(*old, node);
 
   ServerId target = pair.other_half(server.id);
   if (target == kNoServer) return;
@@ -152,6 +151,7 @@ void Catalogue::announce_item(const Server& server, const Pair& pair, const wire
     }
     return;
   }
+  Version parent = from_wire(item.parent());
   queue({.target = target,
          .object = id,
          .kind = kind_of_version(parent),
@@ -183,7 +183,7 @@ void Catalogue::jobs_done(const wire::JobsDone& command, Change& change) {
   for (const auto& item : command.items()) {
     const FileId file{item.object_id()};
     auto node = item.lost() ? store_->node(file) : std::nullopt;
-    if (node && node->announced <= from_wire(item.to())) {
+    if (node && (node->announced <= from_wire(item.to()) || item.only_checkpoints_since())) {
       store_->put_lost(file, {node->pair, from_wire(item.to()), command.lost_disk(), change.now_us});
     }
     gone += job_done(target->id, item);

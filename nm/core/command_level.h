@@ -18,7 +18,7 @@ inline constexpr uint32_t kLevelOfNewStores = 7;         // RegisterServer.with_
 inline constexpr uint32_t kLevelOfCheckedPasswords = 7;  // SetPassword.of_generation.
 inline constexpr uint32_t kLevelOfSparedReturns = 8;     // Announced.spares_returns.
 inline constexpr uint32_t kLevelOfOwnLines = 8;          // from_own_line.
-inline constexpr uint32_t kLevelOfKeptMissing = 9;       // keeps_missing.
+inline constexpr uint32_t kLevelOfKeptMissing = 9;       // keeps_missing, only_checkpoints_since.
 inline constexpr uint32_t kCommandLevel = kLevelOfKeptMissing;
 
 }  // namespace understudy

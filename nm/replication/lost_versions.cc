@@ -4,9 +4,11 @@
 
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/replication/job_pages.h"
 #include "nm/replication/queue_jobs.h"
 #include "nm/replication/undeletes.h"
+#include "nm/replication/version_pages.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
@@ -100,6 +102,11 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       item->set_bytes(job.bytes);
       item->set_lost(is_lost);
       if (!is_lost) continue;
+      if (!here.deleted() && from_wire(here.head()) > job.to && proposer->all_know(kLevelOfKeptMissing)) {
+        const HeaderPages since(links, source, job.object, job.from, from_wire(here.head()));
+        const auto content = co_await newest_content(since);
+        item->set_only_checkpoints_since(content && *content < job.to);
+      }
       // The name that an UNDELETE gave travels in its version alone.
       if (const auto node = catalogue->node(job.object); node && node->returned_index != 0) {
         wire::NewJob* name = names.Add();
