@@ -69,7 +69,9 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
         if (catalogue_->lost().contains(child.id))
           folder->add_lost(static_cast<uint32_t>(folder->entries_size()));
         const Version lacked = child.kind == NodeKind::kFile ? only_on_other_half(child) : Version{};
-        if (lacked && lacked >= child.announced)
+        // Checkpoints since then have left `announced_by` as it was.
+        if (lacked &&
+            (lacked >= child.announced || child.announced_by != catalogue_->pair(child.pair)->acting))
           folder->add_absent(static_cast<uint32_t>(folder->entries_size()));
         *folder->add_entries() = entry(child, child.name, false, user);
         bytes += child.name.size() + child.link_target.size() + kEntryBytes;

@@ -115,12 +115,12 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
       if (!command.keeps_missing() || !would_hide_missing(object, store_->pairs[source.pair], item.kind())) {
         store_->erase_lost(object);
         node.size_bytes = item.size_bytes();
+        node.announced_by = source.id;
+        node.announced_lsn = Lsn{item.lsn()};
       }
       const bool returns = node.state == NodeState::kUndeleting && item.kind() != wire::CHANGE_DELETE;
       if (node.state == NodeState::kPending || returns) node.state = NodeState::kLive;
       node.announced = version;
-      node.announced_by = source.id;
-      node.announced_lsn = Lsn{item.lsn()};
       if (item.kind() != wire::CHANGE_CHECKPOINT) note_attributes(node, item);
       store_->update_node(*old, node);
     }

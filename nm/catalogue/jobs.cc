@@ -127,12 +127,12 @@ void Catalogue::announce_item(const Server& server, const Pair& pair, const wire
   if (!command.keeps_missing() || !would_hide_missing(id, pair, item.kind())) {
     store_->erase_lost(id);
     node.size_bytes = item.size_bytes();
+    node.announced_by = server.id;
+    node.announced_lsn = Lsn{item.lsn()};
     note_attributes(node, item);
   }
   if (node.state == NodeState::kPending || node.state == NodeState::kUndeleting) node.state = NodeState::kLive;
   node.announced = version;
-  node.announced_by = server.id;
-  node.announced_lsn = Lsn{item.lsn()};
   store_->update_node(*old, node);
 
   ServerId target = pair.other_half(server.id);
