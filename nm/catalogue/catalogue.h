@@ -592,7 +592,7 @@ class Catalogue {
   bool job_done(ServerId target, const wire::JobDone& item);
   void add_jobs(const wire::AddJobs& command, Change& change);
   void announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item, const Change& change, const wire::Announced& command);
-  bool would_hide_missing(FileId file, const Pair& pair, wire::ChangeKind kind);
+  bool has_missing_version(FileId file, const Pair& pair);
   void has_tombstone(ServerId target, const wire::AnnounceItem& item);
   // hints.cc
   void set_durability(const wire::SetDurability& command, Change& change);

@@ -112,7 +112,7 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
   } else {
     if (version > old->announced) {
       Node node = *old;
-      if (!command.keeps_missing() || !would_hide_missing(object, store_->pairs[source.pair], item.kind())) {
+      if (!command.keeps_missing() || item.kind() != wire::CHANGE_CHECKPOINT || !has_missing_version(object, store_->pairs[source.pair])) {
         store_->erase_lost(object);
         node.size_bytes = item.size_bytes();
         node.announced_by = source.id;

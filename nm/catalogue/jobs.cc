@@ -107,9 +107,8 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
   change.outcome.set_count(static_cast<uint64_t>(command.items_size()));
 }
 
-// A checkpoint changes no content. By the size and time of a missing version SYNC --back knows a local copy of it.
-bool Catalogue::would_hide_missing(FileId file, const Pair& pair, wire::ChangeKind kind) {
-  if (kind != wire::CHANGE_CHECKPOINT) return false;
+// Then a checkpoint, which changes no content, leaves that version's size and time: by them SYNC --back knows a local copy of it.
+bool Catalogue::has_missing_version(FileId file, const Pair& pair) {
   const auto lacking = store_->job(pair.acting, file);
   return lost().contains(file) || (lacking && lacking->kind != JobKind::kDelete && lacking->to);
 }
@@ -124,7 +123,7 @@ void Catalogue::announce_item(const Server& server, const Pair& pair, const wire
   if (version <= old->announced) return;  // Of a file that has come back: its tombstone, told late.
   if (item.kind() == wire::CHANGE_DELETE) return erase_file(*old, version, Lsn{item.lsn()}, change, {.has_parent = false, .from_own_line = command.from_own_line()});
   Node node = *old;
-  if (!command.keeps_missing() || !would_hide_missing(id, pair, item.kind())) {
+  if (!command.keeps_missing() || item.kind() != wire::CHANGE_CHECKPOINT || !has_missing_version(id, pair)) {
     store_->erase_lost(id);
     node.size_bytes = item.size_bytes();
     node.announced_by = server.id;

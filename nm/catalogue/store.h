@@ -166,7 +166,7 @@ class CatalogueStore {
   bool has_children(FileId folder);
   // Children with names behind `after`, in order of their bytes.
   std::vector<Node> children(FileId folder, std::string_view after, uint32_t limit);
-  // The same with what a walk needs of them, in a third of the time.
+  // The same with what a walk needs of them.
   struct Name {
     FileId id = kNoFile;
     std::string name;
