@@ -129,9 +129,12 @@ TEST_F(CatalogueCost, FoldersAreWalkedAboutAsCheaplyAsFiles) {
   done(folder("/a"));
   auto search = [&] { EXPECT_TRUE(catalogue_->search("nothing", "", 10).found.empty()); };
   for (uint64_t n = 0; n < kMany; ++n) done(file(fmt::format("/a/f{}", n)));
-  const uint64_t files = cost(search);
+  auto view = [&] { EXPECT_TRUE(catalogue_->view("", 10, "nobody").found.empty()); };
+  const uint64_t files = cost(view);
+  EXPECT_LT(cost(search), files / 2);  // It reads whole rows only of what it finds.
   for (uint64_t n = 0; n < kMany; ++n) done(folder(fmt::format("/b/f{}", n), true));
-  EXPECT_LT(cost(search), 4 * files);
+  EXPECT_LT(cost(view), 4 * files);
+  EXPECT_LT(cost(search), 2 * files);
   done(remove_folder("/b", true));
   EXPECT_LT(cost([&] { EXPECT_EQ(catalogue_->trash(kMany).nodes.size(), kMany); }), 3 * files);
 }
