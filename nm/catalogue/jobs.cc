@@ -107,7 +107,7 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
   change.outcome.set_count(static_cast<uint64_t>(command.items_size()));
 }
 
-// Then a checkpoint, which changes no content, leaves that version's size and time: by them SYNC --back knows a local copy of it.
+// A checkpoint leaves the size and time of such a version in the file's row: by them SYNC --back knows a local copy of it.
 bool Catalogue::has_missing_version(FileId file, const Pair& pair) {
   const auto lacking = store_->job(pair.acting, file);
   return lost().contains(file) || (lacking && lacking->kind != JobKind::kDelete && lacking->to);

@@ -3,15 +3,12 @@
 #include <utility>
 
 #include "common/base/recovered.h"
+#include "common/wire/convert.h"
 
 namespace understudy {
 namespace {
 
 bool is_checkpoint(const wire::VersionRecord& record) { return record.kind() == wire::CHANGE_CHECKPOINT; }
-
-RequestId request_of(const wire::VersionRecord& record) { return {record.request().client(), record.request().sequence()}; }
-
-Version version_of(const wire::VersionRecord& record) { return {Epoch{record.version().epoch()}, record.version().counter()}; }
 
 }  // namespace
 
@@ -19,29 +16,29 @@ RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
   plan_.bring = !target.empty() && target.back().kind() != wire::CHANGE_DELETE;
   plan_.came.resize(target.size());
   for (size_t i = 0; i < target.size(); ++i) {
-    const RequestId request = request_of(target[i]);
+    const RequestId request = from_wire(target[i].request());
     if (request) made_by_.emplace(request, i);
     if (is_checkpoint(target[i]) || target[i].kind() == wire::CHANGE_DELETE) continue;
     contents_.push_back(request);
-    newest_ = version_of(target[i]);
+    newest_ = from_wire(target[i].version());
     if (request && target[i].kind() != wire::CHANGE_UNDELETE) newest_written_ = newest_;
   }
 }
 
 bool RescuePlanner::lets_them_come(const wire::VersionRecord& change) {
   using enum RescuePlan::Onto;
-  const RequestId request = request_of(change);
+  const RequestId request = from_wire(change.request());
   if (next_ == contents_.size()) return false;
   if (request && contents_[next_] == request) {
     ++next_;
     // A rescue names what it overtakes first. Else a client has repeated its request here.
-    return std::exchange(plan_.onto, kItsParent) != kOvertaken || named_ == version_of(*plan_.overtaken);
+    return std::exchange(plan_.onto, kItsParent) != kOvertaken || named_ == from_wire(plan_.overtaken->version());
   }
   if (change.kind() == wire::CHANGE_DELETE) {
     // Whether the file is deleted now, the name node's log says.
     deleted_ = std::exchange(plan_.overtaken, std::nullopt);
     plan_.onto = kTombstone;
-    return version_of(change) < newest_;
+    return from_wire(change.version()) < newest_;
   }
   if (change.kind() == wire::CHANGE_UNDELETE && !request && plan_.onto == kTombstone) {
     // The name node's own, in place of the target's (nm/replication/undeletes.h).
@@ -51,16 +48,16 @@ bool RescuePlanner::lets_them_come(const wire::VersionRecord& change) {
   }
   plan_.overtaken = change;
   plan_.onto = kOvertaken;
-  return !made_by_.contains(request) && version_of(change) < newest_written_;
+  return !made_by_.contains(request) && from_wire(change.version()) < newest_written_;
 }
 
 void RescuePlanner::see(const wire::VersionRecord& change) {
   if (!is_checkpoint(change)) plan_.bring = plan_.bring && lets_them_come(change);
   if (is_checkpoint(change) && plan_.overtaken) {
-    const Version own = version_of(*plan_.overtaken);
+    const Version own = from_wire(plan_.overtaken->version());
     if (change.tag() == recovered_tag(plan_.overtaken->time_us(), own)) named_ = own;
   }
-  for (auto [same, end] = made_by_.equal_range(request_of(change)); same != end; ++same) plan_.came[same->second] = version_of(change);
+  for (auto [same, end] = made_by_.equal_range(from_wire(change.request())); same != end; ++same) plan_.came[same->second] = from_wire(change.version());
 }
 
 }  // namespace understudy
