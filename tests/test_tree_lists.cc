@@ -144,7 +144,11 @@ TEST_F(TreeListsTest, AnothersFileInAFolderIsItsOwnersOnceItIsMoved) {
 
 // The formats that were on disks before: a catalogue of theirs is this one without what came since.
 TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
+  const std::string before_20 =
+      "ALTER TABLE deleted DROP COLUMN missed_epoch; ALTER TABLE deleted DROP COLUMN missed_counter;"
+      "PRAGMA user_version=19;";
   const std::string before_19 =
+      before_20 +
       "DROP TABLE owed_names; DROP INDEX hints_that_expire; DROP INDEX hints_by_keeper; PRAGMA "
       "user_version=18;";
   const std::string before_18 =
@@ -181,8 +185,8 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
   make("/f", NodeKind::kFile, "ben");
   move("/f", "/many/f");
   const Rights before = rights();
-  for (const std::string& back :
-       {before_19, before_18, before_16, before_16 + before_14, before_16 + before_14 + before_12}) {
+  for (const std::string& back : {before_20, before_19, before_18, before_16, before_16 + before_14,
+                                  before_16 + before_14 + before_12}) {
     ASSERT_TRUE(catalogue_->commit());
     catalogue_.reset();
     {

@@ -26,6 +26,7 @@ void put_tombstone(wire::RemovedFile& file, const wire::VersionReply& tombstone,
   file.set_lsn(tombstone.lsn());
   file.set_has_parent(from_wire(tombstone.parent()) && proposer.all_know(kLevelOfWholeRemovals));
   file.set_from_own_line(proposer.all_know(kLevelOfOwnLines));
+  if (proposer.all_know(kLevelOfMissedVersions)) *file.mutable_stands_on() = tombstone.parent();
 }
 
 Task<std::vector<wire::RemovedFile>> delete_files_at(Env& env, Catalogue* catalogue, const Proposer* proposer,

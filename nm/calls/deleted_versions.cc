@@ -18,22 +18,28 @@ constexpr uint32_t kDeletedInPage = 256;
 constexpr auto kHalfAnswersWithin = std::chrono::seconds(2);
 
 // The versions that one epoch makes of a file are numbered without a gap.
-Version version_before(Version tombstone) {
+Version last_version(const DeletedFile& deleted, Version tombstone) {
+  if (deleted.missed) return deleted.missed;
   return tombstone.counter > 1 ? Version{tombstone.epoch, tombstone.counter - 1} : Version{};
 }
 
-// Nothing: it does not answer.
-Task<std::optional<bool>> half_has(ServerLinks* links, std::string server, FileId file, Version version) {
+Task<Result<wire::MemberStatReply>> ask_half(ServerLinks* links, std::string server, FileId file) {
   wire::MemberStatRequest ask;
   ask.set_file_id(number(file));
   auto asking = call_server<wire::MemberStatReply>(links, server, wire::MEMBER_STAT, ask, kHalfAnswersWithin);
-  const auto stat = co_await asking;
-  if (!stat) co_return std::nullopt;
+  co_return co_await asking;
+}
+
+enum class Has : uint8_t { kNo, kBesideItsLine, kYes };
+
+Has half_has(const wire::MemberStatReply& stat, Version version) {
   auto leads_to_it = [version](const wire::VersionNumber& one) {
     return from_wire(one).epoch == version.epoch && from_wire(one) >= version;
   };
-  co_return leads_to_it(stat->head()) || std::ranges::any_of(stat->recent(), leads_to_it) ||
-      std::ranges::any_of(stat->divergent(), leads_to_it);
+  if (leads_to_it(stat.head()) || std::ranges::any_of(stat.recent(), leads_to_it) ||
+      std::ranges::any_of(stat.came_back(), leads_to_it))
+    return Has::kYes;
+  return std::ranges::any_of(stat.divergent(), leads_to_it) ? Has::kBesideItsLine : Has::kNo;
 }
 
 struct DeletedInDoubt {
@@ -42,9 +48,9 @@ struct DeletedInDoubt {
 };
 
 Task<void> ask_about_deleted(ServerLinks* links, std::string server, DeletedInDoubt* one, bool* answers) {
-  const auto has = co_await half_has(links, std::move(server), one->file.file, one->file.version);
-  if (has) one->is_lost = !*has;
-  *answers = *answers && has.has_value();
+  const auto stat = co_await ask_half(links, std::move(server), one->file.file);
+  if (stat) one->is_lost = half_has(*stat, one->file.version) == Has::kNo;
+  *answers = *answers && stat.has_value();
 }
 
 // Nothing: it loses nothing with that disk.
@@ -53,7 +59,7 @@ std::optional<DeletedInDoubt> doubt_of(Catalogue* catalogue, const std::string& 
   const auto [server, pair, other, acting] = catalogue->half(name);
   const auto node = deleted.kind == NodeKind::kFile ? catalogue->deleted_node(deleted.id) : std::nullopt;
   if (pair == nullptr || !node || node->pair != pair->id) return std::nullopt;
-  const LostDeleted file{deleted.id, deleted.path, version_before(node->announced)};
+  const LostDeleted file{deleted.id, deleted.path, last_version(deleted, node->announced)};
   if (other == nullptr || other->replaced) {
     const auto hints = other == nullptr ? std::vector<Hint>() : catalogue->hints(other->id, file.file);
     const bool hinted = !hints.empty() && !hints.front().parent && hints.back().version >= file.version;
@@ -61,14 +67,14 @@ std::optional<DeletedInDoubt> doubt_of(Catalogue* catalogue, const std::string& 
   }
   if (!file.version || catalogue->held_with_hints(other->id, file.file, false) >= file.version)
     return std::nullopt;
-  if (acting == other && node->announced.epoch == pair->epoch)
+  if (acting == other && node->announced.epoch == pair->epoch && !deleted.missed)
     return std::nullopt;  // It deleted the file itself.
   const auto job = catalogue->job(other->id, file.file);
   if (job && job->to) return DeletedInDoubt{file, true};
   // What is missing of these went with an earlier disk, or with one of the pair where they were.
   const bool written_here =
       node->announced_by == kNoServer || node->announced_by == server->id || node->announced_by == other->id;
-  if (!written_here || node->announced.epoch < pair->lost_before) return std::nullopt;
+  if (!written_here || file.version.epoch < pair->lost_before) return std::nullopt;
   return DeletedInDoubt{file, false};
 }
 
@@ -117,16 +123,25 @@ wire::Event lost_event(const LostDeleted& lost, const std::string& server) {
 }
 
 Task<std::string> note_of_older_content(ServerLinks* links, std::string acting, std::string other,
-                                        FileId file, Version tombstone) {
-  const Version last = version_before(tombstone);
+                                        DeletedFile file, Version tombstone) {
+  const Version last = last_version(file, tombstone);
   if (!last) co_return "";
-  const std::optional<bool> here = co_await half_has(links, acting, file, last);
-  if (here.value_or(true)) co_return "";
-  std::optional<bool> there = false;
-  if (!other.empty()) there = co_await half_has(links, other, file, last);
-  if (there.value_or(false)) co_return "";
-  co_return fmt::format("this is an older content: its last version, {}, {}", last.to_string(),
-                        there ? "is lost (see EVENTS)" : "may be on " + other + ", which is away");
+  const auto note = [last](const std::string& where) {
+    return fmt::format("this is an older content: its last version, {}, {}", last.to_string(), where);
+  };
+  const auto here = co_await ask_half(links, acting, file.id);
+  if (!here) co_return "";
+  const Has has = half_has(*here, last);
+  // Behind another tombstone it comes from there (Rescue::find_deleted).
+  if (has == Has::kBesideItsLine && from_wire(here->head()) == tombstone)
+    co_return note("is among its checkpoints");
+  if (has != Has::kNo) co_return "";
+  if (!other.empty()) {
+    const auto there = co_await ask_half(links, other, file.id);
+    if (!there) co_return note("may be on " + other + ", which is away");
+    if (half_has(*there, last) != Has::kNo) co_return "";
+  }
+  co_return note("is lost (see EVENTS)");
 }
 
 }  // namespace understudy

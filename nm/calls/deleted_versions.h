@@ -1,7 +1,7 @@
-// The last version of a deleted file, which UNDELETE is to bring back. The log keeps only the tombstone's
-// number, and a half that takes over deletes the file without that version: so it is asked what it has.
-// Nothing is found where the tombstone is the file's first version of its epoch, for then its number does not
-// tell the one before.
+// The last version of a deleted file, which UNDELETE is to bring back. The log knows it by the tombstone's
+// number, or as the one that the tombstone missed. A half that takes over deletes the file without that
+// version: so it is asked what it has. Nothing is found where a tombstone that missed nothing is the file's
+// first version of its epoch, for then its number does not tell the one before.
 #pragma once
 
 #include <string>
@@ -32,6 +32,6 @@ wire::Event lost_event(const LostDeleted& lost, const std::string& server);
 // What UNDELETE has to say if it is going to bring an older content; else empty. `other` is the half beside
 // `acting`, if that has a disk.
 Task<std::string> note_of_older_content(ServerLinks* links, std::string acting, std::string other,
-                                        FileId file, Version tombstone);
+                                        DeletedFile file, Version tombstone);
 
 }  // namespace understudy

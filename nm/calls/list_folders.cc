@@ -68,10 +68,7 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
       for (const Node& child : nodes) {
         if (catalogue_->lost().contains(child.id))
           folder->add_lost(static_cast<uint32_t>(folder->entries_size()));
-        const Version lacked = child.kind == NodeKind::kFile ? only_on_other_half(child) : Version{};
-        // Checkpoints since then have left `announced_by` as it was.
-        if (lacked &&
-            (lacked >= child.announced || child.announced_by != catalogue_->pair(child.pair)->acting))
+        if (child.kind == NodeKind::kFile && catalogue_->newest_on_other_half(child))
           folder->add_absent(static_cast<uint32_t>(folder->entries_size()));
         *folder->add_entries() = entry(child, child.name, false, user);
         bytes += child.name.size() + child.link_target.size() + kEntryBytes;

@@ -82,14 +82,6 @@ wire::Location NamespaceCalls::location(const Node& node, const std::string& use
   return location;
 }
 
-// The newest announced version that its acting primary lacks; or none.
-Version NamespaceCalls::only_on_other_half(const Node& file) {
-  const auto [pair, acting, other] = catalogue_->halves(file.pair);
-  if (acting == nullptr || other == nullptr || catalogue_->lag(acting->id).jobs == 0) return {};
-  const auto lacking = catalogue_->job(acting->id, file.id);
-  return lacking && lacking->kind != JobKind::kDelete ? lacking->to : Version{};
-}
-
 wire::Location NamespaceCalls::place_of(const Node& node) {
   wire::Location location;
   location.set_file_id(number(node.id));
@@ -106,7 +98,7 @@ wire::Location NamespaceCalls::place_of(const Node& node) {
     // to announce.
     const bool could = catalogue_->made_before(node.id, *pair);
     bool unannounced = location.pending() && could && !other->in_sync;
-    const Version lacked = only_on_other_half(node);
+    const Version lacked = catalogue_->lacked_by_acting(node);
     if (lacked) *location.mutable_lacked() = to_wire(lacked);
     location.set_newest_absent((lacked && lacked >= node.announced) || unannounced);
   }

@@ -159,7 +159,6 @@ class NamespaceCalls {
   wire::Location place_of(const Node& node);
   // What all files of that pair have in common.
   Task<void> until_worth_asking(PairId pair, Instant end);
-  Version only_on_other_half(const Node& file);
   void put_halves(PairId pair, wire::Location* location);
   wire::Durability put_durability(const Node& node, wire::Location* location);
   // For reads by name of what is in the folder that `file` is in, if that is where `path` leads (reads_by_name.cc).

@@ -125,7 +125,8 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
   ended.set_user(user);
   ended.mutable_undelete_end()->set_object_id(object_id);
   const AtWork::Busy busy(&returning_, object_id);
-  Epoch looked_under = deleted.epoch;  // Who made the tombstone has what was before it.
+  const DeletedFile noted = catalogue_->deletion(FileId{object_id}).value_or(DeletedFile{.id = FileId{object_id}});
+  Epoch looked_under = noted.missed ? kNoEpoch : deleted.epoch;  // Who made the tombstone has what it stands on.
   while (true) {
     auto node = catalogue_->node(FileId{object_id});
     const auto buried = node ? std::nullopt : catalogue_->deleted_node(FileId{object_id});
@@ -142,7 +143,8 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
       // One whose disk was given up has nothing of it.
       const std::string may_have = other != nullptr && !other->store_id.empty() ? other->name : "";
       if (std::exchange(looked_under, pair->epoch) != pair->epoch && !second_copy_unknown) {
-        auto looking = note_of_older_content(links_, acting->name, may_have, node->id, deleted);
+        const bool given_up = noted.missed && noted.missed.epoch < pair->lost_before;
+        auto looking = note_of_older_content(links_, acting->name, given_up ? "" : may_have, noted, deleted);
         reply.set_text(co_await looking);
         continue;
       }

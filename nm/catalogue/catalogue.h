@@ -214,6 +214,7 @@ class Catalogue {
     return answered(store_->deleted(after_us, after_id, owner, limit));
   }
   std::optional<DeletedFile> deleted_at(std::string_view path) { return answered(store_->deleted_at(path)); }
+  std::optional<DeletedFile> deletion(FileId id) { return answered(store_->deletion(id)); }
   std::optional<Node> deleted_node(FileId id) { return answered(store_->deleted_node(id)); }
   // The path that it had; empty: it is none of them.
   std::string deleted_path(FileId id) { return answered(store_->deleted_path(id)); }
@@ -413,6 +414,10 @@ class Catalogue {
   // ---- Durability and hints.
   // Of files whose newest version was lost with a disk.
   const std::map<FileId, LostVersion>& lost() const { return store_->lost; }
+  // The newest announced version that the file's acting primary lacks; or none.
+  Version lacked_by_acting(const Node& file);
+  // The same, unless the file was written since.
+  Version newest_on_other_half(const Node& file);
 
   // What is set for a file or folder, and the folder where; 0: nothing is, so the cluster's.
   struct FolderDurability {
@@ -535,7 +540,9 @@ class Catalogue {
   struct Erasing {  // As in wire::RemovedFile.
     bool has_parent;
     bool from_own_line;
+    std::optional<Version> parent;
   };
+  Version missed_by_tombstone(const Node& node, Version parent);
   void erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change, Erasing how);
   void erase_name(const Node& node, const Change& change);
   // removed_folders.cc
@@ -544,7 +551,7 @@ class Catalogue {
   void forget_folders(const wire::ForgetFolders& command, Change& change);
   // deleted.cc
   Status check_not_leaving(std::string_view name);
-  void bury(Node node, Version tombstone, bool has_parent, const Change& change);
+  void bury(Node node, Version tombstone, bool has_parent, Version missed, const Change& change);
   void undelete_intent(const wire::UndeleteIntent& command, Change& change);
   void undelete_end(const wire::UndeleteEnd& command, Change& change);
   void forget_deleted(const wire::ForgetDeleted& command, Change& change);
@@ -592,7 +599,7 @@ class Catalogue {
   bool job_done(ServerId target, const wire::JobDone& item);
   void add_jobs(const wire::AddJobs& command, Change& change);
   void announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item, const Change& change, const wire::Announced& command);
-  bool has_missing_version(FileId file, const Pair& pair);
+  bool keeps_row(const Node& file, bool by_checkpoint);
   void has_tombstone(ServerId target, const wire::AnnounceItem& item);
   // hints.cc
   void set_durability(const wire::SetDurability& command, Change& change);

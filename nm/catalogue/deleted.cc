@@ -30,7 +30,7 @@ std::string path_when_deleted(CatalogueStore& store, const Node& node) {
 }
 
 // Under the path that it had when it was deleted, or its folder was.
-void Catalogue::bury(Node node, Version tombstone, bool has_parent, const Change& change) {
+void Catalogue::bury(Node node, Version tombstone, bool has_parent, Version missed, const Change& change) {
   const std::string deleter = change.user.empty() ? store_->deleter(node.id) : change.user;
   store_->note_deleter(node.id, "");
   // The half that is away may have versions that it never came to announce.
@@ -48,7 +48,7 @@ void Catalogue::bury(Node node, Version tombstone, bool has_parent, const Change
   auto earlier = store_->deleted_at(path);
   const int64_t now_us = earlier ? std::max(change.now_us, earlier->deleted_us + 1) : change.now_us;
   store_->bury_node(node, {.id = node.id, .path = path, .deleted_us = now_us, .deleted_by = deleter,
-                           .owner = node.owner, .size_bytes = node.size_bytes});
+                           .owner = node.owner, .size_bytes = node.size_bytes, .missed = missed});
 }
 
 void Catalogue::undelete_intent(const wire::UndeleteIntent& command, Change& change) {

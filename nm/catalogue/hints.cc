@@ -112,7 +112,7 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
   } else {
     if (version > old->announced) {
       Node node = *old;
-      if (!command.keeps_missing() || item.kind() != wire::CHANGE_CHECKPOINT || !has_missing_version(object, store_->pairs[source.pair])) {
+      if (!keeps_row(node, command.keeps_missing() && item.kind() == wire::CHANGE_CHECKPOINT)) {
         store_->erase_lost(object);
         node.size_bytes = item.size_bytes();
         node.announced_by = source.id;

@@ -107,10 +107,24 @@ void Catalogue::announced(const wire::Announced& command, Change& change) {
   change.outcome.set_count(static_cast<uint64_t>(command.items_size()));
 }
 
-// A checkpoint leaves the size and time of such a version in the file's row: by them SYNC --back knows a local copy of it.
-bool Catalogue::has_missing_version(FileId file, const Pair& pair) {
-  const auto lacking = store_->job(pair.acting, file);
-  return lost().contains(file) || (lacking && lacking->kind != JobKind::kDelete && lacking->to);
+Version Catalogue::lacked_by_acting(const Node& file) {
+  const Pair* pair = this->pair(file.pair);
+  const auto queued = pair == nullptr ? store_->lags.end() : store_->lags.find(pair->acting);
+  if (queued == store_->lags.end() || queued->second.jobs == 0) return {};
+  const auto lacking = job(pair->acting, file.id);
+  return lacking && lacking->kind != JobKind::kDelete ? lacking->to : Version{};
+}
+
+Version Catalogue::newest_on_other_half(const Node& file) {
+  const Version lacked = lacked_by_acting(file);
+  // Checkpoints since then have left `announced_by` as it was.
+  const bool is_newest = lacked && (lacked >= file.announced || file.announced_by != pair(file.pair)->acting);
+  return is_newest ? lacked : Version{};
+}
+
+// A checkpoint leaves the size and time of a missing version in the file's row: by them SYNC --back knows a local copy of it.
+bool Catalogue::keeps_row(const Node& file, bool by_checkpoint) {
+  return by_checkpoint && (lost().contains(file.id) || lacked_by_acting(file));
 }
 
 void Catalogue::announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item,
@@ -121,9 +135,13 @@ void Catalogue::announce_item(const Server& server, const Pair& pair, const wire
   if (!old || old->kind != NodeKind::kFile) return;  // Removed by now: its DELETE job is there.
   if (old->pair != pair.id) return;  // It moved away, with all that counts.
   if (version <= old->announced) return;  // Of a file that has come back: its tombstone, told late.
-  if (item.kind() == wire::CHANGE_DELETE) return erase_file(*old, version, Lsn{item.lsn()}, change, {.has_parent = false, .from_own_line = command.from_own_line()});
+  if (item.kind() == wire::CHANGE_DELETE) {
+    Erasing how{.has_parent = false, .from_own_line = command.from_own_line(), .parent = {}};
+    if (command.tells_parents()) how.parent = from_wire(item.parent());
+    return erase_file(*old, version, Lsn{item.lsn()}, change, how);
+  }
   Node node = *old;
-  if (!command.keeps_missing() || item.kind() != wire::CHANGE_CHECKPOINT || !has_missing_version(id, pair)) {
+  if (!keeps_row(node, command.keeps_missing() && item.kind() == wire::CHANGE_CHECKPOINT)) {
     store_->erase_lost(id);
     node.size_bytes = item.size_bytes();
     node.announced_by = server.id;

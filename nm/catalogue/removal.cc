@@ -59,7 +59,9 @@ void Catalogue::remove_done(const wire::RemoveDone& command, Change& change) {
     if (file.purged()) {
       purge_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change);
     } else {
-      erase_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change, {.has_parent = file.has_parent(), .from_own_line = file.from_own_line()});
+      Erasing how{.has_parent = file.has_parent(), .from_own_line = file.from_own_line(), .parent = {}};
+      if (file.has_stands_on()) how.parent = from_wire(file.stands_on());
+      erase_file(*node, from_wire(file.version()), Lsn{file.lsn()}, change, how);
     }
     ++gone;
     ++size.files;
@@ -70,10 +72,21 @@ void Catalogue::remove_done(const wire::RemoveDone& command, Change& change) {
   change.outcome.set_count(gone);
 }
 
+// The last version of a file that its acting primary lacks as it deletes it; or none.
+Version Catalogue::missed_by_tombstone(const Node& node, Version parent) {
+  if (parent > node.announced) return {};  // It was written since.
+  if (const auto gone = lost().find(node.id); gone != lost().end()) return gone->second.version;
+  return newest_on_other_half(node);
+}
+
 void Catalogue::erase_file(const Node& node, Version tombstone, Lsn lsn, const Change& change, Erasing how) {
   const Pair* pair = this->pair(node.pair);
   ServerId target = pair ? pair->other_half(pair->acting) : kNoServer;
+  const Version missed = how.parent ? missed_by_tombstone(node, *how.parent) : Version{};
   Version from = node.announced;
+  // Nothing goes onto a version that is lost.
+  const auto gone = how.parent ? lost().find(node.id) : lost().end();
+  if (gone != lost().end() && gone->second.version >= from) from = *how.parent < from ? *how.parent : Version{};
   if (how.from_own_line && target != kNoServer) {
     const auto lacking = store_->job(pair->acting, node.id);
     if (lacking && lacking->to && lacking->to >= node.announced) from = lacking->from;
@@ -84,7 +97,7 @@ void Catalogue::erase_file(const Node& node, Version tombstone, Lsn lsn, const C
   // What was promised two machines is to come back from any of them as long as it can be undeleted.
   const bool removal_queued = tombstone && target != kNoServer;
   drop_jobs(node.id, /*but_promised=*/removal_queued);
-  bury(node, tombstone, how.has_parent, change);
+  bury(node, tombstone, how.has_parent, missed, change);
   if (!removal_queued) return;
   queue({.target = target,
          .object = node.id,

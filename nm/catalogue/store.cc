@@ -145,6 +145,9 @@ const char* const kSteps[] = {
     "  sequence INTEGER NOT NULL, at_once INTEGER NOT NULL, about INTEGER NOT NULL, since_us INTEGER NOT NULL);"
     "CREATE INDEX hints_that_expire ON hints(target, created_us) WHERE sync = 0;"
     "CREATE INDEX hints_by_keeper ON hints(name_node)",
+    // 20: the last version of a deleted file, if its tombstone does not stand on that.
+    "ALTER TABLE deleted ADD COLUMN missed_epoch INTEGER NOT NULL DEFAULT 0;"
+    "ALTER TABLE deleted ADD COLUMN missed_counter INTEGER NOT NULL DEFAULT 0",
 };
 constexpr uint64_t kFormat = 1 + std::size(kSteps);
 

@@ -197,6 +197,8 @@ class CatalogueStore {
   std::optional<Node> deleted_node(FileId id);
   // The last one deleted under that path.
   std::optional<DeletedFile> deleted_at(std::string_view path);
+  // What was noted of it, also while it is being deleted or brought back.
+  std::optional<DeletedFile> deletion(FileId id);
   // Newest first, behind (after_us, after_id) if that is not (0, 0); of `owner` unless empty.
   std::vector<DeletedFile> deleted(int64_t after_us, FileId after_id, std::string_view owner, uint32_t limit);
   std::optional<int64_t> oldest_deleted_us();
@@ -323,7 +325,6 @@ class CatalogueStore {
   void write_nodes(Which which);
   void write_deletions(Which which);
   void hide(const Node& node);
-  std::optional<DeletedFile> deletion(FileId id);
   void forget_deletion(FileId id) { deletions_[id].reset(); }
   uint64_t count_jobs() const;
   void forget_waiting();

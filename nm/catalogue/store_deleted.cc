@@ -8,6 +8,7 @@ namespace {
 
 // While it returns, its row stays for the case that it cannot.
 #define BURIED "EXISTS (SELECT 1 FROM nodes WHERE nodes.id = deleted.id AND state = 3) "
+#define DELETED_COLUMNS "id, path, deleted_us, deleted_by, owner, size_bytes, missed_epoch, missed_counter"
 
 DeletedFile deleted_of(const SqliteStatement& row) {
   DeletedFile deleted;
@@ -17,6 +18,7 @@ DeletedFile deleted_of(const SqliteStatement& row) {
   deleted.deleted_by = row.column_bytes(3);
   deleted.owner = row.column_bytes(4);
   deleted.size_bytes = row.column_uint64(5);
+  deleted.missed = {Epoch{row.column_uint64(6)}, row.column_uint64(7)};
   return deleted;
 }
 
@@ -24,8 +26,7 @@ DeletedFile deleted_of(const SqliteStatement& row) {
 
 std::optional<DeletedFile> CatalogueStore::deletion(FileId id) {
   if (auto known = deletions_.find(id); known != deletions_.end()) return known->second;
-  auto find =
-      db_->statement("SELECT id, path, deleted_us, deleted_by, owner, size_bytes FROM deleted WHERE id = ?1");
+  auto find = db_->statement("SELECT " DELETED_COLUMNS " FROM deleted WHERE id = ?1");
   find.bind(number(id));
   if (!step(find)) return std::nullopt;
   return deleted_of(find);
@@ -69,10 +70,10 @@ void CatalogueStore::write_deletions(Which which) {
         .bind_text(file.path)
         .bind(static_cast<uint64_t>(file.deleted_us))
         .bind_text(file.deleted_by);
-    put.bind_text(file.owner).bind(file.size_bytes);
+    put.bind_text(file.owner).bind(file.size_bytes).bind(number(file.missed.epoch)).bind(file.missed.counter);
   };
   if (!error_ && !noted.empty())
-    note(db_->insert_rows("INSERT OR REPLACE INTO deleted ROWS", 6, noted.size(), bind));
+    note(db_->insert_rows("INSERT OR REPLACE INTO deleted ROWS", 8, noted.size(), bind));
   std::erase_if(deletions_, is_written);
   deleted_paths_.clear();
 }
@@ -107,9 +108,8 @@ std::optional<Node> CatalogueStore::dig_up_node(FileId id) {
 std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path) {
   if (deleted_paths_.contains(path)) settle();
   while (true) {
-    auto find = db_->statement(
-        "SELECT id, path, deleted_us, deleted_by, owner, size_bytes FROM deleted WHERE path = ?1 AND " BURIED
-        "ORDER BY deleted_us DESC, id DESC LIMIT 1");
+    auto find = db_->statement("SELECT " DELETED_COLUMNS " FROM deleted WHERE path = ?1 AND " BURIED
+                               "ORDER BY deleted_us DESC, id DESC LIMIT 1");
     find.bind_text(path);
     if (!step(find)) return std::nullopt;
     auto found = deleted_of(find);
@@ -122,9 +122,9 @@ std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_
                                                  uint32_t limit) {
   auto find =
       settled(fmt::format(
-          "SELECT id, path, deleted_us, deleted_by, owner, size_bytes, 1, 1 FROM deleted WHERE path <> '' "
+          "SELECT " DELETED_COLUMNS ", 1, 1 FROM deleted WHERE path <> '' "
           "AND " BURIED "AND (deleted_us, id) < (?1, ?2) {0} "
-          "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 2, files FROM trashed "
+          "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 0, 0, 2, files FROM trashed "
           "WHERE fate = 1 AND (removed_us, folder) < (?1, ?2) {0} ORDER BY 3 DESC, 1 DESC LIMIT ?4",
           owner.empty() ? "" : "AND owner = ?3"));
   const bool first = after_us == 0;
@@ -134,8 +134,8 @@ std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_
   std::vector<DeletedFile> found;
   while (step(find)) {
     found.push_back(deleted_of(find));
-    found.back().kind = static_cast<NodeKind>(find.column_uint64(6));
-    found.back().files = find.column_uint64(7);
+    found.back().kind = static_cast<NodeKind>(find.column_uint64(8));
+    found.back().files = find.column_uint64(9);
   }
   return found;
 }

@@ -69,6 +69,7 @@ struct DeletedFile {
   uint64_t size_bytes = 0;
   NodeKind kind = NodeKind::kFile;
   uint64_t files = 1;
+  Version missed{};  // Its last version, if who deleted it lacked that: it was lost, or on the other half alone.
 };
 
 struct TreeSize {

@@ -19,6 +19,7 @@ inline constexpr uint32_t kLevelOfCheckedPasswords = 7;  // SetPassword.of_gener
 inline constexpr uint32_t kLevelOfSparedReturns = 8;     // Announced.spares_returns.
 inline constexpr uint32_t kLevelOfOwnLines = 8;          // from_own_line.
 inline constexpr uint32_t kLevelOfKeptMissing = 9;       // keeps_missing, only_checkpoints_since.
-inline constexpr uint32_t kCommandLevel = kLevelOfKeptMissing;
+inline constexpr uint32_t kLevelOfMissedVersions = 10;   // RemovedFile.stands_on, Announced.tells_parents.
+inline constexpr uint32_t kCommandLevel = kLevelOfMissedVersions;
 
 }  // namespace understudy

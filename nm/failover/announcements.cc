@@ -155,6 +155,7 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->mutable_items()->Swap(request.mutable_items());
   announced->set_spares_returns(!deleted.empty() && proposer_->all_know(kLevelOfSparedReturns));
   announced->set_from_own_line(!deleted.empty() && proposer_->all_know(kLevelOfOwnLines));
+  announced->set_tells_parents(!deleted.empty() && proposer_->all_know(kLevelOfMissedVersions));
   const bool checkpoints = std::ranges::any_of(
       announced->items(), [](const auto& item) { return item.kind() == wire::CHANGE_CHECKPOINT; });
   announced->set_keeps_missing(checkpoints && proposer_->all_know(kLevelOfKeptMissing));
