@@ -68,8 +68,19 @@ TEST(RescuePlan, WhatWasWrittenBeforeIsOvertaken) {
   EXPECT_EQ(text(plan_rescue({first, named}, later)), "bring - - onto 20");
   EXPECT_EQ(text(plan_rescue({first, named, record(3, 2, 'w', 7)}, later)), "bring 3.2 - past 20");
   EXPECT_EQ(text(plan_rescue({first, record(3, 1, 'w', 22)}, later)), "beside - -");
-  // A client's request was carried out on both halves.
-  EXPECT_EQ(text(plan_rescue({first, record(1, 3, 'w', 7)}, later)), "beside 1.3 -");
+}
+
+TEST(RescuePlan, ARequestThatBothCarriedOutStopsNothingNewer) {
+  const Records later = {record(1, 2, 'w', 6), record(1, 3, 'w', 7), record(3, 1, 'w', 9)};
+  const auto own = record(2, 1, 'w', 20), repeated = record(2, 2, 'w', 7);
+  auto named = record(4, 1, 'c', 0);
+  named.set_tag(recovered_tag(repeated.time_us(), {Epoch{2}, 2}));
+  EXPECT_EQ(text(plan_rescue({own, repeated}, later)), "bring - 2.2 - onto 7");
+  EXPECT_TRUE(plan_rescue({own, repeated}, later).passes_some);
+  EXPECT_EQ(text(plan_rescue({own, record(2, 2, 'w', 6)}, later)), "bring 2.2 - - onto 6");
+  EXPECT_EQ(text(plan_rescue({repeated, named, record(4, 2, 'w', 6)}, later)), "bring 4.2 2.2 - past 7");
+  EXPECT_EQ(text(plan_rescue({own, record(2, 2, 'w', 9)}, later)), "beside - - 2.2");
+  EXPECT_EQ(text(plan_rescue({own, record(4, 1, 'w', 7)}, later)), "beside - 4.1 -");
 }
 
 TEST(RescuePlan, AnOlderDeletionStopsNothing) {

@@ -162,6 +162,8 @@ Task<Status> run_info(Shell* shell, Command command) {
   }
 
   const wire::NameRecord& name = copies.location().name();  // With the whole access list.
+  const wire::VersionNumber& lacked = copies.location().lacked();
+  const bool is_missing = from_wire(lacked) > from_wire(stat.version());
   if (shell->out.json()) {
     Json object;
     object.text("path", path).text("owner", name.owner()).text("id", fmt::format("{:016x}", location.file_id()));
@@ -177,6 +179,7 @@ Task<Status> run_info(Shell* shell, Command command) {
     object.text("pair", location.pair()).list("copies", copy_objects(copies));
     object.text("durability", durability_name(location.durability())).text("durability_from", location.durability_from());
     object.text("version_durability", durability_name(stat.durability())).texts("checkpoints", tags_of(stat));
+    object.text("missing_version", is_missing ? version_text(lacked) : "");
     object.text("lost_version", copies.has_lost() ? version_text(copies.lost().version()) : "");
     object.text("lost_with", copies.lost().disk().server()).time("lost_at", copies.lost().disk().time_us());
     object.text("lost_disk", copies.lost_disk().server()).time("lost_disk_at", copies.lost_disk().time_us());
@@ -209,6 +212,9 @@ Task<Status> run_info(Shell* shell, Command command) {
   for (const auto& copy : copies.copies()) line("copy", copy_line(copy));
   line("durability", fmt::format("{}; version {}: {}", durability_text(location), version_text(stat.version()),
                                  durability_name(stat.durability())));
+  if (is_missing) {
+    line("missing", fmt::format("version {} is not on the acting primary, and comes back if the other half has it", version_text(lacked)));
+  }
   if (copies.has_lost()) {
     line("lost", fmt::format("version {} was lost on the disk of {} ({}); the newest is version {} now",
                              version_text(copies.lost().version()), copies.lost().disk().server(),

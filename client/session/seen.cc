@@ -98,6 +98,10 @@ Task<void> Seen::answered(Answer answer) {
   if (before && number(before.epoch) < answer.epoch && !same_line)
     file.unsure = std::max(file.unsure, before);
   if (answer.version > before) file = {.newest = answer.version, .in_line_under = 0, .unsure = file.unsure};
+  if (answer.missing > file.unsure && answer.certain) {
+    note_(fmt::format("note: version {} of {} is missing on the acting primary; {}",
+                      answer.missing.to_string(), printable(answer.path), what_now(answer, answer.missing)));
+  }
   if (!file.unsure || !answer.certain) co_return;
   const Version missed = std::exchange(file.unsure, {});
   std::optional<bool> lacks = true;

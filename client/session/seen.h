@@ -36,6 +36,8 @@ class Seen {
     std::string
         now;  // What the user is given, in words: "this is version 9.1"; empty: by version and parent.
     bool certain = true;  // By the acting primary.
+    Version
+        missing{};  // Newer than what it shows or builds on. The user is told, also without having seen it.
   };
   // Tells the user of what the session saw and the answer lacks.
   Task<void> answered(Answer answer);

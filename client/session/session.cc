@@ -31,6 +31,13 @@ ReadAnswer read_answer(const wire::ReadReply& reply) {
   return answer;
 }
 
+// The announced version that the acting primary lacks, if it is newer than `base`, or `base` is a checkpoint made since.
+Version missing_behind(const wire::Location& location, Version base) {
+  const Version lacked = from_wire(location.lacked());
+  const bool is_checkpoint = location.newest_absent() && base == from_wire(location.announced()) && base > lacked;
+  return base && (lacked > base || is_checkpoint) ? lacked : Version{};
+}
+
 }  // namespace
 
 Session::Session(Env& env, SessionOptions options)
@@ -61,21 +68,24 @@ Task<Result<wire::VersionReply>> Session::change_file(ActingPrimary::Call call) 
   reply.set_file_id(answer->location.file_id());
   // A checkpoint changes nothing.
   const bool names = call_type == wire::CHECKPOINT;
-  auto comparing = changed(
-      path, reply, names ? "the checkpoint names version " + from_wire(reply.version()).to_string() : "");
+  const bool builds_on_parent = call_type == wire::APPEND || call_type == wire::UNDO;
+  const Version base = names ? from_wire(reply.version()) : builds_on_parent ? from_wire(reply.parent()) : Version{};
+  auto comparing = changed(path, reply, names ? "the checkpoint names version " + from_wire(reply.version()).to_string() : "",
+                           missing_behind(answer->location, base));
   co_await comparing;
   co_return reply;
 }
 
 // Every answer about a version that this session made comes by here.
-Task<void> Session::changed(std::string path, wire::VersionReply reply, std::string now) {
+Task<void> Session::changed(std::string path, wire::VersionReply reply, std::string now, Version missing) {
   primary_.written(reply.file_id());
   return seen_.answered({.path = std::move(path),
                          .file_id = reply.file_id(),
                          .epoch = std::max(reply.epoch(), reply.version().epoch()),
                          .version = from_wire(reply.version()),
                          .parent = from_wire(reply.parent()),
-                         .now = std::move(now)});
+                         .now = std::move(now),
+                         .missing = missing});
 }
 
 // Whatever is answered but a version that is new enough: ask as ever.
@@ -157,6 +167,7 @@ Task<Result<ReplyMessage>> Session::look_at(std::string path, wire::MessageType 
     if constexpr (requires { message.entries(); }) {
       of_newest = !from_wire(request.before());
       if (message.entries_size() > 0) answer.version = from_wire(message.entries(0).version());
+      answer.missing = missing_behind(location, answer.version);
     }
     if constexpr (requires { request.tag(); }) of_newest = request.tag().empty();
   }
@@ -486,7 +497,8 @@ Task<Result<Session::Edit>> Session::edit_open(std::string path, uint64_t senten
                                    .file_id = edit.location.file_id(),
                                    .epoch = edit.location.epoch(),
                                    .version = version,
-                                   .now = "this sentence is of version " + version.to_string()});
+                                   .now = "this sentence is of version " + version.to_string(),
+                                   .missing = missing_behind(edit.location, version)});
   co_await comparing;
   co_return edit;
 }

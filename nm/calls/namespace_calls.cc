@@ -100,7 +100,7 @@ wire::Location NamespaceCalls::place_of(const Node& node) {
     bool unannounced = location.pending() && could && !other->in_sync;
     const Version lacked = catalogue_->lacked_by_acting(node);
     if (lacked) *location.mutable_lacked() = to_wire(lacked);
-    location.set_newest_absent((lacked && lacked >= node.announced) || unannounced);
+    location.set_newest_absent((lacked && catalogue_->newest_on_other_half(node)) || unannounced);
   }
   return location;
 }

@@ -1,5 +1,6 @@
 #include "nm/core/rescue_plan.h"
 
+#include <algorithm>
 #include <utility>
 
 #include "common/base/recovered.h"
@@ -29,10 +30,12 @@ bool RescuePlanner::lets_them_come(const wire::VersionRecord& change) {
   using enum RescuePlan::Onto;
   const RequestId request = from_wire(change.request());
   if (next_ == contents_.size()) return false;
-  if (request && contents_[next_] == request) {
+  // A rescue names what it overtakes first. Else a client has repeated its request here.
+  const bool in_turn = plan_.onto != kOvertaken || named_ == from_wire(plan_.overtaken->version());
+  if (request && contents_[next_] == request && in_turn) {
     ++next_;
-    // A rescue names what it overtakes first. Else a client has repeated its request here.
-    return std::exchange(plan_.onto, kItsParent) != kOvertaken || named_ == from_wire(plan_.overtaken->version());
+    plan_.onto = kItsParent;
+    return true;
   }
   if (change.kind() == wire::CHANGE_DELETE) {
     // Whether the file is deleted now, the name node's log says.
@@ -48,7 +51,13 @@ bool RescuePlanner::lets_them_come(const wire::VersionRecord& change) {
   }
   plan_.overtaken = change;
   plan_.onto = kOvertaken;
-  return !made_by_.contains(request) && from_wire(change.version()) < newest_written_;
+  if (made_by_.contains(request)) {
+    const auto same = std::find(contents_.begin() + static_cast<ptrdiff_t>(next_), contents_.end() - 1, request);
+    if (same == contents_.end() - 1) return false;  // Nothing newer is left to come.
+    contents_.erase(same);
+    plan_.passes_some = true;
+  }
+  return from_wire(change.version()) < newest_written_;
 }
 
 void RescuePlanner::see(const wire::VersionRecord& change) {

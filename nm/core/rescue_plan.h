@@ -23,6 +23,8 @@ struct RescuePlan {
   // What the next one to come goes onto.
   enum class Onto : uint8_t { kItsParent, kOvertaken, kTombstone };
   Onto onto = Onto::kItsParent;
+  // A request was carried out on both halves, and out of turn here: those that come are not each the parent of the next.
+  bool passes_some = false;
 };
 
 // The file stood still at the acting primary if nothing happened there but checkpoints, which change no content,

@@ -27,8 +27,27 @@ Task<void> LostDisks::name(std::string acting, std::string replaced) {
   }
 }
 
+// Once in an epoch. Else STATUS and REPLACE would count versions as on the absent disk alone that are not.
+Task<void> LostDisks::count_exactly() {
+  while (true) {
+    auto pause = sleep_for(env_, kDisksLookedAtEvery);
+    co_await pause;
+    for (const PairId id : catalogue_->pair_ids()) {
+      const auto [pair, acting, other] = catalogue_->halves(id);
+      if (acting == nullptr || other == nullptr || !other->failed || other->replaced ||
+          counted_in_[id] == pair->epoch)
+        continue;
+      if (catalogue_->lag(acting->id).files == 0 || !monitor_->serving(pair->name)) continue;
+      const Epoch epoch = pair->epoch;
+      if (co_await settle_held(env_, catalogue_, proposer_, links_, acting->name)) counted_in_[id] = epoch;
+    }
+  }
+}
+
 // Where a disk was given up before anybody acted who could say what it alone had.
 Task<void> LostDisks::run() {
+  TaskGroup counting(env_.executor);
+  counting.spawn(count_exactly());
   while (true) {
     auto pause = sleep_for(env_, kDisksLookedAtEvery);
     co_await pause;

@@ -70,7 +70,41 @@ Task<void> look_for(ServerLinks* links, std::string source, std::string other, J
   found->is_lost = there && !holds(*there, job.to);
 }
 
+wire::JobDone* end_versions(const Job& job, wire::Command* command) {
+  auto* item = command->mutable_jobs_done()->add_items();
+  item->set_object_id(number(job.object));
+  *item->mutable_to() = to_wire(job.to);
+  item->set_newest_lsn(number(job.newest_lsn));
+  item->set_bytes(job.bytes);
+  return item;
+}
+
 }  // namespace
+
+Task<Status> settle_held(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string acting) {
+  const auto [server, pair, other, acts] = catalogue->half(acting);
+  if (pair == nullptr) co_return fail(Code::kInternal, acting + " is unknown");
+  const Epoch epoch = pair->epoch;
+  for (JobPages pages(env, catalogue, server->id);;) {
+    std::vector<Job> page = co_await pages.next();
+    if (page.empty()) co_return Status{};
+    // A job of a comparison says what was looked up.
+    std::erase_if(page, [](const Job& job) { return !job.to || job.kind == JobKind::kDelete || job.kind == JobKind::kSync; });
+    std::vector<LookedFor> found(page.size());
+    TaskGroup looking(env.executor);
+    for (size_t i = 0; i < page.size(); ++i) looking.spawn(look_for(links, acting, "", page[i], &found[i]));
+    co_await looking.join();
+    wire::Command ended;
+    ended.mutable_jobs_done()->set_target(acting);
+    for (size_t i = 0; i < page.size(); ++i) {
+      CO_ASSIGN_OR_RETURN(const auto here, std::move(found[i].here));
+      if (is_in_line(half_view(here), page[i].to)) end_versions(page[i], &ended);
+    }
+    const Pair* now = catalogue->half(acting).pair;
+    if (now == nullptr || now->epoch != epoch) co_return fail(Code::kStaleEpoch, "another epoch has begun");
+    if (ended.jobs_done().items_size() > 0) CO_RETURN_IF_ERROR(co_await proposer->propose(std::move(ended)));
+  }
+}
 
 Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
                          bool gone) {
@@ -95,11 +129,7 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       const Job& job = page[i];
       const bool is_lost = found[i].is_lost;
       CO_ASSIGN_OR_RETURN(auto here, std::move(found[i].here));
-      auto* item = ended.mutable_jobs_done()->add_items();
-      item->set_object_id(number(job.object));
-      *item->mutable_to() = to_wire(job.to);
-      item->set_newest_lsn(number(job.newest_lsn));
-      item->set_bytes(job.bytes);
+      auto* item = end_versions(job, &ended);
       item->set_lost(is_lost);
       if (!is_lost) continue;
       if (!here.deleted() && from_wire(here.head()) > job.to && proposer->all_know(kLevelOfKeptMissing)) {

@@ -20,6 +20,9 @@ struct Job;
 Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
                          bool gone);
 
+// Ends the jobs of the acting primary for versions that it has: the failover came before its confirmation.
+Task<Status> settle_held(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string acting);
+
 // STALE_EPOCH, so that the client asks again: the acting primary of that pair has lost a version of the file that is promised as a hint. No other hint
 // fits behind that one, so no sync write of the file can be confirmed while the other half is away.
 Status check_hints_fit(Catalogue* catalogue, PairId pair, FileId file);

@@ -5,6 +5,7 @@
 #include "common/base/log.h"
 #include "common/wire/moves.pb.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/queue_jobs.h"
 #include "nm/replication/rescue.h"
 #include "nm/servers/partition_orders.h"
 #include "nm/servers/server_calls.h"

@@ -12,7 +12,6 @@
 namespace understudy {
 namespace {
 
-constexpr uint32_t kFilesInPage = 2000;
 constexpr auto kSoon = std::chrono::milliseconds(300);  // A user waits meanwhile.
 constexpr int kAttempts = 3;  // The file may change at the acting primary while it is being brought.
 
@@ -81,6 +80,24 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
   co_return co_await keep_rest_beside(std::move(source), ahead.file, &versions);
 }
 
+Task<Status> Rescue::bring_from_beside(std::string source, FileId file, Version oldest, Version newest) {
+  const auto node = catalogue_->node(file);
+  if (!node || node->state != NodeState::kLive) co_return Status{};
+  // Something newer is missing, and the file is to say so.
+  if (catalogue_->lost().contains(file) || catalogue_->lacked_by_acting(*node) > newest) co_return Status{};
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(file));
+  CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links_, source, wire::MEMBER_STAT, ask));
+  CO_ASSIGN_OR_RETURN(const auto first, co_await fetch_version(links_, target_, file, oldest));
+  const Version common = from_wire(first.parent()), head = from_wire(stat.head());
+  HeaderPages beside(links_, target_, file, common, newest);
+  CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await beside.all());
+  const HeaderPages line(links_, source, file, common, head);
+  CO_ASSIGN_OR_RETURN(RescuePlan plan, co_await make_plan(line, &versions, /*damage_may_pass=*/false));
+  if (!plan.bring) co_return Status{};
+  co_return co_await bring(std::move(source), *node, head, &versions, std::move(plan));
+}
+
 Task<Status> Rescue::keep_all_beside(std::string source, Ahead ahead) {
   fates_.clear();
   HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
@@ -138,20 +155,24 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   Headers to_come;
   Version last;  // The newest content that is yet to come.
   size_t contents = 0;
+  bool behind_own = plan.onto == kItsParent && !plan.passes_some;  // The content before is the newest when its turn comes.
   for (size_t i = 0; i < versions->size(); ++i) {
     const wire::VersionRecord& header = (*versions)[i];
     if (plan.came[i]) {
       came[from_wire(header.version())] = plan.came[i];
-      if (header.kind() != wire::CHANGE_CHECKPOINT && contents == 0) to_come.clear();  // Checkpoints, as below.
+      if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
+      if (contents == 0) to_come.clear();  // Checkpoints, as below.
+      if (contents > 0) behind_own = false;
       continue;
     }
     // Such a checkpoint would name another content. So it goes beside the line.
-    const bool misplaced = plan.onto != kItsParent && contents == 0 && header.kind() == wire::CHANGE_CHECKPOINT;
+    const bool misplaced = !behind_own && header.kind() == wire::CHANGE_CHECKPOINT;
     if (misplaced || header.kind() == wire::CHANGE_DELETE) continue;
     to_come.push_back(&header);
     if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
     last = from_wire(header.version());
     ++contents;
+    behind_own = true;
   }
   // The older ones are hidden for a while only, so no chunks travel in that time.
   Headers ahead = contents > 1 ? to_come : Headers();
@@ -173,13 +194,13 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
         *whole.mutable_undo_target() = to_wire(target->second);
       }
       // It is no append to that one, and no edit of it.
-      if (const auto onto = std::exchange(plan.onto, kItsParent); onto != kItsParent) {
+      const bool is_content = whole.kind() != wire::CHANGE_CHECKPOINT;
+      if (const auto onto = std::exchange(plan.onto, kItsParent); onto != kItsParent || (is_content && plan.passes_some)) {
         whole.set_kind(onto == kTombstone ? wire::CHANGE_UNDELETE : wire::CHANGE_PUT);
         whole.clear_undo_target();
         whole.clear_edit_record();
         whole.clear_tag();
       }
-      const bool is_content = whole.kind() != wire::CHANGE_CHECKPOINT;
       auto fate = co_await bring_one(source, node, head, std::move(whole), version < last);
       if (!fate) co_return std::unexpected(as_passing(node.id, fate.error()));
       head = fate->as;
@@ -343,70 +364,6 @@ Task<Result<size_t>> Rescue::keep_beside(std::string from, std::string to, Versi
   auto kept = co_await call_server<wire::KeepAsideReply>(links_, to, wire::KEEP_ASIDE, request);
   if (!kept) co_return std::unexpected(as_passing(FileId{request.versions(0).file_id()}, kept.error()));
   co_return some.size();
-}
-
-Task<Result<Rescue::AsideFiles>> Rescue::list_aside(std::string server) {
-  AsideFiles files;
-  wire::ListAsideRequest request;
-  request.set_limit(kFilesInPage);
-  while (true) {
-    CO_ASSIGN_OR_RETURN(auto page, co_await call_server<wire::ListAsideReply>(links_, server, wire::LIST_ASIDE, request));
-    for (const auto& file : page.files()) {
-      request.set_after_file_id(file.file_id());
-      for (const auto& version : file.versions()) files[file.file_id()].push_back(from_wire(version));
-    }
-    if (!page.more() || page.files_size() == 0) co_return files;
-  }
-}
-
-Task<void> Rescue::copy_aside_of(std::string from, std::string to, FileId file, std::vector<Version> versions,
-                                 std::unique_ptr<LineWindow::Share> share, Status* reached) {
-  for (Version version : versions) {
-    auto whole = co_await fetch_version(links_, from, file, version);
-    Result<size_t> copied = 0;
-    if (whole) {
-      copied = co_await keep_beside(from, to, VersionRecords(1, *whole));
-    } else {
-      copied = std::unexpected(whole.error());
-    }
-    if (copied) continue;
-    share->failed();
-    if (copied.error().code == Code::kUnavailable) {
-      *reached = std::unexpected(copied.error());
-      co_return;
-    }
-    // It is readable where it is; a later comparison tries again.
-    log_warning("kept on " + from + " only: version " + version.to_string() + ": " + copied.error().to_string());
-  }
-}
-
-// Several files at once: each takes two round trips and a sync.
-Task<Status> Rescue::copy_aside(Env& env, LineWindow* line, std::string from, std::string to, AsideFiles has, AsideFiles known) {
-  Status reached;
-  TaskGroup copying(env.executor);
-  for (auto& [file, versions] : has) {
-    std::vector<Version>& there = known[file];
-    std::ranges::sort(there);
-    std::erase_if(versions, [&](Version version) { return std::ranges::binary_search(there, version); });
-    if (versions.empty()) continue;
-    auto share = co_await line->take(kBytesGuess);
-    if (!reached) break;
-    copying.spawn(copy_aside_of(from, to, FileId{file}, std::move(versions), std::move(share), &reached));
-  }
-  co_await copying.join();
-  co_return reached;
-}
-
-Task<Status> Rescue::even_out(Env& env, LineWindow* line, std::string source) {
-  auto here = co_await call_server<wire::DigestReply>(links_, source, wire::DIGEST, wire::DigestRequest());
-  if (!here) co_return std::unexpected(here.error());
-  auto there = co_await call_server<wire::DigestReply>(links_, target_, wire::DIGEST, wire::DigestRequest());
-  if (!there) co_return std::unexpected(there.error());
-  if (here->aside() == there->aside()) co_return Status{};
-  CO_ASSIGN_OR_RETURN(AsideFiles at_source, co_await list_aside(source));
-  CO_ASSIGN_OR_RETURN(AsideFiles at_target, co_await list_aside(target_));
-  CO_RETURN_IF_ERROR(co_await copy_aside(env, line, source, target_, at_source, at_target));
-  co_return co_await copy_aside(env, line, target_, source, std::move(at_target), std::move(at_source));
 }
 
 }  // namespace understudy

@@ -11,7 +11,6 @@
 #include <vector>
 
 #include "common/env/env.h"
-#include "common/env/line_window.h"
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/core/rescue_plan.h"
@@ -45,8 +44,10 @@ class Rescue {
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
   // The same where none of them can be the newest again. `source` may be any half, of another pair too. fates() then tells of these alone.
   Task<Status> keep_all_beside(std::string source, Ahead ahead);
-  // Versions that are set aside on one half only, to the other one too.
-  Task<Status> even_out(Env& env, LineWindow* line, std::string source);
+  // As bring_back(), for versions that the target has set aside, from `oldest` to `newest`. They stay where they are. `source` may be the target.
+  Task<Status> bring_from_beside(std::string source, FileId file, Version oldest, Version newest);
+  // Beside the line of `to`, with their chunks: how many from the first on, and at least that one.
+  Task<Result<size_t>> keep_beside(std::string from, std::string to, VersionRecords records);
   // What a version of unknown size counts for on a line.
   static constexpr uint64_t kBytesGuess = 64 << 10;
 
@@ -68,7 +69,6 @@ class Rescue {
 
  private:
   using Headers = std::vector<const wire::VersionRecord*>;
-  using AsideFiles = std::map<uint64_t, std::vector<Version>>;
 
   // `versions` outlives it, here and below.
   Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass);
@@ -87,12 +87,6 @@ class Rescue {
   // With what the record holds, or names and was carried there before.
   Task<Result<wire::VersionReply>> put(std::string source, wire::PutRequest put, wire::VersionRecord record);
   Task<Result<Version>> bring_checkpoint(std::string source, Node node, Version expected, wire::VersionRecord record);
-  // Beside the line of `to`, with their chunks: how many from the first on, and at least that one.
-  Task<Result<size_t>> keep_beside(std::string from, std::string to, VersionRecords records);
-  Task<Result<AsideFiles>> list_aside(std::string server);
-  Task<Status> copy_aside(Env& env, LineWindow* line, std::string from, std::string to, AsideFiles has, AsideFiles known);
-  Task<void> copy_aside_of(std::string from, std::string to, FileId file, std::vector<Version> versions,
-                           std::unique_ptr<LineWindow::Share> share, Status* reached);
   Result<uint64_t> epoch_at(const std::string& server) const;
   Error as_passing(FileId file, const Error& error);
 

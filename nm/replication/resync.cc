@@ -10,6 +10,7 @@
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/aside_copies.h"
 #include "nm/replication/aside_teller.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/lost_names.h"
@@ -66,6 +67,7 @@ Resync::Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* pro
       proposer_(proposer),
       links_(links),
       worker_(worker_of(target_)),
+      worker_of_(worker_of),
       rescue_(&env.executor, target_, catalogue, links, worker_of),
       told_(told) {}
 
@@ -96,7 +98,10 @@ Task<Status> Resync::run() {
       paused.reset();
       CO_RETURN_IF_ERROR(co_await compare_listed(source, &last_here_, &last_there_, BigOnes::kNow));
     }
-    CO_RETURN_IF_ERROR(co_await rescue_.even_out(env_, &rescued_, source));
+    AsideCopies copies(env_, catalogue_, proposer_, links_, worker_of_, &rescued_);
+    const Status even = co_await copies.even_out(source, target_);
+    if (copies.no_room() != kNoFile) not_set_aside_ = copies.no_room();
+    CO_RETURN_IF_ERROR(even);
     CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
     worker_->set_compared(true);
     backlog.emplace(catalogue_, target_id);

@@ -78,6 +78,7 @@ class Resync {
   ServerLinks* links_;
   ReplicationWorker* worker_;
   ResyncProgress progress_;
+  Rescue::WorkerOf worker_of_;
   Rescue rescue_;
   Listed last_here_, last_there_;  // The big ones, at the source and at the target.
   FileId not_set_aside_ = kNoFile;

@@ -1,0 +1,107 @@
+#include "nm/replication/aside_copies.h"
+
+#include <algorithm>
+#include <utility>
+
+#include "common/base/log.h"
+#include "nm/catalogue/catalogue.h"
+#include "nm/replication/queue_jobs.h"
+
+namespace understudy {
+namespace {
+
+constexpr uint32_t kAsideFilesInPage = 2000;
+
+}  // namespace
+
+Task<Status> AsideCopies::even_out(std::string acting, std::string other) {
+  acting_ = acting;
+  const wire::DigestRequest ask;
+  CO_ASSIGN_OR_RETURN(const auto here,
+                      co_await call_server<wire::DigestReply>(links_, acting, wire::DIGEST, ask));
+  CO_ASSIGN_OR_RETURN(const auto there,
+                      co_await call_server<wire::DigestReply>(links_, other, wire::DIGEST, ask));
+  if (here.aside() == there.aside()) co_return Status{};
+  CO_ASSIGN_OR_RETURN(Files at_acting, co_await list(acting));
+  CO_ASSIGN_OR_RETURN(Files at_other, co_await list(other));
+  co_await copy(acting, other, at_acting, at_other);
+  if (reached_) co_await copy(other, acting, std::move(at_other), std::move(at_acting));
+  co_return reached_;
+}
+
+Task<Result<AsideCopies::Files>> AsideCopies::list(std::string server) {
+  Files files;
+  wire::ListAsideRequest request;
+  request.set_limit(kAsideFilesInPage);
+  while (true) {
+    CO_ASSIGN_OR_RETURN(
+        auto page, co_await call_server<wire::ListAsideReply>(links_, server, wire::LIST_ASIDE, request));
+    for (const auto& file : page.files()) {
+      request.set_after_file_id(file.file_id());
+      for (const auto& version : file.versions()) files[file.file_id()].push_back(from_wire(version));
+    }
+    if (!page.more() || page.files_size() == 0) co_return files;
+  }
+}
+
+// Several files at once: each takes some round trips and a sync.
+Task<void> AsideCopies::copy(std::string from, std::string to, Files has, Files known) {
+  TaskGroup copying(env_.executor);
+  for (auto& [file, versions] : has) {
+    std::vector<Version>& there = known[file];
+    std::ranges::sort(there);
+    std::erase_if(versions, [&](Version version) { return std::ranges::binary_search(there, version); });
+    if (versions.empty()) continue;
+    auto share = co_await line_->take(Rescue::kBytesGuess);
+    if (!reached_) break;
+    copying.spawn(copy_file(from, to, FileId{file}, std::move(versions), std::move(share)));
+  }
+  co_await copying.join();
+}
+
+Task<void> AsideCopies::copy_file(std::string from, std::string to, FileId file,
+                                  std::vector<Version> versions, std::unique_ptr<LineWindow::Share> share) {
+  Rescue rescue(&env_.executor, from, catalogue_, links_, worker_of_);
+  const auto [oldest, newest] = std::ranges::minmax(versions);
+  Status went = co_await make_newest(&rescue, from, file, oldest, newest);
+  for (size_t i = 0; went && i < versions.size(); ++i) {
+    auto whole = co_await fetch_version(links_, from, file, versions[i]);
+    Result<size_t> copied = 0;
+    if (whole) {
+      copied = co_await rescue.keep_beside(from, to, VersionRecords(1, *whole));
+    } else {
+      copied = std::unexpected(whole.error());
+    }
+    if (copied) continue;
+    if (copied.error().code == Code::kUnavailable) {
+      went = std::unexpected(copied.error());
+    } else {
+      // It is readable where it is; a later comparison tries again.
+      share->failed();
+      log_warning("kept on " + from + " only: version " + versions[i].to_string() + ": " +
+                  copied.error().to_string());
+    }
+  }
+  if (went) co_return;
+  share->failed();
+  if (rescue.no_room() != kNoFile) no_room_ = rescue.no_room();
+  reached_ = std::move(went);
+}
+
+// OK also where they stay beside the line.
+Task<Status> AsideCopies::make_newest(Rescue* rescue, std::string from, FileId file, Version oldest,
+                                      Version newest) {
+  const Status brought = co_await rescue->bring_from_beside(acting_, file, oldest, newest);
+  wire::Command told;
+  told.mutable_add_events();
+  for (const auto& [which, fate] : rescue->fates()) {
+    wire::SetAsideDone one;
+    one.set_file_id(number(file));
+    *one.add_versions() = to_wire(which.second);
+    add_set_aside_events(*catalogue_, fate.overtaken ? acting_ : from, one, rescue->fates(), &told);
+  }
+  if (told.events_size() > 0) CO_RETURN_IF_ERROR(co_await propose_with_events(proposer_, std::move(told)));
+  co_return brought || brought.error().code != Code::kUnavailable ? Status{} : brought;
+}
+
+}  // namespace understudy
