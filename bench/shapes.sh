@@ -3,6 +3,7 @@
 #   image-in, image-out: a sparse file of IMAGE_MIB (1024) with 16 MiB of data, until both halves have it, and back; `rsync --sparse` and a sync.
 #   words: INFO of a text of TEXT_MIB (128) that the server has not counted yet; `wc -w -m` in UTF-8.
 #   groups: VIEW -a -l of 2,000 shared files by a user who is in 200 groups; the same by one who is in none.
+#   photos-listed: the first VIEW -l of 300 photos of 800 KB; `cksum` of them.
 #   renamed-in, renamed-out: a folder of 100 photos of 2 MiB was renamed: SYNC --delete --renames, until both halves have it, and --back;
 #     `rsync -a --delete` and a sync.
 #   renamed-small: the same way in for a folder of 10,000 files of 4 KiB; the same SYNC without --renames, which sends them again.
@@ -22,6 +23,7 @@ sync_in() { understudy -q SYNC --delete --renames "$folder/photos" /photos && un
 sync_out() { understudy -q SYNC --back --delete --renames /photos "$folder/photos-back"; }
 mirror() { rsync -a --delete "$folder/photos/" "$folder/mirror" && sync -f "$folder/mirror"; }
 sync_small() { understudy -q SYNC --delete "${@:2}" "$folder/small" "$1" && understudy -q WAIT; }
+as_photographer() { UNDERSTUDY_PASSWORD=$password understudy -q --user photographer "$@"; }
 view_as() { UNDERSTUDY_PASSWORD=$password understudy --user "$1" VIEW -a -l >/dev/null; }
 
 understudy up >&2
@@ -40,6 +42,8 @@ for user in joiner loner; do
 done
 seq -f 'ADDGROUP g%.0f joiner' 200 | understudy -q
 view_as loner
+UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER photographer
+make_tree "$folder/snaps" 300 800000
 make_tree "$folder/photos/album0" 100 $((2 << 20))
 sync_in && sync_out && mirror
 for ((n = 0; n < ${ROUNDS:-3}; n++)); do
@@ -52,6 +56,9 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds silently env LC_ALL=C.UTF-8 wc -w -m "$folder/text" >>"$folder/words.baseline"
   milliseconds view_as joiner >>"$folder/groups.ours"
   milliseconds view_as loner >>"$folder/groups.baseline"
+  as_photographer PUT -r "$folder/snaps" /snaps$n && understudy -q WAIT
+  milliseconds silently as_photographer VIEW -l >>"$folder/photos-listed.ours"
+  milliseconds silently cksum "$folder"/snaps/*/*/* >>"$folder/photos-listed.baseline"
   mv "$folder/photos/album$n" "$folder/photos/album$((n + 1))"
   milliseconds sync_in >>"$folder/renamed-in.ours"
   milliseconds sync_out >>"$folder/renamed-out.ours"
@@ -61,7 +68,7 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds sync_small /renamed --renames >>"$folder/renamed-small.ours"
   milliseconds sync_small /sent >>"$folder/renamed-small.baseline"
 done
-for step in image-in image-out words groups renamed-in renamed-out renamed-small; do
+for step in image-in image-out words groups photos-listed renamed-in renamed-out renamed-small; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

@@ -4,6 +4,7 @@
 
 #include "common/wire/chunk_carrier.h"
 #include "tests/one_pair_fixture.h"
+#include "tests/sim/statement_count.h"
 #include "tests/store_fixture.h"
 
 namespace understudy::sim {
@@ -41,6 +42,33 @@ TEST_F(AppendsToAStore, ThoseThatComeAtOnceShareSyncs) {
   ss_.disk().lose_power();
   ASSERT_TRUE(ss_.reopen());
   EXPECT_TRUE(ss_.get(1) == content);
+}
+
+TEST_F(AppendsToAStore, ALineDoesNotCostAWalkThroughItsLogsPast) {
+  instructions_run();
+  ASSERT_TRUE(ss_.reopen());
+  ss_->set_retention({.versions = 40});
+  ss_->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+  ss_.put(1, some_bytes(1, 200'000));
+  int lines = 0;
+  auto cost_of_a_minute = [&] {
+    world_.run_for(10s);
+    const uint64_t before = instructions_run();
+    for (int second = 0; second < 60; ++second) {
+      ss_.append(1, line(lines++));
+      world_.run_for(1s);
+    }
+    return instructions_run() - before;
+  };
+  while (lines < 1000) ss_.append(1, line(lines++));
+  const uint64_t old = cost_of_a_minute();
+  for (int tag = 0; tag < 500; ++tag) {
+    ss_.append(1, line(lines++));
+    ss_.checkpoint(1, fmt::format("tag{}", tag));
+  }
+  const uint64_t tagged = cost_of_a_minute();
+  EXPECT_LT(old, 1'000'000u);
+  EXPECT_LT(tagged, 3'000'000u);
 }
 
 // It is hashed aside, and each of them could be ready first.

@@ -131,7 +131,9 @@ TEST_F(TextIndexTest, OfALargePictureOnlyTheBeginningIsRead) {
   EXPECT_EQ(picture.style.name(), "a JPEG picture");
   EXPECT_EQ(picture.counts, TextCounts());
   EXPECT_TRUE(store_.await(index_->describe(FileId{kFile}, head(), text.size())));
-  EXPECT_LT(index_->bytes_scanned(), 100'000u);  // Once.
+  EXPECT_EQ(describe(Bytes("\xFF\xD8\xFF\xE0\0", 5) + text.substr(0, 200'000)).counts, TextCounts());
+  EXPECT_LT(index_->bytes_scanned(), 10'000u);  // Each once.
+  EXPECT_EQ(describe(text.substr(0, 50'000) + Bytes(1, '\0') + text).counts, TextCounts());
   EXPECT_EQ(describe(text).counts, count_text(text));
 }
 

@@ -63,7 +63,7 @@ Task<void> AsideCopies::copy_file(std::string from, std::string to, FileId file,
                                   std::vector<Version> versions, std::unique_ptr<LineWindow::Share> share) {
   Rescue rescue(&env_.executor, from, catalogue_, links_, worker_of_);
   const auto [oldest, newest] = std::ranges::minmax(versions);
-  Status went = co_await make_newest(&rescue, from, file, oldest, newest);
+  Status went = co_await make_newest(&rescue, from, to, file, oldest, newest);
   for (size_t i = 0; went && i < versions.size(); ++i) {
     auto whole = co_await fetch_version(links_, from, file, versions[i]);
     Result<size_t> copied = 0;
@@ -89,9 +89,9 @@ Task<void> AsideCopies::copy_file(std::string from, std::string to, FileId file,
 }
 
 // OK also where they stay beside the line.
-Task<Status> AsideCopies::make_newest(Rescue* rescue, std::string from, FileId file, Version oldest,
-                                      Version newest) {
-  const Status brought = co_await rescue->bring_from_beside(acting_, file, oldest, newest);
+Task<Status> AsideCopies::make_newest(Rescue* rescue, std::string from, std::string to, FileId file,
+                                      Version oldest, Version newest) {
+  const Status brought = co_await rescue->bring_from_beside(acting_, to, file, oldest, newest);
   wire::Command told;
   told.mutable_add_events();
   for (const auto& [which, fate] : rescue->fates()) {
@@ -101,7 +101,9 @@ Task<Status> AsideCopies::make_newest(Rescue* rescue, std::string from, FileId f
     add_set_aside_events(*catalogue_, fate.overtaken ? acting_ : from, one, rescue->fates(), &told);
   }
   if (told.events_size() > 0) CO_RETURN_IF_ERROR(co_await propose_with_events(proposer_, std::move(told)));
-  co_return brought || brought.error().code != Code::kUnavailable ? Status{} : brought;
+  // A full disk must not keep the other half from being filled.
+  const bool passes = !brought && brought.error().code == Code::kUnavailable && rescue->no_room() == kNoFile;
+  co_return passes ? brought : Status{};
 }
 
 }  // namespace understudy

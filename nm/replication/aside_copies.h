@@ -41,7 +41,8 @@ class AsideCopies {
   Task<void> copy(std::string from, std::string to, Files has, Files known);
   Task<void> copy_file(std::string from, std::string to, FileId file, std::vector<Version> versions,
                        std::unique_ptr<LineWindow::Share> share);
-  Task<Status> make_newest(Rescue* rescue, std::string from, FileId file, Version oldest, Version newest);
+  Task<Status> make_newest(Rescue* rescue, std::string from, std::string to, FileId file, Version oldest,
+                           Version newest);
 
   Env& env_;
   Catalogue* catalogue_;

@@ -80,7 +80,7 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
   co_return co_await keep_rest_beside(std::move(source), ahead.file, &versions);
 }
 
-Task<Status> Rescue::bring_from_beside(std::string source, FileId file, Version oldest, Version newest) {
+Task<Status> Rescue::bring_from_beside(std::string source, std::string other, FileId file, Version oldest, Version newest) {
   const auto node = catalogue_->node(file);
   if (!node || node->state != NodeState::kLive) co_return Status{};
   // Something newer is missing, and the file is to say so.
@@ -95,6 +95,15 @@ Task<Status> Rescue::bring_from_beside(std::string source, FileId file, Version 
   const HeaderPages line(links_, source, file, common, head);
   CO_ASSIGN_OR_RETURN(RescuePlan plan, co_await make_plan(line, &versions, /*damage_may_pass=*/false));
   if (!plan.bring) co_return Status{};
+  if (source == target_) {
+    // Else nothing would read their chunks, and a damaged content would take the place of a whole one.
+    Headers whole;
+    for (const auto& version : versions) {
+      if (!version.trimmed()) whole.push_back(&version);
+    }
+    auto carrying = carry_all(executor_, std::move(whole), std::bind_front(&ReplicationWorker::carry_big, worker_of_(other), source));
+    CO_RETURN_IF_ERROR(co_await carrying);
+  }
   co_return co_await bring(std::move(source), *node, head, &versions, std::move(plan));
 }
 

@@ -44,8 +44,9 @@ class Rescue {
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
   // The same where none of them can be the newest again. `source` may be any half, of another pair too. fates() then tells of these alone.
   Task<Status> keep_all_beside(std::string source, Ahead ahead);
-  // As bring_back(), for versions that the target has set aside, from `oldest` to `newest`. They stay where they are. `source` may be the target.
-  Task<Status> bring_from_beside(std::string source, FileId file, Version oldest, Version newest);
+  // As bring_back(), for versions that the target has set aside, from `oldest` to `newest`. They stay where they are. `source` may be the target;
+  // then its partner, `other`, gets their chunks first.
+  Task<Status> bring_from_beside(std::string source, std::string other, FileId file, Version oldest, Version newest);
   // Beside the line of `to`, with their chunks: how many from the first on, and at least that one.
   Task<Result<size_t>> keep_beside(std::string from, std::string to, VersionRecords records);
   // What a version of unknown size counts for on a line.

@@ -159,14 +159,21 @@ Task<Result<TextCounts>> TextIndex::counts(FileId file, Version version) {
 
 Task<Result<TextStyle>> TextIndex::beginning(FileId file, Version version, uint64_t size_bytes) {
   if (const auto* known = beginnings_.find(file); known != nullptr && known->first == version) co_return known->second;
-  CO_ASSIGN_OR_RETURN(const PartSummary first, co_await summarize(file, version, 0, kScannedAtOnce, std::nullopt));
-  const TextStyle style(first.form, first.whole.traits(), size_bytes);
+  CO_ASSIGN_OR_RETURN(const Bytes piece, co_await store_->read(file, version, 0, kScannedAtOnce));
+  TextStyle style;
+  // Most that is no text shows it at once, and is slow to scan.
+  for (const size_t size : {kFormSampleSize, kScannedAtOnce}) {
+    const PartSummary first = PartSummary::of_first(BytesView(piece).substr(0, size));
+    bytes_scanned_ += size;
+    style = TextStyle(first.form, first.whole.traits(), size_bytes);
+    if (style.is_binary()) break;
+  }
   beginnings_.put(file, {version, style}, sizeof style + 160, bytes_max_ / 4);
   co_return style;
 }
 
 Task<Result<TextIndex::Description>> TextIndex::describe(FileId file, Version version, uint64_t size_bytes) {
-  if (size_bytes > kChunkSizeMax) {
+  if (size_bytes > kScannedAtOnce) {
     CO_ASSIGN_OR_RETURN(const TextStyle style, co_await beginning(file, version, size_bytes));
     if (style.is_binary()) co_return Description{.style = style};
   }

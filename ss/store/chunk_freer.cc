@@ -11,6 +11,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr size_t kRowsAtOnce = 1000;  // Of the index, in a row.
+constexpr size_t kRowsAtFirst = 8;    // Of a file that is appended to, few versions are new.
 constexpr uint32_t kChunksLikeAVersion = 64;
 // They take some statements of the index, in one go, when the record is durable.
 constexpr int kChunksInRecord = 1000;
@@ -159,8 +160,9 @@ Lsn ChunkFreer::staged_from(FileId file) const {
 
 // From the newest version back to the first that stands before that position.
 Task<Status> ChunkFreer::note_named_in_file(FileId file, Lsn from) {
-  for (Version below;;) {
-    CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_of(file, below, kRowsAtOnce));
+  size_t at_once = kRowsAtFirst;
+  for (Version below;; at_once = std::min(4 * at_once, kRowsAtOnce)) {
+    CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_of(file, below, at_once));
     if (rows.empty()) co_return Status{};
     below = rows.back().version;
     for (const VersionRow& row : rows) {
@@ -169,6 +171,9 @@ Task<Status> ChunkFreer::note_named_in_file(FileId file, Lsn from) {
       ++walk_.versions;
       CO_RETURN_IF_ERROR(co_await note_named_in_version(row.lsn));
     }
+    if (!turns_.is_over(static_cast<uint32_t>(rows.size()))) continue;
+    auto turn = turns_.others();
+    co_await turn;
   }
 }
 

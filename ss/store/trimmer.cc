@@ -35,6 +35,7 @@ bool same(const Retention& a, const Retention& b) {
 void Trimmer::set_retention(Retention retention) {
   if (!retention_ || !same(*retention_, retention)) deleted_upto_ = kNoLsn;
   retention_ = retention;
+  kept_more_.clear();
   next_pass_ = {};  // It may have become shorter.
 }
 
@@ -51,7 +52,9 @@ void Trimmer::note_version(const VersionRow& version) {
   chunk_freer_.note_version(version);
   if (version.deleted()) ++deleted_;
   // A little late, so that a file that is overwritten all the time is not looked at each time.
-  const uint64_t many = retention_->versions + retention_->versions / 8 + 1;
+  const auto more = kept_more_.find(version.file);
+  const uint64_t kept = more == kept_more_.end() ? retention_->versions : more->second;
+  const uint64_t many = kept + retention_->versions / 8 + 1;
   if (version.deleted() && version.time_us == kPurgedUs) to_look_at_.insert(version.file);
   // Of one that waits for the other half, all that could go has gone.
   if (retention_->versions != 0 && core_.index().last_versions() > many && !waiting_.contains(version.file))
@@ -229,6 +232,7 @@ Task<Status> Trimmer::step_through_all() {
     next_pass_ = now + retention_pass(*retention_);
     pass_at_.emplace();
     pass_ = {};
+    kept_more_.clear();  // Some have moved away.
     rows_in_pass_ = 0;
   }
   CO_ASSIGN_OR_RETURN(auto files, core_.index().files_with_past(*pass_at_, files_in_step_));
@@ -299,12 +303,16 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
                        .replicated = core_.replicated()};
   RetentionPassed passed;
   std::set<Version> named;
-  CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
+  CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(file));
+  const auto head = object ? object->head : std::nullopt;
   Footing footing{.head = head ? head->version : Version{}, .deleted = head && head->deleted()};
   uint64_t deleted_bytes = 0;
   bool to_ask = false;
-  const size_t at_once = held || footing.deleted ? kVersionsAtOnce : kVersionsInQuickLook;
+  uint64_t taken = 0;
   for (Version below;;) {
+    size_t at_once = held || footing.deleted ? kVersionsAtOnce : kVersionsInQuickLook;
+    // As a rule that reaches what the last look took.
+    if (!held && !footing.deleted && !below && !kept_more_.contains(file)) at_once = std::min<uint64_t>(at_once, 2 * retention_->versions + kRowsLikeAFile);
     CO_ASSIGN_OR_RETURN(const bool holds, still_holds(file, footing));
     if (!holds) {
       later_.insert(file);
@@ -340,6 +348,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     deleted_bytes += plan.held.deleted;
     if (plan.held.unreplicated > 0) waiting_.insert(file);
     if (plan.held.read > 0) later_.insert(file);
+    taken += static_cast<uint64_t>(std::ranges::count(plan.steps, false, &RetentionPlan::Step::gone));
     CO_ASSIGN_OR_RETURN(const bool done,
                         co_await trim_planned(file, footing, std::move(rows), std::move(plan.steps)));
     if (!done) {
@@ -352,6 +361,12 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     co_await turn;
   }
   if (held) held->deleted_files += deleted_bytes > 0;
+  const uint64_t versions = object ? object->versions : 0, left = versions - std::min(versions, taken + 1);
+  if (retention_->versions != 0 && left > retention_->versions && !footing.deleted) {
+    kept_more_[file] = left;
+  } else {
+    kept_more_.erase(file);
+  }
   co_return Status{};
 }
 

@@ -9,6 +9,7 @@
 // it.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <vector>
@@ -82,7 +83,9 @@ class Trimmer {
   std::set<FileId> later_;                 // in a second,
   std::set<FileId> waiting_;               // and when the other half has more.
   std::set<FileId> expired_;               // By the clock here; the name node is to be asked.
-  Lsn deleted_upto_ = kNoLsn;              // So far deletions in the log are old enough, and were looked at.
+  // Files of which the last look left more older versions than retention keeps, as for checkpoints: how many.
+  std::map<FileId, uint64_t> kept_more_;
+  Lsn deleted_upto_ = kNoLsn;   // So far deletions in the log are old enough, and were looked at.
   FileId staged_at_ = kNoFile;  // So far this round through files with chunks that may be nobody's.
   Instant next_round_{};
   Instant ask_at_{};             // Not before: the name node was not in reach, or behind.
