@@ -182,7 +182,7 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
       auto wording = locations_->refusal(std::move(error), path, answer.location);
       Error refusal = co_await wording;
       if (answer.lost && answer.location.pending())  // Of any other file the refusal says so itself.
-        refusal.message += "; version " + answer.lost.to_string() + ", which you saw, was lost with a disk";
+        refusal.message += lost_words(answer.lost);
       co_return std::unexpected(std::move(refusal));
     }
     if (stale_path) looked_afresh = true;

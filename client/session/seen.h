@@ -17,6 +17,11 @@
 
 namespace understudy::client {
 
+// For the end of a refusal.
+inline std::string lost_words(Version saw) {
+  return "; version " + saw.to_string() + ", which you saw, was lost with a disk";
+}
+
 class Seen {
  public:
   // All outlive it. `note` hears what the user is to be told.

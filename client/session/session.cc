@@ -57,12 +57,24 @@ Session::Session(Env& env, SessionOptions options)
   name_nodes_.on_known(options_.on_name_nodes);
 }
 
+// The name node knows nothing of a version that was never announced, so its refusal does not tell of that one's loss.
+Task<Error> Session::with_loss(std::string path, Error refusal) {
+  if (refusal.code != Code::kNotFound || !locations_.knows(path)) co_return refusal;
+  auto locating = locations_.find(path, wire::RIGHT_WRITE);
+  const auto location = co_await locating;
+  const Version saw = location && location->pending() ? seen_.newest(location->file_id()) : Version{};
+  if (!saw) co_return refusal;
+  const Seen::Forgotten forgotten = co_await seen_.forget_if_gone(std::move(path), location->file_id());
+  if (forgotten == Seen::Forgotten::kLost) refusal.message += lost_words(saw);
+  co_return refusal;
+}
+
 Task<Result<wire::VersionReply>> Session::change_file(ActingPrimary::Call call) {
   const std::string path = call.path;
   const wire::MessageType call_type = call.type;
   auto calling = primary_.call(std::move(call));
   auto answer = co_await calling;
-  if (!answer) co_return std::unexpected(std::move(answer).error());
+  if (!answer) co_return std::unexpected(co_await with_loss(path, std::move(answer).error()));
   wire::VersionReply reply;
   if (!reply.ParseFromString(answer->reply.message)) co_return std::unexpected(garbled());
   reply.set_file_id(answer->location.file_id());
@@ -487,7 +499,7 @@ Task<Result<Session::Edit>> Session::edit_open(std::string path, uint64_t senten
                            false};
   auto calling = primary_.call(std::move(call));
   auto answer = co_await calling;
-  if (!answer) co_return std::unexpected(std::move(answer).error());
+  if (!answer) co_return std::unexpected(co_await with_loss(path, std::move(answer).error()));
   Edit edit;
   if (!edit.opened.ParseFromString(answer->reply.message)) co_return std::unexpected(garbled());
   edit.path = std::move(path);

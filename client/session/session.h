@@ -215,6 +215,7 @@ class Session {
   Task<Result<wire::VersionReply>> change_file(ActingPrimary::Call call);
   // `now`: as in Seen::Answer.
   Task<void> changed(std::string path, wire::VersionReply reply, std::string now = "", Version missing = {});
+  Task<Error> with_loss(std::string path, Error refusal);
   // One quick question to the acting primary, for a file that is not known in a folder that is (known_folders.h).
   template <class ReplyMessage>
   struct Named {
