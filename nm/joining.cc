@@ -8,6 +8,7 @@
 #include "common/wire/call.h"
 #include "common/wire/name_nodes.pb.h"
 #include "nm/access/authority.h"
+#include "nm/core/command_level.h"
 
 namespace understudy {
 namespace {
@@ -60,6 +61,7 @@ Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options) {
   wire::JoinNameNodesRequest request;
   request.set_address(options.address);
   request.set_instead_of(options.instead_of);
+  request.set_commands(kCommandLevel);
   if (options.tls) {
     if (options.token_file.empty()) {
       co_return fail(

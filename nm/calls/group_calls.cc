@@ -12,6 +12,7 @@
 #include "common/wire/peer.h"
 #include "nm/calls/trust_calls.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/core/reachable_address.h"
 #include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
@@ -115,6 +116,11 @@ Task<Result<wire::JoinNameNodesReply>> GroupCalls::join(wire::JoinNameNodesReque
             : "that token lets no name node join: it has expired, was revoked, or is a storage server's; "
               "name-node-token in the leader's data folder is fresh");
   }
+  // It would pass over fields that it does not know, and come to another catalogue.
+  const uint32_t lacks = std::max(std::min(request.commands(), kCommandLevel) + 1, kLevelOfToldJoins);
+  if (lacks <= kCommandLevel && proposer_->all_know(lacks))
+    co_return fail(Code::kInvalid,
+                   "its program is older than that of the other name nodes; upgrade it, and start it again");
   auto there = peer.lock();
   if (!there) co_return fail(Code::kUnavailable, "it has left");
   const Address own = reachable_address(
