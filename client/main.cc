@@ -20,6 +20,7 @@
 #include "client/terminal/console.h"
 #include "client/terminal/line_editor.h"
 #include "client/terminal/terminal_modes.h"
+#include "common/base/sha256_lanes.h"
 #include "common/base/amounts.h"
 #include "common/base/letters.h"
 #include "common/base/log.h"
@@ -61,6 +62,7 @@ Task<Result<SessionOptions>> log_in(Env& env, ClientOptions options, Credentials
   SessionOptions session;
   session.name_nodes = options.name_nodes;
   session.keeper = credentials;
+  session.hash_lanes = hash_lanes_here();
   CO_ASSIGN_OR_RETURN(Login login, credentials->find(options.user));
   const char* given = std::getenv("UNDERSTUDY_PASSWORD");
   session.user = login.user;

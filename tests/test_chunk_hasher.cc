@@ -6,8 +6,8 @@
 
 #include "common/base/checksum.h"
 #include "common/base/sha256_lanes.h"
+#include "common/env/chunk_hasher.h"
 #include "common/env/env_util.h"
-#include "ss/store/chunk_hasher.h"
 #include "tests/sim/sim_world.h"
 #include "tests/sim/some_bytes.h"
 

@@ -352,7 +352,7 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
     co_return done;
   }
   first->clear();
-  Upload upload(&awake_, &options_, &locations_, &primary_, &numbers_, source, std::move(options));
+  Upload upload(&awake_, &options_, &locations_, &primary_, &numbers_, &hasher_, source, std::move(options));
   auto uploading = upload.run(path);
   auto done = co_await uploading;
   if (done) {

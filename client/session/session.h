@@ -27,6 +27,7 @@
 #include "client/session/seen.h"
 #include "client/session/session_options.h"
 #include "client/session/transfer.h"
+#include "common/env/chunk_hasher.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
 #include "common/wire/convert.h"
@@ -252,6 +253,7 @@ class Session {
   Seen seen_;
   ActingPrimary primary_;
   Halves halves_;
+  ChunkHasher hasher_{env_, options_.hash_lanes};
   // Whether the servers know the calls for many, as far as was seen.
   bool puts_files_ = true;
   bool changes_names_ = true;

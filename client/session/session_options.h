@@ -38,6 +38,7 @@ struct SessionOptions {
   ReadFrom read_from = ReadFrom::kPrimary;
   bool sync = false;  // Every write with durability sync, whatever its folder says.
   Duration hedge_after = std::chrono::milliseconds(30);
+  size_t hash_lanes = 1;  // So many chunks are hashed in the time of one; hash_lanes_here() tells.
   // Hears the fingerprints of the authorities that a name node says are to be believed.
   std::function<void(std::vector<Bytes>)> on_authorities;
   // Hears which name nodes there are, of several; the leader first.

@@ -7,7 +7,6 @@
 #include "common/base/chunk_hash.h"
 #include "common/base/path.h"
 #include "common/base/zeros.h"
-#include "common/env/aside.h"
 #include "common/wire/convert.h"
 #include "common/wire/trees.pb.h"
 
@@ -32,13 +31,14 @@ bool is_same_place(const wire::Location& now, const wire::Location& before) {
 }  // namespace
 
 Upload::Upload(Awake* awake, const SessionOptions* session, Locations* locations, ActingPrimary* primary,
-               RequestNumbers* numbers, Source* source, UploadOptions options)
+               RequestNumbers* numbers, ChunkHasher* hasher, Source* source, UploadOptions options)
     : env_(awake->env()),
       awake_(awake),
       session_(session),
       locations_(locations),
       primary_(primary),
       numbers_(numbers),
+      hasher_(hasher),
       source_(source),
       options_(std::move(options)),
       upload_id_(env_.random.next() | 1) {}
@@ -66,7 +66,10 @@ struct Upload::Staging {
 Task<bool> Upload::is_known(std::string path, wire::Location location, const wire::StageRequest* stage,
                             const Bytes* chunk, Staging* staging) {
   ChunkHash hash = kZeroChunkHash;
-  if (!is_zero_chunk(*chunk)) hash = co_await hash_aside(env_, *chunk);
+  if (!is_zero_chunk(*chunk)) {
+    auto hashing = hasher_->hash(*chunk, /*whole=*/true);
+    hash = (co_await hashing)[0].hash;
+  }
   wire::StageKnownRequest request;
   request.set_file_id(stage->file_id());
   request.set_epoch(stage->epoch());

@@ -10,6 +10,7 @@
 #include "client/session/request_numbers.h"
 #include "client/session/session_options.h"
 #include "client/session/transfer.h"
+#include "common/env/chunk_hasher.h"
 #include "common/env/sync.h"
 
 namespace understudy::client {
@@ -18,7 +19,7 @@ class Upload {
  public:
   // All outlive it.
   Upload(Awake* awake, const SessionOptions* session, Locations* locations, ActingPrimary* primary,
-         RequestNumbers* numbers, Source* source, UploadOptions options);
+         RequestNumbers* numbers, ChunkHasher* hasher, Source* source, UploadOptions options);
 
   Task<Result<wire::VersionReply>> run(std::string path);
 
@@ -38,6 +39,7 @@ class Upload {
   Locations* locations_;
   ActingPrimary* primary_;
   RequestNumbers* numbers_;
+  ChunkHasher* hasher_;
   Source* source_;
   UploadOptions options_;
   uint64_t upload_id_;

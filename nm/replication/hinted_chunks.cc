@@ -53,6 +53,13 @@ Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
 }
 
 Task<Result<wire::VersionRecord>> HintWriter::record_before(wire::VersionRecord version) {
+  CO_ASSIGN_OR_RETURN(wire::VersionRecord parent, co_await parent_of(std::move(version)));
+  // A half keeps the last content of a deleted file for as long as that can come back.
+  if (parent.kind() == wire::CHANGE_DELETE) co_return co_await parent_of(std::move(parent));
+  co_return parent;
+}
+
+Task<Result<wire::VersionRecord>> HintWriter::parent_of(wire::VersionRecord version) {
   if (!from_wire(version.parent())) co_return wire::VersionRecord();
   if (last_.file_id() == version.file_id() && from_wire(last_.version()) == from_wire(version.parent())) co_return std::move(last_);
   wire::FetchRequest request;

@@ -72,6 +72,7 @@ class HintWriter final : private ChunkTarget {
   Status count(const ChunkRefInfo& ref, uint64_t bytes);
   Task<Status> room_on_disk(uint64_t bytes);
   Task<Result<wire::VersionRecord>> record_before(wire::VersionRecord version);
+  Task<Result<wire::VersionRecord>> parent_of(wire::VersionRecord version);
   // Reads what the version before has down to this level, except under lists that this version has too.
   Task<Status> look_before(uint32_t level);
   bool is_before(const ChunkHash& chunk, uint32_t level) const;

@@ -9,7 +9,7 @@
 
 #include <vector>
 
-#include "ss/store/chunk_hasher.h"
+#include "common/env/chunk_hasher.h"
 #include "ss/store/core.h"
 
 namespace understudy {

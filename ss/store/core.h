@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "common/env/age_clock.h"
+#include "common/env/chunk_hasher.h"
 #include "common/env/space_reserve.h"
 #include "common/env/sync.h"
 #include "common/segment_log/segment_log.h"
@@ -26,15 +27,6 @@
 #include "ss/store/stored_version.h"
 
 namespace understudy {
-
-// A chunk that was hashed away from the ready loop.
-struct HashedChunk {
-  Bytes bytes;
-  ChunkHash hash;
-  uint64_t checksum = 0;
-
-  ChunkRefInfo ref() const { return {hash, static_cast<uint32_t>(bytes.size())}; }
-};
 
 // The newest appended version of a file: what the next change goes onto.
 struct Head {

@@ -1,10 +1,15 @@
-#include "ss/store/chunk_hasher.h"
+#include "common/env/chunk_hasher.h"
 
 #include "common/base/checksum.h"
 #include "common/base/chunk_cutter.h"
 #include "common/base/sha256_lanes.h"
 
 namespace understudy {
+namespace {
+
+constexpr size_t kHashedOnTheLoopMax = 64 << 10;
+
+}  // namespace
 
 // Shared with a worker, so that whoever waits may be cancelled.
 struct ChunkHasher::Batch {
@@ -38,7 +43,7 @@ struct ChunkHasher::Batch {
 };
 
 Future<std::vector<HashedChunk>> ChunkHasher::hash(Bytes content, bool whole) {
-  if (content.size() <= kInlineSizeMax) {
+  if (content.size() <= kHashedOnTheLoopMax) {
     Batch here;
     here.contents.push_back({std::move(content), whole});
     here.run();

@@ -6,10 +6,21 @@
 #include <memory>
 #include <vector>
 
+#include "common/base/chunk_hash.h"
+#include "common/base/chunk_list.h"
+#include "common/env/env.h"
 #include "common/env/task.h"
-#include "ss/store/core.h"
 
 namespace understudy {
+
+// A chunk that was hashed away from the ready loop.
+struct HashedChunk {
+  Bytes bytes;
+  ChunkHash hash;
+  uint64_t checksum = 0;
+
+  ChunkRefInfo ref() const { return {hash, static_cast<uint32_t>(bytes.size())}; }
+};
 
 class ChunkHasher {
  public:
