@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Work of a particular shape, each beside a baseline in the same run. One JSON line a step, with the medians of ROUNDS (default 3):
 #   image-in, image-out: a sparse file of IMAGE_MIB (1024) with 16 MiB of data, until both halves have it, and back; `rsync --sparse` and a sync.
-#   changed-in: a file of 256 MiB with 20 changed blocks, until both halves have it; `rsync --inplace --no-whole-file` and a sync.
+#   changed-in, changed-out: a file of 256 MiB with 20 changed blocks, until both halves have it, and back over the older copy;
+#     `rsync --inplace --no-whole-file` and a sync.
 #   words: INFO of a text of TEXT_MIB (128) that the server has not counted yet; `wc -w -m` in UTF-8.
 #   groups: VIEW -a -l of 2,000 shared files by a user who is in 200 groups; the same by one who is in none.
 #   photos-listed: the first VIEW -l of 300 photos of 800 KB; `cksum` of them.
@@ -33,7 +34,9 @@ image=$folder/image
 truncate -s "${IMAGE_MIB:-1024}M" "$image"
 dd if=/dev/urandom of="$image" bs=1M count=16 seek=100 conv=notrunc status=none
 head -c 256M /dev/urandom >"$folder/disk"
-put "$folder/disk" /disk
+understudy -q CREATEFOLDER /vm
+put "$folder/disk" /vm/disk
+understudy -q GET -r /vm "$folder/vm"
 copy "$folder/disk" "$folder/disk-copy"
 seq -f 'Line %.0f of a long text has some words, and a full stop.' $((${TEXT_MIB:-128} * 17000)) >"$folder/text"
 make_tree "$folder/tree" 2000 20
@@ -57,8 +60,10 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds understudy -q GET /image$n "$folder/back$n" >>"$folder/image-out.ours"
   cmp "$image" "$folder/back$n"
   for _ in {1..20}; do dd if=/dev/urandom of="$folder/disk" bs=4K count=1 seek=$((RANDOM * 2)) conv=notrunc status=none; done
-  milliseconds put "$folder/disk" /disk >>"$folder/changed-in.ours"
-  milliseconds patch_copy "$folder/disk" "$folder/disk-copy" >>"$folder/changed-in.baseline"
+  milliseconds put "$folder/disk" /vm/disk >>"$folder/changed-in.ours"
+  milliseconds understudy -q SYNC --back /vm "$folder/vm" >>"$folder/changed-out.ours"
+  cmp "$folder/disk" "$folder/vm/disk"
+  milliseconds patch_copy "$folder/disk" "$folder/disk-copy" | tee -a "$folder/changed-in.baseline" >>"$folder/changed-out.baseline"
   put "$folder/text" /text$n
   milliseconds silently understudy INFO /text$n >>"$folder/words.ours"
   milliseconds silently env LC_ALL=C.UTF-8 wc -w -m "$folder/text" >>"$folder/words.baseline"
@@ -76,7 +81,7 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds sync_small /renamed --renames >>"$folder/renamed-small.ours"
   milliseconds sync_small /sent >>"$folder/renamed-small.baseline"
 done
-for step in image-in image-out changed-in words groups photos-listed renamed-in renamed-out renamed-small; do
+for step in image-in image-out changed-in changed-out words groups photos-listed renamed-in renamed-out renamed-small; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

@@ -105,9 +105,10 @@ class Window {
 Task<Status> add_changes(Window* window, ReplacedFile* replaced, std::vector<HashedRange> chunks,
                          uint64_t to) {
   while (!chunks.empty()) {
-    for (const HashedRange& chunk : chunks) {
+    for (size_t i = 0; i < chunks.size(); ++i) {
+      const HashedRange chunk = chunks[i];
       if (chunk.size > to - window->at()) co_return std::unexpected(garbled());
-      auto bytes = co_await replaced->next(chunk);
+      auto bytes = co_await replaced->next(chunk, std::span(chunks).subspan(i + 1));
       CO_RETURN_IF_ERROR(co_await window->add(chunk.size, std::move(bytes)));
     }
     if (window->at() == to) break;

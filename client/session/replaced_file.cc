@@ -3,6 +3,7 @@
 #include <bit>
 #include <cstring>
 
+#include "common/base/sha256_lanes.h"
 #include "common/env/aside.h"
 
 namespace understudy::client {
@@ -28,10 +29,16 @@ ReplacedFile::ReplacedFile(Env& env, Source* source, uint64_t size_bytes, uint64
       shrunk_(std::min(size_bytes - std::min(size_bytes, new_size_bytes), kAheadPerMissed * new_size_bytes)) {
 }
 
-Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk) {
+Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk, std::span<const HashedRange> behind) {
+  while (!ahead_.empty() && ahead_.front().offset < expected_) ahead_.pop_front();
+  if (!ahead_.empty() && ahead_.front().offset != expected_) ahead_.clear();
+  // The further, the longer all has been where it was expected.
+  if (ahead_.empty() && found_ > 1 && !behind.empty())
+    co_await look_ahead(chunk, behind.first(std::min<size_t>(found_, behind.size())));
   std::optional<Bytes> bytes;
   // Chunks that APPEND made are found in no other way. Ever more seldom, for a file that is all new.
-  if (missed_ == 0 || std::has_single_bit(missed_)) bytes = co_await take(expected_, chunk);
+  if (missed_ == 0 || std::has_single_bit(missed_) || !ahead_.empty())
+    bytes = co_await take(expected_, chunk);
   if (!bytes) {
     const auto place =
         co_await search(chunk.hash, furthest_ + shrunk_ + kAhead + kAheadPerMissed * missed_bytes_);
@@ -41,12 +48,40 @@ Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk) {
   if (bytes) places_.try_emplace(key_of(chunk.hash), expected_);
   expected_ += chunk.size;
   furthest_ = std::max(furthest_ + chunk.size, expected_);
+  found_ = bytes ? found_ + 1 : 0;
   missed_ = bytes ? 0 : missed_ + 1;
   missed_bytes_ = bytes ? 0 : missed_bytes_ + chunk.size;
   co_return bytes;
 }
 
+Task<void> ReplacedFile::look_ahead(HashedRange chunk, std::span<const HashedRange> behind) {
+  auto pieces = std::make_shared<std::deque<Piece>>();
+  for (uint64_t at = expected_; at + chunk.size <= size_bytes_ && at - expected_ < kAhead;
+       behind = behind.subspan(1)) {
+    auto bytes = co_await source_->read(at, chunk.size);
+    if (!bytes) break;
+    pieces->push_back({at, *std::move(bytes), {}});
+    at += chunk.size;
+    if (behind.empty()) break;
+    chunk = behind.front();
+  }
+  auto hashed = env_.workers.run([pieces] {
+    std::vector<BytesView> all;
+    for (const Piece& piece : *pieces) all.push_back(piece.bytes);
+    const std::vector<ChunkHash> hashes = chunk_hashes(all);
+    for (size_t i = 0; i < hashes.size(); ++i) (*pieces)[i].hash = hashes[i];
+  });
+  co_await hashed;
+  ahead_ = std::move(*pieces);
+}
+
 Task<std::optional<Bytes>> ReplacedFile::take(uint64_t offset, HashedRange chunk) {
+  if (!ahead_.empty() && ahead_.front().offset == offset && ahead_.front().bytes.size() == chunk.size) {
+    Piece piece = std::move(ahead_.front());
+    ahead_.pop_front();
+    if (piece.hash != chunk.hash) co_return std::nullopt;
+    co_return std::move(piece.bytes);
+  }
   if (offset + chunk.size > size_bytes_) co_return std::nullopt;
   auto bytes = co_await source_->read(offset, chunk.size);
   if (!bytes || co_await hash_aside(env_, *bytes) != chunk.hash) co_return std::nullopt;

@@ -5,7 +5,9 @@
 // there on, as the store's was (docs/decisions/0012-content-defined-chunks.md).
 #pragma once
 
+#include <deque>
 #include <optional>
+#include <span>
 #include <unordered_map>
 
 #include "client/session/chunked_source.h"
@@ -16,10 +18,17 @@ class ReplacedFile {
  public:
   // `source` has `size_bytes`, and outlives it.
   ReplacedFile(Env& env, Source* source, uint64_t size_bytes, uint64_t new_size_bytes);
-  // Asked for each chunk of the new content in turn. Nothing: it has to travel.
-  Task<std::optional<Bytes>> next(HashedRange chunk);
+  // Asked for each chunk of the new content in turn. Nothing: it has to travel. `behind`: some that follow;
+  // it outlives the call.
+  Task<std::optional<Bytes>> next(HashedRange chunk, std::span<const HashedRange> behind = {});
 
  private:
+  struct Piece {
+    uint64_t offset = 0;
+    Bytes bytes;
+    ChunkHash hash;
+  };
+  Task<void> look_ahead(HashedRange chunk, std::span<const HashedRange> behind);
   Task<std::optional<Bytes>> take(uint64_t offset, HashedRange chunk);
   Task<std::optional<uint64_t>> search(ChunkHash hash, uint64_t upto);
 
@@ -31,6 +40,9 @@ class ReplacedFile {
   uint64_t furthest_ = 0;  // The same if what was found further back were only copies.
   uint64_t missed_ = 0;    // Chunks since the last one that was found.
   uint64_t missed_bytes_ = 0;
+  uint64_t found_ = 0;  // Chunks since the last one that was missed.
+  std::deque<Piece>
+      ahead_;  // Where the next chunks are expected. Several are hashed in little more than the time of one.
   std::optional<ChunkedSource> cutting_;
   uint64_t cut_to_ = 0;
   std::unordered_map<uint64_t, uint64_t> places_;  // By the beginning of a hash; 130 bytes for each MiB.
