@@ -146,6 +146,8 @@ TEST_F(TreeListsTest, AnothersFileInAFolderIsItsOwnersOnceItIsMoved) {
 TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
   const std::string before_20 =
       "ALTER TABLE deleted DROP COLUMN missed_epoch; ALTER TABLE deleted DROP COLUMN missed_counter;"
+      "ALTER TABLE deleted DROP COLUMN apart_epoch; ALTER TABLE deleted DROP COLUMN apart_counter; ALTER "
+      "TABLE deleted DROP COLUMN apart;"
       "PRAGMA user_version=19;";
   const std::string before_19 =
       before_20 +

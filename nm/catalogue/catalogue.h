@@ -551,6 +551,7 @@ class Catalogue {
   void forget_folders(const wire::ForgetFolders& command, Change& change);
   // deleted.cc
   Status check_not_leaving(std::string_view name);
+  std::optional<Version> apart_since(const Node& node);
   void bury(Node node, Version tombstone, bool has_parent, Version missed, const Change& change);
   void undelete_intent(const wire::UndeleteIntent& command, Change& change);
   void undelete_end(const wire::UndeleteEnd& command, Change& change);

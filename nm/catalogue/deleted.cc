@@ -51,6 +51,12 @@ void Catalogue::bury(Node node, Version tombstone, bool has_parent, Version miss
                            .owner = node.owner, .size_bytes = node.size_bytes, .missed = missed});
 }
 
+// Of a file that is being brought back: what the other half has of its line, if that is not the tombstone.
+std::optional<Version> Catalogue::apart_since(const Node& node) {
+  const auto noted = node.state == NodeState::kUndeleting ? store_->deletion(node.id) : std::nullopt;
+  return noted ? noted->apart_since : std::nullopt;
+}
+
 void Catalogue::undelete_intent(const wire::UndeleteIntent& command, Change& change) {
   const std::string shown = printable(command.path());
   auto deleted = store_->deleted_at(command.path());

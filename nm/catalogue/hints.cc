@@ -74,7 +74,7 @@ Version Catalogue::held_with_hints(ServerId target, FileId object, bool promised
   auto job = store_->job(target, object);
   if (job && job->to) return job->from;
   auto node = store_->node(object);
-  return node ? node->announced : Version{};
+  return node ? apart_since(*node).value_or(node->announced) : Version{};
 }
 
 void Catalogue::add_hints(const wire::AddHints& command, Change& change) {

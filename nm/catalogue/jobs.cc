@@ -140,6 +140,7 @@ void Catalogue::announce_item(const Server& server, const Pair& pair, const wire
     if (command.tells_parents()) how.parent = from_wire(item.parent());
     return erase_file(*old, version, Lsn{item.lsn()}, change, how);
   }
+  const Version parent = apart_since(*old).value_or(from_wire(item.parent()));
   Node node = *old;
   if (!keeps_row(node, command.keeps_missing() && item.kind() == wire::CHANGE_CHECKPOINT)) {
     store_->erase_lost(id);
@@ -168,7 +169,6 @@ void Catalogue::announce_item(const Server& server, const Pair& pair, const wire
     }
     return;
   }
-  Version parent = from_wire(item.parent());
   queue({.target = target,
          .object = id,
          .kind = kind_of_version(parent),
@@ -203,6 +203,7 @@ void Catalogue::jobs_done(const wire::JobsDone& command, Change& change) {
     if (node && (node->announced <= from_wire(item.to()) || item.only_checkpoints_since())) {
       store_->put_lost(file, {node->pair, from_wire(item.to()), command.lost_disk(), change.now_us});
     }
+    if (item.has_apart_since()) store_->note_apart(file, from_wire(item.apart_since()));
     gone += job_done(target->id, item);
     end_hints(target->id, FileId{item.object_id()}, from_wire(item.to()));
   }

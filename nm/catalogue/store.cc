@@ -145,7 +145,10 @@ const char* const kSteps[] = {
     "  sequence INTEGER NOT NULL, at_once INTEGER NOT NULL, about INTEGER NOT NULL, since_us INTEGER NOT NULL);"
     "CREATE INDEX hints_that_expire ON hints(target, created_us) WHERE sync = 0;"
     "CREATE INDEX hints_by_keeper ON hints(name_node)",
-    // 20: the last version of a deleted file, if its tombstone does not stand on that.
+    // 20: the last version of a deleted file, if its tombstone does not stand on that; the last one that both halves have, if each has its own tombstone.
+    "ALTER TABLE deleted ADD COLUMN apart_epoch INTEGER NOT NULL DEFAULT 0;"
+    "ALTER TABLE deleted ADD COLUMN apart_counter INTEGER NOT NULL DEFAULT 0;"
+    "ALTER TABLE deleted ADD COLUMN apart INTEGER NOT NULL DEFAULT 0;"
     "ALTER TABLE deleted ADD COLUMN missed_epoch INTEGER NOT NULL DEFAULT 0;"
     "ALTER TABLE deleted ADD COLUMN missed_counter INTEGER NOT NULL DEFAULT 0",
 };

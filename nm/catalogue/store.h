@@ -188,6 +188,7 @@ class CatalogueStore {
   void note_deleter(FileId id, std::string_view user);
   std::string deleter(FileId id);
   void bury_node(const Node& node, const DeletedFile& deleted);
+  void note_apart(FileId id, Version since);
   // The node as it was, counted among the files again. What bury_node() noted stays until it is live or erased: the
   // return may fail.
   std::optional<Node> dig_up_node(FileId id);

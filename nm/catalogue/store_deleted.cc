@@ -8,7 +8,9 @@ namespace {
 
 // While it returns, its row stays for the case that it cannot.
 #define BURIED "EXISTS (SELECT 1 FROM nodes WHERE nodes.id = deleted.id AND state = 3) "
-#define DELETED_COLUMNS "id, path, deleted_us, deleted_by, owner, size_bytes, missed_epoch, missed_counter"
+#define DELETED_COLUMNS                                                                                    \
+  "id, path, deleted_us, deleted_by, owner, size_bytes, apart_epoch, apart_counter, apart, missed_epoch, " \
+  "missed_counter"
 
 DeletedFile deleted_of(const SqliteStatement& row) {
   DeletedFile deleted;
@@ -18,7 +20,9 @@ DeletedFile deleted_of(const SqliteStatement& row) {
   deleted.deleted_by = row.column_bytes(3);
   deleted.owner = row.column_bytes(4);
   deleted.size_bytes = row.column_uint64(5);
-  deleted.missed = {Epoch{row.column_uint64(6)}, row.column_uint64(7)};
+  if (row.column_uint64(8) != 0)
+    deleted.apart_since = Version{Epoch{row.column_uint64(6)}, row.column_uint64(7)};
+  deleted.missed = {Epoch{row.column_uint64(9)}, row.column_uint64(10)};
   return deleted;
 }
 
@@ -70,10 +74,13 @@ void CatalogueStore::write_deletions(Which which) {
         .bind_text(file.path)
         .bind(static_cast<uint64_t>(file.deleted_us))
         .bind_text(file.deleted_by);
-    put.bind_text(file.owner).bind(file.size_bytes).bind(number(file.missed.epoch)).bind(file.missed.counter);
+    put.bind_text(file.owner).bind(file.size_bytes);
+    const Version common = file.apart_since.value_or(Version{});
+    put.bind(number(common.epoch)).bind(common.counter).bind(uint64_t{file.apart_since.has_value()});
+    put.bind(number(file.missed.epoch)).bind(file.missed.counter);
   };
   if (!error_ && !noted.empty())
-    note(db_->insert_rows("INSERT OR REPLACE INTO deleted ROWS", 8, noted.size(), bind));
+    note(db_->insert_rows("INSERT OR REPLACE INTO deleted ROWS", 11, noted.size(), bind));
   std::erase_if(deletions_, is_written);
   deleted_paths_.clear();
 }
@@ -99,6 +106,14 @@ void CatalogueStore::bury_node(const Node& node, const DeletedFile& deleted) {
   deleted_paths_.insert(deleted.path);
 }
 
+void CatalogueStore::note_apart(FileId id, Version since) {
+  auto noted = deletion(id);
+  if (!noted || noted->path.empty()) return;
+  noted->apart_since = since;
+  deleted_paths_.insert(noted->path);
+  deletions_[id] = std::move(noted);
+}
+
 std::optional<Node> CatalogueStore::dig_up_node(FileId id) {
   std::optional<Node> node = deleted_node(id);
   if (node) count_node(*node, 1);
@@ -120,13 +135,13 @@ std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path) {
 
 std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_id, std::string_view owner,
                                                  uint32_t limit) {
-  auto find =
-      settled(fmt::format(
-          "SELECT " DELETED_COLUMNS ", 1, 1 FROM deleted WHERE path <> '' "
-          "AND " BURIED "AND (deleted_us, id) < (?1, ?2) {0} "
-          "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 0, 0, 2, files FROM trashed "
-          "WHERE fate = 1 AND (removed_us, folder) < (?1, ?2) {0} ORDER BY 3 DESC, 1 DESC LIMIT ?4",
-          owner.empty() ? "" : "AND owner = ?3"));
+  auto find = settled(
+      fmt::format("SELECT " DELETED_COLUMNS ", 1, 1 FROM deleted WHERE path <> '' "
+                  "AND " BURIED "AND (deleted_us, id) < (?1, ?2) {0} "
+                  "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 0, 0, 0, 0, 0, 2, "
+                  "files FROM trashed "
+                  "WHERE fate = 1 AND (removed_us, folder) < (?1, ?2) {0} ORDER BY 3 DESC, 1 DESC LIMIT ?4",
+                  owner.empty() ? "" : "AND owner = ?3"));
   const bool first = after_us == 0;
   find.bind(static_cast<uint64_t>(first ? INT64_MAX : after_us))
       .bind(first ? uint64_t{INT64_MAX} : number(after_id));
@@ -134,8 +149,8 @@ std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_
   std::vector<DeletedFile> found;
   while (step(find)) {
     found.push_back(deleted_of(find));
-    found.back().kind = static_cast<NodeKind>(find.column_uint64(8));
-    found.back().files = find.column_uint64(9);
+    found.back().kind = static_cast<NodeKind>(find.column_uint64(11));
+    found.back().files = find.column_uint64(12);
   }
   return found;
 }

@@ -70,6 +70,8 @@ struct DeletedFile {
   NodeKind kind = NodeKind::kFile;
   uint64_t files = 1;
   Version missed{};  // Its last version, if who deleted it lacked that: it was lost, or on the other half alone.
+  // Each half deleted it by itself, and their lines differ behind this version.
+  std::optional<Version> apart_since{};
 };
 
 struct TreeSize {

@@ -20,6 +20,7 @@ inline constexpr uint32_t kLevelOfSparedReturns = 8;     // Announced.spares_ret
 inline constexpr uint32_t kLevelOfOwnLines = 8;          // from_own_line.
 inline constexpr uint32_t kLevelOfKeptMissing = 9;       // keeps_missing, only_checkpoints_since.
 inline constexpr uint32_t kLevelOfMissedVersions = 10;   // RemovedFile.stands_on, Announced.tells_parents.
+inline constexpr uint32_t kLevelOfOwnTombstones = 10;    // JobDone.apart_since.
 inline constexpr uint32_t kLevelOfToldJoins =
     10;  // From this one on, a name node tells its level when it joins.
 inline constexpr uint32_t kCommandLevel = kLevelOfMissedVersions;

@@ -24,6 +24,12 @@ Version newest_common(const HalfView& source, const HalfView& target) {
 
 bool is_in_line(const HalfView& half, Version version) { return half.present && version <= newest_of(half, version.epoch); }
 
+std::optional<Version> apart_since(const HalfView& source, const HalfView& target) {
+  const bool both_deleted = source.present && source.deleted && target.present && target.deleted;
+  if (!both_deleted || source.head == target.head) return std::nullopt;
+  return newest_common(source, target);
+}
+
 HalvesPlan compare_halves(const HalfView& source, const HalfView& target) {
   HalvesPlan plan;
   if (source.present && source.deleted && target.present && target.deleted) return plan;

@@ -2,6 +2,7 @@
 // the decision behind resync and behind a job that did not fit its target.
 #pragma once
 
+#include <optional>
 #include <vector>
 
 #include "common/base/types.h"
@@ -33,5 +34,8 @@ struct HalvesPlan {
 // lost. A file that the source does not know at all is the target's own, diverged:
 // absence never means deleted.
 HalvesPlan compare_halves(const HalfView& source, const HalfView& target);
+
+// If each half has a tombstone of its own: the newest version that is in both lines, or {}.
+std::optional<Version> apart_since(const HalfView& source, const HalfView& target);
 
 }  // namespace understudy

@@ -54,8 +54,9 @@ Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
 
 Task<Result<wire::VersionRecord>> HintWriter::record_before(wire::VersionRecord version) {
   CO_ASSIGN_OR_RETURN(wire::VersionRecord parent, co_await parent_of(std::move(version)));
-  // A half keeps the last content of a deleted file for as long as that can come back.
-  if (parent.kind() == wire::CHANGE_DELETE) co_return co_await parent_of(std::move(parent));
+  // A half keeps the last content of a deleted file for as long as that can come back. But if it has deleted the
+  // file by itself, that may be another content: a promise does not count on it.
+  if (!sync_ && parent.kind() == wire::CHANGE_DELETE) co_return co_await parent_of(std::move(parent));
   co_return parent;
 }
 

@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/old_copies.h"
@@ -652,6 +653,9 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   }
   if (!plan.job && !plan.metadata) {
     done(job);
+    // Their lines stay as they are. A hint of an UNDELETE has to go onto what both have.
+    const auto common = apart_since(half_view(*here), half_view(*there));
+    if (common && proposer_->all_know(kLevelOfOwnTombstones)) *done_.back().mutable_apart_since() = to_wire(*common);
     co_return;
   }
   const bool same_versions = !plan.set_aside && plan.from == job.from && plan.to == job.to;

@@ -105,10 +105,7 @@ Task<Result<VersionInfo>> Changes::undelete(Change change) {
     if (!row && core_.damage_at_start().past_lost)
       co_return fail(Code::kCorrupt, name_of(change.file) + ": the log lost version " + content.to_string());
     CO_ASSIGN_OR_RETURN(StoredVersionRef before, co_await versions_.load_version(change.file, content));
-    // Who has the content before the tombstone needs no chunk of it again.
-    const bool is_shared = row && head && head->parent() && core_.replicated() != kNoLsn &&
-                           (row->sync || !row->originated || row->end <= core_.replicated());
-    if (!is_shared) CO_RETURN_IF_ERROR(co_await check_room_for(change, before));
+    CO_RETURN_IF_ERROR(co_await check_room_for(change, before));
     CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));
     if (now.version != (head ? head->version() : Version{})) continue;
     CO_ASSIGN_OR_RETURN(bool stays, core_.content_stays(change.file, before->version()));
