@@ -1,6 +1,7 @@
 // Keys, signed messages and passwords: known answers, and what must not pass.
 #include <gtest/gtest.h>
 
+#include "common/crypto/keyed_hash.h"
 #include "common/crypto/key_ring.h"
 #include "common/crypto/password.h"
 
@@ -21,6 +22,16 @@ class KeyRingTest : public ::testing::Test {
   void SetUp() override { ring_.set({{2, std::string(32, 'b')}, {1, std::string(32, 'a')}}); }
   KeyRing ring_{"test", 16};
 };
+
+// By the formula: with r = 2 and s = 1, the byte 3 (and the bit behind it) gives 0x103 * 2 + 1.
+TEST(KeyedHashTest, KnownAnswer) {
+  Bytes key(32, '\0');
+  key[0] = 2;
+  key[16] = 1;
+  EXPECT_EQ(hex(HashKey::parse(key)->hash("\3")), "0702" + std::string(28, '0'));
+  EXPECT_FALSE(HashKey::parse(key + "x"));
+  EXPECT_FALSE(HashKey::parse(""));
+}
 
 // Reckoned by Python's hmac: key b"key", message b"\x03tag" + b"hello".
 TEST(HmacTest, KnownAnswer) {

@@ -130,6 +130,20 @@ TEST_F(FarClient, ContentsAreComparedWithoutBeingFetched) {
   get_tree();
 }
 
+TEST_F(FarClient, EachComparisonHasAKeyOfItsOwn) {
+  make_tree(1, 1000);
+  put_tree();
+  std::set<Bytes> hashes;
+  cluster_.watch_answers([&](const std::string&, uint16_t type, const Reply& reply) {
+    if (wire::ReadReply read; type == wire::READ && read.ParseFromString(reply.message))
+      hashes.insert(read.keyed_hash());
+  });
+  for (int n = 0; n < 2; ++n) EXPECT_THAT(run("SYNC --checksum /tree /t"), HasSubstr("; 1 file unchanged"));
+  cluster_.watch_answers(nullptr);
+  EXPECT_EQ(hashes.size(), 2u);
+  EXPECT_FALSE(hashes.contains(""));
+}
+
 class FarNameNodes : public SlowLines {
  protected:
   FarNameNodes() {

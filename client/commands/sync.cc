@@ -10,7 +10,8 @@ namespace {
 // opened when the first answer is here: far more are asked for than may be open.
 class ComparingSink : public Sink {
  public:
-  ComparingSink(Tree* tree, std::string local) : tree_(tree), local_(std::move(local)) {}
+  ComparingSink(Tree* tree, std::string local)
+      : tree_(tree), local_(std::move(local)), key_(HashKey::draw(tree->shell->env.random)) {}
   Task<Result<FileSource*>> source() {
     if (!turn_) {
       co_await tree_->open_files.acquire(1);
@@ -24,6 +25,12 @@ class ComparingSink : public Sink {
   Task<Status> write_hashed(HashedRange range) override {
     CO_ASSIGN_OR_RETURN(Bytes here, co_await next(range.size));
     co_return compared(co_await hash_aside(tree_->shell->env, std::move(here)) == range.hash);
+  }
+  std::optional<HashKey> hash_key() const override { return key_; }
+  Task<Status> write_keyed(KeyedRange range) override {
+    if (!key_) co_return std::unexpected(garbled());
+    CO_ASSIGN_OR_RETURN(const Bytes here, co_await next(range.size));
+    co_return compared(here.size() == range.size && key_->hash(here) == range.hash);
   }
   Task<Status> write(Bytes bytes) override {
     CO_ASSIGN_OR_RETURN(const Bytes here, co_await next(static_cast<uint32_t>(bytes.size())));
@@ -47,6 +54,7 @@ class ComparingSink : public Sink {
 
   Tree* tree_;
   std::string local_;
+  const std::optional<HashKey> key_;
   std::optional<SemaphoreTurn> turn_;
   Result<std::unique_ptr<FileSource>> source_;
   uint64_t at_ = 0;

@@ -15,10 +15,12 @@ namespace {
 constexpr int kRestartsMax = 5;
 
 uint64_t range_size(const ReadAnswer& answer) {
+  if (answer.keyed) return answer.keyed->size;
   return answer.hashed ? answer.hashed->size : answer.bytes.size();
 }
 
 Task<Status> write_range(ReadAnswer* answer, Sink* sink) {
+  if (answer->keyed) return sink->write_keyed(*answer->keyed);
   return answer->hashed ? sink->write_hashed(*answer->hashed) : sink->write(std::move(answer->bytes));
 }
 
@@ -70,7 +72,7 @@ class Window {
     const auto share = co_await line_->take(want.length);
     auto answer = co_await session_->read(path_, want);
     if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
-    if (answer && (answer->hashed || answer->counted)) share->went_unused();
+    if (answer && (answer->hashed || answer->keyed || answer->counted)) share->went_unused();
     range->answer.emplace(std::move(answer));
     changed_.notify_all();
   }
@@ -148,7 +150,7 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(more, kChunkSizeMax - 1) + 1);
     const bool ranged = options.first || options.last;
     auto reading = read(path, {from, length, options.version, kNoFile, sink->takes_hashes() && !options.last,
-                               !ranged && sink->replaced_size() > kUnchunkedMax});
+                               !ranged && sink->replaced_size() > kUnchunkedMax, sink->hash_key()});
     auto start = co_await reading;
     if (!start) co_return start;
     uint64_t last = options.last.value_or(start->size_bytes == 0 ? 0 : start->size_bytes - 1);
@@ -169,11 +171,12 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
       if (options.progress) options.progress(got);
     }
     if (status && got < to - from) {
-      Window window(this, links_.line_from(start->server), path,
-                    {from + got, 0, start->version, start->file, sink->takes_hashes()}, sink,
-                    [&](uint64_t written) {
-                      if (options.progress) options.progress(written - from);
-                    });
+      Window window(
+          this, links_.line_from(start->server), path,
+          {from + got, 0, start->version, start->file, sink->takes_hashes(), false, sink->hash_key()}, sink,
+          [&](uint64_t written) {
+            if (options.progress) options.progress(written - from);
+          });
       status = co_await fetch_rest(&env_, &window, std::exchange(start->chunks, {}), to, sink);
     }
     start->bytes.clear();

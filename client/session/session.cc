@@ -23,6 +23,8 @@ ReadAnswer read_answer(const wire::ReadReply& reply) {
   answer.linearizable = reply.linearizable();
   answer.newer_waits = reply.newer_waits();
   if (ChunkHash hash; reply.hashed_bytes() <= kChunkSizeMax && parse_chunk_hash(reply.hash(), hash)) answer.hashed = {reply.hashed_bytes(), hash};
+  if (reply.hashed_bytes() <= kChunkSizeMax && !reply.keyed_hash().empty())
+    answer.keyed = {reply.hashed_bytes(), reply.keyed_hash()};
   for (const wire::ChunkRef& chunk : reply.chunks()) {
     ChunkHash hash;
     if (chunk.size() == 0 || chunk.size() > kChunkSizeMax || !parse_chunk_hash(chunk.hash(), hash)) break;
@@ -383,6 +385,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   range.set_offset(want.offset);
   range.set_length(want.length);
   range.set_hashed(want.hashed);
+  if (want.key) range.set_hash_key(Bytes(want.key->bytes()));
   range.set_listed(want.listed);
   range.set_counts_zeros(static_cast<bool>(want.version));
   if (!want.version) {

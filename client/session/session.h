@@ -46,6 +46,7 @@ struct ReadWant {
   FileId file = kNoFile;  // If set: NOT_FOUND when another one has the name.
   bool hashed = false;  // A hash will do.
   bool listed = false;  // The names of the chunks from there on will do.
+  std::optional<HashKey> key{};  // With `hashed`: so will a keyed hash.
 };
 
 struct ReadAnswer {
@@ -65,6 +66,7 @@ struct ReadAnswer {
   bool counted = false;               // The bytes are zeros, and only their number travelled.
   std::optional<HashedRange> hashed;  // In place of the bytes.
   std::vector<HashedRange> chunks;    // The same, one behind the other.
+  std::optional<KeyedRange> keyed;  // In place of the bytes.
 };
 
 class Session {

@@ -11,6 +11,7 @@
 #include "common/base/attributes.h"
 #include "common/base/result.h"
 #include "common/base/types.h"
+#include "common/crypto/keyed_hash.h"
 #include "common/env/task.h"
 
 namespace understudy::client {
@@ -38,6 +39,11 @@ struct HashedRange {
   ChunkHash hash;
 };
 
+struct KeyedRange {
+  uint32_t size = 0;
+  Bytes hash;
+};
+
 class Sink {
  public:
   virtual ~Sink() = default;
@@ -48,6 +54,9 @@ class Sink {
   // One that only compares needs no bytes. It gets them all the same from an older server.
   virtual bool takes_hashes() const { return false; }
   virtual Task<Status> write_hashed(HashedRange) { co_return fail(Code::kInternal, "a hash in place of bytes"); }
+  // One that takes hashes and has a key gets keyed hashes instead, from a server that knows them.
+  virtual std::optional<HashKey> hash_key() const { return std::nullopt; }
+  virtual Task<Status> write_keyed(KeyedRange) { co_return fail(Code::kInternal, "a keyed hash in place of bytes"); }
   // Of the content that it replaces. What that has of the new one does not travel.
   virtual uint64_t replaced_size() { return 0; }
   // Null if it cannot be read. It lives as long as the sink.

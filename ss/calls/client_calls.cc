@@ -6,6 +6,7 @@
 
 #include "common/base/version.h"
 #include "common/base/zeros.h"
+#include "common/crypto/keyed_hash.h"
 #include "common/env/aside.h"
 #include "common/wire/moves.pb.h"
 #include "common/wire/shown_fields.h"
@@ -559,8 +560,12 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   }
   if (request.hashed()) {
     message.set_hashed_bytes(static_cast<uint32_t>(reply.body.size()));
-    const ChunkHash hash = co_await hash_aside(state_->env, std::exchange(reply.body, {}));
-    message.set_hash(Bytes(hash.view()));
+    if (const auto key = HashKey::parse(request.hash_key())) {
+      message.set_keyed_hash(key->hash(std::exchange(reply.body, {})));
+    } else {
+      const ChunkHash hash = co_await hash_aside(state_->env, std::exchange(reply.body, {}));
+      message.set_hash(Bytes(hash.view()));
+    }
   }
   if (request.counts_zeros() && is_zeros(reply.body)) {
     message.set_zeros(static_cast<uint32_t>(std::exchange(reply.body, {}).size()));
