@@ -230,6 +230,7 @@ void CatalogueRebuild::make_members() {
     Pair& pair = store_->pairs[member.pair];
     if (member.absent) {
       store_->put_listed(server.id, {.absent = true});
+      server.may_have_unannounced = true;
       continue;
     }
     take_registration(server, member);

@@ -130,13 +130,16 @@ class CatalogueRebuild {
 
   // merge_copy.cc
   void merge_members();
+  bool may_have_acted(const Server& absent);
   void choose_acting(Pair& pair);
   Status merge_objects();
   void take_deletion(const std::vector<Seen>& all);
   bool forgotten(const Node& node, const std::vector<Seen>& all);
   Status drop_unlisted();
   void bury(const Node& node, Version tombstone);
-  void keep_deleted(const Node& node, std::string path);
+  void keep_deleted(const Node& node, std::string path, const std::optional<DeletedFile>& before);
+  void note_tombstones(FileId id, const std::vector<Seen>& all);
+  void queue_unequal_tombstones();
   void replace_access_list(FileId id, const wire::NameRecord& name);
   void merge_object(const std::vector<Seen>& all);
   void put_aside(const std::optional<Node>& old, Node node);
@@ -171,6 +174,7 @@ class CatalogueRebuild {
   std::vector<FileId> retold_;       // Names that had a user who is gone.
   std::set<std::string> whole_;  // Servers that have, or had, all that the copy says that they have.
   std::set<ServerId> uncompared_;  // By the copy, their other halves may lack what they have, without a job for it.
+  std::map<FileId, std::map<ServerId, Version>> unequal_tombstones_;
   RebuildSummary summary_;
 };
 

@@ -137,6 +137,7 @@ void CatalogueRebuild::merge_members() {
     if (server.store_id.empty() || members_.contains(server.name)) continue;
     server.failed = true;
     store_->put_listed(id, {.absent = true});
+    server.may_have_unannounced |= may_have_acted(server);
     // Its jobs are dropped, and with them what tells which files it lacks.
     if (auto lag = store_->lags.find(id); lag != store_->lags.end() && lag->second.files > 0)
       store_->set_unfilled(id, true);
@@ -144,6 +145,14 @@ void CatalogueRebuild::merge_members() {
   }
   cluster.next_object = std::max(cluster.next_object, greatest_object_) + kRebuildMargin;
   for (auto& [id, pair] : store_->pairs) choose_acting(pair);
+}
+
+// Since the copy was made. Only its partner can tell that no epoch has begun.
+bool CatalogueRebuild::may_have_acted(const Server& absent) {
+  const Pair& pair = store_->pairs[absent.pair];
+  const auto other = store_->servers.find(pair.other_half(absent.id));
+  const auto partner = other == store_->servers.end() ? members_.end() : members_.find(other->second.name);
+  return partner == members_.end() || Epoch{partner->second.request.epoch()} != pair.epoch;
 }
 
 // Who served last has what was acknowledged last. With the other half away nobody knows whether it was that
@@ -243,16 +252,50 @@ void CatalogueRebuild::bury(const Node& node, Version tombstone) {
   buried.announced = std::max(node.announced, tombstone);
   if (!tombstone) buried.announced_by = kUnknownServer;
   store_->update_node(node, buried);
-  keep_deleted(buried, path);
+  keep_deleted(buried, path, std::nullopt);
 }
 
-void CatalogueRebuild::keep_deleted(const Node& node, std::string path) {
-  store_->bury_node(node, {.id = node.id,
-                           .path = std::move(path),
-                           .deleted_us = now_us_,
-                           .deleted_by = "",
-                           .owner = node.owner,
-                           .size_bytes = node.size_bytes});
+void CatalogueRebuild::keep_deleted(const Node& node, std::string path,
+                                    const std::optional<DeletedFile>& before) {
+  DeletedFile deleted{.id = node.id,
+                      .path = std::move(path),
+                      .deleted_us = now_us_,
+                      .deleted_by = "",
+                      .owner = node.owner,
+                      .size_bytes = node.size_bytes};
+  if (before) {
+    deleted.missed = before->missed;
+    deleted.apart_since = before->apart_since;
+  }
+  store_->bury_node(node, deleted);
+}
+
+void CatalogueRebuild::note_tombstones(FileId id, const std::vector<Seen>& all) {
+  std::map<ServerId, Version> tombstones;
+  for (const Seen& seen : all) {
+    if (seen.object.deleted()) tombstones[members_[seen.server].id] = from_wire(seen.object.head());
+  }
+  const auto differs = [&](const auto& one) { return one.second != tombstones.begin()->second; };
+  if (std::ranges::any_of(tombstones, differs)) unequal_tombstones_[id] = std::move(tombstones);
+}
+
+// No comparison of halves tells tombstones apart. A job from one to the other that does not fit notes what
+// both halves have: a hint of an UNDELETE has to go onto that.
+void CatalogueRebuild::queue_unequal_tombstones() {
+  for (const auto& [id, tombstones] : unequal_tombstones_) {
+    const auto node = store_->deleted_node(id);
+    if (!node || !store_->pairs.contains(node->pair)) continue;
+    const Pair& pair = store_->pairs[node->pair];
+    const auto acting = tombstones.find(pair.acting), other = tombstones.find(pair.other_half(pair.acting));
+    if (acting == tombstones.end() || other == tombstones.end() || acting->second == other->second) continue;
+    store_->put_job(store_->job(other->first, id), {.target = other->first,
+                                                    .object = id,
+                                                    .sequence = store_->cluster.next_job++,
+                                                    .kind = JobKind::kDelete,
+                                                    .from = other->second,
+                                                    .to = acting->second,
+                                                    .created_us = now_us_});
+  }
 }
 
 void CatalogueRebuild::replace_access_list(FileId id, const wire::NameRecord& name) {
@@ -314,6 +357,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   note_old_copies(all, choice);
   const auto buried = store_->deleted_node(id);
   if (choice.newest->object.deleted()) {
+    if (buried) note_tombstones(id, all);
     // It comes back from the pair to which it has moved since.
     const PairId pair = members_[choice.newest->server].pair;
     const Version tombstone = from_wire(choice.newest->object.head());
@@ -448,6 +492,7 @@ Status CatalogueRebuild::rename_deleted() {
       return fail(Code::kCorrupt, "the scratch database of the rebuilding cannot be read");
     const FileId id{name.object_id()};
     std::string path = store_->deleted_path(id);
+    const auto before = store_->deletion(id);
     const auto buried = store_->dig_up_node(id);
     if (!buried) continue;
     if (std::string last = path_when_deleted(*store_, node_of(name)); !last.empty()) path = std::move(last);
@@ -458,7 +503,7 @@ Status CatalogueRebuild::rename_deleted() {
     node.access_generation = std::max(node.access_generation, name.access_generation());
     store_->update_node(*buried, node);
     replace_access_list(id, name);
-    keep_deleted(node, std::move(path));
+    keep_deleted(node, std::move(path), before);
   }
 }
 
@@ -475,7 +520,7 @@ std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
   for (auto page = store_->jobs(acting.id, 0, kNodesAtOnce); !page.empty();
        page = store_->jobs(acting.id, page.back().sequence, kNodesAtOnce)) {
     for (const Job& job : page) {
-      const auto node = job.kind == JobKind::kSync ? store_->node(job.object) : std::nullopt;
+      const auto node = job.to && job.kind != JobKind::kDelete ? store_->node(job.object) : std::nullopt;
       if (node && node->pair == acting.pair && (!acting.late || listed_head(job.object) < job.to))
         kept.push_back(job);
     }
@@ -503,6 +548,7 @@ void CatalogueRebuild::end_copy() {
     store_->forget_jobs(id, filled);
     for (const Job& job : lacking) store_->put_job(std::nullopt, job);
   }
+  queue_unequal_tombstones();
   store_->forget_gaps();
   store_->set_copy(false, true);
 }
