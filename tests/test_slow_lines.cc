@@ -283,5 +283,22 @@ TEST_F(SlowLines, OfARangeNoMoreTravels) {
   EXPECT_EQ(read_bytes_, 100u);
 }
 
+TEST_F(SlowLines, WhatMovesLeavesItsPairOnce) {
+  make_tree(10, 1'000'000);
+  put_tree();
+  uint64_t fetched = 0;
+  cluster_.watch_answers([&](const std::string& server, uint16_t type, const Reply& reply) {
+    if (type == wire::FETCH_CHUNK && server.starts_with("ss1")) fetched += reply.body.size();
+  });
+  for (const char* server : {"ss2", "ss2_backup"}) cluster_.start(server);
+  world_.run_for(5s);
+  end(begin("RETIRE ss1"));
+  world_.run_for(1min);
+  cluster_.watch_answers(nullptr);
+  EXPECT_EQ(cluster_.digest("ss2_backup")->files(), 10u);
+  EXPECT_EQ(fetched / 1'000'000, 10u);
+  get_tree();
+}
+
 }  // namespace
 }  // namespace understudy::sim

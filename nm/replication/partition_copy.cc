@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/placement.h"
+#include "nm/replication/several_targets.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
 
@@ -316,17 +317,54 @@ void PartitionCopy::add_name(FileId file, uint64_t known, wire::ApplyRequest* re
   }
 }
 
-Task<Status> PartitionCopy::carry_chunks_to(std::string source, std::string target,
-                                            wire::VersionRecord version) {
+Task<Status> PartitionCopy::carry_chunks_from(std::string source, wire::VersionRecord version) {
   ServerChunks from(links_, std::move(source), version);
-  Receiving to(this, std::move(target), version);
+  SeveralTargets to(&env_.executor);
+  for (const std::string& target : targets_)
+    to.add(target, std::make_unique<Receiving>(this, target, version));
   auto carrying = carry_chunks(&env_.executor, &from, &to, version, {.line = line()});
   co_return co_await carrying;
 }
 
-// Each version soon behind its chunks: a server does not keep those for long that no version names.
-Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target, wire::ApplyRequest request) {
-  wire::ApplyReply all;
+// `request` outlives it.
+Task<void> PartitionCopy::apply_at(std::string target, const wire::ApplyRequest* request,
+                                   Result<wire::ApplyReply>* reply) {
+  const auto share = co_await line()->take(request->ByteSizeLong());
+  const Instant sent = env_.clock.now();
+  *reply = co_await call_server<wire::ApplyReply>(links_, std::move(target), wire::APPLY, *request);
+  slowest_ = std::max(slowest_, env_.clock.now() - sent);
+}
+
+Task<Status> PartitionCopy::apply_part(wire::ApplyRequest request, std::set<uint64_t>* misfits) {
+  std::vector<const wire::VersionRecord*> versions;
+  for (const auto& item : request.items()) versions.push_back(&item.version());
+  auto carrying = carry_all(&env_.executor, std::move(versions),
+                            std::bind_front(&PartitionCopy::carry_chunks_from, this, source_));
+  CO_RETURN_IF_ERROR(co_await carrying);
+  std::vector<Result<wire::ApplyReply>> replies(targets_.size());
+  TaskGroup applying(env_.executor);
+  for (size_t i = 0; i < targets_.size(); ++i) applying.spawn(apply_at(targets_[i], &request, &replies[i]));
+  co_await applying.join();
+  for (size_t i = 0; i < targets_.size(); ++i) {
+    if (!replies[i]) co_return fail(replies[i].error().code, targets_[i] + ": " + replies[i].error().message);
+    if (replies[i]->outcomes_size() != request.items_size())
+      co_return fail(Code::kInternal, targets_[i] + " answered for other versions");
+    for (int k = 0; k < request.items_size(); ++k) {
+      const auto& outcome = replies[i]->outcomes(k);
+      if (outcome.outcome() == wire::ApplyOutcome::REFUSED)
+        co_return fail(Code::kUnavailable, targets_[i] + ": " + outcome.text());
+      const bool fits = outcome.outcome() == wire::ApplyOutcome::APPLIED ||
+                        outcome.outcome() == wire::ApplyOutcome::ALREADY;
+      if (!fits) misfits->insert(request.items(k).version().file_id());
+    }
+  }
+  co_return Status{};
+}
+
+// In parts, each version soon behind its chunks: a server does not keep those for long that no version names.
+Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>* misfits) {
+  if (request.items_size() == 0 && request.anew_size() == 0) co_return Status{};
+  if (!hurry_) co_await pace_->take(targets_.size() * request.ByteSizeLong(), move_.from, move_.to);
   wire::VersionRecord before;
   for (int at = 0; at < request.items_size() || request.anew_size() > 0;) {
     wire::ApplyRequest part;
@@ -344,45 +382,7 @@ Task<Result<wire::ApplyReply>> PartitionCopy::apply_in_parts(std::string target,
       }
       *part.add_items() = std::move(item);
     }
-    std::vector<const wire::VersionRecord*> versions;
-    for (const auto& item : part.items()) versions.push_back(&item.version());
-    auto carrying = carry_all(&env_.executor, std::move(versions),
-                              std::bind_front(&PartitionCopy::carry_chunks_to, this, source_, target));
-    CO_RETURN_IF_ERROR(co_await carrying);
-    const auto share = co_await line()->take(part.ByteSizeLong());
-    const Instant sent = env_.clock.now();
-    CO_ASSIGN_OR_RETURN(auto reply,
-                        co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, part));
-    slowest_ = std::max(slowest_, env_.clock.now() - sent);
-    all.MergeFrom(reply);
-  }
-  co_return all;
-}
-
-Task<void> PartitionCopy::apply_at(std::string target, wire::ApplyRequest request,
-                                   Result<wire::ApplyReply>* reply) {
-  *reply = co_await apply_in_parts(std::move(target), std::move(request));
-}
-
-Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>* misfits) {
-  if (request.items_size() == 0 && request.anew_size() == 0) co_return Status{};
-  if (!hurry_) co_await pace_->take(targets_.size() * request.ByteSizeLong(), move_.from, move_.to);
-  std::vector<Result<wire::ApplyReply>> replies(targets_.size());
-  TaskGroup applying(env_.executor);
-  for (size_t i = 0; i < targets_.size(); ++i) applying.spawn(apply_at(targets_[i], request, &replies[i]));
-  co_await applying.join();
-  for (size_t i = 0; i < targets_.size(); ++i) {
-    if (!replies[i]) co_return fail(replies[i].error().code, targets_[i] + ": " + replies[i].error().message);
-    if (replies[i]->outcomes_size() != request.items_size())
-      co_return fail(Code::kInternal, targets_[i] + " answered for other versions");
-    for (int k = 0; k < request.items_size(); ++k) {
-      const auto& outcome = replies[i]->outcomes(k);
-      if (outcome.outcome() == wire::ApplyOutcome::REFUSED)
-        co_return fail(Code::kUnavailable, targets_[i] + ": " + outcome.text());
-      const bool fits = outcome.outcome() == wire::ApplyOutcome::APPLIED ||
-                        outcome.outcome() == wire::ApplyOutcome::ALREADY;
-      if (!fits) misfits->insert(request.items(k).version().file_id());
-    }
+    CO_RETURN_IF_ERROR(co_await apply_part(std::move(part), misfits));
   }
   co_return Status{};
 }
@@ -443,10 +443,10 @@ Task<Status> PartitionCopy::keep_aside(std::string source, uint64_t file, wire::
   wire::KeepAsideRequest keep;
   keep.set_arriving(move_.begun);
   keep.mutable_versions()->Swap(fetched.mutable_files(0)->mutable_versions());
+  for (const auto& version : keep.versions()) {
+    if (is_big(version)) CO_RETURN_IF_ERROR(co_await carry_chunks_from(source, version));
+  }
   for (const std::string& target : targets_) {
-    for (const auto& version : keep.versions()) {
-      if (is_big(version)) CO_RETURN_IF_ERROR(co_await carry_chunks_to(source, target, version));
-    }
     auto kept = co_await call_server<wire::KeepAsideReply>(links_, target, wire::KEEP_ASIDE, keep);
     if (!kept) co_return std::unexpected(kept.error());
   }

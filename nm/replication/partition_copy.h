@@ -82,10 +82,10 @@ class PartitionCopy {
   Task<Status> bring(std::vector<Wanted>* wanted);
   Task<Status> relay(std::vector<Wanted>* wanted);
   Task<Status> pull(std::vector<Wanted>* wanted);
-  Task<Status> carry_chunks_to(std::string source, std::string target, wire::VersionRecord version);
+  Task<Status> carry_chunks_from(std::string source, wire::VersionRecord version);
   Task<Status> apply(wire::ApplyRequest request, std::set<uint64_t>* misfits);
-  Task<Result<wire::ApplyReply>> apply_in_parts(std::string target, wire::ApplyRequest request);
-  Task<void> apply_at(std::string target, wire::ApplyRequest request, Result<wire::ApplyReply>* reply);
+  Task<Status> apply_part(wire::ApplyRequest request, std::set<uint64_t>* misfits);
+  Task<void> apply_at(std::string target, const wire::ApplyRequest* request, Result<wire::ApplyReply>* reply);
   Task<Status> bring_aside();
   // A version that is gone by now is an error for kWhole alone. kWhatIsLeft: in the end, without its content.
   enum class Asked : uint8_t { kWhole, kIfThere, kWhatIsLeft };
