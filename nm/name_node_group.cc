@@ -419,8 +419,10 @@ Task<void> NameNode::let_go_of_hints() {
     co_await pause;
     if (leading_ || !decided() || (!hint_store_ && !env_.disk.info(options_.folder + "/hints"))) continue;
     auto opening = open_hints();
-    if (!co_await opening || leading_ || !decided()) continue;
-    for (bool sync : {false, true}) hint_store_->trim(sync, catalogue_->first_hint_lsn(sync, me_.id));
+    if (!co_await opening) continue;
+    for (bool sync : {false, true}) {
+      if (!leading_ && decided()) co_await hint_store_->trim(sync, catalogue_->first_hint_lsn(sync, me_.id));
+    }
   }
 }
 

@@ -107,8 +107,49 @@ Task<void> trim_twice(Env& env, SimDisk* disk) {
   for (uint64_t n = 2; n <= kHints; n += 2) EXPECT_TRUE(co_await write_hint(store.get(), n, &lsn));
   EXPECT_GT(disk->find("/data/hints/promised")->entries.size(), 2u);
   disk->fail_call(DiskCall::kName, 1);
-  store->trim(true, store->end(true));
-  store->trim(true, store->end(true));
+  co_await store->trim(true, store->end(true));
+  co_await store->trim(true, store->end(true));
+}
+
+Task<void> fill_and_trim(Env& env, SimDisk* disk, uint64_t cut, Story* story) {
+  auto store = (co_await HintStore::open(env, "/data/hints", StoreId(32, 'a'), 8192)).value();
+  Lsn needed{};
+  for (uint64_t n = 2; n <= 4 * kHints; n += 2) {
+    needed = store->end(true);
+    EXPECT_TRUE(co_await write_hint(store.get(), n, &story->confirmed[4 * kHints]));
+  }
+  story->opened = true;
+  disk->cut_power_at(cut);
+  co_await store->trim(true, needed);
+  story->finished = true;
+}
+
+// To free the blocks of a thousand MiB takes seconds, in which a leader would lose the lead.
+TEST(HintStore, SegmentsGoOneByOneAndInOrder) {
+  for (uint64_t cut = 1;; ++cut) {
+    SCOPED_TRACE("cut " + std::to_string(cut));
+    SimWorld world(cut);
+    SimHost& host = world.host("nm");
+    host.disk.put("/data/placeholder", "");
+    Story story;
+    world.start(host, "keeper", [&](Env& env) { return fill_and_trim(env, &host.disk, cut, &story); });
+    std::set<size_t> counts;  // Of segments, between turns of the loop.
+    world.run_until(
+        [&] {
+          if (story.opened && host.powered) counts.insert(host.disk.find("/data/hints/promised")->entries.size());
+          return story.finished || !host.powered;
+        },
+        10s);
+    if (host.powered) {
+      EXPECT_GT(counts.size(), 4u);
+      EXPECT_EQ(counts.size(), *counts.rbegin() - *counts.begin() + 1);
+      return;
+    }
+    world.power_on(host);
+    start_keeper(world, host, &story);
+    ASSERT_TRUE(story.opened) << story.refused;
+    ASSERT_EQ(story.wrong, "");
+  }
 }
 
 TEST(HintStore, ASegmentThatCouldNotBeRemovedGoesNextTime) {

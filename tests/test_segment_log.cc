@@ -489,7 +489,7 @@ TEST_F(SegmentLogTest, CutsAndTrims) {
   EXPECT_EQ(put("new 15" + Bytes(52, '.')), lsns[15]);
   all.resize(15);
   all.push_back("new 15" + Bytes(52, '.'));
-  ASSERT_TRUE(log_->trim_before(lsns[7]));
+  ASSERT_TRUE(await(log_->trim_before(lsns[7])));
   EXPECT_GT(log_->begin(), lsns[0]);
   EXPECT_EQ(read(lsns[7]), all[7]);
   ASSERT_TRUE(open(lsns[7]));

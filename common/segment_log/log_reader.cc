@@ -35,6 +35,7 @@ Task<Status> LogReader::fill(uint64_t offset, uint64_t size) {
   auto bytes = co_await read;
   if (!bytes && bytes.error().code == Code::kCorrupt) bytes = co_await read_around(offset, wanted);
   if (!bytes) co_return fail(bytes.error().code, path_ + ": " + bytes.error().message);
+  compressed_ = {};
   window_ = *std::move(bytes);
   window_.resize(wanted, '\0');  // What the file lacks is no record.
   window_at_ = offset;
@@ -81,6 +82,7 @@ Task<Result<std::optional<LogRecord>>> LogReader::record_at(uint64_t offset) {
   auto full = header.full_size == 0 || packed_ ? full_body(header, Bytes(body)) : std::nullopt;
   if (!full) co_return std::nullopt;
   found_end_ = offset + size;
+  compressed_ = header.full_size == 0 ? BytesView() : body;
   LogRecord record;
   record.lsn = header.lsn;
   record.durable_lsn = header.durable_lsn;

@@ -31,6 +31,9 @@ class LogReader {
   // The same, also of a packed segment from before `from`, where the reading begins a little earlier.
   Task<Result<std::optional<LogRecord>>> next_whole();
 
+  // The body of the record that was just given, as it is stored; empty unless that is compressed.
+  BytesView compressed_body() const { return compressed_; }
+
   // Goes on at the next valid record behind damage, or at the end of what is read.
   Task<Status> skip_damage();
 
@@ -75,6 +78,7 @@ class LogReader {
   uint64_t base_;
   uint64_t offset_;
   uint64_t found_end_ = 0;  // In the file, of the last record that record_at() found.
+  BytesView compressed_;    // Of that record, in the window.
   uint64_t file_size_;
   std::shared_ptr<const PackedTable> packed_;  // Null: a plain segment.
   Lsn position_ = kNoLsn;                      // Of a packed one.

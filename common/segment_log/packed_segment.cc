@@ -107,11 +107,14 @@ PackedWriter::PackedWriter(Env& env, std::shared_ptr<File> file, PackedHeader he
   header_.saved_bytes = 0;
 }
 
-Task<Status> PackedWriter::add(LogRecord record) {
+Task<Status> PackedWriter::add(LogRecord record, Bytes compressed) {
   if (record.lsn < position_) co_return fail(Code::kInternal, "a record would not be found behind one that grew");
   position_ = record.end();
   added_bytes_ += record_size(record.head.size() + record.body.size());
-  added_.push_back({std::move(record)});
+  const bool as_it_was = header_.compressed && !compressed.empty();
+  const auto full_size = static_cast<uint32_t>(as_it_was ? record.body.size() : 0);
+  if (as_it_was) record.body = std::move(compressed);
+  added_.push_back({std::move(record), full_size});
   if (added_bytes_ < kWriteSize) co_return Status{};
   co_await place_added();
   co_return co_await flush();
@@ -119,6 +122,7 @@ Task<Status> PackedWriter::add(LogRecord record) {
 
 // The original goes when the segment is whole, so the way back is tried first.
 void PackedWriter::Added::compress() {
+  if (full_size != 0) return;
   auto shorter = understudy::compress(record.body, Effort::kThorough);
   if (!shorter || decompress(*shorter, record.body.size()) != record.body) return;
   full_size = static_cast<uint32_t>(record.body.size());

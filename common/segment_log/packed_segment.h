@@ -79,7 +79,8 @@ class PackedWriter {
   PackedWriter(Env& env, std::shared_ptr<File> file, PackedHeader header);
 
   // In order of position. INTERNAL: the one before takes more than its place.
-  Task<Status> add(LogRecord record);
+  // `compressed`: if not empty, what its body was just decompressed from.
+  Task<Status> add(LogRecord record, Bytes compressed = {});
   // What is damaged, as it stands: it stays known to be so.
   Task<Status> add_damaged(Bytes bytes);
   // Everything is durable when it returns.

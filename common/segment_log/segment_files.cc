@@ -187,6 +187,21 @@ Status SegmentFiles::remove(Lsn base) {
   return env_.disk.sync_folder(folder_);
 }
 
+Task<Status> SegmentFiles::remove_before(Lsn lsn) {
+  while (true) {
+    if (leaving_.empty()) {
+      if (segments_.size() < 2 || std::next(segments_.begin())->first > lsn) co_return Status{};
+      // Closed first: whichever comes last of that and the removal waits until the blocks are free.
+      leaving_ = path(first());
+      forget(first(), Lsn{number(first()) + 1});
+    }
+    const Status removed = co_await remove_aside(env_, leaving_);
+    if (!removed && removed.error().code != Code::kNotFound) co_return removed;
+    CO_RETURN_IF_ERROR(co_await sync_folder_aside(env_, folder_));
+    leaving_.clear();
+  }
+}
+
 Status SegmentFiles::check_there(Lsn base) const {
   const std::string path = this->path(base);
   bool gone = false;

@@ -54,6 +54,8 @@ class SegmentFiles {
   Task<Status> keep(Lsn base, std::shared_ptr<File> file);
   // Durable when it returns.
   Status remove(Lsn base);
+  // All that end at `lsn` or before, the oldest first and each durably, away from the ready loop. One call at a time.
+  Task<Status> remove_before(Lsn lsn);
   // A file that becomes a packed segment by put_packed(); empty.
   Result<std::shared_ptr<File>> create_packing();
   Status drop_packing();
@@ -105,6 +107,7 @@ class SegmentFiles {
   std::list<Lsn> uses_;  // The open ones, the most recently used last.
   uint64_t table_bytes_ = 0;
   uint64_t packings_ = 0;
+  std::string leaving_;  // No part of the log any more, and perhaps still on the disk: the next one must not go before it.
   Lsn looked_upto_ = kNoLsn;
   StoreId recover_as_;
   std::set<Lsn> recovered_;

@@ -460,8 +460,13 @@ Task<Result<uint64_t>> SegmentLog::write_packed(Lsn base, Lsn end, PackOptions o
       CO_ASSIGN_OR_RETURN(auto record, co_await reader->next());
       if (!record) break;
       bytes += record_size(record->head.size() + record->body.size());
+      const BytesView was = reader->compressed_body();
+      const uint64_t sum = was.empty() ? 0 : checksum(record->body);
       CO_ASSIGN_OR_RETURN(bool stays, options.stays(*record));
-      if (stays) CO_RETURN_IF_ERROR(co_await writer.add(*std::move(record)));
+      if (stays) {
+        Bytes compressed(!was.empty() && checksum(record->body) == sum ? was : BytesView());
+        CO_RETURN_IF_ERROR(co_await writer.add(*std::move(record), std::move(compressed)));
+      }
       if (turns.is_over()) {
         auto turn = turns.others();
         co_await turn;
@@ -498,12 +503,10 @@ Task<Result<uint64_t>> SegmentLog::pack(Lsn base, Lsn end, PackOptions options) 
   co_return *written;
 }
 
-Status SegmentLog::trim_before(Lsn lsn) {
-  while (true) {
-    auto bases = files_->bases_from(files_->first());
-    if (bases.size() < 2 || bases[1] > lsn) return {};
-    RETURN_IF_ERROR(files_->remove(bases[0]));
-  }
+Task<Status> SegmentLog::trim_before(Lsn lsn) {
+  co_await packing_.acquire(1);
+  const SemaphoreTurn turn(&packing_);
+  co_return co_await files_->remove_before(lsn);
 }
 
 Task<Status> SegmentLog::truncate_from(Lsn lsn) {

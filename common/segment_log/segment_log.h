@@ -144,7 +144,7 @@ class SegmentLog {
   bool is_packed(Lsn lsn) const { return files_->is_packed(files_->containing(lsn)); }
 
   // Unlinks the segments that lie wholly below `lsn`; never the last.
-  Status trim_before(Lsn lsn);
+  Task<Status> trim_before(Lsn lsn);
   // Waits for what is under way, then cuts everything from `lsn` (a record's position) on, durably.
   Task<Status> truncate_from(Lsn lsn);
 
@@ -166,7 +166,7 @@ class SegmentLog {
   std::unique_ptr<SegmentFiles> files_;
   std::optional<Lsn> unreadable_at_start_;
   LogWriter writer_;
-  Semaphore packing_;  // One at a time, by whomever.
+  Semaphore packing_;  // One packing or trimming at a time, by whomever.
 };
 
 // One line of text for each record of a segment file, for `understudy inspect`.

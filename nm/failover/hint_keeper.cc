@@ -83,20 +83,28 @@ bool HintKeeper::is_unable(const Pair& pair, const Server& acting) const {
 Task<void> HintKeeper::run() {
   TaskGroup collecting(env_.executor);
   collecting.spawn(collector_.run());
+  collecting.spawn(keep_trimming());
   while (true) {
     auto pause = sleep_for(env_, kHintsLookedAtEvery);
     co_await pause;
     for (const PairId pair : catalogue_->pair_ids()) co_await look_after_pair(pair);
-    for (bool sync : {false, true}) trim(sync);
   }
 }
 
-void HintKeeper::trim(bool sync) {
+Task<void> HintKeeper::keep_trimming() {
+  while (true) {
+    auto pause = sleep_for(env_, kHintsLookedAtEvery);
+    co_await pause;
+    for (bool sync : {false, true}) co_await trim(sync);
+  }
+}
+
+Task<void> HintKeeper::trim(bool sync) {
   // While none is listed, what attempts that failed have left goes too.
   const Lsn needed = std::min(catalogue_->first_hint_lsn(sync, name_node_), store_->end(sync));
   // Nobody may be between writing a hint and having it listed, so this is for quiet times.
-  if (keeping_[sync] > 0 || (undecided_ && needed == store_->end(sync))) return;
-  store_->trim(sync, needed);
+  if (keeping_[sync] > 0 || (undecided_ && needed == store_->end(sync))) co_return;
+  co_await store_->trim(sync, needed);
 }
 
 Task<void> HintKeeper::look_after_pair(PairId id) {
@@ -229,7 +237,7 @@ Task<void> HintKeeper::free_the_disk() {
     if (totals.bytes > totals.sync_bytes) targets.push_back(server.name);
   }
   for (const std::string& target : targets) co_await give_way(target, "the name node's disk");
-  trim(/*sync=*/false);
+  co_await trim(/*sync=*/false);
 }
 
 Task<uint64_t> HintKeeper::drop_before(std::string target, int64_t before_us) {

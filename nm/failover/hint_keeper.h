@@ -68,7 +68,8 @@ class HintKeeper {
   uint64_t room_beside(uint64_t bytes) const { return settings_.hint_bytes_max - std::min(settings_.hint_bytes_max, bytes); }
   Task<void> give_way(std::string target, std::string limit);
   Task<void> free_the_disk();
-  void trim(bool sync);
+  Task<void> keep_trimming();
+  Task<void> trim(bool sync);
   // Those that are not promised; how many.
   Task<uint64_t> drop_before(std::string target, int64_t before_us);
   Task<void> tell_expired(std::string target, uint64_t hints, std::string how);

@@ -122,7 +122,7 @@ Task<Status> RaftDisk::load(Found* found) {
   if (begins_anew_) {
     CO_RETURN_IF_ERROR(co_await options_.make_durable());
     CO_RETURN_IF_ERROR(co_await write_descriptor(found->snapshot, replay_from_));
-    CO_RETURN_IF_ERROR(log_->trim_before(replay_from_));
+    CO_RETURN_IF_ERROR(co_await log_->trim_before(replay_from_));
     log_warning(fmt::format(
         "{}/log was damaged; the catalogue has what stood there, and the log begins anew behind entry {}",
         options_.folder, found->snapshot.index));
@@ -321,7 +321,7 @@ Task<Status> RaftDisk::take_snapshot(raft::TakeSnapshot take) {
     if (taken) {
       replay_from_ = replay_from;
       while (!positions_.empty() && positions_.front().index < from) positions_.pop_front();
-      taken = log_->trim_before(replay_from_);
+      taken = co_await log_->trim_before(replay_from_);
     }
   }
   // A failed sync is never tried again: after it, nobody knows what is on the disk.

@@ -99,10 +99,10 @@ Task<Result<HintStore::Chunk>> HintStore::chunk(bool sync, Lsn lsn, Bytes hash) 
   co_return Chunk{std::move(head), std::move(record.body)};
 }
 
-void HintStore::trim(bool sync, Lsn first_needed) {
+Task<void> HintStore::trim(bool sync, Lsn first_needed) {
   Lsn before = std::min(first_needed, log(sync).durable_end());
-  if (before == trimmed_[sync]) return;
-  const Status trimmed = log(sync).trim_before(before);
+  if (before == trimmed_[sync]) co_return;
+  const Status trimmed = co_await log(sync).trim_before(before);
   if (trimmed) trimmed_[sync] = before;
   const bool told = std::exchange(trim_failed_[sync], !trimmed);
   if (!trimmed && !told) log_warning("old hints stay on the disk: " + trimmed.error().to_string());

@@ -40,7 +40,7 @@ class HintStore final : public HintReader {
 
   Lsn end(bool sync) { return log(sync).durable_end(); }
   // Nobody needs what stands before. Where the disk refuses, the next call tries again.
-  void trim(bool sync, Lsn first_needed);
+  Task<void> trim(bool sync, Lsn first_needed);
   // So much of the disk is free once none of that kind is needed.
   uint64_t trimmable_bytes(bool sync);
 
