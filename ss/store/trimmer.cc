@@ -135,7 +135,8 @@ Task<Status> Trimmer::trims_ended() { co_return co_await all_of(std::exchange(un
 // time is over, and such with chunks that may belong to no version. True: there are more of them.
 Task<Result<bool>> Trimmer::trim_due() {
   // What is freed keeps pace with what is deleted, however busy the server is.
-  files_at_once_ = std::clamp(2 * std::exchange(deleted_, 0), kFilesAtOnceMin, kFilesAtOnceMax);
+  const auto backlog = static_cast<uint32_t>(std::min<size_t>(to_look_at_.size(), kFilesAtOnceMax));
+  files_at_once_ = std::clamp(std::max(2 * std::exchange(deleted_, 0), backlog), kFilesAtOnceMin, kFilesAtOnceMax);
   std::vector<FileId> some;
   while (!to_look_at_.empty() && some.size() < files_at_once_)
     some.push_back(to_look_at_.extract(to_look_at_.begin()).value());
