@@ -9,7 +9,9 @@
 #include "common/crypto/key_ring.h"
 #include "common/wire/call.h"
 #include "common/wire/identity.pb.h"
+#include "common/wire/name_nodes.pb.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "ss/storage_server.h"
 #include "common/wire/trees.pb.h"
 #include "tests/sim/cluster.h"
@@ -432,6 +434,23 @@ TEST_F(HostileIdentity, NestingAtAStorageServer) {
 }
 
 // Ten thousand who say hello and nothing more, at the name node and at a storage server: whoever works goes on.
+TEST_F(HostileIdentity, ANameNodeWithAnOlderProgramDoesNotJoin) {
+  start();
+  wire::JoinNameNodesRequest request;
+  request.set_address("mallory:7400");
+  Talk talk = connect("nm:7400", {}, wire::HelloRequest::NAME_NODE);
+  const uint64_t before = applied();
+  for (const uint32_t level : {0u, kCommandLevel - 1}) {
+    request.set_commands(level);
+    const auto refused = ask(talk, wire::JOIN_NAME_NODES, request);
+    ASSERT_FALSE(refused) << level;
+    EXPECT_THAT(refused.error().message, HasSubstr("its program is older"));
+  }
+  EXPECT_EQ(applied(), before);
+  request.set_commands(kCommandLevel + 1);
+  EXPECT_EQ(word(ask(talk, wire::JOIN_NAME_NODES, request)), "done");
+}
+
 TEST_F(HostileIdentity, TenThousandIdleConnections) {
   start();
   struct Crowd {
