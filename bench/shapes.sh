@@ -3,12 +3,14 @@
 #   image-in, image-out: a sparse file of IMAGE_MIB (1024) with 16 MiB of data, until both halves have it, and back; `rsync --sparse` and a sync.
 #   changed-in, changed-out: a file of 256 MiB with 20 changed blocks, until both halves have it, and back over the older copy;
 #     `rsync --inplace --no-whole-file` and a sync.
+#   compared: SYNC --checksum of that file, unchanged; `rsync --checksum`.
 #   words: INFO of a text of TEXT_MIB (128) that the server has not counted yet; `wc -w -m` in UTF-8.
 #   groups: VIEW -a -l of 2,000 shared files by a user who is in 200 groups; the same by one who is in none.
 #   photos-listed: the first VIEW -l of 300 photos of 800 KB; `cksum` of them.
 #   renamed-in, renamed-out: a folder of 100 photos of 2 MiB was renamed: SYNC --delete --renames, until both halves have it, and --back;
 #     `rsync -a --delete` and a sync.
 #   renamed-small: the same way in for a folder of 10,000 files of 4 KiB; the same SYNC without --renames, which sends them again.
+#   undeleted: UNDELETE -r of 1,000 files that SYNC --delete took; as many UNDELETEs of one file each, in one session.
 # BIN: where the programs are.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/files.sh"
@@ -44,6 +46,8 @@ understudy -q PUT -r "$folder/tree" /tree
 make_tree "$folder/small/inside" 10000 4096
 sync_small /renamed
 sync_small /sent
+mkdir "$folder/flat" "$folder/nearly-empty"
+for name in "$folder"/flat/{0..999} "$folder/nearly-empty/other"; do echo "$name" >"$name"; done
 for user in joiner loner; do
   UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER $user
   understudy -q ADDACCESS -R /tree $user
@@ -64,6 +68,8 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds understudy -q SYNC --back /vm "$folder/vm" >>"$folder/changed-out.ours"
   cmp "$folder/disk" "$folder/vm/disk"
   milliseconds patch_copy "$folder/disk" "$folder/disk-copy" | tee -a "$folder/changed-in.baseline" >>"$folder/changed-out.baseline"
+  milliseconds understudy -q SYNC --checksum "$folder/vm" /vm >>"$folder/compared.ours"
+  milliseconds rsync --checksum "$folder/disk" "$folder/disk-copy" >>"$folder/compared.baseline"
   put "$folder/text" /text$n
   milliseconds silently understudy INFO /text$n >>"$folder/words.ours"
   milliseconds silently env LC_ALL=C.UTF-8 wc -w -m "$folder/text" >>"$folder/words.baseline"
@@ -80,8 +86,13 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   mv "$folder"/small/* "$folder/small/$n"
   milliseconds sync_small /renamed --renames >>"$folder/renamed-small.ours"
   milliseconds sync_small /sent >>"$folder/renamed-small.baseline"
+  for top in /all$n /each$n; do
+    understudy -q SYNC "$folder/flat" $top && understudy -q SYNC --delete "$folder/nearly-empty" $top && understudy -q WAIT
+  done
+  milliseconds understudy -q UNDELETE -r /all$n >>"$folder/undeleted.ours"
+  seq -f "UNDELETE /each$n/%.0f" 0 999 | milliseconds understudy -q >>"$folder/undeleted.baseline"
 done
-for step in image-in image-out changed-in changed-out words groups photos-listed renamed-in renamed-out renamed-small; do
+for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out renamed-small undeleted; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

@@ -67,21 +67,6 @@ Task<Status> run_undo(Shell* shell, Command command) {
   co_return Status{};
 }
 
-Task<Status> run_undelete(Shell* shell, Command command) {
-  CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
-  wire::UndeleteRequest request;
-  request.set_path(path);
-  if (shell->session.options().sync) request.set_durability(wire::DURABILITY_SYNC);
-  auto undeleting = shell->session.change(wire::UNDELETE, request);
-  CO_ASSIGN_OR_RETURN(wire::ChangeReply reply, co_await undeleting);
-  std::string line = "brought " + printable(path) + " back";
-  if (reply.durability() == "sync" && !reply.second_holder().empty()) line += ", also on " + reply.second_holder();
-  if (!reply.text().empty()) line += "; " + reply.text();
-  shell->out.done(line, Json().text("path", path).text("version", version_text(reply.version()))
-                            .text("durability", reply.durability()).text("second_holder", reply.second_holder()).text("note", reply.text()));
-  co_return Status{};
-}
-
 Task<Status> run_purge(Shell* shell, Command command) {
   uint64_t files = 0, bytes = 0, left = UINT64_MAX;
   int64_t before_us = 0;

@@ -176,6 +176,9 @@ struct Tree {
                            counted(would_do, "change"));
       shell->out.done(text, object);
     }
+    return tell_failures();
+  }
+  Status tell_failures() {
     if (!stopped && !held_back && failures.size() == 1) return std::unexpected(failures[0]);
     for (const Error& error : failures) shell->out.error(error);
     if (stopped) return std::unexpected(of_all(*stopped));
