@@ -22,6 +22,11 @@ void remove_database(Env& env, const std::string& path) {
   for (const char* part : kDatabaseParts) (void)env.disk.remove(path + part);
 }
 
+// To free the blocks of a large copy takes longer than a leader may be silent. What stays is found again.
+void remove_soon(Env& env, std::string path) {
+  (void)env.workers.run([disk = &env.disk, path = std::move(path)] { (void)disk->remove(path); });
+}
+
 }  // namespace
 
 // Who asks for a copy may be gone before it is whole, and this frame with them.
@@ -43,11 +48,11 @@ MemberCopies::MemberCopies(Env& env, std::string folder, Catalogue* catalogue, R
 }
 
 MemberCopies::~MemberCopies() {
-  while (!copies_.empty()) forget(copies_.begin()->first);
+  for (const auto& [id, copy] : copies_) remove_database(env_, path_of(id));
 }
 
 void MemberCopies::forget(uint64_t copy) {
-  remove_database(env_, path_of(copy));
+  for (const char* part : kDatabaseParts) remove_soon(env_, path_of(copy) + part);
   copies_.erase(copy);
 }
 
@@ -69,7 +74,7 @@ void MemberCopies::forget_left() {
   if (!names) return;
   for (const std::string& name : *names) {
     const uint64_t id = std::strtoull(name.c_str(), nullptr, 10);  // Of its journals, too.
-    if (!copies_.contains(id) && !making_.contains(id)) (void)env_.disk.remove(folder_ + "/" + name);
+    if (!copies_.contains(id) && !making_.contains(id)) remove_soon(env_, folder_ + "/" + name);
   }
 }
 

@@ -621,7 +621,10 @@ Task<Result<Reply>> ClientCalls::stat(wire::StatRequest request, Asker asker) {
   reply.set_versions(version.versions);
   reply.set_linearizable(linearizable);
   if (request.has_in_folder()) reply.set_file_id(number(file));
-  CO_ASSIGN_OR_RETURN(auto checkpoints, co_await state_->store->checkpoints(file, ""));
+  std::vector<wire::Checkpoint> checkpoints;
+  if (!request.without_checkpoints()) {
+    CO_ASSIGN_OR_RETURN(checkpoints, co_await state_->store->checkpoints(file, ""));
+  }
   if (request.has_in_folder() && asker.past_from_us != 0 && !checkpoints.empty()) {
     co_return fail(Code::kUnavailable, "of the file's past its own capability tells");
   }

@@ -402,9 +402,9 @@ Task<void> ReplicaCalls::stat_into(Peer* peer, uint64_t file, wire::StatReply* s
   request.set_file_id(file);
   request.set_epoch(number(state_->fence.serving()));
   request.set_count_words(true);
+  request.set_without_checkpoints(true);  // They may be many.
   auto done = co_await clients_->handle_own(peer, wire::STAT, request.SerializeAsString(), {});
   if (!done || !stat->ParseFromString(done->message)) stat->Clear();
-  stat->clear_checkpoints();  // They are not asked for, and may be many.
 }
 
 Task<Result<Reply>> ReplicaCalls::stat_files(Peer* peer, Bytes message) {
