@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "nm/calls/delete_files.h"
 #include "nm/calls/new_files.h"
 #include "nm/core/command_level.h"
 #include "nm/calls/trees.h"
@@ -411,12 +412,26 @@ TEST_F(CatalogueTest, AFileBesideAnotherSharesItsPartition) {
   EXPECT_EQ(catalogue_->find("/c")->id, make_file_id((number(a) & kObjectCountMask) + 2));
 }
 
+struct GroupOfLevel final : Proposer {
+  Task<Result<wire::CommandOutcome>> propose(Command) override { co_return wire::CommandOutcome(); }
+  bool all_know(uint32_t wanted) const override { return wanted <= level; }
+  uint32_t level = kCommandLevel;
+};
+
+TEST(Tombstone, TellsWhatItStandsOnOnceAllNameNodesKnowThat) {
+  wire::VersionReply tombstone;
+  tombstone.mutable_parent()->set_counter(1);
+  for (const uint32_t level : {kLevelOfMissedVersions - 1, kLevelOfMissedVersions}) {
+    GroupOfLevel group;
+    group.level = level;
+    wire::RemovedFile file;
+    put_tombstone(file, tombstone, group);
+    EXPECT_EQ(file.has_stands_on(), level == kLevelOfMissedVersions);
+  }
+}
+
 TEST_F(CatalogueTest, SingleFilesGoInRunsInARushOnceAllNameNodesKnowThem) {
-  struct Group final : Proposer {
-    Task<Result<wire::CommandOutcome>> propose(Command) override { co_return wire::CommandOutcome(); }
-    bool all_know(uint32_t wanted) const override { return wanted <= level; }
-    uint32_t level = kCommandLevel;
-  } group;
+  GroupOfLevel group;
   make_pair();
   NewFiles new_files(process_->env(), catalogue_.get(), &group, nullptr, nullptr);
   std::set<uint32_t> partitions;

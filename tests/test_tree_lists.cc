@@ -186,6 +186,13 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
   let("/many/carls", "dora", wire::RIGHT_WRITE);
   make("/f", NodeKind::kFile, "ben");
   move("/f", "/many/f");
+  make("/deleted", NodeKind::kFile, "ben");
+  Command removal;
+  wire::RemovedFile* removed = removal.mutable_remove_done()->add_files();
+  removed->set_object_id(number(catalogue_->find("/deleted")->id));
+  removed->mutable_version()->set_epoch(1);
+  removed->mutable_version()->set_counter(2);
+  apply(removal);
   const Rights before = rights();
   for (const std::string& back : {before_20, before_19, before_18, before_16, before_16 + before_14,
                                   before_16 + before_14 + before_12}) {
@@ -199,6 +206,10 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
     }
     open();
     EXPECT_EQ(rights(), before);
+    const auto deleted = catalogue_->deleted_at("/deleted");
+    ASSERT_TRUE(deleted);
+    EXPECT_EQ(deleted->owner, "ben");
+    EXPECT_FALSE(deleted->missed || deleted->apart_since);
   }
   follow();
   EXPECT_EQ(rights(), before);
