@@ -25,11 +25,11 @@ TEST_F(UndeleteTree, TakesBackAWrongSync) {
   does("SYNC --delete /other /t");
   EXPECT_THAT(does("UNDELETE -r --dry-run /t"), HasSubstr("undelete /t/a\nundelete /t/sub\n"));
   fails("READ /t/a");
-  EXPECT_THAT(does("UNDELETE -r /t"), HasSubstr("/t: 3 files, 28 bytes, with 1 removed folder"));
+  EXPECT_THAT(does("UNDELETE -r /t"), HasSubstr("/t: 3 files, 1 folder, 28 bytes"));
   EXPECT_EQ(does("READ /t/a"), "/in/a");
   EXPECT_EQ(does("READ /t/sub/deep/d"), "/in/sub/deep/d");
   fails("READ /t2/a");
-  EXPECT_THAT(fails("UNDELETE -r /t"), HasSubstr("nothing that was deleted there is kept"));
+  EXPECT_THAT(fails("UNDELETE -r /t"), HasSubstr("nothing that was deleted under that path is kept"));
 }
 
 TEST_F(UndeleteTree, AFolderComesBeforeWhatWasDeletedInIt) {
@@ -43,8 +43,8 @@ TEST_F(UndeleteTree, TheLastOfANameComesBackUnlessItIsTaken) {
   for (const char* line : {"DELETE /t/a", "PUT /in/b /t/a", "DELETE /t/a", "DELETE /t/b", "PUT /in/a /t/b"})
     does(line);
   for (const char* line : {"UNDELETE -r --dry-run /t", "UNDELETE -r /t"})
-    EXPECT_THAT(does(line),
-                AllOf(HasSubstr("/t/b stays deleted"), HasSubstr("1 file, 5 bytes; 1 name taken")));
+    EXPECT_THAT(does(line), AllOf(HasSubstr("/t/b stays deleted"),
+                                  HasSubstr("1 file, 0 folders, 5 bytes; still deleted: 1 file")));
   EXPECT_EQ(does("READ /t/a"), "/in/b");
   EXPECT_EQ(does("READ /t/b"), "/in/a");
 }
@@ -56,16 +56,42 @@ TEST_F(UndeleteTree, OlderDeletionsCanBeLeftOut) {
   does("DELETE /t/b");
   EXPECT_THAT(does("UNDELETE -r --since 1m /t"), HasSubstr("1 file"));
   does("READ /t/b");
-  for (const char* line : {"UNDELETE -r --since yesterday /t", "UNDELETE --dry-run /t/a", "UNDELETE -r /t/b"})
+  for (const char* line :
+       {"UNDELETE -r --since yesterday /t", "UNDELETE --dry-run /t/a", "UNDELETE -r --since 500 /t"})
     EXPECT_NE(run(line).status(), 0) << line;
   fails("READ /t/a");
 }
 
-TEST_F(UndeleteTree, OneThatCannotComeBackHoldsUpNoOther) {
-  for (const char* line : {"DELETE /t/sub/deep/d", "DELETEFOLDER /t/sub/deep", "DELETE /t/sub/c"}) does(line);
-  EXPECT_THAT(fails("UNDELETE -r /t"),
-              AllOf(HasSubstr("1 file"), HasSubstr("/t/sub/deep/d"), HasSubstr("CREATEFOLDER")));
-  does("READ /t/sub/c");
+TEST_F(UndeleteTree, AFolderThatWentWhenItWasEmptyIsMadeAnew) {
+  for (const char* line : {"DELETE /t/sub/deep/d", "DELETEFOLDER /t/sub/deep"}) does(line);
+  does("UNDELETE -r --dry-run /t");
+  fails("VIEWFOLDER /t/sub/deep");
+  does("UNDELETE -r /t");
+  EXPECT_EQ(does("READ /t/sub/deep/d"), "/in/sub/deep/d");
+}
+
+TEST_F(UndeleteTree, NothingComesBackThroughALink) {
+  for (const char* line : {"DELETE /t/sub/deep/d", "DELETEFOLDER /t/sub/deep", "DELETE /t/a"}) does(line);
+  file("/other/other", "");
+  ASSERT_TRUE(disk().make_link("/t2", "/other/deep"));
+  does("PUT -r /other /t/sub");
+  EXPECT_THAT(fails("UNDELETE -r /t"), HasSubstr("/t/sub/deep: is no folder any more"));
+  fails("READ /t2/d");
+  does("READ /t/a");
+}
+
+TEST_F(UndeleteTree, AFolderWhoseNameIsTakenStaysWhole) {
+  for (const char* line : {"DELETE /t/sub/c", "DELETEFOLDER -r /t/sub", "CREATEFOLDER /t/sub"}) does(line);
+  EXPECT_THAT(fails("UNDELETE -r /t"), AllOf(HasSubstr("/t/sub: with 1 file in it, stays deleted"),
+                                             HasSubstr("still deleted: 2 files")));
+  fails("READ /t/sub/c");
+  does("DELETEFOLDER -r /t/sub");
+  EXPECT_THAT(fails("UNDELETE -r --dry-run /t"), HasSubstr("an earlier /t/sub: with 1 file"));
+}
+
+TEST_F(UndeleteTree, APartOfARemovedFolderIsNotCalledGone) {
+  does("DELETEFOLDER -r /t");
+  EXPECT_THAT(fails("UNDELETE -r /t/sub"), HasSubstr("/t was removed with all that was in it"));
 }
 
 TEST_F(UndeleteTree, TheFolderMayBeNamedThroughALink) {

@@ -10,6 +10,7 @@ namespace understudy::client {
 namespace {
 
 constexpr uint32_t kDeletedListedAtOnce = 1000;
+constexpr uint64_t kUndeletedAtOnce = 64;
 constexpr int kLinksOnTheWayMax = 16;
 
 Task<Result<wire::ChangeReply>> undelete_one(Session* session, std::string path) {
@@ -21,12 +22,12 @@ Task<Result<wire::ChangeReply>> undelete_one(Session* session, std::string path)
 
 class TreeReturn {
  public:
-  TreeReturn(Shell* shell, std::string top, bool dry_run)
-      : shell_(shell), top_(std::move(top)), tree_(shell, "UNDELETE -r " + printable(top_)) {
+  TreeReturn(Shell* shell, const std::string& typed, bool dry_run)
+      : shell_(shell), tree_(shell, "UNDELETE -r " + printable(typed)) {
     tree_.dry_run = dry_run;
   }
-  // Of what was deleted from `since_us` on.
-  Task<Status> run(int64_t since_us);
+  // Of what was deleted from `since_us` on. No link leads to `top`.
+  Task<Status> run(std::string top, int64_t since_us);
 
  private:
   struct Entry {
@@ -35,18 +36,22 @@ class TreeReturn {
     uint64_t bytes = 0;
   };
   Task<Status> list(int64_t since_us);
+  void add(const wire::DeletedFile& deleted);
+  Task<bool> make_place(std::string folder);
   Task<Status> bring(std::string path, Entry entry);
+  Status stays(const std::string& what, Entry entry);
   Status report();
 
   Shell* shell_;
-  const std::string top_;
-  std::map<std::string, Entry> last_;  // Deleted under each path; a folder stands before what is below it.
-  uint64_t taken_ = 0;
-  Tree tree_;  // Last: its tasks use the rest.
+  std::string top_;
+  std::string removed_above_;           // A removed folder that `top_` may have been in.
+  std::map<std::string, Entry> last_;   // What was deleted last under each path.
+  std::map<std::string, bool> places_;  // Folders, and whether anything can come back into them.
+  uint64_t stay_ = 0;                   // Files.
+  Tree tree_;                           // Last: its tasks use the rest.
 };
 
 Task<Status> TreeReturn::list(int64_t since_us) {
-  const std::string below = join_remote(top_, "");
   wire::ListDeletedRequest request;
   request.set_all(true);
   request.set_limit(kDeletedListedAtOnce);
@@ -58,12 +63,58 @@ Task<Status> TreeReturn::list(int64_t since_us) {
       if (one.deleted_us() < since_us) co_return Status{};
       request.set_after_us(one.deleted_us());
       request.set_after_id(one.object_id());
-      const bool is_folder = one.kind() == wire::KIND_FOLDER;
-      if (one.path() == top_ || one.path().starts_with(below))
-        last_.try_emplace(one.path(), is_folder, is_folder ? one.files() : 1, one.size_bytes());
+      add(one);
     }
     if (!reply.more() || reply.files().empty()) co_return Status{};
   }
+}
+
+void TreeReturn::add(const wire::DeletedFile& deleted) {
+  const std::string& path = deleted.path();
+  const bool is_folder = deleted.kind() == wire::KIND_FOLDER;
+  if (is_folder && removed_above_.empty() && top_.starts_with(path + "/")) removed_above_ = path;
+  if (path != top_ && !path.starts_with(join_remote(top_, ""))) return;
+  const Entry entry{is_folder, is_folder ? deleted.files() : 1, deleted.size_bytes()};
+  const auto [later, fresh] = last_.try_emplace(path, entry);
+  // Programs save a file by deleting it and making it anew.
+  if (!fresh && (is_folder || later->second.is_folder))
+    tree_.check(path, stays("an earlier " + printable_whole(path), entry));
+}
+
+// Its name is another entry's. Of a file that is as a rule its newer self; of a folder, files are missing.
+Status TreeReturn::stays(const std::string& what, Entry entry) {
+  stay_ += entry.files;
+  const std::string why =
+      "stays deleted, because the name is taken; MOVE what has it away, and UNDELETE again";
+  if (entry.is_folder && entry.files > 0)
+    return fail(Code::kExists, fmt::format("{}: with {} in it, {}", what, counted(entry.files, "file"), why));
+  shell_->out.urgent_note("note: " + what + " " + why);
+  return {};
+}
+
+// Nothing goes through a link, to where others may read it. A folder that was removed when it was empty is
+// made anew.
+Task<bool> TreeReturn::make_place(std::string folder) {
+  if (folder == "/") co_return true;
+  if (const auto known = places_.find(folder); known != places_.end()) co_return known->second;
+  if (!co_await make_place(folder_of(folder))) co_return places_[folder] = false;
+  const auto there = co_await shell_->session.look_up(folder, false);
+  Status usable;
+  if (there && there->kind() != wire::KIND_FOLDER) {
+    usable = fail(Code::kNotFolder,
+                  printable_whole(folder) +
+                      ": is no folder any more, so what was deleted in it stays so; MOVE it away");
+  } else if (!there && there.error().code != Code::kNotFound) {
+    usable = std::unexpected(there.error());
+  } else if (!there && !tree_.dry_run) {
+    wire::CreateFolderRequest request;
+    request.set_path(folder);
+    request.set_exist_ok(true);
+    const auto made = co_await shell_->session.change(wire::CREATE_FOLDER, request);
+    if (!made) usable = std::unexpected(made.error());
+  }
+  tree_.check(folder, usable);
+  co_return places_[folder] = usable.has_value();
 }
 
 Task<Status> TreeReturn::bring(std::string path, Entry entry) {
@@ -73,11 +124,10 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
   } else if (const auto there = co_await shell_->session.look_up(path, false); there && !there->pending()) {
     back = fail(Code::kExists, "");
   }
-  if (!back && back.error().code == Code::kExists) {
-    shell_->out.note("note: " + printable_whole(path) + " stays deleted: the name is taken");
-    ++taken_;
-    co_return Status{};
-  }
+  // What was deleted in it before is to follow it, and not to go into its namesake.
+  if (entry.is_folder) places_[path] = back.has_value();
+  if (!back && back.error().code == Code::kExists) co_return stays(printable_whole(path), entry);
+  if (!back) stay_ += entry.files;
   CO_RETURN_IF_ERROR(back);
   if (tree_.dry_run) tree_.would("undelete", path);
   if (!back->text().empty()) {
@@ -92,26 +142,39 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
 }
 
 Status TreeReturn::report() {
-  std::string text = fmt::format("{} {}: {}, {}", tree_.dry_run ? "would bring back in" : "brought back in",
-                                 printable(top_), counted(tree_.files, "file"), format_size(tree_.bytes));
-  if (tree_.folders > 0) text += ", with " + counted(tree_.folders, "removed folder");
-  if (taken_ > 0) text += fmt::format("; {} taken", counted(taken_, "name"));
+  std::string text = fmt::format("{} in {}: {}, {}, {}", tree_.dry_run ? "would bring back" : "brought back",
+                                 printable(top_), counted(tree_.files, "file"),
+                                 counted(tree_.folders, "folder"), format_size(tree_.bytes));
+  if (stay_ > 0 && !tree_.stopped) text += "; still deleted: " + counted(stay_, "file");
   Json object;
   object.text("path", top_)
       .count("files", tree_.files)
       .count("folders", tree_.folders)
       .count("bytes", tree_.bytes);
-  object.count("taken", taken_).count("outdated", tree_.outdated).count("failed", tree_.failures.size());
-  if (!tree_.stopped) shell_->out.done(text, object);
+  object.count("still_deleted", stay_)
+      .count("outdated", tree_.outdated)
+      .count("failed", tree_.failures.size());
+  if (tree_.stopped) {
+    shell_->out.note("note: so far " + text);
+  } else {
+    shell_->out.done(text, object);
+  }
   return tree_.tell_failures();
 }
 
-Task<Status> TreeReturn::run(int64_t since_us) {
+Task<Status> TreeReturn::run(std::string top, int64_t since_us) {
+  top_ = std::move(top);
   CO_RETURN_IF_ERROR(co_await list(since_us));
-  if (last_.empty()) {
+  if (!removed_above_.empty() && !co_await shell_->session.look_up(top_, false)) {
     co_return fail(Code::kNotFound,
-                   fmt::format("{}: nothing that was deleted there{} is kept; VIEW --deleted lists what is",
-                               printable(top_), since_us > 0 ? " in that time" : ""));
+                   fmt::format("{}: {} was removed with all that was in it; UNDELETE -r that folder",
+                               printable(top_), printable(removed_above_)));
+  }
+  if (last_.empty()) {
+    co_return fail(
+        Code::kNotFound,
+        fmt::format("{}: nothing that was deleted under that path{} is kept; VIEW -a --deleted lists what is",
+                    printable(top_), since_us > 0 ? " in that time" : ""));
   }
   // Level by level: what was deleted before its folder needs that folder.
   std::multimap<ptrdiff_t, const std::pair<const std::string, Entry>*> by_depth;
@@ -119,7 +182,12 @@ Task<Status> TreeReturn::run(int64_t since_us) {
   for (auto at = by_depth.begin(); at != by_depth.end() && !tree_.stopped; ++at) {
     if (at != by_depth.begin() && std::prev(at)->first != at->first) co_await tree_.finish();
     const auto& [path, entry] = *at->second;
-    co_await tree_.spawn(path, bring(path, entry), tree_.dry_run ? Tree::kRoom : Tree::kSmall);
+    if (co_await make_place(folder_of(path))) {
+      co_await tree_.spawn(path, bring(path, entry),
+                           tree_.dry_run ? Tree::kRoom : Tree::kRoom / kUndeletedAtOnce);
+    } else {
+      stay_ += entry.files;
+    }
   }
   co_await tree_.finish();
   co_return report();
@@ -132,31 +200,33 @@ Task<Result<std::string>> real_path(Session* session, std::string path, int* lin
   path = join_remote(above, std::string(last_name(path)));
   const auto there = co_await session->look_up(path, false);
   if (!there && there.error().code != Code::kNotFound) co_return std::unexpected(there.error());
-  if (!there || there->kind() == wire::KIND_FOLDER) co_return path;
-  if (there->kind() != wire::KIND_LINK)
-    co_return fail(Code::kNotFolder, printable(path) + " is no folder; use UNDELETE without -r");
+  if (!there || there->kind() != wire::KIND_LINK) co_return path;
   if (++*links > kLinksOnTheWayMax)
     co_return fail(Code::kInvalid, printable(path) + ": too many links, one may lead back to itself");
   CO_ASSIGN_OR_RETURN(std::string target, resolve_path(above, there->name().link_target()));
   co_return co_await real_path(session, std::move(target), links);
 }
 
+Task<Status> undelete_tree(Shell* shell, std::string path, Command command) {
+  int64_t since_us = 0;
+  if (const auto since = command.value("--since")) {
+    CO_ASSIGN_OR_RETURN(const Duration ago, parse_time("--since", *since));
+    if (since->back() >= '0' && since->back() <= '9')
+      co_return fail(Code::kInvalid, "--since " + printable(*since) + " has no unit; say 10s, 10m, 2h or 1d");
+    since_us = shell->env.clock.wall().time_since_epoch().count() -
+               std::chrono::duration_cast<std::chrono::microseconds>(ago).count();
+  }
+  int links = 0;
+  CO_ASSIGN_OR_RETURN(std::string top, co_await real_path(&shell->session, path, &links));
+  TreeReturn all(shell, path, command.has("--dry-run"));
+  co_return co_await all.run(std::move(top), since_us);
+}
+
 }  // namespace
 
 Task<Status> run_undelete(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
-  if (command.has("-r")) {
-    int64_t since_us = 0;
-    if (const auto since = command.value("--since")) {
-      CO_ASSIGN_OR_RETURN(const Duration ago, parse_time("--since", *since));
-      since_us = shell->env.clock.wall().time_since_epoch().count() -
-                 std::chrono::duration_cast<std::chrono::microseconds>(ago).count();
-    }
-    int links = 0;
-    CO_ASSIGN_OR_RETURN(std::string top, co_await real_path(&shell->session, std::move(path), &links));
-    TreeReturn all(shell, std::move(top), command.has("--dry-run"));
-    co_return co_await all.run(since_us);
-  }
+  if (command.has("-r")) co_return co_await undelete_tree(shell, std::move(path), std::move(command));
   if (!command.options.empty())
     co_return fail(Code::kInvalid,
                    command.options[0].first + " is for all that was deleted in a folder; use it with -r");

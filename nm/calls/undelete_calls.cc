@@ -7,6 +7,7 @@
 #include "common/env/env_util.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/calls/deleted_versions.h"
 #include "nm/calls/namespace_calls.h"
@@ -83,6 +84,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest r
   *intent.mutable_request() = request.request();
   intent.set_user(user);
   intent.mutable_undelete_intent()->set_path(request.path());
+  intent.mutable_undelete_intent()->set_also_deleter(proposer_->all_know(kLevelOfDeleters));
   auto begun = co_await proposer_->propose(std::move(intent));
   if (!begun) co_return std::unexpected(begun.error());
   auto reply = co_await end_undelete(begun->object_id(), from_wire(begun->version()), request.request(), user,
@@ -97,6 +99,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::undelete_folder(wire::UndeleteRe
   wire::Command command;
   auto* back = command.mutable_undelete_folder();
   back->set_path(request.path());
+  back->set_also_deleter(proposer_->all_know(kLevelOfDeleters));
   const auto removed = catalogue_->removed_at(request.path());
   if (removed && removed->node.kind == NodeKind::kFile) {
     back->set_files(1);

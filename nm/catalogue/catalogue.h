@@ -553,6 +553,7 @@ class Catalogue {
   Status check_not_leaving(std::string_view name);
   std::optional<Version> apart_since(const Node& node);
   void bury(Node node, Version tombstone, bool has_parent, Version missed, const Change& change);
+  bool takes_back_own_deletion(const std::string& deleter, int64_t deleted_us, FileId into, const Change& change);
   void undelete_intent(const wire::UndeleteIntent& command, Change& change);
   void undelete_end(const wire::UndeleteEnd& command, Change& change);
   void forget_deleted(const wire::ForgetDeleted& command, Change& change);

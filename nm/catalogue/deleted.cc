@@ -57,6 +57,12 @@ std::optional<Version> Catalogue::apart_since(const Node& node) {
   return noted ? noted->apart_since : std::nullopt;
 }
 
+// To own the folder is not enough: anybody may have made one under that path since. Nor is the name of a user.
+bool Catalogue::takes_back_own_deletion(const std::string& deleter, int64_t deleted_us, FileId into, const Change& change) {
+  const auto asker = deleter == change.user ? user(deleter) : std::nullopt;
+  return asker && asker->created_us <= deleted_us && check_right(into, deleter, Right::kOwn);
+}
+
 void Catalogue::undelete_intent(const wire::UndeleteIntent& command, Change& change) {
   const std::string shown = printable(command.path());
   auto deleted = store_->deleted_at(command.path());
@@ -80,7 +86,8 @@ void Catalogue::undelete_intent(const wire::UndeleteIntent& command, Change& cha
   if (found->there) {
     return change.refuse(Code::kExists, shown + ": the name is taken; MOVE what has it away first");
   }
-  if (deleted->owner != change.user && !is_administrator(change.user)) {
+  const bool as_deleter = command.also_deleter() && takes_back_own_deletion(deleted->deleted_by, deleted->deleted_us, found->folder, change);
+  if (deleted->owner != change.user && !is_administrator(change.user) && !as_deleter) {
     return change.refuse(Code::kDenied, shown + ": it was " + deleted->owner + "'s, who may bring it back");
   }
   if (auto may = check_right(found->folder, change.user, Right::kWrite); !may) return change.refuse(may.error());

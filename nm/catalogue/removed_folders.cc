@@ -74,7 +74,10 @@ void Catalogue::undelete_folder(const wire::UndeleteFolder& command, Change& cha
     return change.refuse(Code::kExists, shown + ": the name is taken; MOVE what has it away first");
   if (old.state == NodeState::kDeleting)
     return change.refuse(Code::kUnavailable, shown + ": is being deleted; try again");
-  if (old.owner != change.user && !is_administrator(change.user)) {
+  const bool as_deleter =
+      command.also_deleter() &&
+      takes_back_own_deletion(removed->folder.removed_by, removed->folder.removed_us, found->folder, change);
+  if (old.owner != change.user && !is_administrator(change.user) && !as_deleter) {
     return change.refuse(Code::kDenied, shown + ": it was " + old.owner + "'s, who may bring it back");
   }
   if (auto may = check_right(found->folder, change.user, Right::kWrite); !may)

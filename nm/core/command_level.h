@@ -23,6 +23,7 @@ inline constexpr uint32_t kLevelOfMissedVersions = 10;   // RemovedFile.stands_o
 inline constexpr uint32_t kLevelOfOwnTombstones = 10;    // JobDone.apart_since.
 inline constexpr uint32_t kLevelOfToldJoins =
     10;  // From this one on, a name node tells its level when it joins.
-inline constexpr uint32_t kCommandLevel = kLevelOfMissedVersions;
+inline constexpr uint32_t kLevelOfDeleters = 11;  // also_deleter.
+inline constexpr uint32_t kCommandLevel = kLevelOfDeleters;
 
 }  // namespace understudy
