@@ -455,7 +455,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   }
   if (unannounced) {
     text += text.empty() ? "" : "; ";
-    text += "what it acknowledged last, before it failed as acting primary, and had not announced yet may be lost with its earlier disk";
+    text += "what it acknowledged last, if it failed as acting primary, and had not announced yet may be lost with its earlier disk";
   }
   reply.set_text(text);
   co_return reply;

@@ -181,7 +181,7 @@ void Catalogue::give_up_disk(Server& server, Change& change) {
   event.set_kind("lost-disk");
   event.set_server(server.name);
   event.set_pair(pair.name);
-  event.set_text("the earlier disk of " + server.name + " is given up; what it acknowledged last, before it failed as acting primary, "
+  event.set_text("the earlier disk of " + server.name + " is given up; what it acknowledged last, if it failed as acting primary, "
                  "and had not announced yet may be lost with it, beside what is named");
 }
 

@@ -297,6 +297,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     const bool put = version.kind() == wire::CHANGE_CREATE || version.kind() == wire::CHANGE_PUT;
     if (put && is_big(version)) put_bytes += version.size_bytes();
   }
+  if (sync && store_->room_bytes(sync) < inline_bytes + put_bytes) co_await store_->trims_ended();
   HintTurns::Turn turn(&turns_);
   if (sync && put_bytes > 0) {
     auto waiting = turn.wait(put_bytes, [this, target] { return room_bytes(target); });

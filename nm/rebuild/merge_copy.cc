@@ -279,8 +279,8 @@ void CatalogueRebuild::note_tombstones(FileId id, const std::vector<Seen>& all) 
   if (std::ranges::any_of(tombstones, differs)) unequal_tombstones_[id] = std::move(tombstones);
 }
 
-// No comparison of halves tells tombstones apart. A job from one to the other that does not fit notes what
-// both halves have: a hint of an UNDELETE has to go onto that.
+// No comparison of halves tells tombstones apart. A job that does not fit notes what both halves have: a hint
+// of an UNDELETE has to go onto that. Until then hints begin where the job does, at the file's first version.
 void CatalogueRebuild::queue_unequal_tombstones() {
   for (const auto& [id, tombstones] : unequal_tombstones_) {
     const auto node = store_->deleted_node(id);
@@ -292,7 +292,7 @@ void CatalogueRebuild::queue_unequal_tombstones() {
                                                     .object = id,
                                                     .sequence = store_->cluster.next_job++,
                                                     .kind = JobKind::kDelete,
-                                                    .from = other->second,
+                                                    .from = {},
                                                     .to = acting->second,
                                                     .created_us = now_us_});
   }

@@ -108,6 +108,10 @@ Task<void> HintStore::trim(bool sync, Lsn first_needed) {
   if (!trimmed && !told) log_warning("old hints stay on the disk: " + trimmed.error().to_string());
 }
 
+Task<void> HintStore::trims_ended() {
+  for (const bool sync : {false, true}) (void)co_await log(sync).trim_before(kNoLsn);
+}
+
 uint64_t HintStore::trimmable_bytes(bool sync) {
   return number(log(sync).segment_of(end(sync))) - number(log(sync).segment_of(log(sync).begin()));
 }

@@ -41,6 +41,8 @@ class HintStore final : public HintReader {
   Lsn end(bool sync) { return log(sync).durable_end(); }
   // Nobody needs what stands before. Where the disk refuses, the next call tries again.
   Task<void> trim(bool sync, Lsn first_needed);
+  // Until the room is there that calls of trim() are making.
+  Task<void> trims_ended();
   // So much of the disk is free once none of that kind is needed.
   uint64_t trimmable_bytes(bool sync);
 
