@@ -122,6 +122,23 @@ class Hashing : public testing::Test {
   std::vector<Future<std::vector<HashedChunk>>> answers_;
 };
 
+Task<void> keep_hashed(Task<std::vector<HashedChunk>> hashing, std::vector<HashedChunk>* hashed) {
+  *hashed = co_await hashing;
+}
+
+TEST_F(Hashing, ChunksThatComeTogetherTakeOneWorker) {
+  begin(8);
+  std::vector<Bytes> chunks;
+  for (const size_t size : {100'000, 10, 300'000, 200'000}) chunks.push_back(some_bytes(size, size));
+  std::vector<HashedChunk> hashed;
+  TaskGroup hashing(env_->executor);
+  hashing.spawn(keep_hashed(hasher_->hash_each(chunks), &hashed));
+  world_.run_for(std::chrono::milliseconds(1));
+  finish_first();
+  ASSERT_EQ(hashed.size(), chunks.size());
+  for (size_t i = 0; i < chunks.size(); ++i) EXPECT_EQ(hashed[i].hash, chunk_hash(chunks[i]));
+}
+
 TEST_F(Hashing, WhatComesMeanwhileGoesTogetherAndEachGetsItsOwn) {
   begin(kHashLanes);
   ask(200'000);

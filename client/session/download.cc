@@ -119,11 +119,12 @@ Task<Status> add_changes(Window* window, ReplacedFile* replaced, std::vector<Has
   co_return Status{};
 }
 
-Task<Status> fetch_rest(Env* env, Window* window, std::vector<HashedRange> chunks, uint64_t to, Sink* sink) {
+Task<Status> fetch_rest(Env* env, ChunkHasher* hasher, Window* window, std::vector<HashedRange> chunks,
+                        uint64_t to, Sink* sink) {
   Source* source = nullptr;
   if (!chunks.empty()) source = co_await sink->replaced();
   if (source != nullptr) {
-    ReplacedFile replaced(*env, source, sink->replaced_size(), to);
+    ReplacedFile replaced(*env, hasher, source, sink->replaced_size(), to);
     CO_RETURN_IF_ERROR(co_await add_changes(window, &replaced, std::move(chunks), to));
   }
   while (window->at() < to) {
@@ -177,7 +178,7 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
           [&](uint64_t written) {
             if (options.progress) options.progress(written - from);
           });
-      status = co_await fetch_rest(&env_, &window, std::exchange(start->chunks, {}), to, sink);
+      status = co_await fetch_rest(&env_, &hasher_, &window, std::exchange(start->chunks, {}), to, sink);
     }
     start->bytes.clear();
     if (status) co_return start;

@@ -3,9 +3,6 @@
 #include <bit>
 #include <cstring>
 
-#include "common/base/sha256_lanes.h"
-#include "common/env/aside.h"
-
 namespace understudy::client {
 namespace {
 
@@ -22,10 +19,13 @@ uint64_t key_of(const ChunkHash& hash) {
 
 }  // namespace
 
-ReplacedFile::ReplacedFile(Env& env, Source* source, uint64_t size_bytes, uint64_t new_size_bytes)
+ReplacedFile::ReplacedFile(Env& env, ChunkHasher* hasher, Source* source, uint64_t size_bytes,
+                           uint64_t new_size_bytes)
     : env_(env),
+      hasher_(hasher),
       source_(source),
       size_bytes_(size_bytes),
+      new_size_bytes_(new_size_bytes),
       shrunk_(std::min(size_bytes - std::min(size_bytes, new_size_bytes), kAheadPerMissed * new_size_bytes)) {
 }
 
@@ -39,7 +39,7 @@ Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk, std::span<const
   // Chunks that APPEND made are found in no other way. Ever more seldom, for a file that is all new.
   if (missed_ == 0 || std::has_single_bit(missed_) || !ahead_.empty())
     bytes = co_await take(expected_, chunk);
-  if (!bytes) {
+  if (!bytes && chunk.size < new_size_bytes_) {
     const auto place =
         co_await search(chunk.hash, furthest_ + shrunk_ + kAhead + kAheadPerMissed * missed_bytes_);
     if (place) bytes = co_await take(*place, chunk);
@@ -55,24 +55,22 @@ Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk, std::span<const
 }
 
 Task<void> ReplacedFile::look_ahead(HashedRange chunk, std::span<const HashedRange> behind) {
-  auto pieces = std::make_shared<std::deque<Piece>>();
+  std::vector<Bytes> pieces;
   for (uint64_t at = expected_; at + chunk.size <= size_bytes_ && at - expected_ < kAhead;
        behind = behind.subspan(1)) {
     auto bytes = co_await source_->read(at, chunk.size);
-    if (!bytes) break;
-    pieces->push_back({at, *std::move(bytes), {}});
+    if (!bytes || bytes->size() != chunk.size) break;
+    pieces.push_back(*std::move(bytes));
     at += chunk.size;
     if (behind.empty()) break;
     chunk = behind.front();
   }
-  auto hashed = env_.workers.run([pieces] {
-    std::vector<BytesView> all;
-    for (const Piece& piece : *pieces) all.push_back(piece.bytes);
-    const std::vector<ChunkHash> hashes = chunk_hashes(all);
-    for (size_t i = 0; i < hashes.size(); ++i) (*pieces)[i].hash = hashes[i];
-  });
-  co_await hashed;
-  ahead_ = std::move(*pieces);
+  uint64_t at = expected_;
+  auto all = co_await hasher_->hash_each(std::move(pieces));
+  for (HashedChunk& hashed : all) {
+    const uint64_t offset = std::exchange(at, at + hashed.bytes.size());
+    ahead_.push_back({offset, std::move(hashed.bytes), hashed.hash});
+  }
 }
 
 Task<std::optional<Bytes>> ReplacedFile::take(uint64_t offset, HashedRange chunk) {
@@ -84,8 +82,11 @@ Task<std::optional<Bytes>> ReplacedFile::take(uint64_t offset, HashedRange chunk
   }
   if (offset + chunk.size > size_bytes_) co_return std::nullopt;
   auto bytes = co_await source_->read(offset, chunk.size);
-  if (!bytes || co_await hash_aside(env_, *bytes) != chunk.hash) co_return std::nullopt;
-  co_return *std::move(bytes);
+  if (!bytes || bytes->size() != chunk.size) co_return std::nullopt;
+  auto hashing = hasher_->hash(*std::move(bytes), /*whole=*/true);
+  auto hashed = co_await hashing;
+  if (hashed[0].hash != chunk.hash) co_return std::nullopt;
+  co_return std::move(hashed[0].bytes);
 }
 
 Task<std::optional<uint64_t>> ReplacedFile::search(ChunkHash hash, uint64_t upto) {
@@ -99,11 +100,9 @@ Task<std::optional<uint64_t>> ReplacedFile::search(ChunkHash hash, uint64_t upto
       cut_to_ = size_bytes_;
       break;
     }
-    for (Bytes& chunk : *chunks) {
-      const uint64_t place = std::exchange(cut_to_, cut_to_ + chunk.size());
-      const ChunkHash its = co_await hash_aside(env_, std::move(chunk));
-      places_.try_emplace(key_of(its), place);
-    }
+    const auto hashed = co_await hasher_->hash_each(*std::move(chunks));
+    for (const HashedChunk& chunk : hashed)
+      places_.try_emplace(key_of(chunk.hash), std::exchange(cut_to_, cut_to_ + chunk.bytes.size()));
   }
   const auto found = places_.find(key_of(hash));
   if (found == places_.end()) co_return std::nullopt;

@@ -11,13 +11,14 @@
 #include <unordered_map>
 
 #include "client/session/chunked_source.h"
+#include "common/env/chunk_hasher.h"
 
 namespace understudy::client {
 
 class ReplacedFile {
  public:
-  // `source` has `size_bytes`, and outlives it.
-  ReplacedFile(Env& env, Source* source, uint64_t size_bytes, uint64_t new_size_bytes);
+  // `source` has `size_bytes`. It and `hasher` outlive it.
+  ReplacedFile(Env& env, ChunkHasher* hasher, Source* source, uint64_t size_bytes, uint64_t new_size_bytes);
   // Asked for each chunk of the new content in turn. Nothing: it has to travel. `behind`: some that follow;
   // it outlives the call.
   Task<std::optional<Bytes>> next(HashedRange chunk, std::span<const HashedRange> behind = {});
@@ -33,8 +34,10 @@ class ReplacedFile {
   Task<std::optional<uint64_t>> search(ChunkHash hash, uint64_t upto);
 
   Env& env_;
+  ChunkHasher* hasher_;
   Source* source_;
   const uint64_t size_bytes_;
+  const uint64_t new_size_bytes_;
   const uint64_t shrunk_;  // So much was taken out somewhere, as far as that is worth the search.
   uint64_t expected_ = 0;  // Where the next chunk is if nothing was put in or taken out.
   uint64_t furthest_ = 0;  // The same if what was found further back were only copies.

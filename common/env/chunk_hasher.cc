@@ -43,6 +43,25 @@ struct ChunkHasher::Batch {
 };
 
 Future<std::vector<HashedChunk>> ChunkHasher::hash(Bytes content, bool whole) {
+  auto answer = add(std::move(content), whole);
+  if (at_work_ == 0 && waiting_) hand_over();
+  return answer;
+}
+
+Task<std::vector<HashedChunk>> ChunkHasher::hash_each(std::vector<Bytes> chunks) {
+  std::vector<Future<std::vector<HashedChunk>>> answers;
+  answers.reserve(chunks.size());
+  for (Bytes& chunk : chunks) answers.push_back(add(std::move(chunk), /*whole=*/true));
+  if (at_work_ == 0 && waiting_) hand_over();
+  std::vector<HashedChunk> all;
+  for (auto& answer : answers) {
+    auto one = co_await answer;
+    all.push_back(std::move(one[0]));
+  }
+  co_return all;
+}
+
+Future<std::vector<HashedChunk>> ChunkHasher::add(Bytes content, bool whole) {
   if (content.size() <= kHashedOnTheLoopMax) {
     Batch here;
     here.contents.push_back({std::move(content), whole});
@@ -53,7 +72,7 @@ Future<std::vector<HashedChunk>> ChunkHasher::hash(Bytes content, bool whole) {
   waiting_->expected_chunks += whole ? 1 : 1 + content.size() / kChunkSizeWanted;
   waiting_->contents.push_back({std::move(content), whole});
   auto answer = answers_.emplace_back(env_.executor).future();
-  if (at_work_ == 0 || waiting_->expected_chunks >= lanes_) hand_over();
+  if (waiting_->expected_chunks >= lanes_) hand_over();
   return answer;
 }
 

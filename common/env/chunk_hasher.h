@@ -28,8 +28,11 @@ class ChunkHasher {
   ChunkHasher(Env& env, size_t lanes) : env_(env), lanes_(lanes), workers_(env.executor) {}
   // Cut into chunks by content, unless it is to be one chunk whole.
   Future<std::vector<HashedChunk>> hash(Bytes content, bool whole);
+  // Each whole, and together. None is empty.
+  Task<std::vector<HashedChunk>> hash_each(std::vector<Bytes> chunks);
 
  private:
+  Future<std::vector<HashedChunk>> add(Bytes content, bool whole);
   struct Batch;
   using Answers = std::vector<Promise<std::vector<HashedChunk>>>;
   void hand_over();
