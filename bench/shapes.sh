@@ -9,6 +9,7 @@
 #   photos-listed: the first VIEW -l of 300 photos of 800 KB; `cksum` of them.
 #   renamed-in, renamed-out: a folder of 100 photos of 2 MiB was renamed: SYNC --delete --renames, until both halves have it, and --back;
 #     `rsync -a --delete` and a sync.
+#   modes: those photos got another mode: SYNC until both halves have it, and --back; two runs of `rsync -a` and a sync.
 #   renamed-small: the same way in for a folder of 10,000 files of 4 KiB; the same SYNC without --renames, which sends them again.
 #   undeleted: UNDELETE -r of 1,000 files that SYNC --delete took; as many UNDELETEs of one file each, in one session.
 # BIN: where the programs are.
@@ -83,6 +84,9 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds sync_out >>"$folder/renamed-out.ours"
   milliseconds mirror | tee -a "$folder/renamed-in.baseline" >>"$folder/renamed-out.baseline"
   diff -r "$folder/photos" "$folder/photos-back"
+  find "$folder/photos" -type f -exec chmod $((n % 2 ? 644 : 600)) {} +
+  milliseconds eval 'sync_in && sync_out' >>"$folder/modes.ours"
+  milliseconds eval 'mirror && mirror' >>"$folder/modes.baseline"
   mv "$folder"/small/* "$folder/small/$n"
   milliseconds sync_small /renamed --renames >>"$folder/renamed-small.ours"
   milliseconds sync_small /sent >>"$folder/renamed-small.baseline"
@@ -92,7 +96,7 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds understudy -q UNDELETE -r /all$n >>"$folder/undeleted.ours"
   seq -f "UNDELETE /each$n/%.0f" 0 999 | milliseconds understudy -q >>"$folder/undeleted.baseline"
 done
-for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out renamed-small undeleted; do
+for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small undeleted; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

@@ -131,6 +131,7 @@ TEST_F(ChangeGuardTest, WhoHasNoLeaseSaysNothingOfTheFile) {
       {"UNDO", by_client(wire::UNDO, change<wire::UndoRequest>()), "CONFLICT"},
       {"CHECKPOINT", by_client(wire::CHECKPOINT, checkpoint), "EXISTS"},
       {"REVERT", by_client(wire::REVERT, revert), "NOT_FOUND"},
+      {"SET_MODE", by_client(wire::SET_MODE, change<wire::SetModeRequest>(6)), "NOT_FOUND", 6},
       {"EDIT_OPEN", by_client(wire::EDIT_OPEN, open), "OUT_OF_RANGE"},
       {"EDIT_COMMIT", by_client(wire::EDIT_COMMIT, edited), "CONFLICT"},
       {"DELETE_FILE", by_name_node(wire::DELETE_FILE, remove), "EXISTS"},
@@ -160,6 +161,7 @@ TEST_F(ChangeGuardTest, EveryKindOfChangeIsAcknowledgedUnderALeaseOnly) {
       {"UNDO", by_client(wire::UNDO, change<wire::UndoRequest>())},
       {"CHECKPOINT", by_client(wire::CHECKPOINT, checkpoint)},
       {"REVERT", by_client(wire::REVERT, revert)},
+      {"SET_MODE", by_client(wire::SET_MODE, change<wire::SetModeRequest>())},
       {"DELETE_FILE", by_name_node(wire::DELETE_FILE, change<wire::DeleteFileRequest>())},
       {"UNDELETE_FILE", by_name_node(wire::UNDELETE_FILE, change<wire::UndeleteFileRequest>())},
   };

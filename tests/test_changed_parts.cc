@@ -7,6 +7,7 @@
 #include "common/base/zeros.h"
 #include "common/env/folder.h"
 #include "common/uv/uv_runtime.h"
+#include "common/wire/trees.pb.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -125,7 +126,8 @@ TEST_F(ChangedPartsTest, AHugeFileIsNotSearchedForTheSakeOfASmallOne) {
     uint64_t read_to = 0;
   } source;
   SimClient& alice = cluster_.client("alice");
-  client::ReplacedFile replaced(alice.env(), &source, 1000 * kMiB, 200'000);
+  ChunkHasher hasher(alice.env(), 1);
+  client::ReplacedFile replaced(alice.env(), &hasher, &source, 1000 * kMiB, 200'000);
   EXPECT_FALSE(alice.await(replaced.next({200'000, chunk_hash("another")}), 60s).value());
   EXPECT_LT(source.read_to, 16 * kMiB);
 }
@@ -165,6 +167,59 @@ TEST_F(ChangedPartsTest, ATouchedFileTravelsNeitherWay) {
     EXPECT_TRUE(disk().peek("/out" + name) == disk().peek("/in" + name)) << name;
     EXPECT_EQ(local.info("/out" + name)->modified, local.info("/in" + name)->modified) << name;
   }
+}
+
+TEST_F(ChangedPartsTest, AFileWithAnotherModeIsNotReadAnywhere) {
+  const Bytes content = some_bytes(1, 8 * kMiB);
+  store(content);
+  for (const char* line : {"CHECKPOINT /t/f tag", "SYNC --back /t /out", "WAIT"}) perform(line);
+  Disk& local = cluster_.client("alice").env().disk;
+  const WallTime modified = local.info("/in/f")->modified;
+  ASSERT_TRUE(local.set_attributes("/in/f", 0600, modified));
+  const auto reads = [&] {
+    return disk().calls(DiskCall::kRead) + answers_[wire::READ] + answers_[wire::STAGE_KNOWN];
+  };
+  const auto before = reads();
+  for (const char* line : {"SYNC /in /t", "SYNC --back /t /out", "SYNC /in /t"}) perform(line);
+  EXPECT_EQ(reads(), before);
+  EXPECT_EQ(answers_[wire::SET_MODE], 1);
+  EXPECT_EQ(local.info("/out/f")->mode, 0600u);
+
+  perform("WAIT");
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(10s);
+  perform("GET -r /t /anew");
+  EXPECT_TRUE(disk().peek("/anew/f") == content);
+  EXPECT_EQ(local.info("/anew/f")->mode, 0600u);
+  EXPECT_EQ(local.info("/anew/f")->modified, modified);
+}
+
+TEST_F(ChangedPartsTest, AModeIsNotPutOntoSomebodyElsesContent) {
+  const Bytes content = some_bytes(1, 200'000);
+  store(content);
+  Disk& local = cluster_.client("alice").env().disk;
+  ASSERT_TRUE(local.set_attributes("/in/f", 0600, local.info("/in/f")->modified));
+  world_.host("bob").disk.put("/other", some_bytes(2, content.size()));
+  perform("INFO /t/f");
+  world_.net().set_link("alice", "ss1", {.latency_min = 500ms, .latency_max = 500ms});
+  CommandRun& syncing = cluster_.client("alice").begin("SYNC /in /t");
+  world_.run_for(100ms);
+  CommandRun& other = cluster_.client("bob").begin("PUT /other /t/f");
+  ASSERT_TRUE(world_.run_until([&] { return other.ended(); }, 300ms));
+  ASSERT_TRUE(world_.run_until([&] { return syncing.ended(); }, 60s));
+  EXPECT_EQ(syncing.status(), 0) << syncing.output();
+  perform("GET /t/f /back");
+  EXPECT_TRUE(disk().peek("/back") == content);
+}
+
+TEST_F(ChangedPartsTest, AFileOfUnderOneMiBThatGrewSendsItsEnd) {
+  Bytes content = some_bytes(1, 1'000'000);
+  store(content);
+  file("/in/f", content += "more");
+  perform("SYNC /in /t");
+  EXPECT_EQ(answers_[wire::STAGE], 1);
+  perform("GET /t/f /back");
+  EXPECT_TRUE(disk().peek("/back") == content);
 }
 
 TEST_F(ChangedPartsTest, TheReplacedFileMayBeWrittenMeanwhile) {

@@ -192,16 +192,24 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   co_return Status{};
 }
 
-// Whether the store's file is here already: then it does not travel again.
-bool is_here(const Place& place, const wire::Entry& entry) {
+// Whether the store's file is here already, or only lacked its mode: then it does not travel again.
+bool is_here(Tree* tree, const Place& place, const wire::Entry& entry) {
   if (entry.pending() || !entry.has_mode())
     return false;  // Without a mode its size and time may be an older version's.
   TreeEntry wanted{
       .kind = FileInfo::Kind::kFile, .size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
   *wanted.attributes.mode &= kModeTaken;
-  auto here = place.folder->info(entry.name());
-  return here &&
-         difference(wanted, entry_of(place.traits.completed(*here, wanted.attributes))) == Difference::kNone;
+  const auto here = place.folder->info(entry.name());
+  if (!here) return false;
+  const Difference differs = difference(wanted, entry_of(place.traits.completed(*here, wanted.attributes)));
+  if (differs == Difference::kNone) tree->unchanged_file(entry.size_bytes());
+  if (differs != Difference::kAttributes) return differs == Difference::kNone;
+  // Its other names may be outside the tree.
+  const auto file = place.folder->open_file(entry.name());
+  if (!file || (*file)->has_other_names() || !(*file)->set_attributes({wanted.attributes.mode, {}}))
+    return false;
+  tree->moved(entry.size_bytes());
+  return true;
 }
 
 Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
@@ -297,9 +305,7 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
         tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
       } else if (entry.kind() == wire::KIND_LINK) {
         tree->check(local, get_link(tree, *place->folder, entry));
-      } else if (settled->covers(entry.pair()) && !options.checksum && is_here(*place, entry)) {
-        tree->unchanged_file(entry.size_bytes());
-      } else {
+      } else if (!settled->covers(entry.pair()) || options.checksum || !is_here(tree, *place, entry)) {
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
         auto getting =

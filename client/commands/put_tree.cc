@@ -19,6 +19,9 @@
 namespace understudy::client {
 namespace {
 
+// A file that has grown keeps all chunks but its last; a smaller one has hardly any others.
+constexpr uint64_t kSharesChunksFrom = 512 << 10;
+
 // A folder that is in both trees, or will be.
 struct PutFolder {
   std::string local;
@@ -40,6 +43,8 @@ struct PutEntry {
   bool sized_alike = false;
   wire::NodeKind there = wire::KIND_NONE;
   std::optional<uint32_t> mode;  // In place of the local one.
+  Version only_mode_of{};        // Not none: of that version nothing else differs.
+  bool shares_much = false;      // Perhaps, with what the store has.
 };
 
 // What the store had in a folder, and the local one had not.
@@ -90,6 +95,7 @@ class PutTree {
   Task<void> put_entries(PutFolder folder, StoredFolder there);
   Task<void> put_entry(const PutFolder* folder, std::string name, FileInfo info, const StoredEntry* there);
   Task<void> put(PutEntry entry);
+  Task<Status> put_large(PutEntry entry);
   Task<void> replace_other_kinds();
   Task<void> replace_folders();
   void check_disks(const std::string& top);
@@ -270,7 +276,7 @@ void PutTree::would_put(const std::string& local, const std::string& remote) {
 
 // The name node does not know enough of it: its server does, or the content has to be compared.
 Task<Status> PutTree::put_if_other(PutEntry entry, DiskTraits traits, ListedFile listed) {
-  auto& [local, remote, info, sized_alike, there, mode] = entry;
+  auto& [local, remote, info, sized_alike, there, mode, only_mode_of, shares_much] = entry;
   auto comparing = options_.checksum
                        ? same_content(&tree_, local, remote, listed, traits.mode_bits(kModeBits))
                        : same_on_server(shell_, info, traits, remote, kModeBits);
@@ -382,13 +388,15 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_return;
   }
   PutEntry entry{std::move(local), std::move(remote), std::move(info), sized_alike, kind_there, mode};
+  if (differs == Difference::kAttributes && !there->pending) entry.only_mode_of = there->version;
+  entry.shares_much = there && std::min(there->info.size_bytes, entry.info.size_bytes) >= kSharesChunksFrom;
   if (differs != Difference::kKind) co_return co_await put(std::move(entry));
   (kind_there == wire::KIND_FOLDER ? over_folders_ : of_other_kind_).push_back(std::move(entry));
   if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();
 }
 
 Task<void> PutTree::put(PutEntry entry) {
-  auto& [local, remote, info, sized_alike, there, mode] = entry;
+  auto& [local, remote, info, sized_alike, there, mode, only_mode_of, shares_much] = entry;
   if (info.kind != FileInfo::Kind::kFile) {
     auto linking = put_link(std::move(local), std::move(info), std::move(remote));
     co_await linking;
@@ -396,12 +404,25 @@ Task<void> PutTree::put(PutEntry entry) {
     auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes, mode);
     co_await adding;
   } else {
-    auto spawning = tree_.spawn(
-        local,
-        put_whole_file(shell_, &tree_, local, remote, {.attributes = {mode, {}}, .likely_same = sized_alike}),
-        Tree::weight(info.size_bytes));
+    auto spawning = tree_.spawn(local, put_large(entry), Tree::weight(only_mode_of ? 0 : info.size_bytes));
     co_await spawning;
   }
+}
+
+Task<Status> PutTree::put_large(PutEntry entry) {
+  if (entry.only_mode_of && !tree_.stopped) {
+    auto setting = shell_->session.set_mode(entry.remote, *entry.info.attributes().mode, entry.only_mode_of);
+    const auto set = co_await setting;
+    if (!set && Tree::ends_all(set.error())) co_return std::unexpected(set.error());
+    // Else the server is an older one, or the file is not as it was listed.
+    if (set && set->size_bytes() == entry.info.size_bytes) {
+      tree_.moved(entry.info.size_bytes);
+      co_return Status{};
+    }
+  }
+  const UploadOptions options{.attributes = {entry.mode, {}},
+                              .likely_same = entry.sized_alike || entry.shares_much};
+  co_return co_await put_whole_file(shell_, &tree_, entry.local, entry.remote, options);
 }
 
 Task<void> PutTree::replace_other_kinds() {

@@ -342,11 +342,12 @@ Task<void> Session::stay_logged_in(std::string path) {
 Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* source, UploadOptions options) {
   TaskGroup keeping(env_.executor);
   keeping.spawn(stay_logged_in(path));
-  auto reading = source->read(0, kChunkSizeMax);
+  const uint32_t in_one_piece = options.likely_same ? kUnchunkedMax + 1 : kChunkSizeMax;  // Anything shorter.
+  auto reading = source->read(0, in_one_piece);
   auto first = co_await reading;
   keeping.cancel();
   if (!first) co_return std::unexpected(std::move(first).error());
-  if (first->size() < kChunkSizeMax && !(options.likely_same && first->size() > kUnchunkedMax)) {
+  if (first->size() < in_one_piece) {
     auto small =
         options.append ? append(path, *std::move(first)) : put(path, *std::move(first), options.attributes);
     auto done = co_await small;
@@ -460,6 +461,16 @@ Task<Result<wire::VersionReply>> Session::checkpoint(std::string path, std::stri
   request.set_tag(std::move(tag));
   ActingPrimary::Call call{
       std::move(path), wire::LocateRequest::LOOK_UP, wire::CHECKPOINT, primary_.filled(request), {}, true};
+  return change_file(std::move(call));
+}
+
+Task<Result<wire::VersionReply>> Session::set_mode(std::string path, uint32_t mode, Version newest) {
+  wire::SetModeRequest request;
+  *request.mutable_request() = numbers_.next();
+  request.set_mode(mode);
+  *request.mutable_expected() = to_wire(newest);
+  ActingPrimary::Call call{
+      std::move(path), wire::LocateRequest::LOOK_UP, wire::SET_MODE, primary_.filled(request), {}, true};
   return change_file(std::move(call));
 }
 

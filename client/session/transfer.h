@@ -69,7 +69,7 @@ struct UploadOptions {
   Attributes attributes;
   bool append = false;
   Progress progress;
-  bool likely_same = false;  // As what the store has: it is worth asking before a small file is sent.
+  bool likely_same = false;  // As what the store has, or much of it: it is worth asking before a small file is sent.
 };
 
 struct DownloadOptions {

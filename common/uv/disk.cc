@@ -284,6 +284,11 @@ class UvFile final : public LocalFile, public DirectIo {
     return {};
   }
 
+  bool has_other_names() const override {
+    struct stat about;
+    return fstat(file_->number, &about) != 0 || about.st_nlink != 1;
+  }
+
   std::optional<FileTime> changed_at() const override {
     struct stat about;
     if (fstat(file_->number, &about) != 0) return std::nullopt;

@@ -32,6 +32,7 @@ bool answers_with_a_version(uint16_t type) {
     case wire::COMMIT:
     case wire::UNDO:
     case wire::REVERT:
+    case wire::SET_MODE:
     case wire::CHECKPOINT:
     case wire::EDIT_COMMIT: return true;
     default: return false;

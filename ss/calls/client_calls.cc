@@ -217,6 +217,7 @@ Task<Result<Reply>> ClientCalls::handle(Peer* peer, uint16_t type, const Bytes& 
     case wire::UNDO: return change(&ClientCalls::undo, message, std::move(asker));
     case wire::CHECKPOINT: return change(&ClientCalls::checkpoint, message, std::move(asker));
     case wire::REVERT: return change(&ClientCalls::revert, message, std::move(asker));
+    case wire::SET_MODE: return change(&ClientCalls::set_mode, message, std::move(asker));
     case wire::LIST_CHECKPOINTS: return look(&ClientCalls::list_checkpoints, message, std::move(asker));
     case wire::HISTORY: return look(&ClientCalls::history, message, std::move(asker));
     case wire::STAT: return look(&ClientCalls::stat, message, std::move(asker));

@@ -115,6 +115,7 @@ class ClientCalls : public PeerHandler {
   Task<Result<Reply>> undo(wire::UndoRequest request, Asker asker);
   Task<Result<Reply>> checkpoint(wire::CheckpointRequest request, Asker asker);
   Task<Result<Reply>> list_checkpoints(wire::ListCheckpointsRequest request, Asker asker);
+  Task<Result<Reply>> set_mode(wire::SetModeRequest request, Asker asker);
   Task<Result<Reply>> revert(wire::RevertRequest request, Asker asker);
   Task<Result<Reply>> history(wire::HistoryRequest request, Asker asker);
   Task<Result<Reply>> read(wire::ReadRequest request, Asker asker);

@@ -37,6 +37,16 @@ Task<Result<Reply>> ClientCalls::revert(wire::RevertRequest request, Asker asker
   co_return version_reply(*state_, of_asker(std::move(done), asker.user));
 }
 
+Task<Result<Reply>> ClientCalls::set_mode(wire::SetModeRequest request, Asker asker) {
+  CO_RETURN_IF_ERROR(check_change_ids(request.file_id(), request.request()));
+  Change change = change_of(request, wire::CHANGE_PUT, asker);
+  change.attributes.mode = request.mode() & kModeBits;
+  change.expected = from_wire(request.expected());
+  const ChangeGuard::Asked asked(change);
+  auto done = co_await changes_.run(asked, Writers::kNone, state_->store->put_same(std::move(change)));
+  co_return version_reply(*state_, of_asker(std::move(done), asker.user));
+}
+
 // Sentences may be open: no text changes.
 Task<Result<Reply>> ClientCalls::checkpoint(wire::CheckpointRequest request, Asker asker) {
   CO_RETURN_IF_ERROR(check_change_ids(request.file_id(), request.request()));

@@ -4,7 +4,7 @@
 //
 //   changes.cc       how any version is appended
 //   new_content.cc   bytes that users send: one chunk, uploads, appends
-//   past_content.cc  UNDO, UNDELETE, CHECKPOINT, REVERT, and what comes back from the other half
+//   past_content.cc  UNDO, UNDELETE, CHECKPOINT, REVERT, SET_MODE, and what comes back from the other half
 #pragma once
 
 #include <optional>
@@ -34,6 +34,7 @@ class Changes {
   Task<Result<VersionInfo>> undelete(Change change);
   Task<Result<VersionInfo>> checkpoint(Change change);
   Task<Result<VersionInfo>> revert(Change change);
+  Task<Result<VersionInfo>> put_same(Change change);
   Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, FileStore::NewChunk is_new);
   Task<Status> stage_known(FileId file, ChunkRefInfo chunk);
   void unpin(FileId file, const ChunkRefs& chunks);

@@ -60,6 +60,7 @@ class StoreEngine final : public FileStore {
   Task<Result<VersionInfo>> checkpoint(Change change) override {
     return changes_.checkpoint(std::move(change));
   }
+  Task<Result<VersionInfo>> put_same(Change change) override { return changes_.put_same(std::move(change)); }
   Task<Result<VersionInfo>> revert(Change change) override { return changes_.revert(std::move(change)); }
   Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, NewChunk is_new) override {
     return changes_.stage(file, std::move(content), std::move(is_new));

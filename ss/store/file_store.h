@@ -149,6 +149,8 @@ class FileStore {
   virtual Task<Result<VersionInfo>> checkpoint(Change change) = 0;
   // The content that the change's tag names, as a new version; NOT_FOUND if it names none.
   virtual Task<Result<VersionInfo>> revert(Change change) = 0;
+  // The newest content and its time once more, with the change's mode.
+  virtual Task<Result<VersionInfo>> put_same(Change change) = 0;
   // A chunk of an upload: stored and pinned until unpin. Durable with the commit at the latest.
   // `is_new` is shown one that the file does not have yet.
   using NewChunk = std::function<void(const ChunkHash&, BytesView)>;

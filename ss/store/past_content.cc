@@ -116,6 +116,20 @@ Task<Result<VersionInfo>> Changes::undelete(Change change) {
   }
 }
 
+Task<Result<VersionInfo>> Changes::put_same(Change change) {
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto first, co_await first_answer(change.file, change.request));
+    if (first) co_return *first;
+    CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await load_durable_head(change.file));
+    CO_RETURN_IF_ERROR(has_content(head));
+    CO_RETURN_IF_ERROR(co_await check_room_for(change, head));
+    CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));
+    if (now.version != head->version()) continue;
+    change.attributes.modified = attributes_of(head->record()).modified;
+    co_return co_await submit(std::move(change), content_of(head));
+  }
+}
+
 Task<Result<VersionInfo>> Changes::append_checkpoint(Change change) {
   change.kind = wire::CHANGE_CHECKPOINT;
   while (true) {
