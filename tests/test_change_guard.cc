@@ -107,6 +107,8 @@ TEST_F(ChangeGuardTest, WhoHasNoLeaseSaysNothingOfTheFile) {
   checkpoint.set_tag("taken");
   auto revert = change<wire::RevertRequest>();
   revert.set_tag("unknown");
+  auto set_mode = change<wire::SetModeRequest>(6);
+  set_mode.set_expected_file(6);
   auto edited = change<wire::EditCommitRequest>();
   edited.set_session(77);
   wire::EditOpenRequest open;
@@ -131,7 +133,7 @@ TEST_F(ChangeGuardTest, WhoHasNoLeaseSaysNothingOfTheFile) {
       {"UNDO", by_client(wire::UNDO, change<wire::UndoRequest>()), "CONFLICT"},
       {"CHECKPOINT", by_client(wire::CHECKPOINT, checkpoint), "EXISTS"},
       {"REVERT", by_client(wire::REVERT, revert), "NOT_FOUND"},
-      {"SET_MODE", by_client(wire::SET_MODE, change<wire::SetModeRequest>(6)), "NOT_FOUND", 6},
+      {"SET_MODE", by_client(wire::SET_MODE, set_mode), "NOT_FOUND", 6},
       {"EDIT_OPEN", by_client(wire::EDIT_OPEN, open), "OUT_OF_RANGE"},
       {"EDIT_COMMIT", by_client(wire::EDIT_COMMIT, edited), "CONFLICT"},
       {"DELETE_FILE", by_name_node(wire::DELETE_FILE, remove), "EXISTS"},
@@ -151,6 +153,8 @@ TEST_F(ChangeGuardTest, EveryKindOfChangeIsAcknowledgedUnderALeaseOnly) {
   checkpoint.set_tag("draft");
   auto revert = change<wire::RevertRequest>();
   revert.set_tag("draft");
+  auto set_mode = change<wire::SetModeRequest>();
+  set_mode.set_expected_file(kFile);
   const struct {
     const char* what;
     std::function<Future<Result<Reply>>(ChangeGuardTest*)> ask;
@@ -161,7 +165,7 @@ TEST_F(ChangeGuardTest, EveryKindOfChangeIsAcknowledgedUnderALeaseOnly) {
       {"UNDO", by_client(wire::UNDO, change<wire::UndoRequest>())},
       {"CHECKPOINT", by_client(wire::CHECKPOINT, checkpoint)},
       {"REVERT", by_client(wire::REVERT, revert)},
-      {"SET_MODE", by_client(wire::SET_MODE, change<wire::SetModeRequest>())},
+      {"SET_MODE", by_client(wire::SET_MODE, set_mode)},
       {"DELETE_FILE", by_name_node(wire::DELETE_FILE, change<wire::DeleteFileRequest>())},
       {"UNDELETE_FILE", by_name_node(wire::UNDELETE_FILE, change<wire::UndeleteFileRequest>())},
   };

@@ -194,21 +194,37 @@ TEST_F(ChangedPartsTest, AFileWithAnotherModeIsNotReadAnywhere) {
   EXPECT_EQ(local.info("/anew/f")->modified, modified);
 }
 
+// Another version of the same file, and another file with a version of the same number.
 TEST_F(ChangedPartsTest, AModeIsNotPutOntoSomebodyElsesContent) {
   const Bytes content = some_bytes(1, 200'000);
   store(content);
+  client::Session& alice = cluster_.client("alice").session();
+  const auto listed = cluster_.client("alice").await(alice.look_up("/t/f", true), 10s).value().value();
+  const auto set_mode = [&] {
+    auto setting = alice.set_mode("/t/f", 0600, FileId{listed.file_id()}, from_wire(listed.announced()));
+    const auto set = cluster_.client("alice").await(std::move(setting), 10s).value();
+    return set ? Code{} : set.error().code;
+  };
+  perform("PUT /in/f /t/f");
+  EXPECT_EQ(set_mode(), Code::kConflict);
+  for (const char* line : {"DELETE /t/f", "PUT /in/f /t/f"}) perform(line);
+  EXPECT_EQ(set_mode(), Code::kConflict);
+}
+
+TEST_F(ChangedPartsTest, AFileThatIsKnownToBeDamagedIsSentWithItsMode) {
+  const Bytes content = some_bytes(1, 1'000'000);
+  store(content);
+  for (const char* half : {"ss1", "ss1_backup"}) {
+    SimDisk& its = world_.host(half).disk;
+    const std::string path = "/data/segments/" + its.find("/data/segments")->entries.begin()->first;
+    ASSERT_TRUE(its.flip_bit(path, its.peek(path)->find(content.substr(500'000, 32))));
+  }
+  CommandRun& getting = cluster_.client("alice").begin("GET /t/f /back");
+  ASSERT_TRUE(world_.run_until([&] { return getting.ended(); }, 60s));
+  ASSERT_NE(getting.status(), 0);
   Disk& local = cluster_.client("alice").env().disk;
   ASSERT_TRUE(local.set_attributes("/in/f", 0600, local.info("/in/f")->modified));
-  world_.host("bob").disk.put("/other", some_bytes(2, content.size()));
-  perform("INFO /t/f");
-  world_.net().set_link("alice", "ss1", {.latency_min = 500ms, .latency_max = 500ms});
-  CommandRun& syncing = cluster_.client("alice").begin("SYNC /in /t");
-  world_.run_for(100ms);
-  CommandRun& other = cluster_.client("bob").begin("PUT /other /t/f");
-  ASSERT_TRUE(world_.run_until([&] { return other.ended(); }, 300ms));
-  ASSERT_TRUE(world_.run_until([&] { return syncing.ended(); }, 60s));
-  EXPECT_EQ(syncing.status(), 0) << syncing.output();
-  perform("GET /t/f /back");
+  for (const char* line : {"SYNC /in /t", "GET /t/f /back"}) perform(line);
   EXPECT_TRUE(disk().peek("/back") == content);
 }
 

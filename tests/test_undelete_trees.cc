@@ -89,6 +89,15 @@ TEST_F(UndeleteTree, AFolderWhoseNameIsTakenStaysWhole) {
   EXPECT_THAT(fails("UNDELETE -r --dry-run /t"), HasSubstr("an earlier /t/sub: with 1 file"));
 }
 
+TEST_F(UndeleteTree, AnOlderFolderOfTheSameNameIsInNobodysWay) {
+  for (const char* line :
+       {"DELETEFOLDER -r /t/sub", "PUT -r /in /t", "DELETE /t/sub/c", "DELETEFOLDER -r /t/sub/deep"})
+    does(line);
+  does("UNDELETE -r /t/sub/deep");
+  EXPECT_THAT(fails("UNDELETE -r /t"), HasSubstr("/t/sub: with 2 files in it, stays deleted"));
+  does("READ /t/sub/c");
+}
+
 TEST_F(UndeleteTree, APartOfARemovedFolderIsNotCalledGone) {
   does("DELETEFOLDER -r /t");
   EXPECT_THAT(fails("UNDELETE -r /t/sub"), HasSubstr("/t was removed with all that was in it"));

@@ -42,9 +42,9 @@ struct PutEntry {
   FileInfo info;
   bool sized_alike = false;
   wire::NodeKind there = wire::KIND_NONE;
-  std::optional<uint32_t> mode;  // In place of the local one.
-  Version only_mode_of{};        // Not none: of that version nothing else differs.
-  bool shares_much = false;      // Perhaps, with what the store has.
+  std::optional<uint32_t> mode;                              // In place of the local one.
+  std::optional<std::pair<FileId, Version>> only_mode_of{};  // Of that version nothing else differs.
+  bool shares_much = false;                                  // Perhaps, with what the store has.
 };
 
 // What the store had in a folder, and the local one had not.
@@ -388,7 +388,8 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_return;
   }
   PutEntry entry{std::move(local), std::move(remote), std::move(info), sized_alike, kind_there, mode};
-  if (differs == Difference::kAttributes && !there->pending) entry.only_mode_of = there->version;
+  if (differs == Difference::kAttributes && !there->pending)
+    entry.only_mode_of = {FileId{there->id}, there->version};
   entry.shares_much = there && std::min(there->info.size_bytes, entry.info.size_bytes) >= kSharesChunksFrom;
   if (differs != Difference::kKind) co_return co_await put(std::move(entry));
   (kind_there == wire::KIND_FOLDER ? over_folders_ : of_other_kind_).push_back(std::move(entry));
@@ -410,15 +411,15 @@ Task<void> PutTree::put(PutEntry entry) {
 }
 
 Task<Status> PutTree::put_large(PutEntry entry) {
-  if (entry.only_mode_of && !tree_.stopped) {
-    auto setting = shell_->session.set_mode(entry.remote, *entry.info.attributes().mode, entry.only_mode_of);
+  // One that cannot be read is listed, as by a dry run.
+  if (entry.only_mode_of && !tree_.stopped && disk_.open(entry.local, OpenMode::kRead)) {
+    const auto [file, version] = *entry.only_mode_of;
+    auto setting = shell_->session.set_mode(entry.remote, *entry.info.attributes().mode, file, version);
     const auto set = co_await setting;
-    if (!set && Tree::ends_all(set.error())) co_return std::unexpected(set.error());
-    // Else the server is an older one, or the file is not as it was listed.
-    if (set && set->size_bytes() == entry.info.size_bytes) {
-      tree_.moved(entry.info.size_bytes);
-      co_return Status{};
-    }
+    if (set) tree_.moved(entry.info.size_bytes);
+    if (set) co_return Status{};
+    if (Tree::ends_all(set.error())) co_return std::unexpected(set.error());
+    // Else the server is an older one, or the file is damaged or not as it was listed.
   }
   const UploadOptions options{.attributes = {entry.mode, {}},
                               .likely_same = entry.sized_alike || entry.shares_much};

@@ -5,6 +5,7 @@
 
 #include "client/commands/tree.h"
 #include "common/base/amounts.h"
+#include "common/wire/identity.pb.h"
 
 namespace understudy::client {
 namespace {
@@ -34,21 +35,26 @@ class TreeReturn {
     bool is_folder = false;
     uint64_t files = 0;
     uint64_t bytes = 0;
+    int64_t deleted_us = 0;
+    std::string only_for;  // Its owner, if the user can by no means bring it back.
   };
   Task<Status> list(int64_t since_us);
   void add(const wire::DeletedFile& deleted);
+  Status may_bring(const std::string& path, const Entry& entry) const;
   Task<bool> make_place(std::string folder);
   Task<Status> bring(std::string path, Entry entry);
-  Status stays(const std::string& what, Entry entry);
+  Status stays(const std::string& what, const Entry& entry);
   Status report();
 
   Shell* shell_;
+  wire::WhoAmIReply me_;
   std::string top_;
-  std::string removed_above_;           // A removed folder that `top_` may have been in.
-  std::map<std::string, Entry> last_;   // What was deleted last under each path.
-  std::map<std::string, bool> places_;  // Folders, and whether anything can come back into them.
-  uint64_t stay_ = 0;                   // Files.
-  Tree tree_;                           // Last: its tasks use the rest.
+  std::string removed_above_;               // A removed folder that `top_` may have been in.
+  std::map<std::string, Entry> last_;       // What was deleted last under each path.
+  std::map<std::string, bool> places_;      // Folders, and whether anything can come back into them.
+  std::map<std::string, int64_t> staying_;  // Removed folders that do not come back, and when they went.
+  uint64_t stay_ = 0;                       // Files.
+  Tree tree_;                               // Last: its tasks use the rest.
 };
 
 Task<Status> TreeReturn::list(int64_t since_us) {
@@ -72,9 +78,12 @@ Task<Status> TreeReturn::list(int64_t since_us) {
 void TreeReturn::add(const wire::DeletedFile& deleted) {
   const std::string& path = deleted.path();
   const bool is_folder = deleted.kind() == wire::KIND_FOLDER;
-  if (is_folder && removed_above_.empty() && top_.starts_with(path + "/")) removed_above_ = path;
+  if (is_folder && last_.empty() && removed_above_.empty() && top_.starts_with(path + "/"))
+    removed_above_ = path;
   if (path != top_ && !path.starts_with(join_remote(top_, ""))) return;
-  const Entry entry{is_folder, is_folder ? deleted.files() : 1, deleted.size_bytes()};
+  const bool may = me_.administrator() || deleted.owner() == me_.user() || deleted.deleted_by() == me_.user();
+  const Entry entry{is_folder, is_folder ? deleted.files() : 1, deleted.size_bytes(), deleted.deleted_us(),
+                    may ? "" : deleted.owner()};
   const auto [later, fresh] = last_.try_emplace(path, entry);
   // Programs save a file by deleting it and making it anew.
   if (!fresh && (is_folder || later->second.is_folder))
@@ -82,13 +91,27 @@ void TreeReturn::add(const wire::DeletedFile& deleted) {
 }
 
 // Its name is another entry's. Of a file that is as a rule its newer self; of a folder, files are missing.
-Status TreeReturn::stays(const std::string& what, Entry entry) {
+Status TreeReturn::stays(const std::string& what, const Entry& entry) {
   stay_ += entry.files;
   const std::string why =
       "stays deleted, because the name is taken; MOVE what has it away, and UNDELETE again";
   if (entry.is_folder && entry.files > 0)
     return fail(Code::kExists, fmt::format("{}: with {} in it, {}", what, counted(entry.files, "file"), why));
   shell_->out.urgent_note("note: " + what + " " + why);
+  return {};
+}
+
+// Before a folder is made for it, which would be this user's.
+Status TreeReturn::may_bring(const std::string& path, const Entry& entry) const {
+  if (!entry.only_for.empty())
+    return fail(Code::kDenied, fmt::format("{}: it was {}'s, who may bring it back", printable_whole(path),
+                                           printable(entry.only_for)));
+  // What was deleted in a folder before that went is to follow it, and not to go into its namesake.
+  for (std::string above = folder_of(path); above != "/"; above = folder_of(above)) {
+    if (const auto went = staying_.find(above); went != staying_.end() && went->second >= entry.deleted_us)
+      return fail(Code::kExists,
+                  printable_whole(path) + ": stays deleted, like its folder " + printable_whole(above));
+  }
   return {};
 }
 
@@ -112,6 +135,9 @@ Task<bool> TreeReturn::make_place(std::string folder) {
     request.set_exist_ok(true);
     const auto made = co_await shell_->session.change(wire::CREATE_FOLDER, request);
     if (!made) usable = std::unexpected(made.error());
+    if (made)
+      shell_->out.urgent_note("note: " + printable_whole(folder) +
+                              " is made anew, as yours and without an access list");
   }
   tree_.check(folder, usable);
   co_return places_[folder] = usable.has_value();
@@ -124,8 +150,7 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
   } else if (const auto there = co_await shell_->session.look_up(path, false); there && !there->pending()) {
     back = fail(Code::kExists, "");
   }
-  // What was deleted in it before is to follow it, and not to go into its namesake.
-  if (entry.is_folder) places_[path] = back.has_value();
+  if (entry.is_folder && !back) staying_[path] = entry.deleted_us;
   if (!back && back.error().code == Code::kExists) co_return stays(printable_whole(path), entry);
   if (!back) stay_ += entry.files;
   CO_RETURN_IF_ERROR(back);
@@ -164,8 +189,11 @@ Status TreeReturn::report() {
 
 Task<Status> TreeReturn::run(std::string top, int64_t since_us) {
   top_ = std::move(top);
+  CO_ASSIGN_OR_RETURN(me_, co_await shell_->session.ask<wire::WhoAmIReply>(wire::WHO_AM_I, {}));
   CO_RETURN_IF_ERROR(co_await list(since_us));
-  if (!removed_above_.empty() && !co_await shell_->session.look_up(top_, false)) {
+  const auto there = co_await shell_->session.look_up(top_, false);
+  if (!there && there.error().code != Code::kNotFound) co_return std::unexpected(there.error());
+  if (!there && !removed_above_.empty()) {
     co_return fail(Code::kNotFound,
                    fmt::format("{}: {} was removed with all that was in it; UNDELETE -r that folder",
                                printable(top_), printable(removed_above_)));
@@ -182,7 +210,10 @@ Task<Status> TreeReturn::run(std::string top, int64_t since_us) {
   for (auto at = by_depth.begin(); at != by_depth.end() && !tree_.stopped; ++at) {
     if (at != by_depth.begin() && std::prev(at)->first != at->first) co_await tree_.finish();
     const auto& [path, entry] = *at->second;
-    if (co_await make_place(folder_of(path))) {
+    const Status may = may_bring(path, entry);
+    tree_.check(path, may);
+    if (!may && entry.is_folder) staying_[path] = entry.deleted_us;
+    if (may && co_await make_place(folder_of(path))) {
       co_await tree_.spawn(path, bring(path, entry),
                            tree_.dry_run ? Tree::kRoom : Tree::kRoom / kUndeletedAtOnce);
     } else {

@@ -464,10 +464,11 @@ Task<Result<wire::VersionReply>> Session::checkpoint(std::string path, std::stri
   return change_file(std::move(call));
 }
 
-Task<Result<wire::VersionReply>> Session::set_mode(std::string path, uint32_t mode, Version newest) {
+Task<Result<wire::VersionReply>> Session::set_mode(std::string path, uint32_t mode, FileId file, Version newest) {
   wire::SetModeRequest request;
   *request.mutable_request() = numbers_.next();
   request.set_mode(mode);
+  request.set_expected_file(number(file));
   *request.mutable_expected() = to_wire(newest);
   ActingPrimary::Call call{
       std::move(path), wire::LocateRequest::LOOK_UP, wire::SET_MODE, primary_.filled(request), {}, true};

@@ -176,8 +176,8 @@ class Session {
   // Answers with the version that it names.
   Task<Result<wire::VersionReply>> checkpoint(std::string path, std::string tag);
   Task<Result<wire::VersionReply>> revert(std::string path, std::string tag);
-  // A new version with the content and time of `newest`; CONFLICT if that is not the newest. An older server refuses it.
-  Task<Result<wire::VersionReply>> set_mode(std::string path, uint32_t mode, Version newest);
+  // A new version with the content and time of `newest`; CONFLICT if the path has another file or version. An older server refuses it.
+  Task<Result<wire::VersionReply>> set_mode(std::string path, uint32_t mode, FileId file, Version newest);
   Task<Result<wire::StatReply>> stat(std::string path, bool count_words);
   // A page, newest first: from the newest version, or from the one older than `before`.
   Task<Result<wire::HistoryReply>> history(std::string path, Version before);

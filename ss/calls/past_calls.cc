@@ -39,6 +39,7 @@ Task<Result<Reply>> ClientCalls::revert(wire::RevertRequest request, Asker asker
 
 Task<Result<Reply>> ClientCalls::set_mode(wire::SetModeRequest request, Asker asker) {
   CO_RETURN_IF_ERROR(check_change_ids(request.file_id(), request.request()));
+  if (request.expected_file() != request.file_id()) co_return fail(Code::kConflict, "another file has that name by now");
   Change change = change_of(request, wire::CHANGE_PUT, asker);
   change.attributes.mode = request.mode() & kModeBits;
   change.expected = from_wire(request.expected());

@@ -62,6 +62,7 @@ class Changes {
   Task<Result<VersionInfo>> put_in_chunks(Change change, Bytes bytes);
   Task<Result<VersionInfo>> finish(StoredVersionRef version);
   Task<Result<VersionInfo>> submit(Change change, Content content, FileGates::Hold turn = {});
+  Task<Status> check_undamaged(StoredVersionRef version);
   Task<Status> check_room_for(Change change, StoredVersionRef content);
   Task<Result<std::optional<VersionInfo>>> first_answer(FileId file, RequestId request);
 

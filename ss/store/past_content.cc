@@ -4,10 +4,16 @@
 
 #include "common/base/content_lost.h"
 #include "common/base/path.h"
+#include "common/env/aside.h"
 #include "ss/core/undo.h"
 #include "ss/store/changes.h"
 
 namespace understudy {
+namespace {
+
+constexpr uint32_t kChunksLookedUpInTurn = 256;
+
+}  // namespace
 
 // NOT_FOUND if there is none, or a tombstone. Durable: all its ancestors are in the index.
 Task<Result<StoredVersionRef>> Changes::load_durable_head(FileId file) {
@@ -116,12 +122,30 @@ Task<Result<VersionInfo>> Changes::undelete(Change change) {
   }
 }
 
+// As far as is known without reading it.
+Task<Status> Changes::check_undamaged(StoredVersionRef version) {
+  if (version->is_inline()) co_return Status{};
+  CO_ASSIGN_OR_RETURN(const ChunkRefs chunks, co_await contents_.all_chunks(version));
+  Turns turns(core_.env(), kChunksLookedUpInTurn);
+  for (const ChunkRefInfo& chunk : chunks) {
+    CO_ASSIGN_OR_RETURN(const auto place, contents_.whole_place_of(version->file(), chunk.hash));
+    if (!place)
+      co_return fail(Code::kCorrupt,
+                     name_of(version->file()) + ": a part of it is damaged here; send the file");
+    if (!turns.is_over()) continue;
+    auto turn = turns.others();
+    co_await turn;
+  }
+  co_return Status{};
+}
+
 Task<Result<VersionInfo>> Changes::put_same(Change change) {
   while (true) {
     CO_ASSIGN_OR_RETURN(auto first, co_await first_answer(change.file, change.request));
     if (first) co_return *first;
     CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await load_durable_head(change.file));
     CO_RETURN_IF_ERROR(has_content(head));
+    CO_RETURN_IF_ERROR(co_await check_undamaged(head));
     CO_RETURN_IF_ERROR(co_await check_room_for(change, head));
     CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));
     if (now.version != head->version()) continue;
