@@ -211,6 +211,19 @@ TEST_F(ChangedPartsTest, AModeIsNotPutOntoSomebodyElsesContent) {
   EXPECT_EQ(set_mode(), Code::kConflict);
 }
 
+TEST_F(ChangedPartsTest, WhoMayOnlyReadChangesNoMode) {
+  store(some_bytes(1, 200'000));
+  ASSERT_TRUE(cluster_.add_users({"reader"}));
+  perform("ADDACCESS -R /t reader");
+  SimClient& reader = cluster_.client("reader");
+  const auto listed = reader.await(reader.session().look_up("/t/f", true), 10s).value().value();
+  auto setting =
+      reader.session().set_mode("/t/f", 0666, FileId{listed.file_id()}, from_wire(listed.announced()));
+  const auto set = reader.await(std::move(setting), 60s).value();
+  ASSERT_FALSE(set);
+  EXPECT_EQ(set.error().code, Code::kDenied);
+}
+
 TEST_F(ChangedPartsTest, AFileThatIsKnownToBeDamagedIsSentWithItsMode) {
   const Bytes content = some_bytes(1, 1'000'000);
   store(content);

@@ -3,6 +3,7 @@
 #include <gtest/gtest.h>
 
 #include "common/wire/answer_flow.h"
+#include "nm/catalogue/catalogue.h"
 #include "tests/slow_lines.h"
 
 namespace understudy::sim {
@@ -293,7 +294,7 @@ TEST_F(SlowLines, WhatMovesLeavesItsPairOnce) {
   for (const char* server : {"ss2", "ss2_backup"}) cluster_.start(server);
   world_.run_for(5s);
   end(begin("RETIRE ss1"));
-  world_.run_for(1min);
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->pairs().size() == 1; }, 2min));
   cluster_.watch_answers(nullptr);
   EXPECT_EQ(cluster_.digest("ss2_backup")->files(), 10u);
   EXPECT_EQ(fetched / 1'000'000, 10u);

@@ -17,6 +17,7 @@ class UndeleteTree : public SyncTest {
     does("PUT -r /in /t2");
     does("WAIT");
   }
+  void expect_absent(const std::string& path) { EXPECT_THAT(fails("INFO " + path), HasSubstr("NOT_FOUND")); }
 };
 
 TEST_F(UndeleteTree, TakesBackAWrongSync) {
@@ -24,11 +25,11 @@ TEST_F(UndeleteTree, TakesBackAWrongSync) {
   file("/other/b", "another");
   does("SYNC --delete /other /t");
   EXPECT_THAT(does("UNDELETE -r --dry-run /t"), HasSubstr("undelete /t/a\nundelete /t/sub\n"));
-  fails("READ /t/a");
+  expect_absent("/t/a");
   EXPECT_THAT(does("UNDELETE -r /t"), HasSubstr("/t: 3 files, 1 folder, 28 bytes"));
   EXPECT_EQ(does("READ /t/a"), "/in/a");
   EXPECT_EQ(does("READ /t/sub/deep/d"), "/in/sub/deep/d");
-  fails("READ /t2/a");
+  expect_absent("/t2/a");
   EXPECT_THAT(fails("UNDELETE -r /t"), HasSubstr("nothing that was deleted under that path is kept"));
 }
 
@@ -59,13 +60,13 @@ TEST_F(UndeleteTree, OlderDeletionsCanBeLeftOut) {
   for (const char* line :
        {"UNDELETE -r --since yesterday /t", "UNDELETE --dry-run /t/a", "UNDELETE -r --since 500 /t"})
     EXPECT_NE(run(line).status(), 0) << line;
-  fails("READ /t/a");
+  expect_absent("/t/a");
 }
 
 TEST_F(UndeleteTree, AFolderThatWentWhenItWasEmptyIsMadeAnew) {
   for (const char* line : {"DELETE /t/sub/deep/d", "DELETEFOLDER /t/sub/deep"}) does(line);
   does("UNDELETE -r --dry-run /t");
-  fails("VIEWFOLDER /t/sub/deep");
+  expect_absent("/t/sub/deep");
   does("UNDELETE -r /t");
   EXPECT_EQ(does("READ /t/sub/deep/d"), "/in/sub/deep/d");
 }
@@ -76,7 +77,7 @@ TEST_F(UndeleteTree, NothingComesBackThroughALink) {
   ASSERT_TRUE(disk().make_link("/t2", "/other/deep"));
   does("PUT -r /other /t/sub");
   EXPECT_THAT(fails("UNDELETE -r /t"), HasSubstr("/t/sub/deep: is no folder any more"));
-  fails("READ /t2/d");
+  expect_absent("/t2/d");
   does("READ /t/a");
 }
 
@@ -84,7 +85,7 @@ TEST_F(UndeleteTree, AFolderWhoseNameIsTakenStaysWhole) {
   for (const char* line : {"DELETE /t/sub/c", "DELETEFOLDER -r /t/sub", "CREATEFOLDER /t/sub"}) does(line);
   EXPECT_THAT(fails("UNDELETE -r /t"), AllOf(HasSubstr("/t/sub: with 1 file in it, stays deleted"),
                                              HasSubstr("still deleted: 2 files")));
-  fails("READ /t/sub/c");
+  expect_absent("/t/sub/c");
   does("DELETEFOLDER -r /t/sub");
   EXPECT_THAT(fails("UNDELETE -r --dry-run /t"), HasSubstr("an earlier /t/sub: with 1 file"));
 }

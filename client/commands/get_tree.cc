@@ -192,8 +192,8 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   co_return Status{};
 }
 
-// Whether the store's file is here already, or only lacked its mode: then it does not travel again.
-bool is_here(Tree* tree, const Place& place, const wire::Entry& entry) {
+// False: the store's file has to travel. Else it is here already, gets its mode if need be, and is counted.
+bool keep_local(Tree* tree, const Place& place, const wire::Entry& entry) {
   if (entry.pending() || !entry.has_mode())
     return false;  // Without a mode its size and time may be an older version's.
   TreeEntry wanted{
@@ -305,7 +305,7 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
         tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
       } else if (entry.kind() == wire::KIND_LINK) {
         tree->check(local, get_link(tree, *place->folder, entry));
-      } else if (!settled->covers(entry.pair()) || options.checksum || !is_here(tree, *place, entry)) {
+      } else if (!settled->covers(entry.pair()) || options.checksum || !keep_local(tree, *place, entry)) {
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
         auto getting =

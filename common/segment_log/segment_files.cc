@@ -191,7 +191,7 @@ Task<Status> SegmentFiles::remove_before(Lsn lsn) {
   while (true) {
     if (leaving_.empty()) {
       if (segments_.size() < 2 || std::next(segments_.begin())->first > lsn) co_return Status{};
-      // Closed first: whichever comes last of that and the removal waits until the blocks are free.
+      // Closed before it is removed: else its last close would free the blocks, here on the loop.
       leaving_ = path(first());
       forget(first(), Lsn{number(first()) + 1});
     }
