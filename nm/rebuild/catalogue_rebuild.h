@@ -129,10 +129,20 @@ class CatalogueRebuild {
   void retell_names();
 
   // merge_copy.cc
+  Status merge_objects();
+  void replace_access_list(FileId id, const wire::NameRecord& name);
+  void merge_object(const std::vector<Seen>& all);
+  void put_aside(const std::optional<Node>& old, Node node);
+  Status place_names();
+
+  // merge_members.cc
   void merge_members();
   bool may_have_acted(const Server& absent);
   void choose_acting(Pair& pair);
-  Status merge_objects();
+  std::vector<Job> lacking_alone(const Member& acting);
+  void end_copy();
+
+  // merge_deleted.cc
   void take_deletion(const std::vector<Seen>& all);
   bool forgotten(const Node& node, const std::vector<Seen>& all);
   Status drop_unlisted();
@@ -140,13 +150,7 @@ class CatalogueRebuild {
   void keep_deleted(const Node& node, std::string path, const std::optional<DeletedFile>& before);
   void note_tombstones(FileId id, const std::vector<Seen>& all);
   void queue_unequal_tombstones();
-  void replace_access_list(FileId id, const wire::NameRecord& name);
-  void merge_object(const std::vector<Seen>& all);
-  void put_aside(const std::optional<Node>& old, Node node);
-  Status place_names();
   Status rename_deleted();
-  std::vector<Job> lacking_alone(const Member& acting);
-  void end_copy();
 
   // merge_moves.cc
   Status find_unswitched_moves();

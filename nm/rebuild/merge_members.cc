@@ -1,0 +1,189 @@
+// What a merge makes of servers and pairs: who acts, who is in sync, and which of the copy's jobs still hold.
+#include <algorithm>
+
+#include "nm/catalogue/starts.h"
+#include "nm/rebuild/seen_object.h"
+#include "nm/servers/server_calls.h"
+
+namespace understudy {
+namespace {
+
+constexpr int kJobsReadAtOnce = 1000;
+
+}  // namespace
+
+std::vector<std::string> CatalogueRebuild::known_servers() const {
+  std::vector<std::string> names;
+  for (const auto& [id, server] : store_->servers) {
+    // Another one may have taken the place of a replaced one since.
+    if (!server.store_id.empty() || server.replaced) names.push_back(server.name);
+  }
+  return names;
+}
+
+Status CatalogueRebuild::keep_only(const std::set<std::string>& listed) {
+  for (const auto& [name, member] : members_) {
+    if (listed.contains(name)) continue;
+    RETURN_IF_ERROR(scratch_->statement("DELETE FROM seen WHERE server = ?1").bind_text(name).run());
+  }
+  std::erase_if(members_, [&](const auto& one) { return !listed.contains(one.first); });
+  return {};
+}
+
+void CatalogueRebuild::merge_members() {
+  auto& cluster = store_->cluster;
+  // Starts of name nodes that this catalogue has heard of from storage servers only, when it was made whole
+  // before.
+  std::set<uint64_t> lost_starts;
+  for (const auto& [id, row] : store_->listed) lost_starts.insert(row.start);
+  uncompared_.insert(store_->unfilled.begin(), store_->unfilled.end());
+  for (auto& [name, member] : members_) {
+    member.late = is_behind(*store_, member.request, member.mark);
+    if (!member.late) continue;
+    const Server* known = store_->server_named(name);
+    const auto row = known == nullptr ? store_->listed.end() : store_->listed.find(known->id);
+    const bool was_absent = row != store_->listed.end() && row->second.absent;
+    if (!was_absent && !lost_starts.contains(member.mark.start())) summary_.was_older = true;
+    summary_.late += (summary_.late.empty() ? "" : ", ") + name;
+  }
+  // Marks are up to a second old; names tell of that last second too.
+  if (summary_.late.empty() && greatest_ > cluster.applied_index) summary_.was_older = true;
+  choose_witness();
+  // The copy's last start ends here, whatever index comes next: a mark beyond it is of what the copy lacks.
+  store_->put_start({.first_index = cluster.applied_index + 1, .start = static_cast<uint64_t>(now_us_)});
+  for (auto& [name, member] : members_) {
+    greatest_ = std::max(greatest_, member.mark.index());
+    Server& server = store_->servers[place_member(name, member).id];
+    const auto& request = member.request;
+    const bool same_store = server.store_id == request.store_id();
+    const bool all_there =
+        request.log_end_lsn() >= number(std::max(server.announced_lsn, server.confirmed_lsn)) &&
+        !request.damaged();
+    if (request.empty()) {
+      server.in_sync = false;
+      store_->set_unfilled(server.id, true);
+      if (Pair& pair = store_->pairs[server.pair]; pair.acting == server.id) pair.acting = kNoServer;
+    }
+    if (same_store && all_there && !store_->unfilled.contains(server.id)) whole_.insert(name);
+    if (!same_store && !server.store_id.empty()) store_->retired_stores[server.store_id] = name;
+    take_registration(server, member);
+    server.replaced = false;
+    server.may_have_unannounced = false;
+  }
+  for (auto& [id, server] : store_->servers) {
+    if (server.store_id.empty() || members_.contains(server.name)) continue;
+    server.failed = true;
+    store_->put_listed(id, {.absent = true});
+    server.may_have_unannounced |= may_have_acted(server);
+    // Its jobs are dropped, and with them what tells which files it lacks.
+    if (auto lag = store_->lags.find(id); lag != store_->lags.end() && lag->second.files > 0)
+      store_->set_unfilled(id, true);
+    summary_.absent += (summary_.absent.empty() ? "" : ", ") + server.name;
+  }
+  cluster.next_object = std::max(cluster.next_object, greatest_object_) + kRebuildMargin;
+  for (auto& [id, pair] : store_->pairs) choose_acting(pair);
+}
+
+// Since the copy was made. Only its partner can tell that no epoch has begun.
+bool CatalogueRebuild::may_have_acted(const Server& absent) {
+  const Pair& pair = store_->pairs[absent.pair];
+  const auto other = store_->servers.find(pair.other_half(absent.id));
+  const auto partner = other == store_->servers.end() ? members_.end() : members_.find(other->second.name);
+  return partner == members_.end() || Epoch{partner->second.request.epoch()} != pair.epoch;
+}
+
+// Who served last has what was acknowledged last. With the other half away nobody knows whether it was that
+// one, unless the one that is here has held its epoch all the time.
+void CatalogueRebuild::choose_acting(Pair& pair) {
+  const Member* best = nullptr;
+  for (ServerId half : {pair.home, pair.backup}) {
+    auto server = store_->servers.find(half);
+    auto member = server == store_->servers.end() ? members_.end() : members_.find(server->second.name);
+    if (member != members_.end() && !member->second.request.empty() &&
+        (best == nullptr || member->second.request.epoch() > best->request.epoch()))
+      best = &member->second;
+  }
+  if (best == nullptr) return;  // It is settled when one of them comes.
+  Server& first = store_->servers[best->id];
+  auto other = store_->servers.find(pair.other_half(best->id));
+  const bool other_exists = other != store_->servers.end() && !other->second.store_id.empty();
+  const bool other_here = other_exists && members_.contains(other->second.name);
+  // Promised versions may be in hints alone, and end_copy() drops the hints of a pair that has an acting
+  // primary.
+  const bool other_is_lost = other != store_->servers.end() &&
+                             (!other_exists || (other_here && members_[other->second.name].request.empty()));
+  if (other_is_lost && store_->hint_totals[best->id].sync_hints > 0 &&
+      Epoch{best->request.epoch()} < pair.epoch) {
+    pair.acting = kNoServer;
+    first.in_sync = false;
+    return;
+  }
+  // Nothing has happened since the copy was made: what it says of them still holds.
+  const bool newest = summary_.late.empty() && summary_.absent.empty();
+  const bool in_doubt = other_exists && !other_here && !best->request.serving();
+  pair.epoch = std::max(pair.epoch, Epoch{best->request.epoch()});
+  pair.objects_before = store_->cluster.next_object;
+  if (newest && pair.acting != kNoServer) {
+    // But its jobs are dropped, and the last writes never had any: the other half has to be compared.
+    auto second = store_->servers.find(pair.other_half(pair.acting));
+    if (second == store_->servers.end() || !store_->servers[pair.acting].in_sync) return;
+    second->second.in_sync = false;
+    store_->set_unfilled(second->first, true);
+    return;
+  }
+  pair.acting = in_doubt ? other->first : best->id;
+  first.in_sync = !in_doubt;
+  // No job tells what either lacks.
+  store_->set_unfilled(best->id, in_doubt);
+  if (!other_exists) return;
+  other->second.in_sync = in_doubt;
+  store_->set_unfilled(other->first, true);
+}
+
+// The jobs which tell that only its partner has a version. Those of a late one may be long done.
+std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
+  auto listed_head = [&](FileId file) {
+    auto row = scratch_->statement("SELECT content FROM seen WHERE id = ?1 AND server = ?2");
+    row.bind(number(file)).bind_text(acting.request.server());
+    wire::ListedObject object;
+    if (row.step().value_or(false)) (void)object.ParseFromString(Bytes(row.column_bytes(0)));
+    return from_wire(object.head());
+  };
+  std::vector<Job> kept;
+  for (auto page = store_->jobs(acting.id, 0, kJobsReadAtOnce); !page.empty();
+       page = store_->jobs(acting.id, page.back().sequence, kJobsReadAtOnce)) {
+    for (const Job& job : page) {
+      const auto node = job.to && job.kind != JobKind::kDelete ? store_->node(job.object) : std::nullopt;
+      if (node && node->pair == acting.pair && (!acting.late || listed_head(job.object) < job.to))
+        kept.push_back(job);
+    }
+  }
+  return kept;
+}
+
+// What the copy must not bring back to life.
+void CatalogueRebuild::end_copy() {
+  if (summary_.was_older) store_->forget_secrets();
+  for (const auto& [id, server] : store_->servers) {
+    // Its certificate may have been renewed since.
+    if (auto member = members_.find(server.name);
+        member != members_.end() && (summary_.was_older || member->second.late))
+      store_->forget_server_key(server.name);
+    // With the acting primary here everybody is filled from it; else what the copy keeps for a half may be
+    // all that there is.
+    const auto acting = store_->servers.find(store_->pairs[server.pair].acting);
+    const bool filled = members_.contains(server.name) && acting != store_->servers.end() &&
+                        members_.contains(acting->second.name);
+    const auto partner = store_->servers.find(store_->pairs[server.pair].other_half(id));
+    const bool alone = filled && acting->first == id && partner != store_->servers.end() &&
+                       !members_.contains(partner->second.name);
+    const std::vector<Job> lacking = alone ? lacking_alone(members_[server.name]) : std::vector<Job>();
+    store_->forget_jobs(id, filled);
+    for (const Job& job : lacking) store_->put_job(std::nullopt, job);
+  }
+  queue_unequal_tombstones();
+  store_->forget_gaps();
+  store_->set_copy(false, true);
+}
+
+}  // namespace understudy
