@@ -117,6 +117,15 @@ TEST_F(RenamesTest, ADryRunListsRenamesInPlaceOfTheirCopiesAndDeletions) {
   EXPECT_EQ(local("/out/a"), "/in/a");
 }
 
+TEST_F(RenamesTest, ADryRunListsTheNewModeOfARenamedFile) {
+  rename("/in/a", "/in/z");
+  ASSERT_TRUE(disk().set_attributes("/in/z", 0710, disk().info("/in/z")->modified));
+  EXPECT_THAT(does("SYNC --delete --renames --dry-run /in /t"), HasSubstr("rename /t/a to /t/z\nput /t/z\n"));
+  does("SYNC --delete --renames /in /t");
+  EXPECT_THAT(does("SYNC --back --delete --renames --dry-run /t /out"),
+              HasSubstr("rename /out/a to /out/z\nget /out/z\n"));
+}
+
 TEST_F(RenamesTest, WhatWouldNotBeDeletedIsNotRenamed) {
   rename("/in/sub/c", "/in/c");
   EXPECT_THAT(fails("SYNC --renames /in /t"), HasSubstr("needs --delete"));

@@ -96,8 +96,35 @@ TEST_F(SyncTest, AnotherKindMakesWay) {
               HasSubstr("/in/sub/deep: is a folder in the store and a file here; SYNC --delete replaces it"));
   EXPECT_EQ(does("READ /t/a/inner"), "inner");
   EXPECT_EQ(does("READ /t/b/inner"), "inner");
-  does("SYNC --delete /in /t");
+  EXPECT_THAT(does("SYNC --delete --dry-run /in /t"), HasSubstr("delete /t/sub/deep\nput /t/sub/deep\n"));
+  EXPECT_THAT(does("SYNC --delete /in /t"), HasSubstr("1 name deleted"));
   EXPECT_EQ(does("READ /t/sub/deep"), "a file now");
+}
+
+TEST_F(SyncTest, ADryRunListsTheNewModeOfAFolderAndNotItsTime) {
+  for (const char* line : {"SYNC /in /t", "SYNC --back /t /out"}) does(line);
+  const auto later = disk().info("/in/sub/deep")->modified + 1h;
+  ASSERT_TRUE(disk().set_attributes("/in/sub/deep", disk().info("/in/sub/deep")->mode, later));
+  for (const char* folder : {"/in", "/in/sub"}) ASSERT_TRUE(disk().set_attributes(folder, 0710, later));
+  EXPECT_EQ(does("SYNC --dry-run /in /t"),
+            "put /t\nput /t/sub\nsynced /t: 2 changes to make, nothing is changed\n");
+  EXPECT_THAT(does("SYNC --back --dry-run /t /out"), HasSubstr(" 0 changes"));
+  does("SYNC /in /t");
+  EXPECT_EQ(does("SYNC --back --dry-run /t /out"),
+            "get /out\nget /out/sub\nsynced /t: 2 changes to make, nothing is changed\n");
+  does("SYNC --back /t /out");
+  EXPECT_THAT(does("SYNC --back --dry-run /t /out"), HasSubstr(" 0 changes"));
+}
+
+TEST_F(SyncTest, ContentsDecideAlsoWhenAFolderMakesWay) {
+  for (const char* line : {"SYNC /in /t", "SYNC --back /t /out"}) does(line);
+  const FileInfo before = disk().info("/out/a").value();
+  ASSERT_TRUE(disk().set_attributes("/out/a", before.mode, before.modified + 1h));
+  ASSERT_TRUE(disk().remove("/out/b"));
+  file("/out/b/inner", "in the way");
+  does("SYNC --back --delete --checksum /t /out");
+  EXPECT_EQ(world_.host("alice").disk.peek("/out/b"), "/in/b");
+  EXPECT_EQ(disk().info("/out/a")->modified, before.modified + 1h);
 }
 
 TEST_F(SyncTest, OneBadEntryEndsNothing) {

@@ -46,6 +46,7 @@ struct SyncOptions {
   bool checksum = false;  // Compares contents, whatever times say.
   bool renames = false;   // Renames in the target what was renamed in the source.
   bool spare_folders = false;  // For now no local folder makes way.
+  bool compared = false;       // A moment ago, so what has the same size and time has the same content.
 };
 Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOptions options);
 Task<Status> get_tree(Shell* shell, std::string path, std::string local, SyncOptions options);

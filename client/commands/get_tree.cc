@@ -305,7 +305,8 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
         tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
       } else if (entry.kind() == wire::KIND_LINK) {
         tree->check(local, get_link(tree, *place->folder, entry));
-      } else if (!settled->covers(entry.pair()) || options.checksum || !keep_local(tree, *place, entry)) {
+      } else if (!settled->covers(entry.pair()) || (options.checksum && !options.compared) ||
+                 !keep_local(tree, *place, entry)) {
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
         auto getting =

@@ -52,7 +52,7 @@ void LoneFinder::only_here(std::string path) {
   if (info->kind == FileInfo::Kind::kFolder && !is_data_folder(disk_, local)) {
     lone_folder({.path = std::move(path), .here = true}, attributes);
   } else if (info->kind == FileInfo::Kind::kFile && info->size_bytes > 0 && attributes.modified) {
-    found_.here.push_back({std::move(path), info->size_bytes, *attributes.modified});
+    found_.here.push_back({std::move(path), info->size_bytes, *attributes.modified, attributes.mode});
   }
 }
 
@@ -61,7 +61,7 @@ void LoneFinder::only_stored(std::string path, const StoredEntry& entry) {
   if (entry.kind == wire::KIND_FOLDER) {
     lone_folder({.path = std::move(path), .id = entry.id}, attributes);
   } else if (entry.kind == wire::KIND_FILE && entry.info.size_bytes > 0 && attributes.modified) {
-    found_.stored.push_back({std::move(path), entry.info.size_bytes, *attributes.modified});
+    found_.stored.push_back({std::move(path), entry.info.size_bytes, *attributes.modified, attributes.mode});
     found_.listed.push_back({entry.version, entry.pair});
   }
 }

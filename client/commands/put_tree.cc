@@ -102,7 +102,7 @@ class PutTree {
   void would_put(const std::string& local, const std::string& remote);
   Task<Status> put_if_other(PutEntry entry, DiskTraits traits, ListedFile listed);
   Task<void> put_link(std::string local, FileInfo info, std::string remote);
-  Task<void> set_attributes(std::string local, std::string remote, Attributes attributes);
+  Task<void> set_attributes(std::string local, std::string remote, Attributes attributes, Attributes there);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
   Task<Status> remove_extra_folder(std::string remote);
   Task<void> remove_extra(std::string remote, wire::NodeKind kind);
@@ -188,7 +188,9 @@ Task<void> PutTree::list(Portion* portion) {
 // `local` is cleared if that fails: it is left out then, with all below it.
 Task<void> PutTree::make_way(std::string* local, std::string remote, wire::NodeKind there) {
   auto removing = remove(std::move(remote), there);
-  if (Status removed = co_await removing; !removed) tree_.check(std::exchange(*local, {}), removed);
+  const Status removed = co_await removing;
+  if (!removed) tree_.check(std::exchange(*local, {}), removed);
+  if (removed && there == wire::KIND_FOLDER) ++tree_.removed;
 }
 
 // Those that are not there yet. What they are in was made with an earlier portion.
@@ -310,11 +312,15 @@ Task<void> PutTree::put_link(std::string local, FileInfo info, std::string remot
   return names_.add(std::move(local), std::move(change), &tree_.links);
 }
 
-Task<void> PutTree::set_attributes(std::string local, std::string remote, Attributes attributes) {
+// Of a folder. A dry run does not tell of its time, which changes with every name in it.
+Task<void> PutTree::set_attributes(std::string local, std::string remote, Attributes attributes,
+                                   Attributes there) {
+  if (options_.dry_run && !same_mode(attributes, there)) tree_.would("put", remote);
+  if (options_.dry_run) co_return;
   NameChanges::Change change;
   change.mutable_set_attributes()->set_path(std::move(remote));
   put_attributes(*change.mutable_set_attributes(), attributes);
-  return names_.add(std::move(local), std::move(change), nullptr);
+  co_await names_.add(std::move(local), std::move(change), nullptr);
 }
 
 // `there`: what the store has under that name, if anything.
@@ -356,8 +362,8 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     if (there && differs != Difference::kKind) deeper.id = there->id;
     if (options_.dry_run && deeper.id == 0) tree_.would("make", remote);
     waiting_.push_back(std::move(deeper));
-    if (differs == Difference::kAttributes && !options_.dry_run) {
-      auto setting = set_attributes(local, remote, info.attributes());
+    if (differs == Difference::kAttributes) {
+      auto setting = set_attributes(local, remote, info.attributes(), there->info.attributes);
       co_await setting;
     }
     co_return;
@@ -380,6 +386,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_return;
   }
   if (options_.dry_run) {
+    if (kind_there == wire::KIND_FOLDER) tree_.would("delete", remote);
     is_file ? would_put(local, remote) : tree_.would("link", remote);
     co_return;
   }
@@ -589,8 +596,8 @@ Task<Status> PutTree::run(PutFolder top) {
   if (options_.dry_run && top.id == 0) tree_.would("make", path);
   const TreeEntry here{.kind = FileInfo::Kind::kFolder, .attributes = top.attributes};
   const TreeEntry there{.kind = FileInfo::Kind::kFolder, .attributes = top.there};
-  if (top.id != 0 && !options_.dry_run && difference(here, there) != Difference::kNone) {
-    auto setting = set_attributes(top.local, path, top.attributes);
+  if (top.id != 0 && difference(here, there) != Difference::kNone) {
+    auto setting = set_attributes(top.local, path, top.attributes, top.there);
     co_await setting;
   }
   waiting_.push_back(std::move(top));

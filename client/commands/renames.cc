@@ -3,6 +3,7 @@
 #include "client/commands/local_tree.h"
 #include "client/commands/lone_files.h"
 #include "client/commands/name_changes.h"
+#include "client/files/quick_check.h"
 
 namespace understudy::client {
 namespace {
@@ -87,7 +88,9 @@ Task<std::vector<RenameGuess>> Renamer::right_ones(std::span<const RenameGuess> 
 Task<void> Renamer::rename(RenameGuess guess) {
   const LoneFile &from = of_target()[guess.from], &to = of_source()[guess.to];
   if (sync_->dry_run) {
-    sync_->would_rename(in_target(from), in_target(to));
+    const std::string here = join_local(top_.local, (target_ ? from : to).path);
+    const uint32_t bits = sync_->disks.traits_of(folder_of(here)).mode_bits(target_ ? kModeTaken : kModeBits);
+    sync_->would_rename(in_target(from), in_target(to), same_mode({from.mode, {}}, {to.mode, {}}, bits));
   } else if (target_) {
     if (rename_local(target_, from.path, to.path, lone_.new_folders)) ++sync_->renamed;
   } else {

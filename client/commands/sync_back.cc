@@ -187,6 +187,9 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     if (is_folder)
       deeper_.push_back({both ? folder : nullptr, stored.name, local, remote, stored.id, at.spared,
                          at.way + stored.name + "/"});
+    if (both && options_.dry_run &&
+        !same_mode(info->attributes(), stored.info.attributes, traits.mode_bits(kFolderModeTaken)))
+      tree_->would("get", local);
     if (!options_.dry_run || both || stored.pending) continue;
     if (stored.kind == wire::KIND_LINK && !traits.links) {
       tree_->check(local, no_links());
@@ -226,6 +229,8 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
 }
 
 void SyncBack::cannot_read(const Deeper& at, Error error) {
+  if (options_.dry_run && options_.remove && error.code == Code::kDenied)
+    error.message += "; if the store's mode opens it, the real run deletes in it too";
   if (options_.dry_run || fetched_) return tree_->check(at.local, std::unexpected(std::move(error)));
   closed_.push_back(at.way);
 }
@@ -269,7 +274,8 @@ Task<void> SyncBack::fetch_and_delete(FolderPair top, std::shared_ptr<Folder> ta
     const uint64_t unchanged = tree_->unchanged;
     tree_->files = tree_->folders = tree_->links = tree_->bytes = tree_->without_harm = 0;
     tree_->failures.clear();
-    options.spare_folders = options.checksum = false;
+    options.spare_folders = false;
+    options.compared = true;
     const bool whole = co_await fetch(top, target, options);
     tree_->unchanged = std::min(unchanged, tree_->files);
     if (!whole) co_return;
@@ -370,6 +376,11 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   Tree tree(shell, "SYNC --back " + printable(path));
   tree.dry_run = options.dry_run;
   const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
+  if (options.dry_run && target && path != "/") {
+    const auto here = shell->env.disk.info(join_local(local, "."));
+    const uint32_t bits = tree.disks.traits_of(*target).mode_bits(kFolderModeTaken);
+    if (here && !same_mode(here->attributes(), top.attributes, bits)) tree.would("get", local);
+  }
   if (options.renames && target) co_await follow_renames(&tree, top, target, settled.but);
   SyncBack back(shell, options, &tree, settled.but);
   if (options.dry_run || options.remove) co_await back.run(path, location.file_id(), local, target);

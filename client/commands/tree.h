@@ -142,14 +142,15 @@ struct Tree {
     }
     ++would_do;
   }
-  // In place of the copy and the deletion.
-  void would_rename(const std::string& from, const std::string& to) {
+  // In place of the deletion, and of the copy if nothing else differs.
+  void would_rename(const std::string& from, const std::string& to, bool is_all) {
     if (shell->out.json()) {
       shell->out.object(Json().text("path", to).text("would", "rename").text("from", from));
     } else {
       shell->out.line("rename " + printable_whole(from) + " to " + printable_whole(to));
     }
-    would_be_renamed.insert({from, to});
+    would_be_renamed.insert(from);
+    if (is_all) would_be_renamed.insert(to);
     ++would_do;
   }
   // The last word: what was done, and what was not.

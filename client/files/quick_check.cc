@@ -24,6 +24,10 @@ bool same_time(const FileTime& one, const FileTime& other) {
   return one == other || is_rounded_from(one, other) || is_rounded_from(other, one);
 }
 
+bool same_mode(const Attributes& one, const Attributes& other, uint32_t bits) {
+  return !one.mode || !other.mode || ((*one.mode ^ *other.mode) & bits) == 0;
+}
+
 TreeEntry entry_of(const FileInfo& info) {
   return {info.kind, info.size_bytes, info.attributes(), info.link_target};
 }
@@ -31,7 +35,6 @@ TreeEntry entry_of(const FileInfo& info) {
 Difference difference(const TreeEntry& wanted, const TreeEntry& there) {
   if (wanted.kind != there.kind) return Difference::kKind;
   const bool timely = known_same(wanted.attributes.modified, there.attributes.modified);
-  const auto &mode = wanted.attributes.mode, &mode_there = there.attributes.mode;
   switch (wanted.kind) {
     case FileInfo::Kind::kLink:
       if (wanted.link_target != there.link_target) return Difference::kContent;
@@ -42,7 +45,7 @@ Difference difference(const TreeEntry& wanted, const TreeEntry& there) {
     default:
       if (!timely) return Difference::kAttributes;
   }
-  return !mode || !mode_there || *mode == *mode_there ? Difference::kNone : Difference::kAttributes;
+  return same_mode(wanted.attributes, there.attributes) ? Difference::kNone : Difference::kAttributes;
 }
 
 }  // namespace understudy::client

@@ -26,6 +26,9 @@ enum class Difference : uint8_t {
 
 Difference difference(const TreeEntry& wanted, const TreeEntry& there);
 
+// In these bits, as far as it is known.
+bool same_mode(const Attributes& one, const Attributes& other, uint32_t bits = UINT32_MAX);
+
 // A side that keeps less of a time has rounded the other's down: to 100 ns (NTFS), a microsecond, 10 ms
 // (exFAT) or a second.
 bool same_time(const FileTime& one, const FileTime& other);

@@ -16,6 +16,7 @@ struct LoneFile {
   std::string path;  // From the top of its tree.
   uint64_t size_bytes = 0;
   FileTime modified;
+  std::optional<uint32_t> mode{};
 };
 
 struct RenameGuess {
