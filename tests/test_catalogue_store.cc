@@ -129,6 +129,16 @@ TEST_F(CatalogueStoreTest, NamesAndDeletionsThatWaitAreSeen) {
         store.update_node(back, live);
       });
     }
+    // Or it is purged.
+    if (auto deleted = stores_[0]->deleted_at(path({.parent = to_folder, .name = to_name}));
+        deleted && pick(4) == 0) {
+      both([&](CatalogueStore& store) {
+        EXPECT_TRUE(store.erase_deleted(deleted->id));
+        EXPECT_FALSE(store.deleted_node(deleted->id) || store.deletion(deleted->id));
+        const auto earlier = store.deleted_at(deleted->path);
+        EXPECT_TRUE(!earlier || earlier->deleted_us < deleted->deleted_us);
+      });
+    }
     same([&](CatalogueStore& store) {
       return text(store.child(folder, name)) + text(store.child(to_folder, to_name));
     });

@@ -20,10 +20,8 @@ constexpr Duration kTrashLookedAtEvery = 500ms;
 constexpr uint32_t kFilesAtOnce = 500;
 constexpr uint32_t kFoldersAtOnce = 500;
 constexpr uint32_t kEmptiedAtOnce = 64;  // Folders; each takes a call to every pair that has files of it.
-// For each part of its time that this takes, so many are left to others; and with somebody waiting for the
-// space.
+// For each part of its time that this takes, so many are left to others, unless somebody waits for the space.
 constexpr int kLeftToOthers = 4;
-constexpr int kLeftInAHurry = 1;
 constexpr Duration kHurry = 5s;
 constexpr uint64_t kOwedMax = 4 * kFilesAtOnce;
 constexpr Duration kInStepWithin = 1s;
@@ -46,10 +44,11 @@ Task<void> TrashCalls::run() {
     behind_ = owed > kOwedMax && !in_vain_;
     step_taken_ = false;
     emptied_.notify_all();
-    const int usual = now < hurry_until_ ? kLeftInAHurry : kLeftToOthers;
-    const Duration others = (now - began) * (owed > 0 && !in_vain_ ? 0 : usual);
-    auto pause = sleep_for(env_, more ? std::clamp<Duration>(others, 1ms, 5s) : kTrashLookedAtEvery);
-    co_await pause;
+    if (!more) empty_.notify_all();
+    const bool hurry = (owed > 0 || now < hurry_until_) && !in_vain_;
+    const Duration others = (now - began) * (hurry ? 0 : kLeftToOthers);
+    const Duration pause = more ? std::clamp<Duration>(others, 1ms, 5s) : kTrashLookedAtEvery;
+    co_await wait_until(env_, {&forgotten_}, now + pause);
   }
 }
 
@@ -65,6 +64,7 @@ Task<Status> TrashCalls::forget_folders(std::vector<FileId> folders) {
   wire::Command command;
   for (FileId folder : folders) command.mutable_forget_folders()->add_object_ids(number(folder));
   CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(command)));
+  forgotten_.notify_all();
   co_return Status{};
 }
 
@@ -218,8 +218,7 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
   const uint64_t waiting = going.files + going.folders + unreachable.size();
   reply.set_left(reply.left() + waiting);
   if (waiting > 0 && reply.files() == 0) {
-    auto pause = sleep_for(env_, kLookForRoom);
-    co_await pause;
+    co_await wait_until(env_, {&empty_}, env_.clock.now() + kLookForRoom);
   }
   if (going.files + going.folders > 0) {
     if (Catalogue::Trash next = catalogue_->trash(1);

@@ -66,7 +66,9 @@ class TrashCalls {
   bool in_vain_ = false;         // Nothing went the last time.
   bool behind_ = false;
   bool step_taken_ = false;
-  Notifier emptied_{env_.executor};
+  Notifier forgotten_{env_.executor};  // There is something to empty.
+  Notifier emptied_{env_.executor};    // Some of it.
+  Notifier empty_{env_.executor};
 };
 
 }  // namespace understudy

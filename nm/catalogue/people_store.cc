@@ -150,12 +150,18 @@ PeopleStore::Held PeopleStore::accessible(std::string_view user, int64_t after) 
 
 void PeopleStore::give(FileId object, std::string_view from, std::string_view to) {
   settle_();
-  for (const char* table : {"UPDATE nodes SET owner = ?3 WHERE id = ?1 AND owner = ?2", "UPDATE deleted SET owner = ?3 WHERE id = ?1 AND owner = ?2",
-                            "UPDATE access_requests SET owner = ?3 WHERE object = ?1 AND owner = ?2"}) {
+  for (const char* table : {"UPDATE nodes SET owner = ?3 WHERE id = ?1 AND owner = ?2", "UPDATE deleted SET owner = ?3 WHERE id = ?1 AND owner = ?2"}) {
     auto update = db_->statement(table);
     update.bind(number(object)).bind_text(from).bind_text(to);
     run(update);
   }
+  give_requests(object, from, to);
+}
+
+void PeopleStore::give_requests(FileId object, std::string_view from, std::string_view to) {
+  auto update = db_->statement("UPDATE access_requests SET owner = ?3 WHERE object = ?1 AND owner = ?2");
+  update.bind(number(object)).bind_text(from).bind_text(to);
+  run(update);
 }
 
 void PeopleStore::forget_requests_of(std::string_view user) {

@@ -99,6 +99,8 @@ class PeopleStore {
   Held accessible(std::string_view user, int64_t after);
   // Also of what is deleted and can come back. `to` has no access of its own any more.
   void give(FileId object, std::string_view from, std::string_view to);
+  // Only who is asked for access to it.
+  void give_requests(FileId object, std::string_view from, std::string_view to);
   void forget_requests_of(std::string_view user);
 
   AccessRow access_of(FileId object, std::string_view user);

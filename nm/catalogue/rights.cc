@@ -341,7 +341,11 @@ void Catalogue::change_access(const Node& there, const std::string& user, Right 
 }
 
 void Catalogue::change_owner(const Node& there, const std::string& owner, Change& change) {
-  store_->people().give(there.id, there.owner, owner);
+  if (there.state == NodeState::kUndeleting) {
+    store_->people().give(there.id, there.owner, owner);  // It may stay deleted.
+  } else {
+    store_->people().give_requests(there.id, there.owner, owner);
+  }
   store_->people().erase_access(there.id, owner);
   Node node = there;
   node.owner = owner;

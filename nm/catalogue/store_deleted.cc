@@ -175,13 +175,10 @@ std::vector<FileId> CatalogueStore::forget_deleted(int64_t before_us, uint32_t l
 }
 
 bool CatalogueStore::erase_deleted(FileId id) {
-  if (!deleted_node(id)) return false;
-  for (const char* sql :
-       {"DELETE FROM deleted WHERE id = ?1", "DELETE FROM nodes WHERE id = ?1 AND state = 3"}) {
-    auto erase = settled(sql);
-    erase.bind(number(id));
-    run(erase);
-  }
+  const auto node = deleted_node(id);
+  if (!node) return false;
+  forget_deletion(id);
+  change_node(*node, std::nullopt);
   people_.forget(id);
   return true;
 }

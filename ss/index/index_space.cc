@@ -160,12 +160,9 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
   ASSIGN_OR_RETURN(auto row, version(file, trimmed.version));
   if (!row || row->lsn != trimmed.lsn) return {};  // It went before, and its record with it.
   if (!row->trimmed) {
-    ASSIGN_OR_RETURN(auto object, this->object(file));
-    if (object && !row->checkpoint()) {
-      object->versions -= std::min<uint64_t>(object->versions, 1);
-      RETURN_IF_ERROR(put_objects({&*object}));
-    }
-    if (row->checkpoint()) {
+    if (!row->checkpoint()) {
+      RETURN_IF_ERROR(statement("UPDATE objects SET versions = max(versions - 1, 0) WHERE id = ?1").bind(number(file)).run());
+    } else {
       RETURN_IF_ERROR(statement("DELETE FROM checkpoints WHERE file_id = ?1 AND lsn = ?2")
                           .bind(number(file))
                           .bind(number(row->lsn))

@@ -97,6 +97,10 @@ bool Trimmer::turn_is_over() {
   return true;
 }
 
+bool Trimmer::is_unannounced(const VersionRow& version) const {
+  return version.originated && version.end > core_.announced();
+}
+
 // The time of a version, had the clock of now given it.
 int64_t Trimmer::by_wall_clock(int64_t time_us) {
   return time_us == kPurgedUs ? time_us : time_us + core_.ages().jumped_since_us(time_us);
@@ -307,6 +311,11 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
   CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(file));
   const auto head = object ? object->head : std::nullopt;
   Footing footing{.head = head ? head->version : Version{}, .deleted = head && head->deleted()};
+  // Its turn comes in a moment, and then all of it goes.
+  if (!held && footing.deleted && head->time_us == kPurgedUs && is_unannounced(*head)) {
+    later_.insert(file);
+    co_return Status{};
+  }
   uint64_t deleted_bytes = 0;
   bool to_ask = false;
   uint64_t taken = 0;
@@ -334,7 +343,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     if (!passed.begun && !rows.empty() && rows[0].deleted()) {
       facts.deleted = footing.deleted = true;
       // A deletion that the name node has not heard of may yet turn out to be none.
-      const bool unannounced = rows[0].originated && rows[0].end > core_.announced();
+      const bool unannounced = is_unannounced(rows[0]);
       const bool purged = rows[0].time_us == kPurgedUs;
       if (unannounced || purged) facts.retention.deleted = unannounced ? -1ms : 0ms;
       if (unannounced && purged) later_.insert(file);

@@ -55,6 +55,7 @@ class Trimmer {
   Task<Status> step_through_all();
   Task<Status> forget_names();
   bool turn_is_over();
+  bool is_unannounced(const VersionRow& version) const;
   int64_t by_wall_clock(int64_t time_us);
   static Status without_damage(Status looked);
 
