@@ -46,6 +46,19 @@ TEST_P(FullHalf, IsNotAskedWithoutAPauseToTakeADeletedFile) {
   EXPECT_LT(end(begin("WAIT")), 3s);
 }
 
+TEST_P(FullHalf, IsNotSentItsWholeQueueInVain) {
+  make_tree(300, 200'000);
+  disk().leave_free(10 << 20);
+  world_.run_for(2s);
+  end(begin("PUT -r /tree /tree"));
+  world_.run_for(5s);
+  const uint64_t before = answers_[wire::FETCH] + answers_[wire::PULL];
+  world_.run_for(2min);
+  EXPECT_EQ(answers_[wire::FETCH] + answers_[wire::PULL], before);
+  disk().set_quota(std::nullopt);
+  EXPECT_LT(end(begin("WAIT")), 5s);
+}
+
 TEST_P(FullHalf, GivesBackThePartOfAFileThatDidNotFitWhenThatIsPurged) { purge_what_did_not_fit(); }
 
 TEST_P(FullHalf, DoesSoWhileItIsBehindToo) {

@@ -88,6 +88,10 @@ class PairMonitorTest : public testing::Test {
         }
         case EffectKind::kServe:
           if (hold_serve_) break;
+          if (effect.server == without_room_) {
+            Do(monitor_.refused_for_space(effect.server, effect.epoch, now_));
+            break;
+          }
           serving_[effect.server] = effect.epoch;
           Do(monitor_.served(effect.server, effect.epoch, true, now_));
           break;
@@ -117,7 +121,52 @@ class PairMonitorTest : public testing::Test {
   std::map<std::string, Instant> lease_end_;
   std::string story_;
   bool hold_serve_ = false;
+  std::string without_room_;
 };
+
+TEST_F(PairMonitorTest, AHalfWithoutRoomForAnEpochIsReplacedWhenItsLeaseIsOver) {
+  Pair();
+  without_room_ = "ss1";
+  Do(monitor_.renew("ss1", now_));
+  Pass(milliseconds(2900), {{"ss1", 1}, {"ss1_backup", 2}});
+  EXPECT_EQ(facts_.acting_primary, "ss1");
+  EXPECT_EQ(facts_.epoch, Epoch{14}) << "it is asked once a second";
+  Pass(seconds(1), {{"ss1", 1}, {"ss1_backup", 2}});
+  EXPECT_TRUE(Story().contains("begin-epoch ss1_backup other-failed"));
+  EXPECT_NE(Heartbeat("ss1_backup", 2), kNoEpoch);
+  CaughtUp("ss1");
+  Pass(seconds(590), {{"ss1", 1}, {"ss1_backup", 2}});
+  EXPECT_EQ(Story(), "");
+  Pass(seconds(10), {{"ss1", 1}, {"ss1_backup", 2}});
+  EXPECT_EQ(Story(), "hand-over to ss1\n");
+}
+
+TEST_F(PairMonitorTest, AHalfWithoutRoomKeepsItsPlaceIfTheOtherIsAsFull) {
+  Pair();
+  without_room_ = "ss1";
+  monitor_.short_of_space("ss1_backup", true);
+  Do(monitor_.renew("ss1", now_));
+  Pass(seconds(10), {{"ss1", 1}, {"ss1_backup", 2}});
+  EXPECT_EQ(facts_.acting_primary, "ss1");
+  // Its leases count again.
+  without_room_ = "";
+  Pass(seconds(5), {{"ss1", 1}, {"ss1_backup", 2}});
+  EXPECT_EQ(monitor_.lease_over_at("ss1"), now_ + seconds(3));
+}
+
+TEST_F(PairMonitorTest, NothingIsHandedBackToAHalfThatIsNearlyOutOfSpace) {
+  Pair();
+  lease_end_.erase("ss1");
+  Died("ss1", 1);
+  Register("ss1", 3);
+  monitor_.short_of_space("ss1", true);
+  CaughtUp("ss1");
+  Pass(seconds(10), {{"ss1", 3}, {"ss1_backup", 2}});
+  EXPECT_FALSE(Story().contains("hand-over"));
+  monitor_.short_of_space("ss1", false);
+  Pass(seconds(1), {{"ss1", 3}, {"ss1_backup", 2}});
+  EXPECT_EQ(Story(), "hand-over to ss1\n");
+}
 
 TEST_F(PairMonitorTest, HomePrimaryBeginsAndTheBackupIsFilled) {
   Register("ss1", 1);

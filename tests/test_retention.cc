@@ -1,9 +1,10 @@
 // The choosers of a store's space: what retention takes of a past, which segments are
-// worth packing.
+// worth packing, how the last of a disk is spared.
 #include <gtest/gtest.h>
 
 #include "ss/core/compaction.h"
 #include "ss/core/retention.h"
+#include "ss/core/scarcity.h"
 
 namespace understudy {
 namespace {
@@ -158,6 +159,27 @@ TEST(Compaction, ANearlyFullDiskTakesWhatFits) {
   EXPECT_EQ(choose_compaction(disk_of({segment(0, 40, 30), segment(1, 64, 10)}, 20 << 20)), (SegmentRun{Lsn{0}, Lsn{1 << 26}}));
   EXPECT_EQ(choose_compaction(disk_of({segment(0, 64, 64)}, 3 << 20)), (SegmentRun{Lsn{0}, Lsn{1 << 26}}));
   EXPECT_EQ(choose_compaction(disk_of({segment(0, 64, 40)}, 20 << 20)), std::nullopt);
+}
+
+TEST(Compaction, AFullDiskTakesScatteredDeletionsToo) {
+  CompactionFacts facts = disk_of({segment(0, 32, 0), segment(2, 32, 2)}, 50 << 20);
+  EXPECT_EQ(choose_compaction(facts), std::nullopt);
+  facts.full = true;
+  EXPECT_EQ(choose_compaction(facts), (SegmentRun{Lsn{2 << 26}, Lsn{3 << 26}}));
+}
+
+TEST(Scarcity, TheLessIsLeftTheMoreIsSpared) {
+  constexpr uint64_t kReserve = 64 << 20;
+  const auto with = [](uint64_t free_mib, uint64_t held) {
+    return scarcity_of({free_mib << 20, held, kReserve, held < kReserve});
+  };
+  EXPECT_EQ(with(32, kReserve).index_step, 0U);
+  EXPECT_GT(with(31, kReserve).index_step, 0U);
+  EXPECT_EQ(with(8, kReserve).for_each_purge, 0s);
+  EXPECT_EQ(with(7, kReserve).for_each_purge, 2ms);
+  EXPECT_EQ(with(0, kReserve / 2).deletable_bytes_min, 0U);
+  EXPECT_EQ(with(0, kReserve / 2 - 1).deletable_bytes_min, 64U << 10);
+  EXPECT_EQ(scarcity_of({.free_bytes = 0}).deletable_bytes_min, 0U) << "without a reserve nothing is kept";
 }
 
 TEST(Compaction, SmallNeighboursBecomeOne) {

@@ -62,6 +62,85 @@ TEST_F(SmallDisks, ASyncWriteWhoseHintDoesNotFitTheDiskIsRefusedBeforehand) {
   EXPECT_TRUE(put_file("/fits", 2 * kMiB, "sync-bob").contains("also on nm1"));
 }
 
+TEST_F(SmallDisks, SyncWritesGoOnWhileHintsOfAsyncOnesCouldGiveWay) {
+  start_with({"--hint-interval", "1s"});
+  kill_backup();
+  put_file("/async", 32 * kMiB);
+  world_.run_for(5s);
+  world_.host("nm").disk.leave_free(36 * kMiB);
+  world_.run_for(3s);
+  EXPECT_TRUE(put_file("/small", 1000, "sync-bob").contains("also on nm1"));
+  EXPECT_TRUE(put_file("/big", 8 * kMiB, "sync-bob").contains("also on nm1"));
+}
+
+TEST_F(SmallDisks, AReturningHalfNeedsRoomOnlyForWhatRetentionKeeps) {
+  start_with({"--hints", "off", "--retain-versions", "1"});
+  kill_backup();
+  for (int n = 1; n <= 12; ++n) ASSERT_TRUE(put_file("/f", 6 * kMiB + n).starts_with("put "));
+  world_.host("ss1_backup").disk.leave_free(64 * kMiB);
+  cluster_.start("ss1_backup", kServer);
+  EXPECT_TRUE(output_of("WAIT 2m").starts_with("both halves hold it all"));
+}
+
+TEST_F(SmallDisks, PurgingManySmallFilesMakesRoomOnAFullDisk) {
+  start({"--segment-size", "1048576", "--reserve", "10485760"});
+  SimDisk& local = world_.host("alice").disk;
+  constexpr int kFiles = 10'000;
+  for (int n = 0; n < kFiles; ++n) local.put("/in/" + std::to_string(n), some_bytes(n, 4000));
+  world_.run_for(5s);
+  for (const char* line : {"SYNC /in /t", "WAIT"}) perform(line);
+  for (const char* half : {"ss1", "ss1_backup"}) world_.host(half).disk.leave_free(kMiB);
+  Disk& files = cluster_.client("alice").env().disk;
+  for (int n = 0; n < kFiles; ++n) ASSERT_TRUE(n % 8 == 0 || files.remove("/in/" + std::to_string(n)));
+  perform("SYNC --delete /in /t");
+  EXPECT_TRUE(perform("PURGE -a").starts_with("nothing that was deleted comes back"));
+  world_.run_for(30s);
+  EXPECT_TRUE(put_file("/again", 1000).starts_with("put "));
+  perform("WAIT");
+}
+
+class LastOfTheReserve : public SmallDisks {
+ protected:
+  // Somebody else takes what `half` gives back, until less than half of its reserve is left.
+  void drain(const char* half, const std::vector<std::string>& name_node) {
+    start({"--segment-size", "1048576", "--reserve", "16777216"}, name_node);
+    put_file("/small", 1000);
+    put_file("/big", 40 * kMiB);
+    perform("WAIT");
+    DiskReserve* reserve = world_.find_process(half)->env().disk.reserve();
+    while (reserve->held_bytes() > 7 * kMiB) ASSERT_TRUE(reserve->draw(1));
+    world_.host(half).disk.leave_free(0);
+    world_.run_for(3s);
+  }
+};
+
+TEST_F(LastOfTheReserve, IsKeptForWhatGivesSpaceBack) {
+  drain("ss1", {});
+  EXPECT_TRUE(output_of("DELETE /small").contains("delete a big file or a whole folder first"));
+  for (const char* line : {"DELETE /big", "PURGE -a"}) perform(line);
+  world_.run_for(30s);
+  perform("DELETE /small");
+}
+
+TEST_F(LastOfTheReserve, TakesADeletionThatNeedsNoPurge) {
+  drain("ss1", {"--retain-deleted", "0s"});
+  perform("DELETE /small");
+}
+
+TEST_F(LastOfTheReserve, OfABackupTakesADeletionWithItsPurge) {
+  drain("ss1_backup", {});
+  perform("DELETE /small");
+  EXPECT_TRUE(output_of("WAIT 5s").contains("no disk space left"));
+  for (const char* line : {"PURGE -a", "WAIT 5s"}) perform(line);
+}
+
+TEST_F(LastOfTheReserve, OfABackupTakesADeletionThatHasExpired) {
+  drain("ss1_backup", {"--retain-deleted", "1m"});
+  perform("DELETE /small");
+  world_.run_for(65min);
+  perform("WAIT 5s");
+}
+
 TEST_F(SmallDisks, HintsOfAsyncWritesGiveTheDiskToASyncWrite) {
   start_with({"--hint-interval", "1s"});
   world_.host("nm").disk.set_quota(104 * kMiB);

@@ -4,6 +4,7 @@
 
 #include "client/commands/commands.h"
 #include "common/base/amounts.h"
+#include "common/base/disk_marks.h"
 #include "common/wire/durability.pb.h"
 
 namespace understudy::client {
@@ -138,13 +139,11 @@ std::string space_line(const wire::SpaceReport& space) {
   return held.empty() ? line : line + "; held: " + held;
 }
 
-// A storage server refuses content from here downwards (docs/operations.md).
-constexpr uint64_t kContentFreeBytes = 16 << 20;
 
 // Worth a word only while it is not whole.
 std::string reserve_words(uint64_t held, uint64_t wanted, uint64_t free) {
   // While it is being made there is room for the rest of it.
-  if (held >= wanted || free > wanted - held + kContentFreeBytes) return "";
+  if (held >= wanted || free > wanted - held + kContentLeavesFree) return "";
   return fmt::format(", DISK FULL or filling: {} free, {} of {} of its reserve left", format_size(free), format_size(held), format_size(wanted));
 }
 
@@ -184,7 +183,7 @@ std::string member_line(const wire::MemberStatus& member, const std::string& ver
   const std::string reserve = reserve_words(member.reserve_bytes(), member.reserve_wanted_bytes(), member.disk_free_bytes());
   line += reserve;
   // Of one that is away nothing is known.
-  if (reserve.empty() && member.space().stored() > 0 && member.disk_free_bytes() < kContentFreeBytes) {
+  if (reserve.empty() && member.space().stored() > 0 && member.disk_free_bytes() < kContentLeavesFree) {
     line += ", DISK FULL: " + format_size(member.disk_free_bytes()) + " free, content is refused";
   }
   if (member.address_unreached()) line += ", UNREACHABLE at this address, see EVENTS";

@@ -399,6 +399,10 @@ Status SqliteDb::checkpoint_here() {
   return {};
 }
 
+void SqliteDb::limit_write_ahead(uint64_t bytes) {
+  if (bytes != write_ahead_limit_ && execute(fmt::format("PRAGMA journal_size_limit={}", bytes).c_str())) write_ahead_limit_ = bytes;
+}
+
 namespace {
 
 Status checkpoint_alone(const std::string& path) {

@@ -139,6 +139,8 @@ class SqliteDb {
   // The same, blocking, outside a transaction. The write-ahead log starts over
   // afterwards, so a short one behind checkpoint() keeps that log from growing.
   Status checkpoint_here();
+  // In place of kWriteAheadMax.
+  void limit_write_ahead(uint64_t bytes);
 
   // Of one that VACUUM INTO has made; checkpoint it before anybody else opens it.
   Status stamp_as_copy();
@@ -169,6 +171,7 @@ class SqliteDb {
   SqliteOptions options_;
   bool without_locks_ = false;
   bool begun_ = false;
+  uint64_t write_ahead_limit_ = kWriteAheadMax;
   uint64_t commits_ = 0;       // Also those without a stamp.
   Stamp stamp_;                // Of the last commit.
   bool file_has_all_ = false;  // Synced.

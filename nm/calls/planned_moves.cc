@@ -72,8 +72,11 @@ Task<Result<wire::MovePrimaryReply>> ClusterCalls::move_primary(wire::MovePrimar
       if (!outcome) co_return std::unexpected(outcome.error());
     }
   }
+  const Instant asked = env_.clock.now();
   failover_->move_wanted(move.pair);
   for (;;) {
+    if (failover_->monitor().refused_at(move.target) >= asked)
+      co_return fail(Code::kNoSpace, move.target + " cannot act, because its disk is full; it will once you have made room there");
     const Pair* pair = catalogue_->pair(move.pair);
     const Server* target = catalogue_->server(move.target);
     if (pair == nullptr || target == nullptr) co_return fail(Code::kInternal, "no such pair");

@@ -4,6 +4,7 @@
 #include <ranges>
 
 #include "common/base/bounded_time.h"
+#include "common/base/disk_marks.h"
 #include "common/env/wait_until.h"
 #include "nm/calls/cluster_calls.h"
 #include "nm/catalogue/catalogue.h"
@@ -14,7 +15,7 @@
 namespace understudy {
 namespace {
 
-constexpr uint64_t kDiskFullBytes = 17 << 20;  // A storage server's reserve, and a little.
+constexpr uint64_t kDiskFullBytes = kContentLeavesFree + (1 << 20);
 // A server that did not answer may do so by itself.
 constexpr auto kLookAgain = std::chrono::milliseconds(100);
 constexpr auto kSliceMax = std::chrono::seconds(10);

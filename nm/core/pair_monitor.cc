@@ -1,6 +1,7 @@
 #include "nm/core/pair_monitor.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/result.h"
 
@@ -9,6 +10,8 @@ namespace {
 
 // An upload that begins longer than this after a hand-back was due does not hold it up. A stream of them would for ever.
 constexpr Duration kLaterUploads = std::chrono::hours(1);
+// A quota does not show in the free space of a disk, nor does its end.
+constexpr Duration kSparedFor = std::chrono::minutes(10);
 
 }  // namespace
 
@@ -41,6 +44,7 @@ void PairMonitor::observe(Instant now) {
   for (auto& [name, m] : members_) m.last_answer = std::min(now, m.last_answer + asleep);
   for (auto& [name, pair] : pairs_) {
     if (pair.former_lease_end != Instant{}) pair.former_lease_end += asleep;
+    if (pair.refused_since) *pair.refused_since += asleep;
   }
   earlier_leases_end_ += asleep;
 }
@@ -56,6 +60,7 @@ void PairMonitor::set_facts(const PairFacts& facts) {
       if (pair.inherited) pair.former_lease_end = std::max(pair.former_lease_end, earlier_leases_end_);
     }
     pair.inherited = !had_event_ || (pair.inherited && pair.acting == facts.acting_primary);
+    if (pair.acting != facts.acting_primary) pair.refused_since.reset();
     // A fresh name node finds an epoch in its log whose holder may be serving: it
     // counts as serving when it registers and says so.
     pair.acting = facts.acting_primary;
@@ -103,7 +108,7 @@ Instant PairMonitor::lease_over_at(const Pair& pair) const {
   if (pair.acting.empty() || pair.acting_has_no_lease) return pair.former_lease_end;
   const Member* acting = member(pair.acting);
   if (acting == nullptr) return pair.former_lease_end;
-  Instant over = acting->last_answer + settings_.failure_timeout;
+  Instant over = std::min(acting->last_answer, pair.refused_since.value_or(Instant::max())) + settings_.failure_timeout;
   return std::max(pair.inherited ? std::max(over, earlier_leases_end_) : over, pair.former_lease_end);
 }
 
@@ -126,9 +131,11 @@ Effects PairMonitor::registered(const std::string& server, Incarnation incarnati
   m->failing = false;
   m->last_heartbeat = now;
   if (!same_process) m->resyncing = m->stopping = false;
+  if (!same_process) m->refused_at.reset();
   if (server == pair.acting && pair.serve != Serve::kProposing) {
     if (holds == pair.epoch && holds != kNoEpoch && !pair.acting_has_no_lease) {
       if (!pair.handing_over) pair.serve = Serve::kServing;
+      pair.refused_since.reset();
     } else if (!(same_process && pair.serve == Serve::kSending)) {
       // A drained one holds no lease; neither does a new process, which proves the old one
       // dead, since both need the folder's lock. One that only missed its newest epoch may.
@@ -218,11 +225,18 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
     }
     return;
   }
+  if (pair.serve == Serve::kNeedsEpoch && pair.refused_since) {
+    const bool partner_can = partner != nullptr && partner->alive && partner->in_sync && !partner->short_of_space && !partner->stopping;
+    if (partner_can && !lease_may_live(pair, now)) return propose_epoch(pair, *partner, true, now, effects);
+    if (now < pair.epoch_at) return;
+  }
   // The same member again: whatever lease it may hold is its own.
   if (pair.serve == Serve::kNeedsEpoch) return propose_epoch(pair, *acting, false, now, effects);
   if (pair.serve != Serve::kServing || partner == nullptr || !partner->alive) return;
   // One that serves is out of sync if it registered anew with a shorter log than was known. Only as a backup is it compared.
-  const bool should_change = partner->server == pair.preferred || acting->stopping || !acting->in_sync;
+  const bool refused = partner->refused_at && now < *partner->refused_at + kSparedFor;
+  const bool spared = !pair.move_asked_for && (refused || (partner->short_of_space && !acting->short_of_space));
+  const bool should_change = (partner->server == pair.preferred && !spared) || acting->stopping || !acting->in_sync;
   if (!partner->in_sync) {
     if (!partner->resyncing && now >= partner->resync_at) {
       partner->resyncing = true;
@@ -272,12 +286,34 @@ Effects PairMonitor::served(const std::string& server, Epoch epoch, bool ok, Ins
   if (ok && m->alive) {
     pair.serve = Serve::kServing;
     pair.acting_has_no_lease = false;
+    pair.refused_since.reset();
+    m->refused_at.reset();
     m->last_answer = now;
     evaluate(pair, now, effects);
   } else {
     pair.serve = Serve::kNeedsEpoch;  // The next registration or tick looks again.
   }
   return effects;
+}
+
+Effects PairMonitor::refused_for_space(const std::string& server, Epoch epoch, Instant now) {
+  observe(now);
+  Effects effects;
+  Member* m = member(server);
+  if (m == nullptr) return effects;
+  Pair& pair = pairs_[m->pair];
+  if (pair.acting != server || pair.epoch != epoch || pair.serve != Serve::kSending) return effects;
+  pair.serve = Serve::kNeedsEpoch;
+  pair.refused_since = pair.refused_since.value_or(now);
+  pair.epoch_at = now + settings_.heartbeat_interval;
+  m->refused_at = now;
+  evaluate(pair, now, effects);
+  return effects;
+}
+
+void PairMonitor::short_of_space(const std::string& server, bool is_short) {
+  Member* m = member(server);
+  if (m != nullptr && std::exchange(m->short_of_space, is_short) && !is_short) m->refused_at.reset();
 }
 
 Effects PairMonitor::caught_up(const std::string& server, bool ok, Instant now) {
@@ -393,6 +429,11 @@ std::optional<Duration> PairMonitor::heartbeat_age(const std::string& server, In
 bool PairMonitor::handing_over(const std::string& name) const {
   auto at = pairs_.find(name);
   return at != pairs_.end() && at->second.handing_over;
+}
+
+std::optional<Instant> PairMonitor::refused_at(const std::string& server) const {
+  const Member* m = member(server);
+  return m == nullptr ? std::nullopt : m->refused_at;
 }
 
 bool PairMonitor::hand_back_waits(const std::string& name) const {

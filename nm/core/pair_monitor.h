@@ -84,6 +84,8 @@ class PairMonitor {
   [[nodiscard]] Effects epoch_begun(const std::string& pair, bool committed, Instant now);
   // SERVE was answered; `ok` false: it failed or the connection broke.
   [[nodiscard]] Effects served(const std::string& server, Epoch epoch, bool ok, Instant now);
+  // In place of served(): it cannot even make its epoch durable. The other half takes over if it has room.
+  [[nodiscard]] Effects refused_for_space(const std::string& server, Epoch epoch, Instant now);
   // The comparison is done, every job queued before its end is confirmed and
   // MemberInSync is committed (ok); or it failed and is to be tried again.
   [[nodiscard]] Effects caught_up(const std::string& server, bool ok, Instant now);
@@ -112,12 +114,17 @@ class PairMonitor {
   // which one from a pipe cannot. So a hand-back that nobody asked for waits for it.
   void uploading(const std::string& server, std::optional<Instant> since);
 
+  // With each heartbeat: whether its disk is so full that it may not be able to begin an epoch.
+  void short_of_space(const std::string& server, bool is_short);
+
   // ---- For STATUS and LOCATE ----
   MemberState state(const std::string& server) const;
   std::optional<Duration> heartbeat_age(const std::string& server, Instant now) const;
   // The acting primary is there, has confirmed its epoch and may hold a lease.
   bool serving(const std::string& pair) const;
   bool handing_over(const std::string& pair) const;
+  // When it last had no room for an epoch, unless it has got some since.
+  std::optional<Instant> refused_at(const std::string& server) const;
   bool hand_back_waits(const std::string& pair) const;  // For a long upload.
   // When silence alone will allow the next promotion of this pair; past: now.
   Instant lease_over_at(const std::string& pair) const;
@@ -138,6 +145,8 @@ class PairMonitor {
     std::optional<Instant> last_heartbeat;
     std::optional<Instant> uploading_since;
     Instant resync_at{};    // No resync is tried before this.
+    bool short_of_space = false;
+    std::optional<Instant> refused_at;  // It had no room for an epoch: for a while nothing is handed back to it.
   };
   enum class Serve : uint8_t { kNeedsEpoch, kProposing, kSending, kServing };
   struct Pair {
@@ -153,6 +162,8 @@ class PairMonitor {
     bool proposed_without_leases = false;  // When the epoch under way was proposed, nobody could hold a lease.
     bool inherited = false;                // Its epoch began under an earlier name node, whose last answers are not known here.
     Instant former_lease_end{};            // An acting primary of before may hold a lease until then.
+    std::optional<Instant> refused_since;  // The acting primary has had no room for an epoch, and got no lease.
+    Instant epoch_at{};                    // Then it is asked again.
     bool handing_over = false;
     bool draining = false;
     Instant hand_over_at{};  // No hand-over is tried before this.

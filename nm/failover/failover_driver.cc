@@ -124,7 +124,9 @@ void FailoverDriver::perform(Effects effects) {
 // Why the one that acted before does not go on.
 std::string FailoverDriver::why_not(const Server& before) const {
   if (leaving_.contains(before.name)) return " was stopped";
-  return is_alive(before.name) && !is_in_sync(before) ? " lacks what it had announced" : " failed";
+  if (!is_alive(before.name)) return " failed";
+  if (!is_in_sync(before)) return " lacks what it had announced";
+  return monitor_.refused_at(before.name) ? " has no room left on its disk" : " failed";
 }
 
 Task<void> FailoverDriver::begin_epoch(Effect effect, bool forced) {
@@ -140,6 +142,7 @@ Task<void> FailoverDriver::begin_epoch(Effect effect, bool forced) {
     *command.add_events() = event("promoted", effect.pair, effect.server, effect.server + " is acting primary by force, in sync or not");
   }
   if (before != nullptr && before->name != effect.server) {
+    if (effect.other_failed) workers_.of(before->name)->set_compared(false);
     metrics_.follows(effect.pair, monitor_.heartbeat_age(before->name, env_.clock.now()).value_or(Duration()));
     *command.add_events() =
         effect.other_failed
@@ -201,7 +204,9 @@ Task<void> FailoverDriver::serve(Effect effect) {
   auto reply = co_await call_server<wire::ServeReply>(links_, effect.server, wire::SERVE, request);
   if (!reply) log_warning(effect.server + " does not serve: " + reply.error().to_string());
   metrics_.serves(effect.pair, reply.has_value());
-  perform(monitor_.served(effect.server, effect.epoch, reply.has_value(), env_.clock.now()));
+  const bool no_space = !reply && reply.error().code == Code::kNoSpace;
+  perform(no_space ? monitor_.refused_for_space(effect.server, effect.epoch, env_.clock.now())
+                   : monitor_.served(effect.server, effect.epoch, reply.has_value(), env_.clock.now()));
   changed_.notify_all();
 }
 

@@ -47,7 +47,9 @@ class FailoverDriver {
   void registered(const wire::RegisterRequest& request, bool new_incarnation);
   // That start of it found its log to lack something that nobody can name; 0: it did not.
   void note_damage(const std::string& server, Incarnation incarnation);
-  wire::HeartbeatReply handle_heartbeat(const wire::HeartbeatRequest& request) { return heartbeats_.answer(request); }
+  wire::HeartbeatReply handle_heartbeat(const wire::HeartbeatRequest& request) {
+    return heartbeats_.answer(request, returning_.only_lags(request.server(), request.incarnation()));
+  }
   Result<wire::SettledNamesReply> settled_names(const wire::SettledNamesRequest& request) {
     return settled_names_.of(request);
   }

@@ -4,6 +4,7 @@
 
 #include "common/base/bounded_time.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/told_space.h"
 
 namespace understudy {
 namespace {
@@ -13,7 +14,7 @@ constexpr auto kNamesSettledEvery = std::chrono::seconds(1);
 
 }  // namespace
 
-wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request) {
+wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request, bool only_lags) {
   wire::HeartbeatReply reply;
   const auto answer =
       monitor_->heartbeat(request.server(), request.incarnation(), Epoch{request.epoch()}, env_.clock.now());
@@ -23,6 +24,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request) {
   std::optional<Instant> uploading_since;
   if (request.has_long_upload_ms()) uploading_since = env_.clock.now() - bounded_ms(request.long_upload_ms());
   monitor_->uploading(request.server(), uploading_since);
+  monitor_->short_of_space(request.server(), is_nearly_out_of_space(request));
   if (answer.lease_epoch != kNoEpoch) {
     reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));
     reply.set_replicated_lsn(number(replicated(request.server(), answer.lease_epoch)));
@@ -30,7 +32,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request) {
   reply.set_names_settled(names_settled());
   const auto [server, pair, partner, acting] = catalogue_->half(request.server());
   reply.set_may_trim(!answer.register_again && pair != nullptr && pair->acting != server->id &&
-                     server->in_sync && server->incarnation == request.incarnation());
+                     (server->in_sync || only_lags) && server->incarnation == request.incarnation());
   const ServerLink* partner_link = partner == nullptr ? nullptr : links_->find(partner->name);
   reply.set_partner_can_go_on(partner_link != nullptr && !partner_link->last_heartbeat.disk_waits() &&
                               partner->in_sync && monitor_->state(partner->name) == MemberState::kAlive);

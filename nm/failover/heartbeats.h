@@ -20,7 +20,8 @@ class Heartbeats {
   Heartbeats(Env& env, Catalogue* catalogue, ServerLinks* links, PairMonitor* monitor)
       : env_(env), catalogue_(catalogue), links_(links), monitor_(monitor) {}
 
-  wire::HeartbeatReply answer(const wire::HeartbeatRequest& request);
+  // only_lags: it is not in sync yet, but its partner has all that it has.
+  wire::HeartbeatReply answer(const wire::HeartbeatRequest& request, bool only_lags);
 
  private:
   // How far the other half has what the server's log has.

@@ -60,7 +60,20 @@ Status HintKeeper::possible(const std::string& target) const {
   if (uint64_t bytes = staying_bytes(target); bytes >= settings_.hint_bytes_max) {
     return fail(Code::kUnavailable, fmt::format("the hints take {} bytes, and may take {} (--hint-bytes)", bytes, settings_.hint_bytes_max));
   }
-  return store_->has_room();
+  if (store_->has_room(/*others_give_way=*/false)) return {};
+  const auto stays = [this](const auto& entry) { return has_async_hints(entry.first) && !may_give_way(entry.second); };
+  return store_->has_room(std::ranges::none_of(catalogue_->servers(), stays));
+}
+
+bool HintKeeper::has_async_hints(ServerId target) const {
+  const HintTotals totals = catalogue_->hint_totals(target);
+  return totals.bytes > totals.sync_bytes;
+}
+
+// While its partner is away too they may be the only copy.
+bool HintKeeper::may_give_way(const Server& target) const {
+  const Server* partner = catalogue_->half(target.name).partner;
+  return partner != nullptr && links_->peer(partner->name);
 }
 
 uint64_t HintKeeper::room_bytes(const std::string& target) const {
@@ -230,11 +243,7 @@ Task<void> HintKeeper::free_the_disk() {
   if (store_->trimmable_bytes(/*sync=*/false) == 0) co_return;
   std::vector<std::string> targets;
   for (const auto& [id, server] : catalogue_->servers()) {
-    const HintTotals totals = catalogue_->hint_totals(id);
-    // While its partner is away too they may be the only copy.
-    const Server* partner = catalogue_->half(server.name).partner;
-    if (partner == nullptr || !links_->peer(partner->name)) continue;
-    if (totals.bytes > totals.sync_bytes) targets.push_back(server.name);
+    if (has_async_hints(id) && may_give_way(server)) targets.push_back(server.name);
   }
   for (const std::string& target : targets) co_await give_way(target, "the name node's disk");
   co_await trim(/*sync=*/false);

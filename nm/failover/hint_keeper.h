@@ -67,6 +67,8 @@ class HintKeeper {
   uint64_t staying_bytes(const std::string& target) const;
   uint64_t room_beside(uint64_t bytes) const { return settings_.hint_bytes_max - std::min(settings_.hint_bytes_max, bytes); }
   Task<void> give_way(std::string target, std::string limit);
+  bool has_async_hints(ServerId target) const;
+  bool may_give_way(const Server& target) const;
   Task<void> free_the_disk();
   Task<void> keep_trimming();
   Task<void> trim(bool sync);

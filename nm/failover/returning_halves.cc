@@ -147,6 +147,11 @@ Task<Status> ReturningHalves::until_hints_are_gone(ServerId target) {
   co_return Status{};
 }
 
+bool ReturningHalves::only_lags(const std::string& server, Incarnation incarnation) const {
+  const auto at = under_way_.find(server);
+  return at != under_way_.end() && at->second->is_filling(incarnation);
+}
+
 const ResyncProgress* ReturningHalves::progress(const std::string& server) const {
   auto at = under_way_.find(server);
   return at == under_way_.end() ? nullptr : &at->second->progress();

@@ -38,6 +38,8 @@ class ReturningHalves {
   Task<std::optional<Status>> bring_in_sync(std::string server);
 
   // Under way; nullptr: none is.
+  // That start of it was compared, nothing is on it alone, and it is being filled.
+  bool only_lags(const std::string& server, Incarnation incarnation) const;
   const ResyncProgress* progress(const std::string& server) const;
   // The last step: promised hints are handed off, then it is in sync. Sync writes wait for that: a new hint
   // would put it off.

@@ -62,11 +62,15 @@ Status HintStore::look_for_gone() {
   return files_there_;
 }
 
-Status HintStore::has_room() const {
+Status HintStore::has_room(bool others_give_way) {
   if (!files_there_) return fail(Code::kNoSpace, "the name node takes no more hints: " + files_there_.error().message);
   auto space = env_.disk.space(folder_);
-  const bool drawn = env_.disk.reserve() && env_.disk.reserve()->drawn();
+  const DiskReserve* reserve = env_.disk.reserve();
+  const bool drawn = reserve != nullptr && reserve->drawn();
   if (!space || (space->free_bytes >= kReserveBytes + kRoomBytes && !drawn)) return {};
+  const uint64_t lacking = drawn ? reserve->wanted_bytes() - reserve->held_bytes() : 0;
+  const uint64_t giving_way = others_give_way ? trimmable_bytes(/*sync=*/false) : 0;
+  if (giving_way > 0 && space->free_bytes + giving_way >= kReserveBytes + kRoomBytes + lacking) return {};
   return fail(Code::kNoSpace, fmt::format("the name node's disk has {} MiB left, too little for hints", space->free_bytes >> 20));
 }
 

@@ -30,8 +30,8 @@ class HintStore final : public HintReader {
   Task<Status> durable(bool sync);
   uint64_t refusals(bool sync) const { return refusals_[sync]; }
   Task<void> room(bool sync);
-  // NO_SPACE: the disk is too full for hints.
-  Status has_room() const;
+  // NO_SPACE: the disk is too full for promised hints.
+  Status has_room(bool others_give_way);
   // So many more bytes of that kind the disk can take, without harm to anything else.
   uint64_t room_bytes(bool sync) const;
 

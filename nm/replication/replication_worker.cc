@@ -8,6 +8,7 @@
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
+#include "nm/core/told_space.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/old_copies.h"
@@ -204,6 +205,19 @@ Task<std::vector<Job>> ReplicationWorker::without_needed_copies(std::vector<Job>
   co_return rest;
 }
 
+// A target that has refused something, and says that it is full, is not sent the rest of the queue in vain.
+std::vector<Job> ReplicationWorker::without_hopeless(std::vector<Job> jobs) {
+  const ServerLink* link = links_->find(target_);
+  if (refused_.size() == 0 || link == nullptr || !refuses_content(link->last_heartbeat)) return jobs;
+  std::erase_if(jobs, [this](const Job& job) {
+    // A big one may have chunks there, which go when it is refused.
+    const bool hopeless = job.kind != JobKind::kDelete && (!is_big_job(job) || refused_.has(job.object));
+    if (hopeless) refuse(job, refused_.why(), attempt());
+    return hopeless;
+  });
+  return jobs;
+}
+
 Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
   std::vector<Job> possible;
   const bool has_old_copies = std::ranges::any_of(jobs, is_old_copy);
@@ -231,6 +245,7 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
     }
   } else if (ok && !versions.empty()) {
     auto rest = co_await carry_hinted(versions);
+    if (rest) rest = without_hopeless(*std::move(rest));
     ok = rest.has_value() && (rest->empty() || co_await carry_versions(source, *rest));
   }
   if (ok) {

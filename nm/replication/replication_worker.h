@@ -94,6 +94,7 @@ class ReplicationWorker {
   Intake* intake_to_fill();
   std::vector<Job> take_batch(Intake* intake);
   std::string acting_half() const;
+  std::vector<Job> without_hopeless(std::vector<Job> jobs);
   Task<void> carry(Intake* intake, std::vector<Job> jobs);
   Task<bool> carry_versions(std::string source, std::vector<Job> jobs);
   Task<bool> pull_versions(std::string source, std::vector<Job> jobs, bool* unreachable);

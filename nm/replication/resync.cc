@@ -106,6 +106,7 @@ Task<Status> Resync::run() {
     worker_->set_compared(true);
     backlog.emplace(catalogue_, target_id);
   }
+  filling_ = true;
   progress_.began = env_.clock.now();
   // Sync writes go on with hints meanwhile, and wait while the last of these are brought. So there are to be few.
   for (Duration before = Duration::max();; backlog.emplace(catalogue_, target_id)) {
@@ -115,6 +116,10 @@ Task<Status> Resync::run() {
     if (took < kShortRound || took >= before || catalogue_->hint_totals(target_id).sync_hints == 0) co_return Status{};
     before = took;
   }
+}
+
+bool Resync::is_filling(Incarnation incarnation) const {
+  return filling_ && incarnation == incarnation_ && worker_->is_compared();
 }
 
 // Its partition has left, or what is here of it is an old copy, and the halves are yet to let go of it.

@@ -51,6 +51,8 @@ class Resync {
 
   // OK: every version announced when the comparison ended is confirmed by the target.
   Task<Status> run();
+  // For that start of the target only jobs are left.
+  bool is_filling(Incarnation incarnation) const;
   const ResyncProgress& progress() const { return progress_; }
 
  private:
@@ -84,6 +86,7 @@ class Resync {
   FileId not_set_aside_ = kNoFile;
   std::set<std::string>* told_;
   bool damage_may_pass_ = false;
+  bool filling_ = false;
   std::optional<std::string> damage_;
   uint64_t rescues_ = 0;  // Versions that came back.
   LineWindow rescued_{env_, LineBudget::among_servers(2 << 20)};

@@ -18,15 +18,16 @@ constexpr uint64_t kRunMax = 4;
 
 std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   const auto& segments = facts.segments;
-  // With little left, an eighth of a segment is worth its copy.
-  const bool scarce = facts.free_bytes < std::max(facts.total_bytes / 8, kScarce);
+  // With little left, an eighth of a segment is worth its copy, and a thirty-second on a full disk.
+  const bool scarce = facts.full || facts.free_bytes < std::max(facts.total_bytes / 8, kScarce);
+  const uint64_t share = facts.full ? 32 : 8;
   const uint64_t room = facts.free_bytes - std::min(facts.free_bytes, kPackingLeavesFree);
   // One between them may not be packed now.
   auto adjoin = [&](size_t i) { return segments[i].end == segments[i + 1].base; };
   std::optional<size_t> best;
   for (size_t i = 0; i < segments.size(); ++i) {
     const SegmentFacts& segment = segments[i];
-    const bool much = scarce ? segment.dead_at_most() >= segment.bytes / 8 : segment.bytes - segment.live() >= segment.bytes / 2;
+    const bool much = scarce ? segment.dead_at_most() >= segment.bytes / share : segment.bytes - segment.live() >= segment.bytes / 2;
     const uint64_t dead = std::min(segment.bytes + segment.saved_bytes, segment.dead_bytes);
     if (!much || dead < std::min(kWorthwhile, facts.segment_size / 4) || segment.live_at_most() > room) continue;
     // The most given back for what is copied.

@@ -34,6 +34,7 @@ struct CompactionFacts {
   uint64_t segment_size = 0;
   uint64_t free_bytes = 0;             // Of the disk.
   uint64_t total_bytes = 0;
+  bool full = false;  // Content is refused, or soon will be.
 };
 
 struct SegmentRun {

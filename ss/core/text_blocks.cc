@@ -6,17 +6,17 @@
 namespace understudy {
 namespace {
 
-constexpr size_t kBlockSize = 64;
-using Block = uint8_t __attribute__((ext_vector_type(kBlockSize)));
+constexpr size_t kMaskedBytes = 64;
+using Block = uint8_t __attribute__((ext_vector_type(kMaskedBytes)));
 using Mask = uint64_t;  // Bit 0 is of the block's first byte.
 static_assert(std::endian::native == std::endian::little);
 
 #define MASK_OF(comparison) \
-  __builtin_bit_cast(Mask,  \
-                     __builtin_convertvector(comparison, bool __attribute__((ext_vector_type(kBlockSize)))))
+  __builtin_bit_cast(       \
+      Mask, __builtin_convertvector(comparison, bool __attribute__((ext_vector_type(kMaskedBytes)))))
 
 uint64_t ones(Mask mask) { return static_cast<uint64_t>(std::popcount(mask)); }
-bool last_of(Mask mask) { return mask >> (kBlockSize - 1) != 0; }
+bool last_of(Mask mask) { return mask >> (kMaskedBytes - 1) != 0; }
 // Of the bytes that stand right behind those of `mask`. `before`: the byte before the block is of that kind.
 Mask behind(Mask mask, bool before) { return mask << 1 | Mask{before}; }
 
@@ -25,7 +25,7 @@ struct WideCharacters {
   Mask bytes = 0;
   Mask closers = 0;
   uint64_t count = 0;
-  size_t end = kBlockSize;  // The last one may reach out of the block.
+  size_t end = kMaskedBytes;  // The last one may reach out of the block.
 };
 
 WideCharacters wide_characters(BytesView text, Mask beginnings) {
@@ -58,15 +58,15 @@ uint64_t sentences_in(Mask blanks, Mask closers, SentenceState& state) {
 
 TextCounts count_blocks(BytesView& text, TextEnd& end, TextTraits& traits) {
   TextCounts counts;
-  while (text.size() >= kBlockSize) {
+  while (text.size() >= kMaskedBytes) {
     Block block;
-    std::memcpy(&block, text.data(), kBlockSize);
+    std::memcpy(&block, text.data(), kMaskedBytes);
     const Mask blanks = MASK_OF(block == ' ' || (block >= '\t' && block <= '\r'));
     const Mask returns = MASK_OF(block == '\r'), feeds = MASK_OF(block == '\n');
     const Mask high = MASK_OF(block >= 0x80);
     WideCharacters wide;
     if (high != 0) {
-      const Mask goes_on = MASK_OF((block & 0xC0) == 0x80) >> 1 | Mask{1} << (kBlockSize - 1);
+      const Mask goes_on = MASK_OF((block & 0xC0) == 0x80) >> 1 | Mask{1} << (kMaskedBytes - 1);
       wide = wide_characters(text, MASK_OF(block >= 0xC0) & goes_on);
     }
     counts.bytes += wide.end;

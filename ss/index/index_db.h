@@ -82,6 +82,7 @@ class IndexDb {
   // be fed and committed meanwhile.
   Task<Status> checkpoint(Env& env);
   Status checkpoint_here();
+  void limit_write_ahead(uint64_t bytes) { db_->limit_write_ahead(bytes); }
   uint64_t records_since_checkpoint() const { return records_since_checkpoint_; }
 
   Result<std::optional<ObjectRow>> object(FileId id);

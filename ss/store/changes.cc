@@ -15,7 +15,11 @@ bool purges(const Change& change) { return change.kind == wire::CHANGE_DELETE &&
 }  // namespace
 
 Status Changes::check_change(const Change& change, const Head& head) {
-  RETURN_IF_ERROR(change.kind == wire::CHANGE_DELETE ? core_.writable() : core_.has_room());
+  const bool deletes = change.kind == wire::CHANGE_DELETE;
+  RETURN_IF_ERROR(deletes ? core_.writable() : core_.has_room());
+  // One that the name node has decided long ago cannot be taken back.
+  if (deletes && !purges(change) && change.deleted_at_index == 0)
+    RETURN_IF_ERROR(core_.has_room_to_delete(head, core_.wall_us()));
   if (core_.options().may_append) RETURN_IF_ERROR(core_.options().may_append(change.epoch));
   if (head.deleted && change.kind != wire::CHANGE_UNDELETE && !purges(change))
     return fail(Code::kNotFound, name_of(change.file) + ": deleted");
@@ -156,6 +160,7 @@ Task<Result<VersionInfo>> Changes::submit(Change change, Content content, FileGa
 Task<Result<VersionInfo>> Changes::remove(Change change) {
   change.kind = wire::CHANGE_DELETE;
   const FileId file = change.file;
+  if (purges(change)) co_await core_.turn_to_purge(1);
   // The head of a file that is not deleted is not read: that would cost its content, and it may be damaged.
   if (purges(change) && core_.head_of(file).value_or(Head{}).deleted) {
     CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await contents_.load_head(file));

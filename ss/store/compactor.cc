@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/disk_marks.h"
 #include "common/base/log.h"
 #include "common/env/aside.h"
 #include "ss/store/compressible.h"
@@ -121,9 +122,10 @@ Task<Status> Compactor::compact_one() {
     CO_ASSIGN_OR_RETURN(auto space, env_.disk.space(core_.options().folder));
     facts.segment_size = core_.segment_size();
     facts.free_bytes = space.free_bytes;
-    // A copy gives back more than it takes, and may use up to half of the reserve: the other half is for what
+    // A copy gives back more than it takes, and may use up to three quarters of the reserve: the rest is for what
     // packing leaves free elsewhere.
-    if (const uint64_t held = core_.reserve().held_bytes()) facts.free_bytes += held / 2 + kPackingLeavesFree;
+    if (const uint64_t held = core_.reserve().held_bytes()) facts.free_bytes += held / 4 * 3 + kPackingLeavesFree;
+    facts.full = space.free_bytes < 2 * kContentLeavesFree || core_.reserve().drawn();
     facts.total_bytes = space.total_bytes;
     auto run = choose_compaction(facts);
     if (!run) {

@@ -2,9 +2,11 @@
 
 #include <fmt/format.h>
 
+#include "common/base/disk_marks.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "ss/core/compaction.h"
+#include "ss/core/retention.h"
 #include "ss/store/folder.h"
 
 namespace understudy {
@@ -24,8 +26,9 @@ constexpr size_t kUncommittedMax = 8000;
 constexpr Duration kQuickSync = 50ms;
 // The log leaves so much of the disk to the index.
 constexpr uint64_t kReserveBytes = 8 << 20;
-// Content leaves so much to the log's small records.
-constexpr uint64_t kContentReserveBytes = 16 << 20;
+constexpr size_t kSpaceAskedEvery = 32;  // Records.
+// So much of their time purges may take at once, and in such steps they wait, to share their syncs.
+constexpr Duration kPurgesAtOnce = 1s, kPurgesTogether = 100ms;
 constexpr Duration kSpaceKnownFor = 20ms;
 // The state that says before which position a loss of the first segments was noted.
 constexpr std::string_view kLogBegins = "log_begins";
@@ -35,7 +38,7 @@ constexpr std::string_view kLogBegins = "log_begins";
 StoreCore::StoreCore(Env& env, FileStoreOptions options)
     : env_(env),
       options_(std::move(options)),
-      reserve_(env, {options_.folder, options_.reserve_bytes, kContentReserveBytes}),
+      reserve_(env, {options_.folder, options_.reserve_bytes, kContentLeavesFree}),
       ages_(env, options_.folder, "index.db"),
       cache_(kCacheBytes),
       durable_changed_(env.executor),
@@ -176,24 +179,52 @@ Status StoreCore::writable() const {
   return {};
 }
 
+void StoreCore::look_at_space() {
+  const Instant now = env_.clock.now();
+  if (now < space_known_until_) return;
+  space_known_until_ = now + kSpaceKnownFor;
+  if (auto space = env_.disk.space(options_.folder)) space_ = *space;
+}
+
+Scarcity StoreCore::scarcity() {
+  look_at_space();
+  return scarcity_of({.free_bytes = space_ ? space_->free_bytes : UINT64_MAX,
+                      .reserve_held_bytes = reserve_.held_bytes(),
+                      .reserve_wanted_bytes = reserve_.wanted_bytes(),
+                      .reserve_drawn = reserve_.drawn()});
+}
+
+Task<void> StoreCore::turn_to_purge(size_t files) {
+  const Instant now = env_.clock.now();
+  purges_until_ =
+      std::max(purges_until_, now - kPurgesAtOnce) + scarcity().for_each_purge * static_cast<int64_t>(files);
+  if (files == 0 || purges_until_ <= now) co_return;
+  co_await sleep_for(env_, ((purges_until_ - now) / kPurgesTogether + 1) * kPurgesTogether);
+}
+
+Status StoreCore::has_room_to_delete(const Head& head, int64_t deleted_us) {
+  const uint64_t size_bytes = head.loaded ? head.loaded->record().size_bytes() : head.size_bytes;
+  if (!head.version || head.deleted || size_bytes >= scarcity().deletable_bytes_min) return {};
+  // It gives space back by itself, and no PURGE will follow.
+  if (is_expired(deleted_us, {.retention = retention_, .now_us = wall_us()})) return {};
+  return fail(Code::kNoSpace, options_.folder +
+                                  ": the rest of its reserve is for what gives space back; PURGE what is "
+                                  "deleted, or delete a big file or a whole folder first");
+}
+
 Status StoreCore::has_room() {
   RETURN_IF_ERROR(writable());
-  Instant now = env_.clock.now();
-  if (now >= space_known_until_) {
-    space_known_until_ = now + kSpaceKnownFor;
-    auto space = env_.disk.space(options_.folder);
-    if (space) space_ = *space;
-  }
+  look_at_space();
   if (reserve_.drawn()) return fail(Code::kNoSpace, options_.folder + ": " + reserve_.words());
-  if (!space_ || space_->free_bytes >= kContentReserveBytes) return {};
+  if (!space_ || space_->free_bytes >= kContentLeavesFree) return {};
   return fail(Code::kNoSpace,
               fmt::format("{}: {} MiB free; the last {} MiB are kept for deletions; make room",
-                          options_.folder, space_->free_bytes >> 20, kContentReserveBytes >> 20));
+                          options_.folder, space_->free_bytes >> 20, kContentLeavesFree >> 20));
 }
 
 uint64_t StoreCore::room_bytes() {
   if (!has_room()) return 0;
-  return space_ ? space_->free_bytes - kContentReserveBytes : UINT64_MAX;
+  return space_ ? space_->free_bytes - kContentLeavesFree : UINT64_MAX;
 }
 
 void StoreCore::report(wire::Event event) {
@@ -212,6 +243,7 @@ void StoreCore::feed_index(IndexRecord record) {
     version_fed(*version);
   }
   if (index_->uncommitted() >= kUncommittedMax && !index_full_) (void)commit_index();
+  if (index_->uncommitted() % kSpaceAskedEvery == 0) spare_the_disk();
   index_fed_.notify_all();
   durable_changed_.notify_all();
 }
@@ -230,6 +262,24 @@ Status StoreCore::commit_index() {
   return committed;
 }
 
+void StoreCore::spare_the_disk() {
+  if (failure_ || index_full_) return;
+  const Scarcity scarce = scarcity();
+  index_->limit_write_ahead(scarce.write_ahead_bytes.value_or(kWriteAheadMax));
+  if (scarce.index_step == 0 ||
+      index_->records_since_checkpoint() + index_->uncommitted() < scarce.index_step)
+    return;
+  if (commit_index() && !index_->dirty()) (void)sync_index_here();
+}
+
+Status StoreCore::sync_index_here() {
+  Status synced = index_->checkpoint_here();
+  while (draw_reserve_after(env_.disk, synced)) synced = index_->checkpoint_here();
+  if (!synced && synced.error().code != Code::kNoSpace && synced.error().code != Code::kUnavailable)
+    broken(synced.error());
+  return synced;
+}
+
 Task<void> StoreCore::keep_index() {
   while (!failure_) {
     // While it is full nobody may feed it, and what was refused may have left nothing to do again.
@@ -244,6 +294,7 @@ Task<void> StoreCore::keep_index() {
       if (index_->uncommitted() < before + kUncommittedBusy || env_.clock.now() >= latest) break;
     }
     Status kept = commit_index();
+    spare_the_disk();
     if (kept && !index_full_ && index_->records_since_checkpoint() >= options_.checkpoint_records) {
       kept = co_await checkpoint_index();
       if (!kept && (kept.error().code == Code::kNoSpace || kept.error().code == Code::kUnavailable))
@@ -254,6 +305,8 @@ Task<void> StoreCore::keep_index() {
 }
 
 Task<Status> StoreCore::sync_index() {
+  // What came while a worker is at it would be one large commit.
+  if (scarcity().index_step != 0 && !index_->dirty()) co_return sync_index_here();
   auto synced = co_await index_->checkpoint(env_);
   while (draw_reserve_after(env_.disk, synced)) synced = co_await index_->checkpoint(env_);
   if (!synced && synced.error().code != Code::kNoSpace && synced.error().code != Code::kUnavailable)

@@ -20,6 +20,7 @@
 #include "common/env/space_reserve.h"
 #include "common/env/sync.h"
 #include "common/segment_log/segment_log.h"
+#include "ss/core/scarcity.h"
 #include "ss/index/index_db.h"
 #include "ss/store/chunk_pins.h"
 #include "ss/store/file_store.h"
@@ -97,6 +98,11 @@ class StoreCore {
   // Refuses content sooner: the last of a full disk is for deletions and epochs.
   Status has_room();
   uint64_t room_bytes();
+  // For a tombstone of that time on `head` that does not purge it.
+  Status has_room_to_delete(const Head& head, int64_t deleted_us);
+  void set_retention(Retention retention) { retention_ = retention; }
+  // Before the tombstones of so many purged files are appended. It waits only where the disk is all but full.
+  Task<void> turn_to_purge(size_t files);
   // Who helps where something is damaged, and hears of it; null: nobody.
   void set_partner(Partner* partner) { partner_ = partner; }
   Partner* partner() const { return partner_; }
@@ -173,6 +179,10 @@ class StoreCore {
   Status check_beginning();
   void note_damage(Lsn from, Lsn to);
   Task<Status> checkpoint_index();
+  Status sync_index_here();
+  void look_at_space();
+  Scarcity scarcity();
+  void spare_the_disk();
   void feed_index(IndexRecord record);
   void append_ended(FileId file);
   void version_done(const StoredVersionRef& version, const Status& status);
@@ -206,6 +216,8 @@ class StoreCore {
   Status files_there_;
   bool index_full_ = false;
   Instant space_known_until_{};
+  Instant purges_until_{};
+  Retention retention_;
   std::optional<DiskSpace> space_;
   Partner* partner_ = nullptr;
   std::unique_ptr<SegmentLog> log_;  // Goes before what its callbacks touch.

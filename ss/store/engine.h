@@ -116,7 +116,10 @@ class StoreEngine final : public FileStore {
   Future<Unit> durable_changed() override { return core_.durable_changed(); }
   Future<Status> flush() override { return core_.log().flush(); }
 
-  void set_retention(Retention retention) override { trimmer_.set_retention(retention); }
+  void set_retention(Retention retention) override {
+    core_.set_retention(retention);
+    trimmer_.set_retention(retention);
+  }
   void set_trim_limits(Lsn replicated, Lsn announced) override { trimmer_.set_limits(replicated, announced); }
   void names_settled(uint64_t upto) override { trimmer_.names_settled(upto); }
   wire::SpaceReport space() override;

@@ -17,6 +17,9 @@ constexpr Duration kFetchTimeMax = 5s;
 
 // Of versions in one reply, about; a single one may be larger.
 constexpr uint64_t kFetchBytesMax = 4 << 20;
+// Of one file's new chunks, which all travel before any of its versions counts: the other half may have room
+// only while retention takes the older ones.
+constexpr uint64_t kPartBytes = 16 << 20;
 constexpr size_t kLinksAtOnce = 256;  // Of a file's history, looked up in a row.
 // So long a version that its only half cannot read is asked for in vain, at least every so often, before it
 // is given up.
@@ -125,6 +128,7 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_line(Version from,
     CO_RETURN_IF_ERROR(co_await add_fetched(std::move(to), {}, fetched, fetching));
     co_return wire::FetchedFile::OK;
   }
+  uint64_t content_bytes = 0;  // Without what is trimmed: a purged file's tombstone has to come with that.
   for (Version at = from; at != to.version;) {
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().newer(to.file, at, to.version, kLinksAtOnce));
     if (rows.empty()) co_return wire::FetchedFile::GONE;  // Set aside, or trimmed, meanwhile.
@@ -135,11 +139,13 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_line(Version from,
       co_return co_await back;
     }
     for (const VersionRow& row : rows) {
-      if (fetching->bytes_used >= fetching->bytes_max) co_return wire::FetchedFile::NOT_YET;
+      const bool enough = !fetching->headers_only && content_bytes >= kPartBytes;
+      if (enough || fetching->bytes_used >= fetching->bytes_max) co_return wire::FetchedFile::NOT_YET;
       std::optional<Version> onto;
       if (row.parent != at) onto = at;
       CO_RETURN_IF_ERROR(co_await add_fetched(row, onto, fetched, fetching));
       at = row.version;
+      if (!row.trimmed) content_bytes += row.new_bytes;
       wire::FetchedPart* part = fetched->mutable_part();
       part->set_bytes(part->bytes() + row.new_bytes);
       part->set_lsn(row.originated && at.epoch == to.version.epoch ? number(row.end) : 0);

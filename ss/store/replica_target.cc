@@ -3,9 +3,11 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <set>
 
 #include "common/env/env_util.h"
+#include "ss/core/purge.h"
 
 namespace understudy {
 namespace {
@@ -94,7 +96,7 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
 
 // Appends the version if it fits; does not wait for it to be durable.
 Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecord record, uint64_t arriving,
-                                                              bool deleted, bool of_line) {
+                                                              Leaving leaving, bool of_line) {
   const FileId file{record.file_id()};
   const Version wanted = from_wire(record.version());
   const Version parent = from_wire(record.parent());
@@ -105,9 +107,12 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
 
   // From here on nothing waits.
   // A purged file's versions have no content, and its chunks here go only behind them.
-  const bool gives_room = record.kind() == wire::CHANGE_DELETE || (deleted && record.trimmed());
+  const bool gives_room =
+      record.kind() == wire::CHANGE_DELETE || (leaving != Leaving::kNo && record.trimmed());
   CO_RETURN_IF_ERROR(gives_room ? core_.writable() : has_room_for(file));
   CO_ASSIGN_OR_RETURN(Head head, core_.head_of(file));
+  if (record.kind() == wire::CHANGE_DELETE && leaving != Leaving::kPurged)
+    CO_RETURN_IF_ERROR(core_.has_room_to_delete(head, record.time_us()));
   *outcome.mutable_head() = to_wire(head.version);
   CO_ASSIGN_OR_RETURN(auto known, core_.index().version(file, wanted));
   // The head came without its content, and this is the whole of it (empty_heads.h).
@@ -165,6 +170,15 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
 }
 
 Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) {
+  std::map<uint64_t, Leaving> leaving;
+  size_t purges = 0;
+  for (const auto& item : request.items()) {
+    if (item.version().kind() != wire::CHANGE_DELETE) continue;
+    const bool purged = item.version().time_us() == kPurgedUs;
+    leaving[item.version().file_id()] = purged ? Leaving::kPurged : Leaving::kDeleted;
+    purges += purged;
+  }
+  if (purges > 0) co_await core_.turn_to_purge(purges);
   CO_RETURN_IF_ERROR(core_.writable());
   if (Epoch epoch{request.epoch()}; epoch > core_.index().epoch_seen()) {
     auto seen = core_.append_epoch(epoch, /*serving=*/false);
@@ -172,17 +186,16 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
   }
   wire::ApplyReply reply;
   std::vector<Future<Status>> done;
-  std::set<uint64_t> deleted;
   std::set<FileId> big;
   for (const auto& item : request.items()) {
     if (item.version().chunks_size() > 0) big.insert(FileId{item.version().file_id()});
-    if (item.version().kind() == wire::CHANGE_DELETE) deleted.insert(item.version().file_id());
   }
   for (auto& item : *request.mutable_items()) {
     if (item.has_version()) {
-      const bool is_deleted = deleted.contains(item.version().file_id());
-      auto outcome = co_await apply_version(std::move(*item.mutable_version()), request.arriving(),
-                                            is_deleted, request.of_line());
+      const auto leaves = leaving.find(item.version().file_id());
+      auto outcome =
+          co_await apply_version(std::move(*item.mutable_version()), request.arriving(),
+                                 leaves == leaving.end() ? Leaving::kNo : leaves->second, request.of_line());
       if (outcome) {
         *reply.add_outcomes() = *std::move(outcome);
       } else {

@@ -26,9 +26,10 @@ class ReplicaTarget {
   Status has_room_for(FileId file);
   Status may_begin_again(FileId file);
   Status hold_all_under(FileId file, BytesView list, uint32_t level);
-  // `deleted`: its file's tombstone comes with it.
-  Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving, bool deleted,
-                                                 bool of_line);
+  // Which tombstone of its file comes with a version.
+  enum class Leaving : uint8_t { kNo, kDeleted, kPurged };
+  Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving,
+                                                 Leaving leaving, bool of_line);
   Task<Result<std::string>> name_at(Lsn lsn);
   Result<std::vector<Version>> newer_than(FileId file, Version keep);
   Task<Result<wire::SetAsideDone>> set_aside_file(wire::SetAsideItem item);

@@ -1,0 +1,33 @@
+// How a store spares the last of its disk, so that deletions can give space back. Pure.
+//
+// A deletion costs space at once, in the log and in the index, and gives it back seconds later: when it is
+// announced, trimmed and compacted. And SQLite writes each page that it changes to its write-ahead log first.
+#pragma once
+
+#include <cstdint>
+#include <optional>
+
+#include "common/base/types.h"
+
+namespace understudy {
+
+struct DiskLeft {
+  uint64_t free_bytes = UINT64_MAX;
+  uint64_t reserve_held_bytes = 0;
+  uint64_t reserve_wanted_bytes = 0;
+  bool reserve_drawn = false;
+};
+
+struct Scarcity {
+  // After so many records the index is committed and checkpointed while everybody waits, so that its
+  // write-ahead log starts over. 0: there is room for that log to grow.
+  size_t index_step = 0;
+  std::optional<uint64_t> write_ahead_bytes;  // What it has beyond is given back.
+  Duration for_each_purge{};                  // So that compaction keeps up.
+  // A smaller file is not deleted, unless it is purged: the rest of the reserve is for what gives space back.
+  uint64_t deletable_bytes_min = 0;
+};
+
+Scarcity scarcity_of(const DiskLeft& left);
+
+}  // namespace understudy
