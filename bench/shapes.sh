@@ -12,6 +12,7 @@
 #   modes: those photos got another mode: SYNC until both halves have it, and --back; two runs of `rsync -a` and a sync.
 #   renamed-small: the same way in for a folder of 10,000 files of 4 KiB; the same SYNC without --renames, which sends them again.
 #   undeleted: UNDELETE -r of 1,000 files that SYNC --delete took; as many UNDELETEs of one file each, in one session.
+#   purged: DELETEFOLDER -r and PURGE of those 10,000 files, until both halves have it; the SYNC that sent them.
 # BIN: where the programs are.
 set -euo pipefail
 . "$(dirname "${BASH_SOURCE[0]}")/files.sh"
@@ -90,13 +91,16 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   mv "$folder"/small/* "$folder/small/$n"
   milliseconds sync_small /renamed --renames >>"$folder/renamed-small.ours"
   milliseconds sync_small /sent >>"$folder/renamed-small.baseline"
+  understudy -q PURGE -a && understudy -q WAIT
+  milliseconds sync_small /purged >>"$folder/purged.baseline"
+  printf '%s\n' 'DELETEFOLDER -r /purged' 'PURGE -a' WAIT | milliseconds understudy -q >>"$folder/purged.ours"
   for top in /all$n /each$n; do
     understudy -q SYNC "$folder/flat" $top && understudy -q SYNC --delete "$folder/nearly-empty" $top && understudy -q WAIT
   done
   milliseconds understudy -q UNDELETE -r /all$n >>"$folder/undeleted.ours"
   seq -f "UNDELETE /each$n/%.0f" 0 999 | milliseconds understudy -q >>"$folder/undeleted.baseline"
 done
-for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small undeleted; do
+for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small undeleted purged; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

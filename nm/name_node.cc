@@ -323,6 +323,9 @@ Task<Status> NameNode::open_log() {
   raft.database_id = catalogue_->database_id();
   raft.applied_index = catalogue_->applied_index();
   raft.segment_size = options_.log_segment_size;
+  // The log is trimmed by segments, and has to go round within the reserve.
+  if (const uint64_t reserve = reserve_.wanted_bytes())
+    raft.segment_size = std::min(raft.segment_size, std::max<uint64_t>(reserve / 8, 256 << 10));
   raft.snapshot_entries = options_.snapshot_entries;
   RaftNodeHooks hooks;
   hooks.apply = [this](uint64_t index, BytesView command) {
@@ -332,6 +335,7 @@ Task<Status> NameNode::open_log() {
   };
   hooks.make_durable = [this] { return catalogue_->make_durable(); };
   hooks.accepts = [this] { return catalogue_->accepts_changes(); };
+  hooks.unused_bytes = [this] { return catalogue_->unused_bytes(); };
   hooks.fatal = on_fatal;
   hooks.send = [this](const raft::Message& message) { members_->send(message); };
   hooks.fetch = [this](raft::MemberId from) { roles_.spawn(fetch_all(from)); };
@@ -456,6 +460,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(balancer_->run());
   begin_to_watch_events();
   tasks_.spawn(keep_house());
+  tasks_.spawn(catalogue_->keep_checkpointed());
   tasks_.spawn(trash_->run());
   tasks_.spawn(group_->run());
   tasks_.spawn(lead_mover_->run());

@@ -52,6 +52,29 @@ TEST_F(FullNameNodes, TheReserveIsNotUsedUpByTheCataloguesCommits) {
   EXPECT_EQ(delete_slowly(1000), "");
 }
 
+TEST_F(FullNameNodes, AfterAnImportTheReserveIsStillForDeletionsAndFailovers) {
+  begin({}, 4, 1);
+  for (int i = 0; i < 8000; ++i)
+    world_.host("alice").disk.put("/many/" + std::string(240, 'n') + std::to_string(i), "x");
+  for (const char* line : {"PUT -r /many /many", "WAIT"}) perform(line);
+  world_.run_for(5s);
+  fill({"nm"});
+  perform("DELETEFOLDER -r /many");
+  EXPECT_THAT(perform("PURGE -a"), HasSubstr("nothing that was deleted comes back"));
+  expect_failover();
+}
+
+TEST_F(FullNameNodes, APurgeThatCannotBeNotedSaysSo) {
+  begin({}, 0, 10);
+  perform("DELETE /t/1");
+  fill({"nm"});
+  EXPECT_THAT(says("STATUS"), HasSubstr("DISK FULL"));
+  EXPECT_THAT(says("PURGE -a"), HasSubstr("NO_SPACE: a name node's disk is too full to note a purge"));
+  world_.host("nm").disk.set_quota(std::nullopt);
+  world_.run_for(2s);
+  EXPECT_THAT(perform("PURGE -a"), HasSubstr("nothing that was deleted comes back"));
+}
+
 TEST_F(FullNameNodes, SyncStillDeletes) {
   begin({}, 16, 300);
   for (int i = 1; i <= 300; ++i) ASSERT_TRUE(world_.host("alice").disk.remove("/in/" + std::to_string(i)));

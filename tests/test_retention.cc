@@ -170,8 +170,8 @@ TEST(Compaction, AFullDiskTakesScatteredDeletionsToo) {
 
 TEST(Scarcity, TheLessIsLeftTheMoreIsSpared) {
   constexpr uint64_t kReserve = 64 << 20;
-  const auto with = [](uint64_t free_mib, uint64_t held) {
-    return scarcity_of({free_mib << 20, held, kReserve, held < kReserve});
+  const auto with = [](uint64_t free_mib, uint64_t held, uint64_t unpurged = 100'000) {
+    return scarcity_of({free_mib << 20, held, kReserve, held < kReserve, unpurged});
   };
   EXPECT_EQ(with(32, kReserve).index_step, 0U);
   EXPECT_GT(with(31, kReserve).index_step, 0U);
@@ -179,7 +179,8 @@ TEST(Scarcity, TheLessIsLeftTheMoreIsSpared) {
   EXPECT_EQ(with(7, kReserve).for_each_purge, 2ms);
   EXPECT_EQ(with(0, kReserve / 2).deletable_bytes_min, 0U);
   EXPECT_EQ(with(0, kReserve / 2 - 1).deletable_bytes_min, 64U << 10);
-  EXPECT_EQ(scarcity_of({.free_bytes = 0}).deletable_bytes_min, 0U) << "without a reserve nothing is kept";
+  EXPECT_EQ(with(0, kReserve / 4, 5000).deletable_bytes_min, 0U) << "these can still be purged";
+  EXPECT_EQ(scarcity_of({.free_bytes = 0, .unpurged_files = 100'000}).deletable_bytes_min, 0U) << "without a reserve nothing is kept";
 }
 
 TEST(Compaction, SmallNeighboursBecomeOne) {

@@ -101,42 +101,46 @@ TEST_F(SmallDisks, PurgingManySmallFilesMakesRoomOnAFullDisk) {
 
 class LastOfTheReserve : public SmallDisks {
  protected:
+  static constexpr int kFiles = 5000;
   // Somebody else takes what `half` gives back, until less than half of its reserve is left.
-  void drain(const char* half, const std::vector<std::string>& name_node) {
-    start({"--segment-size", "1048576", "--reserve", "16777216"}, name_node);
-    put_file("/small", 1000);
-    put_file("/big", 40 * kMiB);
-    perform("WAIT");
+  void drain(const char* half, const std::vector<std::string>& name_node = {}) {
+    start({"--segment-size", "262144", "--reserve", "50331648"}, name_node);
+    SimDisk& local = world_.host("alice").disk;
+    for (int n = 0; n < kFiles; ++n) local.put("/in/" + std::to_string(n), some_bytes(n, 2000));
+    world_.run_for(5s);
+    for (const char* line : {"SYNC /in /t", "WAIT"}) perform(line);
     DiskReserve* reserve = world_.find_process(half)->env().disk.reserve();
-    while (reserve->held_bytes() > 7 * kMiB) ASSERT_TRUE(reserve->draw(1));
+    while (reserve->held_bytes() > 14 * kMiB) ASSERT_TRUE(reserve->draw(1));
     world_.host(half).disk.leave_free(0);
     world_.run_for(3s);
+    Disk& files = cluster_.client("alice").env().disk;
+    for (int n = 1; n < kFiles; ++n) ASSERT_TRUE(files.remove("/in/" + std::to_string(n)));
   }
 };
 
-TEST_F(LastOfTheReserve, IsKeptForWhatGivesSpaceBack) {
-  drain("ss1", {});
-  EXPECT_TRUE(output_of("DELETE /small").contains("delete a big file or a whole folder first"));
-  for (const char* line : {"DELETE /big", "PURGE -a"}) perform(line);
+TEST_F(LastOfTheReserve, IsKeptForPurgingWhatIsDeleted) {
+  drain("ss1");
+  EXPECT_TRUE(output_of("SYNC --delete /in /t").contains("PURGE, then delete more"));
+  perform("PURGE -a");
   world_.run_for(30s);
-  perform("DELETE /small");
+  perform("SYNC --delete /in /t");
 }
 
-TEST_F(LastOfTheReserve, TakesADeletionThatNeedsNoPurge) {
+TEST_F(LastOfTheReserve, TakesDeletionsThatNeedNoPurge) {
   drain("ss1", {"--retain-deleted", "0s"});
-  perform("DELETE /small");
+  perform("SYNC --delete /in /t");
 }
 
-TEST_F(LastOfTheReserve, OfABackupTakesADeletionWithItsPurge) {
-  drain("ss1_backup", {});
-  perform("DELETE /small");
+TEST_F(LastOfTheReserve, OfABackupTakesAFewDeletionsAndManyWithTheirPurge) {
+  drain("ss1_backup");
+  for (const char* line : {"DELETE /t/1", "WAIT 5s", "SYNC --delete /in /t"}) perform(line);
   EXPECT_TRUE(output_of("WAIT 5s").contains("no disk space left"));
-  for (const char* line : {"PURGE -a", "WAIT 5s"}) perform(line);
+  for (const char* line : {"PURGE -a", "WAIT 30s"}) perform(line);
 }
 
-TEST_F(LastOfTheReserve, OfABackupTakesADeletionThatHasExpired) {
+TEST_F(LastOfTheReserve, OfABackupTakesDeletionsThatHaveExpired) {
   drain("ss1_backup", {"--retain-deleted", "1m"});
-  perform("DELETE /small");
+  perform("SYNC --delete /in /t");
   world_.run_for(65min);
   perform("WAIT 5s");
 }

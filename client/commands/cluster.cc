@@ -280,8 +280,9 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     // Of one that has not answered since this one leads nothing is known.
     if (node.raft_index() > 0) line += fmt::format(", log index {}", node.raft_index());
     if (node.silent_ms() < 0 || node.silent_ms() > 2000) line += ", away";
-    line += reserve_words(node.reserve_bytes(), node.reserve_wanted_bytes(), node.disk_free_bytes());
-    if (node.disk_low() && !node.leader()) line += "; DISK FULL, make room";
+    const std::string reserve = reserve_words(node.reserve_bytes(), node.reserve_wanted_bytes(), node.disk_free_bytes());
+    line += reserve;
+    if (node.disk_low() && (!node.leader() || reserve.empty())) line += "; DISK FULL, make room";
     if (status.name_nodes_size() == 1) line += "; alone: a single point of failure";
     if (status.name_nodes_size() == 2 && node.leader()) line += "; of two, each is a point of failure: add a third";
     shell->out.line(line);

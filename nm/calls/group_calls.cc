@@ -295,6 +295,7 @@ wire::ListNameNodesReply GroupCalls::list(const wire::ListNameNodesRequest&) {
   const Instant now = env_.clock.now();
   reply.set_term(raft_->term());
   reply.set_led_ms(whole_ms(now - leads_since_));
+  raft_->look_at_space();
   for (const auto& progress : raft_->raft().progress()) {
     const NameNodeMember member = name_node_member(progress.member);
     const bool self = member.id == facts_.self.id;

@@ -27,6 +27,7 @@ constexpr uint64_t kOwedMax = 4 * kFilesAtOnce;
 constexpr Duration kInStepWithin = 1s;
 constexpr Duration kStuckTriedAgain = 10s;
 constexpr Duration kLookForRoom = 100ms;
+constexpr Duration kRoomAwaited = 1s;  // A checkpoint may make some.
 
 }  // namespace
 
@@ -47,9 +48,17 @@ Task<void> TrashCalls::run() {
     if (!more) empty_.notify_all();
     const bool hurry = (owed > 0 || now < hurry_until_) && !in_vain_;
     const Duration others = (now - began) * (hurry ? 0 : kLeftToOthers);
-    const Duration pause = more ? std::clamp<Duration>(others, 1ms, 5s) : kTrashLookedAtEvery;
+    const Duration pause =
+        more && !no_room_since_ ? std::clamp<Duration>(others, 1ms, 5s) : kTrashLookedAtEvery;
     co_await wait_until(env_, {&forgotten_}, now + pause);
   }
+}
+
+void TrashCalls::note_room(const Result<wire::CommandOutcome>& outcome) {
+  if (outcome) no_room_since_.reset();
+  if (outcome || outcome.error().code != Code::kNoSpace) return;
+  no_room_since_ = no_room_since_.value_or(env_.clock.now());
+  no_room_at_ = env_.clock.now();
 }
 
 Task<void> TrashCalls::keep_in_step() {
@@ -63,7 +72,9 @@ Task<void> TrashCalls::keep_in_step() {
 Task<Status> TrashCalls::forget_folders(std::vector<FileId> folders) {
   wire::Command command;
   for (FileId folder : folders) command.mutable_forget_folders()->add_object_ids(number(folder));
-  CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(command)));
+  const auto forgotten = co_await proposer_->propose(std::move(command));
+  note_room(forgotten);
+  CO_RETURN_IF_ERROR(forgotten);
   forgotten_.notify_all();
   co_return Status{};
 }
@@ -116,6 +127,7 @@ Task<void> TrashCalls::empty(Catalogue::Trash trash, uint64_t* gone) {
   if (names.purge_nodes().object_ids_size() > 0) {
     names.mutable_purge_nodes()->set_removed_folder(number(trash.folder));
     auto purged = co_await proposer_->propose(std::move(names));
+    note_room(purged);
     if (purged) *gone += purged->count();
     failover_->wake_workers();
   }
@@ -159,7 +171,12 @@ Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool pu
       *ended->add_files() = std::move(file);
     }
     // Refused: another primary acts by now, and is asked the next time.
-    if (!removed.empty() && co_await proposer_->propose(std::move(done))) {
+    if (!removed.empty()) {
+      const auto noted = co_await proposer_->propose(std::move(done));
+      note_room(noted);
+      if (!noted) size = {};
+    }
+    if (size.files > 0) {
       gone.size.files += size.files;
       gone.size.bytes += size.bytes;
       failover_->wake_workers();
@@ -217,6 +234,11 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
   // A pair may have an acting primary again in a moment.
   const uint64_t waiting = going.files + going.folders + unreachable.size();
   reply.set_left(reply.left() + waiting);
+  const bool stays_full = no_room_since_ && no_room_at_ >= *no_room_since_ + kRoomAwaited &&
+                          env_.clock.now() < no_room_at_ + kRoomAwaited;
+  if (reply.left() > 0 && stays_full)
+    co_return fail(Code::kNoSpace,
+                   "a name node's disk is too full to note a purge; make room there, and PURGE again");
   if (waiting > 0 && reply.files() == 0) {
     co_await wait_until(env_, {&empty_}, env_.clock.now() + kLookForRoom);
   }

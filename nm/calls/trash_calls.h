@@ -45,6 +45,7 @@ class TrashCalls {
     TreeSize size;
     std::set<std::string> unreachable;  // Pairs that have no acting primary, or whose one left some.
   };
+  void note_room(const Result<wire::CommandOutcome>& outcome);
   // purged: they do not come back. `folder`: the removed one that they were in.
   Task<Gone> delete_files(std::vector<Node> files, bool purged, FileId folder);
   bool still_deleted(const Node& file);  // And has not been back since.
@@ -69,6 +70,9 @@ class TrashCalls {
   Notifier forgotten_{env_.executor};  // There is something to empty.
   Notifier emptied_{env_.executor};    // Some of it.
   Notifier empty_{env_.executor};
+  // The log has refused everything for lack of space, from then until then.
+  std::optional<Instant> no_room_since_;
+  Instant no_room_at_{};
 };
 
 }  // namespace understudy

@@ -1,4 +1,4 @@
-// Opening, applying and committing. Commands: the other files of this folder, as catalogue.h lists them.
+// Opening, applying and committing; write_ahead.cc makes it durable. Commands: the other files of this folder, as catalogue.h lists them.
 #include "nm/catalogue/catalogue.h"
 
 #include <fmt/format.h>
@@ -7,7 +7,6 @@
 #include <iterator>
 
 #include "common/base/log.h"
-#include "common/env/aside.h"
 #include "common/env/space_reserve.h"
 #include "common/env/env_util.h"
 #include "nm/catalogue/change.h"
@@ -24,7 +23,6 @@ constexpr Duration kCommitEvery = milliseconds(200);
 constexpr size_t kBusyCommandBytes = 4 << 10;
 constexpr Duration kBusyCommitEvery = milliseconds(3000);
 constexpr Duration kRetryEvery = milliseconds(1000);
-constexpr Duration kQuickSync = milliseconds(50);
 constexpr int64_t kAnswersKeptUs = int64_t{3600} * 1'000'000;
 constexpr uint64_t kPruneEvery = 512;
 constexpr uint64_t kIdsInRun = 128;  // Part of what a command means: it never changes.
@@ -241,7 +239,7 @@ void Catalogue::schedule_commit(Duration after) {
   if (commit_timer_ || broken_) return;
   commit_timer_ = env_.clock.schedule(env_.clock.now() + after, [this, before = applied_bytes_] {
     commit_timer_.reset();
-    const bool busy = applied_bytes_ >= before + kBusyCommandBytes && !out_of_space_ &&
+    const bool busy = applied_bytes_ >= before + kBusyCommandBytes && !out_of_space_ && !short_of_room_ &&
                       env_.clock.now() < uncommitted_since_ + kBusyCommitEvery;
     if (checkpointing_ || busy) return schedule_commit(kCommitEvery);
     (void)commit();  // Its failures are kept in broken_ and out_of_space_.
@@ -251,7 +249,11 @@ void Catalogue::schedule_commit(Duration after) {
 Status Catalogue::commit() {
   if (broken_) return fail(Code::kInternal, "the catalogue failed");
   auto committed = commit_once();
-  while (draw_reserve_after(env_.disk, committed)) {
+  // Each attempt applies all commands again, so each gets twice as much.
+  for (int steps = 1; !committed; steps *= 2) {
+    int drawn = 0;
+    while (drawn < steps && room().may_draw() && draw_reserve_after(env_.disk, committed)) ++drawn;
+    if (drawn == 0) break;
     if (committed = replay_uncommitted(); committed) committed = commit_once();
   }
   if (committed) {
@@ -278,6 +280,8 @@ Status Catalogue::commit_once() {
   if (store_->error()) return std::unexpected(*store_->error());
   RETURN_IF_ERROR(store_->commit());
   uncommitted_.clear();
+  ++commits_;
+  committed_.notify_all();
   return {};
 }
 
@@ -297,33 +301,6 @@ Status Catalogue::replay_uncommitted() {
 Status Catalogue::accepts_changes() const {
   if (!out_of_space_) return {};
   return fail(Code::kNoSpace, "the name node's disk is full; free some space and try again");
-}
-
-Task<Status> Catalogue::make_durable() {
-  struct Flag {
-    bool& flag;
-    ~Flag() { flag = false; }
-  };
-  CO_RETURN_IF_ERROR(commit());
-  bool slow = false;
-  for (int round = 0; round < 2; ++round) {
-    checkpointing_ = true;
-    Flag until_done{checkpointing_};
-    const Instant began = env_.clock.now();
-    auto checkpointed = co_await store_->db().checkpoint(env_);
-    while (draw_reserve_after(env_.disk, checkpointed)) checkpointed = co_await store_->db().checkpoint(env_);
-    CO_RETURN_IF_ERROR(checkpointed);
-    slow = env_.clock.now() - began > kQuickSync;
-    CO_RETURN_IF_ERROR(commit());
-  }
-  // Little is left by now; with nothing left at all the write-ahead log starts over. While the disk is
-  // slow it grows instead: what is to be durable is, and nobody is to stand behind a sync.
-  auto write_ahead = env_.disk.info(store_->db().path() + "-wal");
-  const DiskReserve* reserve = env_.disk.reserve();
-  const uint64_t size_max = reserve != nullptr && reserve->drawn() ? reserve->held_bytes() / 4 : kWriteAheadMax;
-  const bool long_enough = write_ahead && write_ahead->size_bytes > size_max;
-  if (!slow || long_enough) CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
-  co_return co_await sync_folder_aside(env_, folder_of(store_->db().path()));
 }
 
 }  // namespace understudy

@@ -28,6 +28,7 @@
 #include "common/env/task.h"
 #include "common/base/folder_cache.h"
 #include "nm/catalogue/store.h"
+#include "nm/core/catalogue_room.h"
 #include "nm/core/raft/message.h"
 #include "nm/catalogue/types.h"
 #include "nm/catalogue/people_store.h"
@@ -134,6 +135,10 @@ class Catalogue {
   const std::string& database_id() const { return store_->database_id(); }
   // Everything applied before the call is in the synced database when it ends OK.
   Task<Status> make_durable();
+  // Until it is destroyed: that is also done when the room on the disk calls for it.
+  Task<void> keep_checkpointed();
+  // Of its file: new rows go there first.
+  uint64_t unused_bytes() { return bytes_of_pages("PRAGMA freelist_count"); }
   // NO_SPACE while a commit waits for space.
   Status accepts_changes() const;
   // Commits what is applied (not synced: make_durable() does that).
@@ -465,6 +470,8 @@ class Catalogue {
   };
 
   Catalogue(Env& env, std::unique_ptr<CatalogueStore> store, Fatal fatal);
+  CatalogueRoom room();
+  uint64_t bytes_of_pages(std::string_view pragma);
 
   template <class T>
   T answered(T value) {
@@ -629,7 +636,11 @@ class Catalogue {
   Notifier applied_;
   bool broken_ = false;
   bool out_of_space_ = false;
+  bool short_of_room_ = false;
   bool checkpointing_ = false;
+  Semaphore one_checkpoint_{env_.executor, 1};
+  uint64_t commits_ = 0;
+  Notifier committed_{env_.executor};
   // Applied, not committed yet: index and command.
   std::deque<std::pair<uint64_t, Bytes>> uncommitted_;
   Instant uncommitted_since_{};

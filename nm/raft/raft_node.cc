@@ -139,7 +139,7 @@ Task<Result<Applied>> RaftNode::propose(Bytes command, Reserve reserve) {
   if (closing_ || failed_) co_return is_stopping();
   if (command.size() > kCommandSizeMax) co_return fail(Code::kInvalid, "a command has at most 16 MiB");
   if (!is_leader()) co_return fail(Code::kUnavailable, "this name node is not the leader");
-  if (hooks_.accepts) CO_RETURN_IF_ERROR(hooks_.accepts());
+  if (hooks_.accepts && reserve != Reserve::kAll) CO_RETURN_IF_ERROR(hooks_.accepts());
   CO_RETURN_IF_ERROR(check_space(reserve));
   while (waiting_bytes_ > kWaitingBytesMax) {
     auto changed = work_.wait();
@@ -181,6 +181,8 @@ Status RaftNode::check_space(Reserve use) {
     if (reserve) kept = std::min(kept, reserve->wanted_bytes() / 4);
     if (reserve) left += reserve->held_bytes();
   }
+  if (use == Reserve::kNone && left < kept && hooks_.unused_bytes)
+    left += std::min(kept / 2, hooks_.unused_bytes());
   const bool drawn = use == Reserve::kNone && reserve && reserve->drawn();
   if (left >= kept && !drawn) return {};
   return disk_is_full();

@@ -51,8 +51,10 @@ struct RaftNodeHooks {
   std::function<Bytes(uint64_t index, BytesView command)> apply;
   // Everything applied so far is durable in the database when it ends.
   std::function<Task<Status>()> make_durable;
-  // Asked before a proposal is taken; its error refuses it.
+  // Asked before a proposal is taken, unless that may go to the last byte; its error refuses it.
   std::function<Status()> accepts;
+  // Free space inside the database. It makes up for half of free_bytes_min at most.
+  std::function<uint64_t()> unused_bytes;
   // The process must end. May return (in the simulator); nothing is acknowledged after it.
   std::function<void(Error)> fatal;
   // ---- Of a group of several.
@@ -106,6 +108,8 @@ class RaftNode {
   // That member has applied other entries than this one, and is not listened to.
   bool has_forked(raft::MemberId member) const { return forks_.contains(member); }
   const raft::Raft& raft() const { return *raft_; }
+  // So that raft() knows of it. Alone in its group it looks by itself only when something is proposed.
+  void look_at_space();
 
   // ---- Of a group of several.
   void received(raft::Message message);
@@ -160,7 +164,6 @@ class RaftNode {
   Task<Status> open();
   Status check_belongs(uint64_t snapshot_index, uint64_t last_index) const;
   Status check_space(Reserve reserve);
-  void look_at_space();
   Task<void> take_proposals();
   Task<Status> until_committed(raft::Place place);
   // Carries out what the core wants behind an event.

@@ -301,6 +301,8 @@ Task<void> ReplicationWorker::commit_done() {
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) log_warning("jobs of " + target_ + " not ended: " + outcome.error().to_string());
   finished_.notify_all();
+  // They will be carried again.
+  if (!outcome && outcome.error().code == Code::kNoSpace) co_await sleep_for(env_, std::chrono::seconds(1));
 }
 
 Task<void> ReplicationWorker::pace(uint64_t bytes) {

@@ -10,6 +10,7 @@ namespace {
 constexpr uint64_t kWriteAheadLeast = 2 << 20, kWriteAheadMost = 6 << 20;
 constexpr uint64_t kWriteAheadShare = 8;       // Of the reserve.
 constexpr uint64_t kPagesOfRecord = 12 << 10;  // That one record changes in a large index, in bytes.
+constexpr uint64_t kKeptForAPurge = 1 << 10;
 constexpr uint64_t kWorthATombstone = 64 << 10;
 constexpr Duration kForEachPurge = std::chrono::milliseconds(2);
 
@@ -23,7 +24,9 @@ Scarcity scarcity_of(const DiskLeft& left) {
   if (left.free_bytes >= kContentLeavesFree / 2 && !left.reserve_drawn) return scarcity;
   scarcity.write_ahead_bytes = write_ahead;
   scarcity.for_each_purge = kForEachPurge;
-  if (left.free_bytes + left.reserve_held_bytes < left.reserve_wanted_bytes / 2)
+  const uint64_t room = left.free_bytes + left.reserve_held_bytes;
+  const uint64_t for_the_index = std::min(kLogLeavesFree, left.reserve_wanted_bytes / 4);
+  if (room < left.reserve_wanted_bytes / 2 && left.unpurged_files * kKeptForAPurge + for_the_index > room)
     scarcity.deletable_bytes_min = kWorthATombstone;
   return scarcity;
 }

@@ -11,11 +11,15 @@
 
 namespace understudy {
 
+// The log leaves so much of the disk to the index, or a quarter of the reserve if that is less.
+inline constexpr uint64_t kLogLeavesFree = 8 << 20;
+
 struct DiskLeft {
   uint64_t free_bytes = UINT64_MAX;
   uint64_t reserve_held_bytes = 0;
   uint64_t reserve_wanted_bytes = 0;
   bool reserve_drawn = false;
+  uint64_t unpurged_files = 0;  // Deleted since the disk has been short of room.
 };
 
 struct Scarcity {
@@ -24,7 +28,8 @@ struct Scarcity {
   size_t index_step = 0;
   std::optional<uint64_t> write_ahead_bytes;  // What it has beyond is given back.
   Duration for_each_purge{};                  // So that compaction keeps up.
-  // A smaller file is not deleted, unless it is purged: the rest of the reserve is for what gives space back.
+  // A smaller file is not deleted, unless it is purged: the rest of the reserve is for purging those that
+  // are.
   uint64_t deletable_bytes_min = 0;
 };
 

@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "ss/core/compaction.h"
+#include "ss/core/purge.h"
 #include "ss/core/retention.h"
 #include "ss/store/folder.h"
 
@@ -24,8 +25,6 @@ constexpr size_t kUncommittedBusy = 50;
 constexpr Duration kBusyCommitEvery = 3s;
 constexpr size_t kUncommittedMax = 8000;
 constexpr Duration kQuickSync = 50ms;
-// The log leaves so much of the disk to the index.
-constexpr uint64_t kReserveBytes = 8 << 20;
 constexpr size_t kSpaceAskedEvery = 32;  // Records.
 // So much of their time purges may take at once, and in such steps they wait, to share their syncs.
 constexpr Duration kPurgesAtOnce = 1s, kPurgesTogether = 100ms;
@@ -97,7 +96,7 @@ Status StoreCore::open_index() {
 
 Task<Status> StoreCore::open_log() {
   SegmentLogOptions options{options_.folder + "/segments", store_id_};
-  options.free_bytes_min = kReserveBytes;
+  options.free_bytes_min = kLogLeavesFree;
   CO_ASSIGN_OR_RETURN(auto disk, env_.disk.space(options_.folder));
   options.segment_size = segment_size_ =
       options_.segment_size ? options_.segment_size : segment_size_for(disk.total_bytes);
@@ -191,7 +190,8 @@ Scarcity StoreCore::scarcity() {
   return scarcity_of({.free_bytes = space_ ? space_->free_bytes : UINT64_MAX,
                       .reserve_held_bytes = reserve_.held_bytes(),
                       .reserve_wanted_bytes = reserve_.wanted_bytes(),
-                      .reserve_drawn = reserve_.drawn()});
+                      .reserve_drawn = reserve_.drawn(),
+                      .unpurged_files = unpurged_files_});
 }
 
 Task<void> StoreCore::turn_to_purge(size_t files) {
@@ -202,14 +202,27 @@ Task<void> StoreCore::turn_to_purge(size_t files) {
   co_await sleep_for(env_, ((purges_until_ - now) / kPurgesTogether + 1) * kPurgesTogether);
 }
 
+void StoreCore::count_deletion(int64_t deleted_us) {
+  if (scarcity().index_step == 0) {
+    unpurged_files_ = 0;
+  } else if (deleted_us != kPurgedUs) {
+    ++unpurged_files_;
+    last_deleted_us_ = deleted_us;
+  } else if (unpurged_files_ > 0) {
+    --unpurged_files_;
+  }
+}
+
 Status StoreCore::has_room_to_delete(const Head& head, int64_t deleted_us) {
   const uint64_t size_bytes = head.loaded ? head.loaded->record().size_bytes() : head.size_bytes;
   if (!head.version || head.deleted || size_bytes >= scarcity().deletable_bytes_min) return {};
-  // It gives space back by itself, and no PURGE will follow.
-  if (is_expired(deleted_us, {.retention = retention_, .now_us = wall_us()})) return {};
-  return fail(Code::kNoSpace, options_.folder +
-                                  ": the rest of its reserve is for what gives space back; PURGE what is "
-                                  "deleted, or delete a big file or a whole folder first");
+  // What has expired gives space back by itself, and no PURGE will follow.
+  const RetentionFacts facts{.retention = retention_, .now_us = wall_us()};
+  if (is_expired(last_deleted_us_, facts)) unpurged_files_ = 0;
+  if (unpurged_files_ == 0 || is_expired(deleted_us, facts)) return {};
+  return fail(
+      Code::kNoSpace,
+      options_.folder + ": the rest of its reserve is for purging what is deleted; PURGE, then delete more");
 }
 
 Status StoreCore::has_room() {
@@ -239,8 +252,9 @@ void StoreCore::feed_index(IndexRecord record) {
     index_->cover(record.end);
   } else if (auto fed = index_->apply(record); !fed) {
     broken(fed.error());
-  } else if (auto* version = std::get_if<VersionRow>(&record.row); version && version_fed) {
-    version_fed(*version);
+  } else if (auto* version = std::get_if<VersionRow>(&record.row); version) {
+    if (version->deleted()) count_deletion(version->time_us);
+    if (version_fed) version_fed(*version);
   }
   if (index_->uncommitted() >= kUncommittedMax && !index_full_) (void)commit_index();
   if (index_->uncommitted() % kSpaceAskedEvery == 0) spare_the_disk();

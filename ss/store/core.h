@@ -183,6 +183,7 @@ class StoreCore {
   void look_at_space();
   Scarcity scarcity();
   void spare_the_disk();
+  void count_deletion(int64_t deleted_us);
   void feed_index(IndexRecord record);
   void append_ended(FileId file);
   void version_done(const StoredVersionRef& version, const Status& status);
@@ -218,6 +219,8 @@ class StoreCore {
   Instant space_known_until_{};
   Instant purges_until_{};
   Retention retention_;
+  uint64_t unpurged_files_ = 0;  // As in DiskLeft.
+  int64_t last_deleted_us_ = 0;  // Of those.
   std::optional<DiskSpace> space_;
   Partner* partner_ = nullptr;
   std::unique_ptr<SegmentLog> log_;  // Goes before what its callbacks touch.
