@@ -166,6 +166,7 @@ Task<Status> NameNode::run() {
     tasks_.spawn(accept());
     roles_.spawn(keep_role());
     roles_.spawn(ask_until_member());
+    roles_.spawn(catalogue_->keep_checkpointed());
     if (authority_) roles_.spawn(keep_authority());
     roles_.spawn(keep_levels());
     roles_.spawn(let_go_of_hints());
@@ -460,7 +461,6 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(balancer_->run());
   begin_to_watch_events();
   tasks_.spawn(keep_house());
-  tasks_.spawn(catalogue_->keep_checkpointed());
   tasks_.spawn(trash_->run());
   tasks_.spawn(group_->run());
   tasks_.spawn(lead_mover_->run());

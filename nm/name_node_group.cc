@@ -82,17 +82,21 @@ Task<Status> NameNode::join(bool again) {
   co_return Status{};
 }
 
-// Raft tells of a removal only to one whose own log says that it is a member.
+// Raft tells of a removal only to one whose own log says that it is a member, and who knows another one that
+// still is. One that has just joined may know few.
 Task<void> NameNode::ask_until_member() {
-  auto in_own_log = [this] { return raft::find(raft_->raft().membership(), me_.id) != nullptr; };
+  auto is_told = [this] {
+    const raft::Member* me = raft::find(raft_->raft().membership(), me_.id);
+    return me != nullptr && (me->role != raft::Role::kStandby || raft_->raft().leader() != raft::kNobody);
+  };
   auto learn = [this](const Address& address) {
     if (!address.empty() && std::ranges::count(heard_of_, address) == 0) heard_of_.push_back(address);
   };
   std::ranges::for_each(options_.join, learn);
-  while (!in_own_log()) {
+  while (!is_told()) {
     auto pause = sleep_for(env_, kAskIfMemberEvery);
     co_await pause;
-    if (in_own_log()) break;
+    if (is_told()) break;
     std::ranges::for_each(name_node_members(raft_->raft().membership()), learn, &NameNodeMember::address);
     auto asking = was_taken_out(env_, me_, &heard_of_);
     if (co_await asking) co_return co_await end_as_member("it was taken out");

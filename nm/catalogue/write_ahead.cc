@@ -68,6 +68,8 @@ Task<Status> Catalogue::make_durable() {
   co_await one_checkpoint_.acquire(1);
   const SemaphoreTurn turn(&one_checkpoint_);
   CO_RETURN_IF_ERROR(commit());
+  if (!room().checkpoint_may_fit())
+    co_return fail(Code::kNoSpace, "the disk has no room for the catalogue's new pages");
   bool slow = false;
   for (int round = 0; round < 2; ++round) {
     checkpointing_ = true;

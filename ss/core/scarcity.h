@@ -19,7 +19,7 @@ struct DiskLeft {
   uint64_t reserve_held_bytes = 0;
   uint64_t reserve_wanted_bytes = 0;
   bool reserve_drawn = false;
-  uint64_t unpurged_files = 0;  // Deleted since the disk has been short of room.
+  uint64_t unpurged_files = 0;  // Deleted since it last had room for content, or was started.
 };
 
 struct Scarcity {

@@ -203,11 +203,9 @@ Task<void> StoreCore::turn_to_purge(size_t files) {
 }
 
 void StoreCore::count_deletion(int64_t deleted_us) {
-  if (scarcity().index_step == 0) {
-    unpurged_files_ = 0;
-  } else if (deleted_us != kPurgedUs) {
+  if (deleted_us != kPurgedUs) {
     ++unpurged_files_;
-    last_deleted_us_ = deleted_us;
+    last_deleted_us_ = std::max(last_deleted_us_, deleted_us);
   } else if (unpurged_files_ > 0) {
     --unpurged_files_;
   }
@@ -279,6 +277,8 @@ Status StoreCore::commit_index() {
 void StoreCore::spare_the_disk() {
   if (failure_ || index_full_) return;
   const Scarcity scarce = scarcity();
+  // With room for content they can be brought back, too.
+  if (has_room()) unpurged_files_ = 0;
   index_->limit_write_ahead(scarce.write_ahead_bytes.value_or(kWriteAheadMax));
   if (scarce.index_step == 0 ||
       index_->records_since_checkpoint() + index_->uncommitted() < scarce.index_step)
