@@ -53,12 +53,13 @@ TEST_F(FullNameNodes, TheReserveIsNotUsedUpByTheCataloguesCommits) {
 }
 
 TEST_F(FullNameNodes, AfterAnImportTheReserveIsStillForDeletionsAndFailovers) {
-  begin({"nm2", "nm3"}, 4, 1);
+  begin({"nm2", "nm3"}, 4, 300);
   for (int i = 0; i < 8000; ++i)
     world_.host("alice").disk.put("/many/" + std::string(240, 'n') + std::to_string(i), "x");
   for (const char* line : {"PUT -r /many /many", "WAIT"}) perform(line);
   world_.run_for(5s);
   fill({"nm", "nm2", "nm3"});
+  EXPECT_EQ(delete_slowly(300), "");
   perform("DELETEFOLDER -r /many");
   EXPECT_THAT(perform("PURGE -a"), HasSubstr("nothing that was deleted comes back"));
   expect_failover();
