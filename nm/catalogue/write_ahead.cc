@@ -42,7 +42,7 @@ Task<void> Catalogue::keep_checkpointed() {
     const CatalogueRoom now = room();
     short_of_room_ = now.is_short();
     if (now.wants_checkpoint() && !out_of_space_) {
-      if (!short_of_room_) {
+      if (!short_of_room_) {  // An import would only be slowed down.
         const uint64_t before = applied_bytes_;
         co_await sleep_for(env_, kCalmAfter);
         if (applied_bytes_ > before + kCalmCommandBytes) continue;

@@ -23,7 +23,6 @@ struct CatalogueRoom {
     constexpr uint64_t kLeast = 1 << 20, kMost = 8 << 20;
     return reserve_wanted_bytes == 0 ? kMost : std::clamp(reserve_wanted_bytes / 8, kLeast, kMost);
   }
-  // Where there is room it waits until few names come any more.
   bool wants_checkpoint() const {
     return growth_bytes > step_bytes() || (is_short() && write_ahead_bytes > step_bytes());
   }

@@ -276,13 +276,20 @@ Effects PairMonitor::epoch_begun(const std::string& name, bool committed, Instan
   return effects;
 }
 
+// Null: its answer comes too late.
+PairMonitor::Member* PairMonitor::asked_to_serve(const std::string& server, Epoch epoch) {
+  Member* m = member(server);
+  if (m == nullptr) return nullptr;
+  const Pair& pair = pairs_[m->pair];
+  return pair.acting == server && pair.epoch == epoch && pair.serve == Serve::kSending ? m : nullptr;
+}
+
 Effects PairMonitor::served(const std::string& server, Epoch epoch, bool ok, Instant now) {
   observe(now);
   Effects effects;
-  Member* m = member(server);
+  Member* m = asked_to_serve(server, epoch);
   if (m == nullptr) return effects;
   Pair& pair = pairs_[m->pair];
-  if (pair.acting != server || pair.epoch != epoch || pair.serve != Serve::kSending) return effects;
   if (ok && m->alive) {
     pair.serve = Serve::kServing;
     pair.acting_has_no_lease = false;
@@ -299,10 +306,9 @@ Effects PairMonitor::served(const std::string& server, Epoch epoch, bool ok, Ins
 Effects PairMonitor::refused_for_space(const std::string& server, Epoch epoch, Instant now) {
   observe(now);
   Effects effects;
-  Member* m = member(server);
+  Member* m = asked_to_serve(server, epoch);
   if (m == nullptr) return effects;
   Pair& pair = pairs_[m->pair];
-  if (pair.acting != server || pair.epoch != epoch || pair.serve != Serve::kSending) return effects;
   pair.serve = Serve::kNeedsEpoch;
   pair.refused_since = pair.refused_since.value_or(now);
   pair.epoch_at = now + settings_.heartbeat_interval;

@@ -173,6 +173,7 @@ class PairMonitor {
 
   Member* member(const std::string& server);
   const Member* member(const std::string& server) const;
+  Member* asked_to_serve(const std::string& server, Epoch epoch);
   Member* other_than(const Pair& pair, const std::string& server);
   static bool waits_for_upload(const Pair& pair, const Member& acting);
   void evaluate(Pair& pair, Instant now, Effects& effects);

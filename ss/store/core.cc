@@ -198,7 +198,7 @@ Task<void> StoreCore::turn_to_purge(size_t files) {
   const Instant now = env_.clock.now();
   purges_until_ =
       std::max(purges_until_, now - kPurgesAtOnce) + scarcity().for_each_purge * static_cast<int64_t>(files);
-  if (files == 0 || purges_until_ <= now) co_return;
+  if (purges_until_ <= now) co_return;
   co_await sleep_for(env_, ((purges_until_ - now) / kPurgesTogether + 1) * kPurgesTogether);
 }
 
@@ -250,7 +250,7 @@ void StoreCore::feed_index(IndexRecord record) {
     index_->cover(record.end);
   } else if (auto fed = index_->apply(record); !fed) {
     broken(fed.error());
-  } else if (auto* version = std::get_if<VersionRow>(&record.row); version) {
+  } else if (auto* version = std::get_if<VersionRow>(&record.row)) {
     if (version->deleted()) count_deletion(version->time_us);
     if (version_fed) version_fed(*version);
   }
