@@ -165,7 +165,7 @@ Task<Status> NameNode::run() {
     auto ended = ended_.future();
     tasks_.spawn(accept());
     roles_.spawn(keep_role());
-    roles_.spawn(ask_until_member());
+    roles_.spawn(ask_whether_member());
     roles_.spawn(catalogue_->keep_checkpointed());
     if (authority_) roles_.spawn(keep_authority());
     roles_.spawn(keep_levels());

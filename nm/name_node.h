@@ -235,7 +235,7 @@ class NameNode : public Proposer {
 
   // name_node_group.cc
   Task<Status> join(bool again);
-  Task<void> ask_until_member();
+  Task<void> ask_whether_member();
   void end_as_given_up(const std::string& why);
   Task<void> end_as_member(std::string why, std::string more = {});
   Status listen();

@@ -83,22 +83,25 @@ Task<Status> NameNode::join(bool again) {
 }
 
 // Raft tells of a removal only to one whose own log says that it is a member, and who knows another one that
-// still is. One that has just joined may know few.
-Task<void> NameNode::ask_until_member() {
+// still is. One that has just joined may know few, and those of one that was away may all be replaced.
+Task<void> NameNode::ask_whether_member() {
   auto is_told = [this] {
-    const raft::Member* me = raft::find(raft_->raft().membership(), me_.id);
-    return me != nullptr && (me->role != raft::Role::kStandby || raft_->raft().leader() != raft::kNobody);
+    return raft_->raft().leader() != raft::kNobody &&
+           raft::find(raft_->raft().membership(), me_.id) != nullptr;
   };
   auto learn = [this](const Address& address) {
     if (!address.empty() && std::ranges::count(heard_of_, address) == 0) heard_of_.push_back(address);
   };
   std::ranges::for_each(options_.join, learn);
-  while (!is_told()) {
+  for (bool was_told = false;;) {
     auto pause = sleep_for(env_, kAskIfMemberEvery);
     co_await pause;
-    if (is_told()) break;
-    std::ranges::for_each(name_node_members(raft_->raft().membership()), learn, &NameNodeMember::address);
-    auto asking = was_taken_out(env_, me_, &heard_of_);
+    // An election is no reason to ask.
+    if (std::exchange(was_told, is_told()) || was_told) continue;
+    for (const NameNodeMember& member : name_node_members(raft_->raft().membership())) {
+      if (member.id != me_.id) learn(member.address);
+    }
+    auto asking = was_taken_out(env_, me_, raft_->raft().log().last_term(), &heard_of_);
     if (co_await asking) co_return co_await end_as_member("it was taken out");
   }
 }
