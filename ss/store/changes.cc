@@ -160,7 +160,7 @@ Task<Result<VersionInfo>> Changes::submit(Change change, Content content, FileGa
 Task<Result<VersionInfo>> Changes::remove(Change change) {
   change.kind = wire::CHANGE_DELETE;
   const FileId file = change.file;
-  if (purges(change)) co_await core_.turn_to_purge(1);
+  if (purges(change)) co_await core_.room().turn_to_purge(1);
   // The head of a file that is not deleted is not read: that would cost its content, and it may be damaged.
   if (purges(change) && core_.head_of(file).value_or(Head{}).deleted) {
     CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await contents_.load_head(file));

@@ -6,8 +6,6 @@
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "ss/core/compaction.h"
-#include "ss/core/purge.h"
-#include "ss/core/retention.h"
 #include "ss/store/folder.h"
 
 namespace understudy {
@@ -26,9 +24,6 @@ constexpr Duration kBusyCommitEvery = 3s;
 constexpr size_t kUncommittedMax = 8000;
 constexpr Duration kQuickSync = 50ms;
 constexpr size_t kSpaceAskedEvery = 32;  // Records.
-// So much of their time purges may take at once, and in such steps they wait, to share their syncs.
-constexpr Duration kPurgesAtOnce = 1s, kPurgesTogether = 100ms;
-constexpr Duration kSpaceKnownFor = 20ms;
 // The state that says before which position a loss of the first segments was noted.
 constexpr std::string_view kLogBegins = "log_begins";
 
@@ -178,64 +173,14 @@ Status StoreCore::writable() const {
   return {};
 }
 
-void StoreCore::look_at_space() {
-  const Instant now = env_.clock.now();
-  if (now < space_known_until_) return;
-  space_known_until_ = now + kSpaceKnownFor;
-  if (auto space = env_.disk.space(options_.folder)) space_ = *space;
-}
-
-Scarcity StoreCore::scarcity() {
-  look_at_space();
-  return scarcity_of({.free_bytes = space_ ? space_->free_bytes : UINT64_MAX,
-                      .reserve_held_bytes = reserve_.held_bytes(),
-                      .reserve_wanted_bytes = reserve_.wanted_bytes(),
-                      .reserve_drawn = reserve_.drawn(),
-                      .unpurged_files = unpurged_files_});
-}
-
-Task<void> StoreCore::turn_to_purge(size_t files) {
-  const Instant now = env_.clock.now();
-  purges_until_ =
-      std::max(purges_until_, now - kPurgesAtOnce) + scarcity().for_each_purge * static_cast<int64_t>(files);
-  if (purges_until_ <= now) co_return;
-  co_await sleep_for(env_, ((purges_until_ - now) / kPurgesTogether + 1) * kPurgesTogether);
-}
-
-void StoreCore::count_deletion(int64_t deleted_us) {
-  if (deleted_us != kPurgedUs) {
-    ++unpurged_files_;
-    last_deleted_us_ = std::max(last_deleted_us_, deleted_us);
-  } else if (unpurged_files_ > 0) {
-    --unpurged_files_;
-  }
-}
-
 Status StoreCore::has_room_to_delete(const Head& head, int64_t deleted_us) {
-  const uint64_t size_bytes = head.loaded ? head.loaded->record().size_bytes() : head.size_bytes;
-  if (!head.version || head.deleted || size_bytes >= scarcity().deletable_bytes_min) return {};
-  // What has expired gives space back by itself, and no PURGE will follow.
-  const RetentionFacts facts{.retention = retention_, .now_us = wall_us()};
-  if (is_expired(last_deleted_us_, facts)) unpurged_files_ = 0;
-  if (unpurged_files_ == 0 || is_expired(deleted_us, facts)) return {};
-  return fail(
-      Code::kNoSpace,
-      options_.folder + ": the rest of its reserve is for purging what is deleted; PURGE, then delete more");
+  if (!head.version || head.deleted) return {};
+  return room_.for_deletion(head.loaded ? head.loaded->record().size_bytes() : head.size_bytes, deleted_us);
 }
 
 Status StoreCore::has_room() {
   RETURN_IF_ERROR(writable());
-  look_at_space();
-  if (reserve_.drawn()) return fail(Code::kNoSpace, options_.folder + ": " + reserve_.words());
-  if (!space_ || space_->free_bytes >= kContentLeavesFree) return {};
-  return fail(Code::kNoSpace,
-              fmt::format("{}: {} MiB free; the last {} MiB are kept for deletions; make room",
-                          options_.folder, space_->free_bytes >> 20, kContentLeavesFree >> 20));
-}
-
-uint64_t StoreCore::room_bytes() {
-  if (!has_room()) return 0;
-  return space_ ? space_->free_bytes - kContentLeavesFree : UINT64_MAX;
+  return room_.for_content();
 }
 
 void StoreCore::report(wire::Event event) {
@@ -251,7 +196,7 @@ void StoreCore::feed_index(IndexRecord record) {
   } else if (auto fed = index_->apply(record); !fed) {
     broken(fed.error());
   } else if (auto* version = std::get_if<VersionRow>(&record.row)) {
-    if (version->deleted()) count_deletion(version->time_us);
+    if (version->deleted()) room_.count_deletion(version->time_us);
     if (version_fed) version_fed(*version);
   }
   if (index_->uncommitted() >= kUncommittedMax && !index_full_) (void)commit_index();
@@ -276,9 +221,9 @@ Status StoreCore::commit_index() {
 
 void StoreCore::spare_the_disk() {
   if (failure_ || index_full_) return;
-  const Scarcity scarce = scarcity();
+  const Scarcity scarce = room_.scarcity();
   // With room for content they can be brought back, too.
-  if (has_room()) unpurged_files_ = 0;
+  if (has_room()) room_.forget_deletions();
   index_->limit_write_ahead(scarce.write_ahead_bytes.value_or(kWriteAheadMax));
   if (scarce.index_step == 0 ||
       index_->records_since_checkpoint() + index_->uncommitted() < scarce.index_step)
@@ -320,7 +265,7 @@ Task<void> StoreCore::keep_index() {
 
 Task<Status> StoreCore::sync_index() {
   // What came while a worker is at it would be one large commit.
-  if (scarcity().index_step != 0 && !index_->dirty()) co_return sync_index_here();
+  if (room_.scarcity().index_step != 0 && !index_->dirty()) co_return sync_index_here();
   auto synced = co_await index_->checkpoint(env_);
   while (draw_reserve_after(env_.disk, synced)) synced = co_await index_->checkpoint(env_);
   if (!synced && synced.error().code != Code::kNoSpace && synced.error().code != Code::kUnavailable)

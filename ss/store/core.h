@@ -20,9 +20,9 @@
 #include "common/env/space_reserve.h"
 #include "common/env/sync.h"
 #include "common/segment_log/segment_log.h"
-#include "ss/core/scarcity.h"
 #include "ss/index/index_db.h"
 #include "ss/store/chunk_pins.h"
+#include "ss/store/disk_room.h"
 #include "ss/store/file_store.h"
 #include "ss/store/partner.h"
 #include "ss/store/stored_version.h"
@@ -80,6 +80,7 @@ class StoreCore {
   ChunkPins& pins() { return pins_; }
   VersionCache& cache() { return cache_; }
   SpaceReserve& reserve() { return reserve_; }
+  DiskRoom& room() { return room_; }
   AgeClock& ages() { return ages_; }
   uint64_t segment_size() const { return segment_size_; }
   OpeningDamage& damage_at_start() { return damage_at_start_; }
@@ -97,12 +98,9 @@ class StoreCore {
   const Status& files_there() const { return files_there_; }
   // Refuses content sooner: the last of a full disk is for deletions and epochs.
   Status has_room();
-  uint64_t room_bytes();
+  uint64_t room_bytes() { return writable() ? room_.content_bytes() : 0; }
   // For a tombstone of that time on `head` that does not purge it.
   Status has_room_to_delete(const Head& head, int64_t deleted_us);
-  void set_retention(Retention retention) { retention_ = retention; }
-  // Before the tombstones of so many purged files are appended. It waits only where the disk is all but full.
-  Task<void> turn_to_purge(size_t files);
   // Who helps where something is damaged, and hears of it; null: nobody.
   void set_partner(Partner* partner) { partner_ = partner; }
   Partner* partner() const { return partner_; }
@@ -180,10 +178,7 @@ class StoreCore {
   void note_damage(Lsn from, Lsn to);
   Task<Status> checkpoint_index();
   Status sync_index_here();
-  void look_at_space();
-  Scarcity scarcity();
   void spare_the_disk();
-  void count_deletion(int64_t deleted_us);
   void feed_index(IndexRecord record);
   void append_ended(FileId file);
   void version_done(const StoredVersionRef& version, const Status& status);
@@ -193,6 +188,7 @@ class StoreCore {
   FileStoreOptions options_;
   std::unique_ptr<FileLock> lock_;
   SpaceReserve reserve_;
+  DiskRoom room_{env_, options_.folder, &reserve_};
   AgeClock ages_;
   StoreId store_id_;
   bool compresses_ = false;
@@ -216,12 +212,6 @@ class StoreCore {
   std::optional<Error> failure_;
   Status files_there_;
   bool index_full_ = false;
-  Instant space_known_until_{};
-  Instant purges_until_{};
-  Retention retention_;
-  uint64_t unpurged_files_ = 0;  // As in DiskLeft.
-  int64_t last_deleted_us_ = 0;  // Of those.
-  std::optional<DiskSpace> space_;
   Partner* partner_ = nullptr;
   std::unique_ptr<SegmentLog> log_;  // Goes before what its callbacks touch.
 };

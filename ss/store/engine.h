@@ -117,7 +117,7 @@ class StoreEngine final : public FileStore {
   Future<Status> flush() override { return core_.log().flush(); }
 
   void set_retention(Retention retention) override {
-    core_.set_retention(retention);
+    core_.room().set_retention(retention);
     trimmer_.set_retention(retention);
   }
   void set_trim_limits(Lsn replicated, Lsn announced) override { trimmer_.set_limits(replicated, announced); }

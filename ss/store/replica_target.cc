@@ -178,7 +178,7 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
     leaving[item.version().file_id()] = purged ? Leaving::kPurged : Leaving::kDeleted;
     purges += purged;
   }
-  if (purges > 0) co_await core_.turn_to_purge(purges);
+  if (purges > 0) co_await core_.room().turn_to_purge(purges);
   CO_RETURN_IF_ERROR(core_.writable());
   if (Epoch epoch{request.epoch()}; epoch > core_.index().epoch_seen()) {
     auto seen = core_.append_epoch(epoch, /*serving=*/false);

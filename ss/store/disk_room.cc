@@ -1,0 +1,79 @@
+#include "ss/store/disk_room.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+#include "common/base/disk_marks.h"
+#include "ss/core/purge.h"
+#include "ss/core/retention.h"
+
+namespace understudy {
+namespace {
+
+using namespace std::chrono_literals;
+
+// So much of their time purges may take at once, and in such steps they wait, to share their syncs.
+constexpr Duration kPurgesAtOnce = 1s, kPurgesTogether = 100ms;
+constexpr Duration kSpaceKnownFor = 20ms;
+
+}  // namespace
+
+void DiskRoom::look() {
+  const Instant now = env_.clock.now();
+  if (now < known_until_) return;
+  known_until_ = now + kSpaceKnownFor;
+  if (auto space = env_.disk.space(folder_)) space_ = *space;
+}
+
+Scarcity DiskRoom::scarcity() {
+  look();
+  return scarcity_of({.free_bytes = space_ ? space_->free_bytes : UINT64_MAX,
+                      .reserve_held_bytes = reserve_->held_bytes(),
+                      .reserve_wanted_bytes = reserve_->wanted_bytes(),
+                      .reserve_drawn = reserve_->drawn(),
+                      .unpurged_files = unpurged_files_});
+}
+
+Task<void> DiskRoom::turn_to_purge(size_t files) {
+  const Instant now = env_.clock.now();
+  purges_until_ =
+      std::max(purges_until_, now - kPurgesAtOnce) + scarcity().for_each_purge * static_cast<int64_t>(files);
+  if (purges_until_ <= now) co_return;
+  co_await sleep_for(env_, ((purges_until_ - now) / kPurgesTogether + 1) * kPurgesTogether);
+}
+
+void DiskRoom::count_deletion(int64_t deleted_us) {
+  if (deleted_us != kPurgedUs) {
+    ++unpurged_files_;
+    last_deleted_us_ = std::max(last_deleted_us_, deleted_us);
+  } else if (unpurged_files_ > 0) {
+    --unpurged_files_;
+  }
+}
+
+Status DiskRoom::for_deletion(uint64_t size_bytes, int64_t deleted_us) {
+  if (size_bytes >= scarcity().deletable_bytes_min) return {};
+  // What has expired gives space back by itself, and no PURGE will follow.
+  const RetentionFacts facts{.retention = retention_, .now_us = env_.clock.wall().time_since_epoch().count()};
+  if (is_expired(last_deleted_us_, facts)) unpurged_files_ = 0;
+  if (unpurged_files_ == 0 || is_expired(deleted_us, facts)) return {};
+  return fail(Code::kNoSpace,
+              folder_ + ": the rest of its reserve is for purging what is deleted; PURGE, then delete more");
+}
+
+Status DiskRoom::for_content() {
+  look();
+  if (reserve_->drawn()) return fail(Code::kNoSpace, folder_ + ": " + reserve_->words());
+  if (!space_ || space_->free_bytes >= kContentLeavesFree) return {};
+  return fail(Code::kNoSpace,
+              fmt::format("{}: {} MiB free; the last {} MiB are kept for deletions; make room", folder_,
+                          space_->free_bytes >> 20, kContentLeavesFree >> 20));
+}
+
+uint64_t DiskRoom::content_bytes() {
+  if (!for_content()) return 0;
+  return space_ ? space_->free_bytes - kContentLeavesFree : UINT64_MAX;
+}
+
+}  // namespace understudy

@@ -1,0 +1,51 @@
+// How much room a store's disk has, and what may still take of it: content, deletions and purges. What the
+// figures mean is decided in ss/core/scarcity.h.
+#pragma once
+
+#include <optional>
+#include <string>
+
+#include "common/base/retention.h"
+#include "common/env/env.h"
+#include "common/env/space_reserve.h"
+#include "common/env/task.h"
+#include "ss/core/scarcity.h"
+
+namespace understudy {
+
+class DiskRoom {
+ public:
+  // The reserve outlives it.
+  DiskRoom(Env& env, std::string folder, SpaceReserve* reserve)
+      : env_(env), folder_(std::move(folder)), reserve_(reserve) {}
+
+  Scarcity scarcity();
+  // The last of a full disk is for deletions and epochs.
+  Status for_content();
+  uint64_t content_bytes();
+  // For a tombstone of that time that does not purge a file of that size.
+  Status for_deletion(uint64_t size_bytes, int64_t deleted_us);
+  // Before the tombstones of so many purged files are appended. It waits only where the disk is all but full.
+  Task<void> turn_to_purge(size_t files);
+
+  void set_retention(Retention retention) { retention_ = retention; }
+  // With each tombstone that is durable.
+  void count_deletion(int64_t deleted_us);
+  // No room is needed to purge what was deleted so far.
+  void forget_deletions() { unpurged_files_ = 0; }
+
+ private:
+  void look();
+
+  Env& env_;
+  const std::string folder_;
+  SpaceReserve* reserve_;
+  std::optional<DiskSpace> space_;
+  Instant known_until_{};
+  Instant purges_until_{};
+  Retention retention_;
+  uint64_t unpurged_files_ = 0;  // As in DiskLeft.
+  int64_t last_deleted_us_ = 0;  // Of those.
+};
+
+}  // namespace understudy
