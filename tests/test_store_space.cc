@@ -103,6 +103,24 @@ TEST_F(StoreSpaceTest, SmallVersionsThatAreTrimmedHideNobody) {
   EXPECT_EQ(ss_.history(2), past);
 }
 
+TEST_F(StoreSpaceTest, ManyOldCheckpointsDoNotMakeALineDearer) {
+  sim::instructions_run();  // Before the index is opened.
+  open({.versions = 3});
+  const auto cost_of_lines = [&](uint64_t file) {
+    const uint64_t before = sim::instructions_run();
+    for (int n = 0; n < 10; ++n, world_.run_for(1100ms)) EXPECT_FALSE(ss_.put(file, "x").empty());
+    return sim::instructions_run() - before;
+  };
+  for (const auto [file, checkpoints] : {std::pair{1, 500}, {2, 2500}}) {
+    for (int n = 0; n < checkpoints; ++n) {
+      ASSERT_FALSE(ss_.put(file, "x").empty());
+      ASSERT_FALSE(ss_.checkpoint(file, std::to_string(n)).empty());
+    }
+    cost_of_lines(file);
+  }
+  EXPECT_LT(cost_of_lines(2), cost_of_lines(1) * 3 / 2);
+}
+
 // However many versions a file has, what is behind the last that stays is found, and the chunks that none names.
 TEST_F(StoreSpaceTest, AFileOfVeryManyVersionsGivesItsChunksBack) {
   open({.versions = 20'050});

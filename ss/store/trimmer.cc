@@ -333,7 +333,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     below = rows.back().version;
     // A file that is written to all the time is looked at each second. What an earlier look has come by is left
     // to the pass through all files.
-    const bool more = rows.size() == at_once && (held || footing.deleted || !rows.back().trimmed);
+    const bool more = rows.size() == at_once && (held || footing.deleted || std::ranges::none_of(rows, &VersionRow::trimmed));
     rows_looked_at_ += static_cast<uint32_t>(rows.size());
     for (const auto& row : rows) {
       if (held && row.aside) held->set_aside += row.new_bytes;
