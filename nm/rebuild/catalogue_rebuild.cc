@@ -148,7 +148,7 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
     choose_witness();
     make_members();
   }
-  summary_.index = cluster.applied_index = greatest_ + kRebuildMargin;
+  summary_.index = cluster.applied_index = first_index_after(greatest_, now_us);
   take_people();
   cluster.time_us = std::max(cluster.time_us, now_us);
   CO_RETURN_IF_ERROR(summary_.onto ? merge_objects() : for_each_object(true, [this](const auto& all) { insert_object(all); }));

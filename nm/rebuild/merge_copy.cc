@@ -209,7 +209,7 @@ Status CatalogueRebuild::place_names() {
       // One of them was renamed or removed, and nobody who is here was told: the newer one keeps the name.
       Node loser = there->meta_version > node.meta_version ? node : *there;
       loser.name = recovered_name(loser);
-      loser.meta_version = greatest_ + kRebuildMargin;
+      loser.meta_version = summary_.index;
       ++summary_.renamed;
       if (loser.id == node.id) {
         node = loser;
