@@ -144,10 +144,17 @@ bool needs_force(const wire::PairStatus& pair) {
          });
 }
 
+// A half without room whose partner is in sync is soon replaced by it.
+bool needs_a_person(const wire::PairStatus& pair) {
+  return needs_force(pair) || (std::ranges::any_of(pair.members(), &wire::MemberStatus::no_room_to_act) &&
+                               !std::ranges::all_of(pair.members(), &wire::MemberStatus::in_sync));
+}
+
 // What a cluster that was just started lacks; empty: nothing.
 std::string missing(const wire::StatusReply& status, uint32_t pairs) {
   for (const auto& pair : status.pairs()) {
     for (const auto& member : pair.members()) {
+      if (member.no_room_to_act()) return member.server() + " takes no writes until you make room on its disk";
       if (!is_here(member)) return member.server() + " is not connected";
     }
     if (pair.members_size() < 2) return "pair " + pair.pair() + " has one server only";
@@ -189,7 +196,7 @@ Task<void> wait_until_up(Env& env, ClientOptions client, std::optional<uint32_t>
     if (!pairs && std::ranges::any_of(reply->pairs(), [](const auto& pair) { return std::ranges::any_of(pair.members(), is_here); })) co_return;
     const std::string lacking = missing(*reply, pairs.value_or(0));
     if (lacking.empty()) co_return;
-    if (std::ranges::none_of(reply->pairs(), needs_force)) hopeful_at = env.clock.now();
+    if (std::ranges::none_of(reply->pairs(), needs_a_person)) hopeful_at = env.clock.now();
     if (env.clock.now() > limit || env.clock.now() > hopeful_at + 5s) {
       *status = fail(Code::kUnavailable, "the servers were started, but " + lacking + "; see STATUS, and the log in each server's folder");
       co_return;

@@ -129,6 +129,15 @@ struct NameNode::Calls {
     co_return co_await answering;
   }
 
+  // A small or busy machine takes longer to hash a password than a client waits for a silent name node.
+  template <auto kMethod>
+  static Task<Result<Reply>> hashing(NameNode* node, Session* session, Bytes message) {
+    TaskGroup telling(node->env_.executor);
+    telling.spawn(Progress::for_at_most(node->env_, about<Progress>(session), std::chrono::minutes(2)));
+    auto answering = by<kMethod>(node, session, std::move(message));
+    co_return co_await answering;
+  }
+
   static Task<Result<Reply>> announce(NameNode* node, Session* session, Bytes message) {
     ToldContents contents = take_contents(message, std::exchange(session->body, {}));
     return with(node, &NameNode::announce, std::move(message), session, std::move(contents));
@@ -194,13 +203,13 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::BACKUP, Asker::kAdministrator, by<&NameNode::backup>},
     {wire::MOVE_PARTITION, Asker::kAdministrator, with_servers_heard<&PartitionMoves::move_partition>},
     // People.
-    {wire::LOGIN, Asker::kAnybody, by<&NameNode::login>},
+    {wire::LOGIN, Asker::kAnybody, hashing<&NameNode::login>},
     {wire::LOGOUT, Asker::kUser, by<&NameNode::logout>},
     {wire::WHO_AM_I, Asker::kUser, by<&NameNode::who_am_i>},
     {wire::LIST_USERS, Asker::kUser, by<&PeopleCalls::list_users>},
-    {wire::ADD_USER, Asker::kAdministrator, by<&PeopleCalls::add_user>},
+    {wire::ADD_USER, Asker::kAdministrator, hashing<&PeopleCalls::add_user>},
     {wire::REMOVE_USER, Asker::kAdministrator, by<&PeopleCalls::remove_user>},
-    {wire::SET_PASSWORD, Asker::kUser, by<&NameNode::set_password>},
+    {wire::SET_PASSWORD, Asker::kUser, hashing<&NameNode::set_password>},
     {wire::SET_ACCESS, Asker::kNames, by<&PeopleCalls::set_access>},
     {wire::REQUEST_ACCESS, Asker::kNames, by<&PeopleCalls::request_access>},
     {wire::LIST_REQUESTS, Asker::kNames, by<&PeopleCalls::list_requests>},

@@ -136,6 +136,25 @@ TEST_F(ShortWays, AFolderThatLiesAtThreePairsIsReadByNames) {
   EXPECT_GT(by_name_, kFiles * 2 / 3);
 }
 
+TEST_F(ShortWays, SmallFoldersAtTwoPairsAreFetchedByPaths) {
+  constexpr int kFiles = 1500;
+  start();
+  cluster_.start("ss2");
+  world_.run_for(5s);
+  perform("CREATEFOLDER /t");
+  for (int pair = 1; pair <= 2; ++pair) {
+    for (int n = pair; n <= kFiles; n += 2)
+      world_.host("alice").disk.put(fmt::format("/in{}/{}/x/f", pair, n), std::to_string(n));
+    perform(fmt::format("SETPLACE /t ss{}", pair));
+    perform(fmt::format("PUT -r /in{} /t", pair));
+  }
+  world_.run_for(2s);
+  perform("GET -r /t /out");
+  EXPECT_GT(by_name_, kFiles * 2 / 3);
+  for (int n = 1; n <= kFiles; ++n)
+    EXPECT_EQ(world_.host("alice").disk.peek(fmt::format("/out/{}/x/f", n)), std::to_string(n));
+}
+
 TEST_F(ShortWays, ATreeIsReadByPathsAsFarAsOneMay) {
   start();
   ASSERT_TRUE(cluster_.add_users({"bob"}));
@@ -221,6 +240,17 @@ TEST_F(ShortWays, RequestsThatFindTheirSessionOverShareOneLogIn) {
   options.keeper = &logins;
   EXPECT_EQ(alice.await(look_ups_at_once(alice.env(), options, 20), 5min), 20);
   EXPECT_EQ(logins.count, 1);
+}
+
+TEST_F(ShortWays, ASlowHashIsWaitedForAndNotAskedForAgain) {
+  start({}, {"--session-life", "1m"});
+  perform("WHOAMI");
+  world_.run_for(2min);
+  world_.host("nm").work_takes = 12s;
+  const Instant began = world_.now();
+  perform("VIEW");
+  EXPECT_GE(world_.now() - began, 12s);
+  EXPECT_LT(world_.now() - began, 24s);
 }
 
 TEST_F(ShortWays, ATreeNeedsNoNeighbours) {

@@ -52,6 +52,7 @@ std::string summary(const wire::PairStatus& pair) {
   for (const auto& member : pair.members()) {
     std::string what;
     if (member.state() == wire::MemberStatus::FAILED) what = " has failed";
+    else if (member.no_room_to_act()) what = " takes no writes until you make room on its disk, and may alone have what it acknowledged last";
     else if (!member.announcement_refused().empty()) what = " alone has what it acknowledged last, because " + member.announcement_refused();
     else if (member.state() == wire::MemberStatus::ABSENT) what = (member.acting_primary() ? " does not answer: what it acknowledged last may be on it alone" : " is not connected");
     else if (!member.resync_waits_for().empty()) what = " is not in sync until it has its hints (" + member.resync_waits_for() + ")";
@@ -81,7 +82,7 @@ bool all_on_both(const wire::StatusReply& status) {
 }
 
 std::string_view state_name(const wire::MemberStatus& member) {
-  if (!member.announcement_refused().empty()) return "alive";
+  if (!member.announcement_refused().empty() || member.no_room_to_act()) return "alive";
   switch (member.state()) {
     case wire::MemberStatus::ALIVE: return "alive";
     case wire::MemberStatus::FAILED: return "failed";
@@ -118,6 +119,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.count("scrub_bytes", scrub.pass_bytes()).count("scrub_total", scrub.pass_total());
   object.count("damaged", scrub.damaged()).count("repaired", scrub.repaired());
   object.text("announcement_refused", member.announcement_refused()).truth("disk_waits", member.disk_waits());
+  object.truth("no_room_to_act", member.no_room_to_act());
   object.text("program_version", member.program_version()).number("clock_ahead_ms", member.clock_ahead_ms());
   return object;
 }

@@ -70,7 +70,7 @@ Task<Status> run_undo(Shell* shell, Command command) {
 Task<Status> run_purge(Shell* shell, Command command) {
   uint64_t files = 0, bytes = 0, left = UINT64_MAX;
   int64_t before_us = 0;
-  std::vector<std::string> waits_for;
+  std::vector<std::string> waits_for, awaited;
   Instant moved = shell->env.clock.now();
   // Nobody waits long for what is being written in, or has no acting primary.
   while (left > 0 && shell->env.clock.now() - moved < shell->session.options().timeout) {
@@ -86,10 +86,16 @@ Task<Status> run_purge(Shell* shell, Command command) {
     bytes += reply.bytes();
     left = reply.left();
     waits_for.assign(reply.unreachable().begin(), reply.unreachable().end());
+    awaited.assign(reply.awaited().begin(), reply.awaited().end());
     if (!waits_for.empty() && reply.files() == 0 && shell->env.clock.now() - moved > std::chrono::seconds(2)) break;
   }
   for (const std::string& pair : waits_for) {
+    if (left == 0) break;  // They are named for the awaited servers alone.
     shell->out.note("note: pair " + printable(pair) + " cannot purge now, so its deleted files are still kept; see STATUS, and PURGE again");
+  }
+  for (const std::string& server : awaited) {
+    shell->out.note("note: what was deleted before the name node's restore is kept until " + printable(server) +
+                    " has come or is replaced: it may know of an UNDELETE");
   }
   if (waits_for.empty() && left > 0) shell->out.note("note: some of it is in use, and goes behind that");
   shell->out.done(fmt::format("nothing {}that was deleted comes back; its space is being given back", waits_for.empty() ? "" : "else "),

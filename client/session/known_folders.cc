@@ -33,18 +33,19 @@ wire::Location& KnownFolders::Way::to(std::string_view path) const {
   return *location;
 }
 
-KnownFolders::Folders& KnownFolders::folders_for(const std::string& path) {
+KnownFolders::AtPair& KnownFolders::known_for(const std::string& path) {
   const auto expected = expected_.find(path);
-  return expected == expected_.end() ? folders_[{}] : folders_[expected->second];
+  return expected == expected_.end() ? known_[{}] : known_[expected->second];
 }
 
 void KnownFolders::ask_along(wire::LocateRequest* request) {
   const std::string folder(folder_in(request->path()));
-  const Folders& folders = folders_for(request->path());
+  const Folders& folders = known_for(request->path()).folders;
   auto known = folders.find(folder);
   const Instant now = env_.clock.now();
   if (known != folders.end() && (now < known->second.until || now < known->second.not_before)) return;
   request->set_with_folder(true);
+  request->set_knows_pairs(expected_.contains(request->path()));
   request->set_with_tree(now < std::exchange(roams_until_, now + kLocationLife));
   if (asked_.size() > kFoldersMax) asked_.clear();
   Asked& asked = asked_[std::string(folder_in(folder))];
@@ -55,7 +56,7 @@ void KnownFolders::ask_along(wire::LocateRequest* request) {
 }
 
 void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply, Instant until) {
-  Folders& folders = folders_for(path);
+  auto& [folders, trees] = known_for(path);
   // A bound on memory.
   if (folders.size() > kFoldersMax) folders.clear();
   Folder& folder = folders[std::string(folder_in(path))];
@@ -67,8 +68,8 @@ void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply
   folder.way = std::make_shared<Way>(location, reply.folder().file_id(), reply.folder().capability(),
                                      folder_in(path).size());
   if (const auto& told = reply.tree(); reply.has_tree() && path.starts_with(told.name() + "/")) {
-    if (trees_.size() > kFoldersMax) trees_.clear();
-    Folder& tree = trees_[told.name()];
+    if (trees.size() > kFoldersMax) trees.clear();
+    Folder& tree = trees[told.name()];
     tree.way = std::make_shared<Way>(location, told.folder_id(), told.capability(), told.name().size());
     tree.until = folder.until;
   }
@@ -88,17 +89,17 @@ void KnownFolders::was_silent(const std::string& server) {
 }
 
 void KnownFolders::forget_all() {
-  std::exchange(folders_, {});
-  std::exchange(trees_, {});
+  std::exchange(known_, {});
   std::exchange(found_, {});
 }
 
 // The innermost one.
-const KnownFolders::Folder* KnownFolders::tree_around(std::string_view path, Instant now) const {
-  for (std::string_view top = path; !trees_.empty() && top.contains('/');) {
+const KnownFolders::Folder* KnownFolders::tree_around(const Folders& trees, std::string_view path,
+                                                      Instant now) {
+  for (std::string_view top = path; !trees.empty() && top.contains('/');) {
     top = folder_in(top);
     if (path.size() - top.size() - 1 > kShownBytesMax) break;
-    if (auto known = trees_.find(top); known != trees_.end() && now < known->second.until)
+    if (auto known = trees.find(top); known != trees.end() && now < known->second.until)
       return &known->second;
   }
   return nullptr;
@@ -106,10 +107,10 @@ const KnownFolders::Folder* KnownFolders::tree_around(std::string_view path, Ins
 
 const wire::Location* KnownFolders::place_of(const std::string& path, Start* start) {
   const Instant now = env_.clock.now();
-  const Folders& folders = folders_for(path);
+  const auto& [folders, trees] = known_for(path);
   auto known = folders.find(folder_in(path));
   start->of_tree = known == folders.end() || (now >= known->second.until && now >= known->second.not_before);
-  const Folder* folder = start->of_tree ? tree_around(path, now) : &known->second;
+  const Folder* folder = start->of_tree ? tree_around(trees, path, now) : &known->second;
   if (folder == nullptr || !folder->way || now < not_before_ || now < folder->not_before) return nullptr;
   const auto silent = silent_until_.find(folder->way->location->primary().server());
   if (silent != silent_until_.end() && now < silent->second) return nullptr;
@@ -121,7 +122,7 @@ const wire::Location* KnownFolders::place_of(const std::string& path, Start* sta
 
 void KnownFolders::ended(const std::string& path, Start start, End end, uint64_t file_id) {
   const Instant now = env_.clock.now();
-  Folders& all = start.of_tree ? trees_ : folders_for(path);
+  Folders& all = start.of_tree ? known_for(path).trees : known_for(path).folders;
   auto known = all.find(std::string_view(path).substr(0, start.path_size));
   if (known == all.end()) return;
   Folder& folder = known->second;

@@ -4,7 +4,7 @@
 //
 // A folder is known for as long as a file's location (locations.h). Where asking so is in vain, because the
 // files lie at several pairs, say, it is done less and less. Whoever has a listing can say at which pair each
-// file is: then a folder is known once for each pair.
+// file is: then a folder, or a tree, is known once for each pair.
 #pragma once
 
 #include <algorithm>
@@ -114,15 +114,19 @@ class KnownFolders {
   using Folders =
       std::unordered_map<std::string, Folder, PathHash, std::equal_to<>>;  // By path. Never iterated.
 
-  // Those of the pair at which the file is expected.
-  Folders& folders_for(const std::string& path);
-  const Folder* tree_around(std::string_view path, Instant now) const;
+  struct AtPair {
+    Folders folders;
+    Folders trees;
+  };
+
+  // Of the pair at which the file is expected.
+  AtPair& known_for(const std::string& path);
+  static const Folder* tree_around(const Folders& trees, std::string_view path, Instant now);
 
   Env& env_;
   std::unordered_map<std::string, Asked> asked_;           // By path. Never iterated.
   std::unordered_map<std::string, std::string> expected_;  // Pairs, by the paths of files. Never iterated.
-  std::map<std::string, Folders, std::less<>> folders_;    // By the pair that was expected; empty: none.
-  Folders trees_;
+  std::map<std::string, AtPair, std::less<>> known_;       // By the pair that was expected; empty: none.
   Instant roams_until_{};  // A second since the last folder was asked for, or a tree was of use.
   std::unordered_map<std::string, Found> found_;  // Files, by path. Never iterated.
   uint64_t index_ = 0;

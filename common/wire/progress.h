@@ -36,6 +36,14 @@ class Progress {
     }
   }
 
+  // The same for work that is one long step.
+  static Task<void> for_at_most(Env& env, Progress progress, Duration limit) {
+    for (const Instant end = env.clock.now() + limit; env.clock.now() < end; progress.made(env)) {
+      auto pause = sleep_for(env, kToldEvery);
+      co_await pause;
+    }
+  }
+
  private:
   std::weak_ptr<Peer> client_;
   std::optional<Instant> told_;

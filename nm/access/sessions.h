@@ -75,7 +75,7 @@ class Sessions {
 
  private:
   static constexpr uint32_t kHashesWaitingMax = 64;
-  static constexpr Duration kQueueMax = std::chrono::seconds(3);  // Clients take longer silence for a failure.
+  static constexpr Duration kQueueMax = std::chrono::seconds(3);  // Older clients take longer silence for a failure.
   static constexpr Duration kRefuseAfter = std::chrono::seconds(1);
 
   // retry_after: zero: it is the password; else nothing was tried.

@@ -147,6 +147,7 @@ wire::PairStatus ClusterCalls::pair_status(const Pair& pair) {
     if (const auto& why = worker->relayed_why(); !why.empty()) status.set_relayed(why);
     status.set_oldest_at_risk_ms(std::max(status.oldest_at_risk_ms(), member->oldest_job_ms()));
   }
+  status.set_files_at_risk(status.files_at_risk() - catalogue_->files_lacked_by_both(pair));
   // All there is, and not twice where neither half is known.
   if (unknown) {
     status.set_files_at_risk(std::max(status.files_at_risk(), pair.files));
@@ -194,7 +195,9 @@ Task<wire::StatusReply> ClusterCalls::status() {
     for (auto& member : *status.mutable_members()) {
       const bool may = !has_told && member.acting_primary() && member.in_sync() && member.state() == wire::MemberStatus::ALIVE;
       if (may) member.set_state(wire::MemberStatus::ABSENT);
-      if (!may || !beats(member.server())) member.clear_announcement_refused();
+      const bool is_there = may && beats(member.server());
+      if (!is_there) member.clear_announcement_refused();
+      member.set_no_room_to_act(is_there && failover_->monitor().refused_at(member.server()));
     }
   }
   co_return reply;

@@ -28,7 +28,9 @@ void NamespaceCalls::tell_of_folder(const wire::LocateRequest& request, const No
   location.set_epoch(number(pair->epoch));
   *location.mutable_primary() = catalogue_->endpoint(*acting);
   *reply->mutable_folder() = std::move(location);
-  if (request.with_tree()) tell_of_tree(path, *pair, user, reply);
+  // Where there are several pairs, most of a tree is at other ones.
+  if (request.with_tree() && (request.knows_pairs() || catalogue_->pairs().size() == 1))
+    tell_of_tree(path, *pair, user, reply);
   const bool in_tree = reply->has_tree() && reply->tree().name().size() < slash;
   if (!request.with_neighbours() || slash == 0 || in_tree) return;
   // The same of a link that led to the folder.
@@ -36,10 +38,8 @@ void NamespaceCalls::tell_of_folder(const wire::LocateRequest& request, const No
   if (named && named->id == folder->id) tell_of_neighbours(*folder, *pair, user, reply);
 }
 
-// Where there are several pairs, most of a tree is at other ones.
 void NamespaceCalls::tell_of_tree(std::string_view path, const Pair& pair, const std::string& user,
                                   wire::LocateReply* reply) {
-  if (catalogue_->pairs().size() > 1) return;
   const auto tree = catalogue_->readable_tree(path, user);
   const auto top = tree ? catalogue_->node(tree->first) : std::nullopt;
   if (!top) return;

@@ -1,5 +1,8 @@
 // What goes for good: removed folders whose time is over, and, with PURGE, all that was deleted. Many files
 // at a time, in one call to each acting primary and one command; and people go first.
+//
+// What was deleted before a restore stays while a server has not come since: that one may know that it was
+// brought back.
 #pragma once
 
 #include <set>
@@ -49,6 +52,7 @@ class TrashCalls {
   // purged: they do not come back. `folder`: the removed one that they were in.
   Task<Gone> delete_files(std::vector<Node> files, bool purged, FileId folder);
   bool still_deleted(const Node& file);  // And has not been back since.
+  std::vector<const Server*> kept_for(const std::string& owner);
   Task<Status> forget_folders(std::vector<FileId> folders);
   // True: there is more to do at once.
   Task<bool> empty_some();

@@ -208,8 +208,8 @@ class Catalogue {
   std::optional<RemovedNode> removed_at(std::string_view path);
   std::optional<int64_t> oldest_removed_us() { return answered(store_->oldest_removed_us()); }
   // Those that can come back and were removed before that time; of `owner` unless empty.
-  std::vector<FileId> removed_folders(int64_t before_us, std::string_view owner, uint32_t limit) {
-    return answered(store_->removed_folders(before_us, owner, limit));
+  std::vector<FileId> removed_folders(int64_t before_us, std::string_view owner, uint32_t limit, int64_t after_us = INT64_MIN) {
+    return answered(store_->removed_folders(after_us, before_us, owner, limit));
   }
   // In all removed folders.
   const TreeSize& removed_size() const { return store_->removed_size; }
@@ -363,6 +363,12 @@ class Catalogue {
   bool is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark) const;
   // It was away when names were last taken over from the storage servers.
   bool was_not_listed(const std::string& server) const;
+  // Those of them that may still come, and when the catalogue was set back or rebuilt.
+  struct Awaited {
+    std::vector<const Server*> servers;
+    int64_t since_us = INT64_MIN;  // So without any.
+  };
+  Awaited awaited() const;
   // Whoever has such a file has it from another copy.
   bool never_gave(FileId id) const;
   // Somebody can tell.
@@ -393,6 +399,7 @@ class Catalogue {
   // Of these only the ones that bring a name or a removal.
   std::vector<Job> jobs_of_names(ServerId target, uint64_t after_sequence, uint32_t limit);
   std::vector<Job> jobs_of_partition(ServerId target, uint32_t partition) { return answered(store_->jobs_of_partition(target, partition)); }
+  uint64_t files_lacked_by_both(const Pair& pair);
   std::optional<Job> job(ServerId target, FileId object) { return answered(store_->job(target, object)); }
   Lag lag(ServerId target);
   // What of a target's jobs was queued by `then` and is in `scope`: a file, a folder with all

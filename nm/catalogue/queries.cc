@@ -188,6 +188,17 @@ Lag Catalogue::lag(ServerId target) {
   return lag;
 }
 
+// Each half may lack a version of the other's. The acting one lacks few, so only so many are looked at.
+uint64_t Catalogue::files_lacked_by_both(const Pair& pair) {
+  constexpr uint32_t kLookedAtMax = 1000;
+  const ServerId other = pair.other_half(pair.acting);
+  if (lag(pair.acting).files == 0 || lag(other).files == 0) return 0;
+  return static_cast<uint64_t>(std::ranges::count_if(jobs(pair.acting, 0, kLookedAtMax), [&](const Job& here) {
+    const auto there = here.kind == JobKind::kMetadata ? std::nullopt : job(other, here.object);
+    return there && there->kind != JobKind::kMetadata;
+  }));
+}
+
 // Nothing of a file that is gone is left but its DELETE job, and that bears its id.
 bool Catalogue::has_many_jobs(FileId scope) {
   if (scope == kRootFolder) return true;

@@ -82,6 +82,19 @@ bool Catalogue::was_not_listed(const std::string& server) const {
   return listed != store_->listed.end() && listed->second.absent;
 }
 
+Catalogue::Awaited Catalogue::awaited() const {
+  Awaited awaited;
+  const auto restore = store_->listed.find(kNoServer);
+  if (restore == store_->listed.end()) return awaited;
+  for (const auto& [id, row] : store_->listed) {
+    const Server* absent = row.absent ? server(id) : nullptr;
+    if (absent == nullptr || absent->replaced) continue;
+    awaited.servers.push_back(absent);
+    awaited.since_us = static_cast<int64_t>(restore->second.start);
+  }
+  return awaited;
+}
+
 wire::UserMarks Catalogue::user_marks() {
   constexpr uint32_t kPage = 1000;
   wire::UserMarks marks;

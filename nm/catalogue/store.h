@@ -214,7 +214,7 @@ class CatalogueStore {
   std::optional<RemovedFolder> removed_folder(FileId folder);
   // The last one removed from that path that can come back.
   std::optional<RemovedFolder> removed_from(std::string_view path);
-  std::vector<FileId> removed_folders(int64_t before_us, std::string_view owner, uint32_t limit);
+  std::vector<FileId> removed_folders(int64_t after_us, int64_t before_us, std::string_view owner, uint32_t limit);
   // One whose content is to go.
   std::optional<RemovedFolder> next_to_empty(std::optional<FileId> behind);
   // Of what is purged yet, the folders themselves too.

@@ -85,12 +85,16 @@ std::optional<RemovedFolder> CatalogueStore::removed_from(std::string_view path)
   return removed_of(find);
 }
 
-std::vector<FileId> CatalogueStore::removed_folders(int64_t before_us, std::string_view owner,
-                                                    uint32_t limit) {
-  auto find = db_->statement(fmt::format(
-      "SELECT folder FROM trashed WHERE fate = 1 AND removed_us < ?1 {} ORDER BY removed_us, folder LIMIT ?3",
-      owner.empty() ? "" : "AND owner = ?2"));
-  find.bind(static_cast<uint64_t>(before_us)).bind_text(owner).bind(uint64_t{limit});
+std::vector<FileId> CatalogueStore::removed_folders(int64_t after_us, int64_t before_us,
+                                                    std::string_view owner, uint32_t limit) {
+  auto find = db_->statement(
+      fmt::format("SELECT folder FROM trashed WHERE fate = 1 AND removed_us < ?1 AND removed_us > ?4 {} "
+                  "ORDER BY removed_us, folder LIMIT ?3",
+                  owner.empty() ? "" : "AND owner = ?2"));
+  find.bind(static_cast<uint64_t>(before_us))
+      .bind_text(owner)
+      .bind(uint64_t{limit})
+      .bind(static_cast<uint64_t>(after_us));
   std::vector<FileId> found;
   while (step(find)) found.push_back(FileId{find.column_uint64(0)});
   return found;

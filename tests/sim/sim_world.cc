@@ -43,7 +43,8 @@ class SimWorkers final : public Workers {
       : world_(world), process_(process), random_(random) {}
   Future<Unit> run(std::function<void()> work) override {
     Promise<Unit> done(process_.env().executor);
-    Instant at = world_.now() + random_.between(std::chrono::microseconds(5), std::chrono::microseconds(200));
+    Instant at = world_.now() + process_.host().work_takes +
+                 random_.between(std::chrono::microseconds(5), std::chrono::microseconds(200));
     world_.schedule(process_, at, EventKind::kWorker, [done, work = std::move(work)] {
       work();
       done.try_set({});

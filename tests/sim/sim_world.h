@@ -54,6 +54,7 @@ struct SimHost {
   PeerIdentity identity{.secured = true};
   uint32_t boots = 1;
   bool powered = true;
+  Duration work_takes{};  // More, for what its processes give to their workers.
   SimHostClock clock;
   SimDisk disk;
 };
