@@ -31,7 +31,7 @@ struct Asked {
 // `known_outliving` gets the addresses of the group that it lacks.
 template <class Answer, class Request>
 Task<Result<Asked<Answer>>> ask_one(Env& env, Address address, uint16_t type, Request request,
-                                    std::vector<Address>* known_outliving, uint64_t term_min = 0) {
+                                    std::vector<Address>* known_outliving) {
   auto connecting = env.net.connect(address, 2s);
   CO_ASSIGN_OR_RETURN(auto connection, co_await connecting);
   if (!connection->identity().may_be(PeerIdentity::Role::kNameNode)) {
@@ -50,7 +50,6 @@ Task<Result<Asked<Answer>>> ask_one(Env& env, Address address, uint16_t type, Re
   for (const Address& other : leadership.name_nodes()) {
     if (std::ranges::count(*known_outliving, other) == 0) known_outliving->push_back(other);
   }
-  if (leadership.term() < term_min) co_return fail(Code::kUnavailable, address + " is behind");
   if (!leadership.leader().empty() && !leadership.here()) co_return Asked<Answer>{{}, leadership.leader()};
   CO_ASSIGN_OR_RETURN(auto reply, co_await call<Answer>(peer.get(), type, request, kJoinTimeout));
   co_return Asked<Answer>{std::move(reply), {}};
@@ -118,9 +117,10 @@ Task<bool> was_taken_out(Env& env, MemberIdentity self, uint64_t logged_term,
   wire::StillMemberRequest request;
   request.set_member(self.id);
   request.set_group(self.group);
+  request.set_logged_term(logged_term);
   for (size_t i = 0; i < known_outliving->size(); ++i) {
     auto asked = co_await ask_one<wire::Done>(env, (*known_outliving)[i], wire::STILL_MEMBER, request,
-                                              known_outliving, logged_term);
+                                              known_outliving);
     if (asked && asked->leader.empty()) co_return false;
     if (!asked && asked.error().code == Code::kNotFound) co_return true;
   }

@@ -30,7 +30,6 @@ struct JoinOptions {
 Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options);
 
 // Whether the one that leads says so. It is sought at the known addresses, and at those that these name.
-// A leader of a term before `logged_term` is not believed: `self` may have joined after its time.
 Task<bool> was_taken_out(Env& env, MemberIdentity self, uint64_t logged_term,
                          std::vector<Address>* known_outliving);
 

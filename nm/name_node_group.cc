@@ -102,7 +102,14 @@ Task<void> NameNode::ask_whether_member() {
       if (member.id != me_.id) learn(member.address);
     }
     auto asking = was_taken_out(env_, me_, raft_->raft().log().last_term(), &heard_of_);
-    if (co_await asking) co_return co_await end_as_member("it was taken out");
+    if (!co_await asking) continue;
+    if (!raft::is_voter(raft_->raft().membership(), me_.id))
+      co_return co_await end_as_member("it was taken out");
+    // Nothing is noted: its folder may be the newest of all.
+    co_return fatal(
+        {Code::kConflict,
+         me_.name() + " was taken out, as the others say; start it with an empty --data and --join, or, if "
+                      "their folders are older copies, stop them and start this one with --alone"});
   }
 }
 

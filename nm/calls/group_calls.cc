@@ -183,6 +183,8 @@ Result<wire::Done> GroupCalls::still_member(const wire::StillMemberRequest& requ
                                             const PeerIdentity& asker) {
   if (!asker.may_be(PeerIdentity::Role::kNameNode) || request.group() != facts_.self.group)
     return fail(Code::kDenied, "only a name node of this group may ask that");
+  if (raft_->term() < request.logged_term())
+    return fail(Code::kUnavailable, "this name node led before that one's time");
   // A removal that is not committed may be taken back.
   const raft::Raft& raft = raft_->raft();
   if (raft::find(raft.log().membership_at(raft.commit_index()).second, request.member()) == nullptr)
