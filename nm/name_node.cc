@@ -181,9 +181,10 @@ Task<Status> NameNode::run() {
     leading_ = false;
     close_parts();
     listener_.reset();
+    const bool leaps = doubt_ == Doubt::kLeapWanted;
     if (status) status = co_await close_log();
     installed = install_;
-    if (!status || stopped_ || !(copy_noticed_ || install_)) co_return status;
+    if (!status || stopped_ || !(copy_noticed_ || install_ || leaps)) co_return status;
     if (install_) CO_RETURN_IF_ERROR(install_catalogue());
     ended_ = Promise<Status>(env_.executor);
     options_.listen = address_;  // Where everybody looks for it.
@@ -240,6 +241,7 @@ Task<Status> NameNode::close_log() {
   copies_.reset();
   hint_store_.reset();
   auto committed = install_ ? Status() : catalogue_->commit();  // One that is replaced needs no room.
+  if (committed && !install_ && !stopped_) committed = leap();
   raft_.reset();
   catalogue_.reset();
   co_return committed;

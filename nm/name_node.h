@@ -13,6 +13,7 @@
 #include <map>
 #include <memory>
 #include <optional>
+#include <set>
 #include <string>
 
 #include "common/base/metrics.h"
@@ -188,6 +189,9 @@ class NameNode : public Proposer {
   Task<Status> check_newest(std::string server, Peer* peer, wire::RegisterRequest request);
   Task<Result<wire::BackupReply>> backup(wire::BackupRequest request, std::string user);
   // Whether anybody who would know of a newer copy has been heard.
+  Task<Status> wait_for_the_rest(std::string server, Incarnation incarnation);
+  bool may_leap() const;
+  Status leap();
   bool vouched_for() const;
   Task<Status> wait_for_voucher();
   Task<Status> found_cluster();
@@ -280,6 +284,10 @@ class NameNode : public Proposer {
   bool copy_noticed_ = false;   // Names are to be taken over from the storage servers before anything goes on.
   std::string noticed_by_;      // The server that knows more: it is waited for, known or not.
   bool vouched_for_ = false;
+  // Whether this folder went back to a snapshot together with those of the storage servers that have come.
+  enum class Doubt : uint8_t { kOpen, kLeapWanted, kOver };
+  Doubt doubt_ = Doubt::kOpen;
+  std::set<std::string> came_;
   std::optional<Error> older_group_;  // A storage server knows of names that no name node of the group has.
   Notifier vouched_;
   Semaphore backing_up_;        // One BACKUP at a time, so that a repeat finds the first one's answer.

@@ -4,12 +4,18 @@
 // Every storage server that lives is told every second how far the log is. So any of them that comes with
 // nothing newer vouches for the folder; one that comes later and knows more has the name node begin again,
 // with what it knows.
+//
+// A server that went back to a snapshot together with the name node vouches in vain. So if all that come were
+// started anew, and one stays away, the log leaps ahead (nm/core/log_leap.h): what happens from now on then
+// counts for more than what only that one knows.
 #include "common/base/log.h"
 #include "common/base/path.h"
+#include "common/env/wait_until.h"
 #include "common/wire/call.h"
 #include "common/wire/convert.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/log_leap.h"
 #include "nm/failover/registration.h"
 #include "nm/name_node_session.h"
 #include "nm/raft/raft_node.h"
@@ -22,6 +28,8 @@ namespace {
 
 constexpr Duration kVouchedWithin = std::chrono::seconds(2);
 constexpr Duration kMarkCallTimeout = std::chrono::seconds(2);
+constexpr Duration kRestWithin = std::chrono::seconds(1);
+constexpr uint64_t kLeapNeedsBytes = 32 << 20;
 
 }  // namespace
 
@@ -119,7 +127,8 @@ Task<Status> NameNode::check_newest(std::string server, Peer* peer, wire::Regist
         Code::kUnavailable,
         printable(server) + " did not say what it remembers of the name node: " + kept.error().message);
   }
-  if (!catalogue_->is_behind(request, kept ? kept->mark() : wire::LogMark())) co_return Status{};
+  if (!catalogue_->is_behind(request, kept ? kept->mark() : wire::LogMark()))
+    co_return co_await wait_for_the_rest(server, request.incarnation());
   // That server has vouched for this log already. What only this folder remembers happened elsewhere, and a
   // merge would make its deletions and overwrites count here.
   if (registration_->knows_other_start(request)) {
@@ -131,6 +140,46 @@ Task<Status> NameNode::check_newest(std::string server, Peer* peer, wire::Regist
     co_return fail(Code::kConflict, why);
   }
   co_return std::unexpected(noticed_copy(server));
+}
+
+// UNAVAILABLE: the log leaps first.
+Task<Status> NameNode::wait_for_the_rest(std::string server, Incarnation incarnation) {
+  const Server* known = catalogue_->server(server);
+  const bool ran_on = known != nullptr && known->incarnation == incarnation;
+  came_.insert(server);
+  const bool all_came = std::ranges::all_of(catalogue_->servers(), [this](const auto& one) {
+    return one.second.replaced || came_.contains(one.second.name);
+  });
+  if (doubt_ == Doubt::kOpen && (vouched_for_ || ran_on || all_came || !may_leap())) {
+    doubt_ = Doubt::kOver;
+    vouched_.notify_all();
+  }
+  // Nobody is to be taken for failed because of this.
+  const Instant end = env_.clock.now() + std::min(kRestWithin, options_.monitor.failure_timeout / 3);
+  while (doubt_ == Doubt::kOpen && env_.clock.now() < end) co_await wait_until(env_, {&vouched_}, end);
+  if (doubt_ == Doubt::kOver) co_return Status{};
+  doubt_ = Doubt::kLeapWanted;
+  ended_.try_set({});
+  co_return fail(Code::kUnavailable, me_.name() + " is starting");
+}
+
+// Several name nodes tell each other of older copies. On a full disk a new log might not fit.
+bool NameNode::may_leap() const {
+  const auto space = env_.disk.space(options_.folder);
+  return !has_others() && !reserve_.drawn() && space && space->free_bytes >= kLeapNeedsBytes &&
+         index_of_time(env_.clock.wall().time_since_epoch().count()) > catalogue_->applied_index();
+}
+
+// Between the log's end and the catalogue's.
+Status NameNode::leap() {
+  if (doubt_ != Doubt::kLeapWanted) return {};
+  doubt_ = Doubt::kOver;
+  const uint64_t index = index_of_time(env_.clock.wall().time_since_epoch().count());
+  if (copy_noticed_ || !may_leap()) return {};  // A merge leaps by itself.
+  log_info(fmt::format("a storage server is away that may know of more, so the log goes on behind index {}",
+                       index));
+  const Status leapt = catalogue_->leap_to(index);
+  return leapt || leapt.error().code == Code::kNoSpace ? Status() : leapt;
 }
 
 Task<Result<wire::BackupReply>> NameNode::backup(wire::BackupRequest request, std::string user) {

@@ -99,7 +99,7 @@ Task<Status> run_purge(Shell* shell, Command command) {
   }
   if (waits_for.empty() && left > 0) shell->out.note("note: some of it is in use, and goes behind that");
   shell->out.done(fmt::format("nothing {}that was deleted comes back; its space is being given back", waits_for.empty() ? "" : "else "),
-                  Json().count("files", files).count("bytes", bytes).texts("pairs_left", waits_for));
+                  Json().count("files", files).count("bytes", bytes).texts("pairs_left", waits_for).texts("awaited", awaited));
   co_return Status{};
 }
 

@@ -363,7 +363,7 @@ class Catalogue {
   bool is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark) const;
   // It was away when names were last taken over from the storage servers.
   bool was_not_listed(const std::string& server) const;
-  // Those of them that may still come, and when the catalogue was set back or rebuilt.
+  // Those of them that may still come, and up to which time they may know more of a deletion.
   struct Awaited {
     std::vector<const Server*> servers;
     int64_t since_us = INT64_MIN;  // So without any.
@@ -385,6 +385,8 @@ class Catalogue {
   Result<std::optional<raft::Snapshot>> begins_behind();
   // Durable when it ends.
   Status set_copy(bool copy, bool log_begins_anew);
+  // With the log closed, and all committed: it is to begin anew behind `index`. Durable when it ends.
+  Status leap_to(uint64_t index);
 
   // ---- Who may be a server.
   std::vector<JoinTokenRow> join_tokens() { return answered(store_->join_tokens()); }

@@ -90,7 +90,8 @@ Catalogue::Awaited Catalogue::awaited() const {
     const Server* absent = row.absent ? server(id) : nullptr;
     if (absent == nullptr || absent->replaced) continue;
     awaited.servers.push_back(absent);
-    awaited.since_us = static_cast<int64_t>(restore->second.start);
+    awaited.since_us =
+        std::max(awaited.since_us, static_cast<int64_t>(std::max(row.start, restore->second.start)));
   }
   return awaited;
 }
@@ -128,6 +129,16 @@ bool Catalogue::never_gave(FileId id) const {
 
 bool Catalogue::has_servers() const {
   return std::ranges::any_of(store_->servers, [](const auto& one) { return !one.second.store_id.empty(); });
+}
+
+Status Catalogue::leap_to(uint64_t index) {
+  RETURN_IF_ERROR(begin_if_needed());
+  // The last start ends here: a mark beyond it is of what this folder lacks.
+  store_->put_start({.first_index = applied_index() + 1, .start = index});
+  store_->cluster.applied_index = index;
+  store_->set_copy(store_->is_copy, true);
+  RETURN_IF_ERROR(commit());
+  return store_->db().checkpoint_here();
 }
 
 Status Catalogue::set_copy(bool copy, bool log_begins_anew) {

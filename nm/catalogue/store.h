@@ -65,7 +65,7 @@ struct StartRow {
 // log that was lost: `index` is how far anybody has told of it, and `start` the time at which the first ones did.
 struct ListedRow {
   bool absent = false;           // It was not there: what it knows is still to be taken over.
-  uint64_t start = 0;            // The mark that it had, and what it knew is here.
+  uint64_t start = 0;            // The mark that it had, and what it knew is here. Of an absent one: the latest time of a deletion by then, or 0.
   uint64_t index = 0;
 };
 

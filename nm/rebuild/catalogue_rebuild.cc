@@ -157,6 +157,7 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   CO_RETURN_IF_ERROR(rename_deleted());
   take_deleted_from_removed();
   CO_RETURN_IF_ERROR(measure_removed(*store_));
+  stamp_absent();
   settle_lists();
   people_are_known_from_now();
   if (summary_.onto) end_copy();
@@ -170,6 +171,15 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   CO_RETURN_IF_ERROR(store_->commit());
   CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
   co_return summary_;
+}
+
+// The clock may be behind that of the log that was lost.
+void CatalogueRebuild::stamp_absent() {
+  int64_t latest_us = store_->cluster.time_us;
+  for (const DeletedFile& newest : store_->deleted(0, kNoFile, "", 1)) latest_us = std::max(latest_us, newest.deleted_us);
+  for (const auto& [id, row] : std::map(store_->listed)) {
+    if (row.absent) store_->put_listed(id, {.absent = true, .start = static_cast<uint64_t>(latest_us)});
+  }
 }
 
 void CatalogueRebuild::tell_event(std::string kind, std::string text) {

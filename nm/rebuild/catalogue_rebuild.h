@@ -114,6 +114,7 @@ class CatalogueRebuild {
   FileId lost_and_found();
   void tell_all_names();
   FileId new_id();
+  void stamp_absent();
   void tell_event(std::string kind, std::string text);
 
   // take_people.cc
