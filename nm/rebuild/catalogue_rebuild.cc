@@ -25,6 +25,7 @@ constexpr const char* kScratchSchema = R"sql(
 CREATE TABLE seen(id INTEGER, server TEXT, content BLOB, PRIMARY KEY(id, server)) WITHOUT ROWID;
 CREATE TABLE placed(id INTEGER PRIMARY KEY, meta_version INTEGER, folder INTEGER, name TEXT);
 CREATE TABLE renamed_deleted(id INTEGER PRIMARY KEY, name BLOB);
+CREATE TABLE came(id INTEGER PRIMARY KEY, folder INTEGER);
 CREATE TABLE in_tree(id INTEGER PRIMARY KEY);
 CREATE TABLE old_copies(id INTEGER, server TEXT, epoch INTEGER, counter INTEGER, PRIMARY KEY(id, server)) WITHOUT ROWID;
 )sql";
@@ -154,6 +155,7 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   CO_RETURN_IF_ERROR(summary_.onto ? merge_objects() : for_each_object(true, [this](const auto& all) { insert_object(all); }));
   keep_arrivals();
   settle_folders();
+  CO_RETURN_IF_ERROR(keep_unseen_from_trash());
   CO_RETURN_IF_ERROR(rename_deleted());
   take_deleted_from_removed();
   CO_RETURN_IF_ERROR(measure_removed(*store_));

@@ -152,6 +152,7 @@ class CatalogueRebuild {
   void note_tombstones(FileId id, const std::vector<Seen>& all);
   void queue_unequal_tombstones();
   Status rename_deleted();
+  Status keep_unseen_from_trash();
 
   // merge_moves.cc
   Status find_unswitched_moves();

@@ -136,6 +136,8 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       old->state = NodeState::kUndeleting;  // Its end takes the deletion's row with it.
     }
     ++summary_.came;
+    auto came = scratch_->statement("INSERT OR REPLACE INTO came VALUES(?1, ?2)");
+    (void)came.bind(number(id)).bind(number(node->parent)).run();  // Damage shows when they are read.
   }
   // The row of a deleted file has no name.
   const bool newer_name = !old || buried || name.meta_version() > old->meta_version;
