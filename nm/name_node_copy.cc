@@ -16,6 +16,7 @@
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/log_leap.h"
+#include "nm/failover/failover_driver.h"
 #include "nm/failover/registration.h"
 #include "nm/name_node_session.h"
 #include "nm/raft/raft_node.h"
@@ -55,6 +56,7 @@ Task<Status> NameNode::take_over_names(const ClusterAuthority* authority) {
     options_.listen = rebuild.address();
     CO_RETURN_IF_ERROR(co_await open_log());
     vouched_for_ = true;
+    doubt_ = Doubt::kOver;
   } else {
     CO_RETURN_IF_ERROR(catalogue_->set_copy(false, false));
   }
@@ -118,6 +120,8 @@ Task<Status> NameNode::wait_for_voucher() {
 // Before a storage server is registered: whether it remembers what is not here.
 // `peer` has the task that this is a part of, and outlives it; holding it here would keep it alive for ever.
 Task<Status> NameNode::check_newest(std::string server, Peer* peer, wire::RegisterRequest request) {
+  if (!catalogue_->has_servers()) doubt_ = Doubt::kOver;
+  if (request.cluster_id().empty()) came_.insert(server);
   if (request.cluster_id() != catalogue_->cluster_id()) co_return Status{};  // New, or refused.
   auto kept =
       co_await call<wire::KeepMarkReply>(peer, wire::KEEP_MARK, wire::KeepMarkRequest(), kMarkCallTimeout);
@@ -150,12 +154,15 @@ Task<Status> NameNode::wait_for_the_rest(std::string server, Incarnation incarna
   const bool all_came = std::ranges::all_of(catalogue_->servers(), [this](const auto& one) {
     return one.second.replaced || came_.contains(one.second.name);
   });
-  if (doubt_ == Doubt::kOpen && (vouched_for_ || ran_on || all_came || !may_leap())) {
+  if (doubt_ == Doubt::kOpen && (ran_on || all_came || !may_leap())) {
     doubt_ = Doubt::kOver;
     vouched_.notify_all();
   }
   // Nobody is to be taken for failed because of this.
-  const Instant end = env_.clock.now() + std::min(kRestWithin, options_.monitor.failure_timeout / 3);
+  const Duration timeout = options_.monitor.failure_timeout;
+  Instant end = env_.clock.now() + std::min(kRestWithin, timeout / 3);
+  if (failover_->monitor().state(server) != MemberState::kFailed)
+    end = std::min(end, failover_->began() + timeout / 6 * 5);
   while (doubt_ == Doubt::kOpen && env_.clock.now() < end) co_await wait_until(env_, {&vouched_}, end);
   if (doubt_ == Doubt::kOver) co_return Status{};
   doubt_ = Doubt::kLeapWanted;
@@ -166,15 +173,15 @@ Task<Status> NameNode::wait_for_the_rest(std::string server, Incarnation incarna
 // Several name nodes tell each other of older copies. On a full disk a new log might not fit.
 bool NameNode::may_leap() const {
   const auto space = env_.disk.space(options_.folder);
-  return !has_others() && !reserve_.drawn() && space && space->free_bytes >= kLeapNeedsBytes &&
-         index_of_time(env_.clock.wall().time_since_epoch().count()) > catalogue_->applied_index();
+  return !has_others() && !reserve_.drawn() && space && space->free_bytes >= kLeapNeedsBytes;
 }
 
 // Between the log's end and the catalogue's.
 Status NameNode::leap() {
   if (doubt_ != Doubt::kLeapWanted) return {};
   doubt_ = Doubt::kOver;
-  const uint64_t index = index_of_time(env_.clock.wall().time_since_epoch().count());
+  const uint64_t index =
+      first_index_after(catalogue_->applied_index(), env_.clock.wall().time_since_epoch().count());
   if (copy_noticed_ || !may_leap()) return {};  // A merge leaps by itself.
   log_info(fmt::format("a storage server is away that may know of more, so the log goes on behind index {}",
                        index));

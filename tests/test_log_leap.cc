@@ -66,6 +66,22 @@ TEST_F(LogLeap, NotIfStorageServersAloneStartAgain) {
   EXPECT_FALSE(has_leapt());
 }
 
+TEST_F(LogLeap, AlsoIfANewServerComesFirst) {
+  kill({"nm", "ss1", "ss1_backup"});
+  start_again({"nm", "ss2"});
+  start_again({"ss1"});
+  EXPECT_TRUE(has_leapt());
+}
+
+TEST_F(LogLeap, WhoWaitsForTheRestIsNotTakenForFailed) {
+  kill({"nm", "ss1", "ss1_backup"});
+  cluster_.start("nm");
+  world_.run_for(2300ms);
+  start_again({"ss1_backup"});
+  for (const wire::Event& event : cluster_.events())
+    EXPECT_FALSE(event.kind() == "failed" && event.server() == "ss1_backup");
+}
+
 TEST_F(LogLeap, NotOnAFullDisk) {
   kill({"nm", "ss1", "ss1_backup"});
   world_.host("nm").disk.leave_free(1 << 20);
@@ -78,6 +94,12 @@ TEST(LogLeapCut, ThePowerGoesAtEverySeventhPlace) {
   uint64_t place = 1;
   while (!HasFailure() && LogLeap().survives_a_cut_at(place)) place += 7;
   EXPECT_GT(place, 100u);
+}
+
+TEST(FirstIndex, DoesNotRunAheadOfTheClock) {
+  const int64_t now_us = 1'800'000'000'000'000;
+  EXPECT_EQ(first_index_after(first_index_after(7, now_us) + 100, now_us + 1'000'000),
+            index_of_time(now_us) + 1000);
 }
 
 TEST(FirstIndex, IsAnotherAtAnotherTimeWhateverTheClock) {

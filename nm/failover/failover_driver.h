@@ -96,6 +96,7 @@ class FailoverDriver {
   Status lease_is_over(const std::string& pair) const;
   // A name node that has just begun to lead knows of no server whether it is there. Waits some seconds at most.
   Task<void> until_servers_are_heard();
+  Instant began() const { return began_; }  // Silence counts from here.
   // Someone serves, an epoch began, a server came or went.
   Notifier& changed() { return changed_; }
 

@@ -21,7 +21,7 @@ void CatalogueRebuild::add_mark(const std::string& server, const wire::KeepMarkR
 }
 
 // Who has heard most of a lost log, if that is more than those before it. The log that took its place has
-// indices beyond kRebuildMargin: a mark of those tells of a further loss.
+// leapt ahead: a mark beyond that tells of a further loss.
 void CatalogueRebuild::choose_witness() {
   const auto row = store_->listed.find(kNoServer);
   const ListedRow lost = row == store_->listed.end() ? ListedRow{} : row->second;
@@ -31,13 +31,20 @@ void CatalogueRebuild::choose_witness() {
     heard = member.mark.index();
     witness_ = &member;
   }
-  if (witness_ != nullptr && lost.index != 0 && heard < lost.index + kRebuildMargin) {
-    restored_us_ = static_cast<int64_t>(lost.start);
-    store_->put_listed(kNoServer, {.start = lost.start, .index = heard});
-  } else if (witness_ != nullptr || store_->is_copy || lost.index == 0) {
+  const auto lost_us = static_cast<int64_t>(lost.start);
+  const auto leapt =
+      std::ranges::lower_bound(store_->starts, heard + kRebuildMargin, {}, &StartRow::first_index);
+  if (witness_ == nullptr) {
+    if (!store_->is_copy && lost.index != 0) return;
     heard = std::max(heard, store_->cluster.applied_index);
-    store_->put_listed(kNoServer, {.start = static_cast<uint64_t>(now_us_), .index = heard});
+  } else if (lost.index != 0 && heard < std::max(lost.index + kRebuildMargin, index_of_time(lost_us))) {
+    restored_us_ = lost_us;
+  } else if (leapt != store_->starts.end()) {
+    // This log went back to a snapshot, and on from there.
+    restored_us_ = std::min(time_of_index_us(leapt->first_index), now_us_);
   }
+  store_->put_listed(kNoServer,
+                     {.start = static_cast<uint64_t>(restored_us_.value_or(now_us_)), .index = heard});
 }
 
 void CatalogueRebuild::note_users(const wire::NameRecord& name) {
