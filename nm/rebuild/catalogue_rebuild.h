@@ -152,7 +152,11 @@ class CatalogueRebuild {
   void note_tombstones(FileId id, const std::vector<Seen>& all);
   void queue_unequal_tombstones();
   Status rename_deleted();
+
+  // merge_trash.cc
   Status keep_unseen_from_trash();
+  Status keep_what_came(uint64_t since);
+  Status keep_what_was_written(uint64_t since);
 
   // merge_moves.cc
   Status find_unswitched_moves();

@@ -135,32 +135,6 @@ Status CatalogueRebuild::drop_unlisted() {
   return {};
 }
 
-// Whoever removed a folder after the log had leapt did not see what a late server brings for it. No folders
-// may be in a circle any more.
-Status CatalogueRebuild::keep_unseen_from_trash() {
-  uint64_t known_there = 0;
-  for (const auto& [name, member] : members_) {
-    if (member.late) known_there = std::max(known_there, member.mark.index());
-  }
-  if (known_there == 0) return {};
-  const auto was_removed_since = [&](FileId folder) {
-    auto top = store_->node(folder);
-    while (top && top->parent != kTrashFolder && top->parent != kNoFile) top = store_->node(top->parent);
-    return top && top->parent == kTrashFolder && top->meta_version >= known_there + kRebuildMargin;
-  };
-  // What is in a folder that came goes with that.
-  auto rows = scratch_->statement(
-      "SELECT id, folder FROM came WHERE folder NOT IN (SELECT id FROM came) ORDER BY folder, id");
-  std::pair<FileId, bool> last{kNoFile, false};
-  while (true) {
-    ASSIGN_OR_RETURN(bool found, rows.step());
-    if (!found) return {};
-    const FileId folder{rows.column_uint64(1)};
-    if (folder != last.first) last = {folder, was_removed_since(folder)};
-    if (last.second) bring_back(FileId{rows.column_uint64(0)});
-  }
-}
-
 // A deleted file comes back with its last content, so also with its last place, owner and access list.
 // No folders may be in a circle any more.
 Status CatalogueRebuild::rename_deleted() {

@@ -1,0 +1,75 @@
+// Nothing goes with a removed folder that its remover could not see. This log has leapt, and gone on without
+// what a late server knows: each side may have removed a folder into which the other has written. That goes
+// to /lost+found.
+#include <algorithm>
+
+#include "nm/rebuild/seen_object.h"
+
+namespace understudy {
+namespace {
+
+constexpr uint32_t kChildrenAtOnce = 1000;
+
+}  // namespace
+
+// No folders may be in a circle any more.
+Status CatalogueRebuild::keep_unseen_from_trash() {
+  uint64_t known_there = 0;
+  for (const auto& [name, member] : members_) {
+    if (member.late) known_there = std::max(known_there, member.mark.index());
+  }
+  if (known_there == 0) return {};
+  RETURN_IF_ERROR(keep_what_came(known_there + kRebuildMargin));
+  return keep_what_was_written(known_there + kRebuildMargin);
+}
+
+// For folders that were removed here, from that index on.
+Status CatalogueRebuild::keep_what_came(uint64_t since) {
+  const auto was_removed_since = [&](FileId folder) {
+    auto top = store_->node(folder);
+    while (top && top->parent != kTrashFolder && top->parent != kNoFile) top = store_->node(top->parent);
+    return top && top->parent == kTrashFolder && top->meta_version >= since;
+  };
+  // What is in a folder that came goes with that.
+  auto rows = scratch_->statement(
+      "SELECT id, folder FROM came WHERE folder NOT IN (SELECT id FROM came) ORDER BY folder, id");
+  std::pair<FileId, bool> last{kNoFile, false};
+  while (true) {
+    ASSIGN_OR_RETURN(bool found, rows.step());
+    if (!found) return {};
+    const FileId folder{rows.column_uint64(1)};
+    if (folder != last.first) last = {folder, was_removed_since(folder)};
+    if (last.second) bring_back(FileId{rows.column_uint64(0)});
+  }
+}
+
+// Here, from that index on, into folders whose removal has come now.
+Status CatalogueRebuild::keep_what_was_written(uint64_t since) {
+  std::vector<FileId> folders;
+  auto rows =
+      scratch_->statement("SELECT id FROM placed WHERE folder = ?1 AND meta_version < ?2 ORDER BY id");
+  rows.bind(number(kTrashFolder)).bind(since);
+  while (true) {
+    ASSIGN_OR_RETURN(bool found, rows.step());
+    if (!found) break;
+    folders.push_back(FileId{rows.column_uint64(0)});
+  }
+  while (!folders.empty()) {
+    const FileId folder = folders.back();
+    folders.pop_back();
+    for (auto page = store_->children(folder, "", kChildrenAtOnce); !page.empty();
+         page = store_->children(folder, page.back().name, kChildrenAtOnce)) {
+      for (const Node& node : page) {
+        const bool is_new = node.meta_version >= since && node.meta_version != summary_.index;
+        if (is_new || number(node.announced.epoch) >= since) {
+          bring_back(node.id);
+        } else if (node.kind == NodeKind::kFolder) {
+          folders.push_back(node.id);
+        }
+      }
+    }
+  }
+  return {};
+}
+
+}  // namespace understudy
