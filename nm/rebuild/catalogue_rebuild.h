@@ -118,6 +118,7 @@ class CatalogueRebuild {
   void tell_event(std::string kind, std::string text);
 
   // take_people.cc
+  std::optional<uint64_t> start_behind(uint64_t index) const;
   void choose_witness();
   void note_users(const wire::NameRecord& name);
   void note_user(const std::string& name);

@@ -33,7 +33,8 @@ std::string RebuildSummary::words_of_copy() const {
             "servers came "
           : late + " came later than the others since this name node's folder was set back, and brought ";
   text += fmt::format("{}, {} changed, {} deleted since", counted(came, "name"), changed, gone);
-  if (found > 0) text += fmt::format("; under /lost+found, whose folder or name nobody knew: {}", found);
+  if (found > 0)
+    text += fmt::format("; under /lost+found, because their folder is unknown or was removed: {}", found);
   if (renamed > 0) text += fmt::format("; renamed, because two had one name: {}", renamed);
   if (!absent.empty()) text += "; what only these know comes with them: " + absent;
   if (was_older) text += "; everybody has to log in anew";

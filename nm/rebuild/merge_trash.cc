@@ -19,8 +19,13 @@ Status CatalogueRebuild::keep_unseen_from_trash() {
     if (member.late) known_there = std::max(known_there, member.mark.index());
   }
   if (known_there == 0) return {};
-  RETURN_IF_ERROR(keep_what_came(known_there + kRebuildMargin));
-  return keep_what_was_written(known_there + kRebuildMargin);
+  // Whoever changed the log that was lost saw what a server has that was away then.
+  const auto lost = store_->listed.find(kNoServer);
+  const auto since =
+      start_behind(std::max(known_there, lost == store_->listed.end() ? 0 : lost->second.index));
+  if (!since) return {};
+  RETURN_IF_ERROR(keep_what_came(*since));
+  return keep_what_was_written(*since);
 }
 
 // For folders that were removed here, from that index on.
@@ -45,26 +50,28 @@ Status CatalogueRebuild::keep_what_came(uint64_t since) {
 
 // Here, from that index on, into folders whose removal has come now.
 Status CatalogueRebuild::keep_what_was_written(uint64_t since) {
-  std::vector<FileId> folders;
+  std::vector<std::pair<FileId, int64_t>> folders;  // With the time of the removal.
   auto rows =
       scratch_->statement("SELECT id FROM placed WHERE folder = ?1 AND meta_version < ?2 ORDER BY id");
   rows.bind(number(kTrashFolder)).bind(since);
   while (true) {
     ASSIGN_OR_RETURN(bool found, rows.step());
     if (!found) break;
-    folders.push_back(FileId{rows.column_uint64(0)});
+    if (const auto removed = store_->removed_folder(FileId{rows.column_uint64(0)}))
+      folders.emplace_back(removed->id, removed->removed_us);
   }
   while (!folders.empty()) {
-    const FileId folder = folders.back();
+    const auto [folder, removed_us] = folders.back();
     folders.pop_back();
     for (auto page = store_->children(folder, "", kChildrenAtOnce); !page.empty();
          page = store_->children(folder, page.back().name, kChildrenAtOnce)) {
       for (const Node& node : page) {
-        const bool is_new = node.meta_version >= since && node.meta_version != summary_.index;
+        const bool is_new = node.meta_version >= since && node.meta_version != summary_.index &&
+                            std::max(node.created_us, node.placed_us) > removed_us;
         if (is_new || number(node.announced.epoch) >= since) {
           bring_back(node.id);
         } else if (node.kind == NodeKind::kFolder) {
-          folders.push_back(node.id);
+          folders.emplace_back(node.id, removed_us);
         }
       }
     }

@@ -20,6 +20,12 @@ void CatalogueRebuild::add_mark(const std::string& server, const wire::KeepMarkR
   }
 }
 
+// The index of this log's first start behind `index`.
+std::optional<uint64_t> CatalogueRebuild::start_behind(uint64_t index) const {
+  const auto start = std::ranges::upper_bound(store_->starts, index, {}, &StartRow::first_index);
+  return start == store_->starts.end() ? std::nullopt : std::optional(start->first_index);
+}
+
 // Who has heard most of a lost log, if that is more than those before it. The log that took its place has
 // leapt ahead: a mark beyond that tells of a further loss.
 void CatalogueRebuild::choose_witness() {
@@ -32,16 +38,16 @@ void CatalogueRebuild::choose_witness() {
     witness_ = &member;
   }
   const auto lost_us = static_cast<int64_t>(lost.start);
-  const auto leapt =
-      std::ranges::lower_bound(store_->starts, heard + kRebuildMargin, {}, &StartRow::first_index);
+  const auto went_on = start_behind(heard);
   if (witness_ == nullptr) {
     if (!store_->is_copy && lost.index != 0) return;
     heard = std::max(heard, store_->cluster.applied_index);
-  } else if (lost.index != 0 && heard < std::max(lost.index + kRebuildMargin, index_of_time(lost_us))) {
+  } else if (lost.index != 0 && went_on &&
+             heard < std::max(lost.index + kRebuildMargin, index_of_time(lost_us))) {
     restored_us_ = lost_us;
-  } else if (leapt != store_->starts.end()) {
+  } else if (went_on >= kRebuildMargin) {
     // This log went back to a snapshot, and on from there.
-    restored_us_ = std::min(time_of_index_us(leapt->first_index), now_us_);
+    restored_us_ = std::min(time_of_index_us(*went_on), now_us_);
   }
   store_->put_listed(kNoServer,
                      {.start = static_cast<uint64_t>(restored_us_.value_or(now_us_)), .index = heard});
