@@ -188,10 +188,10 @@ class NameNode : public Proposer {
   Task<void> tell_turned_away(std::string server, std::string why);
   Task<Status> check_newest(std::string server, Peer* peer, wire::RegisterRequest request);
   Task<Result<wire::BackupReply>> backup(wire::BackupRequest request, std::string user);
-  // Whether anybody who would know of a newer copy has been heard.
   Task<Status> wait_for_the_rest(std::string server, Incarnation incarnation);
   bool may_leap() const;
   Status leap();
+  // Whether anybody who would know of a newer copy has been heard.
   bool vouched_for() const;
   Task<Status> wait_for_voucher();
   Task<Status> found_cluster();

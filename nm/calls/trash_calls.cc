@@ -82,7 +82,7 @@ Task<Status> TrashCalls::forget_folders(std::vector<FileId> folders) {
 Task<bool> TrashCalls::empty_some() {
   if (auto oldest = catalogue_->oldest_removed_us(); oldest && retention_.deleted.count() >= 0) {
     const int64_t over_us = catalogue_->age_now_us(*oldest) - retention_.deleted.count() * 1000;
-    auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce, catalogue_->awaited().since_us);
+    auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce, catalogue_->awaited().upto_us);
     if (!over.empty()) (void)co_await forget_folders(std::move(over));
   }
   if (env_.clock.now() >= from_the_first_at_) stuck_.reset();
@@ -189,11 +189,9 @@ Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool pu
 
 // The awaited servers, if something of that owner's is kept for them.
 std::vector<const Server*> TrashCalls::kept_for(const std::string& owner) {
-  const auto [servers, since_us] = catalogue_->awaited();
-  if (servers.empty()) return {};
-  const bool keeps = !catalogue_->removed_folders(since_us + 1, owner, 1).empty() ||
-                     !catalogue_->deleted(since_us + 1, kNoFile, owner, 1).empty();
-  return keeps ? servers : std::vector<const Server*>();
+  const auto [servers, upto_us] = catalogue_->awaited();
+  if (servers.empty() || catalogue_->deleted(upto_us + 1, kNoFile, owner, 1).empty()) return {};
+  return servers;
 }
 
 // Some of it each time; asked again until nothing is left.
@@ -206,7 +204,7 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
   hurry_until_ = env_.clock.now() + kHurry;
   wire::PurgeReply reply;
   reply.set_before_us(request.before_us() > 0 ? request.before_us() : catalogue_->time_us() + 1);
-  const int64_t kept_upto_us = catalogue_->awaited().since_us;
+  const int64_t kept_upto_us = catalogue_->awaited().upto_us;
   for (bool more = true; more; progress.made(env_)) {
     auto folders = catalogue_->removed_folders(reply.before_us(), owner, kFoldersAtOnce, kept_upto_us);
     if (folders.empty()) break;

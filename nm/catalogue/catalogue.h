@@ -366,7 +366,7 @@ class Catalogue {
   // Those of them that may still come, and up to which time they may know more of a deletion.
   struct Awaited {
     std::vector<const Server*> servers;
-    int64_t since_us = INT64_MIN;  // So without any.
+    int64_t upto_us = INT64_MIN;  // Before everything, if nobody is awaited.
   };
   Awaited awaited() const;
   // Whoever has such a file has it from another copy.

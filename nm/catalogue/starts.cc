@@ -90,8 +90,8 @@ Catalogue::Awaited Catalogue::awaited() const {
     const Server* absent = row.absent ? server(id) : nullptr;
     if (absent == nullptr || absent->replaced) continue;
     awaited.servers.push_back(absent);
-    awaited.since_us =
-        std::max(awaited.since_us, static_cast<int64_t>(std::max(row.start, restore->second.start)));
+    awaited.upto_us =
+        std::max(awaited.upto_us, static_cast<int64_t>(std::max(row.start, restore->second.start)));
   }
   return awaited;
 }
