@@ -161,6 +161,19 @@ refused 'the old one cannot end' 1 '^error: CONFLICT: ss1_backup has no certific
 rmdir "$cluster/ss1_backup/server.pem.new"
 check 'until it could write' until_true 20 understudy ROTATEAUTHORITY --finish
 
+# ---- A copy of the last second: the servers have not been told of more than it has, yet one has a newer key.
+mkdir "$folder/marks" && for half in ss1 ss1_backup; do cp "$cluster/$half/name-node-log" "$folder/marks/$half"; done
+check 'a copy just before a renewal' understudy BACKUP "$folder/just-before"
+first=$(sha256sum <"$cluster/ss1/server.pem")
+check 'the renewal' until_true 20 renewed
+end_by KILL nm1 ss1 ss1_backup
+for half in ss1 ss1_backup; do cp "$folder/marks/$half" "$cluster/$half/name-node-log"; done
+rm -r "$cluster/nm1" && mv "$folder/just-before" "$cluster/nm1"
+start nm1 "$nm" --data "$cluster/nm1" --listen "$at" --certificate-lifetime 6s
+start_ss ss1
+start_ss ss1_backup
+check 'the newer key counts' until_true 30 both_in_sync
+
 # ---- The name node's folder is set back behind a further authority, and a server with a newer key comes late.
 check 'a copy' understudy BACKUP "$folder/copy"
 check 'a further authority' understudy ROTATEAUTHORITY

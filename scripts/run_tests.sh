@@ -121,6 +121,12 @@ run_all() { # NICENESS TEST…
 # In a pipe, not in the background: so ^C ends both.
 { run_all 7 "${long[@]}" "${short[@]}" >&3 | run_all 0 "${waiting[@]}"; } 3>&1
 
+# Once more, for whoever sees only the end.
+for counts in "$RESULTS"/*.counts; do
+  read -r _ failed _ 2>/dev/null <"$counts" && [ "$failed" -gt 0 ] || continue
+  echo "FAILED  $(basename "$counts" .counts):"
+  grep -aE -A2 --no-group-separator '^not ok |: Failure$' "${counts%.counts}.log" | grep -av '^ok ' | head -n 12 | cut -c1-300 | sed 's/^/    /'
+done
 cat /dev/null "$RESULTS"/*.counts 2>/dev/null | awk -v expected="${#chosen[@]}" '
   { passed += $1; failed += $2; skipped += $3 }
   END {

@@ -165,9 +165,9 @@ std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
 void CatalogueRebuild::end_copy() {
   if (summary_.was_older) store_->forget_secrets();
   for (const auto& [id, server] : store_->servers) {
-    // Its certificate may have been renewed since.
+    // Its certificate may have been renewed since, also in the last second, of which no mark tells.
     if (auto member = members_.find(server.name);
-        member != members_.end() && (summary_.was_older || member->second.late))
+        member != members_.end() && (store_->is_copy || summary_.was_older || member->second.late))
       store_->forget_server_key(server.name);
     // With the acting primary here everybody is filled from it; else what the copy keeps for a half may be
     // all that there is.
