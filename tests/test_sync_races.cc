@@ -224,6 +224,24 @@ TEST_F(SyncRace, ATopThatIsMadeAnewIsNotTheOneThatWasAskedFor) {
   EXPECT_THAT(getting.output(), HasSubstr("/t: was replaced in the store meanwhile"));
 }
 
+// At each moment of the command, and with the name free for a while.
+TEST_F(SyncRace, AFileThatIsDeletedAndMadeAnewIsNoFailure) {
+  does("PUT -r /in /t");
+  int vanished = 0;
+  for (int moment = 0; moment < 12; ++moment) {
+    for (const char* server : {"nm", "ss1", "ss1_backup"}) slow_down(server);
+    auto& getting = cluster_.client("alice").begin(fmt::format("GET -r /t/sub /out{}", moment));
+    world_.run_for(moment * 1s + 700ms);
+    bob_does("DELETE /t/sub/c");
+    world_.run_for(2s);
+    bob_does("CREATE /t/sub/c");
+    until_ended(getting);
+    ASSERT_EQ(getting.status(), 0) << moment << ": " << getting.output();
+    vanished += getting.output().contains("note: /t/sub/c vanished meanwhile");
+  }
+  EXPECT_GT(vanished, 0);
+}
+
 TEST_F(SyncRace, APairThatDiesLeavesTheOldNames) {
   for (uint64_t n = 0; n < 3; ++n) file(fmt::format("/in/photos/{}", n), some_bytes(n, 3 << 20));
   world_.run_for(1s);

@@ -121,13 +121,13 @@ class LateSink : public Sink {
   std::unique_ptr<Source> replaced_;
 };
 
-// OK if the error is that its name is gone from the store since it was listed. What was lost with a disk has
-// its name still.
-Task<Status> unless_vanished_there(Tree* tree, std::string remote, Status status) {
+// OK if the error is that what was `listed` is gone from the store, whether or not another has its name by
+// now. What was lost with a disk has its name still.
+Task<Status> unless_vanished_there(Tree* tree, std::string remote, uint64_t listed, Status status) {
   if (status || status.error().code != Code::kNotFound) co_return status;
   auto looking = tree->shell->session.look_up(remote, false);
   auto there = co_await looking;
-  if (there || there.error().code != Code::kNotFound) co_return status;
+  if (there ? there->file_id() == listed : there.error().code != Code::kNotFound) co_return status;
   tree->vanished(remote);
   co_return Status{};
 }
@@ -159,7 +159,8 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   // As far as the name node knows it has no content yet; its server knows better.
   if (!downloaded && entry.pending() && downloaded.error().code == Code::kNotFound) co_return Status{};
   if (!downloaded) {
-    auto looking = unless_vanished_there(tree, remote, std::unexpected(std::move(downloaded).error()));
+    auto looking = unless_vanished_there(tree, remote, entry.object_id(),
+                                         std::unexpected(std::move(downloaded).error()));
     co_return co_await looking;
   }
   const Version listed = from_wire(entry.announced());
@@ -251,7 +252,9 @@ Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
 Task<Status> get_link_over_folder(Tree* tree, const Place* place, const wire::Entry* entry) {
   const std::string remote = join_remote(place->remote, entry->name());
   auto now = co_await tree->shell->session.look_up(remote, false);
-  if (!now) co_return co_await unless_vanished_there(tree, remote, std::unexpected(std::move(now).error()));
+  if (!now)
+    co_return co_await unless_vanished_there(tree, remote, entry->object_id(),
+                                             std::unexpected(std::move(now).error()));
   if (now->kind() != wire::KIND_LINK) co_return replaced(remote);
   remove_folder_in_the_way(tree, *place, entry->name());
   co_return get_link(tree, *place->folder, *entry);
