@@ -55,7 +55,9 @@ struct Told {
 bool may_be_rotten(const History& history, const Op& refused) {
   return std::ranges::any_of(history.losses, [&](const Loss& loss) {
     return loss.one_bit && loss.at <= refused.ended && std::ranges::any_of(history.ops(), [&](const Op& op) {
-      return op.path == refused.path && op.version && op.begun <= loss.at &&
+      // One whose outcome is unknown may have made a version too.
+      const bool wrote = op.version || (op.outcome == Op::Outcome::kUnknown && makes_version(op.kind));
+      return op.path == refused.path && wrote && op.begun <= loss.at &&
              std::ranges::find(loss.survived, FileVersion{op.file, op.version}) == loss.survived.end();
     });
   });
