@@ -131,7 +131,7 @@ Task<Status> NameNode::check_newest(std::string server, Peer* peer, wire::Regist
         Code::kUnavailable,
         printable(server) + " did not say what it remembers of the name node: " + kept.error().message);
   }
-  if (!catalogue_->is_behind(request, kept ? kept->mark() : wire::LogMark()))
+  if (!catalogue_->is_behind(request, kept ? kept->mark() : wire::LogMark(), !has_others()))
     co_return co_await wait_for_the_rest(server, request.incarnation());
   // That server has vouched for this log already. What only this folder remembers happened elsewhere, and a
   // merge would make its deletions and overwrites count here.

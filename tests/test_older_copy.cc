@@ -65,14 +65,15 @@ TEST_F(OlderCopyTest, AMarkThatDoesNotStandInTheLogTells) {
   begin(12);
   make("/b");
   const uint64_t now = catalogue_->applied_index();
-  EXPECT_FALSE(catalogue_->is_behind(server(0), mark(0, 0))) << "one that remembers nothing";
-  EXPECT_FALSE(catalogue_->is_behind(server(0), mark(11, end)));
-  EXPECT_FALSE(catalogue_->is_behind(server(0), mark(12, now)));
-  EXPECT_TRUE(catalogue_->is_behind(server(0), mark(12, now + 1)));
-  EXPECT_TRUE(catalogue_->is_behind(server(0), mark(11, end + 1)))
+  EXPECT_FALSE(catalogue_->is_behind(server(0), mark(0, 0), false)) << "one that remembers nothing";
+  EXPECT_FALSE(catalogue_->is_behind(server(0), mark(11, end), false));
+  EXPECT_FALSE(catalogue_->is_behind(server(0), mark(12, now), false));
+  EXPECT_TRUE(catalogue_->is_behind(server(0), mark(12, now + 1), false));
+  EXPECT_TRUE(catalogue_->is_behind(server(0), mark(11, end + 1), false))
       << "the earlier start went on, and not here";
-  EXPECT_TRUE(catalogue_->is_behind(server(0), mark(13, 2))) << "a start that this log does not know";
-  EXPECT_TRUE(catalogue_->is_behind(server(now + 1), mark(12, now))) << "an epoch that is still to come";
+  EXPECT_TRUE(catalogue_->is_behind(server(0), mark(13, 2), false)) << "a start that this log does not know";
+  EXPECT_TRUE(catalogue_->is_behind(server(now + 1), mark(12, now), false))
+      << "an epoch that is still to come";
 }
 
 }  // namespace

@@ -360,7 +360,7 @@ class Catalogue {
   // What other name nodes are told: as raft::Forks::SpanAt.
   std::optional<raft::StartSpan> start_span(uint64_t index) const;
   // That server remembers, or may know, what is not here: this is an older copy.
-  bool is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark) const;
+  bool is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark, bool alone) const;
   // It was away when names were last taken over from the storage servers.
   bool was_not_listed(const std::string& server) const;
   // Those of them that may still come, and up to which time they may know more of a deletion.

@@ -50,7 +50,8 @@ std::optional<raft::StartSpan> Catalogue::start_span(uint64_t index) const {
                          next == starts.end() ? applied_index() : next->first_index - 1};
 }
 
-bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, const wire::LogMark& mark) {
+bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, const wire::LogMark& mark,
+               bool alone) {
   const uint64_t applied = store.cluster.applied_index;
   if (request.cluster_id() != store.cluster.cluster_id) return false;   // A new one, or one that is refused.
   if (store.retired_stores.contains(request.store_id())) return false;  // That one too.
@@ -61,19 +62,23 @@ bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, cons
     if (listed->second.absent) return true;
     if (mark.start() == listed->second.start && mark.index() <= listed->second.index) return false;
   }
-  return !stands_in_log(store, mark);
+  return !stands_in_log(store, mark, alone);
 }
 
-bool stands_in_log(const CatalogueStore& store, const wire::LogMark& mark) {
+bool stands_in_log(const CatalogueStore& store, const wire::LogMark& mark, bool alone) {
   if (mark.start() == 0) return true;  // Its program is older than marks, or the name node's was.
   auto start = std::ranges::find(store.starts, mark.start(), &StartRow::start);
   if (start == store.starts.end()) return false;
   auto next = std::next(start);
-  return mark.index() <= (next == store.starts.end() ? store.cluster.applied_index : next->first_index - 1);
+  if (next == store.starts.end()) return mark.index() <= store.cluster.applied_index;
+  // Before a leader notes its start it writes an empty entry; a merge or a leap does not. One of several may
+  // apply that entry while it still takes itself for the leader.
+  const bool behind_empty_entry = alone && next->objects_from != 0;
+  return mark.index() < next->first_index - behind_empty_entry;
 }
 
-bool Catalogue::is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark) const {
-  return understudy::is_behind(*store_, request, mark);
+bool Catalogue::is_behind(const wire::RegisterRequest& request, const wire::LogMark& mark, bool alone) const {
+  return understudy::is_behind(*store_, request, mark, alone);
 }
 
 bool Catalogue::was_not_listed(const std::string& server) const {

@@ -15,7 +15,9 @@ class RegisterRequest;
 class CatalogueStore;
 
 // That server remembers what the catalogue lacks, or may. `mark`: what it kept; without a start: nothing.
-bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, const wire::LogMark& mark);
-bool stands_in_log(const CatalogueStore& store, const wire::LogMark& mark);
+// `alone`: there is no other name node.
+bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, const wire::LogMark& mark,
+               bool alone);
+bool stands_in_log(const CatalogueStore& store, const wire::LogMark& mark, bool alone);
 
 }  // namespace understudy

@@ -38,7 +38,7 @@ void CatalogueRebuild::merge_members() {
   for (const auto& [id, row] : store_->listed) lost_starts.insert(row.start);
   uncompared_.insert(store_->unfilled.begin(), store_->unfilled.end());
   for (auto& [name, member] : members_) {
-    member.late = is_behind(*store_, member.request, member.mark);
+    member.late = is_behind(*store_, member.request, member.mark, /*alone=*/true);
     if (!member.late) continue;
     const Server* known = store_->server_named(name);
     const auto row = known == nullptr ? store_->listed.end() : store_->listed.find(known->id);

@@ -33,7 +33,7 @@ void CatalogueRebuild::choose_witness() {
   const ListedRow lost = row == store_->listed.end() ? ListedRow{} : row->second;
   uint64_t heard = lost.index;
   for (const auto& [name, member] : members_) {
-    if (member.mark.index() <= heard || stands_in_log(*store_, member.mark)) continue;
+    if (member.mark.index() <= heard || stands_in_log(*store_, member.mark, /*alone=*/true)) continue;
     heard = member.mark.index();
     witness_ = &member;
   }
