@@ -1,4 +1,5 @@
 // What is committed goes from SQLite's write-ahead log into the catalogue's file.
+#include "common/base/calm_write_ahead.h"
 #include "common/env/aside.h"
 #include "common/env/env_util.h"
 #include "common/env/space_reserve.h"
@@ -45,7 +46,10 @@ Task<void> Catalogue::keep_checkpointed() {
       if (!short_of_room_) {  // An import would only be slowed down.
         const uint64_t before = applied_bytes_;
         co_await sleep_for(env_, kCalmAfter);
-        if (applied_bytes_ > before + kCalmCommandBytes) continue;
+        const bool calm = applied_bytes_ <= before + kCalmCommandBytes;
+        store_->db().limit_write_ahead(calm ? calm_write_ahead_limit(room().write_ahead_bytes)
+                                            : kWriteAheadMax);
+        if (!calm) continue;
       }
       const Status done = co_await make_durable();
       if (!done) {
@@ -87,7 +91,7 @@ Task<Status> Catalogue::make_durable() {
   // slow it grows instead: what is to be durable is, and nobody is to stand behind a sync.
   const CatalogueRoom now = room();
   const uint64_t size_max = now.is_short() ? now.step_bytes() : kWriteAheadMax;
-  store_->db().limit_write_ahead(size_max);
+  if (now.is_short()) store_->db().limit_write_ahead(size_max);
   if (!slow || now.write_ahead_bytes > (now.reserve_drawn ? now.reserve_held_bytes / 4 : size_max))
     CO_RETURN_IF_ERROR(store_->db().checkpoint_here());
   co_return co_await sync_folder_aside(env_, folder_of(store_->db().path()));

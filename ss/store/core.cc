@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/calm_write_ahead.h"
 #include "common/base/disk_marks.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
@@ -224,7 +225,7 @@ void StoreCore::spare_the_disk() {
   const Scarcity scarce = room_.scarcity();
   // With room for content they can be brought back, too.
   if (has_room()) room_.forget_deletions();
-  index_->limit_write_ahead(scarce.write_ahead_bytes.value_or(kWriteAheadMax));
+  if (scarce.write_ahead_bytes) index_->limit_write_ahead(*scarce.write_ahead_bytes);
   if (scarce.index_step == 0 ||
       index_->records_since_checkpoint() + index_->uncommitted() < scarce.index_step)
     return;
@@ -252,15 +253,31 @@ Task<void> StoreCore::keep_index() {
       co_await sleep;
       if (index_->uncommitted() < before + kUncommittedBusy || env_.clock.now() >= latest) break;
     }
+    const bool calm = index_->uncommitted() < kUncommittedBusy;
     Status kept = commit_index();
     spare_the_disk();
-    if (kept && !index_full_ && index_->records_since_checkpoint() >= options_.checkpoint_records) {
+    if (kept && !index_full_ &&
+        (shortens_write_ahead(calm) || index_->records_since_checkpoint() >= options_.checkpoint_records)) {
       kept = co_await checkpoint_index();
       if (!kept && (kept.error().code == Code::kNoSpace || kept.error().code == Code::kUnavailable))
         kept = {};
     }
     if (!kept) broken(kept.error());
   }
+}
+
+uint64_t StoreCore::write_ahead_bytes() const {
+  const auto file = env_.disk.info(options_.folder + "/index.db-wal");
+  return file ? file->size_bytes : 0;
+}
+
+// True: it wants a checkpoint for that. On a disk that is short, spare_the_disk() sees to it.
+bool StoreCore::shortens_write_ahead(bool calm) {
+  if (room_.scarcity().write_ahead_bytes) return false;
+  const uint64_t size_bytes = write_ahead_bytes();
+  const bool shortens = calm && size_bytes > kCalmWriteAheadMax;
+  index_->limit_write_ahead(shortens ? calm_write_ahead_limit(size_bytes) : kWriteAheadMax);
+  return shortens;
 }
 
 Task<Status> StoreCore::sync_index() {
@@ -282,9 +299,7 @@ Task<Status> StoreCore::checkpoint_index() {
   CO_RETURN_IF_ERROR(co_await sync_index());
   const bool slow = env_.clock.now() - began > kQuickSync;
   CO_RETURN_IF_ERROR(commit_index());
-  auto write_ahead = env_.disk.info(options_.folder + "/index.db-wal");
-  const bool long_enough = write_ahead && write_ahead->size_bytes > kWriteAheadMax;
-  if (index_->dirty() || (slow && !long_enough)) co_return Status{};
+  if (index_->dirty() || (slow && write_ahead_bytes() <= kWriteAheadMax)) co_return Status{};
   co_return index_->checkpoint_here();
 }
 

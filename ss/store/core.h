@@ -179,6 +179,8 @@ class StoreCore {
   Task<Status> checkpoint_index();
   Status sync_index_here();
   void spare_the_disk();
+  uint64_t write_ahead_bytes() const;
+  bool shortens_write_ahead(bool calm);
   void feed_index(IndexRecord record);
   void append_ended(FileId file);
   void version_done(const StoredVersionRef& version, const Status& status);

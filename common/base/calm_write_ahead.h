@@ -1,0 +1,20 @@
+// How long a write-ahead log may be while little is written. Pure.
+//
+// Checkpoints go by the number of changes. But a lone change is a commit of some ten pages, so a line a
+// minute would make that log hundreds of MiB long, and each start after a crash would read it all.
+#pragma once
+
+#include <algorithm>
+#include <cstdint>
+
+namespace understudy {
+
+// Beyond this it is worth a checkpoint.
+inline constexpr uint64_t kCalmWriteAheadMax = 8 << 20;
+
+// What a log of `size_bytes` is cut to behind that checkpoint. Step by step: who cuts waits for the disk.
+inline uint64_t calm_write_ahead_limit(uint64_t size_bytes) {
+  return std::max(size_bytes, 2 * kCalmWriteAheadMax) - kCalmWriteAheadMax;
+}
+
+}  // namespace understudy
