@@ -196,17 +196,18 @@ Result<Bytes> check_certificate_request(BytesView der) {
   return key_fingerprint(key);
 }
 
-Result<CertificateFacts> read_certificate(BytesView der) {
-  CertificatePointer certificate = certificate_of(der);
+Result<CertificateFacts> read_certificate(BytesView der) { return facts_of(certificate_of(der).get()); }
+
+Result<CertificateFacts> facts_of(X509* certificate) {
   CertificateFacts facts;
-  bool authority = certificate && X509_check_ca(certificate.get()) == 1;
-  if (!certificate || (!authority && !read_name(certificate.get(), facts))) {
+  bool authority = certificate && X509_check_ca(certificate) == 1;
+  if (!certificate || (!authority && !read_name(certificate, facts))) {
     ERR_clear_error();
     return fail(Code::kInvalid, "not a certificate of a server or an authority of ours");
   }
-  facts.key = key_of_certificate(certificate.get());
-  facts.self_signed = X509_NAME_cmp(X509_get_subject_name(certificate.get()), X509_get_issuer_name(certificate.get())) == 0;
-  facts.validity = {wall_of(X509_get0_notBefore(certificate.get())), wall_of(X509_get0_notAfter(certificate.get()))};
+  facts.key = key_of_certificate(certificate);
+  facts.self_signed = X509_NAME_cmp(X509_get_subject_name(certificate), X509_get_issuer_name(certificate)) == 0;
+  facts.validity = {wall_of(X509_get0_notBefore(certificate)), wall_of(X509_get0_notAfter(certificate))};
   return facts;
 }
 

@@ -49,5 +49,8 @@ KeyPointer private_key_of(BytesView der);
 Bytes certificate_bytes(const X509* certificate);
 // SHA-256 of a certificate's public key.
 Bytes key_of_certificate(const X509* certificate);
+// As read_certificate(), of one that is decoded already; that takes half a millisecond.
+struct CertificateFacts;
+Result<CertificateFacts> facts_of(X509* certificate);
 
 }  // namespace understudy

@@ -140,10 +140,8 @@ TlsCredentials::~TlsCredentials() = default;
 
 Status TlsCredentials::set(TlsMaterial material) {
   ASSIGN_OR_RETURN(auto context, TlsContext::make(material));
-  std::vector<Bytes> believed = material.fingerprints;
-  for (const Bytes& authority : material.authorities) believed.push_back(key_of_certificate(certificate_of(authority).get()));
+  believed_ = context->fingerprints();
   context_ = std::move(context);
-  believed_ = std::move(believed);
   material_ = std::move(material);
   return {};
 }

@@ -16,6 +16,8 @@ class TlsContext {
 
   SSL_CTX* ssl() { return ssl_.get(); }
   bool believe_first() const { return believe_first_; }
+  // Of all authorities that are believed.
+  const std::vector<Bytes>& fingerprints() const { return fingerprints_; }
 
  private:
   static int verify(X509_STORE_CTX* store, void* context);

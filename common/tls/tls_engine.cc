@@ -136,7 +136,7 @@ Status TlsEngine::look_at_peer() {
   identity_.secured = true;
   X509* certificate = SSL_get0_peer_certificate(ssl_.get());
   if (certificate == nullptr) return {};
-  auto facts = read_certificate(certificate_bytes(certificate));
+  auto facts = facts_of(certificate);
   if (!facts || facts->role == PeerIdentity::Role::kNone) {
     return fail(Code::kUnauthenticated, "its certificate is none of a server");
   }
