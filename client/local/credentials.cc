@@ -1,4 +1,5 @@
 #include "client/local/credentials.h"
+#include "client/local/config_folder.h"
 #include "common/base/json.h"
 
 #include <fcntl.h>
@@ -22,13 +23,6 @@ namespace fs = std::filesystem;
 constexpr char kAdmin[] = "admin";
 constexpr char kNobody[] = "-";  // No user's name; has no token.
 constexpr mode_t kOthers = 077;
-
-std::string config_file() {
-  const char* config = std::getenv("XDG_CONFIG_HOME");
-  const char* home = std::getenv("HOME");
-  if (config && *config) return std::string(config) + "/understudy/credentials";
-  return home ? std::string(home) + "/.config/understudy/credentials" : std::string();
-}
 
 Bytes from_base64(std::string_view text) {
   Bytes bytes;
@@ -73,7 +67,7 @@ std::string first_password_file(const std::string& data) {
 Credentials::Credentials(std::string data, std::string name_nodes)
     : data_(std::move(data)),
       cluster_(data_.empty() ? std::move(name_nodes) : "-"),
-      file_(data_.empty() ? config_file() : data_ + "/credentials") {}
+      file_(data_.empty() ? config_path("credentials") : data_ + "/credentials") {}
 
 Result<std::vector<Credentials::Entry>> Credentials::read() const {
   std::vector<Entry> entries;

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <fstream>
 
+#include "client/local/config_folder.h"
 #include "client/shell/options.h"
 
 namespace understudy::client {
@@ -16,12 +17,7 @@ namespace {
 constexpr size_t kKnownClustersMax = 200;
 constexpr size_t kAddressesMax = 32;
 
-std::string known_file() {
-  const char* config = std::getenv("XDG_CONFIG_HOME");
-  const char* home = std::getenv("HOME");
-  if (config && *config) return std::string(config) + "/understudy/name-nodes";
-  return home ? std::string(home) + "/.config/understudy/name-nodes" : std::string();
-}
+std::string known_file() { return config_path("name-nodes"); }
 
 void add_missing(std::vector<Address>* all, const std::vector<Address>& more) {
   for (const Address& address : more) {

@@ -6,6 +6,7 @@
 #include <fstream>
 #include <sstream>
 
+#include "client/local/config_folder.h"
 #include "common/base/path.h"
 #include "common/env/env_util.h"
 #include "common/tls/certificates.h"
@@ -25,14 +26,11 @@ Result<std::string> read_text(const std::string& path) {
 
 // A file for each name node, with the fingerprint of its cluster's authority.
 std::string remembered_file(const Address& name_node) {
-  const char* config = std::getenv("XDG_CONFIG_HOME");
-  const char* home = std::getenv("HOME");
-  std::string folder = config && *config ? config : std::string(home ? home : "/root") + "/.config";
   std::string name = name_node;
   for (char& c : name) {
     if (c == '/' || c == ':') c = '_';
   }
-  return folder + "/understudy/authorities/" + name;
+  return config_path("authorities/" + name);
 }
 
 Result<TlsMaterial> from_file(const std::string& path) {
