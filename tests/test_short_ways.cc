@@ -210,11 +210,15 @@ TEST_F(ShortWays, OneSlowAnswerCostsOneQuestionToTheNameNode) {
 }
 
 struct CountedLogins final : client::TokenKeeper {
-  void keep(const std::string&, const Bytes&) override { ++count; }
+  void keep(const std::string&, const Bytes& kept) override {
+    ++count;
+    token = kept;
+  }
   void forget(const std::string&) override {}
   void choose(const std::string&) override {}
   void password_changed(const std::string&) override {}
   int count = 0;
+  Bytes token;
 };
 
 Task<void> look_up_root(client::Session* session, int* found) {
@@ -240,6 +244,24 @@ TEST_F(ShortWays, RequestsThatFindTheirSessionOverShareOneLogIn) {
   options.keeper = &logins;
   EXPECT_EQ(alice.await(look_ups_at_once(alice.env(), options, 20), 5min), 20);
   EXPECT_EQ(logins.count, 1);
+}
+
+// Each run is a program of its own, that has the token of the last one and no password.
+TEST_F(ShortWays, ATokenIsRenewedByItsOwnLife) {
+  start({}, {"--session-life", "10m"});
+  perform("WHOAMI");
+  SimClient& alice = cluster_.client("alice");
+  client::SessionOptions options = alice.session().options();
+  CountedLogins kept;
+  kept.token = options.token;
+  options.keeper = &kept;
+  options.password.clear();
+  for (const Duration pause : {10s, 20s, 2min + 0s, 9min + 0s, 10s}) {
+    world_.run_for(pause);
+    options.token = kept.token;
+    EXPECT_EQ(alice.await(look_ups_at_once(alice.env(), options, 1), 1min), 1);
+    EXPECT_EQ(kept.token != options.token, pause > 1min);
+  }
 }
 
 TEST_F(ShortWays, ASlowHashIsWaitedForAndNotAskedForAgain) {

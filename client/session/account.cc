@@ -5,8 +5,10 @@
 namespace understudy::client {
 namespace {
 
-// A token is renewed when it holds no longer than this.
-constexpr Duration kRenewBefore = std::chrono::hours(6);
+// A token is renewed when this part of its life is over. One that does not tell its life is taken to have
+// this one.
+constexpr int kRenewAfterOneIn = 10;
+constexpr Duration kUsualLife = std::chrono::hours(12);
 // The name node says when it is one's turn to log in; so many times --timeout at the most.
 constexpr int kTurnsMax = 4;
 
@@ -31,8 +33,9 @@ void Account::take_token(const Bytes& token) {
   wire::SessionToken session;
   renew_at_us_ = INT64_MAX;
   if (token.size() < kSignatureSize || !session.ParseFromString(token.substr(kSignatureSize))) return;
-  renew_at_us_ =
-      session.expires_us() - std::chrono::duration_cast<std::chrono::microseconds>(kRenewBefore).count();
+  const auto life = std::chrono::duration_cast<std::chrono::microseconds>(
+      session.left_ms() > 0 ? bounded_ms(session.left_ms()) : kUsualLife);
+  renew_at_us_ = std::max<int64_t>(session.expires_us(), 0) - (life - life / kRenewAfterOneIn).count();
 }
 
 Task<Status> Account::enter(wire::LoginRequest request) {
@@ -54,7 +57,7 @@ Task<Status> Account::enter(wire::LoginRequest request) {
   }
   options_->user = reply.user();
   take_token(reply.token());
-  renew_at_us_ = now_us() + reply.left_ms() * 1000 / 2;
+  renew_at_us_ = now_us() + reply.left_ms() * 1000 / kRenewAfterOneIn;
   if (options_->keeper) options_->keeper->keep(reply.user(), reply.token());
   co_return Status{};
 }

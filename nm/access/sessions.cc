@@ -79,6 +79,7 @@ wire::LoginReply Sessions::welcome(const Caller& caller) {
   token.set_user_generation(caller.user_generation);
   token.set_expires_us(caller.expires_us);
   token.set_session(caller.session);
+  token.set_left_ms(left_ms(caller));
   wire::LoginReply reply;
   reply.set_token(keys_.sign(keys_.newest(), token.SerializeAsString()));
   reply.set_left_ms(left_ms(caller));
