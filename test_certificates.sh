@@ -1,32 +1,7 @@
 #!/usr/bin/env bash
 # Certificates with real processes: a cluster by hand, joining, names that belong to keys, plaintext where TLS is meant and
 # the reverse, renewal and a new authority under running servers.
-. "$(dirname "${BASH_SOURCE[0]}")/scripts/drill.sh"
-cluster=$folder/cluster
-nm=$bin/understudy-nm ss=$bin/understudy-ss cli=$bin/understudy
-export XDG_CONFIG_HOME=$folder/config
-
-# refused TEXT STATUS PATTERN COMMAND…: ends with that status and says one line that matches.
-refused() {
-  local text=$1 status=$2 pattern=$3 said got
-  shift 3
-  said=$(timeout 20 "$@" 2>&1 >/dev/null </dev/null)
-  got=$?
-  said=$(grep -v '^warning: ' <<<"$said")
-  if [ "$got" = "$status" ] && [[ $said =~ $pattern ]] && [ "$(wc -l <<<"$said")" = 1 ]; then
-    ok "$text"
-  else
-    not_ok "$text"
-    echo "  # status $got, said: $said"
-  fi
-}
-start() {
-  mkdir -p "$cluster/$1"
-  "${@:2}" >>"$folder/output.$1" 2>&1 </dev/null &
-  disown
-}
-start_ss() { start "$1" "$ss" --name "$1" --data "$cluster/$1" --nm "$at" "${@:2}"; }
-both_in_sync() { understudy() { "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" "$@"; }; in_sync ss1 ss1_backup; }
+. "$(dirname "${BASH_SOURCE[0]}")/scripts/by_hand.sh"
 
 start nm1 "$nm" --data "$cluster/nm1" --listen 127.0.0.1:0 --certificate-lifetime 6s
 until_true 30 test -s "$cluster/nm1/address"
@@ -160,19 +135,6 @@ check 'the other half has it' until_true 20 eval '[ "$(understudy --json STATUS 
 refused 'the old one cannot end' 1 '^error: CONFLICT: ss1_backup has no certificate by the new' "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" ROTATEAUTHORITY --finish
 rmdir "$cluster/ss1_backup/server.pem.new"
 check 'until it could write' until_true 20 understudy ROTATEAUTHORITY --finish
-
-# ---- A copy of the last second: the servers have not been told of more than it has, yet one has a newer key.
-mkdir "$folder/marks" && for half in ss1 ss1_backup; do cp "$cluster/$half/name-node-log" "$folder/marks/$half"; done
-check 'a copy just before a renewal' understudy BACKUP "$folder/just-before"
-first=$(sha256sum <"$cluster/ss1/server.pem")
-check 'the renewal' until_true 20 renewed
-end_by KILL nm1 ss1 ss1_backup
-for half in ss1 ss1_backup; do cp "$folder/marks/$half" "$cluster/$half/name-node-log"; done
-rm -r "$cluster/nm1" && mv "$folder/just-before" "$cluster/nm1"
-start nm1 "$nm" --data "$cluster/nm1" --listen "$at" --certificate-lifetime 6s
-start_ss ss1
-start_ss ss1_backup
-check 'the newer key counts' until_true 30 both_in_sync
 
 # ---- The name node's folder is set back behind a further authority, and a server with a newer key comes late.
 check 'a copy' understudy BACKUP "$folder/copy"

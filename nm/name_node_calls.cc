@@ -36,6 +36,7 @@
 #include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
 #include "nm/servers/full_disks.h"
+#include "nm/servers/mark_teller.h"
 
 namespace understudy {
 namespace {
@@ -80,6 +81,8 @@ Task<Result<wire::EnrollReply>> NameNode::enroll(wire::EnrollRequest request, Se
   auto key = check_certificate_request(request.request());
   auto reply = co_await trust_->enroll(std::move(request), session->identity());
   if (reply && renewal && key) session->new_key = *std::move(key);
+  // Who has the new key can then tell any copy of this folder that lacks it for an older one.
+  if (reply && !session->server.empty()) co_await marks_->tell(session->server);
   co_return reply;
 }
 
@@ -415,7 +418,7 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
   const PeerIdentity& identity = session->peer->identity();
   if (!identity.may_be(PeerIdentity::Role::kStorageServer, server)) co_return fail(Code::kDenied, not_who_it_says(identity, server));
   CO_RETURN_IF_ERROR(co_await check_newest(server, session->peer.get(), request));
-  if (trust_) CO_RETURN_IF_ERROR(trust_->check_key(identity));
+  if (trust_) CO_RETURN_IF_ERROR(trust_->check_key(identity, request.store_id()));
   const Address shown = request.address();
   request.set_address(reachable_address(shown, session->peer->address(), address_));
   if (request.address() != shown && is_this_machine(host_of(request.address()))) {

@@ -33,8 +33,13 @@ Task<Status> run_join_token(Shell* shell, Command command) {
     request.set_lifetime_ms(std::chrono::duration_cast<std::chrono::milliseconds>(wanted).count());
     if (request.lifetime_ms() <= 0) co_return fail(Code::kInvalid, "--lifetime is more than 0");
   }
+  if (auto server = command.value("--for")) {
+    if (!is_server_name(*server)) co_return fail(Code::kInvalid, "--for takes the name of a storage server, as STATUS shows it");
+    request.set_server(*server);
+  }
   auto asking = shell->session.ask<wire::IssueTokenReply>(wire::ISSUE_TOKEN, request.SerializeAsString());
   CO_ASSIGN_OR_RETURN(wire::IssueTokenReply reply, co_await asking);
+  if (reply.server() != request.server()) co_return fail(Code::kInvalid, "the name node's program does not know --for; upgrade it");
   if (shell->out.json()) {
     shell->out.object(Json().text("token", reply.token()).number("expires_us", reply.expires_us()));
   } else {

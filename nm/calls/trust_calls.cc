@@ -26,6 +26,11 @@ constexpr size_t kTokensMax = 1000;
 // In the log a name node's token stands under its id with this in front, so that neither kind counts as the other.
 constexpr char kOfNameNode[] = "nm-";
 
+// The same for a token that lets a name take another key. So it holds only until the name has one.
+std::string instead_of_key(const std::string& server, const ServerKeyRow& known) {
+  return fmt::format("for-{}:{}:", server, hex_of(sha256(known.key).substr(0, 4)));
+}
+
 int64_t microseconds(WallTime time) { return time.time_since_epoch().count(); }
 
 }  // namespace
@@ -103,11 +108,13 @@ Task<Result<wire::EnrollReply>> TrustCalls::enroll(wire::EnrollRequest request, 
   ServerKeyRow known = catalogue_->server_key(server).value_or(ServerKeyRow{});
   bool shows_its_key = identity.may_be(PeerIdentity::Role::kStorageServer, server) && identity.secured &&
                        (known.key.empty() ? !catalogue_->server_key(server).has_value() : counts(identity, known));
-  bool has_token = token_holds("", request.token_id(), request.token_secret());
-  if (!known.key.empty() && key != known.key && !shows_its_key) {
+  const bool has_own_token = token_holds(instead_of_key(server, known), request.token_id(), request.token_secret());
+  const bool has_token = has_own_token || token_holds("", request.token_id(), request.token_secret());
+  // With the key before, its last renewal never reached its disk.
+  if (!known.key.empty() && key != known.key && key != known.previous && !shows_its_key && !has_own_token) {
     co_return fail(Code::kUnauthenticated,
-                   fmt::format("{} has a key already, and this is another; start it with its own data folder, or give its place to "
-                               "this one by REPLACE {}", server, server));
+                   fmt::format("{0} has a key already, and this is another; start it with its own data folder, or give its place to "
+                               "an empty one by REPLACE {0}; an older copy of its folder needs the token of JOINTOKEN --for {0}", server));
   }
   if (key != known.key && !shows_its_key && !has_token) {
     co_return fail(Code::kUnauthenticated, request.token_id().empty()
@@ -162,11 +169,16 @@ bool TrustCalls::counts(const PeerIdentity& identity, const ServerKeyRow& known)
   return identity.key == known.key || identity.key == known.previous || catalogue_->was_not_listed(identity.name);
 }
 
-Status TrustCalls::check_key(const PeerIdentity& identity) {
+Status TrustCalls::check_key(const PeerIdentity& identity, const std::string& store_id) {
   auto known = catalogue_->server_key(identity.name);
   // A catalogue that was made anew knows no keys; the authority's word counts then.
   if (!known || (!known->key.empty() && counts(identity, *known))) return {};
-  if (catalogue_->server(identity.name) == nullptr) return std::unexpected(has_retired(identity.name));
+  const Server* server = catalogue_->server(identity.name);
+  if (server == nullptr) return std::unexpected(has_retired(identity.name));
+  if (!store_id.empty() && server->store_id == store_id) {
+    return fail(Code::kDenied, fmt::format("{0}: its certificate counts no more, as in an older copy of its folder; to go on with this folder, "
+                                           "remove its server.pem and start it with the token of JOINTOKEN --for {0}", identity.name));
+  }
   return fail(Code::kDenied, identity.name + ": its place was taken, its certificate counts no more; start it with an empty folder and --join-token");
 }
 
@@ -180,6 +192,11 @@ wire::AuthorityReply TrustCalls::authority(const wire::AuthorityRequest&) {
 Task<Result<wire::IssueTokenReply>> TrustCalls::issue_token(wire::IssueTokenRequest request, std::string user) {
   Duration lifetime = request.lifetime_ms() == 0 ? options_.token_lifetime : Duration(std::chrono::milliseconds(std::clamp<int64_t>(request.lifetime_ms(), 0, 1ll << 40)));
   if (lifetime < kTokenLifetimeMin || lifetime > kTokenLifetimeMax) co_return fail(Code::kInvalid, "a join token lasts 10 s to a year");
+  std::string kind;
+  if (!request.server().empty()) {
+    if (catalogue_->server(request.server()) == nullptr) co_return fail(Code::kNotFound, printable(request.server()) + ": no such server");
+    kind = instead_of_key(request.server(), catalogue_->server_key(request.server()).value_or(ServerKeyRow{}));
+  }
   const RequestId id = from_wire(request.request());
   if (catalogue_->join_tokens().size() >= kTokensMax && !catalogue_->first_answer(id, user)) {
     co_return fail(Code::kConflict, "1000 join tokens are out; revoke some");
@@ -191,11 +208,12 @@ Task<Result<wire::IssueTokenReply>> TrustCalls::issue_token(wire::IssueTokenRequ
     token.id = hex_of(authority_->secret_for("join token's id", text).substr(0, token.id.size() / 2));
     token.secret = authority_->secret_for("join token", text);
   }
-  auto adding = add_token("", std::move(token), request.request(), std::move(user));
+  auto adding = add_token(std::move(kind), std::move(token), request.request(), std::move(user));
   CO_ASSIGN_OR_RETURN(token, co_await adding);
   wire::IssueTokenReply reply;
   reply.set_token(join_token_text(token));
   reply.set_expires_us(microseconds(token.expires));
+  reply.set_server(request.server());
   co_return reply;
 }
 

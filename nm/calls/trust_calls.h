@@ -52,8 +52,8 @@ class TrustCalls {
   Task<Result<wire::RotateAuthorityReply>> rotate(wire::RotateAuthorityRequest request, std::string user);
 
   // Whether this certificate's key is still the name's: a server whose place was taken holds a
-  // certificate that looks well for as long as it lasts.
-  Status check_key(const PeerIdentity& identity);
+  // certificate that looks well for as long as it lasts. `store_id`, as it says, only chooses the advice.
+  Status check_key(const PeerIdentity& identity, const std::string& store_id);
   uint64_t generation() const { return authority_->generation(); }
   // Which authorities a server has on its disk, by its heartbeat.
   void heard(const std::string& server, uint64_t generation) { generations_[server] = generation; }

@@ -27,6 +27,8 @@ class MarkTeller {
   Task<void> run();
   // Ends when every storage server that is connected has it all durably, or did not answer for two seconds.
   Task<void> tell_all();
+  // The same for one.
+  Task<void> tell(std::string server);
 
  private:
   struct Told {
@@ -34,7 +36,6 @@ class MarkTeller {
     uint64_t index = 0;
     uint64_t users = 0;
   };
-  Task<void> tell(std::string server);
   void look_at_users();
 
   Env& env_;

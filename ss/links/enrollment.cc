@@ -1,6 +1,7 @@
 #include "ss/links/enrollment.h"
 
 #include <algorithm>
+#include <utility>
 
 #include "common/base/coding.h"
 #include "common/base/log.h"
@@ -35,7 +36,7 @@ Task<Status> Enrollment::begin(std::string cluster_id) {
   Status loaded = co_await load();
   if (!loaded && loaded.error().code != Code::kNotFound) co_return loaded;
   CO_ASSIGN_OR_RETURN(auto token, co_await read_token());
-  // A token of another authority than the one known: the cluster has a new one, and the operator says so.
+  // A token of another authority than the one known: the cluster may have a new one, and the operator says so.
   bool other_cluster = loaded && token && !tls_->credentials()->believes(token->authority);
   // One that has expired is renewed over the connection, like any other: nobody is refused for what a clock says.
   if (loaded && !other_cluster) co_return Status();
@@ -43,16 +44,16 @@ Task<Status> Enrollment::begin(std::string cluster_id) {
     co_return fail(Code::kUnauthenticated, options_.name + " has no certificate yet; give --join-token FILE (the name node keeps one in "
                                                "its data folder, as join-token), or run every part of the cluster with --insecure");
   }
-  Duration backoff = kBackoffMin;
-  for (size_t turn = 0;; ++turn) {
-    const Address address = options_.name_nodes[turn % options_.name_nodes.size()];
-    Status joined = co_await join(address, *token, cluster_id);
-    bool passing = !joined && (joined.error().code == Code::kUnavailable || joined.error().code == Code::kNoSpace);
-    if (joined || !passing) co_return joined;
-    if (turn == options_.name_nodes.size()) log_warning("no name node gives this server a certificate, trying on: " + joined.error().to_string());
+  bool warned = false;
+  for (Duration backoff = kBackoffMin;; backoff = std::min(backoff * 2, kBackoffMax)) {
+    const Joining joining = co_await join_anywhere(*token, cluster_id);
+    if (joining.status || joining.refused) co_return joining.status;
+    // The token may be the one that it first joined with, and older than its certificate. If not, rejoin_if_told() goes on.
+    if (loaded) co_return Status();
+    if (joining.other_authority) co_return joining.status;
+    if (!std::exchange(warned, true)) log_warning("no name node gives this server a certificate, trying on: " + joining.status.error().to_string());
     auto pause = sleep_for(env_, backoff);
     co_await pause;
-    backoff = std::min(backoff * 2, kBackoffMax);
   }
 }
 
@@ -120,24 +121,59 @@ Task<Result<std::optional<JoinToken>>> Enrollment::read_token() {
   co_return std::move(*token);
 }
 
-Task<Status> Enrollment::join(Address address, JoinToken token, std::string cluster_id) {
-  // Nothing is shown yet, and nobody believed but the authority that the token names. The key of an earlier
-  // try is kept, and kept on disk: the name belongs to it if that one's answer was lost.
-  Bytes key = private_key_;
-  if (key.empty()) {
-    CO_ASSIGN_OR_RETURN(key, make_private_key());
-    CO_RETURN_IF_ERROR(co_await replace_small_file(env_, options_.folder + kFile, to_pem(kPemPrivateKey, key), kSecretMode));
-    private_key_ = key;
+Task<Enrollment::Joining> Enrollment::join_anywhere(JoinToken token, std::string cluster_id) {
+  const bool has_certificate = generation_ != 0;
+  const TlsMaterial before = tls_->credentials()->material();
+  Joining all{.other_authority = true};
+  for (const Address& address : options_.name_nodes) {
+    joining_ = true;
+    ++shown_;
+    Joining one = co_await join(address, token, cluster_id);
+    joining_ = false;
+    if (one.status) co_return one;
+    // Nobody else is locked out meanwhile.
+    if (has_certificate) (void)tls_->credentials()->set(before);
+    if (one.refused) co_return one;
+    if (all.status || one.other_authority) all.status = std::move(one.status);
+    all.other_authority = all.other_authority && one.other_authority;
   }
+  if (has_certificate && all.other_authority) {
+    outdated_token_ = token.id;
+    log_info(options_.token_file + " is of an authority that no name node has; going on with the certificate");
+  }
+  co_return all;
+}
+
+Task<Enrollment::Joining> Enrollment::join(Address address, JoinToken token, std::string cluster_id) {
+  const auto ended = [](Status status) {
+    const bool passing = !status && (status.error().code == Code::kUnavailable || status.error().code == Code::kNoSpace);
+    return Joining{.status = status, .refused = !status && !passing};
+  };
+  // Nothing is shown yet, and nobody believed but the authority that the token names.
   TlsMaterial nobody;
   nobody.fingerprints.push_back(token.authority);
-  CO_RETURN_IF_ERROR(tls_->credentials()->set(std::move(nobody)));
+  if (Status set = tls_->credentials()->set(std::move(nobody)); !set) co_return ended(std::move(set));
+  if (Status made = co_await make_first_key(); !made) co_return ended(std::move(made));
   auto connection = co_await tls_->connect(address, kTimeout);
-  if (!connection) co_return std::unexpected(connection.error());
-  if (!(*connection)->identity().may_be(PeerIdentity::Role::kNameNode)) {
+  if (connection) co_return ended(co_await join_over(*std::move(connection), std::move(address), std::move(token), std::move(cluster_id)));
+  if (connection.error().code != Code::kUnauthenticated) co_return ended(std::unexpected(connection.error()));
+  co_return Joining{.status = std::unexpected(connection.error()), .other_authority = true};
+}
+
+// The key of an earlier try is kept, and kept on disk: the name belongs to it if that one's answer was lost.
+Task<Status> Enrollment::make_first_key() {
+  if (!private_key_.empty()) co_return Status();
+  CO_ASSIGN_OR_RETURN(Bytes key, make_private_key());
+  CO_RETURN_IF_ERROR(co_await replace_small_file(env_, options_.folder + kFile, to_pem(kPemPrivateKey, key), kSecretMode));
+  private_key_ = std::move(key);
+  co_return Status();
+}
+
+Task<Status> Enrollment::join_over(std::unique_ptr<Connection> connection, Address address, JoinToken token, std::string cluster_id) {
+  if (!connection->identity().may_be(PeerIdentity::Role::kNameNode)) {
     co_return fail(Code::kUnavailable, address + ": is no name node, by its certificate; check --nm");
   }
-  auto peer = std::make_shared<Peer>(env_, *std::move(connection), nullptr);
+  auto peer = std::make_shared<Peer>(env_, std::move(connection), nullptr);
   TaskGroup running(env_.executor);
   running.spawn(run_peer(peer));
   wire::HelloRequest hello;
@@ -147,23 +183,17 @@ Task<Status> Enrollment::join(Address address, JoinToken token, std::string clus
   hello.set_cluster_id(std::move(cluster_id));
   auto greeted = co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kTimeout);
   if (!greeted) co_return std::unexpected(greeted.error());
-  co_return co_await ask(peer.get(), std::move(key), std::move(token));
+  co_return co_await ask(peer.get(), private_key_, std::move(token));
 }
 
 Task<void> Enrollment::rejoin_if_told(std::string cluster_id) {
   auto token = co_await read_token();
-  if (!token || !*token || tls_->credentials()->believes((*token)->authority)) co_return;
-  const TlsMaterial before = tls_->credentials()->material();
-  for (const Address& address : options_.name_nodes) {
-    joining_ = true;
-    ++shown_;
-    Status joined = co_await join(address, **token, cluster_id);
-    joining_ = false;
-    if (joined) co_return log_info("joined the cluster's new authority, as " + options_.token_file + " says");
-    // Nobody else is locked out meanwhile.
-    (void)tls_->credentials()->set(before);
-    if (joined.error().message != rejoin_refused_) log_warning("joining with " + options_.token_file + ": " + joined.error().to_string());
-    rejoin_refused_ = joined.error().message;
+  if (!token || !*token || (*token)->id == outdated_token_ || tls_->credentials()->believes((*token)->authority)) co_return;
+  const Joining joining = co_await join_anywhere(**token, std::move(cluster_id));
+  if (joining.status) co_return log_info("joined the cluster's new authority, as " + options_.token_file + " says");
+  const Error& error = joining.status.error();
+  if (!joining.other_authority && std::exchange(rejoin_refused_, error.message) != error.message) {
+    log_warning("joining with " + options_.token_file + ": " + error.to_string());
   }
 }
 

@@ -52,9 +52,19 @@ class Enrollment {
   void close_outdated();
 
  private:
+  struct Joining {
+    Status status{};
+    bool refused = false;          // For good.
+    bool other_authority = false;  // Who was asked is not of the token's.
+  };
+
   Task<Status> load();
   Task<Result<std::optional<JoinToken>>> read_token();
-  Task<Status> join(Address address, JoinToken token, std::string cluster_id);
+  // Asks each name node once. A server that has a certificate still has it when this fails.
+  Task<Joining> join_anywhere(JoinToken token, std::string cluster_id);
+  Task<Joining> join(Address address, JoinToken token, std::string cluster_id);
+  Task<Status> make_first_key();
+  Task<Status> join_over(std::unique_ptr<Connection> connection, Address address, JoinToken token, std::string cluster_id);
   Task<Status> ask(Peer* name_node, Bytes private_key, std::optional<JoinToken> token);
   Task<Status> renew(Peer* name_node);
   Status use(Bytes private_key, std::vector<Bytes> certificates);
@@ -72,6 +82,7 @@ class Enrollment {
   Instant try_again_at_{};
   bool joining_ = false;
   uint64_t shown_ = 0;
+  std::string outdated_token_;  // Its id: no name node has its authority.
   std::string rejoin_refused_;  // Why, as was said last.
 };
 

@@ -243,11 +243,14 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
 }
 
 // A server that was taken once does not end because a stranger answers at its name node's address.
-Error NameNodeLink::for_now(const Error& error) const {
+Error NameNodeLink::for_now(const Error& error) {
   bool stranger = error.code == Code::kUnauthenticated || error.code == Code::kInvalid;
   // Nor because its name is not known yet, as just after the machine's start.
   const bool unresolved = error.message.starts_with("cannot connect to ") && !state_->cluster_id.empty();
-  return (ever_registered_ || !group_.empty() || unresolved) && stranger ? Error{Code::kUnavailable, error.message} : error;
+  // Nor does any while another address may be right: one name node may have missed a new authority.
+  if (stranger) strangers_.insert(at_);
+  const bool others_left = strangers_.size() < std::set(name_nodes_.begin(), name_nodes_.end()).size();
+  return (ever_registered_ || !group_.empty() || unresolved || others_left) && stranger ? Error{Code::kUnavailable, error.message} : error;
 }
 
 wire::RegisterRequest NameNodeLink::registration() {

@@ -10,6 +10,7 @@
 #pragma once
 
 #include <memory>
+#include <set>
 #include <optional>
 
 #include "common/env/sync.h"
@@ -71,7 +72,7 @@ class NameNodeLink : public PeerHandler {
   Task<Status> say_goodbye(bool hand_over, Duration limit);
   wire::RegisterRequest registration();
   wire::HeartbeatRequest heartbeat_request();
-  Error for_now(const Error& error) const;
+  Error for_now(const Error& error);
   void wake(bool lost);
 
   ServerState* state_;
@@ -95,6 +96,7 @@ class NameNodeLink : public PeerHandler {
   bool registered_ = false;
   Instant registered_until_{};
   bool ever_registered_ = false;
+  std::set<Address> strangers_;  // Where no name node of this cluster answered.
   bool lost_ = false;             // The connection is of no more use.
   bool register_again_ = false;
   Notifier changed_;              // One of the two above, or group_.
