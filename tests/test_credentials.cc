@@ -4,6 +4,7 @@
 #include <cstdlib>
 #include <filesystem>
 
+#include "client/local/config_folder.h"
 #include "client/local/credentials.h"
 
 namespace understudy::client {
@@ -40,6 +41,18 @@ TEST_F(CredentialsTest, ALogInHoldsForTheCommandsToCome) {
   EXPECT_EQ(found(), "alice:t3");
   one_command.choose("bob");
   EXPECT_EQ(found(), "bob:t2");
+}
+
+TEST(ConfigFolder, WithoutHomeItIsThatOfTheAccount) {
+  setenv("XDG_CONFIG_HOME", "/x", 1);
+  setenv("HOME", "/h", 1);
+  EXPECT_EQ(config_path("a"), "/x/understudy/a");
+  unsetenv("XDG_CONFIG_HOME");
+  EXPECT_EQ(config_path("a"), "/h/.config/understudy/a");
+  unsetenv("HOME");
+  const passwd* account = getpwuid(geteuid());
+  EXPECT_EQ(config_path("a"),
+            account == nullptr ? "" : account->pw_dir + std::string("/.config/understudy/a"));
 }
 
 }  // namespace

@@ -275,6 +275,21 @@ TEST_F(ShortWays, ASlowHashIsWaitedForAndNotAskedForAgain) {
   EXPECT_LT(world_.now() - began, 24s);
 }
 
+TEST_F(ShortWays, SoIsTheHashOfANewPassword) {
+  start();
+  perform("WHOAMI");
+  world_.host("nm").work_takes = 12s;
+  for (const char* line : {"ADDUSER carl", "PASSWD carl"}) {
+    const Instant began = world_.now();
+    CommandRun& run = cluster_.client("alice").begin(line);
+    run.type("a-password\na-password\n");
+    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 2min)) << line;
+    EXPECT_EQ(run.status(), 0) << run.output();
+    EXPECT_GE(world_.now() - began, 12s) << line;
+    EXPECT_LT(world_.now() - began, 24s) << line;
+  }
+}
+
 TEST_F(ShortWays, ATreeNeedsNoNeighbours) {
   start();
   make_tree("/t");
