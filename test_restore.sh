@@ -40,6 +40,10 @@ put_back "$folder/night"
 check 'it starts on the copy of that night' start
 check 'both halves are in sync' whole
 check 'EVENTS tell of it in one line' until_true 30 event_says 'restored.*older copy'
+another_ss1() {
+  timeout 20 "$bin/understudy-ss" --name ss1 --data "$folder/empty" --nm "$(cat "$cluster/nm1/address")" --join-token "$cluster/nm1/join-token" 2>&1
+}
+check 'a name still belongs to its key' grep -q 'ss1 has a key already' <(another_ss1)
 check 'what was written since is there' reads ann 'dear diary' /diary
 check "a new file of another user's" put bob 'of bob' /bob
 check 'holds what he wrote' reads bob 'of bob' /bob

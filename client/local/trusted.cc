@@ -111,7 +111,7 @@ Status ClientNet::set(const ClientOptions& options, const std::string& local) {
 }
 
 void ClientNet::follow(std::vector<Bytes> fingerprints) {
-  if (remember_in_.empty() || insecure_) return;
+  if (!remember_in_ || insecure_) return;
   TlsMaterial material = credentials_.material();
   material.believe_first = false;
   material.fingerprints = std::move(fingerprints);
@@ -121,21 +121,23 @@ void ClientNet::follow(std::vector<Bytes> fingerprints) {
 Result<std::string> ClientNet::remember_whom_it_met() {
   std::vector<Bytes> now = credentials_.material().fingerprints;
   std::ranges::sort(now);
-  if (remember_in_.empty() || now.empty() || now == remembered_) return "";
+  if (!remember_in_ || now.empty() || now == remembered_) return "";
+  const std::string& file = *remember_in_;
+  if (file.empty()) return fail(Code::kInvalid, "whom --trust-first met cannot be remembered; set HOME or XDG_CONFIG_HOME");
   std::string text, shown;
   for (const Bytes& fingerprint : now) {
     text += fingerprint_text(fingerprint) + "\n";
     shown += (shown.empty() ? "" : " and ") + fingerprint_text(fingerprint);
   }
   std::error_code error;
-  fs::create_directories(fs::path(remember_in_).parent_path(), error);
+  fs::create_directories(fs::path(file).parent_path(), error);
   // Whole or not at all: a half of it would shut the user out.
-  std::string written = remember_in_ + ".new";
+  std::string written = file + ".new";
   std::ofstream out(written, std::ios::trunc);
   out << text;
   out.close();
-  if (out) fs::rename(written, remember_in_, error);
-  if (!out || error) return fail(Code::kInvalid, remember_in_ + " cannot be written");
+  if (out) fs::rename(written, file, error);
+  if (!out || error) return fail(Code::kInvalid, file + " cannot be written");
   const bool first = remembered_.empty();
   remembered_ = std::move(now);
   return first ? "believing the authority " + shown + " from now on" : "the cluster's authority changes: believing " + shown + " from now on";

@@ -2,6 +2,7 @@
 // remembered when the user said --trust-first. Blocking; used before the loop runs.
 #pragma once
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -13,7 +14,8 @@ namespace understudy::client {
 
 struct Trusted {
   TlsMaterial material;
-  std::string remember_in;  // Where what is remembered stands, or with --trust-first will.
+  // Where what is remembered stands, or with --trust-first will. Empty: the user has no such place.
+  std::optional<std::string> remember_in;
 };
 
 // `local`: the folder of the local cluster whose name nodes these are; empty: given by address.
@@ -38,7 +40,7 @@ class ClientNet {
   Env& plain_;
   Env secured_;
   bool insecure_ = false;
-  std::string remember_in_;
+  std::optional<std::string> remember_in_;
   std::vector<Bytes> remembered_;  // Fingerprints, sorted.
 };
 

@@ -5,7 +5,10 @@
 #pragma once
 
 #include <algorithm>
+#include <chrono>
 #include <cstdint>
+
+#include "common/base/types.h"
 
 namespace understudy {
 
@@ -15,6 +18,11 @@ inline constexpr uint64_t kCalmWriteAheadMax = 8 << 20;
 // What a log of `size_bytes` is cut to behind that checkpoint. Step by step: who cuts waits for the disk.
 inline uint64_t calm_write_ahead_limit(uint64_t size_bytes) {
   return std::max(size_bytes, 2 * kCalmWriteAheadMax) - kCalmWriteAheadMax;
+}
+
+// Before the next one that is made for this alone. On a slow disk a checkpoint may leave the log as it was.
+inline Duration rest_after_calm_checkpoint(Duration took) {
+  return std::min<Duration>(200 * took, std::chrono::minutes(10));
 }
 
 }  // namespace understudy

@@ -171,7 +171,7 @@ bool TrustCalls::counts(const PeerIdentity& identity, const ServerKeyRow& known)
 
 Status TrustCalls::check_key(const PeerIdentity& identity, const std::string& store_id) {
   auto known = catalogue_->server_key(identity.name);
-  // A catalogue that was made anew knows no keys; the authority's word counts then.
+  // A catalogue that was made anew without it knows no key; the authority's word counts then.
   if (!known || (!known->key.empty() && counts(identity, *known))) return {};
   const Server* server = catalogue_->server(identity.name);
   if (server == nullptr) return std::unexpected(has_retired(identity.name));
@@ -298,7 +298,8 @@ Task<Result<wire::RotateAuthorityReply>> TrustCalls::rotate(wire::RotateAuthorit
 
 void TrustCalls::describe(const std::string& server, wire::MemberStatus* status) {
   auto key = catalogue_->server_key(server);
-  if (!key || key->key.empty()) return;
+  // Of a key that a restore or a rebuild has taken over, nothing else is known.
+  if (!key || key->authority.empty()) return;
   status->set_certificate_expires_us(key->expires_us);
   status->set_old_authority(has_old_authority(server, *key));
 }

@@ -38,11 +38,13 @@ CatalogueRoom Catalogue::room() {
 }
 
 Task<void> Catalogue::keep_checkpointed() {
+  Instant shorten_at{};
   while (!broken_) {
     const uint64_t seen = commits_;
     const CatalogueRoom now = room();
     short_of_room_ = now.is_short();
-    if (now.wants_checkpoint() && !out_of_space_) {
+    const bool too_long = now.write_ahead_bytes > kCalmWriteAheadMax && env_.clock.now() >= shorten_at;
+    if ((now.wants_checkpoint() || too_long) && !out_of_space_) {
       if (!short_of_room_) {  // An import would only be slowed down.
         const uint64_t before = applied_bytes_;
         co_await sleep_for(env_, kCalmAfter);
@@ -51,7 +53,9 @@ Task<void> Catalogue::keep_checkpointed() {
                                             : kWriteAheadMax);
         if (!calm) continue;
       }
+      const Instant began = env_.clock.now();
       const Status done = co_await make_durable();
+      shorten_at = env_.clock.now() + rest_after_calm_checkpoint(env_.clock.now() - began);
       if (!done) {
         // A failed sync is never tried again.
         if (done.error().code != Code::kNoSpace && done.error().code != Code::kUnavailable)

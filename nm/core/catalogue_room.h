@@ -8,8 +8,6 @@
 #include <algorithm>
 #include <cstdint>
 
-#include "common/base/calm_write_ahead.h"
-
 namespace understudy {
 
 struct CatalogueRoom {
@@ -26,8 +24,7 @@ struct CatalogueRoom {
     return reserve_wanted_bytes == 0 ? kMost : std::clamp(reserve_wanted_bytes / 8, kLeast, kMost);
   }
   bool wants_checkpoint() const {
-    return growth_bytes > step_bytes() ||
-           write_ahead_bytes > (is_short() ? step_bytes() : kCalmWriteAheadMax);
+    return growth_bytes > step_bytes() || (is_short() && write_ahead_bytes > step_bytes());
   }
   // Else the reserve would go for nothing.
   bool checkpoint_may_fit() const {

@@ -85,7 +85,7 @@ Status CatalogueRebuild::open_scratch(Env& env, std::string path) {
 
 CatalogueRebuild::~CatalogueRebuild() = default;
 
-Status CatalogueRebuild::add_server(const wire::RegisterRequest& request) {
+Status CatalogueRebuild::add_server(const wire::RegisterRequest& request, Bytes key) {
   const std::string name = printable(request.server());
   RETURN_IF_ERROR(check_name(request.server()));
   // One that has no version yet may have names, and a mark. It is never the one that acts.
@@ -108,6 +108,7 @@ Status CatalogueRebuild::add_server(const wire::RegisterRequest& request) {
   greatest_ = std::max({greatest_, request.epoch(), request.epoch_seen()});
   Member& member = members_[request.server()];
   member.request = request;
+  member.key = std::move(key);
   member.absent = false;
   return {};
 }
@@ -162,6 +163,7 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   stamp_absent();
   settle_lists();
   people_are_known_from_now();
+  take_keys();
   if (summary_.onto) end_copy();
   tell_all_names();
   summary_.files = cluster.files;

@@ -60,8 +60,8 @@ class CatalogueRebuild {
   static Result<std::unique_ptr<CatalogueRebuild>> begin_onto(Env& env, std::string path, std::string scratch);
   ~CatalogueRebuild();
 
-  // INVALID, CONFLICT: it cannot be of this cluster. Again: the later one counts.
-  Status add_server(const wire::RegisterRequest& request);
+  // INVALID, CONFLICT: it cannot be of this cluster. Again: the later one counts. `key`: of its certificate; none without TLS.
+  Status add_server(const wire::RegisterRequest& request, Bytes key);
   // One that may come later, with what it has.
   Status add_absent(const std::string& name);
   // What a server remembers of the name node, after add_server().
@@ -79,6 +79,7 @@ class CatalogueRebuild {
  private:
   struct Member {
     wire::RegisterRequest request;
+    Bytes key;
     wire::LogMark mark;
     wire::UserMarks people;
     std::map<std::string, int64_t> created_us;  // Of those: it tells two users of one name apart.
@@ -142,6 +143,7 @@ class CatalogueRebuild {
   bool may_have_acted(const Server& absent);
   void choose_acting(Pair& pair);
   std::vector<Job> lacking_alone(const Member& acting);
+  void take_keys();
   void end_copy();
 
   // merge_deleted.cc

@@ -161,14 +161,25 @@ std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
   return kept;
 }
 
+// A certificate may have been renewed since, also in the last second, of which no mark tells. Its name then
+// belongs to the key that the server has shown; with no key at all any token would get that name.
+void CatalogueRebuild::take_keys() {
+  for (const auto& [name, member] : members_) {
+    const bool may_be_newer = !summary_.onto || store_->is_copy || summary_.was_older || member.late;
+    if (member.absent || !may_be_newer) continue;
+    const ServerKeyRow known = store_->server_key(name).value_or(ServerKeyRow{});
+    if (member.key.empty()) {
+      store_->forget_server_key(name);
+    } else if (member.key != known.key && member.key != known.previous) {
+      store_->put_server_key(name, {.key = member.key});
+    }
+  }
+}
+
 // What the copy must not bring back to life.
 void CatalogueRebuild::end_copy() {
   if (summary_.was_older) store_->forget_secrets();
   for (const auto& [id, server] : store_->servers) {
-    // Its certificate may have been renewed since, also in the last second, of which no mark tells.
-    if (auto member = members_.find(server.name);
-        member != members_.end() && (store_->is_copy || summary_.was_older || member->second.late))
-      store_->forget_server_key(server.name);
     // With the acting primary here everybody is filled from it; else what the copy keeps for a half may be
     // all that there is.
     const auto acting = store_->servers.find(store_->pairs[server.pair].acting);

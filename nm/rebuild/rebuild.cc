@@ -245,7 +245,7 @@ Result<Reply> Rebuild::register_server(Session* session, const wire::RegisterReq
     return fail(Code::kUnavailable, "the catalogue is being rebuilt, and " + printable(name) +
                                         " is not named in --rebuild-from-servers: name it there, or wait");
   }
-  RETURN_IF_ERROR(catalogue_->add_server(request));
+  RETURN_IF_ERROR(catalogue_->add_server(request, session->peer->identity().key));
   progress_at_ = env_.clock.now();
   wire::RegisterReply reply;
   reply.set_cluster_id(request.cluster_id());

@@ -241,6 +241,7 @@ Status StoreCore::sync_index_here() {
 }
 
 Task<void> StoreCore::keep_index() {
+  Instant shorten_at{};
   while (!failure_) {
     // While it is full nobody may feed it, and what was refused may have left nothing to do again.
     while (!index_->dirty() && !index_full_) {
@@ -253,12 +254,15 @@ Task<void> StoreCore::keep_index() {
       co_await sleep;
       if (index_->uncommitted() < before + kUncommittedBusy || env_.clock.now() >= latest) break;
     }
-    const bool calm = index_->uncommitted() < kUncommittedBusy;
+    const bool may_shorten = index_->uncommitted() < kUncommittedBusy && env_.clock.now() >= shorten_at;
     Status kept = commit_index();
     spare_the_disk();
     if (kept && !index_full_ &&
-        (shortens_write_ahead(calm) || index_->records_since_checkpoint() >= options_.checkpoint_records)) {
+        (set_write_ahead_limit(may_shorten) ||
+         index_->records_since_checkpoint() >= options_.checkpoint_records)) {
+      const Instant began = env_.clock.now();
       kept = co_await checkpoint_index();
+      shorten_at = env_.clock.now() + rest_after_calm_checkpoint(env_.clock.now() - began);
       if (!kept && (kept.error().code == Code::kNoSpace || kept.error().code == Code::kUnavailable))
         kept = {};
     }
@@ -271,11 +275,11 @@ uint64_t StoreCore::write_ahead_bytes() const {
   return file ? file->size_bytes : 0;
 }
 
-// True: it wants a checkpoint for that. On a disk that is short, spare_the_disk() sees to it.
-bool StoreCore::shortens_write_ahead(bool calm) {
+// True: below its size, so that a checkpoint cuts it. On a disk that is short, spare_the_disk() sets one.
+bool StoreCore::set_write_ahead_limit(bool may_shorten) {
   if (room_.scarcity().write_ahead_bytes) return false;
   const uint64_t size_bytes = write_ahead_bytes();
-  const bool shortens = calm && size_bytes > kCalmWriteAheadMax;
+  const bool shortens = may_shorten && size_bytes > kCalmWriteAheadMax;
   index_->limit_write_ahead(shortens ? calm_write_ahead_limit(size_bytes) : kWriteAheadMax);
   return shortens;
 }

@@ -180,7 +180,7 @@ class StoreCore {
   Status sync_index_here();
   void spare_the_disk();
   uint64_t write_ahead_bytes() const;
-  bool shortens_write_ahead(bool calm);
+  bool set_write_ahead_limit(bool may_shorten);
   void feed_index(IndexRecord record);
   void append_ended(FileId file);
   void version_done(const StoredVersionRef& version, const Status& status);
