@@ -66,11 +66,22 @@ greetings() { cat "$cluster"/nm[12]/audit | grep -c ' user=[^ ]* HELLO'; }
 greets_nm3_only() { local before; before=$(greetings) && understudy -q READ /file >/dev/null && [ "$(greetings)" = "$before" ]; }
 check "a client that has met the leader greets no other name node" until_true 10 greets_nm3_only
 
+# ---- What only the leader can do is not lost at another one.
+follower_refuses() { UNDERSTUDY_NEW_PASSWORD=for-a-moment "$bin/understudy-nm" --data "$cluster/nm2" --set-password admin 2>&1 | grep 'does not lead'; }
+check "a password is refused by one that follows" follower_refuses
+check "and does not wait there" until_true 10 test ! -e "$cluster/nm2/new-password"
+"$bin/understudy-ss" --name far --backup-of ss1 --data "$folder/far" --nm "$(cat "$cluster/nm2/address")" --join-token "$cluster/nm3/join-token" \
+  >"$folder/output.far" 2>&1 </dev/null &
+disown
+check "a storage server gets its certificate by the address of one that follows" until_true 20 grep -q 'has a certificate' "$folder/far/log"
+
 # ---- The first one is taken out, and all are stopped: it has to wait for the others.
 check "nm2 is to lead" understudy NAMENODES --lead nm2
 pid=$(pid_of nm1)
 check "nm1 is taken out" understudy NAMENODES --remove nm1
 check "its process ends" until_true 30 ended "$pid"
+check "a new authority without it" eval 'understudy ROTATEAUTHORITY && until_true 20 understudy ROTATEAUTHORITY --finish'
+check "is believed by the cluster's client" understudy READ /file
 check "a stop" understudy down
 check "a start lets it join anew" understudy up
 check "all three vote" until_true 30 voting 3

@@ -59,6 +59,13 @@ check "and its understudy's" as_unit understudy-ss@.service two ss1_backup
 before=$(state)
 check "it is set up again" set_up
 check "which changes nothing" test "$(state)" = "$before"
+client_of() { "$bin/understudy" --nm "$(cat "$cluster/nm1/address")" --ca "$(grep -o 'sha256:[0-9a-f]*' "$folder/$1/etc/understudy/cluster.json")" "${@:2}"; }
+check "a new authority, and both commands again" eval 'understudy ROTATEAUTHORITY && set_up && join'
+check "the old one ends" until_true 20 understudy ROTATEAUTHORITY --finish
+for machine in one two; do
+  XDG_CONFIG_HOME=$folder/config UNDERSTUDY_PASSWORD=$(cut -d' ' -f2 "$cluster/nm1/admin-credentials") \
+    check "the clients of machine $machine know the new one" client_of $machine STATUS
+done
 line_of() { grep -o 'join .*' "$1"; }
 other_cluster() { "$bin/understudy" setup --root "$folder/other" --address 127.0.0.1 --port 0 >"$folder/said.other"; }
 # mistyped TOKEN: nobody answers at that address, and who has waited long enough interrupts it.

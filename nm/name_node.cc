@@ -546,6 +546,8 @@ Task<void> NameNode::watch_files() {
   Status there;
   while (there) {
     co_await sleep_for(env_, kHouseworkEvery);
+    if (const wire::Leadership now = leadership(); !now.here() && !now.leader().empty())
+      co_await refuse_password(env_, options_.folder, now.leader());
     if (raft_) there = raft_->log().look_for_gone();
     if (!there || !hint_store_) continue;
     const Status hints = hint_store_->look_for_gone();

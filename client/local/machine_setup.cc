@@ -321,6 +321,27 @@ Status meet_earlier_join(Machine& machine, const Wanted& wanted, const fs::path&
                                    " if that name node has moved");
 }
 
+// Of a machine's cluster.json; empty if it names none.
+std::string ca_in(const std::string& description) {
+  constexpr std::string_view kField = "\"ca\":\"";
+  const size_t at = description.find(kField);
+  if (at == std::string::npos) return "";
+  return description.substr(at + kField.size(),
+                            description.find('"', at + kField.size()) - at - kField.size());
+}
+
+// For the machine's clients. A later `join` of the same cluster brings the authority that it has by then.
+Status describe_joined(Machine& machine, const Wanted& wanted) {
+  const fs::path file = machine.config() / "cluster.json";
+  const std::string ca = ca_word(wanted.token);
+  if (!fs::exists(file))
+    return write_description(machine.config().string(), {wanted.name_node}, {wanted.name}, ca);
+  std::string description = text_of(file);
+  const std::string before = ca_in(description);
+  if (before.empty() || before == ca || !description.contains('"' + wanted.name_node + '"')) return {};
+  return machine.write(file, description.replace(description.find(before), before.size(), ca));
+}
+
 Result<MachineSetUp> join(const Wanted& wanted) {
   Machine machine(wanted.root);
   RETURN_IF_ERROR(machine.prepare());
@@ -340,10 +361,7 @@ Result<MachineSetUp> join(const Wanted& wanted) {
     if (!fs::exists(server_file)) fs::remove(token_file, error);
     return std::unexpected(std::move(started).error());
   }
-  if (!fs::exists(machine.config() / "cluster.json")) {
-    RETURN_IF_ERROR(write_description(machine.config().string(), {wanted.name_node}, {wanted.name},
-                                      ca_word(wanted.token)));
-  }
+  RETURN_IF_ERROR(describe_joined(machine, wanted));
   MachineSetUp done{.started = {wanted.name}, .name_node = wanted.name_node};
   done.text = wanted.name + " runs, and gets all that its partner has; STATUS tells when that is done";
   if (!text_of(server_file).contains(wanted.name_node))
@@ -368,13 +386,9 @@ std::optional<MachineCluster> cluster_of_machine() {
   }
   auto nodes = read_name_nodes(kConfigFolder);
   if (!nodes) return std::nullopt;
-  const std::string text = text_of(std::string(kConfigFolder) + "/cluster.json");
-  constexpr std::string_view kField = "\"ca\":\"";
-  const size_t at = text.find(kField);
-  if (at == std::string::npos) return std::nullopt;
-  return MachineCluster{
-      "", *std::move(nodes),
-      text.substr(at + kField.size(), text.find('"', at + kField.size()) - at - kField.size())};
+  std::string ca = ca_in(text_of(std::string(kConfigFolder) + "/cluster.json"));
+  if (ca.empty()) return std::nullopt;
+  return MachineCluster{"", *std::move(nodes), std::move(ca)};
 }
 
 }  // namespace understudy::client

@@ -16,6 +16,8 @@ struct Trusted {
   TlsMaterial material;
   // Where what is remembered stands, or with --trust-first will. Empty: the user has no such place.
   std::optional<std::string> remember_in;
+  // What stands there while --ca counts. It is replaced if the cluster turns out to have none of it.
+  std::vector<Bytes> overruled;
 };
 
 // `local`: the folder of the local cluster whose name nodes these are; empty: given by address.
@@ -41,6 +43,7 @@ class ClientNet {
   Env secured_;
   bool insecure_ = false;
   std::optional<std::string> remember_in_;
+  std::vector<Bytes> overruled_;
   std::vector<Bytes> remembered_;  // Fingerprints, sorted.
 };
 

@@ -6,6 +6,7 @@
 #include "common/env/env_util.h"
 #include "common/wire/commands.pb.h"
 #include "nm/access/authority.h"
+#include "nm/raft/known_levels.h"
 
 namespace understudy {
 namespace {
@@ -26,6 +27,13 @@ Bytes salt_of(Random& random) {
     for (uint64_t bits = random.next(), i = 0; i < 8; ++i, bits >>= 8) salt += static_cast<char>(bits);
   }
   return salt;
+}
+
+Task<void> answer_and_remove(Env& env, std::string folder, Bytes answer) {
+  auto answered = co_await replace_small_file(env, folder + kAnswered, std::move(answer), kSecretFileMode);
+  if (!answered) log_warning("an answer could not be left: " + answered.error().to_string());
+  (void)env.disk.remove(folder + kAsked);
+  (void)env.disk.sync_folder(folder);
 }
 
 }  // namespace
@@ -51,9 +59,12 @@ Task<Result<std::string>> leave_password(Env& env, std::string folder, std::stri
       co_return printable(user) + " has a new password, and the older sessions are over";
     }
     const auto lock = env.disk.lock(folder + "/lock");
-    if (lock)
+    if (lock) {
+      const bool had_others = env.disk.info(folder + "/" + kLevelsFile).has_value();
       co_return "no name node runs here; " + printable(user) +
-          " has the new password as soon as it is started";
+          " has the new password as soon as it is started" +
+          (had_others ? ", unless another one leads then" : "");
+    }
     auto pause = sleep_for(env, kLookForAnswer);
     co_await pause;
   }
@@ -79,11 +90,14 @@ Task<void> take_password(Env& env, std::string folder, Proposer* proposer) {
   }
   if (!done && done.error().code == Code::kNoSpace) co_return;  // It waits until there is room.
   log_warning(done ? command.events(0).text() : "a new password was not set: " + done.error().to_string());
-  auto answered = co_await replace_small_file(
-      env, folder + kAnswered, done ? Bytes(kDone) : Bytes(done.error().message), kSecretFileMode);
-  if (!answered) log_warning("an answer could not be left: " + answered.error().to_string());
-  (void)env.disk.remove(folder + kAsked);
-  (void)env.disk.sync_folder(folder);
+  co_await answer_and_remove(env, std::move(folder), done ? Bytes(kDone) : Bytes(done.error().message));
+}
+
+Task<void> refuse_password(Env& env, std::string folder, std::string leader) {
+  if (!env.disk.info(folder + kAsked)) co_return;
+  std::string why = "this name node does not lead; give --set-password the folder of the one at " + leader;
+  log_warning("a new password was not set: " + why);
+  co_await answer_and_remove(env, std::move(folder), std::move(why));
 }
 
 }  // namespace understudy

@@ -20,5 +20,7 @@ Task<Result<std::string>> leave_password(Env& env, std::string folder, std::stri
 
 // The name node's side: does nothing if no such file is there.
 Task<void> take_password(Env& env, std::string folder, Proposer* proposer);
+// That of one who follows. Left there, it would undo a later password whenever this one came to lead.
+Task<void> refuse_password(Env& env, std::string folder, std::string leader);
 
 }  // namespace understudy

@@ -119,7 +119,7 @@ Task<Result<wire::EnrollReply>> TrustCalls::enroll(wire::EnrollRequest request, 
   if (key != known.key && !shows_its_key && !has_token) {
     co_return fail(Code::kUnauthenticated, request.token_id().empty()
                                                ? printable(server) + " has no certificate and shows no join token; give --join-token FILE"
-                                               : "the join token has expired, was revoked, or is another cluster's; the name node keeps a "
+                                               : "the join token has expired, was revoked, or is another cluster's; the name node that leads keeps a "
                                                  "fresh one in its data folder");
   }
   CO_ASSIGN_OR_RETURN(ClusterAuthority::Issued issued,

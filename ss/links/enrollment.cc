@@ -21,6 +21,7 @@ constexpr char kFile[] = "/server.pem";
 constexpr uint32_t kSecretMode = 0600;
 constexpr uint32_t kFileSizeMax = 64 << 10;
 constexpr uint32_t kTokenSizeMax = 4096;
+constexpr size_t kAskedMax = 32;  // Addresses of name nodes.
 constexpr Duration kTimeout = 5s;
 constexpr Duration kBackoffMin = 50ms;
 constexpr Duration kBackoffMax = 1s;
@@ -125,10 +126,11 @@ Task<Enrollment::Joining> Enrollment::join_anywhere(JoinToken token, std::string
   const bool has_certificate = generation_ != 0;
   const TlsMaterial before = tls_->credentials()->material();
   Joining all{.other_authority = true};
-  for (const Address& address : options_.name_nodes) {
+  // Each may add the one that leads.
+  for (size_t next = 0; next < options_.name_nodes.size(); ++next) {
     joining_ = true;
     ++shown_;
-    Joining one = co_await join(address, token, cluster_id);
+    Joining one = co_await join(options_.name_nodes[next], token, cluster_id);
     joining_ = false;
     if (one.status) co_return one;
     // Nobody else is locked out meanwhile.
@@ -183,6 +185,9 @@ Task<Status> Enrollment::join_over(std::unique_ptr<Connection> connection, Addre
   hello.set_cluster_id(std::move(cluster_id));
   auto greeted = co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kTimeout);
   if (!greeted) co_return std::unexpected(greeted.error());
+  const Address& leader = greeted->leadership().leader();
+  auto& known = options_.name_nodes;
+  if (!leader.empty() && !greeted->leadership().here() && known.size() < kAskedMax && std::ranges::count(known, leader) == 0) known.push_back(leader);
   co_return co_await ask(peer.get(), private_key_, std::move(token));
 }
 
