@@ -156,8 +156,11 @@ void check_order(const History& history, const Told& told, Violations* violation
     if (before == newest.end() || op->version > before->second->version) continue;
     const Version missed = before->second->version;
     if (op->kind == Op::Kind::kRead && told.acted_between.contains(op->server) && missed.epoch < latest_epoch && made_async.contains({op->file, missed})) continue;
-    // The same of a checkpoint, whose maker is told.
-    if (op->names_older && !told.acted_between.empty() && made_async.contains({op->file, missed})) continue;
+    // The same of a checkpoint in a later epoch. Its maker is told, or has seen nothing newer.
+    const auto seen = of_session.find({op->session, op->file});
+    const bool unaware = op->kind == Op::Kind::kCheckpoint && op->epoch > missed.epoch &&
+                         (seen == of_session.end() || seen->second->version <= op->version);
+    if ((op->names_older || unaware) && !told.acted_between.empty() && made_async.contains({op->file, missed})) continue;
     if (op->version < before->second->version || makes_version(op->kind)) {
       violations->add("order", to_string(*op) + " is no newer than what was answered before it began: " + to_string(*before->second));
     }
