@@ -103,9 +103,10 @@ check 'the old one ends when all servers are over' until_true 20 "$cli" --nm "$a
 refused 'it is believed no more' 1 '^error: UNAUTHENTICATED: ' "$cli" --nm "$at" --ca "$fingerprint" STATUS
 check 'who trusted at first sight has followed' "$cli" --nm "$at" STATUS
 refused 'who slept through it has to be told' 1 '^error: UNAUTHENTICATED: ' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" STATUS
-refused 'a wrong word changes nothing of that' 1 '^error: UNAUTHENTICATED: ' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" --ca "sha256:$(printf '0%.0s' {1..64})" STATUS
-check 'and is not remembered' grep -qx "$fingerprint" "$folder"/asleep/understudy/authorities/*
-check 'the right one is needed once' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" STATUS
+refused 'a wrong word changes nothing of that' 1 '^error: UNAUTHENTICATED: ' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" --trust-first --ca "sha256:$(printf '0%.0s' {1..64})" STATUS
+check 'the right one counts for a command' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" STATUS
+check 'neither is remembered' grep -qx "$fingerprint" "$folder"/asleep/understudy/authorities/*
+check 'with --trust-first it is needed once' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" --trust-first --ca "$cluster/nm1/ca.pem" STATUS
 check 'and no more' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" STATUS
 check 'both halves are there' until_true 30 both_in_sync
 check 'the file is' [ "$(understudy READ /one)" = one ]

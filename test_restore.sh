@@ -53,6 +53,15 @@ check 'changed, moved and made anew: as they were last' eval 'reads ann new /ann
 check 'what was deleted stays deleted' refuses ann NOT_FOUND READ /ann/gone
 check 'who was removed stays out' refuses eve UNAUTHENTICATED VIEWFOLDER /
 
+# ---- A copy from before a new authority, with the newer authority.pem.
+check 'a copy, and a new authority' eval 'understudy BACKUP "$folder/before-new" && understudy ROTATEAUTHORITY'
+check 'both halves have it' until_true 30 eval '[ "$(understudy --json STATUS | grep -o "\"old_authority\":false" | wc -l)" = 2 ]'
+stop
+cp "$cluster/nm1/authority.pem" "$folder/before-new"
+put_back "$folder/before-new"
+check 'it starts on that copy' start
+check 'and the old authority can end' until_true 30 understudy ROTATEAUTHORITY --finish
+
 # ---- BACKUP of a running one; then its disk is gone.
 mkdir "$folder/tree" && echo open >"$folder/tree/file" && chmod 644 "$folder/tree/file"
 check 'a tree' understudy SYNC "$folder/tree" /tree

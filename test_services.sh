@@ -60,8 +60,11 @@ before=$(state)
 check "it is set up again" set_up
 check "which changes nothing" test "$(state)" = "$before"
 client_of() { "$bin/understudy" --nm "$(cat "$cluster/nm1/address")" --ca "$(grep -o 'sha256:[0-9a-f]*' "$folder/$1/etc/understudy/cluster.json")" "${@:2}"; }
-check "a new authority, and both commands again" eval 'understudy ROTATEAUTHORITY && set_up && join'
-check "the old one ends" until_true 20 understudy ROTATEAUTHORITY --finish
+check "a new authority" eval 'understudy ROTATEAUTHORITY && until_true 20 understudy ROTATEAUTHORITY --finish'
+cp "$folder/said" "$folder/said.first"
+check "both commands again" eval 'set_up && join'
+cp "$folder/said.first" "$folder/said"
+check "the first line brings no old authority back" grep -q 'clients keep their authority' <(join 2>&1)
 for machine in one two; do
   XDG_CONFIG_HOME=$folder/config UNDERSTUDY_PASSWORD=$(cut -d' ' -f2 "$cluster/nm1/admin-credentials") \
     check "the clients of machine $machine know the new one" client_of $machine STATUS

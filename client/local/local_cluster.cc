@@ -413,6 +413,8 @@ Status start_storage_servers(const fs::path& data, const UpOptions& options, con
 
 }  // namespace
 
+std::string folder_of_last_leader(const std::string& data) { return newest_token(data, "join-token").parent_path().string(); }
+
 Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForNames& wait_for_names) {
   fs::path data = absolute_folder(options.data);
   StartedCluster cluster;

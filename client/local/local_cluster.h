@@ -16,6 +16,9 @@ namespace understudy::client {
 // $XDG_DATA_HOME/understudy or ~/.local/share/understudy.
 std::string default_data_folder();
 
+// Of the name node that last wrote a join token, as one that leads does for each new authority.
+std::string folder_of_last_leader(const std::string& data);
+
 // From DIR/cluster.json. NOT_FOUND if there is no cluster.
 Result<std::vector<Address>> read_name_nodes(const std::string& data);
 

@@ -330,16 +330,32 @@ std::string ca_in(const std::string& description) {
                             description.find('"', at + kField.size()) - at - kField.size());
 }
 
-// For the machine's clients. A later `join` of the same cluster brings the authority that it has by then.
-Status describe_joined(Machine& machine, const Wanted& wanted) {
+// That signed a storage server's certificate, behind which it stands.
+std::string ca_of_server(const fs::path& folder) {
+  const auto certificates = parse_pem_certificates(text_of(folder / "server.pem"));
+  if (!certificates || certificates->size() < 2) return "";
+  const auto facts = read_certificate((*certificates)[1]);
+  return facts ? fingerprint_text(facts->key) : "";
+}
+
+// For the machine's clients. A later `join` of the same cluster brings a new authority, if the server has
+// that too. What there is to say about it.
+Result<std::string> describe_joined(Machine& machine, const Wanted& wanted) {
   const fs::path file = machine.config() / "cluster.json";
   const std::string ca = ca_word(wanted.token);
-  if (!fs::exists(file))
-    return write_description(machine.config().string(), {wanted.name_node}, {wanted.name}, ca);
+  if (!fs::exists(file)) {
+    RETURN_IF_ERROR(write_description(machine.config().string(), {wanted.name_node}, {wanted.name}, ca));
+    return "";
+  }
   std::string description = text_of(file);
   const std::string before = ca_in(description);
-  if (before.empty() || before == ca || !description.contains('"' + wanted.name_node + '"')) return {};
-  return machine.write(file, description.replace(description.find(before), before.size(), ca));
+  if (before.empty() || before == ca || !description.contains('"' + wanted.name_node + '"')) return "";
+  if (ca != ca_of_server(machine.data() / wanted.name))
+    return "\nthis machine's clients keep their authority: that of this line did not sign the certificate "
+           "of " +
+           wanted.name;
+  RETURN_IF_ERROR(machine.write(file, description.replace(description.find(before), before.size(), ca)));
+  return "\nthis machine's clients believe the authority " + ca + " from now on";
 }
 
 Result<MachineSetUp> join(const Wanted& wanted) {
@@ -361,9 +377,10 @@ Result<MachineSetUp> join(const Wanted& wanted) {
     if (!fs::exists(server_file)) fs::remove(token_file, error);
     return std::unexpected(std::move(started).error());
   }
-  RETURN_IF_ERROR(describe_joined(machine, wanted));
+  ASSIGN_OR_RETURN(const std::string of_clients, describe_joined(machine, wanted));
   MachineSetUp done{.started = {wanted.name}, .name_node = wanted.name_node};
-  done.text = wanted.name + " runs, and gets all that its partner has; STATUS tells when that is done";
+  done.text =
+      wanted.name + " runs, and gets all that its partner has; STATUS tells when that is done" + of_clients;
   if (!text_of(server_file).contains(wanted.name_node))
     done.text +=
         "\nit keeps the name node's earlier address; if that has changed, correct " + server_file.string();

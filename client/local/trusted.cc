@@ -5,9 +5,9 @@
 #include <filesystem>
 #include <fstream>
 #include <sstream>
-#include <utility>
 
 #include "client/local/config_folder.h"
+#include "client/local/local_cluster.h"
 #include "common/base/path.h"
 #include "common/env/env_util.h"
 #include "common/tls/certificates.h"
@@ -51,36 +51,13 @@ Result<TlsMaterial> from_word(const std::string& word) {
   return material;
 }
 
-// Every name node has the file. The first one's disk may be gone, or it may have missed a new authority.
+// Every name node has the file, but the first one's disk may be gone, and any may have missed a new authority.
 Result<TlsMaterial> of_local_cluster(const std::string& local) {
-  TlsMaterial all;
-  for (int number = 1; number <= 9; ++number) {
-    const std::string folder = local + "/nm" + std::to_string(number);
-    std::error_code error;
-    auto one = from_file(folder + "/ca.pem");
-    if (!one || fs::exists(folder + "/removed", error)) continue;
-    for (Bytes& authority : one->authorities) {
-      if (std::ranges::count(all.authorities, authority) == 0) all.authorities.push_back(std::move(authority));
-    }
-  }
-  if (!all.authorities.empty()) return all;
+  auto material = from_file(folder_of_last_leader(local) + "/ca.pem");
+  for (int number = 1; !material && number <= 9; ++number) material = from_file(local + "/nm" + std::to_string(number) + "/ca.pem");
+  if (material) return material;
   return fail(Code::kUnauthenticated, "the cluster in " + local + " has no ca.pem: it was started with --insecure, or never; "
                                       "understudy up starts it");
-}
-
-// None: there is no such file.
-Result<std::vector<Bytes>> fingerprints_in(const std::string& file) {
-  std::vector<Bytes> fingerprints;
-  auto text = read_text(file);
-  if (!text) return fingerprints;
-  std::istringstream lines(*text);
-  for (std::string line; std::getline(lines, line);) {
-    auto fingerprint = parse_fingerprint(line);
-    if (!fingerprint) return fail(Code::kInvalid, file + ": " + fingerprint.error().message);
-    fingerprints.push_back(*std::move(fingerprint));
-  }
-  if (fingerprints.empty()) return fail(Code::kInvalid, file + ": is empty; remove it, and say --trust-first again");
-  return fingerprints;
 }
 
 }  // namespace
@@ -90,25 +67,32 @@ Result<Trusted> whom_to_trust(const ClientOptions& options, const std::string& l
   std::string word = options.ca;
   const char* variable = std::getenv("UNDERSTUDY_CA");
   if (word.empty() && options.data.empty() && variable) word = variable;
-  if (word.empty() && !local.empty()) {
+  if (!word.empty()) {
+    ASSIGN_OR_RETURN(trusted.material, from_word(word));
+    trusted.is_unproven = options.trust_first && local.empty();
+    if (trusted.is_unproven) trusted.remember_in = remembered_file(options.name_nodes.front());
+    return trusted;
+  }
+  if (!local.empty()) {
     ASSIGN_OR_RETURN(trusted.material, of_local_cluster(local));
     return trusted;
   }
-  const std::string file = local.empty() ? remembered_file(options.name_nodes.front()) : "";
-  auto remembered = fingerprints_in(file);
-  if (!word.empty()) {
-    ASSIGN_OR_RETURN(trusted.material, from_word(word));
-    if (!remembered || remembered->empty()) return trusted;
-    trusted.remember_in = file;
-    trusted.overruled = *std::move(remembered);
+  const Address& name_node = options.name_nodes.front();
+  std::string file = remembered_file(name_node);
+  trusted.remember_in = file;
+  if (auto text = read_text(file)) {
+    std::istringstream lines(*text);
+    for (std::string line; std::getline(lines, line);) {
+      auto fingerprint = parse_fingerprint(line);
+      if (!fingerprint) return fail(Code::kInvalid, file + ": " + fingerprint.error().message);
+      trusted.material.fingerprints.push_back(*std::move(fingerprint));
+    }
+    if (trusted.material.fingerprints.empty()) return fail(Code::kInvalid, file + ": is empty; remove it, and say --trust-first again");
     return trusted;
   }
-  trusted.remember_in = file;
-  ASSIGN_OR_RETURN(trusted.material.fingerprints, std::move(remembered));
-  if (!trusted.material.fingerprints.empty()) return trusted;
   if (!options.trust_first) {
     return fail(Code::kUnauthenticated,
-                "nothing tells that " + printable(options.name_nodes.front()) + " is your cluster; give --ca FILE (ca.pem in the name node's data folder) or "
+                "nothing tells that " + printable(name_node) + " is your cluster; give --ca FILE (ca.pem in the name node's data folder) or "
                 "--ca sha256:FINGERPRINT, or --trust-first to believe and remember whoever answers");
   }
   trusted.material.believe_first = true;
@@ -126,19 +110,15 @@ Status ClientNet::set(const ClientOptions& options, const std::string& local) {
   }
   ASSIGN_OR_RETURN(Trusted trusted, whom_to_trust(options, local));
   remember_in_ = std::move(trusted.remember_in);
-  overruled_ = std::move(trusted.overruled);
-  remembered_ = trusted.material.fingerprints;
+  is_unproven_ = trusted.is_unproven;
+  if (!is_unproven_) remembered_ = trusted.material.fingerprints;
   std::ranges::sort(remembered_);
   return credentials_.set(std::move(trusted.material));
 }
 
 void ClientNet::follow(std::vector<Bytes> fingerprints) {
   if (!remember_in_ || insecure_) return;
-  if (!overruled_.empty()) {
-    // What is remembered and still opens the cluster follows it by itself.
-    if (std::ranges::find_first_of(fingerprints, overruled_) != fingerprints.end()) return;
-    remembered_ = std::exchange(overruled_, {});
-  }
+  is_unproven_ = false;
   TlsMaterial material = credentials_.material();
   material.believe_first = false;
   material.fingerprints = std::move(fingerprints);
@@ -148,7 +128,7 @@ void ClientNet::follow(std::vector<Bytes> fingerprints) {
 Result<std::string> ClientNet::remember_whom_it_met() {
   std::vector<Bytes> now = credentials_.material().fingerprints;
   std::ranges::sort(now);
-  if (!remember_in_ || !overruled_.empty() || now.empty() || now == remembered_) return "";
+  if (!remember_in_ || is_unproven_ || now.empty() || now == remembered_) return "";
   const std::string& file = *remember_in_;
   if (file.empty()) return fail(Code::kInvalid, "whom --trust-first met cannot be remembered; set HOME or XDG_CONFIG_HOME");
   std::string text, shown;

@@ -16,8 +16,7 @@ struct Trusted {
   TlsMaterial material;
   // Where what is remembered stands, or with --trust-first will. Empty: the user has no such place.
   std::optional<std::string> remember_in;
-  // What stands there while --ca counts. It is replaced if the cluster turns out to have none of it.
-  std::vector<Bytes> overruled;
+  bool is_unproven = false;  // Of --ca with --trust-first: it is remembered once a name node has shown it.
 };
 
 // `local`: the folder of the local cluster whose name nodes these are; empty: given by address.
@@ -43,7 +42,7 @@ class ClientNet {
   Env secured_;
   bool insecure_ = false;
   std::optional<std::string> remember_in_;
-  std::vector<Bytes> overruled_;
+  bool is_unproven_ = false;
   std::vector<Bytes> remembered_;  // Fingerprints, sorted.
 };
 

@@ -240,8 +240,10 @@ Task<Result<wire::Done>> TrustCalls::revoke_token(wire::RevokeTokenRequest reque
 
 // The log knows what was issued; only the server knows whether it could keep that.
 bool TrustCalls::has_old_authority(const std::string& server, const ServerKeyRow& known) const {
-  if (known.authority != authority_->fingerprint()) return true;
   const auto told = generations_.find(server);
+  // Of a key that a restore or a rebuild has taken over, the log knows nothing else.
+  if (known.authority.empty()) return authority_->replacing() && (told == generations_.end() || told->second != generation());
+  if (known.authority != authority_->fingerprint()) return true;
   return authority_->replacing() && told != generations_.end() && told->second != 0 && told->second != generation();
 }
 
@@ -249,7 +251,7 @@ std::vector<std::string> TrustCalls::without_new_certificate() {
   std::vector<std::string> names;
   for (const auto& [id, server] : catalogue_->servers()) {
     auto key = catalogue_->server_key(server.name);
-    if (!server.store_id.empty() && (!key || has_old_authority(server.name, *key))) names.push_back(server.name);
+    if (!server.store_id.empty() && (!key || key->key.empty() || has_old_authority(server.name, *key))) names.push_back(server.name);
   }
   return names;
 }
@@ -298,8 +300,7 @@ Task<Result<wire::RotateAuthorityReply>> TrustCalls::rotate(wire::RotateAuthorit
 
 void TrustCalls::describe(const std::string& server, wire::MemberStatus* status) {
   auto key = catalogue_->server_key(server);
-  // Of a key that a restore or a rebuild has taken over, nothing else is known.
-  if (!key || key->authority.empty()) return;
+  if (!key || key->key.empty()) return;
   status->set_certificate_expires_us(key->expires_us);
   status->set_old_authority(has_old_authority(server, *key));
 }

@@ -225,6 +225,7 @@ Task<Status> Rebuild::hand_out_token() {
 }
 
 Result<Reply> Rebuild::enroll(const wire::EnrollRequest& request) const {
+  if (options_.onto && !token_) return fail(Code::kUnavailable, "the name node's folder is a copy, and gets from the storage servers what it lacks");
   if (!token_ || request.token_id() != token_->id || !same_secret(request.token_secret(), token_->secret)) {
     return fail(Code::kUnauthenticated, "a storage server joins a rebuilding with the join token that it wrote: --join-token");
   }

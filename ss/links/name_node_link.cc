@@ -251,7 +251,7 @@ Error NameNodeLink::for_now(const Error& error) {
   if (stranger) strangers_.insert(at_);
   const bool others_left = strangers_.size() < std::set(name_nodes_.begin(), name_nodes_.end()).size();
   std::string why = error.message;
-  if (why.ends_with("an authority that is not this cluster's")) why += "; if the cluster has a new one, give a fresh --join-token";
+  if (error.code == Code::kUnauthenticated) why += "; if the cluster has a new authority, give a fresh --join-token";
   const bool passes = (ever_registered_ || !group_.empty() || unresolved || others_left) && stranger;
   return {passes ? Code::kUnavailable : error.code, std::move(why)};
 }
