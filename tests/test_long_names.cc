@@ -96,5 +96,26 @@ TEST_F(LongNames, WhatWasDeletedUnderTheTypedPathComesBackFirst) {
   EXPECT_EQ(read("alice", "/b/f"), "from a");
 }
 
+TEST_F(LongNames, ALossIsToldThroughALinkToo) {
+  start({}, {"--hints", "off"});
+  link("/link", "/f");
+  perform("WAIT");
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  put("/f", "on one disk");
+  world_.run_for(1s);
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(5s);
+  cluster_.start("ss1_backup");
+  world_.run_for(1s);
+  for (const char* line : {"REPLACE ss1 --force", "PROMOTE ss1 --force"}) perform(line);
+  for (const char* line : {"READ /link", "APPEND /link more"}) {
+    CommandRun& run = cluster_.client("alice").begin(line);
+    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 60s));
+    EXPECT_THAT(run.output(), testing::HasSubstr("NOT_FOUND: /link: its versions are lost with a disk"))
+        << line;
+  }
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -238,10 +238,21 @@ Task<Result<wire::Location>> Locations::look_up(std::string path, bool follow_li
 
 Task<std::optional<wire::ExplainReply>> Locations::explain(std::string path, uint64_t file_id) {
   wire::ExplainRequest request;
-  request.set_path(std::move(path));
+  request.set_path(path);
   auto outcome = co_await name_nodes_->ask_once(wire::EXPLAIN, request.SerializeAsString(), kExplainWithin);
   wire::ExplainReply told;
-  const bool understood = outcome.result && told.ParseFromString(outcome.result->message);
+  bool understood = outcome.result && told.ParseFromString(outcome.result->message);
+  if (understood && told.location().kind() == wire::KIND_LINK) {
+    // EXPLAIN tells of the link itself. Asked for the file under that name, LOCATE tells its own path.
+    wire::LocateRequest question = by_id(path, file_id, wire::RIGHT_NONE);
+    question.set_follow_link(false);
+    outcome = co_await name_nodes_->ask_once(wire::LOCATE, question.SerializeAsString(), kExplainWithin);
+    wire::LocateReply found;
+    if (!outcome.result || !found.ParseFromString(outcome.result->message)) co_return std::nullopt;
+    request.set_path(found.path());
+    outcome = co_await name_nodes_->ask_once(wire::EXPLAIN, request.SerializeAsString(), kExplainWithin);
+    understood = outcome.result && told.ParseFromString(outcome.result->message);
+  }
   if (!understood || told.location().file_id() != file_id) co_return std::nullopt;
   co_return told;
 }
