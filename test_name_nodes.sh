@@ -67,7 +67,7 @@ greets_nm3_only() { local before; before=$(greetings) && understudy -q READ /fil
 check "a client that has met the leader greets no other name node" until_true 10 greets_nm3_only
 
 # ---- What only the leader can do is not lost at another one.
-follower_refuses() { UNDERSTUDY_NEW_PASSWORD=for-a-moment "$bin/understudy-nm" --data "$cluster/nm2" --set-password admin 2>&1 | grep 'does not lead'; }
+follower_refuses() { UNDERSTUDY_NEW_PASSWORD=for-a-moment "$bin/understudy-nm" --data "$cluster/nm2" --set-password admin 2>&1 | grep '^error: INVALID: this name node does not lead'; }
 check "a password is refused by one that follows" follower_refuses
 check "and does not wait there" until_true 10 test ! -e "$cluster/nm2/new-password"
 "$bin/understudy-ss" --name far --backup-of ss1 --data "$folder/far" --nm "$(cat "$cluster/nm2/address")" --join-token "$cluster/nm3/join-token" \

@@ -81,7 +81,7 @@ Task<Result<wire::EnrollReply>> NameNode::enroll(wire::EnrollRequest request, Se
   auto key = check_certificate_request(request.request());
   auto reply = co_await trust_->enroll(std::move(request), session->identity());
   if (reply && renewal && key) session->new_key = *std::move(key);
-  // Who has the new key can then tell any copy of this folder that lacks it for an older one.
+  // Before the server has its new key: else a copy of this folder without that key would pass for the newest, and refuse it.
   if (reply && !session->server.empty()) co_await marks_->tell(session->server);
   co_return reply;
 }

@@ -330,7 +330,7 @@ std::string ca_in(const std::string& description) {
                             description.find('"', at + kField.size()) - at - kField.size());
 }
 
-// That signed a storage server's certificate, behind which it stands.
+// The authority that signed a storage server's certificate; it comes second in the file.
 std::string ca_of_server(const fs::path& folder) {
   const auto certificates = parse_pem_certificates(text_of(folder / "server.pem"));
   if (!certificates || certificates->size() < 2) return "";
@@ -338,8 +338,8 @@ std::string ca_of_server(const fs::path& folder) {
   return facts ? fingerprint_text(facts->key) : "";
 }
 
-// For the machine's clients. A later `join` of the same cluster brings a new authority, if the server has
-// that too. What there is to say about it.
+// For the machine's clients. A later `join` brings them a new authority only if the server has it too: the
+// line may be an old one. Gives a line for the operator, or none.
 Result<std::string> describe_joined(Machine& machine, const Wanted& wanted) {
   const fs::path file = machine.config() / "cluster.json";
   const std::string ca = ca_word(wanted.token);
@@ -351,9 +351,7 @@ Result<std::string> describe_joined(Machine& machine, const Wanted& wanted) {
   const std::string before = ca_in(description);
   if (before.empty() || before == ca || !description.contains('"' + wanted.name_node + '"')) return "";
   if (ca != ca_of_server(machine.data() / wanted.name))
-    return "\nthis machine's clients keep their authority: that of this line did not sign the certificate "
-           "of " +
-           wanted.name;
+    return "\nthis machine's clients keep their authority: " + wanted.name + " does not have the token's";
   RETURN_IF_ERROR(machine.write(file, description.replace(description.find(before), before.size(), ca)));
   return "\nthis machine's clients believe the authority " + ca + " from now on";
 }

@@ -5,9 +5,9 @@
 namespace understudy::client {
 namespace {
 
-// A token is renewed when this part of its life is over. One that does not tell its life is taken to have
-// this one.
+// Early, so that a session holds for most of its life without being used.
 constexpr int kRenewAfterOneIn = 10;
+// Of a token by an older name node, which does not tell its life.
 constexpr Duration kUsualLife = std::chrono::hours(12);
 // The name node says when it is one's turn to log in; so many times --timeout at the most.
 constexpr int kTurnsMax = 4;

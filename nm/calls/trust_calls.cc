@@ -26,7 +26,7 @@ constexpr size_t kTokensMax = 1000;
 // In the log a name node's token stands under its id with this in front, so that neither kind counts as the other.
 constexpr char kOfNameNode[] = "nm-";
 
-// The same for a token that lets a name take another key. So it holds only until the name has one.
+// What stands in front of the id of a token that lets a name take another key. It names the present key, so the token ends with that.
 std::string instead_of_key(const std::string& server, const ServerKeyRow& known) {
   return fmt::format("for-{}:{}:", server, hex_of(sha256(known.key).substr(0, 4)));
 }

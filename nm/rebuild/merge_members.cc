@@ -161,8 +161,8 @@ std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
   return kept;
 }
 
-// A certificate may have been renewed since, also in the last second, of which no mark tells. Its name then
-// belongs to the key that the server has shown; with no key at all any token would get that name.
+// A key may have been renewed since, and an older name node told no mark of that for up to a second. The name
+// then belongs to the key that the server has shown; with no key at all any token would get that name.
 void CatalogueRebuild::take_keys() {
   for (const auto& [name, member] : members_) {
     const bool may_be_newer = !summary_.onto || store_->is_copy || summary_.was_older || member.late;
