@@ -98,4 +98,24 @@ ca=$folder/ca.pem
 check 'with its authority nothing is to be done at the servers' until_true 60 rebuilt
 set_passwords
 all_is_back 'with the authority'
+
+# ---- A rebuild that waits for a server is stopped, and begun again by `up`.
+for server in ss1 ss1_backup; do end_by TERM $server; done
+lose_the_name_node
+start_nm --listen "$at" --rebuild-from-servers ss1,ss1_backup
+check 'a name node that waits tells its address' until_true 30 test -s "$cluster/nm1/address"
+end_by TERM nm1
+check 'and stops in order' grep -q ' stopped$' "$cluster/nm1/log"
+up() { timeout 60 "$bin/understudy" ${user:+--user "$user"} up --data "$cluster" "$@" 2>&1; }
+check 'without the option it says what was begun' grep -q 'give --rebuild-from-servers again' <(up)
+check 'up rebuilds, and returns when the pair serves' up --rebuild-from-servers ss1,ss1_backup
+at=$(cat "$cluster/nm1/address") ca=$cluster/nm1/ca.pem
+set_passwords
+all_is_back 'by up'
+
+# ---- The option was forgotten: the servers are refused by what is a new cluster.
+"$bin/understudy" down --data "$cluster" 2>/dev/null
+rm -r "$cluster/nm1"
+check 'up tells the last words of a server that is refused' grep -q 'ss1.* ended at once: error: ' <(up)
+check 'also to somebody who cannot log in' grep -q 'ss1.* ended at once: error: ' <(user=nobody up)
 finish

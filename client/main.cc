@@ -14,6 +14,7 @@
 #include "client/local/local_cluster.h"
 #include "client/local/machine_setup.h"
 #include "client/local/trusted.h"
+#include "client/local/until_up.h"
 #include "client/shell/manual.h"
 #include "client/shell/options.h"
 #include "client/shell/shell.h"
@@ -131,47 +132,7 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   if (!out->flush()) *status = *status == kExitDone ? 1 : *status;
 }
 
-bool is_here(const wire::MemberStatus& member) {
-  return member.state() != wire::MemberStatus::ABSENT && member.state() != wire::MemberStatus::FAILED;
-}
-
-// Of a pair: both halves are there, and neither is known to have everything, as with old copies of both folders. That
-// does not pass by itself.
-bool needs_force(const wire::PairStatus& pair) {
-  return pair.members_size() == 2 && !pair.serving() &&
-         std::ranges::none_of(pair.members(), [](const auto& member) {
-           return member.in_sync() || !is_here(member);
-         });
-}
-
-// A half without room whose partner is in sync is soon replaced by it.
-bool needs_a_person(const wire::PairStatus& pair) {
-  return needs_force(pair) || (std::ranges::any_of(pair.members(), &wire::MemberStatus::no_room_to_act) &&
-                               !std::ranges::all_of(pair.members(), &wire::MemberStatus::in_sync));
-}
-
-// What a cluster that was just started lacks; empty: nothing.
-std::string missing(const wire::StatusReply& status, uint32_t pairs) {
-  for (const auto& pair : status.pairs()) {
-    for (const auto& member : pair.members()) {
-      if (member.no_room_to_act()) return member.server() + " takes no writes until you make room on its disk";
-      if (!is_here(member)) return member.server() + " is not connected";
-    }
-    if (pair.members_size() < 2) return "pair " + pair.pair() + " has one server only";
-    if (needs_force(pair)) {
-      return fmt::format("pair {} takes no writes, because neither half is known to have everything: PROMOTE {} --force goes on with what "
-                         "is there, and says what may be lost",
-                         pair.pair(), pair.pair());
-    }
-    if (!pair.serving()) return "pair " + pair.pair() + " takes no writes";
-  }
-  if (static_cast<uint32_t>(status.pairs_size()) < pairs) return fmt::format("{} of {} pairs are not there", pairs - status.pairs_size(), pairs);
-  return "";
-}
-
-// Until every pair serves and both of its members are there.
-// Without `pairs`: only until the name node has accepted a storage server.
-Task<void> wait_until_up(Env& env, ClientOptions client, std::optional<uint32_t> pairs, Status* status) {
+Task<void> wait_as_user(Env& env, ClientOptions client, Awaited awaited, Status* status) {
   Credentials credentials(client.data, "");
   auto entering = log_in(env, client, &credentials, &process_console());
   auto options = co_await entering;
@@ -179,31 +140,10 @@ Task<void> wait_until_up(Env& env, ClientOptions client, std::optional<uint32_t>
     *status = std::unexpected(std::move(options).error());
     co_return;
   }
-  Duration timeout = client.timeout;
-  options->timeout = timeout;
+  options->timeout = client.timeout;
   Session session(env, *options);
-  const Instant limit = env.clock.now() + timeout;
-  Instant hopeful_at = env.clock.now();
-  for (;;) {
-    auto asking = session.ask<wire::StatusReply>(wire::STATUS, {});
-    auto reply = co_await asking;
-    // Who may not see how it is sees at least that it answers.
-    if (!reply && reply.error().code == Code::kUnauthenticated) co_return;
-    if (!reply) {
-      *status = std::unexpected(std::move(reply).error());
-      co_return;
-    }
-    if (!pairs && std::ranges::any_of(reply->pairs(), [](const auto& pair) { return std::ranges::any_of(pair.members(), is_here); })) co_return;
-    const std::string lacking = missing(*reply, pairs.value_or(0));
-    if (lacking.empty()) co_return;
-    if (std::ranges::none_of(reply->pairs(), needs_a_person)) hopeful_at = env.clock.now();
-    if (env.clock.now() > limit || env.clock.now() > hopeful_at + 5s) {
-      *status = fail(Code::kUnavailable, "the servers were started, but " + lacking + "; see STATUS, and the log in each server's folder");
-      co_return;
-    }
-    auto pause = sleep_for(env, 20ms);
-    co_await pause;
-  }
+  auto waiting = wait_until_up(env, &session, std::move(awaited), client.timeout);
+  *status = co_await waiting;
 }
 
 int fail_with(Output& out, const Error& error, bool usage = false) {
@@ -211,7 +151,7 @@ int fail_with(Output& out, const Error& error, bool usage = false) {
   return usage ? kExitUsage : exit_status(error);
 }
 
-Status wait_for_cluster(const ClientOptions& options, const UpOptions& up, const std::vector<Address>& name_nodes, std::optional<uint32_t> pairs) {
+Status wait_for_cluster(const ClientOptions& options, const UpOptions& up, const std::vector<Address>& name_nodes, Awaited awaited) {
   UvRuntime runtime;
   ClientNet net(runtime.env());
   ClientOptions at_home = options;
@@ -221,7 +161,7 @@ Status wait_for_cluster(const ClientOptions& options, const UpOptions& up, const
   RETURN_IF_ERROR(net.set(at_home, up.data));
   Status status;
   at_home.data = up.data;
-  runtime.run(wait_until_up(net.env(), at_home, pairs, &status));
+  runtime.run(wait_as_user(net.env(), at_home, std::move(awaited), &status));
   return status;
 }
 
@@ -230,14 +170,14 @@ int run_up(const ClientOptions& options, Output& out) {
   auto up = parse_up(arguments, options.data.empty() ? default_data_folder() : options.data);
   if (!up) return fail_with(out, up.error(), /*usage=*/true);
   if (up->insecure.empty() && !options.insecure.empty()) up->insecure = options.insecure == "force" ? "--insecure=force" : "--insecure";
-  auto cluster = start_cluster(*up, [&](const std::vector<Address>& name_nodes) {
-    (void)wait_for_cluster(options, *up, name_nodes, std::nullopt);  // What is still wrong in the end is told then.
+  auto cluster = start_cluster(*up, [&](const std::vector<Address>& name_nodes, const std::vector<std::string>& started) {
+    (void)wait_for_cluster(options, *up, name_nodes, {up->data, started, std::nullopt});  // What is still wrong in the end is told then.
   });
   if (!cluster) return fail_with(out, cluster.error());
   if (!cluster->not_taken.empty()) {
     out.note("note: nm1 runs already; " + cluster->not_taken + " counts only when given at its start: understudy down, then up");
   }
-  const Status status = wait_for_cluster(options, *up, cluster->name_nodes, cluster->pairs);
+  const Status status = wait_for_cluster(options, *up, cluster->name_nodes, {up->data, cluster->started, cluster->pairs});
   if (!status) return fail_with(out, status.error());
   std::string started;
   for (const std::string& name : cluster->started) started += (started.empty() ? "" : ", ") + name;

@@ -268,13 +268,14 @@ Status NameNode::claim_folder() {
                                               "raft", "lost+found", "authority.pem", "authority.pem.new", "ca.pem", "ca.pem.new",
                                               "join-token", "join-token.new", "name-node-token", "name-node-token.new",
                                               "member", "member.new", "catalogue.incoming", "copies", "clocks", "clocks.new",
-                                              "levels", "levels.new"};
+                                              "levels", "levels.new", "metrics", "metrics.new"};
   // A rebuilding that did not come to its end.
   constexpr std::string_view kRebuilding[] = {"catalogue.new", "catalogue.new-wal", "catalogue.new-shm", "rebuild.db",
                                               "rebuild.db-wal", "rebuild.db-shm"};
-  auto rebuilding = [&](const std::string& name) {
-    return !options_.rebuild_from.empty() && std::ranges::find(kRebuilding, name) != std::end(kRebuilding);
-  };
+  auto rebuilding = [&](const std::string& name) { return std::ranges::find(kRebuilding, name) != std::end(kRebuilding); };
+  if (!ours && options_.rebuild_from.empty() && std::ranges::any_of(names, rebuilding)) {
+    return fail(Code::kInvalid, options_.folder + ": a rebuild was begun here, and did not end; give --rebuild-from-servers again");
+  }
   for (const auto& name : names) {
     if (ours || rebuilding(name) || std::ranges::find(kLeftBehind, name) != std::end(kLeftBehind)) continue;
     if (has("authority.pem") && has("raft"))
@@ -292,11 +293,24 @@ Status NameNode::claim_folder() {
 }
 
 Task<Status> NameNode::rebuild(const ClusterAuthority* authority) {
-  Rebuild rebuild(env_, {options_.folder, options_.listen, me_.id, options_.rebuild_from, options_.rebuild_without, authority});
+  RebuildOptions wanted{options_.folder, options_.listen, me_.id, options_.rebuild_from, options_.rebuild_without, authority};
+  CO_RETURN_IF_ERROR(co_await list_servers(std::move(wanted)));
+  options_.rebuild_from.clear();
+  co_return Status{};
+}
+
+Task<Status> NameNode::list_servers(RebuildOptions wanted) {
+  wanted.listening = options_.waiting_at;
+  Rebuild rebuild(env_, std::move(wanted));
+  struct Running {
+    Rebuild** at;
+    ~Running() { *at = nullptr; }
+  } running{&rebuild_};
+  rebuild_ = &rebuild;
+  if (stopped_) rebuild.stop();
   CO_RETURN_IF_ERROR(co_await rebuild.run());
   // Those who came to be listed find it where it was.
   options_.listen = rebuild.address();
-  options_.rebuild_from.clear();
   co_return Status{};
 }
 

@@ -98,6 +98,7 @@ class PeopleCalls;
 class RaftNode;
 class ReadNotes;
 class Rebuild;
+struct RebuildOptions;
 class Registration;
 class TlsNet;
 class TrashCalls;
@@ -180,6 +181,7 @@ class NameNode : public Proposer {
   Task<Status> begin_log_anew();
   Task<Status> close_log();
   Task<Status> rebuild(const ClusterAuthority* authority);
+  Task<Status> list_servers(RebuildOptions wanted);
   Task<Status> follow_tree();
   Task<Status> note_start();
   // name_node_copy.cc: an older copy of the folder is noticed, and made whole.

@@ -45,15 +45,7 @@ Task<Status> NameNode::take_over_names(const ClusterAuthority* authority) {
                           .authority = authority};
     if (copy_noticed_) wanted.servers.push_back(noticed_by_);
     wanted.onto = true;
-    wanted.listening = options_.waiting_at;
-    Rebuild rebuild(env_, std::move(wanted));
-    struct Running {
-      Rebuild** at;
-      ~Running() { *at = nullptr; }
-    } running{&rebuild_};
-    rebuild_ = &rebuild;
-    CO_RETURN_IF_ERROR(co_await rebuild.run());
-    options_.listen = rebuild.address();
+    CO_RETURN_IF_ERROR(co_await list_servers(std::move(wanted)));
     CO_RETURN_IF_ERROR(co_await open_log());
     vouched_for_ = true;
     doubt_ = Doubt::kOver;

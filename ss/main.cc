@@ -65,6 +65,7 @@ Task<void> run_server(UvRuntime* runtime, const Arguments* arguments, Status* en
   StorageServerOptions options = arguments->server;
   Enrollment enrollment(runtime->env(), {options.name, options.folder, options.name_nodes, arguments->join_token}, &tls);
   if (secured) options.enrollment = &enrollment;
+  options.first_registered = [&flags](const Address& at) { (void)write_note(flags.data, "registered", at); };
   std::unique_ptr<LineSink> audit_file;
   std::optional<Audit> audit;
   StorageServer server(secured ? env : runtime->env(), options);
@@ -265,6 +266,7 @@ int run_main(int argc, char** argv) {
   }
   if (!ended) return fail_server(ended.error());
   remove_note(flags.data, "metrics");
+  remove_note(flags.data, "registered");
   log_info("stopped");
   log_flush();
   return 0;

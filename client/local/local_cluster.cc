@@ -62,6 +62,15 @@ std::string last_line(std::string text) {
   return newline == text.npos ? text : text.substr(newline + 1);
 }
 
+Error ended_at_once(const fs::path& folder, const std::string& name) {
+  std::error_code error;
+  const std::string words = last_line(text_of(folder / "stderr"));
+  if (words.empty() && fs::space(folder, error).available == 0) {
+    return {Code::kNoSpace, name + " cannot start: no space left in " + folder.string() + "; make room"};
+  }
+  return {Code::kUnavailable, name + " ended at once: " + (words.empty() ? "see " + (folder / "log").string() : words)};
+}
+
 std::string_view program_of(const std::string& server) {
   return server.starts_with("nm") ? kNameNodeProgram : kStorageProgram;
 }
@@ -163,6 +172,7 @@ Result<Address> start_server(const std::string& data, const std::string& name, s
   }
   RETURN_IF_ERROR(wait_for_folder(folder));
   fs::remove(folder / "address", error);
+  fs::remove(folder / "registered", error);
   std::string program = (fs::read_symlink("/proc/self/exe").parent_path() / program_of(name)).string();
   arguments.insert(arguments.begin(), {program, "--data", folder.string()});
   if (!as_user.empty()) arguments.insert(arguments.begin(), {"/usr/bin/setpriv", "--reuid=" + as_user, "--regid=" + as_user, "--init-groups"});
@@ -176,14 +186,7 @@ Result<Address> start_server(const std::string& data, const std::string& name, s
     std::string address = text_of(folder / "address");
     if (address.ends_with('\n')) return address.substr(0, address.find('\n'));
     int status = 0;
-    if (waitpid(*pid, &status, WNOHANG) == *pid) {
-      std::string words = last_line(text_of(folder / "stderr"));
-      if (words.empty() && fs::space(folder, error).available == 0) {
-        return fail(Code::kNoSpace, name + " cannot start: no space left in " + folder.string() + "; make room");
-      }
-      return fail(Code::kUnavailable, name + " ended at once: " +
-                                          (words.empty() ? "see " + (folder / "log").string() : words));
-    }
+    if (waitpid(*pid, &status, WNOHANG) == *pid) return std::unexpected(ended_at_once(folder, name));
     std::this_thread::sleep_for(5ms);
   }
   return fail(Code::kUnavailable, name + " does not listen; see " + (folder / "log").string());
@@ -376,7 +379,7 @@ Status start_further_name_nodes(const fs::path& data, const UpOptions& options, 
     }
     std::vector<std::string> arguments;
     for (const auto& [option, value] : wanted) {
-      if (option != "--listen") arguments.insert(arguments.end(), {option, value});
+      if (is_kept(option)) arguments.insert(arguments.end(), {option, value});
     }
     // A member tells the others of a new address. An empty folder takes the place of the one that had the old address.
     RETURN_IF_ERROR(wait_for_folder(folder));
@@ -432,7 +435,11 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
   });
   fs::path name_node = data / "nm1";
   const bool had_catalogue = has_file(name_node, "catalogue.db");
+  const bool alone = std::ranges::none_of(server_folders(data), [&](const std::string& name) {
+    return name != "nm1" && has_file(data / name, "catalogue.db");
+  });
   auto known = read_name_nodes(data.string());
+  const bool rebuilds = options.name_node_options.contains("--rebuild-from-servers");
   const OptionValues kept = kept_options(data);
   OptionValues wanted = kept;
   for (const auto& [name, value] : options.name_node_options) wanted[name] = value;
@@ -447,7 +454,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     std::string others;
     std::error_code error;
     const bool removed = fs::exists(name_node / "removed", error);
-    if ((removed || !fs::exists(name_node / "catalogue.db", error)) && known && known->size() > 1) {
+    if ((removed || !had_catalogue) && !(rebuilds && alone) && known && known->size() > 1) {
       const auto started = fs::file_time_type::clock::now();
       cluster.name_nodes = {known->front()};
       RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, *known, Further::kMembers, &cluster));
@@ -480,21 +487,32 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     cluster.name_nodes = {*address};
     cluster.started.push_back("nm1");
   }
-  // A name node on a copy of its folder lets nobody join until the storage servers of before have made it whole.
+  // A name node that is rebuilt, or on a copy of its folder, lets nobody join until the storage servers of before have made it whole.
   std::vector<std::string> of_before;
   std::ranges::copy_if(names, std::back_inserter(of_before), [&](const std::string& name) { return has_file(data / name, "server.pem"); });
-  const bool alone = std::ranges::none_of(server_folders(data), [&](const std::string& name) {
-    return name != "nm1" && has_file(data / name, "catalogue.db");
-  });
-  if (had_catalogue && alone && !of_before.empty() && (of_before.size() < names.size() || options.name_nodes > 1)) {
+  if ((had_catalogue || rebuilds) && alone && !of_before.empty() && (of_before.size() < names.size() || options.name_nodes > 1)) {
     RETURN_IF_ERROR(start_storage_servers(data, options, of_before, &cluster));
-    wait_for_names(cluster.name_nodes);
+    wait_for_names(cluster.name_nodes, cluster.started);
   }
   RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, known.value_or(std::vector<Address>()), Further::kAll, &cluster));
   RETURN_IF_ERROR(write_description(data.string(), cluster.name_nodes, names));
   RETURN_IF_ERROR(start_storage_servers(data, options, names, &cluster));
   for (uint32_t i = 1; i <= options.pairs; ++i) cluster.pairs += !has_retired(data / ("ss" + std::to_string(i)));
   return cluster;
+}
+
+Result<bool> have_registered(const std::string& data, const std::vector<std::string>& started) {
+  bool all = true;
+  for (const std::string& name : started) {
+    const fs::path folder = absolute_folder(data) / name;
+    if (program_of(name) != kStorageProgram) continue;
+    if (find_server(folder, kStorageProgram)) {
+      all = all && has_file(folder, "registered");
+    } else if (!has_retired(folder)) {
+      return std::unexpected(ended_at_once(folder, name));
+    }
+  }
+  return all;
 }
 
 bool stop_server(const std::string& folder, const std::string& name, Duration patience) {

@@ -44,8 +44,11 @@ struct StartedCluster {
 };
 // Starts what is not running, and writes DIR/cluster.json. A server that ends at once
 // is an error with its own last words. `wait_for_names` returns when the name nodes at these addresses serve, or gives up.
-using WaitForNames = std::function<void(const std::vector<Address>&)>;
+using WaitForNames = std::function<void(const std::vector<Address>&, const std::vector<std::string>& started)>;
 Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForNames& wait_for_names);
+
+// Whether a name node has accepted all storage servers among `started`. One that has ended is an error with its last words.
+Result<bool> have_registered(const std::string& data, const std::vector<std::string>& started);
 
 // Stops what is running; the names of what it stopped. A server that takes longer than `patience` is ended as it stands.
 Result<std::vector<std::string>> stop_cluster(const std::string& data, Duration patience);

@@ -325,7 +325,7 @@ Task<Status> NameNodeLink::register_here(Peer* peer) {
   registered_ = true;
   second_copies_->set_name_node(peer);
   state_->sync_writes->wake();
-  ever_registered_ = true;
+  if (!std::exchange(ever_registered_, true) && state_->options.first_registered) state_->options.first_registered(peer->address());
   log_info("registered " + state_->options.name + " of pair " + reply.pair() + " at " + peer->address());
   co_return Status{};
 }

@@ -2,6 +2,7 @@
 // and closing it.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <string>
 #include <unordered_map>
@@ -55,6 +56,7 @@ struct StorageServerOptions {
   Duration disk_limit = std::chrono::seconds(20);  // As DiskWatch has it; less than clients wait.
   Enrollment* enrollment = nullptr;      // Outlives the server; nullptr: it shows no certificate (--insecure, the simulator).
   ScrubOptions scrub;
+  std::function<void(const Address&)> first_registered;  // At that name node. May be empty.
 };
 
 struct ServerState {
