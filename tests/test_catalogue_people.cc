@@ -1,7 +1,10 @@
 // Who may do what, as the catalogue decides it; access lists, requests, users, keys.
+#include <fmt/format.h>
 #include <gtest/gtest.h>
 
 #include <map>
+#include <random>
+#include <set>
 
 #include "common/wire/commands.pb.h"
 #include "nm/catalogue/catalogue.h"
@@ -246,6 +249,83 @@ TEST_F(CataloguePeopleTest, AMoveBringsTheRightsOfItsNewPlace) {
   EXPECT_EQ(taken_from(do_as("ann", move("/ann/d", "/ben/d"))), Strings{"carl"});
   EXPECT_EQ(right("/ben/d/x", "carl"), Right::kNone);
   EXPECT_EQ(right("/ben/d/x", "ben"), Right::kOwn);
+}
+
+TEST_F(CataloguePeopleTest, MovesTakeFromExactlyThoseWhoMayLess) {
+  std::mt19937 random(1);
+  const Strings users = {"ann", "ben", "carl", "dora", "eve"}, groups = {"@g0", "@g1", "@g2"};
+  const Strings folders = {"/a", "/a/x", "/a/x/y", "/b", "/b/x"};
+  const auto one_of = [&](const Strings& all) { return all[random() % all.size()]; };
+  for (const char* name : {"dora", "eve"}) do_as("", add_user(name));
+  for (const std::string& name : groups) do_as("admin", group(name.substr(1), {one_of(users), one_of(users), one_of(users)}));
+  for (const std::string& path : folders) do_as("admin", folder(path));
+  Strings files;
+  for (int n = 0; n < 4; ++n) do_as("admin", file(files.emplace_back("/a/f" + std::to_string(n))));
+  size_t taken = 0;
+  for (int round = 0; round < 500; ++round) {
+    const std::string changed = one_of(random() % 4 == 0 ? files : folders);
+    const auto given = std::array{wire::RIGHT_NONE, wire::RIGHT_NONE, wire::RIGHT_READ, wire::RIGHT_WRITE}[random() % 4];
+    apply("admin", random() % 10 == 0 ? give(changed, random() % 2 ? "admin" : one_of(users))
+                                      : access(changed, one_of(random() % 2 ? users : groups), given));
+    Command together;
+    std::map<std::pair<size_t, std::string>, Right> before;
+    for (size_t n = 0; n < files.size(); ++n) {
+      for (const std::string& user : users) before[{n, user}] = right(files[n], user);
+      const std::string to = one_of(folders) + fmt::format("/f{}-{}", n, round);
+      *together.mutable_together()->add_commands() = move(std::exchange(files[n], to), to);
+    }
+    const CommandOutcome outcome = do_as("admin", together);
+    std::set<std::string> so_far;
+    for (size_t n = 0; n < files.size(); ++n) {
+      Strings losers;
+      for (const std::string& user : users) {
+        if (right(files[n], user) < before[{n, user}] && so_far.insert(user).second) losers.push_back(user);
+      }
+      ASSERT_EQ(taken_from(outcome.each(static_cast<int>(n))), losers) << "round " << round << ", file " << n;
+    }
+    taken += so_far.size();
+  }
+  EXPECT_GT(taken, 200u);
+}
+
+TEST_F(CataloguePeopleTest, ManyMovesLookAtAGroupsMembersOnce) {
+  Strings pupils;
+  for (int n = 0; n < 500; ++n) do_as("", add_user(pupils.emplace_back("pupil" + std::to_string(n))));
+  for (const char* name : {"class", "school"}) do_as("admin", group(name, pupils));
+  for (const char* path : {"/shared", "/wider", "/own"}) do_as("ann", folder(path));
+  do_as("ann", access("/shared", "@class", wire::RIGHT_READ));
+  do_as("ann", access("/wider", "@school", wire::RIGHT_READ));
+  const auto cost = [&](const std::string& to, int files) {
+    Command together;
+    for (int n = 0; n < files; ++n) {
+      const std::string name = fmt::format("/{}-{}", files, n);
+      do_as("ann", file("/shared" + name));
+      *together.mutable_together()->add_commands() = move("/shared" + name, to + name);
+    }
+    const uint64_t before = sim::instructions_run();
+    EXPECT_EQ(do_as("ann", together).each(0).taken_from_size(), to == "/own" ? 500 : 0);
+    return sim::instructions_run() - before;
+  };
+  const uint64_t of_one = cost("/own", 1);
+  for (const char* to : {"/own", "/wider"}) EXPECT_LT(cost(to, 50), 2 * of_one) << to;
+}
+
+TEST_F(CataloguePeopleTest, WhatServersRememberOfUsersFollowsEachChange) {
+  for (int n = 0; n < 500; ++n) do_as("", add_user("pupil" + std::to_string(n)));
+  Command removal;
+  removal.mutable_remove_user()->set_name("carl");
+  for (const Command& change : {group("team", {"ben", "carl"}), group("team", {}, {"ben"}), group("more", {"ann"}), removal,
+                                group("more", {}, {}, true), add_user("dora")}) {
+    const Bytes old = catalogue_->user_marks();
+    do_as("admin", change);
+    const uint64_t before = sim::instructions_run();
+    const Bytes followed = catalogue_->user_marks();
+    EXPECT_LT(sim::instructions_run() - before, 500u);
+    EXPECT_NE(followed, old);
+    ASSERT_TRUE(catalogue_->commit());
+    open();
+    EXPECT_TRUE(catalogue_->user_marks() == followed);
+  }
 }
 
 TEST_F(CataloguePeopleTest, WhoMayAndWhy) {

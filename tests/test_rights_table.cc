@@ -121,5 +121,20 @@ TEST_F(RightsTable, HoldsWhateverHappens) {
   EXPECT_FALSE(run("as eve: READ /eve/team/f").contains("error"));
 }
 
+TEST_F(RightsTable, AnOlderCopyGivesNothingBackAmongManyPeople) {
+  for (const char* line : {"start nm", "start ss1", "start ss1_backup", "until in-sync 30s"}) must(line);
+  std::string all = " ann ben";
+  for (int n = 0; n < 150; ++n) all += " u" + std::to_string(n);
+  must("users" + all);
+  for (int n = 0; n < 150; ++n) must("as admin: ADDGROUP " + std::string(28, 'g') + std::to_string(n) + all);
+  for (const char* line :
+       {"as admin: ADDGROUP staff ben", "as admin: PUT - /f < text", "as admin: ADDACCESS -R /f @staff",
+        "as admin: ADDACCESS -R /f ann", "as admin: WAIT", "as admin: BACKUP /copy", "as admin: DELUSER ann",
+        "as admin: REMGROUP staff ben", "kill nm", "start nm --data /copy", "until serving ss1 60s"})
+    must(line);
+  EXPECT_TRUE(run("as ann: READ /f").contains("UNAUTHENTICATED"));
+  EXPECT_TRUE(run("as ben: READ /f").contains("DENIED"));
+}
+
 }  // namespace
 }  // namespace understudy::sim

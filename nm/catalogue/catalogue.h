@@ -356,7 +356,7 @@ class Catalogue {
   // What storage servers are told to remember.
   wire::LogMark log_mark() const;
   // What they are to remember of users.
-  wire::UserMarks user_marks();
+  Bytes user_marks();  // A wire::UserMarks.
   // What other name nodes are told: as raft::Forks::SpanAt.
   std::optional<raft::StartSpan> start_span(uint64_t index) const;
   // That server remembers, or may know, what is not here: this is an older copy.
@@ -543,8 +543,12 @@ class Catalogue {
   Reach reach_of(FileId folder, std::string_view user);
   void rights_changed(const Change& change);
   void take_from(const std::string& user, Change& change);
-  std::map<std::string, Right> rights_from_above(const Node& node, FileId going_to);
-  void came_into_folder(const Node& node, const std::map<std::string, Right>& before, Change& change);
+  using Rights = std::map<std::string, Right>;
+  void add_entries(const Node& node, Rights* entries);
+  bool has_lost(const std::string& user, const Change& change);
+  const std::vector<std::string>& left_out(const std::string& group, std::vector<std::string> others, Change& change);
+  Rights rights_from_above(const Node& node, FileId going_to, Change& change);
+  void came_into_folder(const Node& node, const Rights& before, Change& change);
   void inherit(FileId folder, const Node& made, const Change& change);
   // removal.cc
   void remove_intent(const wire::RemoveIntent& command, Change& change);
@@ -656,6 +660,7 @@ class Catalogue {
   uint64_t applied_bytes_ = 0;  // Of commands: one may stand for hundreds of files.
   std::optional<TimerId> commit_timer_;
   uint64_t people_changes_;
+  std::map<std::string, Bytes> user_marks_;
   uint64_t last_move_ = 0;
   uint64_t last_grant_;  // At least: what came before this start is not known.
   mutable LogTime log_time_;

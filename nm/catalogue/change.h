@@ -16,6 +16,9 @@ struct Catalogue::Change {
   std::vector<wire::Event> events;  // Beside those that came with the command.
   bool without_given_up = false;    // MoveStep's.
   FileId beside = kNoFile;          // An id in the partition of a new file's run.
+  // What Catalogue::left_out() has found, by its arguments. Commands that stand together pass it on; none of them changes a group.
+  using LeftOut = std::map<std::pair<std::string, std::vector<std::string>>, std::vector<std::string>>;
+  LeftOut left_out;
 
   bool refused() const { return outcome.code() != 0; }
   // Before anything was changed.

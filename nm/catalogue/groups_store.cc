@@ -9,6 +9,7 @@ constexpr uint32_t kReadersKept = 20;
 }  // namespace
 
 void PeopleStore::load() {
+  changed_users_.reset();
   last_user_.reset();
   auto lists = db_->statement("SELECT 1 FROM access LIMIT 1");
   has_lists_ = step(lists);
@@ -109,6 +110,7 @@ void PeopleStore::put_group(std::string_view name) {
 }
 
 void PeopleStore::erase_group(std::string_view name) {
+  for (const std::string& user : members(name)) note_changed(user);
   for (const char* sql :
        {"DELETE FROM user_groups WHERE name = ?1", "DELETE FROM group_members WHERE name = ?1"}) {
     auto erase = db_->statement(sql);
@@ -118,12 +120,14 @@ void PeopleStore::erase_group(std::string_view name) {
 }
 
 void PeopleStore::put_member(std::string_view group, std::string_view user, int64_t since_us) {
+  note_changed(user);
   auto put = db_->statement("INSERT OR IGNORE INTO group_members VALUES(?1,?2,?3)");
   put.bind_text(group).bind_text(user).bind(static_cast<uint64_t>(since_us));
   run(put);
 }
 
 void PeopleStore::erase_member(std::string_view group, std::string_view user) {
+  note_changed(user);
   auto erase = db_->statement("DELETE FROM group_members WHERE name = ?1 AND user = ?2");
   erase.bind_text(group).bind_text(user);
   run(erase);

@@ -280,9 +280,9 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
   }
   node.meta_version = change.index;
   const bool elsewhere = node.parent != from->there->parent && store_->cluster.lists_in_tree;
-  std::map<std::string, Right> before;
+  Rights before;
   if (elsewhere) {
-    before = rights_from_above(*from->there, node.parent);
+    before = rights_from_above(*from->there, node.parent, change);
     node.placed_us = change.now_us;
     store_->people().erase_limits(node.id);
   }

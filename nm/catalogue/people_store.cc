@@ -96,8 +96,16 @@ std::vector<UserRow> PeopleStore::users(std::string_view after, uint32_t limit) 
   return found;
 }
 
+void PeopleStore::set_taken_index(std::string_view name, uint64_t index) {
+  last_user_.reset();
+  auto update = db_->statement("UPDATE users SET taken_index = ?2 WHERE name = ?1");
+  update.bind_text(name).bind(index);
+  run(update);
+}
+
 void PeopleStore::put_user(const UserRow& user) {
   last_user_.reset();
+  note_changed(user.name);
   auto put = db_->statement("INSERT OR REPLACE INTO users VALUES(?1,?2,?3,?4,?5,?6,?7)");
   put.bind_text(user.name).bind(uint64_t{user.administrator}).bind(user.generation);
   put.bind(static_cast<uint64_t>(user.created_us)).bind_blob(user.password).bind(uint64_t{user.removed}).bind(user.taken_index);

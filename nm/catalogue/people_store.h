@@ -9,7 +9,9 @@
 #include <cstdint>
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
+#include <utility>
 #include <vector>
 
 #include "common/base/right.h"
@@ -85,6 +87,9 @@ class PeopleStore {
   std::optional<UserRow> user(std::string_view name);
   std::vector<UserRow> users(std::string_view after, uint32_t limit);
   void put_user(const UserRow& user);
+  void set_taken_index(std::string_view name, uint64_t index);
+  // Whose row or groups were changed since the last call. Nothing: anybody's may have been.
+  std::optional<std::set<std::string>> take_changed_users() { return std::exchange(changed_users_, std::set<std::string>()); }
 
   bool session_ended(uint64_t session);
   // Those that expired before are forgotten.
@@ -159,11 +164,15 @@ class PeopleStore {
  private:
   bool step(SqliteStatement& statement);
   void run(SqliteStatement& statement);
+  void note_changed(std::string_view user) {
+    if (changed_users_) changed_users_->emplace(user);
+  }
 
   SqliteDb* db_;
   Note note_;
   std::function<void()> settle_;
   std::optional<UserRow> last_user_;  // That was looked up.
+  std::optional<std::set<std::string>> changed_users_;
   bool has_lists_ = false;
   bool has_limits_ = false;
   bool has_groups_ = false;

@@ -101,27 +101,36 @@ Catalogue::Awaited Catalogue::awaited() const {
   return awaited;
 }
 
-wire::UserMarks Catalogue::user_marks() {
+// Messages that stand one behind the other are read as one, so only those of users who changed are made anew.
+Bytes Catalogue::user_marks() {
   constexpr uint32_t kPage = 1000;
-  wire::UserMarks marks;
-  std::string after;
-  while (true) {
-    const auto page = users(after, kPage);
-    for (const UserRow& user : page) {
-      auto* mark = marks.add_users();
-      mark->set_name(user.name);
-      mark->set_generation(user.generation);
-      mark->set_removed(user.removed);
-      mark->set_created_us(user.created_us);
-      mark->set_leaving(user.leaving());
-      mark->set_administrator(user.administrator);
-      if (!user.password.empty()) mark->set_password(checksum(user.password));
-      for (const AccessRow& group : store_->people().groups_of(user.name))
-        mark->add_groups(group.user.substr(1));
+  auto& people = store_->people();
+  const auto renew = [&](const UserRow& user) {
+    wire::UserMarks one;
+    auto* mark = one.add_users();
+    mark->set_name(user.name);
+    mark->set_generation(user.generation);
+    mark->set_removed(user.removed);
+    mark->set_created_us(user.created_us);
+    mark->set_leaving(user.leaving());
+    mark->set_administrator(user.administrator);
+    if (!user.password.empty()) mark->set_password(checksum(user.password));
+    for (const AccessRow& group : people.groups_of(user.name)) mark->add_groups(group.user.substr(1));
+    user_marks_[user.name] = one.SerializeAsString();
+  };
+  if (const auto changed = people.take_changed_users()) {
+    for (const std::string& name : *changed) {
+      if (const auto user = people.user_ever(name)) renew(*user);
     }
-    if (page.size() < kPage) return marks;
-    after = page.back().name;
+  } else {
+    user_marks_.clear();
+    for (auto page = users("", kPage); !page.empty(); page = users(page.back().name, kPage))
+      std::ranges::for_each(page, renew);
   }
+  check_store();
+  Bytes all;
+  for (const auto& [name, mark] : user_marks_) all += mark;
+  return all;
 }
 
 bool Catalogue::never_gave(FileId id) const {

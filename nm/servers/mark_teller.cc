@@ -3,6 +3,7 @@
 #include <utility>
 
 #include "common/base/checksum.h"
+#include "common/wire/frame.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/servers/server_calls.h"
 
@@ -11,14 +12,21 @@ namespace {
 
 constexpr Duration kTellEvery = std::chrono::seconds(1);
 constexpr Duration kTellWithin = std::chrono::seconds(2);
-constexpr size_t kUsersSizeMax = 512 << 10;  // Some ten thousand; of more nothing is kept.
+constexpr size_t kToldEachSecond = 256 << 10;  // Bytes of a long list, at least.
+constexpr size_t kUsersSizeMax = kFrameLimits.message_size_max - 1024;
 
 }  // namespace
 
 void MarkTeller::look_at_users() {
   if (std::exchange(users_looked_at_, catalogue_->people_changes()) == catalogue_->people_changes()) return;
-  users_ = catalogue_->user_marks().SerializeAsString();
-  if (users_.size() > kUsersSizeMax) users_.clear();
+  users_ = catalogue_->user_marks();
+  Status fits;
+  if (users_.size() > kUsersSizeMax) {
+    fits = fail(Code::kOutOfRange,
+                "their list takes more than 16 MiB; make a BACKUP after each DELUSER, PASSWD and REMGROUP");
+    users_.clear();
+  }
+  too_many_.heard(fits);
   users_hash_ = checksum(users_);
 }
 
@@ -33,7 +41,8 @@ Task<void> MarkTeller::tell(std::string server) {
   const bool same_connection = last.peer.lock() == now.peer.lock();
   if (same_connection && last.index == now.index && last.users == now.users) co_return;
   if (!same_connection || last.users != now.users) request.set_people(users_);
-  auto telling = call_server<wire::KeepMarkReply>(links_, server, wire::KEEP_MARK, request, kTellWithin);
+  const Duration within = kTellWithin + std::chrono::seconds(request.people().size() / kToldEachSecond);
+  auto telling = call_server<wire::KeepMarkReply>(links_, server, wire::KEEP_MARK, request, within);
   auto kept = co_await telling;
   // One whose program is older remembers nothing.
   if (kept || kept.error().code == Code::kInvalid) told_[server] = now;

@@ -8,6 +8,7 @@
 #include <memory>
 #include <string>
 
+#include "common/base/log_once.h"
 #include "common/base/types.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
@@ -25,7 +26,7 @@ class MarkTeller {
 
   // Until it is destroyed.
   Task<void> run();
-  // Ends when every storage server that is connected has it all durably, or did not answer for two seconds.
+  // Ends when every storage server that is connected has it all durably, or did not answer in time.
   Task<void> tell_all();
   // The same for one.
   Task<void> tell(std::string server);
@@ -45,6 +46,7 @@ class MarkTeller {
   uint64_t users_looked_at_ = 0;
   Bytes users_;
   uint64_t users_hash_ = 0;
+  LogOnce too_many_{"storage servers are no longer told of users"};
 };
 
 }  // namespace understudy
