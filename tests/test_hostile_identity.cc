@@ -186,6 +186,17 @@ TEST_F(HostileIdentity, ATokenOutlivesTheKeysOfCapabilities) {
   EXPECT_EQ(connect("nm:7400", unused).hello.user(), "ann");
 }
 
+TEST_F(HostileIdentity, AnEndedSessionStaysSoWhenSessionsGetShorter) {
+  start();
+  const Bytes copied = token_of("ann");
+  world_.kill(*world_.find_process("nm"));
+  cluster_.start("nm", {"--session-life", "1m"});
+  ASSERT_TRUE(run("ann", "LOGOUT"));
+  world_.run_for(5min);
+  ASSERT_TRUE(run("ben", "LOGOUT", "WHOAMI"));
+  EXPECT_EQ(refused_token(copied), "UNAUTHENTICATED");
+}
+
 TEST_F(HostileIdentity, TokensThatAreOver) {
   start({"--session-life", "1h"});
   // By time.

@@ -135,6 +135,30 @@ TEST_F(SessionsTest, WhenTheQueueIsLongTheNextAreGivenATurnEach) {
   EXPECT_EQ(said("in") + turns.size(), 60u);
 }
 
+TEST_F(SessionsTest, NoTurnIsFurtherAwayThanAClientWaits) {
+  for (int i = 0; i < 1000; ++i) log_in("right-right");
+  for (const Attempt& attempt : attempts_) {
+    if (attempt.said() == "come again") ASSERT_LT((*attempt.reply)->retry_after_ms(), 25'000);
+  }
+  EXPECT_GT(said("come again"), 900u);
+}
+
+Task<void> check(Sessions* sessions, std::optional<Status>* checked) {
+  checked->emplace(co_await sessions->check_password(kFirstUser, "right-right", {}));
+}
+
+TEST_F(SessionsTest, WhoChangesAPasswordWaitsForATurn) {
+  for (int i = 0; i < 60; ++i) log_in("right-right");
+  std::optional<Status> checked;
+  tasks_.spawn(check(sessions_.get(), &checked));
+  world_.run_for(1ms);
+  end_hashes();
+  EXPECT_FALSE(checked);
+  world_.run_for(20s);
+  end_hashes();
+  EXPECT_TRUE(checked && *checked);
+}
+
 TEST_F(SessionsTest, WrongPasswordsHoldUpWhoTriesThem) {
   auto first = log_in("right-right");
   end_hashes();

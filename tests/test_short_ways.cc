@@ -264,6 +264,23 @@ TEST_F(ShortWays, ATokenIsRenewedByItsOwnLife) {
   }
 }
 
+TEST_F(ShortWays, AlsoByAClientWhoseClockIsBehind) {
+  start({}, {"--session-life", "10m"});
+  perform("WHOAMI");
+  SimClient& alice = cluster_.client("alice");
+  world_.host("alice").clock.jump_wall(-24h);
+  client::SessionOptions options = alice.session().options();
+  CountedLogins kept;
+  kept.token = options.token;
+  options.keeper = &kept;
+  options.password.clear();
+  for (int run = 0; run < 5; ++run) {
+    world_.run_for(5min);
+    options.token = kept.token;
+    EXPECT_EQ(alice.await(look_ups_at_once(alice.env(), options, 1), 1min), 1);
+  }
+}
+
 TEST_F(ShortWays, ASlowHashIsWaitedForAndNotAskedForAgain) {
   start({}, {"--session-life", "1m"});
   perform("WHOAMI");

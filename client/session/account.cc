@@ -23,6 +23,11 @@ Account::Account(Env& env, SessionOptions* options, Links* links, NameNodes* nam
       numbers_(numbers),
       entered_(std::move(entered)) {
   if (!options_->token.empty()) take_token(options_->token);
+  // This machine's clock may not show the name node's time.
+  links_->on_token_left([this](Duration left) {
+    renew_at_us_ =
+        now_us() + std::chrono::duration_cast<std::chrono::microseconds>(left).count() - renew_before_us_;
+  });
 }
 
 void Account::take_token(const Bytes& token) {
@@ -35,7 +40,8 @@ void Account::take_token(const Bytes& token) {
   if (token.size() < kSignatureSize || !session.ParseFromString(token.substr(kSignatureSize))) return;
   const auto life = std::chrono::duration_cast<std::chrono::microseconds>(
       session.left_ms() > 0 ? bounded_ms(session.left_ms()) : kUsualLife);
-  renew_at_us_ = std::max<int64_t>(session.expires_us(), 0) - (life - life / kRenewAfterOneIn).count();
+  renew_before_us_ = (life - life / kRenewAfterOneIn).count();
+  renew_at_us_ = std::max<int64_t>(session.expires_us(), 0) - renew_before_us_;
 }
 
 Task<Status> Account::enter(wire::LoginRequest request) {
@@ -146,6 +152,8 @@ Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience
   Bytes token = options_->token;
   auto asking = name_nodes_->ask(type, request, patience);
   auto answer = co_await asking;
+  // A short command hears only now how old its token is.
+  if (answer) co_await renew_in_time();
   bool refused = !answer && answer.error().code == Code::kUnauthenticated;
   if (!refused || options_->password.empty()) co_return answer;
   CO_RETURN_IF_ERROR(co_await replace_token(std::move(token)));

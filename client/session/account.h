@@ -49,6 +49,7 @@ class Account {
   RequestNumbers* numbers_;
   std::function<void()> entered_;
   int64_t renew_at_us_ = INT64_MAX;  // By this machine's clock; about is enough.
+  int64_t renew_before_us_ = 0;      // Before the token's end.
   bool entering_ = false;
   Semaphore replacing_{env_.executor, 1};
   uint64_t replacements_ = 0;  // That have ended,

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "common/base/bounded_time.h"
 #include "common/base/path.h"
 #include "common/wire/call.h"
 #include "common/wire/understudy.pb.h"
@@ -117,6 +118,7 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
     auto greeted = co_await greeting;
     if (greeted) {
       link->peer = std::move(peer);
+      if (greeted->token_left_ms() > 0 && hello.token() == token_ && on_token_left_) on_token_left_(bounded_ms(greeted->token_left_ms()));
       const auto& told = greeted->authorities();
       if (greeted->has_leadership() && on_leadership_) on_leadership_(link->address, greeted->leadership());
       if (name_node && on_authorities_ && !told.empty()) on_authorities_({told.begin(), told.end()});

@@ -46,6 +46,8 @@ class Links : private PeerHandler {
   LineWindow* line_from(const std::string& server) { return &lines_from_.try_emplace(server, env_, kLine).first->second; }
   // Shown to name nodes, from the next connection on.
   void set_token(Bytes token) { token_ = std::move(token); }
+  // A name node said for how long that token holds yet.
+  void on_token_left(std::function<void(Duration)> hear) { on_token_left_ = std::move(hear); }
   // A name node said which one leads.
   void on_leadership(std::function<void(const Address& from, const wire::Leadership&)> hear) { on_leadership_ = std::move(hear); }
   // How often a name node has said that a long call gets on. The time of calls to it begins anew each time.
@@ -75,6 +77,7 @@ class Links : private PeerHandler {
   uint64_t progress_heard_ = 0;
   std::vector<Address> name_nodes_;
   Bytes token_;
+  std::function<void(Duration)> on_token_left_;
   std::function<void(std::vector<Bytes>)> on_authorities_;
   std::function<void(const Address&, const wire::Leadership&)> on_leadership_;
   std::map<Address, std::shared_ptr<Link>> links_;

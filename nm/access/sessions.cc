@@ -173,9 +173,11 @@ std::string Sessions::guesser(const std::string& user, BytesView known_by, const
 // Until the workers have hashed all that waits.
 Duration Sessions::queue_time() const { return hash_time_ * hashes_waiting_ / options_.hashes_at_once; }
 
-// Who comes when too many wait is told when to come again, each another time.
+// Who comes when too many wait is told when to come again, each another time. No turn is far away: a client would give
+// up, and those of clients that have left would stand in the way.
 Duration Sessions::turn() {
   const Instant now = env_.clock.now();
+  if (full_until_ > now + kTurnMax) return kTurnMax / 2 + kTurnMax * static_cast<int>(env_.random.next() % 500) / 1000;
   full_until_ = std::max<Instant>(full_until_, now + queue_time()) + hash_time_ / options_.hashes_at_once;
   return full_until_ - now;
 }
@@ -189,7 +191,7 @@ Task<Result<Sessions::Checked>> Sessions::try_password(std::string user, std::st
   const std::string who = guesser(user, known_by, from.host);
   if (queue_time() > kQueueMax || hashes_waiting_ >= kHashesWaitingMax) {
     const Duration wait = turn();
-    co_return Checked{wait, fmt::format("too many log in at once; try again in {} s", seconds_of(wait))};
+    co_return Checked{wait, fmt::format("too many log in at once; try again in {} s", seconds_of(wait)), true};
   }
   // The worker owns what it works on: the caller may be cancelled.
   auto hashing = std::make_shared<Hashing>();
@@ -215,9 +217,15 @@ Task<Result<Sessions::Checked>> Sessions::try_password(std::string user, std::st
 }
 
 Task<Status> Sessions::check_password(std::string user, std::string password, LoginFrom from) {
-  CO_ASSIGN_OR_RETURN(Checked checked, co_await try_password(std::move(user), std::move(password), {}, std::move(from)));
-  if (checked.retry_after > Duration::zero()) co_return fail(Code::kConflict, "nothing was changed: " + checked.why);
-  co_return Status{};
+  while (true) {
+    auto trying = try_password(user, password, {}, from);
+    CO_ASSIGN_OR_RETURN(const Checked checked, co_await trying);
+    if (checked.retry_after == Duration::zero()) co_return Status{};
+    if (!checked.crowded) co_return fail(Code::kConflict, "nothing was changed: " + checked.why);
+    auto turn = sleep_for(env_, checked.retry_after);
+    co_await turn;
+    if (from.has_left && from.has_left()) co_return fail(Code::kUnavailable, "who asked has left");
+  }
 }
 
 Task<Result<wire::PasswordHash>> Sessions::hash(std::string password) {
@@ -283,10 +291,10 @@ Task<Result<wire::CommandOutcome>> Sessions::end(Caller caller, bool all) {
       co_return fail(Code::kInternal, "the password's hash is damaged");
     }
   } else {
-    // Renewed at this moment, it would hold for so long.
-    int64_t life_us = std::chrono::duration_cast<std::chrono::microseconds>(options_.session_life).count();
+    // Other tokens of it may be from when --session-life was longer. None outlasts two keys.
+    const auto keys = std::chrono::duration_cast<std::chrono::microseconds>(2 * std::max(options_.session_life, options_.key_life));
     command.mutable_end_session()->set_session(caller.session);
-    command.mutable_end_session()->set_expires_us(catalogue_->now_us() + life_us);
+    command.mutable_end_session()->set_expires_us(std::max(caller.expires_us, catalogue_->now_us() + keys.count()));
     command.mutable_end_session()->set_user(caller.user);
   }
   co_return co_await proposer_->propose(std::move(command));

@@ -68,7 +68,7 @@ class Sessions {
   Status check(Caller* caller);
   int64_t left_ms(const Caller& caller) const;
 
-  // UNAUTHENTICATED: wrong. CONFLICT: too many ask, or guess.
+  // It waits for its turn. UNAUTHENTICATED: wrong. CONFLICT: too many were wrong.
   Task<Status> check_password(std::string user, std::string password, LoginFrom from);
   // INVALID: too short or too long. UNAVAILABLE: too many are at it.
   Task<Result<wire::PasswordHash>> hash(std::string password);
@@ -76,12 +76,14 @@ class Sessions {
  private:
   static constexpr uint32_t kHashesWaitingMax = 64;
   static constexpr Duration kQueueMax = std::chrono::seconds(3);  // Older clients take longer silence for a failure.
+  static constexpr Duration kTurnMax = std::chrono::seconds(20);
   static constexpr Duration kRefuseAfter = std::chrono::seconds(1);
 
   // retry_after: zero: it is the password; else nothing was tried.
   struct Checked {
     Duration retry_after{};
     std::string why;
+    bool crowded = false;  // Others are in the way, not wrong passwords.
   };
   Task<Result<Checked>> try_password(std::string user, std::string password, Bytes known_by, LoginFrom from);
   std::string guesser(const std::string& user, BytesView known_by, const std::string& host);
