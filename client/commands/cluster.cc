@@ -16,6 +16,9 @@ int64_t milliseconds(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
 
+// Of one that is away nothing is known.
+bool is_full(const wire::MemberStatus& member) { return member.space().stored() > 0 && member.disk_free_bytes() < kContentLeavesFree; }
+
 // What of this pair is not on two running machines that have everything; empty: nothing.
 std::string summary(const wire::PairStatus& pair) {
   if (pair.members_size() < 2) {
@@ -30,6 +33,7 @@ std::string summary(const wire::PairStatus& pair) {
     for (const auto& member : pair.members()) {
       const bool away = member.state() == wire::MemberStatus::FAILED || member.state() == wire::MemberStatus::ABSENT;
       if (away && !member.store_id().empty()) start += "start " + member.server() + " if you can; ";
+      if (!away && is_full(member)) start += "make room on the disk of " + member.server() + " first; ";
     }
     return fmt::format("nobody knows whether {} or {} has everything: {}PROMOTE {} --force goes on with what is there, and says what may be lost",
                        first.server(), second.server(), start, pair.pair());
@@ -184,8 +188,7 @@ std::string member_line(const wire::MemberStatus& member, const std::string& ver
   if (member.divergent() > 0) line += ", " + counted(member.divergent(), "version") + " set aside";
   const std::string reserve = reserve_words(member.reserve_bytes(), member.reserve_wanted_bytes(), member.disk_free_bytes());
   line += reserve;
-  // Of one that is away nothing is known.
-  if (reserve.empty() && member.space().stored() > 0 && member.disk_free_bytes() < kContentLeavesFree) {
+  if (reserve.empty() && is_full(member)) {
     line += ", DISK FULL: " + format_size(member.disk_free_bytes()) + " free, content is refused";
   }
   if (member.address_unreached()) line += ", UNREACHABLE at this address, see EVENTS";

@@ -516,7 +516,12 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
 }  // namespace
 
 std::unexpected<Error> name_error(const std::string& path, int error_number) {
-  return std::unexpected(system_error(name_code(error_number), path, error_number));
+  Error error = system_error(name_code(error_number), path, error_number);
+  struct statvfs about;
+  if (error_number == ENOSPC && statvfs(folder_of(path).c_str(), &about) == 0 && about.f_files > 0 && about.f_favail == 0) {
+    error.message += ": the file system has no inode left (df -i)";
+  }
+  return std::unexpected(std::move(error));
 }
 
 std::unexpected<Error> read_error(const Descriptor& file, uint64_t offset, int error_number) {

@@ -210,12 +210,15 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     Done& one = (*done)[wanted.job];
     if (cut_short == wanted.job) continue;
     if (taken(outcome)) {
+      if (outcome.outcome() == wire::ApplyOutcome::APPLIED) lines_.at(target).refused = false;
       one.upto = wanted.hint.version;
       one.bytes += wanted.hint.bytes;
       ++delivered_[target].hints;
       delivered_[target].bytes += wanted.hint.bytes;
     } else {
-      log_info("a hint for " + target + " is not taken: " + outcome.text());
+      // A full disk refuses them all, again and again.
+      const bool told = outcome.outcome() == wire::ApplyOutcome::REFUSED && std::exchange(lines_.at(target).refused, true);
+      if (!told) log_info("a hint for " + target + " is not taken: " + outcome.text());
       one.diverged = true;
       one.head = from_wire(outcome.head());
       one.refused = outcome.outcome() == wire::ApplyOutcome::REFUSED ? outcome.text() : "";

@@ -85,6 +85,7 @@ class HintDelivery {
     Semaphore restoring;
     LineBudget apply = LineBudget::among_servers(4 << 20);
     size_t reads_at_once = 1;  // The line to their name node may be slow too.
+    bool refused = false;      // One was, and none was applied since.
   };
   struct Read {
     Wanted wanted;

@@ -213,8 +213,10 @@ Task<Status> SyncWrites::settled(FileId file) {
   auto at = files_.find(file);
   if (at == files_.end() || at->second.held >= at->second.wanted) co_return Status{};
   auto held = co_await until_held(file, at->second.wanted, fence_->serving(), kReaderPatience);
-  if (!held) co_return fail(Code::kUnavailable, "the newest version is being made durable on a second machine; try again");
-  co_return Status{};
+  if (held) co_return Status{};
+  at = files_.find(file);
+  const std::string why = at != files_.end() && at->second.has_failed() && !why_.empty() ? " (" + why_ + ")" : "";
+  co_return fail(Code::kUnavailable, "the newest version is being made durable on a second machine" + why + "; try again");
 }
 
 Task<Status> SyncWrites::settled_in(uint32_t partition) {
