@@ -5,35 +5,31 @@
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "common/segment_log/log_verify.h"
-#include "nm/catalogue/catalogue.h"
+#include "common/wire/commands.pb.h"
+#include "nm/catalogue_scrub.h"
 #include "nm/replication/hint_store.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/raft/raft_node.h"
 
 namespace understudy {
-namespace {
-
-constexpr Duration kFirstLook = std::chrono::seconds(2);
-constexpr Duration kAfterFailure = std::chrono::minutes(1);
-
-}  // namespace
 
 Task<void> DiskScrub::run() {
   if (options_.bytes_per_second == 0) co_return;
-  Duration wait = kFirstLook;
+  TaskGroup telling(env_.executor);
+  telling.spawn(tell_of_catalogue());
+  Duration wait = DiskScrubOptions::kFirstLook;
   while (true) {
     auto moment = sleep_for(env_, wait);
     co_await moment;
     auto passed = co_await pass();
     if (!passed) log_warning("verifying the name node's disk: " + passed.error().to_string());
-    wait = passed ? options_.interval : std::min<Duration>(options_.interval, kAfterFailure);
+    wait = passed ? options_.interval : std::min<Duration>(options_.interval, DiskScrubOptions::kAfterFailure);
   }
 }
 
 Task<Status> DiskScrub::pass() {
   CO_RETURN_IF_ERROR(co_await look_at_raft());
   for (bool sync : {false, true}) CO_RETURN_IF_ERROR(co_await look_at_hints(sync));
-  CO_RETURN_IF_ERROR(co_await look_at_catalogue());
   log_debug("the name node's disk is verified");
   co_return Status{};
 }
@@ -58,17 +54,15 @@ Task<Status> DiskScrub::look_at_hints(bool sync) {
   co_return Status{};
 }
 
-Task<Status> DiskScrub::look_at_catalogue() {
-  CO_ASSIGN_OR_RETURN(std::string problems, co_await catalogue_pages_.verify(options_.bytes_per_second));
-  if (!problems.empty()) {
-    // A power cut in the middle of a checkpoint tears pages that the write-ahead log has whole, and the next one writes again.
-    CO_RETURN_IF_ERROR(co_await catalogue_->make_durable());
-    CO_ASSIGN_OR_RETURN(problems, co_await catalogue_pages_.verify(options_.bytes_per_second));
+Task<void> DiskScrub::tell_of_catalogue() {
+  while (true) {
+    auto changed = catalogue_->changed().wait();
+    if (!catalogue_->damage().empty()) {
+      co_await tell("damaged", catalogue_->damage() + "; keep the name node running if you can, and see \"The name node's disk is "
+                                                      "damaged\" in docs/operations.md");
+    }
+    co_await changed;
   }
-  if (problems.empty()) co_return Status{};
-  co_await tell("damaged", catalogue_path_ + ": " + problems + "; keep the name node running if you can, and see \"The name node's disk is "
-                                             "damaged\" in docs/operations.md");
-  co_return Status{};
 }
 
 Task<void> DiskScrub::tell(std::string kind, std::string text) {

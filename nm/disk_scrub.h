@@ -1,5 +1,5 @@
-// The name node verifies its own disk, over and over at a gentle rate: its Raft log, what stands of hints,
-// and every page of the catalogue.
+// The name node that leads verifies its own disk, over and over at a gentle rate: its Raft log, and what stands
+// of hints. It also tells what CatalogueScrub finds.
 //
 // A damaged Raft log is made whole by a snapshot: all its entries are in the catalogue by then. What is
 // damaged elsewhere is told, once, by an event that says what it means.
@@ -11,16 +11,19 @@
 
 #include "common/env/env.h"
 #include "common/env/task.h"
-#include "common/sqlite/page_verifier.h"
 
 namespace understudy {
 
 class Catalogue;
+class CatalogueScrub;
 class HintStore;
 class Proposer;
 class RaftNode;
 
 struct DiskScrubOptions {
+  static constexpr Duration kFirstLook = std::chrono::seconds(2);
+  static constexpr Duration kAfterFailure = std::chrono::minutes(1);
+
   Duration interval = std::chrono::hours(24);  // From the end of a pass to the next.
   uint64_t bytes_per_second = 8 << 20;         // 0: never.
 };
@@ -28,10 +31,8 @@ struct DiskScrubOptions {
 class DiskScrub {
  public:
   // All outlive it.
-  DiskScrub(Env& env, DiskScrubOptions options, std::string catalogue_path, Catalogue* catalogue, RaftNode* raft, HintStore* hints,
-            Proposer* proposer)
-      : env_(env), options_(options), catalogue_path_(std::move(catalogue_path)), catalogue_pages_(env, catalogue_path_), catalogue_(catalogue),
-        raft_(raft), hints_(hints), proposer_(proposer) {}
+  DiskScrub(Env& env, DiskScrubOptions options, CatalogueScrub* catalogue, RaftNode* raft, HintStore* hints, Proposer* proposer)
+      : env_(env), options_(options), catalogue_(catalogue), raft_(raft), hints_(hints), proposer_(proposer) {}
 
   Task<void> run();
 
@@ -39,14 +40,12 @@ class DiskScrub {
   Task<Status> pass();
   Task<Status> look_at_raft();
   Task<Status> look_at_hints(bool sync);
-  Task<Status> look_at_catalogue();
+  Task<void> tell_of_catalogue();
   Task<void> tell(std::string kind, std::string text);
 
   Env& env_;
   DiskScrubOptions options_;
-  std::string catalogue_path_;
-  PageVerifier catalogue_pages_;
-  Catalogue* catalogue_;
+  CatalogueScrub* catalogue_;
   RaftNode* raft_;
   HintStore* hints_;
   Proposer* proposer_;

@@ -1,15 +1,18 @@
 #include "nm/messenger.h"
 
 #include <charconv>
+#include <ranges>
 
 #include "common/base/json.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "common/env/wait_until.h"
 
 namespace understudy {
 namespace {
 
 constexpr char kNotified[] = "/notified";
+constexpr uint32_t kNotifiedSizeMax = 4 << 20;
 
 // As EVENTS --json has it.
 std::string event_line(const wire::Event& event) {
@@ -26,11 +29,18 @@ std::string event_line(const wire::Event& event) {
 }  // namespace
 
 Task<std::optional<uint64_t>> Messenger::last_seen() {
-  auto text = co_await read_small_file(env_, folder_ + kNotified, 100);
-  uint64_t last = 0;
-  if (!text || std::from_chars(text->data(), text->data() + text->size(), last).ec != std::errc())
-    co_return std::nullopt;
-  seen_ = noted_ = last;
+  const auto text = co_await read_small_file(env_, folder_ + kNotified, kNotifiedSizeMax);
+  if (!text) co_return std::nullopt;
+  std::optional<uint64_t> last;
+  for (const auto line : std::views::split(*text, '\n')) {
+    const char* end = line.data() + line.size();
+    uint64_t number = 0;
+    const auto [rest, error] = std::from_chars(line.data(), end, number);
+    if (error != std::errc()) break;
+    if (!last) last = seen_ = number;
+    if (std::string_view(rest, end).starts_with(" {")) plan_.add(std::string(rest + 1, end), number);
+  }
+  noted_ = *text;
   co_return last;
 }
 
@@ -40,31 +50,43 @@ void Messenger::heard(const wire::Event& event) {
   heard_.notify_all();
 }
 
+Task<void> Messenger::note() {
+  if (seen_ == 0) co_return;
+  std::string text = std::to_string(seen_) + "\n";
+  for (const auto& notice : plan_.untold())
+    text += std::to_string(notice.left_out) + " " + notice.text + "\n";
+  if (std::exchange(noted_, text) == text) co_return;
+  auto noting = replace_small_file(env_, folder_ + kNotified, std::move(text));
+  (void)co_await noting;  // On a full disk some are told again after a restart.
+}
+
+Task<void> Messenger::tell(NoticePlan::Notice notice) {
+  std::string line = notice.text;
+  if (notice.left_out > 0) {
+    line.pop_back();
+    line += ",\"left_out\":" + std::to_string(notice.left_out) + "}";
+  }
+  auto running = run_(line + "\n");
+  const Status ended = co_await running;
+  if (ended) co_return;
+  const bool again = plan_.failed(std::move(notice), env_.clock.now());
+  log_warning("--notify: " + ended.error().message +
+              (again ? "; it is run again later" : "; not told: " + line));
+}
+
 Task<void> Messenger::run() {
   for (;;) {
-    while (auto notice = plan_.next(env_.clock.now())) {
-      std::string line = std::move(notice->text);
-      if (notice->left_out > 0) {
-        line.pop_back();
-        line += ",\"left_out\":" + std::to_string(notice->left_out) + "}";
-      }
-      auto running = run_(line + "\n");
-      auto ended = co_await running;
-      if (!ended) log_warning("--notify: " + ended.error().message);
-    }
-    if (plan_.empty() && seen_ != noted_) {
-      const uint64_t seen = seen_;
-      auto noting = replace_small_file(env_, folder_ + kNotified, std::to_string(seen) + "\n");
-      (void)co_await noting;  // On a full disk it is told again after a restart.
-      noted_ = seen;
+    const uint64_t seen = seen_;
+    co_await note();
+    if (auto notice = plan_.next(env_.clock.now())) {
+      co_await tell(*std::move(notice));
+    } else if (seen != seen_) {
       continue;
-    }
-    if (plan_.empty()) {
+    } else if (plan_.empty()) {
       auto more = heard_.wait();
       co_await more;
     } else {
-      auto turn = sleep_for(env_, plan_.next_turn() - env_.clock.now());
-      co_await turn;
+      co_await wait_until(env_, {&heard_}, plan_.next_turn());
     }
   }
 }

@@ -2,8 +2,8 @@
 // standard input. One at a time, as often as NoticePlan lets it; whatever the command does, the name node
 // goes on.
 //
-// DATA/notified has the number of the last event that was looked at, so that one that came before a crash is
-// told after it.
+// DATA/notified has the number of the last event that was looked at, and the notices that wait. So they are
+// told after a restart, whoever leads then.
 #pragma once
 
 #include <functional>
@@ -25,19 +25,22 @@ class Messenger {
   Messenger(Env& env, std::string folder, Run run)
       : env_(env), folder_(std::move(folder)), run_(std::move(run)), heard_(env.executor) {}
 
-  // From DATA/notified; nothing: there is none.
+  // Reads DATA/notified; nothing: there is none.
   Task<std::optional<uint64_t>> last_seen();
   void heard(const wire::Event& event);
   // Until destroyed.
   Task<void> run();
 
  private:
+  Task<void> note();
+  Task<void> tell(NoticePlan::Notice notice);
+
   Env& env_;
   std::string folder_;
   Run run_;
   NoticePlan plan_;
   uint64_t seen_ = 0;
-  uint64_t noted_ = 0;
+  std::string noted_;
   Notifier heard_;
 };
 

@@ -13,6 +13,7 @@
 #include "nm/access/capabilities.h"
 #include "nm/access/password_file.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/catalogue_scrub.h"
 #include "nm/calls/balancer.h"
 #include "nm/calls/cluster_calls.h"
 #include "nm/failover/announcements.h"
@@ -167,6 +168,8 @@ Task<Status> NameNode::run() {
     roles_.spawn(keep_role());
     roles_.spawn(ask_whether_member());
     roles_.spawn(catalogue_->keep_checkpointed());
+    catalogue_scrub_ = std::make_unique<CatalogueScrub>(env_, options_.scrub, options_.folder + "/" + kCatalogueFile);
+    roles_.spawn(catalogue_scrub_->run(catalogue_.get()));
     if (authority_) roles_.spawn(keep_authority());
     roles_.spawn(keep_levels());
     roles_.spawn(let_go_of_hints());
@@ -244,6 +247,7 @@ Task<Status> NameNode::close_log() {
   if (committed && !install_ && !stopped_) committed = leap();
   raft_.reset();
   catalogue_.reset();
+  catalogue_scrub_.reset();
   co_return committed;
 }
 
@@ -296,6 +300,7 @@ Task<Status> NameNode::rebuild(const ClusterAuthority* authority) {
   RebuildOptions wanted{options_.folder, options_.listen, me_.id, options_.rebuild_from, options_.rebuild_without, authority};
   CO_RETURN_IF_ERROR(co_await list_servers(std::move(wanted)));
   options_.rebuild_from.clear();
+  last_event_ = 0;
   co_return Status{};
 }
 
@@ -482,7 +487,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(lead_mover_->run());
   tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, full_disks_->contains(me_.name())));
   tasks_.spawn(hints_->run());
-  scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, options_.folder + "/" + kCatalogueFile, catalogue_.get(), raft_.get(), hint_store_.get(), this);
+  scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, catalogue_scrub_.get(), raft_.get(), hint_store_.get(), this);
   tasks_.spawn(scrub_->run());
   for (bool sync : {false, true}) tasks_.spawn(watch_hint_store(sync));
   log_info("name node " + std::to_string(me_.number) + " of cluster " + catalogue_->cluster_id() + " listens on " + address_);

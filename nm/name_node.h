@@ -310,6 +310,7 @@ class NameNode : public Proposer {
   AgeClock ages_;
   std::unique_ptr<FileLock> lock_;
   SpaceReserve reserve_;
+  std::unique_ptr<CatalogueScrub> catalogue_scrub_;
   std::unique_ptr<Catalogue> catalogue_;
   std::unique_ptr<ClusterAuthority> authority_;
   std::unique_ptr<MemberLinks> members_;

@@ -32,6 +32,7 @@
 #include "common/wire/request_types.h"
 #include "common/wire/name_nodes.pb.h"
 #include "nm/calls/group_calls.h"
+#include "nm/catalogue_scrub.h"
 #include "nm/raft/member_links.h"
 #include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
@@ -376,6 +377,7 @@ Task<Result<wire::ChangeReply>> NameNode::logout(wire::LogoutRequest request, Se
 
 Task<wire::StatusReply> NameNode::status(wire::StatusRequest) {
   auto status = co_await cluster_->status();
+  status.mutable_name_nodes(0)->set_catalogue_damaged(!catalogue_scrub_->damage().empty());
   group_->describe(&status);
   moves_->tell(&status);
   balancer_->describe(&status);

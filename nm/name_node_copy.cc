@@ -36,6 +36,8 @@ constexpr uint64_t kLeapNeedsBytes = 32 << 20;
 
 Task<Status> NameNode::take_over_names(const ClusterAuthority* authority) {
   if (catalogue_->has_servers()) {
+    // What this finds is news for --notify.
+    last_event_ = std::min(last_event_.value_or(UINT64_MAX), catalogue_->last_event());
     CO_RETURN_IF_ERROR(co_await close_log());
     RebuildOptions wanted{.folder = options_.folder,
                           .listen = options_.listen,

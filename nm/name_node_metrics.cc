@@ -6,6 +6,7 @@
 #include "nm/calls/group_calls.h"
 #include "nm/calls/trust_calls.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/catalogue_scrub.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/failover/halves_keeper.h"
 #include "nm/moves/partition_moves.h"
@@ -121,6 +122,10 @@ void NameNode::write_metrics(MetricsPage* page) {
   page->gauge("clients", "Connections of clients.", crowd_.size());
   page->counter("events_total", "Events, as EVENTS tells them, since this process began.");
   for (const auto& [kind, count] : events_) page->value({{"kind", kind}}, count);
+  if (catalogue_scrub_) {
+    page->gauge("catalogue_damaged", "1: a page of this name node's catalogue is damaged.",
+                !catalogue_scrub_->damage().empty());
+  }
   if (raft_) {
     LogMetrics log = raft_->metrics();
     log.snapshots_loaded = fetches_;

@@ -44,6 +44,11 @@ class Server final : public PeerHandler {
       reply.mutable_files(1)->set_text("sentence 0 is being written");
       co_return make_reply(reply);
     }
+    if (type == wire::LOCATE && message.empty()) {
+      wire::LocateReply reply;
+      reply.mutable_location()->set_file_id(77);
+      co_return make_reply(reply);
+    }
     if (type != wire::PUT) co_return fail(Code::kDenied, "no right to write /a b: ask \"ann\"\nfor it");
     wire::VersionReply reply;
     reply.mutable_version()->set_epoch(12);
@@ -99,6 +104,11 @@ Task<void> ask(Env* env, Lines* lines, bool json) {
   paths.add_paths("/one");
   paths.add_paths("/a b");
   (void)co_await at_client.call(wire::LOCATE_FILES, paths.SerializeAsString(), {}, 5s);
+  (void)co_await at_client.call(wire::LOCATE, {}, {}, 5s);
+  wire::SetGroupRequest group;
+  group.set_group("staff");
+  for (const char* user : {"ann", "ben"}) group.add_add(user);
+  (void)co_await at_client.call(wire::SET_GROUP, group.SerializeAsString(), {}, 5s);
   (void)co_await at_client.call(9999, "x", {}, 5s);
   (void)co_await at_client.call(wire::HEARTBEAT, {}, {}, 5s);
   at_client.close();
@@ -172,7 +182,9 @@ TEST(Audit, tells_who_asked_for_what_and_what_came_of_it) {
   EXPECT_THAT(text, HasSubstr(" PUT file_id=79 request=abc.4 name=report.txt bytes=5: LOCKED \"sentence 0 is being written\" in "));
   EXPECT_THAT(text, HasSubstr(" LOCATE path=/one create=IF_MISSING: DENIED "));
   EXPECT_THAT(text, HasSubstr(" LOCATE path=\"/a b\" create=IF_MISSING: DENIED "));
-  EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 10);
+  EXPECT_THAT(text, HasSubstr(" LOCATE: done file_id=77 in "));
+  EXPECT_THAT(text, HasSubstr(" SET_GROUP group=staff add=2 added=ann added=ben: DENIED "));
+  EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 12);
 }
 
 TEST(Audit, json_has_one_object_a_line) {

@@ -38,7 +38,7 @@ class SimIntegrity : public testing::Test {
     run.end_input();
     world_.run_until([&] { return run.ended(); }, 60s);
     const bool failed = !run.ended() || run.status() != 0;
-    constexpr std::string_view kTelling[] = {"READ", "EVENTS", "INFO", "HISTORY", "LISTCHECKPOINTS", "VIEWCHECKPOINT"};
+    constexpr std::string_view kTelling[] = {"READ", "STATUS", "EVENTS", "INFO", "HISTORY", "LISTCHECKPOINTS", "VIEWCHECKPOINT"};
     return failed || std::ranges::any_of(kTelling, [&](auto word) { return line.starts_with(word); }) ? run.output() : "";
   }
   bool in_sync() {
@@ -448,6 +448,7 @@ TEST_F(SimIntegrity, ARottenPageOfTheCatalogueIsSaid) {
   ASSERT_GT(disk("nm").peek("/data/catalogue.db")->size(), 5u * 4096);
   ASSERT_TRUE(disk("nm").flip_bit("/data/catalogue.db", 4 * 4096 + 2000));
   EXPECT_TRUE(told("damaged", "catalogue.db: page 5 does not fit its checksum"));
+  EXPECT_TRUE(perform("STATUS").starts_with("the catalogue of name node 1 is damaged"));
 }
 
 // What the disk can neither read nor write any more, where a start has to look. Everything comes back from the

@@ -74,6 +74,9 @@ std::string summary(const wire::StatusReply& status) {
   std::string text;
   for (const std::string& server : status.turned_away()) text += (text.empty() ? "" : ", ") + printable(server);
   if (!text.empty()) text += " may know of names that the name nodes lack, and cannot register: see EVENTS";
+  for (const auto& node : status.name_nodes()) {
+    if (node.catalogue_damaged()) text += (text.empty() ? "" : "; ") + fmt::format("the catalogue of name node {} is damaged, see EVENTS", node.id());
+  }
   for (const auto& pair : status.pairs()) {
     std::string sentence = summary(pair);
     if (!sentence.empty()) text += (text.empty() ? "" : "; ") + sentence;
@@ -239,7 +242,8 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
                                .count("raft_index", node.raft_index()).count("disk_free_bytes", node.disk_free_bytes())
                                .count("reserve_bytes", node.reserve_bytes()).count("reserve_wanted_bytes", node.reserve_wanted_bytes())
                                .text("program_version", node.program_version()).text("name", node.name())
-                               .truth("votes", node.votes()).number("silent_ms", node.silent_ms()).truth("disk_low", node.disk_low()));
+                               .truth("votes", node.votes()).number("silent_ms", node.silent_ms()).truth("disk_low", node.disk_low())
+                               .truth("catalogue_damaged", node.catalogue_damaged()));
     }
     for (const auto& pair : status.pairs()) {
       std::vector<Json> members;
@@ -392,6 +396,7 @@ Task<Status> run_events(Shell* shell, Command command) {
     for (const auto& event : reply.events()) {
       show_event(shell, event);
       request.set_after(event.id());
+      request.set_after_time_us(event.time_us());
     }
     if (!shell->out.flush()) break;
     if (reply.more()) continue;

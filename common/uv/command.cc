@@ -72,10 +72,11 @@ Task<Status> run_command(Env& env, std::string command, std::string input, Durat
     auto pause = sleep_for(env, kLookEvery);
     co_await pause;
   }
-  if (killed) co_return fail(Code::kUnavailable, command + ": took too long, and was ended");
+  // Without the command's words, which may hold a secret.
+  if (killed) co_return fail(Code::kUnavailable, "the command took too long, and was ended");
   if (WIFEXITED(status) && WEXITSTATUS(status) == 0) co_return Status{};
   co_return fail(Code::kUnavailable,
-                 command + ": ended with status " +
+                 "the command ended with status " +
                      std::to_string(WIFEXITED(status) ? WEXITSTATUS(status) : 128 + WTERMSIG(status)));
 }
 

@@ -12,6 +12,7 @@
 
 #include "common/base/path.h"
 #include "common/env/env_util.h"
+#include "common/wire/identity.pb.h"
 #include "common/wire/request_types.h"
 #include "common/wire/trees.pb.h"
 #include "common/wire/understudy.pb.h"
@@ -58,6 +59,16 @@ void show_answer(ShownFields& shown, std::string& text, BytesView reply) {
   shown.append(text, wire::VersionReply::default_instance(), reply);
   if (!text.empty()) text.erase(0, 1);
 }
+
+void show_members(std::string& text, BytesView message) {
+  wire::SetGroupRequest request;
+  if (!request.ParseFromArray(message.data(), static_cast<int>(message.size()))) return;
+  for (const std::string& user : request.add()) append_word(text.append(" added="), user);
+  for (const std::string& user : request.remove()) append_word(text.append(" removed="), user);
+}
+
+// Storage servers know most requests by this number only.
+void show_file(std::string& answer, uint64_t file) { append_number(answer.assign("file_id="), file); }
 
 // ---- Calls for many have a line for each, as if it had been asked alone: in describe()'s text each stands behind a line
 // end, its operation first.
@@ -149,6 +160,8 @@ std::vector<Outcome> outcomes_of(ShownFields& shown, BytesView reply, int list) 
       outcome.refusal = Error{code_from_number(code), std::string(field_of(one->bytes, Each::kTextFieldNumber).bytes)};
     } else if constexpr (requires { Each::kVersionFieldNumber; }) {
       show_answer(shown, outcome.answer, field_of(one->bytes, Each::kVersionFieldNumber).bytes);
+    } else if constexpr (requires { Each::kFileIdFieldNumber; }) {
+      show_file(outcome.answer, field_of(one->bytes, Each::kFileIdFieldNumber).value);
     }
   }
   return outcomes;
@@ -189,6 +202,7 @@ std::string Audit::describe(uint16_t type, BytesView message) {
   if (prototype == nullptr) return text;
   text.reserve(kUsualLineBytes / 2);
   if (!shown_.append(text, *prototype, message)) text = " (damaged)";
+  if (type == wire::SET_GROUP) show_members(text, message);
   return text;
 }
 
@@ -217,7 +231,11 @@ void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, s
   // Who asked by name is told which file it was.
   if (result && (type == wire::READ || type == wire::STAT) && what.contains(" folder_id=")) {
     const int file = type == wire::READ ? int{wire::ReadReply::kFileIdFieldNumber} : int{wire::StatReply::kFileIdFieldNumber};
-    append_number(outcome.answer.assign("file_id="), field_of(result->message, file).value);
+    show_file(outcome.answer, field_of(result->message, file).value);
+  }
+  if (result && type == wire::LOCATE) {
+    const BytesView location = field_of(result->message, wire::LocateReply::kLocationFieldNumber).bytes;
+    show_file(outcome.answer, field_of(location, wire::Location::kFileIdFieldNumber).value);
   }
   line(peer, request_name(type), std::string_view(asked_).substr(asked_.empty() ? 0 : 1), outcome.refusal, outcome.answer, took);
 }

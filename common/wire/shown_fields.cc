@@ -16,9 +16,10 @@ namespace {
 using google::protobuf::FieldDescriptor;
 
 // Texts that say what is asked for. Any other is left out, whatever is added to the messages.
-constexpr std::array<std::string_view, 16> kShownTexts = {
-    "path", "from",          "to",         "pair",  "server",   "tag",        "user",    "name",
-    "text", "second_holder", "durability", "owner", "store_id", "cluster_id", "address", "acting_primary"};
+constexpr std::array<std::string_view, 17> kShownTexts = {
+    "path",     "from",       "to",      "pair",           "server",     "tag",
+    "user",     "name",       "text",    "second_holder",  "durability", "owner",
+    "store_id", "cluster_id", "address", "acting_primary", "group"};
 // What is noise: how much is asked for at once, how long to wait.
 constexpr std::array<std::string_view, 6> kHidden = {"protocol_version", "limit", "wait_ms",
                                                      "may_wait",         "after", "mode"};
@@ -81,7 +82,8 @@ uint64_t take_repeated(WireField field, BytesView& rest, bool numbers) {
 }  // namespace
 
 void append_word(std::string& text, std::string_view value) {
-  value = value.substr(0, kShownBytesMax);
+  std::string cut;
+  if (value.size() > kShownBytesMax) value = cut = std::string(value.substr(0, kShownBytesMax)) + "...";
   auto divides = [](char c) { return c == ' ' || c == '"' || c == '=' || c == ':'; };
   if (!value.empty() && std::ranges::none_of(value, divides)) {
     text += printable_whole(value);

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 #include <span>
 #include <utility>
 
@@ -242,7 +243,20 @@ wire::StatusReply ClusterCalls::known_status() {
   return reply;
 }
 
+// The last event here of those that somebody has seen up to that one. In a log that was set back its number is another's.
+uint64_t ClusterCalls::seen_upto(uint64_t id, int64_t time_us) {
+  const auto time_of = [this](uint64_t of) {
+    const auto rows = catalogue_->events(of - 1, 1);
+    wire::Event event;
+    return !rows.empty() && event.ParseFromString(rows.front().content) ? event.time_us() : 0;
+  };
+  if (id == 0 || time_us == 0 || time_of(id) == time_us) return id;
+  const auto ids = std::views::iota(uint64_t{1}, std::min(id, catalogue_->last_event()) + 1);
+  return static_cast<uint64_t>(std::ranges::partition_point(ids, [&](uint64_t of) { return time_of(of) <= time_us; }) - ids.begin());
+}
+
 Task<wire::EventsReply> ClusterCalls::events(wire::EventsRequest request) {
+  request.set_after(seen_upto(request.after(), request.after_time_us()));
   Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kEventsWaitMax);
   Instant end = env_.clock.now() + patience;
   while (request.wait() && waits_ && catalogue_->last_event() <= request.after() && env_.clock.now() < end) {

@@ -56,6 +56,7 @@ class ClusterCalls {
   Task<Result<wire::ChangeReply>> replace(wire::ReplaceRequest request, std::string user, Progress progress);
 
  private:
+  uint64_t seen_upto(uint64_t id, int64_t time_us);
   Task<Result<wire::LocksReply>> all_locks(std::string user);
   struct PlannedMove {
     std::string pair;

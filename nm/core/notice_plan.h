@@ -2,16 +2,18 @@
 //
 // What heals by itself or was asked for is in EVENTS and no more. At most ten are told within ten minutes,
 // and as many wait for their turn; of a flood (a disk that rots) the newest is told last, and says how many
-// were left out before it.
+// were left out before it. One that could not be told is tried a few times more, and holds up no other.
 #pragma once
 
 #include <algorithm>
 #include <array>
 #include <deque>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 #include "common/base/types.h"
 
@@ -22,9 +24,13 @@ class NoticePlan {
   static constexpr size_t kAtOnce = 10;
   static constexpr Duration kWithin = std::chrono::minutes(10);
 
+  static constexpr std::array<Duration, 3> kAgainAfter = {std::chrono::seconds(30), std::chrono::minutes(5),
+                                                          std::chrono::hours(1)};
+
   struct Notice {
     std::string text;
     uint64_t left_out = 0;  // Events before it of which nobody was told.
+    size_t failures = 0;
   };
 
   static bool matters(std::string_view kind) {
@@ -36,17 +42,20 @@ class NoticePlan {
     return std::ranges::find(kKinds, kind) != kKinds.end();
   }
 
-  void add(std::string text) {
+  void add(std::string text, uint64_t left_out = 0) {
     if (waiting_.size() < kAtOnce) {
-      waiting_.push_back({std::move(text), 0});
+      waiting_.push_back({std::move(text), left_out});
     } else {
-      waiting_.back() = {std::move(text), waiting_.back().left_out + 1};
+      waiting_.back() = {std::move(text), waiting_.back().left_out + 1 + left_out};
     }
   }
 
   // The next one, if it is its turn.
   std::optional<Notice> next(Instant now) {
-    if (waiting_.empty() || now < next_turn()) return std::nullopt;
+    if (waiting_.empty() || now < first_turn()) {
+      if (again_.empty() || now < again_.begin()->first) return std::nullopt;
+      return std::move(again_.extract(again_.begin()).mapped());
+    }
     told_.push_back(now);
     if (told_.size() > kAtOnce) told_.pop_front();
     Notice notice = std::move(waiting_.front());
@@ -54,13 +63,34 @@ class NoticePlan {
     return notice;
   }
 
+  // False: it is given up.
+  bool failed(Notice notice, Instant now) {
+    if (notice.failures >= kAgainAfter.size()) return false;
+    const Instant due = now + kAgainAfter[notice.failures++];
+    again_.emplace(due, std::move(notice));
+    return true;
+  }
+
   // When the next one may be told.
-  Instant next_turn() const { return told_.size() < kAtOnce ? Instant::min() : told_.front() + kWithin; }
-  bool empty() const { return waiting_.empty(); }
+  Instant next_turn() const {
+    return std::min(waiting_.empty() ? Instant::max() : first_turn(),
+                    again_.empty() ? Instant::max() : again_.begin()->first);
+  }
+  bool empty() const { return waiting_.empty() && again_.empty(); }
+  // The oldest first, about.
+  std::vector<Notice> untold() const {
+    std::vector<Notice> all;
+    for (const auto& [due, notice] : again_) all.push_back(notice);
+    all.insert(all.end(), waiting_.begin(), waiting_.end());
+    return all;
+  }
 
  private:
+  Instant first_turn() const { return told_.size() < kAtOnce ? Instant::min() : told_.front() + kWithin; }
+
   std::deque<Notice> waiting_;
-  std::deque<Instant> told_;  // The last ones.
+  std::multimap<Instant, Notice> again_;  // By when; no more than were told in an hour or so.
+  std::deque<Instant> told_;              // The last ones.
 };
 
 }  // namespace understudy

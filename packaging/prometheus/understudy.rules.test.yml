@@ -37,11 +37,28 @@ tests:
       - {eval_time: 1m, alertname: UnderstudyHalfDown}
       - eval_time: 3m
         alertname: UnderstudyHalfDown
-        exp_alerts: [{exp_labels: {severity: warning, server: ss1}, exp_annotations: {summary: 'ss1 is down; its partner serves alone.'}}]
+        exp_alerts: [{exp_labels: {severity: warning, server: ss1}, exp_annotations: {summary: 'ss1 is down.'}}]
       - {eval_time: 5m, alertname: UnderstudyAtRisk}
       - eval_time: 7m
         alertname: UnderstudyAtRisk
         exp_alerts: [{exp_labels: {severity: warning, pair: ss1}, exp_annotations: {summary: 'What was written to pair ss1 has been on one machine only for 6m 0s.'}}]
+
+  - name: a pair without a backup, and a damaged catalogue
+    interval: 15s
+    input_series:
+      - {series: 'understudy_member_up{pair="ss1", server="ss1"}', values: '1x60'}
+      - {series: 'understudy_member_up{pair="ss1", server="ss1_backup"}', values: '0x60'}
+      - {series: 'understudy_member_up{pair="ss2", server="ss2"}', values: '1x60'}
+      - {series: 'understudy_catalogue_damaged{instance="nm1"}', values: '0x60'}
+      - {series: 'understudy_catalogue_damaged{instance="nm2"}', values: '1x60'}
+    alert_rule_test:
+      - {eval_time: 4m, alertname: UnderstudyNoBackup}
+      - eval_time: 6m
+        alertname: UnderstudyNoBackup
+        exp_alerts: [{exp_labels: {severity: warning, pair: ss2}, exp_annotations: {summary: 'Pair ss2 has one server only, so all its files are on one machine.'}}]
+      - eval_time: 1m
+        alertname: UnderstudyCatalogueDamage
+        exp_alerts: [{exp_labels: {severity: critical, instance: nm2}, exp_annotations: {summary: 'The catalogue of the name node at nm2 is damaged, and it may not start again; see its log.'}}]
 
   - name: everything that can be wrong with a pair
     interval: 15s

@@ -12,7 +12,13 @@ groups:
         for: 1m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.server }} is down; its partner serves alone."
+          summary: "{{ $labels.server }} is down."
+      - alert: UnderstudyNoBackup
+        expr: count by (pair) (count by (pair, server) (understudy_member_up)) == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "Pair {{ $labels.pair }} has one server only, so all its files are on one machine."
       - alert: UnderstudyNotServing
         expr: understudy_pair_serving == 0
         for: 30s
@@ -40,6 +46,11 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.server }} has damaged records that its partner could not repair; EVENTS names them."
+      - alert: UnderstudyCatalogueDamage
+        expr: understudy_catalogue_damaged > 0
+        labels: {severity: critical}
+        annotations:
+          summary: "The catalogue of the name node at {{ $labels.instance }} is damaged, and it may not start again; see its log."
       - alert: UnderstudyLoss
         expr: understudy_pair_lost_files > 0
         labels: {severity: critical}
