@@ -6,6 +6,7 @@
 #include "ss/core/announce_pace.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
+#include "tests/sim/statement_count.h"
 
 namespace understudy::sim {
 namespace {
@@ -58,6 +59,23 @@ class ShortWays : public OnePair {
     return world_.net().bytes_delivered() - before;
   }
 };
+
+TEST_F(ShortWays, PlacingAFileCostsNoMoreBesideASubfolder) {
+  instructions_run();  // Before the databases are opened.
+  start();
+  for (const char* name : {"ss2", "ss2_backup"}) cluster_.start(name);
+  world_.run_for(5s);
+  const auto cost = [&](const std::string& folder) {
+    for (int n = 0; n < 1000; ++n) put(fmt::format("{}/f{}", folder, n), "x");
+    const uint64_t before = instructions_run();
+    for (int n = 0; n < 200; ++n) put(fmt::format("{}/g{}", folder, n), "x");
+    return instructions_run() - before;
+  };
+  perform("CREATEFOLDER /plain");
+  perform("CREATEFOLDER -p /photos/2025");
+  const uint64_t plain = cost("/plain");
+  EXPECT_LT(cost("/photos"), 2 * plain);
+}
 
 TEST_F(ShortWays, TextTravelsCompressed) {
   start();

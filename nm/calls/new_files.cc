@@ -78,8 +78,8 @@ bool NewFiles::one_goes_in_run() {
          proposer_->all_know(kLevelOfSingleRuns);
 }
 
-// Each time that it has doubled, until it is huge: so a file costs two looks at files at most, however many
-// there are.
+// Each time that it has grown by a good part, until one look does not take it all: so a file costs a few
+// rows at most, however many there are.
 NewFiles::Known& NewFiles::look_into(FileId folder) {
   if (folders_.size() >= kFoldersMax && !folders_.contains(folder)) folders_.clear();
   auto [at, fresh] = folders_.try_emplace(folder);
@@ -87,7 +87,8 @@ NewFiles::Known& NewFiles::look_into(FileId folder) {
   if (!fresh && known.content.files < known.look_at) return known;
   FolderContent found{.pair = known.content.pair};
   std::map<uint64_t, uint64_t> by_pair;
-  for (const Node& node : catalogue_->children(folder, "", Placement::kFilesTogether)) {
+  const std::vector<Node> children = catalogue_->children(folder, "", Placement::kFilesTogether);
+  for (const Node& node : children) {
     if (node.kind != NodeKind::kFile) continue;
     ++found.files;
     found.bytes += node.size_bytes;
@@ -95,10 +96,10 @@ NewFiles::Known& NewFiles::look_into(FileId folder) {
   }
   auto most = std::ranges::max_element(by_pair, {}, [](const auto& one) { return one.second; });
   if (found.pair == 0 && most != by_pair.end()) found.pair = most->first;
-  const bool huge = found.files >= Placement::kFilesTogether;
-  known = {
-      .content = found,
-      .look_at = huge ? UINT64_MAX : std::min(Placement::kFilesTogether, 2 * found.files + kLookAgainBehind)};
+  const bool is_all = children.size() < Placement::kFilesTogether;
+  if (!is_all) found.files = std::max(found.files, known.content.files);
+  known = {.content = found,
+           .look_at = is_all ? found.files + children.size() + kLookAgainBehind : UINT64_MAX};
   return known;
 }
 
