@@ -121,6 +121,19 @@ TEST_F(RightsTable, HoldsWhateverHappens) {
   EXPECT_FALSE(run("as eve: READ /eve/team/f").contains("error"));
 }
 
+TEST_F(RightsTable, RequestsInARemovedFolderHideNoOthers) {
+  for (const char* line : {"start nm", "start ss1", "start ss1_backup", "until in-sync 30s",
+                           "users ann ben carl", "as ann: CREATEFOLDER /q", "as ann: CREATE /z"})
+    must(line);
+  for (int n = 0; n < 1000; ++n) {
+    must("as ann: CREATEFOLDER /q/" + std::to_string(n));
+    must("as ben: REQUESTACCESS -R /q/" + std::to_string(n));
+  }
+  must("as ann: DELETEFOLDER -r /q");
+  must("as carl: REQUESTACCESS -R /z");
+  EXPECT_TRUE(run("as ann: VIEWREQUESTS").contains("carl asks to read /z"));
+}
+
 TEST_F(RightsTable, AnOlderCopyGivesNothingBackAmongManyPeople) {
   for (const char* line : {"start nm", "start ss1", "start ss1_backup", "until in-sync 30s"}) must(line);
   std::string all = " ann ben";

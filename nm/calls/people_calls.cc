@@ -297,20 +297,26 @@ Task<Result<wire::ChangeReply>> PeopleCalls::request_access(wire::RequestAccessR
 wire::ListRequestsReply PeopleCalls::list_requests(const wire::ListRequestsRequest& request, const std::string& user) {
   uint32_t limit = page_size(request.limit());
   wire::ListRequestsReply reply;
-  auto rows = catalogue_->access_requests(catalogue_->is_administrator(user) ? "" : user, request.after(), limit);
-  for (const AccessRequestRow& row : rows) {
-    auto path = catalogue_->path_of(row.object);
-    if (!path) continue;  // On its way out, with the folder that it was in.
-    auto* entry = reply.add_requests();
-    entry->set_id(row.id);
-    entry->set_object_id(number(row.object));
-    entry->set_path(*std::move(path));
-    entry->set_user(row.user);
-    entry->set_right(static_cast<wire::Right>(row.right));
-    entry->set_time_us(row.time_us);
-    entry->set_own(row.user == user);
-  }
-  reply.set_more(rows.size() == limit);
+  const std::string of = catalogue_->is_administrator(user) ? "" : user;
+  uint64_t after = request.after();
+  // The client goes on behind the last one that it got, so no page may be empty but the last.
+  do {
+    const auto rows = catalogue_->access_requests(of, after, limit);
+    for (const AccessRequestRow& row : rows) {
+      after = row.id;
+      auto path = catalogue_->path_of(row.object);
+      if (!path) continue;  // On its way out, with the folder that it was in.
+      auto* entry = reply.add_requests();
+      entry->set_id(row.id);
+      entry->set_object_id(number(row.object));
+      entry->set_path(*std::move(path));
+      entry->set_user(row.user);
+      entry->set_right(static_cast<wire::Right>(row.right));
+      entry->set_time_us(row.time_us);
+      entry->set_own(row.user == user);
+    }
+    reply.set_more(rows.size() == limit);
+  } while (reply.more() && reply.requests().empty());
   return reply;
 }
 
