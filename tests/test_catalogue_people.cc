@@ -292,9 +292,10 @@ TEST_F(CataloguePeopleTest, ManyMovesLookAtAGroupsMembersOnce) {
   Strings pupils;
   for (int n = 0; n < 500; ++n) do_as("", add_user(pupils.emplace_back("pupil" + std::to_string(n))));
   for (const char* name : {"class", "school"}) do_as("admin", group(name, pupils));
-  for (const char* path : {"/shared", "/wider", "/own"}) do_as("ann", folder(path));
+  for (const char* path : {"/shared", "/wider", "/named", "/own"}) do_as("ann", folder(path));
   do_as("ann", access("/shared", "@class", wire::RIGHT_READ));
   do_as("ann", access("/wider", "@school", wire::RIGHT_READ));
+  for (const std::string& pupil : pupils) do_as("ann", access("/named", pupil, wire::RIGHT_READ));
   const auto cost = [&](const std::string& to, int files) {
     Command together;
     for (int n = 0; n < files; ++n) {
@@ -307,7 +308,7 @@ TEST_F(CataloguePeopleTest, ManyMovesLookAtAGroupsMembersOnce) {
     return sim::instructions_run() - before;
   };
   const uint64_t of_one = cost("/own", 1);
-  for (const char* to : {"/own", "/wider"}) EXPECT_LT(cost(to, 50), 2 * of_one) << to;
+  for (const char* to : {"/own", "/wider", "/named"}) EXPECT_LT(cost(to, 50), 2 * of_one) << to;
 }
 
 TEST_F(CataloguePeopleTest, WhatServersRememberOfUsersFollowsEachChange) {

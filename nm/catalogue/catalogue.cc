@@ -216,7 +216,7 @@ void Catalogue::together(const wire::Together& command, Change& change) {
   FileId made_last = kNoFile;
   for (const wire::Command& each : command.commands()) {
     Change one{.index = change.index, .now_us = change.now_us, .user = change.user};
-    one.left_out = std::move(change.left_out);
+    one.losers = std::move(change.losers);
     if (each.has_create_file_beside()) one.beside = made_last;
     if (each.has_together()) {
       one.refuse(Code::kInvalid, "what stands together stands in no other such command");
@@ -226,7 +226,7 @@ void Catalogue::together(const wire::Together& command, Change& change) {
     if (one.outcome.created() && one.outcome.kind() == wire::KIND_FILE) made_last = FileId{one.outcome.object_id()};
     if (!one.refused()) std::ranges::move(one.events, std::back_inserter(change.events));
     *change.outcome.add_each() = std::move(one.outcome);
-    change.left_out = std::move(one.left_out);
+    change.losers = std::move(one.losers);
   }
 }
 

@@ -544,9 +544,6 @@ class Catalogue {
   void rights_changed(const Change& change);
   void take_from(const std::string& user, Change& change);
   using Rights = std::map<std::string, Right>;
-  void add_entries(const Node& node, Rights* entries);
-  bool has_lost(const std::string& user, const Change& change);
-  const std::vector<std::string>& left_out(const std::string& group, std::vector<std::string> others, Change& change);
   Rights rights_from_above(const Node& node, FileId going_to, Change& change);
   void came_into_folder(const Node& node, const Rights& before, Change& change);
   void inherit(FileId folder, const Node& made, const Change& change);

@@ -5,6 +5,7 @@
 #include "common/wire/commands.pb.h"
 #include "common/wire/convert.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/catalogue/losers.h"
 
 namespace understudy {
 
@@ -16,9 +17,7 @@ struct Catalogue::Change {
   std::vector<wire::Event> events;  // Beside those that came with the command.
   bool without_given_up = false;    // MoveStep's.
   FileId beside = kNoFile;          // An id in the partition of a new file's run.
-  // What Catalogue::left_out() has found, by its arguments. Commands that stand together pass it on; none of them changes a group.
-  using LeftOut = std::map<std::pair<std::string, std::vector<std::string>>, std::vector<std::string>>;
-  LeftOut left_out;
+  std::optional<Losers> losers;     // Commands that stand together pass it on; none of them changes a list or a group.
 
   bool refused() const { return outcome.code() != 0; }
   // Before anything was changed.

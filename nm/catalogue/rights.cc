@@ -191,73 +191,30 @@ void Catalogue::take_from(const std::string& user, Change& change) {
     for (const std::string& member : store_->people().members(user.substr(1))) take_from(member, change);
     return;
   }
-  if (has_lost(user, change)) return;
+  const auto row = store_->people().user(user);
+  if (!row || row->taken_index == change.index) return;
   store_->people().set_taken_index(user, change.index);
   change.outcome.add_taken_from(user);
 }
 
-// What the node's own owner and list give, by the name of user or group.
-void Catalogue::add_entries(const Node& node, Rights* entries) {
-  if (!node.owner.empty()) (*entries)[node.owner] = Right::kOwn;
-  for (const AccessRow& row : store_->people().access_list(node.id, "", kAccessListMax)) {
-    Right& right = (*entries)[row.user];
-    right = std::max(right, row.right);
-  }
-}
-
-// Members of `group` who are in none of `others`, and have lost nothing by this entry of the log yet.
-const std::vector<std::string>& Catalogue::left_out(const std::string& group, std::vector<std::string> others,
-                                                    Change& change) {
-  auto& people = store_->people();
-  const auto [at, fresh] = change.left_out.try_emplace({group, std::move(others)});
-  std::vector<std::string>& members = at->second;
-  if (fresh) {
-    members = people.members(group.substr(1));
-    for (const std::string& other : at->first.second) {
-      const auto kept = people.members(other.substr(1));
-      std::erase_if(members, [&](const std::string& user) { return std::ranges::binary_search(kept, user); });
-    }
-  }
-  std::erase_if(members, [&](const std::string& user) { return has_lost(user, change); });
-  return members;
-}
-
-bool Catalogue::has_lost(const std::string& user, const Change& change) {
-  const auto row = store_->people().user(user);
-  return !row || row->taken_index == change.index;
-}
-
-// Everybody to whom the folders above give something that they may lack in `going_to`. A thousand files may
-// leave a folder of thousands of people by one entry, so nobody is looked at who can be spared.
+// Everybody to whom the folders above give something that they may lack in `going_to`.
 Catalogue::Rights Catalogue::rights_from_above(const Node& node, FileId going_to, Change& change) {
+  Rights rights;
+  std::vector<FileId> before, after;
   // Without limits, rights only grow on the way down: whatever stands above the new place counts there.
-  const bool only_grow = !store_->people().has_limits();
-  Rights given, kept;
-  for (FileId at = node.parent; at != kNoFile && !(only_grow && is_under(going_to, at));) {
+  if (!store_->people().has_limits()) {
+    after.push_back(node.id);
+    for (FileId at = going_to; at != kNoFile; at = folder_above(at)) after.push_back(at);
+  }
+  const std::set<FileId> stay(after.begin(), after.end());
+  for (FileId at = node.parent; at != kNoFile && !stay.contains(at);) {
     const auto folder = store_->node(at);
     if (!folder) break;
-    add_entries(*folder, &given);
-    at = folder->parent;
+    if (!folder->owner.empty()) rights[folder->owner];
+    before.push_back(std::exchange(at, folder->parent));
   }
-  if (only_grow && !given.empty()) {
-    add_entries(node, &kept);
-    for (auto folder = store_->node(going_to); folder;
-         folder = folder->parent == kNoFile ? std::nullopt : store_->node(folder->parent))
-      add_entries(*folder, &kept);
-  }
-  Rights rights;
-  for (const auto& [name, right] : given) {
-    if (const auto there = kept.find(name); there != kept.end() && there->second >= right) continue;
-    if (!is_group(name)) {
-      if (!has_lost(name, change)) rights[name];
-      continue;
-    }
-    std::vector<std::string> as_good;
-    for (const auto& [other, gives] : kept) {
-      if (is_group(other) && gives >= right) as_good.push_back(other);
-    }
-    for (const std::string& member : left_out(name, std::move(as_good), change)) rights[member];
-  }
+  if (!change.losers) change.losers.emplace(&store_->people());
+  for (const std::string& user : change.losers->between(before, after)) rights[user];
   for (auto& [user, right] : rights) right = right_of(node, user);
   return rights;
 }
@@ -266,7 +223,9 @@ Catalogue::Rights Catalogue::rights_from_above(const Node& node, FileId going_to
 void Catalogue::came_into_folder(const Node& node, const Rights& before, Change& change) {
   if (node.kind == NodeKind::kFolder) rights_changed(change);
   for (const auto& [user, right] : before) {
-    if (right_of(node, user) < right) take_from(user, change);
+    if (right_of(node, user) >= right) continue;
+    take_from(user, change);
+    change.losers->note_lost(user);
   }
 }
 
