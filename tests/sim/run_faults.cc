@@ -399,6 +399,8 @@ void RunFaults::note_given_up(const std::string& server) {
   for (const Job& job : catalogue->jobs(other, 0, UINT32_MAX)) {
     auto node = catalogue->node(job.object);
     const bool newest = node && job.to && node->announced == job.to && job.kind != JobKind::kDelete;
+    // A sync write may have arrived while its job is still queued.
+    if (std::ranges::find(loss->survived, std::pair(job.object, job.to)) != loss->survived.end()) continue;
     if (newest && catalogue->held_with_hints(other, job.object, false) < job.to) loss->announced_gone.push_back(job.object);
   }
 }
