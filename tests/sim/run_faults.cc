@@ -396,11 +396,12 @@ void RunFaults::note_given_up(const std::string& server) {
   auto loss = std::ranges::find(record_->history.losses, server, &Loss::server);
   if (pair == nullptr || loss == record_->history.losses.end()) return;
   const ServerId other = pair->other_half(lost->id);
+  StorageServer* partner = other == kNoServer ? nullptr : cluster_.server(catalogue->server(other)->name);
   for (const Job& job : catalogue->jobs(other, 0, UINT32_MAX)) {
     auto node = catalogue->node(job.object);
     const bool newest = node && job.to && node->announced == job.to && job.kind != JobKind::kDelete;
     // A sync write may have arrived while its job is still queued.
-    if (std::ranges::find(loss->survived, std::pair(job.object, job.to)) != loss->survived.end()) continue;
+    if (job.to && partner != nullptr && partner->state() != nullptr && partner->state()->store->info(job.object, job.to)) continue;
     if (newest && catalogue->held_with_hints(other, job.object, false) < job.to) loss->announced_gone.push_back(job.object);
   }
 }
