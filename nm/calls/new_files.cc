@@ -61,11 +61,13 @@ std::string NewFiles::pair_for(FileId folder) {
     known_at_ = env_.clock.now();
     pairs_known_ = pairs.size();
   }
-  FolderContent& content = look_into(folder).content;
+  Known& known = look_into(folder);
+  FolderContent& content = known.content;
   const Pair* pair = catalogue_->pair(PairId{placement_.choose(content, ++turn_)});
   if (pair == nullptr) return {};
   if (!placement_.is_huge(content)) content.pair = number(pair->id);
   ++content.files;
+  ++known.made;
   return pair->name;
 }
 
@@ -78,13 +80,13 @@ bool NewFiles::one_goes_in_run() {
          proposer_->all_know(kLevelOfSingleRuns);
 }
 
-// Each time that it has grown by a good part, until one look does not take it all: so a file costs a few
-// rows at most, however many there are.
+// Each time that its files, or those made here, have doubled; at the least for every thousand. So a file
+// costs a few rows, whatever else is in the folder.
 NewFiles::Known& NewFiles::look_into(FileId folder) {
   if (folders_.size() >= kFoldersMax && !folders_.contains(folder)) folders_.clear();
   auto [at, fresh] = folders_.try_emplace(folder);
   Known& known = at->second;
-  if (!fresh && known.content.files < known.look_at) return known;
+  if (!fresh && known.made < known.look_at) return known;
   FolderContent found{.pair = known.content.pair};
   std::map<uint64_t, uint64_t> by_pair;
   const std::vector<Node> children = catalogue_->children(folder, "", Placement::kFilesTogether);
@@ -96,10 +98,10 @@ NewFiles::Known& NewFiles::look_into(FileId folder) {
   }
   auto most = std::ranges::max_element(by_pair, {}, [](const auto& one) { return one.second; });
   if (found.pair == 0 && most != by_pair.end()) found.pair = most->first;
-  const bool is_all = children.size() < Placement::kFilesTogether;
-  if (!is_all) found.files = std::max(found.files, known.content.files);
-  known = {.content = found,
-           .look_at = is_all ? found.files + children.size() + kLookAgainBehind : UINT64_MAX};
+  if (children.size() == Placement::kFilesTogether) found.files = std::max(found.files, known.content.files);
+  known.content = found;
+  known.look_at =
+      known.made + kLookAgainBehind + std::max(found.files, std::min<uint64_t>(known.made, children.size()));
   return known;
 }
 

@@ -41,8 +41,8 @@ class NewFiles {
  private:
   struct Known {
     FolderContent content;
-    uint64_t look_at =
-        0;  // Again, with so many files: some were there before, and sizes are known behind the writes only.
+    uint64_t made = 0;
+    uint64_t look_at = 0;  // Again, when so many were made: sizes are known behind the writes only.
   };
   Known& look_into(FileId folder);
 
