@@ -12,6 +12,7 @@ namespace understudy {
 namespace {
 
 constexpr char kNotified[] = "/notified";
+constexpr std::string_view kLate = ",\"late\":true}";
 constexpr uint32_t kNotifiedSizeMax = 4 << 20;
 
 // As EVENTS --json has it.
@@ -69,6 +70,8 @@ Task<void> Messenger::tell(NoticePlan::Notice notice) {
   auto running = run_(line + "\n");
   const Status ended = co_await running;
   if (ended) co_return;
+  // Newer ones may be told before it, such as that the trouble is over.
+  if (!notice.text.ends_with(kLate)) notice.text.replace(notice.text.size() - 1, 1, kLate);
   const bool again = plan_.failed(std::move(notice), env_.clock.now());
   log_warning("--notify: " + ended.error().message +
               (again ? "; it is run again later" : "; not told: " + line));

@@ -71,7 +71,7 @@ TEST_F(Notices, OneThatFailsIsTriedAgainAndHoldsUpNoOther) {
   world_.run_for(1min);
   refused_ = "third";
   world_.run_for(5min);
-  EXPECT_THAT(told_, HasSubstr("first"));
+  EXPECT_THAT(told_, HasSubstr("\"first\",\"late\":true}\n"));
   runs_ = 0;
   happens("third");
   world_.run_for(24h);

@@ -34,11 +34,11 @@ class NoticePlan {
   };
 
   static bool matters(std::string_view kind) {
-    constexpr std::array<std::string_view, 23> kKinds = {
-        "failed",         "promoted",       "in-sync",     "set-back",   "refused",    "disk-full",
-        "disk-has-room",  "damaged",        "lost",        "lost-disk",  "behind",     "divergent",
-        "certificate",    "expired",        "restored",    "rebuilt",    "password",   "halves-differ",
-        "name-node-away", "name-node-back", "line-broken", "disk-hangs", "unreachable"};
+    constexpr std::array<std::string_view, 24> kKinds = {
+        "failed",         "promoted",       "in-sync",     "set-back",   "refused",     "disk-full",
+        "disk-has-room",  "damaged",        "lost",        "lost-disk",  "behind",      "divergent",
+        "certificate",    "expired",        "restored",    "rebuilt",    "password",    "halves-differ",
+        "name-node-away", "name-node-back", "line-broken", "disk-hangs", "unreachable", "retired"};
     return std::ranges::find(kKinds, kind) != kKinds.end();
   }
 
