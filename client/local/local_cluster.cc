@@ -489,7 +489,9 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
   }
   // A name node that is rebuilt, or on a copy of its folder, lets nobody join until the storage servers of before have made it whole.
   std::vector<std::string> of_before;
-  std::ranges::copy_if(names, std::back_inserter(of_before), [&](const std::string& name) { return has_file(data / name, "server.pem"); });
+  std::ranges::copy_if(names, std::back_inserter(of_before), [&](const std::string& name) {
+    return has_file(data / name, options.insecure.empty() ? "server.pem" : "store");
+  });
   if ((had_catalogue || rebuilds) && alone && !of_before.empty() && (of_before.size() < names.size() || options.name_nodes > 1)) {
     RETURN_IF_ERROR(start_storage_servers(data, options, of_before, &cluster));
     wait_for_names(cluster.name_nodes, cluster.started);
