@@ -113,9 +113,40 @@ TEST_F(BalanceTest, WhereSomebodyWantsFilesTheyStayUnlessTheirPairRetires) {
   add(1, 400 * kGiB), add(2, 0);
   for (BalanceUnit& unit : units_)
     unit.bytes = unit.pair == 1 && stays_in_place(unit.partition) ? 25 * kGiB : 0;
-  EXPECT_TRUE(balance().moves.empty());
+  pair(1).named = true;
+  BalancePlan plan = balance();
+  EXPECT_TRUE(plan.moves.empty());
+  EXPECT_TRUE(plan.uneven);
   pair(1).retiring = true;
-  EXPECT_EQ(balance().moves.size(), kUnits);
+  plan = balance();
+  ASSERT_EQ(plan.moves.size(), kUnits);
+  EXPECT_TRUE(stays_in_place(plan.moves.back().partition)) << "it may be told to stay";
+}
+
+TEST_F(BalanceTest, TheyMayGoOnceNoFolderNamesThePairButForOnePartition) {
+  add(1, 0), add(2, 0);
+  for (BalanceUnit& unit : units_)
+    unit.bytes = unit.pair == 1 && stays_in_place(unit.partition) ? 25 * kGiB : 0;
+  const BalancePlan plan = balance();
+  EXPECT_EQ(plan.moves.size(), 8u);
+  EXPECT_FALSE(plan.uneven);
+  units_.clear(), pairs_.clear();
+  add(1, 0), add(2, 0, 1'000'000 * kGiB);
+  for (BalanceUnit& unit : units_)
+    unit.bytes = unit.pair == 1 && stays_in_place(unit.partition) ? 25 * kGiB : 0;
+  EXPECT_EQ(balance().moves.size(), 15u);
+}
+
+TEST_F(BalanceTest, OneHugeFileDoesNotCostItsPairAllOtherPartitions) {
+  add(1, kGiB), add(2, 0);
+  units_[3].bytes = 500 * kGiB;
+  EXPECT_EQ(balance().moves.size(), kUnits - 16 - 64);
+}
+
+TEST_F(BalanceTest, ASmallDiskKeepsNoMoreThanItsShareForThat) {
+  add(1, 400 * kGiB), add(2, 0, 39'000 * kGiB);
+  balance();
+  EXPECT_NEAR(static_cast<double>(held()[1]), 10.0 * kGiB, 1.0 * kGiB);
 }
 
 TEST_F(BalanceTest, OfAFewBigFilesAsManyMoveAsHelp) {

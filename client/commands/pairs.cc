@@ -93,8 +93,9 @@ Task<Status> run_set_place(Shell* shell, Command command) {
   request.set_path(path);
   if (pair != "any") request.set_pair(pair);
   auto asking = shell->session.change(kSetPlace, request);
-  CO_RETURN_IF_ERROR(co_await asking);
-  shell->out.done(request.pair().empty()
+  CO_ASSIGN_OR_RETURN(const auto reply, co_await asking);
+  shell->out.done(!reply.text().empty() ? reply.text()
+                  : request.pair().empty()
                       ? "new files in " + printable(path) + " go wherever there is room"
                       : "new files in " + printable(path) + " go to " + pair + " from now on",
                   Json().text("path", path).text("pair", request.pair()));

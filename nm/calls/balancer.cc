@@ -38,6 +38,10 @@ std::string partitions(uint64_t count) { return counted(count, "partition"); }
 
 constexpr const char* kPausedWords = "; paused, until BALANCE resume";
 
+std::string nothing_to_move(const BalancePlan& plan) {
+  return plan.uneven ? "the pairs are as even as large files and SETPLACE allow" : "each pair has its share";
+}
+
 bool has_both(const Pair& pair) { return pair.home != kNoServer && pair.backup != kNoServer; }
 
 bool is_doubled(const Catalogue& catalogue) {
@@ -169,6 +173,7 @@ Task<Balancer::Planned> Balancer::make_plan(std::string retires, bool evenly) {
   auto looking = look_at_partitions();
   const std::vector<BalanceUnit> units = co_await looking;
   Planned planned{.pairs = look_at_pairs(retires), .bytes = {}, .plan = {}};
+  for (BalancePair& pair : planned.pairs) pair.named = catalogue_->is_wanted_place(PairId{pair.pair});
   for (const BalanceUnit& unit : units) planned.bytes[unit.pair] += unit.bytes;
   BalanceOptions options;
   if (!evenly) options.tolerance = 1e9;
@@ -302,7 +307,7 @@ Task<void> Balancer::finish(BalancePlan plan) {
   if (!catalogue_->is_balancing() || !waits_for_.empty()) co_return;
   wire::Command command;
   command.mutable_set_balance()->set_wanted(false);
-  std::string text = "each pair has its share";
+  std::string text = nothing_to_move(plan);
   if (began_left_.bytes > 0) {
     const auto took = std::chrono::duration_cast<milliseconds>(env_.clock.now() - began_).count();
     text += fmt::format(": {} moved in {}", format_size(began_left_.bytes), format_age(took));
@@ -356,7 +361,7 @@ wire::BalanceReply Balancer::reply_for(const Planned& planned) const {
   reply.set_bytes(planned.plan.bytes);
   reply.set_no_room_bytes(planned.plan.no_room_bytes);
   const std::string absent = names_of_absent();
-  reply.set_text(planned.plan.moves.empty() ? "each pair has its share"
+  reply.set_text(planned.plan.moves.empty() ? nothing_to_move(planned.plan)
                                             : fmt::format("{} with {} to move, of {} that are stored",
                                                           partitions(reply.partitions()),
                                                           format_size(reply.bytes()), format_size(all)));
@@ -425,9 +430,12 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
           fmt::format("{}: for {} of its files there is no room on the other pairs; add a pair first",
                       request.pair(), format_size(no_room_bytes)));
     }
-    text = fmt::format("{} is being emptied: {} to move to the other pairs", request.pair(),
-                       format_size(planned.plan.bytes));
     const Pair* now = catalogue_->pair(request.pair());
+    uint64_t bytes = 0;
+    for (const BalanceMove& move : planned.plan.moves)
+      bytes += now != nullptr && move.from == number(now->id) ? move.bytes : 0;
+    text =
+        fmt::format("{} is being emptied: {} to move to the other pairs", request.pair(), format_size(bytes));
     const std::string half = now == nullptr ? "" : waits_for_half(*now);
     if (!half.empty()) text = request.pair() + " is to be emptied, and waits for " + half;
     if (catalogue_->moves_paused()) text += kPausedWords;

@@ -270,7 +270,10 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::set_place(wire::SetPlaceRequest 
   wire::Command command;
   command.mutable_set_place()->set_path(request.path());
   command.mutable_set_place()->set_pair(request.pair());
-  co_return co_await change(std::move(command), request.request(), std::move(user));
+  CO_ASSIGN_OR_RETURN(auto reply, co_await change(std::move(command), request.request(), std::move(user)));
+  const Pair* above = request.pair().empty() ? catalogue_->pair(catalogue_->wanted_place(FileId{reply.object_id()})) : nullptr;
+  if (above != nullptr) reply.set_text("new files in " + printable(request.path()) + " go to " + above->name + ", by the SETPLACE of a folder above it");
+  co_return reply;
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer, Progress progress) {

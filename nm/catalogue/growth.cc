@@ -46,6 +46,10 @@ PairId Catalogue::wanted_place(FileId folder) {
   return kNoPair;
 }
 
+bool Catalogue::is_wanted_place(PairId pair) const {
+  return std::ranges::any_of(store_->folder_places, [pair](const auto& one) { return one.second == pair; });
+}
+
 void Catalogue::set_place(const wire::SetPlace& command, Change& change) {
   auto node = find(command.path(), /*follow_link=*/true);
   if (!node) return change.refuse(node.error());

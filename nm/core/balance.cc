@@ -10,13 +10,17 @@ namespace {
 
 constexpr double kNearly = 0.01;       // Of a share.
 constexpr double kFilledAtMost = 0.9;  // Of a disk, when a retiring pair's files look for a place.
+// So many partitions stay if they weigh little: new files that had only a few could not be shared out later.
+constexpr size_t kPartitionsLeft = 64;
 
 struct Holder {
   const BalancePair* pair = nullptr;
   double bytes = 0;
   double share = 0;  // That it is to have.
   std::vector<const BalanceUnit*> units;
-  size_t next = 0;  // The units before it went, or stay.
+  size_t next = 0;      // The units before it went, or stay.
+  size_t in_place = 0;  // Of those that it has now.
+  size_t others = 0;
 
   bool beyond = false;  // It had more or less than is tolerated.
 
@@ -43,6 +47,7 @@ class Planner {
       auto holder = holders_.find(unit.pair);
       if (holder == holders_.end()) continue;
       holder->second.units.push_back(&unit);
+      ++(stays_in_place(unit.partition) ? holder->second.in_place : holder->second.others);
       holder->second.bytes += static_cast<double>(unit.bytes);
       bytes += static_cast<double>(unit.bytes);
     }
@@ -59,6 +64,7 @@ class Planner {
     }
     empty_retiring();
     even_out();
+    plan_.uneven = needed() > 0;
     return std::move(plan_);
   }
 
@@ -81,6 +87,11 @@ class Planner {
       std::ranges::sort(holder.units, [](const BalanceUnit* one, const BalanceUnit* other) {
         return one->bytes != other->bytes ? one->bytes > other->bytes : shuffled(*one) < shuffled(*other);
       });
+      // It may be told to stay after all.
+      const auto kept =
+          std::ranges::find_if(holder.units.rbegin(), holder.units.rend(),
+                               [](const BalanceUnit* unit) { return stays_in_place(unit->partition); });
+      if (kept != holder.units.rend()) std::rotate(std::prev(kept.base()), kept.base(), holder.units.end());
       retiring.push_back(&holder);
     }
     for (size_t turn = 0; turn < kPartitions; ++turn) {
@@ -122,7 +133,9 @@ class Planner {
       if (!stays(holder)) continue;
       takers_.push({first(holder, -1), number});
       if (holder.excess() <= 0) continue;
-      std::ranges::sort(holder.units, {}, [](const BalanceUnit* unit) { return shuffled(*unit); });
+      std::ranges::sort(holder.units, {}, [](const BalanceUnit* unit) {
+        return std::pair(stays_in_place(unit->partition), shuffled(*unit));
+      });
       givers.push({first(holder, 1), number});
     }
     while (!givers.empty() && left > 0) {
@@ -131,7 +144,7 @@ class Planner {
       givers.pop();
       // Half of it at least has to be too much here, missing there, and needed: else nothing is gained.
       const double most = 2 * std::min({from->excess(), -holders_[takers_.top().second].excess(), left});
-      while (from->next < from->units.size() && !helps(*from->units[from->next], most)) ++from->next;
+      while (from->next < from->units.size() && !helps(*from, *from->units[from->next], most)) ++from->next;
       if (from->next == from->units.size()) continue;
       const BalanceUnit& unit = *from->units[from->next++];
       left -= static_cast<double>(unit.bytes);
@@ -140,8 +153,12 @@ class Planner {
     }
   }
 
-  static bool helps(const BalanceUnit& unit, double most) {
-    return !stays_in_place(unit.partition) && unit.bytes > 0 && static_cast<double>(unit.bytes) < most;
+  bool helps(const Holder& from, const BalanceUnit& unit, double most) const {
+    const auto bytes = static_cast<double>(unit.bytes);
+    if (bytes == 0 || bytes >= most) return false;
+    const bool light = bytes * kPartitionsLeft < options_.tolerance * from.share;
+    if (stays_in_place(unit.partition)) return !from.pair->named && from.in_place > 1 && !light;
+    return from.others > kPartitionsLeft || !light;
   }
 
   // To the first of the takers.
@@ -149,6 +166,7 @@ class Planner {
     Holder* to = &holders_[takers_.top().second];
     plan_.moves.push_back({unit.partition, from->pair->pair, to->pair->pair, unit.bytes});
     plan_.bytes += unit.bytes;
+    --(stays_in_place(unit.partition) ? from->in_place : from->others);
     from->bytes -= static_cast<double>(unit.bytes);
     to->bytes += static_cast<double>(unit.bytes);
     takers_.pop();

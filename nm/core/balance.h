@@ -10,8 +10,8 @@
 
 namespace understudy {
 
-// The last partitions of each pair leave it only when it retires. Files that somebody wants to be there
-// (SETPLACE) are of these.
+// Files that somebody wants to be at a pair (SETPLACE) are of its last partitions. These stay while a folder
+// names the pair. Otherwise they are the last to go, and one is left until the pair has retired.
 constexpr bool stays_in_place(uint32_t partition) { return partition >= kPartitions - 16; }
 
 // What one pair has of one partition. It moves as a whole (docs/decisions/0024-moving-partitions.md).
@@ -25,7 +25,8 @@ struct BalancePair {
   uint64_t pair = 0;
   uint64_t size_bytes = 0;  // Of the smaller disk: what is free, and what the store takes. 0: not known.
   bool retiring = false;
-  bool away = false;  // Nothing goes there, or comes from there.
+  bool away = false;   // Nothing goes there, or comes from there.
+  bool named = false;  // By a SETPLACE.
 };
 
 struct BalanceMove {
@@ -45,6 +46,7 @@ struct BalancePlan {
   std::vector<BalanceMove> moves;  // In the order in which they help most.
   uint64_t bytes = 0;              // Of all of them.
   uint64_t no_room_bytes = 0;      // Of pairs that retire, and fit nowhere.
+  bool uneven = false;             // Behind the moves a pair still has more or less than is tolerated.
 };
 
 BalancePlan plan_balance(const std::vector<BalancePair>& pairs, const std::vector<BalanceUnit>& units,
