@@ -107,6 +107,17 @@ else
   skip 'XFS cannot be mounted here'
 fi
 
+if plug_in exfat-fuse 400M; then
+  cluster=$folder/fused
+  mkdir "$cluster" "$disk/ss1" && ln -s "$disk/ss1" "$cluster/ss1"
+  check 'one half has a disk with a FUSE driver' understudy up
+  half=$(pid_of ss1)
+  check 'the driver is killed' kill -KILL "$(pgrep -f "exfat-fuse .* $disk( |$)")"
+  check 'its server ends, though nothing is written' until_true 30 ended "$half"
+  ended "$half" || kill -KILL "$half"
+  pull_out
+fi
+
 if plug_in exfat-fuse 64M; then
   cluster=$folder/cluster
   mkdir -p "$folder"/home/{Photos,photos}

@@ -14,7 +14,7 @@ std::string system_vfs_for(const std::string& path) {
   struct statfs about;
   if (statfs(path.c_str(), &about) != 0 && statfs(folder_of(path).c_str(), &about) != 0) return "";
   const auto type = static_cast<uint32_t>(about.f_type);
-  return type == BTRFS_SUPER_MAGIC || type == kBcachefs ? "unix-excl" : "";
+  return type == BTRFS_SUPER_MAGIC || type == kBcachefs || type == FUSE_SUPER_MAGIC ? "unix-excl" : "";
 }
 
 }  // namespace understudy

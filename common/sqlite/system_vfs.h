@@ -1,8 +1,9 @@
 // Which of SQLite's own file layers opens a database.
 //
 // The usual one maps the index of the write-ahead log from a file (-shm), and writes there even to read.
-// Where a file system needs new space for every write, that ends the process by SIGBUS on a full disk. So
-// there the index stays in the process's memory, and other processes are locked out of the database.
+// Where a file system needs new space for every write, that ends the process by SIGBUS on a full disk, and
+// some FUSE drivers map no file at all. So there the index stays in the process's memory, and other processes
+// are locked out of the database.
 #pragma once
 
 #include <string>

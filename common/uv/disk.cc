@@ -255,12 +255,13 @@ class UvFile final : public LocalFile, public DirectIo {
   }
 
   bool has_lost_its_disk() override {
+    // The program behind a FUSE mount has ended, or an NFS server knows the file no more.
+    struct stat about;
+    if (fstat(file_->number, &about) != 0) return errno == ENOTCONN || errno == ESTALE;
     const int again = retried([&] { return ::open(file_->path.c_str(), O_RDWR | O_CLOEXEC); });
-    if (again < 0) return errno == EIO || errno == EROFS;
+    if (again < 0) return errno == EIO || errno == EROFS || errno == ENOTCONN;
     ::close(again);
     // Before Linux 6.5 a file system does not hear that its device has gone.
-    struct stat about;
-    if (fstat(file_->number, &about) != 0) return false;
     const std::string device = "/sys/dev/block/" + std::to_string(major(about.st_dev)) + ":" + std::to_string(minor(about.st_dev));
     if (access(device.c_str(), F_OK) != 0) return errno == ENOENT && had_device_;
     had_device_ = true;
