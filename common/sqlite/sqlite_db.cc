@@ -170,9 +170,10 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open(std::string path, SqliteOptions
   const std::string vfs = options.vfs.empty() ? system_vfs_for(path) : options.vfs;
   ASSIGN_OR_RETURN(auto db, open_by(vfs, path, options));
   if (!options.read_only || vfs == options.vfs) return db;
-  // A server that has locked others out does not let go.
+  // A server that has locked others out does not let go. And a reader maps a file, which the file system may refuse.
   sqlite3_busy_timeout(db->handle_, 0);
-  if (const Status read = db->execute("PRAGMA schema_version"); read || read.error().code != Code::kUnavailable) return db;
+  const Status read = db->execute("PRAGMA schema_version");
+  if (read || (read.error().code != Code::kUnavailable && read.error().code != Code::kInternal)) return db;
   ASSIGN_OR_RETURN(db, open_by(kVfsWithoutLocks, std::move(path), std::move(options)));
   RETURN_IF_ERROR(db->execute("PRAGMA locking_mode=EXCLUSIVE"));
   db->without_locks_ = true;

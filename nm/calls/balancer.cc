@@ -169,14 +169,15 @@ Task<std::vector<BalanceUnit>> Balancer::look_at_partitions() {
   co_return units;
 }
 
-Task<Balancer::Planned> Balancer::make_plan(std::string retires, bool evenly) {
+Task<Balancer::Planned> Balancer::make_plan(std::string retires, Aim aim) {
   auto looking = look_at_partitions();
   const std::vector<BalanceUnit> units = co_await looking;
   Planned planned{.pairs = look_at_pairs(retires), .bytes = {}, .plan = {}};
-  for (BalancePair& pair : planned.pairs) pair.named = catalogue_->is_wanted_place(PairId{pair.pair});
+  for (BalancePair& pair : planned.pairs)
+    pair.named = aim != Aim::kAsked || catalogue_->is_wanted_place(PairId{pair.pair});
   for (const BalanceUnit& unit : units) planned.bytes[unit.pair] += unit.bytes;
   BalanceOptions options;
-  if (!evenly) options.tolerance = 1e9;
+  if (aim == Aim::kOnlyRetiring) options.tolerance = 1e9;
   planned.plan = plan_balance(planned.pairs, units, options);
   co_return planned;
 }
@@ -217,7 +218,7 @@ Task<void> Balancer::notice_joined() {
   uint64_t bytes = 0;
   for (const auto& [id, pair] : catalogue_->pairs()) bytes += pair.bytes + pair.files * kBytesOfAFile;
   if (!joined || !by_itself_ || catalogue_->is_balancing() || bytes < BalanceOptions().least_bytes) co_return;
-  auto planning = make_plan("", true);
+  auto planning = make_plan("", Aim::kByItself);
   const Planned planned = co_await planning;
   if (planned.plan.moves.empty()) co_return;
   const Pair* pair = catalogue_->pair(PairId{planned.plan.moves.front().to});
@@ -230,6 +231,24 @@ Task<void> Balancer::notice_joined() {
       fmt::format("{} has joined, and gets its share: {} to move", name, format_size(planned.plan.bytes)));
 }
 
+// A SETPLACE may have come since the plan was made.
+Task<void> Balancer::heed_new_places() {
+  const auto stays = [this](PairId from, uint32_t partition) {
+    const Pair* pair = catalogue_->pair(from);
+    return stays_in_place(partition) && pair != nullptr && !pair->retiring &&
+           catalogue_->is_wanted_place(from);
+  };
+  for (const BalanceMove& move : left_) planned_ = planned_ && !stays(PairId{move.from}, move.partition);
+  const auto wrong = std::ranges::find_if(catalogue_->moves(), [&](const auto& one) {
+    const PartitionMove& move = one.second;
+    return (!move.is_begun() || move.state == MoveState::kCopying) && stays(move.from, move.partition);
+  });
+  if (wrong == catalogue_->moves().end()) co_return;
+  planned_ = false;
+  began_left_ = {};
+  (void)co_await stop_moving(catalogue_->pair(wrong->second.from)->name);
+}
+
 Task<void> Balancer::step() {
   if (!is_wanted()) {
     planned_ = false;
@@ -238,13 +257,16 @@ Task<void> Balancer::step() {
     began_left_ = {};
     co_return;
   }
+  if (asked_) co_await heed_new_places();
   const auto part = taking_part();
   if (part != took_part_) planned_ = false;
   const bool idle = left_.empty() && catalogue_->moves().empty();
   if (planned_ && idle && env_.clock.now() < plan_again_at_) co_return;
   if (!planned_ || idle) {
     took_part_ = part;
-    auto planning = make_plan("", catalogue_->is_balancing());
+    auto planning = make_plan("", !catalogue_->is_balancing() ? Aim::kOnlyRetiring
+                                  : asked_                    ? Aim::kAsked
+                                                              : Aim::kByItself);
     Planned planned = co_await planning;
     planned_ = anew_ = true;
     left_.assign(planned.plan.moves.begin(), planned.plan.moves.end());
@@ -312,6 +334,7 @@ Task<void> Balancer::finish(BalancePlan plan) {
     const auto took = std::chrono::duration_cast<milliseconds>(env_.clock.now() - began_).count();
     text += fmt::format(": {} moved in {}", format_size(began_left_.bytes), format_age(took));
   }
+  asked_ = false;
   co_await propose(std::move(command), "balanced", "", std::move(text));
   began_left_ = {};
 }
@@ -384,7 +407,8 @@ Task<Result<wire::BalanceReply>> Balancer::balance(wire::BalanceRequest request,
     if (pauses) {
       command.mutable_plan_moves()->set_paused(action == Request::PAUSE);
     } else {
-      command.mutable_set_balance()->set_wanted(action == Request::BEGIN);
+      asked_ = action == Request::BEGIN;
+      command.mutable_set_balance()->set_wanted(asked_);
     }
     const char* text = action == Request::PAUSE ? "no further partition begins to move until BALANCE resume"
                        : action == Request::RESUME ? "partitions move again"
@@ -400,7 +424,7 @@ Task<Result<wire::BalanceReply>> Balancer::balance(wire::BalanceRequest request,
       co_return reply;
     }
   }
-  auto planning = make_plan("", true);
+  auto planning = make_plan("", Aim::kAsked);
   const Planned planned = co_await planning;
   co_return reply_for(planned);
 }
@@ -410,7 +434,7 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
   const Pair* pair = catalogue_->pair(request.pair());
   std::string text = request.pair() + " stays";
   if (pair != nullptr && !request.back()) {
-    auto planning = make_plan(request.pair(), false);
+    auto planning = make_plan(request.pair(), Aim::kOnlyRetiring);
     const Planned planned = co_await planning;
     const bool others =
         std::ranges::any_of(planned.pairs, [](const BalancePair& one) { return !one.retiring; });

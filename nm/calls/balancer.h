@@ -46,8 +46,10 @@ class Balancer {
     std::map<uint64_t, uint64_t> bytes;  // By pair, now.
     BalancePlan plan;
   };
-  // retires: as if that pair did, too. evenly: also among those that stay.
-  Task<Planned> make_plan(std::string retires, bool evenly);
+  // Unasked, it moves nothing that a SETPLACE may have kept: a rebuild forgets those.
+  enum class Aim : uint8_t { kOnlyRetiring, kByItself, kAsked };
+  // retires: as if that pair did, too.
+  Task<Planned> make_plan(std::string retires, Aim aim);
   Task<std::vector<BalanceUnit>> look_at_partitions();
   std::vector<BalancePair> look_at_pairs(const std::string& retires) const;
   // Who of these may give and get now.
@@ -56,6 +58,7 @@ class Balancer {
   wire::BalanceReply reply_for(const Planned& planned) const;
   bool is_wanted() const;
   Task<void> notice_joined();
+  Task<void> heed_new_places();
   Task<void> step();
   Task<void> queue_moves(size_t count);
   Task<void> finish(BalancePlan plan);
@@ -80,6 +83,7 @@ class Balancer {
 
   // The plan that is being carried out.
   bool planned_ = false;
+  bool asked_ = false;            // By a BALANCE, while this one leads.
   bool anew_ = false;             // Nothing of it is in the queue yet.
   std::set<uint64_t> took_part_;  // When it was made.
   std::deque<BalanceMove> left_;  // What is not in the queue yet.

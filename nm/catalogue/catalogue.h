@@ -351,7 +351,7 @@ class Catalogue {
   FileId folder_for(std::string_view path);
   // Where somebody said that new files of that folder go; kNoPair: nobody did.
   PairId wanted_place(FileId folder);
-  bool is_wanted_place(PairId pair) const;  // Of any folder.
+  bool is_wanted_place(PairId pair);  // Of any folder.
 
   // ---- Whether this is the newest copy of the catalogue. starts.cc
   // What storage servers are told to remember.

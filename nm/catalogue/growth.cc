@@ -46,8 +46,9 @@ PairId Catalogue::wanted_place(FileId folder) {
   return kNoPair;
 }
 
-bool Catalogue::is_wanted_place(PairId pair) const {
-  return std::ranges::any_of(store_->folder_places, [pair](const auto& one) { return one.second == pair; });
+bool Catalogue::is_wanted_place(PairId pair) {
+  return std::ranges::any_of(store_->folder_places,
+                             [&](const auto& one) { return one.second == pair && path_of(one.first); });
 }
 
 void Catalogue::set_place(const wire::SetPlace& command, Change& change) {

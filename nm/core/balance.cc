@@ -87,17 +87,20 @@ class Planner {
       std::ranges::sort(holder.units, [](const BalanceUnit* one, const BalanceUnit* other) {
         return one->bytes != other->bytes ? one->bytes > other->bytes : shuffled(*one) < shuffled(*other);
       });
-      // It may be told to stay after all.
-      const auto kept =
-          std::ranges::find_if(holder.units.rbegin(), holder.units.rend(),
-                               [](const BalanceUnit* unit) { return stays_in_place(unit->partition); });
-      if (kept != holder.units.rend()) std::rotate(std::prev(kept.base()), kept.base(), holder.units.end());
       retiring.push_back(&holder);
     }
     for (size_t turn = 0; turn < kPartitions; ++turn) {
       for (Holder* from : retiring) {
         if (turn < from->units.size()) find_place(*from->units[turn], from);
       }
+    }
+    // It may be told to stay after all, and then needs a partition for files that are to be there.
+    for (const Holder* from : retiring) {
+      const auto kept =
+          std::find_if(plan_.moves.rbegin(), plan_.moves.rend(), [from](const BalanceMove& move) {
+            return move.from == from->pair->pair && stays_in_place(move.partition);
+          });
+      if (kept != plan_.moves.rend()) std::rotate(std::prev(kept.base()), kept.base(), plan_.moves.end());
     }
   }
 

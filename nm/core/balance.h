@@ -26,7 +26,7 @@ struct BalancePair {
   uint64_t size_bytes = 0;  // Of the smaller disk: what is free, and what the store takes. 0: not known.
   bool retiring = false;
   bool away = false;   // Nothing goes there, or comes from there.
-  bool named = false;  // By a SETPLACE.
+  bool named = false;  // By a SETPLACE, as far as is known.
 };
 
 struct BalanceMove {
