@@ -88,9 +88,9 @@ check "a machine is given a wrong address" mistyped "${other[2]}"
 check "and joins with the right one" timeout 30 "$bin/understudy" "${other[@]}" --root "$folder/five" --port 0
 check "a token that is none is refused" refused 'join token' "$bin/understudy" join 127.0.0.1:1 nonsense --root "$folder/three"
 check "and nothing was begun" test ! -e "$folder/three"
-# A port that somebody has: one line, and no settings that the next try would meet.
+# A port that somebody has: one line, and no settings that the next try would meet. The port for metrics, ten above, may be somebody's too.
 taken=$(cat "$cluster/nm1/address")
-check "a port in use is named" refused "$taken" "$bin/understudy" setup --root "$folder/four" --address 127.0.0.1 --port "${taken##*:}"
+check "a port in use is named" refused "cannot listen on ${taken%:*}:" "$bin/understudy" setup --root "$folder/four" --address 127.0.0.1 --port "${taken##*:}"
 check "and no settings stay" test ! -e "$folder/four/etc/understudy/nm.conf"
 check "half a command is refused" refused 'use: understudy join' "$bin/understudy" join 127.0.0.1:1
 if command -v systemd-analyze >/dev/null; then
