@@ -112,10 +112,14 @@ check 'up rebuilds, and returns when the pair serves' up --rebuild-from-servers 
 at=$(cat "$cluster/nm1/address") ca=$cluster/nm1/ca.pem
 set_passwords
 all_is_back 'by up'
+end_by TERM ss1_backup
+check 'without a log-in, up returns when the server has registered' grep -q '^started ss1_backup in ' <(user=nobody up)
+check 'as that server says' test -s "$cluster/ss1_backup/registered"
 
-# ---- The option was forgotten: the servers are refused by what is a new cluster.
-"$bin/understudy" down --data "$cluster" 2>/dev/null
-rm -r "$cluster/nm1"
-check 'up tells the last words of a server that is refused' grep -q 'ss1.* ended at once: error: ' <(up)
-check 'also to somebody who cannot log in' grep -q 'ss1.* ended at once: error: ' <(user=nobody up)
+# ---- A server that listens first, and is refused then.
+check 'both halves have it all' as admin WAIT
+end_by TERM ss1_backup
+check 'a disk is given up' until_true 30 as admin REPLACE ss1_backup
+check 'up tells the last words of its server' grep -q 'ss1_backup ended at once: error: ' <(up)
+check 'also to somebody who cannot log in' grep -q 'ss1_backup ended at once: error: ' <(user=nobody up)
 finish

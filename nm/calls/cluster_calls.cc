@@ -243,7 +243,7 @@ wire::StatusReply ClusterCalls::known_status() {
   return reply;
 }
 
-// The last event here of those that somebody has seen up to that one. In a log that was set back its number is another's.
+// Where to go on for somebody who last saw event `id`. After a restore that number may be another event's, so then the time decides.
 uint64_t ClusterCalls::seen_upto(uint64_t id, int64_t time_us) {
   const auto time_of = [this](uint64_t of) {
     const auto rows = catalogue_->events(of - 1, 1);
