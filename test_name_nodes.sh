@@ -96,6 +96,13 @@ rm -r "${cluster:?}/$victim"
 check "$victim lost its disk, and joins anew" understudy up
 check "all three vote" until_true 30 voting 3
 
+# ---- A catalogue is damaged.
+end_by TERM $victim
+dd if=/dev/zero of="$cluster/$victim/catalogue.db" bs=512 count=1 conv=notrunc status=none
+check "$victim starts on a damaged catalogue" understudy up
+check "and has got a whole one" until_true 30 eval 'understudy EVENTS | grep -q "repaired: the catalogue of name node"'
+check "all three vote" until_true 30 voting 3
+
 # ---- And back to one.
 check "nm1 is to lead" understudy NAMENODES --lead nm1
 for victim in nm2 nm3; do

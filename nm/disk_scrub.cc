@@ -6,7 +6,6 @@
 #include "common/env/env_util.h"
 #include "common/segment_log/log_verify.h"
 #include "common/wire/commands.pb.h"
-#include "nm/catalogue_scrub.h"
 #include "nm/replication/hint_store.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/raft/raft_node.h"
@@ -15,8 +14,6 @@ namespace understudy {
 
 Task<void> DiskScrub::run() {
   if (options_.bytes_per_second == 0) co_return;
-  TaskGroup telling(env_.executor);
-  telling.spawn(tell_of_catalogue());
   Duration wait = DiskScrubOptions::kFirstLook;
   while (true) {
     auto moment = sleep_for(env_, wait);
@@ -54,14 +51,21 @@ Task<Status> DiskScrub::look_at_hints(bool sync) {
   co_return Status{};
 }
 
-Task<void> DiskScrub::tell_of_catalogue() {
-  while (true) {
-    auto changed = catalogue_->changed().wait();
-    if (!catalogue_->damage().empty()) {
-      co_await tell("damaged", catalogue_->damage() + "; keep the name node running if you can, and see \"The name node's disk is "
-                                                      "damaged\" in docs/operations.md");
-    }
-    co_await changed;
+void DiskScrub::heard(const std::string& name_node, const wire::CatalogueNewsRequest& news) {
+  if (!news.mended().empty()) telling_.spawn(tell("repaired", news.mended()));
+  damaged_at_.erase(name_node);
+  if (news.damage().empty()) return;
+  damaged_at_[name_node] = env_.clock.now();
+  const bool alone = raft_->raft().membership().size() < 2;
+  telling_.spawn(tell("damaged", (alone ? news.damage() + "; keep the name node running if you can, and see"
+                                        : name_node + ": " + news.damage() + "; it asks the other name nodes for a whole one. If that lasts, see") +
+                                     " \"The name node's disk is damaged\" in docs/operations.md"));
+}
+
+void DiskScrub::describe(wire::StatusReply* status) const {
+  for (auto& node : *status->mutable_name_nodes()) {
+    const auto told = damaged_at_.find(node.name());
+    if (told != damaged_at_.end() && env_.clock.now() < told->second + 5 * kToldEvery) node.set_catalogue_damaged(true);
   }
 }
 

@@ -61,15 +61,6 @@ std::string hex_id(Random& random) {
   return id;
 }
 
-// The catalogue stands nowhere else: its log was cut when it had all that stood there.
-Error with_way_back(Error error) {
-  if (error.code == Code::kCorrupt && error.message.find("--rebuild-from-servers") == std::string::npos) {
-    error.message += "; the catalogue is damaged: put back a copy of the folder, however old, or move "
-                     "the folder away, put authority.pem from it into an empty one, and start there with --rebuild-from-servers (docs/operations.md)";
-  }
-  return error;
-}
-
 // On a disk that fills up deletions go on, and what storage servers did already is
 // noted; what keeps pairs serving goes on to the last byte.
 Reserve reserve_for(const wire::Command& command) {
@@ -143,13 +134,46 @@ void NameNode::stop() {
   ended_.try_set({});
 }
 
+// The catalogue stands nowhere else: its log was cut when it had all that stood there.
+Error NameNode::with_way_back(Error error) {
+  if (error.code == Code::kCorrupt && error.message.find("--rebuild-from-servers") == std::string::npos) {
+    error.message += "; the catalogue is damaged: put back a copy of the folder, however old, or move "
+                     "the folder away, put authority.pem from it into an empty one, and start there with --rebuild-from-servers (docs/operations.md)";
+  }
+  return error;
+}
+
 void NameNode::fatal(Error error) {
   error = with_way_back(std::move(error));
   log_error("the name node ends: " + error.to_string());
   ended_.try_set(std::unexpected(std::move(error)));
 }
 
+// Who asked the catalogue has got "nothing there" for an answer, and goes on with that until the next turn.
+void NameNode::catalogue_failed(Error error) {
+  crowd_.close_all();
+  if (raft_) raft_->abandon();
+  if (error.code != Code::kCorrupt) return fatal(std::move(error));
+  if (!damage_) damage_ = error;
+  ended_.try_set(std::unexpected(std::move(error)));
+}
+
 Task<Status> NameNode::run() {
+  while (true) {
+    const Status status = co_await run_until_damage();
+    if (!damage_ || stopped_) co_return status;
+    if (options_.alone) co_return std::unexpected(with_way_back(*damage_));
+    drop_log();
+    listener_.reset();
+    co_await until_folder_rests();
+    CO_RETURN_IF_ERROR(co_await mend());
+    if (stopped_) co_return Status{};
+    ended_ = Promise<Status>(env_.executor);
+    if (!address_.empty()) options_.listen = address_;
+  }
+}
+
+Task<Status> NameNode::run_until_damage() {
   LogOnce reopening("the catalogue that came whole waits for room");
   bool installed = false;
   while (true) {
@@ -170,6 +194,8 @@ Task<Status> NameNode::run() {
     roles_.spawn(catalogue_->keep_checkpointed());
     catalogue_scrub_ = std::make_unique<CatalogueScrub>(env_, options_.scrub, options_.folder + "/" + kCatalogueFile);
     roles_.spawn(catalogue_scrub_->run(catalogue_.get()));
+    roles_.spawn(fetch_spare_for_damage());
+    roles_.spawn(tell_of_catalogue());
     if (authority_) roles_.spawn(keep_authority());
     roles_.spawn(keep_levels());
     roles_.spawn(let_go_of_hints());
@@ -188,7 +214,10 @@ Task<Status> NameNode::run() {
     if (status) status = co_await close_log();
     installed = install_;
     if (!status || stopped_ || !(copy_noticed_ || install_ || leaps)) co_return status;
-    if (install_) CO_RETURN_IF_ERROR(install_catalogue());
+    if (install_) {
+      co_await until_folder_rests();
+      CO_RETURN_IF_ERROR(install_catalogue());
+    }
     ended_ = Promise<Status>(env_.executor);
     options_.listen = address_;  // Where everybody looks for it.
   }
@@ -238,17 +267,26 @@ void NameNode::close_parts() {
 
 Task<Status> NameNode::close_log() {
   co_await raft_->close();
+  auto committed = install_ ? Status() : catalogue_->commit();  // One that is replaced needs no room.
+  if (committed && !install_ && !stopped_) committed = leap();
+  drop_log();
+  co_return committed;
+}
+
+void NameNode::drop_log() {
   roles_.cancel();  // What the log asked for meanwhile.
   members_.reset();
   contacts_.reset();
   copies_.reset();
   hint_store_.reset();
-  auto committed = install_ ? Status() : catalogue_->commit();  // One that is replaced needs no room.
-  if (committed && !install_ && !stopped_) committed = leap();
   raft_.reset();
   catalogue_.reset();
   catalogue_scrub_.reset();
-  co_return committed;
+}
+
+// A checkpoint or a copy that was given up goes on by the database's name, and a write lands in the log.
+Task<void> NameNode::until_folder_rests() {
+  while (env_.workers.busy()) co_await sleep_for(env_, std::chrono::milliseconds(2));
 }
 
 Status NameNode::claim_folder() {
@@ -319,12 +357,27 @@ Task<Status> NameNode::list_servers(RebuildOptions wanted) {
   co_return Status{};
 }
 
+RaftNodeOptions NameNode::log_options() const {
+  RaftNodeOptions raft;
+  raft.folder = options_.folder + "/raft";
+  raft.id = me_.id;
+  raft.address = std::to_string(me_.number);
+  raft.joins = me_.id != MemberIdentity().id;  // The first of a cluster is the one that founds it.
+  raft.segment_size = options_.log_segment_size;
+  // The log is trimmed by segments, and has to go round within the reserve.
+  if (const uint64_t reserve = reserve_.wanted_bytes())
+    raft.segment_size = std::min(raft.segment_size, std::max<uint64_t>(reserve / 8, 256 << 10));
+  raft.snapshot_entries = options_.snapshot_entries;
+  return raft;
+}
+
 // The catalogue, and the log that it follows.
 Task<Status> NameNode::open_log() {
   CO_RETURN_IF_ERROR(co_await settle_log(env_, options_.folder + "/" + kCatalogueFile));
   auto on_fatal = [this](Error error) { fatal(std::move(error)); };
-  auto catalogue = Catalogue::open(env_, options_.folder + "/" + kCatalogueFile, on_fatal);
-  if (!catalogue) co_return std::unexpected(with_way_back(catalogue.error()));
+  auto catalogue = Catalogue::open(env_, options_.folder + "/" + kCatalogueFile, [this](Error error) { catalogue_failed(std::move(error)); });
+  if (!catalogue && catalogue.error().code == Code::kCorrupt) damage_ = catalogue.error();
+  if (!catalogue) co_return std::unexpected(catalogue.error());
   catalogue_ = *std::move(catalogue);
   catalogue_->set_ages(&ages_);
   full_disks_ = std::make_unique<FullDisks>(catalogue_.get());
@@ -337,18 +390,9 @@ Task<Status> NameNode::open_log() {
   members_->set_observer(observer_);
   members_->look_also_at(options_.join, [this] { return raft_ && raft_->raft().leader() == raft::kNobody; });
   contacts_ = std::make_unique<Contacts>(env_, members_.get());
-  RaftNodeOptions raft;
-  raft.folder = options_.folder + "/raft";
-  raft.id = me_.id;
-  raft.address = std::to_string(me_.number);
-  raft.joins = me_.id != MemberIdentity().id;  // The first of a cluster is the one that founds it.
+  RaftNodeOptions raft = log_options();
   raft.database_id = catalogue_->database_id();
   raft.applied_index = catalogue_->applied_index();
-  raft.segment_size = options_.log_segment_size;
-  // The log is trimmed by segments, and has to go round within the reserve.
-  if (const uint64_t reserve = reserve_.wanted_bytes())
-    raft.segment_size = std::min(raft.segment_size, std::max<uint64_t>(reserve / 8, 256 << 10));
-  raft.snapshot_entries = options_.snapshot_entries;
   RaftNodeHooks hooks;
   hooks.apply = [this](uint64_t index, BytesView command) {
     Bytes outcome = catalogue_->apply(index, command);
@@ -396,6 +440,7 @@ Task<Status> NameNode::open() {
     CO_RETURN_IF_ERROR(claim_folder());
   }
   forget_incoming();
+  CO_RETURN_IF_ERROR(mending_.settle());
   if (!copy_noticed_) reserve_.open();
   co_await ages_.open();
   co_await levels_.open();
@@ -487,7 +532,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(lead_mover_->run());
   tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, full_disks_->contains(me_.name())));
   tasks_.spawn(hints_->run());
-  scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, catalogue_scrub_.get(), raft_.get(), hint_store_.get(), this);
+  scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, raft_.get(), hint_store_.get(), this);
   tasks_.spawn(scrub_->run());
   for (bool sync : {false, true}) tasks_.spawn(watch_hint_store(sync));
   log_info("name node " + std::to_string(me_.number) + " of cluster " + catalogue_->cluster_id() + " listens on " + address_);

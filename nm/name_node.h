@@ -36,6 +36,7 @@
 #include "nm/raft/known_levels.h"
 #include "nm/raft/member_file.h"
 #include "nm/access/sessions.h"
+#include "nm/rebuild/mending.h"
 
 namespace understudy {
 
@@ -72,6 +73,8 @@ class WhoAmIRequest;
 class Announcements;
 struct ToldContents;
 class Balancer;
+class CatalogueScrub;
+struct RaftNodeOptions;
 class Capabilities;
 class Catalogue;
 class ClusterAuthority;
@@ -173,13 +176,17 @@ class NameNode : public Proposer {
  private:
   class Session;
 
+  Task<Status> run_until_damage();
   Task<Status> open();
   // What only the one that leads has.
   Task<Status> lead();
   void close_parts();
+  RaftNodeOptions log_options() const;
   Task<Status> open_log();
   Task<Status> begin_log_anew();
   Task<Status> close_log();
+  void drop_log();
+  Task<void> until_folder_rests();
   Task<Status> rebuild(const ClusterAuthority* authority);
   Task<Status> list_servers(RebuildOptions wanted);
   Task<Status> follow_tree();
@@ -236,7 +243,9 @@ class NameNode : public Proposer {
   Task<void> answer_the_last();
   Task<void> watch_hint_store(bool sync);
   Task<void> watch_files();
+  static Error with_way_back(Error error);
   void fatal(Error error);
+  void catalogue_failed(Error error);
   void drop_connections();
 
   // name_node_group.cc
@@ -269,6 +278,14 @@ class NameNode : public Proposer {
   Task<void> keep_levels();
   Task<void> let_go_of_hints();
 
+  // name_node_mending.cc
+  bool mended_lately() const;
+  Task<void> fetch_spare_for_damage();
+  Task<Result<Mending::Spare>> fetch_spare_while_away(const RaftDisk::Found* log_outliving);
+  Task<void> mend_while_away(const RaftDisk::Found* log_outliving, Promise<Status> done);
+  Task<Status> mend();
+  Task<void> tell_of_catalogue();
+
   Env& env_;
   NameNodeOptions options_;
   uint64_t connections_ = 0;  // That came until now.
@@ -276,6 +293,11 @@ class NameNode : public Proposer {
   bool stopped_ = false;
   bool leading_ = false;
   bool install_ = false;        // A catalogue that came whole is to be put in this one's place.
+  Mending mending_{env_, options_.folder};
+  std::optional<Error> damage_;          // Of the catalogue, which is closed for that.
+  std::optional<Mending::Spare> spare_;  // Has come for it.
+  std::optional<Instant> mended_at_;
+  std::string mended_;                   // An event that the leader has not heard yet.
   Notifier role_changed_;
   std::map<uint64_t, Session*> hearers_;  // Of who leads, by their numbers.
   Bytes told_leadership_;

@@ -379,6 +379,7 @@ Task<wire::StatusReply> NameNode::status(wire::StatusRequest) {
   auto status = co_await cluster_->status();
   status.mutable_name_nodes(0)->set_catalogue_damaged(!catalogue_scrub_->damage().empty());
   group_->describe(&status);
+  scrub_->describe(&status);
   moves_->tell(&status);
   balancer_->describe(&status);
   for (auto& pair : *status.mutable_pairs()) {

@@ -403,6 +403,12 @@ Task<Result<Reply>> NameNode::from_member(raft::MemberId from, uint16_t type, By
       CO_ASSIGN_OR_RETURN(auto request, parse_message<wire::ContactsRequest>(message));
       co_return co_await contacts_->answer(std::move(request));
     }
+    case wire::CATALOGUE_NEWS: {
+      CO_ASSIGN_OR_RETURN(auto news, parse_message<wire::CatalogueNewsRequest>(message));
+      if (!leading_) co_return fail(Code::kUnavailable, me_.name() + " does not lead");
+      scrub_->heard(members_->name_of(from), news);
+      co_return Reply{};
+    }
     default:
       co_return fail(Code::kInvalid, "message type " + std::to_string(type) + " is not one among name nodes");
   }
@@ -479,17 +485,12 @@ void NameNode::forget_incoming() {
   if (env_.disk.info(path)) (void)env_.disk.remove(path);
 }
 
-// With the log closed. The database's name is the one step: what belongs to the one before goes first, and
-// the log is begun anew when the new one is opened.
+// With the log closed; it is begun anew when the new catalogue is opened.
 Status NameNode::install_catalogue() {
   install_ = false;
-  const std::string path = options_.folder + "/catalogue.db";
-  for (const char* part : {"-wal", "-shm", "-journal"}) {
-    for (const std::string& of : {path, options_.folder + kIncoming}) (void)env_.disk.remove(of + part);
-  }
-  RETURN_IF_ERROR(env_.disk.sync_folder(options_.folder));
-  RETURN_IF_ERROR(env_.disk.rename(options_.folder + kIncoming, path));
-  return env_.disk.sync_folder(options_.folder);
+  damage_.reset();
+  spare_.reset();
+  return put_catalogue_in_place(env_, options_.folder, options_.folder + kIncoming);
 }
 
 }  // namespace understudy

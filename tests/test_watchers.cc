@@ -1,7 +1,6 @@
-// Those who watch a cluster miss nothing: the command of --notify, EVENTS --follow, a follower's metrics.
+// Those who watch a cluster miss nothing: the command of --notify, and EVENTS --follow.
 #include <gmock/gmock.h>
 
-#include "common/base/metrics.h"
 #include "nm/messenger.h"
 #include "nm/name_node.h"
 #include "tests/one_pair_fixture.h"
@@ -104,27 +103,6 @@ TEST_F(Watchers, ARestoreIsToldThoughItsEventsHaveOldNumbers) {
   EXPECT_THAT(following.output().substr(before), HasSubstr("restored: "));
   EXPECT_EQ(following.output().find("restored: "), following.output().rfind("restored: "));
   world_.kill(*world_.find_process("nm"));
-}
-
-TEST_F(Watchers, AFollowerFindsDamageInItsCatalogue) {
-  start();
-  for (const char* name : {"nm2", "nm3"}) {
-    cluster_.start(name, {"--scrub-interval", "3s"});
-    world_.run_for(10s);
-  }
-  ASSERT_TRUE(cluster_.stop("nm2"));  // That leaves all pages in the database's own file.
-  world_.run_for(5s);
-  cluster_.start("nm2", {"--scrub-interval", "3s"});
-  world_.run_for(10s);
-  const auto metrics = [&](const std::string& name) {
-    MetricsPage page;
-    cluster_.name_nodes().at(name)->write_metrics(&page);
-    return page.text();
-  };
-  ASSERT_TRUE(world_.host("nm2").disk.flip_bit("/data/catalogue.db", 4 * 4096 + 2000));
-  world_.run_for(10s);
-  EXPECT_THAT(metrics("nm2"), HasSubstr("\nunderstudy_catalogue_damaged 1\n"));
-  EXPECT_THAT(metrics("nm3"), HasSubstr("\nunderstudy_catalogue_damaged 0\n"));
 }
 
 }  // namespace

@@ -235,6 +235,8 @@ class Workers {
  public:
   virtual ~Workers() = default;
   virtual Future<Unit> run(std::function<void()> work) = 0;
+  // Some work has not ended, or a call of the disk; also if nobody waits for it any more.
+  virtual bool busy() const { return false; }
 };
 
 struct Env {

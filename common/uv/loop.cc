@@ -109,6 +109,7 @@ void UvLoop::submit(std::unique_ptr<PoolItem> item) {
     std::unique_ptr<PoolItem> item;
   };
   waiting_.add(std::move(item));
+  ++in_pool_;
   auto* turn = new Turn{.request = {}, .loop = this, .item = nullptr};
   turn->request.data = turn;
   auto work = [](uv_work_t* request) {
@@ -118,6 +119,7 @@ void UvLoop::submit(std::unique_ptr<PoolItem> item) {
   };
   auto done = [](uv_work_t* request, int) {
     const std::unique_ptr<Turn> ended(static_cast<Turn*>(request->data));
+    --ended->loop->in_pool_;
     ended->item->done();
   };
   CHECK(uv_queue_work(&loop_, &turn->request, work, done) == 0);

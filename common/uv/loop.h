@@ -60,6 +60,7 @@ class UvLoop final : public Executor {
   // Once for each drain; `what` must live until its flush().
   void flush_later(Flushable* what) { dirty_.push_back(what); }
   void submit(std::unique_ptr<PoolItem> item);
+  bool pool_is_busy() const { return in_pool_ > 0; }
 
  private:
   void arm_timer();
@@ -74,6 +75,7 @@ class UvLoop final : public Executor {
   std::vector<Flushable*> dirty_;
   bool shutting_down_ = false;
   PoolQueue waiting_;
+  size_t in_pool_ = 0;
 };
 
 // CLOCK_BOOTTIME.

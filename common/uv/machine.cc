@@ -49,6 +49,7 @@ class UvWorkers final : public Workers {
     submit_next();
     return promise.future();
   }
+  bool busy() const override { return loop_.pool_is_busy(); }
 
  private:
   struct Job {

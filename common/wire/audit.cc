@@ -209,7 +209,8 @@ std::string Audit::describe(uint16_t type, BytesView message) {
 void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, size_t body_bytes, const Result<Reply>& result,
                      Duration took) {
   // Servers among themselves, every second or more often: they would push all else out of the trail.
-  if (type == wire::RAFT || ((type == wire::CONTACTS || type == wire::HEARTBEAT) && result)) return;
+  if (type == wire::RAFT) return;
+  if (result && (type == wire::CONTACTS || type == wire::HEARTBEAT || type == wire::CATALOGUE_NEWS)) return;
   Outcome outcome;
   if (!result) outcome.refusal = result.error();
   if (what.starts_with(kNext)) {

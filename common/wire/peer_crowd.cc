@@ -1,5 +1,8 @@
 #include "common/wire/peer_crowd.h"
 
+#include <algorithm>
+#include <vector>
+
 #include "common/base/log.h"
 #include "common/wire/peer.h"
 
@@ -17,6 +20,12 @@ PeerCrowd::~PeerCrowd() {
 }
 
 void PeerCrowd::left(Peer* peer) { peers_.erase(peer); }
+
+void PeerCrowd::close_all() {
+  std::vector<Peer*> peers(peers_.begin(), peers_.end());
+  std::ranges::sort(peers, {}, &Peer::address);  // The simulator repeats itself.
+  for (Peer* peer : peers) peer->close();
+}
 
 size_t PeerCrowd::unanswered() const {
   size_t count = 0;

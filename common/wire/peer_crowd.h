@@ -35,6 +35,8 @@ class PeerCrowd {
   // elsewhere, or again. What was asked before goes on.
   void take_no_more() { takes_no_more_ = true; }
   bool takes_no_more() const { return takes_no_more_; }
+  // What was not sent yet never is.
+  void close_all();
   // Requests that are not answered yet, and answers that are not sent.
   size_t unanswered() const;
   // Behind take_no_more(): they may have become fewer.

@@ -382,6 +382,8 @@ class Catalogue {
   // with note_beginning().
   Task<Result<uint64_t>> copy_for_member(std::string path);
   static Status note_beginning(Env& env, const std::string& path, const raft::Snapshot& snapshot);
+  // Such a copy is to go on with the log that is here, which belongs to that database (empty: to any).
+  static Status note_log_stays(Env& env, const std::string& path, const std::string& database_id);
   // Where the log begins that goes with this one, if it came from another name node.
   Result<std::optional<raft::Snapshot>> begins_behind();
   // Durable when it ends.

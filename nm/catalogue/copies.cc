@@ -61,6 +61,17 @@ Status Catalogue::note_beginning(Env& env, const std::string& path, const raft::
   return copy->checkpoint_here();
 }
 
+Status Catalogue::note_log_stays(Env& env, const std::string& path, const std::string& database_id) {
+  ASSIGN_OR_RETURN(auto copy, SqliteDb::open(path, {.vfs = env.disk.sqlite_vfs()}));
+  RETURN_IF_ERROR(copy->execute("DROP TABLE begins_behind; UPDATE copied SET log_begins_anew = 0"));
+  if (!database_id.empty()) {
+    auto put = copy->statement("UPDATE cluster SET database_id = ?1");
+    put.bind_text(database_id);
+    RETURN_IF_ERROR(put.run());
+  }
+  return copy->checkpoint_here();
+}
+
 Result<std::optional<raft::Snapshot>> Catalogue::begins_behind() {
   {
     auto there = store_->db().statement("SELECT 1 FROM sqlite_master WHERE name = 'begins_behind'");

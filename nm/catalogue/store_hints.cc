@@ -118,7 +118,9 @@ int64_t CatalogueStore::oldest_hint_us(ServerId target) {
 Lsn CatalogueStore::first_hint_lsn(bool sync, uint64_t name_node) {
   auto find = db_->statement("SELECT min(first_lsn) FROM hints WHERE sync = ?1 AND name_node = ?2");
   find.bind(uint64_t{sync}).bind(name_node);
-  return step(find) && !find.column_is_null(0) ? Lsn{find.column_uint64(0)} : Lsn{UINT64_MAX};
+  // What stands in front of the answer is thrown away, so a catalogue that has failed lets nothing go.
+  if (!step(find) || error()) return Lsn{0};
+  return find.column_is_null(0) ? Lsn{UINT64_MAX} : Lsn{find.column_uint64(0)};
 }
 
 void CatalogueStore::count_hint(const Hint& hint, int by) {

@@ -96,6 +96,17 @@ Task<Result<std::unique_ptr<RaftDisk>>> RaftDisk::open(Env& env, RaftDiskOptions
   co_return disk;
 }
 
+Task<Result<RaftDisk::Found>> RaftDisk::look(Env& env, RaftDiskOptions options) {
+  options.joins = true;
+  options.database_id.clear();
+  options.applied_index = 0;
+  RaftDisk disk(env, std::move(options));
+  CO_RETURN_IF_ERROR(env.disk.info(disk.term_path()));
+  Found found;
+  CO_RETURN_IF_ERROR(co_await disk.load(&found));
+  co_return found;
+}
+
 Task<Status> RaftDisk::begin_behind(Env& env, RaftDiskOptions options, raft::Snapshot snapshot) {
   RaftDisk disk(env, std::move(options));
   CO_RETURN_IF_ERROR(make_folder_durably(env, disk.options_.folder));
@@ -172,7 +183,8 @@ Task<Status> RaftDisk::read_descriptor(Found* found) {
   BytesView in = *read;
   CO_RETURN_IF_ERROR(unseal(in, kSnapshotMagic, snapshot_path()));
   uint64_t replay_from = 0, membership_index = 0;
-  std::string members, database_id;
+  std::string members;
+  std::string& database_id = found->database_id;
   raft::Snapshot& snapshot = found->snapshot;
   if (!get_fixed(in, snapshot.index) || !get_fixed(in, snapshot.term) || !get_fixed(in, membership_index) ||
       !get_fixed(in, replay_from) || !get_string(in, members) || !get_string(in, database_id) ||
@@ -180,7 +192,7 @@ Task<Status> RaftDisk::read_descriptor(Found* found) {
     co_return fail(Code::kCorrupt, snapshot_path() + ": cut short");
   }
   replay_from_ = Lsn{replay_from};
-  if (database_id != options_.database_id) {
+  if (!options_.database_id.empty() && database_id != options_.database_id) {
     co_return fail(Code::kCorrupt, fmt::format("{}: belongs to database {}, but the one here is {}",
                                                snapshot_path(), database_id, options_.database_id));
   }

@@ -31,7 +31,7 @@ struct RaftDiskOptions {
   std::string folder;
   raft::Member self;   // The only voter of a group that is made here.
   bool joins = false;  // Where there is nothing, no group is made: this member gets everything from others.
-  std::string database_id;
+  std::string database_id;     // Empty: any.
   uint64_t applied_index = 0;  // The database has all up to here.
   uint64_t segment_size = 16 << 20;
   // Everything applied so far is durable in the database when it ends.
@@ -45,7 +45,11 @@ class RaftDisk {
     raft::Vote vote;
     raft::Snapshot snapshot;
     std::vector<raft::Entry> entries;
+    std::string database_id;  // That the descriptor names; empty: there is none.
   };
+
+  // What a log has, whichever database it belongs to. NOT_FOUND if there is none.
+  static Task<Result<Found>> look(Env& env, RaftDiskOptions options);
 
   // In an empty folder, or in place of what is there but the term and vote: a log that begins behind
   // `snapshot`, durably.

@@ -52,6 +52,10 @@ Task<Status> RaftNode::begin_behind(Env& env, RaftNodeOptions options, raft::Sna
   co_return co_await RaftDisk::begin_behind(env, disk_options(options), std::move(snapshot));
 }
 
+Task<Result<RaftDisk::Found>> RaftNode::look(Env& env, RaftNodeOptions options) {
+  co_return co_await RaftDisk::look(env, disk_options(options));
+}
+
 RaftNode::RaftNode(Env& env, RaftNodeOptions options, RaftNodeHooks hooks)
     : env_(env),
       options_(std::move(options)),

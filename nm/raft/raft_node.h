@@ -23,10 +23,10 @@
 #include "nm/core/raft/forks.h"
 #include "nm/core/raft/raft.h"
 #include "nm/core/raft/reaches.h"
+#include "nm/raft/raft_disk.h"
 
 namespace understudy {
 
-class RaftDisk;
 class SegmentLog;
 
 struct RaftNodeOptions {
@@ -83,6 +83,8 @@ class RaftNode {
   // In an empty folder, or one that has a term and vote: a later start() finds a log that begins behind
   // `snapshot`, in options.database_id. Without a membership: this member alone.
   static Task<Status> begin_behind(Env& env, RaftNodeOptions options, raft::Snapshot snapshot);
+  // What the log has, for who cannot open its database. NOT_FOUND if there is none.
+  static Task<Result<RaftDisk::Found>> look(Env& env, RaftNodeOptions options);
   // Lets go at once: what was proposed and not answered is unknown. close() first to end cleanly.
   ~RaftNode();
 
@@ -141,6 +143,8 @@ class RaftNode {
   uint64_t appends() const { return appends_; }
   LogMetrics metrics() const;
 
+  // Takes no part any more: what was proposed and is not in the log yet never gets there.
+  void abandon() { fall_silent({Code::kUnavailable, "outcome unknown: the name node's catalogue failed"}); }
   // Refuses further proposals and waits for those under way.
   Task<void> close();
 

@@ -18,16 +18,29 @@ constexpr Duration kLeftAfter = std::chrono::minutes(1);
 constexpr Duration kLookEvery = std::chrono::seconds(10);
 constexpr const char* kDatabaseParts[] = {"", "-wal", "-shm", "-journal"};
 
-void remove_database(Env& env, const std::string& path) {
-  for (const char* part : kDatabaseParts) (void)env.disk.remove(path + part);
-}
-
 // To free the blocks of a large copy takes longer than a leader may be silent. What stays is found again.
 void remove_soon(Env& env, std::string path) {
   (void)env.workers.run([disk = &env.disk, path = std::move(path)] { (void)disk->remove(path); });
 }
 
 }  // namespace
+
+void remove_database(Env& env, const std::string& path) {
+  for (const char* part : kDatabaseParts) {
+    if (env.disk.info(path + part)) (void)env.disk.remove(path + part);
+  }
+}
+
+// The database's name is the one step: what belongs to the one before goes first.
+Status put_catalogue_in_place(Env& env, const std::string& folder, const std::string& whole) {
+  const std::string path = folder + "/catalogue.db";
+  for (const char* part : {"-wal", "-shm", "-journal"}) {
+    for (const std::string& of : {path, whole}) (void)env.disk.remove(of + part);
+  }
+  RETURN_IF_ERROR(env.disk.sync_folder(folder));
+  RETURN_IF_ERROR(env.disk.rename(whole, path));
+  return env.disk.sync_folder(folder);
+}
 
 // Who asks for a copy may be gone before it is whole, and this frame with them.
 class MemberCopies::Making {

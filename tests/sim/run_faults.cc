@@ -5,6 +5,8 @@
 #include "common/segment_log/log_format.h"
 #include "common/wire/name_nodes.pb.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/name_node.h"
+#include "nm/raft/raft_node.h"
 #include "ss/storage_server.h"
 #include "tests/sim/run_survey.h"
 #include "tests/sim/script.h"
@@ -306,6 +308,15 @@ bool RunFaults::strike_disk(const Words& words, Duration time) {
       tell("disk reads again " + name);
       read_again(&host(name).disk);
     });
+    start_later(name, time);
+  } else if (verb == "catalogue-rot") {
+    const auto database = disk.peek("/data/catalogue.db", /*durable=*/true);
+    if (!database || database->empty() || cluster_.leader().empty() ||
+        cluster_.name_nodes().at(cluster_.leader())->log()->raft().membership().size() < 3)
+      return false;
+    // What a process has read stays in its memory.
+    if (SimProcess* process = running(name)) cluster_.world().kill(*process);
+    disk.flip_bit("/data/catalogue.db", number_in(words[2]) % database->size());
     start_later(name, time);
   } else if (verb == "bit-rot") {
     return rot(name, number_in(words[2]));

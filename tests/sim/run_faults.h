@@ -12,6 +12,7 @@
 //   failing-sync|failing-write NAME N   the N-th call from then
 //   bit-rot NAME PLACE, lose-disk NAME
 //   unreadable NAME PLACE               its segments, or a part of each; nothing in them is harmed
+//   catalogue-rot NAME PLACE            one of several name nodes is killed, and a bit of its catalogue turns
 //   hanging-disk NAME                   syncs that begin within half a second take that long
 //   move PAIR, hand-back PAIR, drain SERVER      planned moves, which are no faults
 //   move-partition N PAIR               that of the N-th file that there is, to that pair

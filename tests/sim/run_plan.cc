@@ -218,6 +218,10 @@ class FaultPlan {
       auto later = std::ranges::find_if(*steps, [at](const Step& step) { return step.client < 0 && step.time > at; });
       steps->insert(later, {-1, at, std::move(words)});
     }
+    if (scene_.name_nodes == 1) return;
+    const Duration at = random_.between(1s, scene_.faulty_for);
+    auto later = std::ranges::find_if(*steps, [at](const Step& step) { return step.client < 0 && step.time > at; });
+    steps->insert(later, {-1, at, {"catalogue-rot", any_name_node(), text(random_.next() >> 20), "for", time(50ms, 2s)}});
   }
 
   // One half is cut off from the name nodes, goes on for a moment, and dies. So does the other one, a while after it has taken over.

@@ -45,14 +45,18 @@ class SimWorkers final : public Workers {
     Promise<Unit> done(process_.env().executor);
     Instant at = world_.now() + process_.host().work_takes +
                  random_.between(std::chrono::microseconds(5), std::chrono::microseconds(200));
-    world_.schedule(process_, at, EventKind::kWorker, [done, work = std::move(work)] {
+    ++under_way_;
+    world_.schedule(process_, at, EventKind::kWorker, [this, done, work = std::move(work)] {
+      --under_way_;
       work();
       done.try_set({});
     });
     return done.future();
   }
+  bool busy() const override { return under_way_ > 0; }
 
  private:
+  size_t under_way_ = 0;
   SimWorld& world_;
   SimProcess& process_;
   SimRandom random_;

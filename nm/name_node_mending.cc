@@ -1,0 +1,144 @@
+// When one of several name nodes gets a whole catalogue for its damaged one (nm/rebuild/mending.h), and how
+// the cluster hears of it.
+//
+// Damage that only the scrubber has met stops nothing: the copy comes while this one serves, and it goes on
+// serving if none comes. After damage that it has run into, it is away until it has one.
+#include <algorithm>
+
+#include "common/base/log.h"
+#include "common/base/log_once.h"
+#include "common/env/env_util.h"
+#include "nm/catalogue/catalogue.h"
+#include "nm/catalogue_scrub.h"
+#include "nm/name_node.h"
+#include "nm/raft/member_links.h"
+#include "nm/raft/raft_node.h"
+
+namespace understudy {
+namespace {
+
+constexpr Duration kMendAgainMin = std::chrono::seconds(1);
+constexpr Duration kMendAgainMax = std::chrono::minutes(10);  // Each try makes another one copy all it has.
+constexpr Duration kGiversWithin = std::chrono::seconds(20);
+constexpr Duration kMendedLately = std::chrono::minutes(10);
+
+std::vector<NameNodeMember> others_in(const raft::Membership& membership, raft::MemberId self) {
+  auto members = name_node_members(membership);
+  std::erase_if(members, [self](const NameNodeMember& member) { return member.id == self; });
+  return members;
+}
+
+}  // namespace
+
+bool NameNode::mended_lately() const { return mended_at_ && env_.clock.now() < *mended_at_ + kMendedLately; }
+
+Task<void> NameNode::fetch_spare_for_damage() {
+  LogOnce fetching("the damaged catalogue stays");
+  for (Duration again = kMendAgainMin;;) {
+    while (catalogue_scrub_->damage().empty()) {
+      auto changed = catalogue_scrub_->changed().wait();
+      co_await changed;
+    }
+    co_await sleep_for(env_, again);
+    if (!has_others() || mended_lately()) continue;
+    again = std::min(again * 2, kMendAgainMax);
+    auto givers = others_in(raft_->raft().membership(), me_.id);
+    std::erase_if(givers, [this](const NameNodeMember& member) { return raft_->has_forked(member.id); });
+    // The log has to reach back to the copy.
+    const auto hold = co_await raft_->hold_snapshots();
+    auto spare = co_await mending_.fetch(members_.get(), std::move(givers), me_.id, raft_->snapshot_index());
+    fetching.heard(spare ? Status() : std::unexpected(spare.error()));
+    if (!spare) continue;
+    co_await let_another_lead();
+    damage_ = Error{Code::kCorrupt, catalogue_scrub_->damage()};
+    spare_ = *std::move(spare);
+    ended_.try_set({});
+    co_return;
+  }
+}
+
+Task<Result<Mending::Spare>> NameNode::fetch_spare_while_away(const RaftDisk::Found* log_outliving) {
+  const auto givers =
+      others_in(raft::Log(log_outliving->snapshot, log_outliving->entries).membership(), me_.id);
+  MemberLinks links(
+      env_, [this] { return member_hello(); },
+      [this](raft::MemberId from, uint16_t type, Bytes message) {
+        return from_member(from, type, std::move(message));
+      },
+      [](const std::string&) {});
+  links.look_also_at(options_.join, [] { return true; });
+  links.set_members(givers);
+  const Instant end = env_.clock.now() + kGiversWithin;
+  for (Duration again = kMendAgainMin / 4;; again *= 2) {
+    co_await sleep_for(env_, std::min(again, kGiversWithin / 4));
+    auto spare = co_await mending_.fetch(&links, givers, me_.id, log_outliving->snapshot.index);
+    if (spare || env_.clock.now() >= end) co_return spare;
+  }
+}
+
+Task<void> NameNode::mend_while_away(const RaftDisk::Found* log_outliving, Promise<Status> done) {
+  auto spare = co_await fetch_spare_while_away(log_outliving);
+  if (spare) spare_ = *spare;
+  done.try_set(spare ? Status() : std::unexpected(spare.error()));
+}
+
+// With the log and the catalogue closed. OK: it can be opened again.
+Task<Status> NameNode::mend() {
+  const Error damage = *std::exchange(damage_, std::nullopt);
+  const bool served = spare_.has_value();
+  const auto log = co_await RaftNode::look(env_, log_options());
+  if (stopped_) co_return Status{};
+  if (!log || raft::Log(log->snapshot, log->entries).membership().size() < 2)
+    co_return served ? Status() : std::unexpected(with_way_back(damage));
+  auto give_up = [&](const std::string& why) {
+    return fail(Code::kCorrupt, damage.message + "; " + why +
+                                    "; see \"The name node's disk is damaged\" in docs/operations.md");
+  };
+  if (!served) {
+    if (mended_lately()) co_return give_up("it was replaced a moment ago, so the disk is failing");
+    log_warning(damage.message + "; asking the other name nodes for their catalogue");
+    ended_ = Promise<Status>(env_.executor);
+    TaskGroup fetching(env_.executor);
+    fetching.spawn(mend_while_away(&*log, ended_));
+    auto ended = ended_.future();
+    const Status fetched = co_await ended;
+    if (stopped_) co_return Status{};
+    if (!fetched) co_return give_up(fetched.error().message);
+  }
+  const Mending::Spare spare = *std::exchange(spare_, std::nullopt);
+  mended_at_ = env_.clock.now();
+  if (const Status adopted = co_await mending_.adopt(spare.snapshot, &*log); !adopted) {
+    if (!served) co_return give_up(adopted.error().message);
+    log_warning("the damaged catalogue stays: " + adopted.error().to_string());
+    co_return Status{};
+  }
+  mended_ = fmt::format(
+      "the catalogue of name node {} was damaged ({}); nothing is lost: it has got that of {}, "
+      "up to entry {}",
+      me_.name(), damage.message, spare.giver, spare.snapshot.index);
+  log_warning(mended_);
+  co_return Status{};
+}
+
+// Only the one that leads can write an event, and answers STATUS.
+Task<void> NameNode::tell_of_catalogue() {
+  while (true) {
+    co_await sleep_for(env_, DiskScrub::kToldEvery);
+    wire::CatalogueNewsRequest news;
+    news.set_damage(catalogue_scrub_->damage());
+    news.set_mended(mended_);
+    if (news.damage().empty() && mended_.empty()) continue;
+    if (leading_) {
+      scrub_->heard(me_.name(), news);
+    } else {
+      auto telling = members_->ask(raft_->raft().leader(), wire::CATALOGUE_NEWS, news.SerializeAsString(),
+                                   DiskScrub::kToldEvery);
+      const auto told = co_await telling;
+      // An older program does not know the call.
+      if (!told && told.error().code != Code::kInvalid) continue;
+    }
+    mended_.clear();
+  }
+}
+
+}  // namespace understudy
