@@ -154,6 +154,27 @@ TEST_F(SentenceEditTest, FiftyWritersGoOnBehindAHandOver) {
   check_text(writers);
 }
 
+TEST_F(SentenceEditTest, AWriterGoesOnThoughRetentionHasTakenTheVersionThatWasOpened) {
+  put("One here. Two here.\r\nThree here.");
+  Writer first{.sentence = 0, .word = "x"};
+  begin(&first, 1ms);
+  world_.run_for(20min);
+  std::vector<Writer> slow = {{.sentence = 2, .word = "w"}, {.sentence = 4, .word = "end"}};
+  for (Writer& writer : slow) begin(&writer, 2min);
+  world_.run_for(1s);
+  std::string front = "xa xb. ";
+  for (int n = 0; n < 150; ++n, front += "xa xb. ") {
+    first.ended = false;
+    begin(&first, 1ms);
+    ASSERT_TRUE(world_.run_until([&] { return first.ended; }, 1min));
+  }
+  world_.run_for(3min);
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  world_.run_for(5min);
+  for (const Writer& writer : slow) ASSERT_TRUE(writer.status) << writer.status.error().to_string();
+  EXPECT_EQ(read(), front + "One here. wa wb. Two here.\r\nThree here. enda endb.");
+}
+
 TEST_F(SentenceEditTest, AStoppedWriterLosesTheSentenceAndTakesItAgain) {
   put("One here. Two here.");
   Writer writer{.sentence = 1, .word = "w"};

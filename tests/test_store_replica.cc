@@ -335,6 +335,24 @@ TEST_F(StoreReplicaTest, WhatDivergedIsSetAsideAndStays) {
   }
 }
 
+TEST_F(StoreReplicaTest, WhatWasSetAsideIsListedByPartition) {
+  const auto file_in = [](uint64_t partition) { return partition << kPartitionShift | 5; };
+  const std::vector<uint32_t> partitions = {0, 1, 511, 512, 1023};
+  for (uint32_t partition : partitions) {
+    one_.put(file_in(partition), "only here");
+    set_aside(one_, file_in(partition), {});
+  }
+  wire::ListAsideRequest request;
+  request.set_limit(100);
+  EXPECT_EQ(one_->list_aside(request)->files_size(), 5);
+  for (uint32_t partition : partitions) {
+    request.set_partition(partition);
+    const auto listed = one_->list_aside(request);
+    ASSERT_EQ(listed->files_size(), 1) << partition;
+    EXPECT_EQ(listed->files(0).file_id(), file_in(partition));
+  }
+}
+
 TEST_F(StoreReplicaTest, WhatWasSetAsideComesBackOnlyFromTheActingPrimarysLine) {
   one_.put(1, "common");
   one_.put(1, "newest");

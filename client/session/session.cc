@@ -509,6 +509,7 @@ Task<Result<Session::Edit>> Session::edit_open(std::string path, uint64_t senten
     *request.mutable_version() = before->opened.version();
     request.set_session(before->opened.session());
     request.set_counting(before->opened.counting());
+    if (before->opened.has_place()) *request.mutable_place() = before->opened.place();
   }
   ActingPrimary::Call call{path, wire::LocateRequest::LOOK_UP, wire::EDIT_OPEN, primary_.filled(request), {},
                            false};
@@ -519,6 +520,13 @@ Task<Result<Session::Edit>> Session::edit_open(std::string path, uint64_t senten
   if (!edit.opened.ParseFromString(answer->reply.message)) co_return std::unexpected(garbled());
   edit.path = std::move(path);
   edit.location = std::move(answer->location);
+  // One that tells no counting would put UTF-8 into the file.
+  if (!request.encoding().empty() && edit.opened.counting() == 0) {
+    const std::string server = edit.location.primary().server();
+    auto dropping = edit_drop_now(std::move(edit));
+    co_await dropping;
+    co_return fail(Code::kInvalid, "the program of " + server + " does not know --encoding; upgrade it");
+  }
   const Version version = from_wire(edit.opened.version());
   auto comparing = seen_.answered({.path = edit.path,
                                    .file_id = edit.location.file_id(),

@@ -7,6 +7,8 @@
 
 namespace understudy {
 
+inline constexpr char kRecoveredPrefix[] = "recovered-";
+
 // "recovered-2026-11-20-7.3": when it was made, and which version it was.
 std::string recovered_tag(int64_t time_us, Version version);
 

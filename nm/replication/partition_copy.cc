@@ -402,6 +402,7 @@ Task<Status> PartitionCopy::bring_aside() {
   }
   wire::ListAsideRequest request;
   request.set_limit(kAsideInListing);
+  request.set_partition(move_.partition);
   while (true) {
     CO_ASSIGN_OR_RETURN(
         auto page, co_await call_server<wire::ListAsideReply>(links_, source_, wire::LIST_ASIDE, request));

@@ -14,6 +14,24 @@ constexpr uint32_t kCharacterSizeMax = 4;
 // Raised whenever sentences of a text get other numbers than before.
 constexpr uint32_t kCounting = 1;
 
+Status follow_all(SentencePlace& place, const std::vector<TextStep>& steps) {
+  const std::string sentence = "sentence " + std::to_string(place.ordinal);
+  for (const TextStep& step : steps) {
+    std::optional<Splice> splice;
+    if (step.kind == wire::CHANGE_CHECKPOINT) continue;
+    // It goes with the content.
+    if (step.kind == wire::CHANGE_EDIT && step.edit_record.empty())
+      return fail(Code::kConflict, "this server cannot tell any more where " + sentence + " has got to; WRITE it again");
+    if (step.kind == wire::CHANGE_EDIT) splice = decode_edit_record(step.edit_record);
+    if (step.kind == wire::CHANGE_APPEND) splice = Splice{{UINT64_MAX, 0}, 0, 0};
+    if (!splice || !follow(place, *splice)) {
+      return fail(Code::kConflict, sentence + " was changed meanwhile by " + step.user + ", version " +
+                                       step.version.to_string() + "; WRITE it again");
+    }
+  }
+  return {};
+}
+
 }  // namespace
 
 EditSessions::EditSessions(Env& env, FileStore* store, FileGates* gates, EpochFence* fence, TextIndex* index,
@@ -35,28 +53,29 @@ Task<Result<EditSessions::Opened>> EditSessions::place_again(VersionInfo head, w
   auto steps = co_await store_->text_steps(file, then);
   if (!steps && steps.error().code != Code::kNotFound) co_return std::unexpected(std::move(steps).error());
   auto sentence_then = co_await place_in(file, then, sentence);
-  if (!steps || !sentence_then) {
+  if (!steps || (!sentence_then && !request.has_place())) {
     co_return fail(Code::kConflict, "this server has not got version " + then.to_string() +
-                                        ", in which the sentence was opened; WRITE it again");
+                                        ", in which the sentence was opened, or it is too long ago; WRITE it again");
   }
   // Whoever does not say how it was counted may have opened it at a server that counts otherwise.
-  if (request.counting() != kCounting) {
+  if (sentence_then && request.counting() != kCounting) {
     CO_ASSIGN_OR_RETURN(const bool same, co_await index_->counted_as_before(file, then));
     if (!same) {
       co_return fail(Code::kConflict, "sentence " + std::to_string(sentence) +
                                           " may be another one here than where it was opened; WRITE it again");
     }
   }
-  Opened opened = *std::move(sentence_then);
-  for (const TextStep& step : *steps) {
-    std::optional<Splice> splice;
-    if (step.kind == wire::CHANGE_CHECKPOINT) continue;
-    if (step.kind == wire::CHANGE_EDIT) splice = decode_edit_record(step.edit_record);
-    if (step.kind == wire::CHANGE_APPEND) splice = Splice{{UINT64_MAX, 0}, 0, 0};
-    if (!splice || !follow(opened.place, *splice)) {
-      co_return fail(Code::kConflict, "sentence " + std::to_string(sentence) + " was changed meanwhile by " +
-                                          step.user + ", version " + step.version.to_string() + "; WRITE it again");
-    }
+  const wire::SentenceBytes& told = request.place();
+  const bool trimmed = !sentence_then;
+  Opened opened = trimmed ? Opened{{sentence, {told.offset(), told.size()}, told.at_end(), told.closed()}, {}} : *std::move(sentence_then);
+  CO_RETURN_IF_ERROR(follow_all(opened.place, *steps));
+  if (trimmed && !opened.place.at_end) {
+    // What a client has told counts only as far as the text bears it out.
+    auto now = co_await place_in(file, head.version, opened.place.ordinal);
+    if (!now && now.error().code != Code::kOutOfRange) co_return now;
+    if (now && !now->place.at_end && now->place.span.offset == opened.place.span.offset && now->place.span.size == opened.place.span.size)
+      co_return now;
+    co_return fail(Code::kConflict, "sentence " + std::to_string(sentence) + " is not the same any more; WRITE it again");
   }
   const bool followed = !opened.place.at_end && opened.place.span.end() < head.size_bytes;
   if (followed && opened.place.closed) {
@@ -129,6 +148,11 @@ Task<Result<wire::EditOpenReply>> EditSessions::open(ConnectionId owner, wire::E
   reply.set_sentence(opened.place.ordinal);
   reply.set_words(writing.words());
   reply.set_counting(kCounting);
+  wire::SentenceBytes* place = reply.mutable_place();
+  place->set_offset(opened.place.span.offset);
+  place->set_size(opened.place.span.size);
+  place->set_at_end(opened.place.at_end);
+  place->set_closed(opened.place.closed);
   if (!is_long) reply.set_text(opened.text);
   owners_[owner].push_back(id);
   text_bytes_ += opened.text.size();

@@ -194,8 +194,8 @@ Status IndexDb::apply_version(const VersionRow& row) {
   if (row.arriving != 0 && !object.head) RETURN_IF_ERROR(note_arriving(row.file, row.arriving));
   if (known && !row.aside && (!object.head || object.head->version < row.version)) {
     // It was set aside, and has come again.
-    ASSIGN_OR_RETURN(const auto beside, aside(row.file));
-    if (std::ranges::binary_search(beside, row.version)) {
+    ASSIGN_OR_RETURN(const bool beside, totals_.divergent == 0 ? false : is_aside(row.file, row.version));
+    if (beside) {
       ASSIGN_OR_RETURN(const auto before, version(row.file, row.version));
       totals_.versions -= before.has_value();
       RETURN_IF_ERROR(forget_aside(row.file, row.version));
@@ -297,9 +297,7 @@ Status IndexDb::apply_aside(const AsideRow& row) {
 // A tag that is set aside names nothing any more.
 Status IndexDb::set_aside(ObjectRow& object, Version version, bool rescued) {
   // It may be said again, because where it was said first is damaged.
-  auto find = statement("SELECT 1 FROM aside WHERE file_id = ?1 AND epoch = ?2 AND counter = ?3");
-  find.bind(number(object.id)).bind(number(version.epoch)).bind(version.counter);
-  ASSIGN_OR_RETURN(const bool already, find.step());
+  ASSIGN_OR_RETURN(const bool already, is_aside(object.id, version));
   RETURN_IF_ERROR(
       statement("UPDATE changes SET flags = flags | ?4 WHERE file_id = ?1 AND epoch = ?2 AND "
                      "counter = ?3")
@@ -320,6 +318,12 @@ Status IndexDb::set_aside(ObjectRow& object, Version version, bool rescued) {
   }
   if (row && !row->trimmed) object.versions -= std::min<uint64_t>(object.versions, 1);
   return {};
+}
+
+Result<bool> IndexDb::is_aside(FileId file, Version version) {
+  auto find = statement("SELECT 1 FROM aside WHERE file_id = ?1 AND epoch = ?2 AND counter = ?3");
+  find.bind(number(file)).bind(number(version.epoch)).bind(version.counter);
+  return find.step();
 }
 
 Status IndexDb::put_aside(FileId file, Version version) {
@@ -515,14 +519,17 @@ Result<std::vector<VersionRow>> IndexDb::recovered(FileId file) {
   }
 }
 
-Result<std::vector<std::pair<FileId, Version>>> IndexDb::recovered_after(FileId after, size_t count_max) {
+Result<std::vector<std::pair<FileId, Version>>> IndexDb::recovered_after(FileId after, size_t count_max,
+                                                                         std::optional<uint32_t> partition) {
   std::vector<std::pair<FileId, Version>> all;
   auto find = statement(
       "SELECT a.file_id, a.epoch, a.counter FROM aside a JOIN changes c ON c.file_id = a.file_id AND c.epoch = a.epoch AND "
-      "c.counter = a.counter WHERE a.file_id > ?1 AND " NOT_RESCUED " AND c.kind <> ?2 "
+      "c.counter = a.counter WHERE a.file_id > ?1 AND a.file_id <= ?3 AND " NOT_RESCUED " AND c.kind <> ?2 "
       "ORDER BY a.file_id, a.epoch, a.counter");
-  // As a signed number, which is how SQLite sorts them, nothing is below this one.
-  find.bind(after == kNoFile ? uint64_t{1} << 63 : number(after)).bind(uint64_t{wire::CHANGE_DELETE});
+  // SQLite sorts them as signed numbers. No id has a count of 0.
+  const uint64_t lowest = partition ? uint64_t{*partition} << kPartitionShift : uint64_t{1} << 63;
+  const uint64_t highest = partition ? lowest | kObjectCountMask : lowest - 1;
+  find.bind(after == kNoFile ? lowest : number(after)).bind(uint64_t{wire::CHANGE_DELETE}).bind(highest);
   while (true) {
     ASSIGN_OR_RETURN(bool found, find.step());
     if (!found) return all;

@@ -98,7 +98,8 @@ class IndexDb {
   // Where the newest record of that chunk of that file stands.
   Result<std::optional<ChunkRow>> chunk(FileId file, const ChunkHash& hash);
   // Of all files behind `after` (kNoFile: from the beginning), in an order of the index's own.
-  Result<std::vector<std::pair<FileId, Version>>> recovered_after(FileId after, size_t count_max);
+  Result<std::vector<std::pair<FileId, Version>>> recovered_after(FileId after, size_t count_max,
+                                                                  std::optional<uint32_t> partition = {});
   // Originated versions that were not set aside, from `from` on, in log order.
   Result<std::vector<VersionRow>> originated(Lsn from, size_t count_max);
   // Of these, such as were written with sync durability.
@@ -266,6 +267,7 @@ class IndexDb {
   Status apply_name(const NameRow& row);
   Status apply_aside(const AsideRow& row);
   Status set_aside(ObjectRow& object, Version version, bool rescued);
+  Result<bool> is_aside(FileId file, Version version);
   Status put_aside(FileId file, Version version);
   Status put_target(Lsn lsn, Version version, std::string_view tag);
   Status note_target(const VersionRow& row);

@@ -23,7 +23,9 @@ constexpr uint32_t kObjectsMax = 1000;  // In one reply; a name with its access 
 
 Result<wire::ListAsideReply> Inventory::list_aside(const wire::ListAsideRequest& request) {
   const size_t limit = std::clamp<size_t>(request.limit(), 1, 10'000);
-  ASSIGN_OR_RETURN(auto all, core_.index().recovered_after(FileId{request.after_file_id()}, limit));
+  const auto partition = request.has_partition() ? std::optional(request.partition()) : std::nullopt;
+  ASSIGN_OR_RETURN(auto all,
+                   core_.index().recovered_after(FileId{request.after_file_id()}, limit, partition));
   wire::ListAsideReply reply;
   for (const auto& [file, version] : all) {
     if (reply.files_size() == 0 || reply.files(reply.files_size() - 1).file_id() != number(file)) {

@@ -148,7 +148,10 @@ Task<Result<std::vector<VersionRow>>> Versions::tagged(FileId file, std::string 
 
 Task<Result<std::vector<wire::Checkpoint>>> Versions::checkpoints(FileId file, std::string tag) {
   CO_ASSIGN_OR_RETURN(auto rows, co_await tagged(file, tag));
-  CO_ASSIGN_OR_RETURN(auto recovered, core_.index().recovered(file));
+  std::vector<VersionRow> recovered;
+  if (tag.empty() || tag.starts_with(kRecoveredPrefix)) {
+    CO_ASSIGN_OR_RETURN(recovered, core_.index().recovered(file));
+  }
   for (VersionRow& row : recovered) {
     row.tag = recovered_tag(row.time_us, row.version);
     // A checkpoint's record has the content that it named, which may be kept nowhere else.
@@ -229,7 +232,9 @@ Task<Result<std::vector<TextStep>>> Versions::text_steps(FileId file, Version si
   std::vector<TextStep> steps;
   Turns turns(env_, kLookedUpAtOnce);
   CO_ASSIGN_OR_RETURN(std::optional<VersionRow> row, core_.index().head(file));
-  while (row && row->version != since && steps.size() < kTextStepsMax) {
+  // The record of `since` itself may have gone.
+  Version reached = row ? row->version : Version{};
+  while (row && reached != since && steps.size() < kTextStepsMax) {
     TextStep step{.version = row->version,
                   .kind = static_cast<wire::ChangeKind>(row->kind),
                   .size_bytes = row->size_bytes,
@@ -243,9 +248,10 @@ Task<Result<std::vector<TextStep>>> Versions::text_steps(FileId file, Version si
       auto turn = turns.others();
       co_await turn;
     }
-    CO_ASSIGN_OR_RETURN(row, core_.index().version(file, row->parent));
+    reached = row->parent;
+    CO_ASSIGN_OR_RETURN(row, core_.index().version(file, reached));
   }
-  if (!row || row->version != since) {
+  if (reached != since) {
     co_return fail(Code::kNotFound,
                    name_of(file) + ": no version " + since.to_string() + " behind the newest one");
   }
