@@ -14,6 +14,7 @@
 #include "nm/access/password_file.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue_scrub.h"
+#include "nm/core/command_level.h"
 #include "nm/calls/balancer.h"
 #include "nm/calls/cluster_calls.h"
 #include "nm/failover/announcements.h"
@@ -553,7 +554,7 @@ Task<Status> NameNode::note_start() {
 Task<Status> NameNode::follow_tree() {
   if (catalogue_->lists_in_tree()) co_return Status{};
   wire::Command command;
-  command.mutable_follow_tree();
+  command.mutable_follow_tree()->set_with_deleted(all_know(kLevelOfClosedDeleted));
   auto outcome = co_await propose(std::move(command));
   if (!outcome && outcome.error().code != Code::kNoSpace) co_return std::unexpected(outcome.error());
   if (!outcome) log_warning("access lists of folders do not count for what is in them yet: " + outcome.error().to_string());

@@ -81,7 +81,7 @@ class TreeListsTest : public testing::Test {
   }
   void follow() {
     Command c;
-    c.mutable_follow_tree();
+    c.mutable_follow_tree()->set_with_deleted(true);
     EXPECT_EQ(apply(c).code(), 0u);
   }
   Right right(const std::string& path, const std::string& user) {
@@ -217,6 +217,34 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
   EXPECT_EQ(right("/many/a", "ben"), Right::kNone);
   EXPECT_EQ(right("/many/f", "ben"), Right::kOwn);
   EXPECT_EQ(right("/many/carls", "dora"), Right::kWrite);
+}
+
+TEST_F(TreeListsTest, WhatWasDeletedComesBackAsClosedAsItWas) {
+  make("/many", NodeKind::kFolder, "ann");
+  make("/many/below", NodeKind::kFolder, "ann");
+  make("/many/before", NodeKind::kFile, "ann");
+  for (const char* folder : {"/many", "/many/below"}) let(folder, "ben", wire::RIGHT_WRITE);
+  for (const char* file : {"/many/shared", "/many/below/closed"}) make(file, NodeKind::kFile, "ann");
+  let("/many/below/closed", "ben", wire::RIGHT_NONE);
+  const std::map<std::string, Right> bens = {
+      {"/many/before", Right::kNone}, {"/many/shared", Right::kWrite}, {"/many/below/closed", Right::kNone}};
+  for (const auto& [path, before] : bens) {
+    ASSERT_EQ(right(path, "ben"), before);
+    Command removal;
+    wire::RemovedFile* removed = removal.mutable_remove_done()->add_files();
+    removed->set_object_id(number(catalogue_->find(path)->id));
+    removed->mutable_version()->set_epoch(1);
+    removed->mutable_version()->set_counter(2);
+    apply(removal);
+  }
+  follow();
+  for (const auto& [path, before] : bens) {
+    Command intent, end;
+    intent.mutable_undelete_intent()->set_path(path);
+    end.mutable_undelete_end()->set_object_id(apply(intent).object_id());
+    apply(end);
+    EXPECT_EQ(right(path, "ben"), before) << path;
+  }
 }
 
 // Any store that an earlier program can have left: nobody gets more, and nobody less.

@@ -231,12 +231,12 @@ void Catalogue::came_into_folder(const Node& node, const Rights& before, Change&
 
 // ---- Commands ---------------------------------------------------------------------------
 
-void Catalogue::follow_tree(const wire::FollowTree&, Change& change) {
+void Catalogue::follow_tree(const wire::FollowTree& command, Change& change) {
   if (std::exchange(store_->cluster.lists_in_tree, true)) return;
   auto all = [](FileId) { return true; };
   // Storage servers are told, so that a catalogue that is rebuilt has no entries that a folder took back
   // since.
-  take_over_lists(*store_, all, [&](const Node& there) {
+  take_over_lists(*store_, command.with_deleted(), all, [&](const Node& there) {
     Node node = there;
     node.meta_version = change.index;
     store_->update_node(there, node);

@@ -34,8 +34,7 @@ class TakeOver {
     any_lists_ = any.step().value_or(true);
   }
 
-  void run() {
-    forget_lists_of_deleted();
+  void run(bool with_deleted) {
     for (FileId top : {kRootFolder, kTrashFolder}) {
       if (auto node = store_.node(top)) open_.push_back({top, gives_of(*node, std::make_shared<Gives>())});
     }
@@ -50,6 +49,8 @@ class TakeOver {
         if (more) after = page.back().name;
       }
     }
+    if (with_deleted) limit_deleted();
+    forget_lists_of_deleted();
   }
 
  private:
@@ -57,6 +58,36 @@ class TakeOver {
     FileId id;
     std::shared_ptr<const Gives> gives;
   };
+
+  void limit_deleted() {
+    DeletedFile last;
+    for (bool more = true; more;) {
+      const auto page = store_.deleted(last.deleted_us, last.id, "", kNodesAtOnce);
+      more = page.size() == kNodesAtOnce && page.back().deleted_us != 0;
+      for (const DeletedFile& file : page) {
+        const auto node = is_old_(file.id) ? store_.deleted_node(file.id) : std::nullopt;
+        if (node) fit(*node, *gives_above(file.path));
+      }
+      if (more) last = page.back();
+    }
+  }
+
+  // Of those folders of the path that are there.
+  std::shared_ptr<const Gives> gives_above(std::string_view path) {
+    const std::string_view folder = path.substr(0, path.rfind('/'));
+    if (last_gives_ && folder == last_folder_) return last_gives_;
+    last_folder_ = folder;
+    last_gives_ = std::make_shared<Gives>();
+    std::optional<Node> at = store_.node(kRootFolder);
+    for (std::string_view rest = folder; at && at->kind == NodeKind::kFolder;) {
+      last_gives_ = gives_of(*at, last_gives_);
+      if (rest.empty()) break;
+      const std::string_view name = rest.substr(1, rest.find('/', 1) - 1);
+      rest.remove_prefix(1 + name.size());
+      at = store_.child(at->id, name);
+    }
+    return last_gives_;
+  }
 
   // What comes back gets the rights of the folder that it comes to.
   void forget_lists_of_deleted() {
@@ -79,11 +110,12 @@ class TakeOver {
   }
 
   void settle(const Node& node, const std::shared_ptr<const Gives>& above) {
-    if (is_old_(node.id)) fit(node, *above);
+    if (is_old_(node.id) && fit(node, *above)) changed_(node);
     if (node.kind == NodeKind::kFolder) open_.push_back({node.id, gives_of(node, above)});
   }
 
-  void fit(const Node& node, const Gives& above) {
+  // True: entries went from its list.
+  bool fit(const Node& node, const Gives& above) {
     std::vector<AccessRow> list;
     bool listed = false;
     bool fewer = false;
@@ -100,7 +132,7 @@ class TakeOver {
       people_.erase_access(node.id, user);
       fewer = true;
     }
-    if (fewer) changed_(node);
+    return fewer;
   }
 
   // With the same list as above mostly, which then stands in memory once.
@@ -126,14 +158,16 @@ class TakeOver {
   const std::function<void(const Node&)>& changed_;
   std::set<std::string, std::less<>> administrators_;  // They may do everything anyway.
   std::vector<Folder> open_;
+  std::string last_folder_;
+  std::shared_ptr<const Gives> last_gives_;
   bool any_lists_ = true;
 };
 
 }  // namespace
 
-void take_over_lists(CatalogueStore& store, const std::function<bool(FileId)>& is_old,
+void take_over_lists(CatalogueStore& store, bool with_deleted, const std::function<bool(FileId)>& is_old,
                      const std::function<void(const Node&)>& changed) {
-  TakeOver(store, is_old, changed).run();
+  TakeOver(store, is_old, changed).run(with_deleted);
 }
 
 }  // namespace understudy

@@ -11,8 +11,9 @@
 
 namespace understudy {
 
+// with_deleted: deleted files get limits too, for the folders that they would come back to.
 // is_old: whether that object's list is one of those. changed: entries went from the object's list.
-void take_over_lists(CatalogueStore& store, const std::function<bool(FileId)>& is_old,
+void take_over_lists(CatalogueStore& store, bool with_deleted, const std::function<bool(FileId)>& is_old,
                      const std::function<void(const Node&)>& changed);
 
 }  // namespace understudy

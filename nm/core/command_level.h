@@ -23,7 +23,8 @@ inline constexpr uint32_t kLevelOfMissedVersions = 10;   // RemovedFile.stands_o
 inline constexpr uint32_t kLevelOfOwnTombstones = 10;    // JobDone.apart_since.
 inline constexpr uint32_t kLevelOfToldJoins =
     10;  // From this one on, a name node tells its level when it joins.
-inline constexpr uint32_t kLevelOfDeleters = 11;  // also_deleter.
-inline constexpr uint32_t kCommandLevel = kLevelOfDeleters;
+inline constexpr uint32_t kLevelOfDeleters = 11;       // also_deleter.
+inline constexpr uint32_t kLevelOfClosedDeleted = 12;  // FollowTree.with_deleted.
+inline constexpr uint32_t kCommandLevel = kLevelOfClosedDeleted;
 
 }  // namespace understudy

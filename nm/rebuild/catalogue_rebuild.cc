@@ -443,7 +443,7 @@ void CatalogueRebuild::settle_lists() {
     noted.bind(number(id));
     return !noted.step().value_or(false);
   };
-  take_over_lists(*store_, is_old, [this](const Node& there) {
+  take_over_lists(*store_, /*with_deleted=*/true, is_old, [this](const Node& there) {
     Node node = there;
     node.meta_version = summary_.index;
     store_->update_node(there, node);
