@@ -29,6 +29,8 @@ TEST(SettingsText, TakesWhatPeopleWrite) {
   EXPECT_EQ(read("data=/srv/a#b\ninsecure\n"), "data=/srv/a#b|insecure=true|");
   EXPECT_EQ(read("# ours\rdurability=sync\r"), "durability=sync|");
   EXPECT_THAT(read("\r\n\r\ncolour=red"), HasSubstr("line 3"));
+  EXPECT_EQ(read("[DEFAULT]\ndurability=[\"sync\"]\nlisten = [ '[::1]:1', b:2, ]\ndata=[::1]"),
+            "durability=sync|listen=[::1]:1,b:2|data=[::1]|");
   EXPECT_EQ(read(""), "");
 }
 

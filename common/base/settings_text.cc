@@ -40,6 +40,20 @@ std::string_view unquoted(std::string_view value) {
   return value.substr(1, value.size() - 2);
 }
 
+// `["a", "b"]` is `a,b`. `[::1]` is an address.
+std::string plain_value(std::string_view value) {
+  const bool address = std::ranges::count(value, ':') > 1 && value.find_first_of(",\"'") == value.npos &&
+                       !value.starts_with("[[");
+  if (!value.starts_with('[') || !value.ends_with(']') || address) return std::string(unquoted(value));
+  std::string all;
+  for (value = value.substr(1, value.size() - 2); !trimmed(value).empty();) {
+    const size_t end = std::min(value.find(','), value.size());
+    all += (all.empty() ? "" : ",") + std::string(unquoted(trimmed(value.substr(0, end))));
+    value.remove_prefix(std::min(end + 1, value.size()));
+  }
+  return all;
+}
+
 std::string plain_name(std::string_view name) {
   std::string plain(name.substr(std::min(name.find_first_not_of('-'), name.size())));
   for (char& c : plain) c = c == '_' ? '-' : c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
@@ -92,7 +106,7 @@ Result<std::vector<Setting>> parse_settings(std::string_view text, const std::st
     const std::string_view line = trimmed(without_comment(text.substr(0, end)));
     text.remove_prefix(std::min(end + (text.substr(end).starts_with("\r\n") ? 2 : 1), text.size()));
     const std::string at = file + ", line " + std::to_string(++number) + ": ";
-    if (line.empty()) continue;
+    if (line.empty() || plain_name(line) == "[default]") continue;
     if (line.front() == '[')
       return fail(Code::kInvalid, at + printable(line) + ": there are no sections; remove the line");
     const size_t separator = line.find_first_of("=:");
@@ -115,7 +129,7 @@ Result<std::vector<Setting>> parse_settings(std::string_view text, const std::st
                   at + name + ": stands in line " + std::to_string(first->second) + " already");
     }
     settings.push_back(
-        {name, separator == line.npos ? "true" : std::string(unquoted(trimmed(line.substr(separator + 1))))});
+        {name, separator == line.npos ? "true" : plain_value(trimmed(line.substr(separator + 1)))});
   }
   return settings;
 }

@@ -1,6 +1,7 @@
 // A file of settings, one `name=value` a line, as people write and save them: `name: value` and blanks around
 // either, any letter case, `_` for `-`, a leading `--`, quotes around a value, comments behind `#` or `;`,
-// CRLF, a byte-order mark. What is not understood is an error that names the line, never left out.
+// a list in brackets, a line `[default]`, CRLF, a byte-order mark. What is not understood is an error that
+// names the line, never left out.
 #pragma once
 
 #include <cstddef>
