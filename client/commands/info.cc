@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <ranges>
 
 #include "client/commands/commands.h"
 
@@ -109,6 +110,11 @@ std::vector<std::string> access_lines(const wire::ExplainReply& reply, const std
   }
   std::vector<std::string> lines;
   for (const auto& [reason, users] : reasons) lines.push_back(reason + joined(users));
+  if (!reply.grants().empty()) return lines;
+  // An older name node tells no more than the lists.
+  const wire::NameRecord& name = reply.location().name();
+  if (!name.readers().empty()) lines.push_back("by its own list may read: " + joined(name.readers()));
+  if (!name.writers().empty()) lines.push_back("by its own list may write: " + joined(name.writers()));
   return lines;
 }
 
@@ -224,8 +230,10 @@ Task<Status> run_info(Shell* shell, Command command) {
     line("perhaps lost", fmt::format("what was written last before {} failed, and never announced: its disk was given up {}",
                                      copies.lost_disk().server(), format_time(copies.lost_disk().time_us())));
   }
-  std::string checkpoints;
-  for (const auto& checkpoint : stat.checkpoints()) {
+  constexpr int kCheckpointsShown = 50;
+  const int earlier = std::max(0, stat.checkpoints_size() - kCheckpointsShown);
+  std::string checkpoints = earlier == 0 ? "" : fmt::format("{} more that LISTCHECKPOINTS lists", earlier);
+  for (const auto& checkpoint : stat.checkpoints() | std::views::drop(earlier)) {
     checkpoints += (checkpoints.empty() ? "" : ", ") + printable(checkpoint.tag()) + " (" + version_text(checkpoint.version()) + ")";
   }
   line("checkpoints", checkpoints.empty() ? "none" : checkpoints);

@@ -170,6 +170,8 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     if (links_->progress_heard() != progress && ++fresh_starts <= kFreshStartsMax) waiting.progressed();
     if (outcome.result) co_return std::move(outcome.result);
     Code code = outcome.result.error().code;
+    if (code == Code::kInvalid && outcome.result.error().message.ends_with(" is not a name node's"))
+      outcome.result.error().message += "; its program is older than this one, so upgrade it";
     if (!may_pass(code) || code == Code::kUnauthenticated) {
       co_return std::unexpected(waiting.because(std::move(outcome.result.error())));
     }
