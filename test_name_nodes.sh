@@ -100,7 +100,7 @@ check "all three vote" until_true 30 voting 3
 end_by TERM $victim
 dd if=/dev/zero of="$cluster/$victim/catalogue.db" bs=512 count=1 conv=notrunc status=none
 check "$victim starts on a damaged catalogue" understudy up
-check "and has got a whole one" until_true 30 eval 'understudy EVENTS | grep -q "repaired: the catalogue of name node"'
+check "and has got a whole one" until_true 30 eval 'understudy EVENTS | grep -q "repaired: nm.: the catalogue was damaged"'
 check "all three vote" until_true 30 voting 3
 
 # ---- And back to one.

@@ -5,9 +5,7 @@
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "common/segment_log/log_verify.h"
-#include "common/wire/commands.pb.h"
 #include "nm/replication/hint_store.h"
-#include "nm/catalogue/proposer.h"
 #include "nm/raft/raft_node.h"
 
 namespace understudy {
@@ -36,49 +34,25 @@ Task<Status> DiskScrub::look_at_raft() {
   if (damaged.empty()) co_return Status{};
   // The event is an entry of its own, behind which the log begins anew.
   raft_->snapshot_soon();
-  co_await tell("repaired", fmt::format("the name node's Raft log was damaged at position {}; nothing is lost: the catalogue has what stood "
-                                        "there, and the log begins anew behind it", number(damaged.front().first)));
+  tell(true, fmt::format("the name node's Raft log was damaged at position {}; nothing is lost: the catalogue has what stood "
+                         "there, and the log begins anew behind it", number(damaged.front().first)));
   co_return Status{};
 }
 
 Task<Status> DiskScrub::look_at_hints(bool sync) {
-  CO_ASSIGN_OR_RETURN(auto damaged, co_await hints_->verify(sync, options_.bytes_per_second));
+  CO_ASSIGN_OR_RETURN(HintStore* hints, co_await hints_());
+  if (hints == nullptr) co_return Status{};
+  CO_ASSIGN_OR_RETURN(auto damaged, co_await hints->verify(sync, options_.bytes_per_second));
   for (auto [from, to] : damaged) {
-    co_await tell("damaged", fmt::format("the name node's {} hints are damaged at position {}: {}", sync ? "promised" : "expiring", number(from),
-                                         sync ? "an acknowledged write may stand on one storage server only until its other half is back"
-                                              : "what stood there comes by comparing the halves instead"));
+    tell(false, fmt::format("the name node's {} hints are damaged at position {}: {}", sync ? "promised" : "expiring", number(from),
+                            sync ? "an acknowledged write may stand on one storage server only until its other half is back"
+                                 : "what stood there comes by comparing the halves instead"));
   }
   co_return Status{};
 }
 
-void DiskScrub::heard(const std::string& name_node, const wire::CatalogueNewsRequest& news) {
-  if (!news.mended().empty()) telling_.spawn(tell("repaired", news.mended()));
-  damaged_at_.erase(name_node);
-  if (news.damage().empty()) return;
-  damaged_at_[name_node] = env_.clock.now();
-  const bool alone = raft_->raft().membership().size() < 2;
-  telling_.spawn(tell("damaged", (alone ? news.damage() + "; keep the name node running if you can, and see"
-                                        : name_node + ": " + news.damage() + "; it asks the other name nodes for a whole one. If that lasts, see") +
-                                     " \"The name node's disk is damaged\" in docs/operations.md"));
-}
-
-void DiskScrub::describe(wire::StatusReply* status) const {
-  for (auto& node : *status->mutable_name_nodes()) {
-    const auto told = damaged_at_.find(node.name());
-    if (told != damaged_at_.end() && env_.clock.now() < told->second + 5 * kToldEvery) node.set_catalogue_damaged(true);
-  }
-}
-
-Task<void> DiskScrub::tell(std::string kind, std::string text) {
-  if (!told_.insert(text).second) co_return;
-  log_error(kind + ": " + text);
-  wire::Command command;
-  auto* event = command.add_events();
-  event->set_kind(std::move(kind));
-  event->set_text(std::move(text));
-  command.mutable_add_events();
-  auto added = co_await proposer_->propose(std::move(command));
-  if (!added) log_warning("an event is not noted: " + added.error().to_string());
+void DiskScrub::tell(bool repaired, std::string text) {
+  if (told_.insert(text).second) found_(repaired, std::move(text));
 }
 
 }  // namespace understudy

@@ -14,6 +14,7 @@
 #include "nm/access/password_file.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue_scrub.h"
+#include "nm/disk_news.h"
 #include "nm/core/command_level.h"
 #include "nm/calls/balancer.h"
 #include "nm/calls/cluster_calls.h"
@@ -196,7 +197,10 @@ Task<Status> NameNode::run_until_damage() {
     catalogue_scrub_ = std::make_unique<CatalogueScrub>(env_, options_.scrub, options_.folder + "/" + kCatalogueFile);
     roles_.spawn(catalogue_scrub_->run(catalogue_.get()));
     roles_.spawn(fetch_spare_for_damage());
-    roles_.spawn(tell_of_catalogue());
+    scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, raft_.get(), [this] { return hints_if_any(); },
+                                         [this](bool repaired, std::string text) { found_on_disk(repaired, std::move(text)); });
+    roles_.spawn(scrub_->run());
+    roles_.spawn(tell_of_disk());
     if (authority_) roles_.spawn(keep_authority());
     roles_.spawn(keep_levels());
     roles_.spawn(let_go_of_hints());
@@ -248,7 +252,7 @@ void NameNode::close_parts() {
   moves_.reset();
   balancer_.reset();
   halves_.reset();
-  scrub_.reset();
+  disk_news_.reset();
   trash_.reset();
   names_.reset();
   announcements_.reset();
@@ -276,6 +280,7 @@ Task<Status> NameNode::close_log() {
 
 void NameNode::drop_log() {
   roles_.cancel();  // What the log asked for meanwhile.
+  scrub_.reset();
   members_.reset();
   contacts_.reset();
   copies_.reset();
@@ -533,8 +538,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(lead_mover_->run());
   tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, full_disks_->contains(me_.name())));
   tasks_.spawn(hints_->run());
-  scrub_ = std::make_unique<DiskScrub>(env_, options_.scrub, raft_.get(), hint_store_.get(), this);
-  tasks_.spawn(scrub_->run());
+  disk_news_ = std::make_unique<DiskNews>(env_, this);
   for (bool sync : {false, true}) tasks_.spawn(watch_hint_store(sync));
   log_info("name node " + std::to_string(me_.number) + " of cluster " + catalogue_->cluster_id() + " listens on " + address_);
   co_return Status{};

@@ -24,6 +24,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/latest_connections.h"
+#include "common/wire/name_nodes.pb.h"
 #include "common/wire/peer.h"
 #include "common/wire/peer_crowd.h"
 #include "common/wire/settled_names.pb.h"
@@ -74,6 +75,7 @@ class Announcements;
 struct ToldContents;
 class Balancer;
 class CatalogueScrub;
+class DiskNews;
 struct RaftNodeOptions;
 class Capabilities;
 class Catalogue;
@@ -284,7 +286,9 @@ class NameNode : public Proposer {
   Task<Result<Mending::Spare>> fetch_spare_while_away(const RaftDisk::Found* log_outliving);
   Task<void> mend_while_away(const RaftDisk::Found* log_outliving, Promise<Status> done);
   Task<Status> mend();
-  Task<void> tell_of_catalogue();
+  Task<Result<HintStore*>> hints_if_any();
+  void found_on_disk(bool repaired, std::string text);
+  Task<void> tell_of_disk();
 
   Env& env_;
   NameNodeOptions options_;
@@ -297,7 +301,7 @@ class NameNode : public Proposer {
   std::optional<Error> damage_;          // Of the catalogue, which is closed for that.
   std::optional<Mending::Spare> spare_;  // Has come for it.
   std::optional<Instant> mended_at_;
-  std::string mended_;                   // An event that the leader has not heard yet.
+  wire::DiskNewsRequest untold_;         // To the leader.
   Notifier role_changed_;
   std::map<uint64_t, Session*> hearers_;  // Of who leads, by their numbers.
   Bytes told_leadership_;
@@ -358,6 +362,7 @@ class NameNode : public Proposer {
   std::unique_ptr<TrashCalls> trash_;
   std::unique_ptr<ReadNotes> read_notes_;
   std::unique_ptr<DiskScrub> scrub_;
+  std::unique_ptr<DiskNews> disk_news_;
   std::unique_ptr<HalvesKeeper> halves_;
   std::unique_ptr<FullDisks> full_disks_;
   std::unique_ptr<PartitionMoves> moves_;

@@ -33,6 +33,7 @@
 #include "common/wire/name_nodes.pb.h"
 #include "nm/calls/group_calls.h"
 #include "nm/catalogue_scrub.h"
+#include "nm/disk_news.h"
 #include "nm/raft/member_links.h"
 #include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
@@ -379,7 +380,7 @@ Task<wire::StatusReply> NameNode::status(wire::StatusRequest) {
   auto status = co_await cluster_->status();
   status.mutable_name_nodes(0)->set_catalogue_damaged(!catalogue_scrub_->damage().empty());
   group_->describe(&status);
-  scrub_->describe(&status);
+  disk_news_->describe(&status);
   moves_->tell(&status);
   balancer_->describe(&status);
   for (auto& pair : *status.mutable_pairs()) {

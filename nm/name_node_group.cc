@@ -16,6 +16,7 @@
 #include "nm/calls/group_calls.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
+#include "nm/disk_news.h"
 #include "nm/joining.h"
 #include "nm/name_node_session.h"
 #include "nm/raft/member_links.h"
@@ -403,10 +404,10 @@ Task<Result<Reply>> NameNode::from_member(raft::MemberId from, uint16_t type, By
       CO_ASSIGN_OR_RETURN(auto request, parse_message<wire::ContactsRequest>(message));
       co_return co_await contacts_->answer(std::move(request));
     }
-    case wire::CATALOGUE_NEWS: {
-      CO_ASSIGN_OR_RETURN(auto news, parse_message<wire::CatalogueNewsRequest>(message));
+    case wire::DISK_NEWS: {
+      CO_ASSIGN_OR_RETURN(auto news, parse_message<wire::DiskNewsRequest>(message));
       if (!leading_) co_return fail(Code::kUnavailable, me_.name() + " does not lead");
-      scrub_->heard(members_->name_of(from), news);
+      disk_news_->heard(members_->name_of(from), /*has_others=*/true, news);
       co_return Reply{};
     }
     default:
@@ -437,9 +438,7 @@ Task<void> NameNode::let_go_of_hints() {
   while (true) {
     auto pause = sleep_for(env_, kLookAtHintsEvery);
     co_await pause;
-    if (leading_ || !decided() || (!hint_store_ && !env_.disk.info(options_.folder + "/hints"))) continue;
-    auto opening = open_hints();
-    if (!co_await opening) continue;
+    if (leading_ || !decided() || (co_await hints_if_any()).value_or(nullptr) == nullptr) continue;
     for (bool sync : {false, true}) {
       if (!leading_ && decided()) co_await hint_store_->trim(sync, catalogue_->first_hint_lsn(sync, me_.id));
     }

@@ -1,5 +1,5 @@
 // When one of several name nodes gets a whole catalogue for its damaged one (nm/rebuild/mending.h), and how
-// the cluster hears of it.
+// the cluster hears of damage on its disk.
 //
 // Damage that only the scrubber has met stops nothing: the copy comes while this one serves, and it goes on
 // serving if none comes. After damage that it has run into, it is away until it has one.
@@ -10,6 +10,7 @@
 #include "common/env/env_util.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue_scrub.h"
+#include "nm/disk_news.h"
 #include "nm/name_node.h"
 #include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
@@ -58,8 +59,7 @@ Task<void> NameNode::fetch_spare_for_damage() {
 }
 
 Task<Result<Mending::Spare>> NameNode::fetch_spare_while_away(const RaftDisk::Found* log_outliving) {
-  const auto givers =
-      others_in(raft::Log(log_outliving->snapshot, log_outliving->entries).membership(), me_.id);
+  const auto givers = others_in(log_outliving->membership(), me_.id);
   MemberLinks links(
       env_, [this] { return member_hello(); },
       [this](raft::MemberId from, uint16_t type, Bytes message) {
@@ -88,7 +88,7 @@ Task<Status> NameNode::mend() {
   const bool served = spare_.has_value();
   const auto log = co_await RaftNode::look(env_, log_options());
   if (stopped_) co_return Status{};
-  if (!log || raft::Log(log->snapshot, log->entries).membership().size() < 2)
+  if (!log || log->membership().size() < 2)
     co_return served ? Status() : std::unexpected(with_way_back(damage));
   auto give_up = [&](const std::string& why) {
     return fail(Code::kCorrupt, damage.message + "; " + why +
@@ -112,32 +112,45 @@ Task<Status> NameNode::mend() {
     log_warning("the damaged catalogue stays: " + adopted.error().to_string());
     co_return Status{};
   }
-  mended_ = fmt::format(
-      "the catalogue of name node {} was damaged ({}); nothing is lost: it has got that of {}, "
-      "up to entry {}",
-      me_.name(), damage.message, spare.giver, spare.snapshot.index);
-  log_warning(mended_);
+  found_on_disk(true,
+                fmt::format("the catalogue was damaged ({}); nothing is lost: it is replaced with that of "
+                            "{}, up to entry {}",
+                            damage.message, spare.giver, spare.snapshot.index));
   co_return Status{};
 }
 
+// ---- Telling ---------------------------------------------------------------------------------
+
+Task<Result<HintStore*>> NameNode::hints_if_any() {
+  if (!hint_store_ && !env_.disk.info(options_.folder + "/hints")) co_return nullptr;
+  CO_RETURN_IF_ERROR(co_await open_hints());
+  co_return hint_store_.get();
+}
+
+void NameNode::found_on_disk(bool repaired, std::string text) {
+  log_error((repaired ? "repaired: " : "damaged: ") + text);
+  wire::DiskFinding* finding = untold_.add_findings();
+  finding->set_repaired(repaired);
+  finding->set_text(std::move(text));
+}
+
 // Only the one that leads can write an event, and answers STATUS.
-Task<void> NameNode::tell_of_catalogue() {
+Task<void> NameNode::tell_of_disk() {
   while (true) {
-    co_await sleep_for(env_, DiskScrub::kToldEvery);
-    wire::CatalogueNewsRequest news;
-    news.set_damage(catalogue_scrub_->damage());
-    news.set_mended(mended_);
-    if (news.damage().empty() && mended_.empty()) continue;
+    co_await sleep_for(env_, DiskNews::kToldEvery);
+    untold_.set_catalogue_damage(catalogue_scrub_->damage());
+    const int count = untold_.findings_size();
+    if (count == 0 && untold_.catalogue_damage().empty()) continue;
     if (leading_) {
-      scrub_->heard(me_.name(), news);
+      disk_news_->heard(me_.name(), has_others(), untold_);
     } else {
-      auto telling = members_->ask(raft_->raft().leader(), wire::CATALOGUE_NEWS, news.SerializeAsString(),
-                                   DiskScrub::kToldEvery);
+      auto telling = members_->ask(raft_->raft().leader(), wire::DISK_NEWS, untold_.SerializeAsString(),
+                                   DiskNews::kToldEvery);
       const auto told = co_await telling;
       // An older program does not know the call.
       if (!told && told.error().code != Code::kInvalid) continue;
     }
-    mended_.clear();
+    untold_.mutable_findings()->DeleteSubrange(0, count);
   }
 }
 

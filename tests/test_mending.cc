@@ -97,7 +97,7 @@ TEST(Mending, AFollowerWhoseScrubberFindsDamage) {
   group.find_idle_page("nm2");
   group.damage_idle_page("nm2");
   group.world.run_for(15s);
-  EXPECT_THAT(group.events(), HasSubstr("repaired: the catalogue of name node nm2 was damaged"));
+  EXPECT_THAT(group.events(), HasSubstr("repaired: nm2: the catalogue was damaged"));
   EXPECT_THAT(group.metrics("nm2"), HasSubstr("\nunderstudy_catalogue_damaged 0\n"));
   EXPECT_THAT(group.perform("STATUS"), Not(HasSubstr("damaged")));
   EXPECT_THAT(group.folders_at("nm2"), HasSubstr("early"));
@@ -117,7 +117,7 @@ TEST(Mending, ALeaderThatRunsIntoDamageGivesNoWrongAnswer) {
   EXPECT_TRUE(group.world.run_until([&] { return asking.ended(); }, 60s));
   EXPECT_EQ(asking.status(), 0) << asking.output();
   group.world.run_for(10s);
-  EXPECT_THAT(group.events(), HasSubstr("repaired: the catalogue of name node nm2 was damaged"));
+  EXPECT_THAT(group.events(), HasSubstr("repaired: nm2: the catalogue was damaged"));
   EXPECT_THAT(group.folders_at("nm2"), HasSubstr("early"));
   EXPECT_THAT(group.perform("VIEWREQUESTS"), HasSubstr("bob"));
 }
@@ -175,6 +175,32 @@ TEST(Mending, ThoseThatGetNoneGoOnServing) {
   EXPECT_THAT(group.metrics("nm2"), HasSubstr("\nunderstudy_catalogue_damaged 1\n"));
   group.perform("CREATEFOLDER /late");
   EXPECT_THAT(group.perform("VIEWFOLDER /"), HasSubstr("late"));
+}
+
+TEST(Mending, AFollowerMakesItsLogWhole) {
+  Group group;
+  const auto first_segment = [&] {
+    return "/data/raft/log/" + group.disk("nm2").find("/data/raft/log")->entries.begin()->first;
+  };
+  ASSERT_TRUE(group.disk("nm2").flip_bit(first_segment(), 200));
+  group.world.run_for(10s);
+  EXPECT_THAT(group.events(), HasSubstr("repaired: nm2: the name node's Raft log was damaged"));
+  group.world.kill(*group.world.find_process("nm2"));
+  group.start("nm2");
+  group.world.run_for(3s);
+  EXPECT_THAT(group.folders_at("nm2"), HasSubstr("early"));
+}
+
+TEST(Mending, OneWhoseStartFindsItsLogDamagedIsToldToJoinAnew) {
+  Group group;
+  group.stop("nm2");
+  ASSERT_TRUE(group.disk("nm2").flip_bit("/data/raft/term", 10));
+  group.start("nm2");
+  group.world.run_for(3s);
+  const auto ended = group.cluster.result("nm2");
+  ASSERT_TRUE(ended && !*ended);
+  EXPECT_THAT(ended->error().message, HasSubstr("--join"));
+  EXPECT_THAT(ended->error().message, Not(HasSubstr("--rebuild-from-servers")));
 }
 
 // With `away` the log has to begin anew behind the copy.

@@ -83,6 +83,20 @@ bool decode_members(BytesView in, raft::Membership& membership) {
 
 }  // namespace
 
+raft::Membership RaftDisk::Found::membership() const {
+  for (auto entry = entries.rbegin(); entry != entries.rend() && entry->index > snapshot.index; ++entry) {
+    if (entry->kind != raft::EntryKind::kMembership) continue;
+    if (auto members = raft::decode_membership(*entry->bytes)) return *std::move(members);
+  }
+  return snapshot.membership;
+}
+
+bool RaftDisk::Found::has(uint64_t index, uint64_t term) const {
+  if (index <= snapshot.index) return index == snapshot.index && term == snapshot.term;
+  const auto entry = std::ranges::find(entries, index, &raft::Entry::index);
+  return entry != entries.end() && entry->term == term;
+}
+
 RaftDisk::RaftDisk(Env& env, RaftDiskOptions options)
     : env_(env), options_(std::move(options)), tasks_(env.executor) {}
 

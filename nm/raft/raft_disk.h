@@ -46,6 +46,11 @@ class RaftDisk {
     raft::Snapshot snapshot;
     std::vector<raft::Entry> entries;
     std::string database_id;  // That the descriptor names; empty: there is none.
+
+    // The newest, as far as the log could be read.
+    raft::Membership membership() const;
+    // That entry is the snapshot's last one, or stands behind it.
+    bool has(uint64_t index, uint64_t term) const;
   };
 
   // What a log has, whichever database it belongs to. NOT_FOUND if there is none.

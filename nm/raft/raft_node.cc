@@ -14,6 +14,8 @@ namespace {
 
 constexpr size_t kCommandSizeMax = 16 << 20;
 constexpr uint64_t kWaitingBytesMax = 32 << 20;
+constexpr char kJoinAnew[] =
+    "; move this folder away, and let the name node join the others anew with --join";
 constexpr auto kSpaceCheckedEvery = std::chrono::milliseconds(100);
 
 std::unexpected<Error> disk_is_full() {
@@ -76,6 +78,10 @@ Task<Status> RaftNode::open() {
   options.fatal = [this](Error error) { fail_for_good(std::move(error)); };
   RaftDisk::Found found;
   auto disk = co_await RaftDisk::open(env_, std::move(options), &found);
+  const bool had_others = found.membership().size() > 1;
+  if (!disk && disk.error().code == Code::kCorrupt &&
+      (had_others || (options_.joins && found.membership().empty())))
+    co_return fail(Code::kCorrupt, disk.error().message + kJoinAnew);
   if (!disk && disk.error().code == Code::kCorrupt) {
     co_return fail(Code::kCorrupt,
                    disk.error().message +
@@ -84,15 +90,10 @@ Task<Status> RaftNode::open() {
   }
   if (!disk) co_return std::unexpected(disk.error());
   disk_ = *std::move(disk);
-  const bool had_others = raft::Log(found.snapshot, found.entries).membership().size() > 1;
   Status belongs = check_belongs(found.snapshot.index,
                                  found.entries.empty() ? found.snapshot.index : found.entries.back().index);
   // Alone, it can find out from the storage servers what it lacks. Else its votes may be lost too.
-  if (!belongs && had_others) {
-    co_return fail(Code::kCorrupt,
-                   belongs.error().message +
-                       "; move this folder away, and let the name node join the others anew with --join");
-  }
+  if (!belongs && had_others) co_return fail(Code::kCorrupt, belongs.error().message + kJoinAnew);
   CO_RETURN_IF_ERROR(belongs);
   disk_->on_written([this](uint64_t number) {
     raft_->written(number, env_.clock.now());

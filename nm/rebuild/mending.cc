@@ -1,7 +1,6 @@
 #include "nm/rebuild/mending.h"
 
 #include "nm/catalogue/catalogue.h"
-#include "nm/core/raft/log.h"
 #include "nm/rebuild/member_copies.h"
 
 namespace understudy {
@@ -33,8 +32,7 @@ Task<Status> Mending::adopt(raft::Snapshot spare, const RaftDisk::Found* log_out
   if (spare.index < log_outliving->snapshot.index)
     co_return fail(Code::kUnavailable, "the log has gone on too far meanwhile");
   // What the copy has is committed. So a log without its last entry has nothing behind that which counts.
-  const raft::Log log(log_outliving->snapshot, log_outliving->entries);
-  if (spare.index <= log.last_index() && log.term_at(spare.index) == spare.term)
+  if (log_outliving->has(spare.index, spare.term))
     CO_RETURN_IF_ERROR(Catalogue::note_log_stays(env_, spare_path(), log_outliving->database_id));
   CO_RETURN_IF_ERROR(env_.disk.rename(spare_path(), mended_path()));
   co_return env_.disk.sync_folder(folder_);
