@@ -224,6 +224,7 @@ Task<Status> run_stream(Shell* shell, Command command) {
   size_t at = 0;
   bool first = true, last = false;
   std::optional<ReadAnswer> begun;
+  TaskGroup keeping(shell->env.executor);
   for (;;) {
     size_t end = end_of_word(text, at);
     if (end == text.size() && !last) {
@@ -243,6 +244,7 @@ Task<Status> run_stream(Shell* shell, Command command) {
       want.file = answer.file;
       last = answer.bytes.empty() || want.offset >= answer.size_bytes;
       answer.bytes.clear();
+      if (!begun && !last) keeping.spawn(shell->session.keep_pinned(path, want));
       if (!begun) begun = std::move(answer);
       continue;
     }

@@ -76,7 +76,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
   bool looked_afresh = false;
   uint64_t made = call.made;        // The file whose name this call made.
   uint64_t sent_to = call.sent_to;  // The file that may have the change: a repeat goes to no other.
-  if (sent_to != 0) patience.was_sent();
+  if (sent_to != 0) patience.was_sent_at(call.sent_at);
   if (made != 0 || sent_to != 0) call.create = wire::LocateRequest::LOOK_UP;
   for (;;) {
     bool was_known = call.create != wire::LocateRequest::EXCLUSIVE && locations_->knows(call.path);
@@ -97,7 +97,12 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
     Code refused = Code::kUnavailable;
     std::string reason = "no server of " + location.pair() + " takes writes now";
     if (location.epoch() != 0 && !location.primary().address().empty()) {
-      auto outcome = co_await call_at(&call.path, &location, call.type, call.message(location), call.body);
+      wire::Repeat repeat;  // Messages that stand one behind the other are read as one.
+      if (call.change)
+        repeat.set_sent_ms_ago(static_cast<uint64_t>(patience.sent_ago() / std::chrono::milliseconds(1)));
+      Bytes message = call.message(location);
+      repeat.AppendToString(&message);
+      auto outcome = co_await call_at(&call.path, &location, call.type, std::move(message), call.body);
       if (outcome.result) co_return Answer{std::move(*outcome.result), std::move(location)};
       patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();

@@ -26,7 +26,8 @@ class ActingPrimary {
     bool change = false;
     // Begun before, together with others (put_files.h):
     uint64_t made = 0;     // the file whose name was made for it,
-    uint64_t sent_to = 0;  // and the one that may have the change by now.
+    uint64_t sent_to = 0;  // and the one that may have the change by now,
+    Instant sent_at{};     // since then.
   };
   struct Answer {
     Reply reply;

@@ -138,9 +138,22 @@ Task<Status> fetch_rest(Env* env, ChunkHasher* hasher, Window* window, std::vect
 
 // A server keeps a version for two minutes after each piece; the sink may take longer than that.
 Task<void> Session::keep_pinned(std::string path, ReadWant want) {
-  while (true) {
-    co_await sleep_for(env_, kSignOfLifeEvery);
-    (void)co_await read(path, want);
+  for (Duration pause = std::chrono::seconds(1);; pause = kSignOfLifeEvery) {
+    co_await sleep_for(env_, pause);
+    const auto location = co_await locations_.follow(&path, number(want.file), wire::RIGHT_READ);
+    if (!location) continue;
+    wire::ReadRequest request;
+    describe(*location, &request);
+    *request.mutable_version() = to_wire(want.version);
+    request.set_offset(want.offset);
+    request.set_length(1);
+    for (const bool acts : {true, false}) {
+      const wire::Endpoint half = acts ? location->primary() : location->other();
+      if (half.address().empty()) continue;
+      request.set_epoch(acts ? location->epoch() : 0);
+      auto asking = links_.call(half, wire::READ, request.SerializeAsString(), {}, kSignOfLifeEvery / 2);
+      (void)co_await asking;
+    }
   }
 }
 

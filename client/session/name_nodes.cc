@@ -158,9 +158,14 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
   // If a change was sent and not answered, its outcome is unknown. A look-up tells whether a name is there
   // now.
   const bool looks_up = type == wire::LOCATE || type == wire::LOCATE_FILES;
-  Patience waiting(awake_, timeout_, "", !looks_up && is_change(type));
+  const bool changes = !looks_up && is_change(type);
+  Patience waiting(awake_, timeout_, "", changes);
   std::string missing;
   for (int fresh_starts = 0;;) {
+    // They know a request for an hour.
+    if (changes && waiting.sent_ago() > std::chrono::minutes(50))
+      co_return std::unexpected(
+          waiting.unless_sent({Code::kUnavailable, "it was sent too long ago to be repeated"}));
     Duration attempt = std::min<Duration>(timeout_, kNameNodeSilence) + patience;
     std::optional<Awake::Silence> silence;
     if (patience == Duration(0)) silence.emplace(awake_, "the name node");

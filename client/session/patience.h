@@ -48,10 +48,14 @@ class Patience {
         timeout_(timeout),
         what_(std::move(what)),
         change_(change),
+        attempt_at_(awake->env().clock.now()),
         begun_(awake->now()),
         until_(awake->now() + timeout) {}
 
-  void progressed() { until_ = awake_->now() + timeout_; }
+  void progressed() {
+    until_ = awake_->now() + timeout_;
+    if (!sent_) attempt_at_ = awake_->env().clock.now();
+  }
   // An attempt stood so long behind others on a busy line, which is progress too. Moments would only add up,
   // and so would a line that is full of refusals.
   void queued_for(Duration time) {
@@ -59,7 +63,13 @@ class Patience {
   }
   // The outcome of an attempt is not known: whoever answers later may not know of it either.
   void was_sent() { sent_ = true; }
+  void was_sent_at(Instant time) {
+    sent_ = true;
+    attempt_at_ = time;
+  }
   bool sent() const { return sent_; }
+  // Servers do not know a request for ever. 0: nothing was sent.
+  Duration sent_ago() const { return sent_ ? awake_->env().clock.now() - attempt_at_ : Duration{}; }
   // False once it is time to give up; waits a little before the next attempt.
   Task<bool> again(std::string reason);
   // What the name node's refusal means for all that was tried before.
@@ -80,6 +90,7 @@ class Patience {
   bool sent_ = false;
   bool told_ = false;  // What it waits for.
   int queued_ = 0;
+  Instant attempt_at_;  // Of the first one that was sent, else of this one; sleep counts.
   Instant begun_;
   Instant until_;
   std::string reason_;

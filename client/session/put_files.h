@@ -31,6 +31,7 @@ class PutFiles {
     // As in ActingPrimary::Call.
     uint64_t made = 0;
     uint64_t sent_to = 0;
+    Instant sent_at{};
   };
 
   // All outlive it. known: whether the servers know these calls, as far as this session has seen.

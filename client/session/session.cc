@@ -287,6 +287,7 @@ Task<void> Session::go_on(PutFiles::File* file) {
                            std::move(file->content), true};
   call.made = file->made;
   call.sent_to = file->sent_to;
+  call.sent_at = file->sent_at;
   auto putting = change_file(std::move(call));
   file->done = co_await putting;
 }

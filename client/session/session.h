@@ -189,6 +189,8 @@ class Session {
   // outlive the task.
   Task<Result<wire::VersionReply>> upload(std::string path, Source* source, UploadOptions options);
   Task<Result<ReadAnswer>> download(std::string path, DownloadOptions options, Sink* sink);
+  // Until it is cancelled, retention leaves that version of that file on both halves: either may have to go on with it.
+  Task<void> keep_pinned(std::string path, ReadWant want);
   // After all uploads were cancelled: the names that they made go again, unless they have a content by now.
   Task<void> remove_unwritten_names() { return primary_.remove_unwritten(); }
 
@@ -236,7 +238,6 @@ class Session {
   Task<Result<ReplyMessage>> look_at(std::string path, wire::MessageType type, Request request);
   Task<void> go_on(PutFiles::File* file);
   Task<void> stay_logged_in(std::string path);
-  Task<void> keep_pinned(std::string path, ReadWant want);
   template <class Request>
   Task<void> change_one(wire::MessageType type, Request request, std::optional<Result<wire::ChangeReply>>* done);
   Task<void> edit_drop_now(Edit edit);

@@ -321,6 +321,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       commit.set_epoch(location.epoch());
       commit.set_durability(primary_->durability_for(location));
       commit.set_capability(location.capability());
+      commit.set_sent_ms_ago(static_cast<uint64_t>(patience.sent_ago() / std::chrono::milliseconds(1)));
       auto outcome = co_await primary_->call_at(path, location, wire::COMMIT, commit.SerializeAsString(), {});
       if (outcome.result) {
         wire::VersionReply reply;

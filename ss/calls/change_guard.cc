@@ -1,9 +1,15 @@
 #include "ss/calls/change_guard.h"
 
+#include <algorithm>
+
+#include "ss/core/retention.h"
 #include "ss/links/sync_writes.h"
 
 namespace understudy {
 namespace {
+
+constexpr std::chrono::milliseconds kClocksDiffer = std::chrono::minutes(5);
+constexpr auto kRepeatKnownMs = static_cast<uint64_t>((kRecordsKept - kClocksDiffer).count());
 
 Task<Result<VersionInfo>> done_before(VersionInfo done) { co_return done; }
 
@@ -68,8 +74,20 @@ Result<VersionInfo> ChangeGuard::told(Epoch epoch, Result<VersionInfo> done) con
   return done;
 }
 
+// Its client has slept, or was cut off, for so long that the record of a first time may have gone.
+Task<Status> ChangeGuard::check_late_repeat(Asked asked) {
+  if (state_->store->answered(asked.file, asked.request)) co_return Status{};
+  const int64_t now_us = (state_->env.clock.wall() - kClocksDiffer).time_since_epoch().count();
+  const auto ago_ms = static_cast<int64_t>(std::min(asked.sent_ms_ago, static_cast<uint64_t>(now_us / 1000)));
+  CO_ASSIGN_OR_RETURN(const LineSince line,
+                      co_await state_->store->line_since(asked.file, now_us - ago_ms * 1000));
+  if (line.whole) co_return Status{};
+  co_return fail(Code::kConflict, "it was sent too long ago to tell whether it was done; look at the file");
+}
+
 Task<Result<VersionInfo>> ChangeGuard::in_turn(Asked asked, Writers writers,
                                                Task<Result<VersionInfo>> change) {
+  if (asked.sent_ms_ago > kRepeatKnownMs) CO_RETURN_IF_ERROR(co_await check_late_repeat(asked));
   FileGates::Hold hold;
   if (writers == Writers::kAlone) {
     hold = co_await state_->gates.alone(asked.file);

@@ -36,6 +36,7 @@ class ChangeGuard {
           user(change.user),
           access_generation(change.access_generation),
           taken_index(change.taken_index),
+          sent_ms_ago(change.sent_ms_ago),
           sync(change.sync),
           deletes(change.kind == wire::CHANGE_DELETE) {}
     FileId file;
@@ -44,6 +45,7 @@ class ChangeGuard {
     std::string user;
     uint64_t access_generation;
     uint64_t taken_index;
+    uint64_t sent_ms_ago;
     bool sync;
     bool deletes;
   };
@@ -58,6 +60,7 @@ class ChangeGuard {
   Task<Result<VersionInfo>> carried(Asked asked, Task<Result<VersionInfo>> change);
   Task<Result<VersionInfo>> answered(Asked asked, Writers writers, Task<Result<VersionInfo>> change,
                                      PartitionGate::Change counted);
+  Task<Status> check_late_repeat(Asked asked);
   Task<Result<VersionInfo>> in_turn(Asked asked, Writers writers, Task<Result<VersionInfo>> change);
 
   ServerState* state_;

@@ -7,9 +7,6 @@ namespace {
 
 using namespace std::chrono_literals;
 
-// A request is repeated for seconds, at the worst minutes, after it was first made.
-constexpr int64_t kRecordsKeptUs = int64_t{15 * 60} * 1'000'000;
-
 int64_t microseconds(std::chrono::milliseconds time) { return time.count() * 1000; }
 
 }  // namespace
@@ -44,8 +41,10 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
     const bool newest_common = shared && !before.met_common;
     before.met_common |= shared;
     if (at.trimmed) {
-      const bool old = facts.now_us - at.time_us >= kRecordsKeptUs;
-      if (old && shared && !newest_common && !at.first && !at.carries_name && !head) plan.steps.push_back({i, true});
+      const bool old = facts.now_us - at.time_us >= microseconds(kRecordsKept);
+      // It tells until when a checkpoint's content was the newest, and so which readers may see that.
+      const bool ends_named = !expired && (i + 1 == line.size() || line[i + 1].checkpoint);
+      if (old && shared && !newest_common && !at.first && !at.carries_name && !head && !ends_named) plan.steps.push_back({i, true});
       continue;
     }
     if (head) continue;

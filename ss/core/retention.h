@@ -14,6 +14,9 @@
 
 namespace understudy {
 
+// The record of a version whose content has gone stays so long, to answer a repeat of its request.
+inline constexpr std::chrono::minutes kRecordsKept{15};
+
 struct PastVersion {
   Version version;
   Lsn end{};             // Of its record.

@@ -101,6 +101,9 @@ class StoreEngine final : public FileStore {
   Task<Result<std::vector<wire::Checkpoint>>> checkpoints(FileId file, std::string tag) override {
     return versions_.checkpoints(file, std::move(tag));
   }
+  Task<Result<LineSince>> line_since(FileId file, int64_t since_us) override {
+    return versions_.line_since(file, since_us);
+  }
   Task<Result<wire::HistoryReply>> history(wire::HistoryRequest request) override {
     return versions_.history(std::move(request));
   }

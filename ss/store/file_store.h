@@ -50,7 +50,16 @@ struct Change {
   std::string tag;         // Of a CHECKPOINT or REVERT.
   Version undo_target;     // The engine fills it in.
   bool sync = false;       // Its writer is promised two machines.
+  uint64_t sent_ms_ago = 0;  // Of a repeat: when it was first sent.
   bool more_follow = false;  // Of what comes back from the other half, a newer one is yet to follow.
+};
+
+// A file's versions from some time on.
+struct LineSince {
+  // The one that was the newest then; none: there was none. Where its record has gone, or may have: a number
+  // behind all that are known to be older.
+  Version first;
+  bool whole = true;  // Each one that was made since has its record here.
 };
 
 struct FileStoreOptions {
@@ -187,6 +196,8 @@ class FileStore {
   // Oldest first. With a tag only that one, NOT_FOUND if there is none.
   virtual Task<Result<std::vector<wire::Checkpoint>>> checkpoints(FileId file, std::string tag) = 0;
   virtual Task<Result<wire::HistoryReply>> history(wire::HistoryRequest request) = 0;
+  // Of the line of the newest durable version, with or without their contents.
+  virtual Task<Result<LineSince>> line_since(FileId file, int64_t since_us) = 0;
 
   // ---- Sync durability (ss/links/sync_writes.h)
   // Originated versions of that durability from `from` on, in log order: file, version and parent.

@@ -190,10 +190,11 @@ Task<Result<wire::HistoryReply>> Versions::history(wire::HistoryRequest request)
   const FileId file{request.file_id()};
   const Version before = from_wire(request.before());
   wire::HistoryReply reply;
-  CO_ASSIGN_OR_RETURN(VersionRow found, durable_row(file, before));
+  // The record of `before` may have gone since the last page.
+  CO_ASSIGN_OR_RETURN(VersionRow found, durable_row(file, {}));
   if (!before && found.deleted()) co_return fail(Code::kNotFound, name_of(file) + ": deleted");
   // The head may be a checkpoint of what was found.
-  CO_ASSIGN_OR_RETURN(auto row, before ? core_.index().older(file, found.version) : core_.index().head(file));
+  CO_ASSIGN_OR_RETURN(auto row, before ? core_.index().older(file, before) : core_.index().head(file));
   const auto limit = static_cast<int>(std::clamp<uint32_t>(request.limit(), 1, kHistoryMax));
   for (size_t looked_up = 1; row && reply.entries_size() < limit; ++looked_up) {
     if (looked_up % kLookedUpAtOnce == 0) {
@@ -226,6 +227,30 @@ Task<Result<wire::HistoryReply>> Versions::history(wire::HistoryRequest request)
   }
   reply.set_more(row.has_value());
   co_return reply;
+}
+
+Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us) {
+  LineSince line;
+  Turns turns(env_, kLookedUpAtOnce);
+  CO_ASSIGN_OR_RETURN(std::optional<VersionRow> row, core_.index().head(file));
+  Version next = row ? row->version : Version{};
+  while (row && row->time_us >= since_us) {
+    line.whole = line.whole && row->version == next;
+    next = row->parent;
+    if (turns.is_over()) {
+      auto turn = turns.others();
+      co_await turn;
+    }
+    CO_ASSIGN_OR_RETURN(row, core_.index().older(file, row->version));
+  }
+  const bool follows = (row ? row->version : Version{}) == next;
+  line.whole = line.whole && follows;
+  if (!row) co_return line;
+  line.first = {row->version.epoch, row->version.counter + 1};
+  if (!follows) co_return line;
+  CO_ASSIGN_OR_RETURN(const auto named, core_.index().named(*row));
+  line.first = named ? named->version : row->version;
+  co_return line;
 }
 
 Task<Result<std::vector<TextStep>>> Versions::text_steps(FileId file, Version since) {

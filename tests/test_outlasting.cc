@@ -1,0 +1,142 @@
+// What lasts a while, beside a file that changes so fast that retention takes the versions of its beginning.
+#include <gmock/gmock.h>
+
+#include "common/wire/convert.h"
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+class Outlasting : public OnePair {
+ protected:
+  void SetUp() override { start({}, {"--retain-versions", "3"}); }
+  void append_lines(int count) {
+    for (int n = 0; n < count; ++n) perform("APPEND /f more");
+  }
+  // So that their records go too.
+  void let_grow_old() {
+    world_.run_for(16min);
+    append_lines(1);
+    world_.run_for(11min);
+  }
+  std::string as(const std::string& user, const std::string& line) {
+    CommandRun& run = cluster_.client(user).begin(line);
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 60s)) << line;
+    return run.output();
+  }
+  // Its APPEND has been sent, and with `done` carried out. It sleeps before an answer can come.
+  CommandRun& append_and_sleep(bool done) {
+    perform("ADDACCESS -W /f bob");
+    as("bob", "APPEND /f early");
+    SimNet& net = world_.net();
+    done ? net.partition_one_way("ss1", "bob") : net.partition("ss1", "bob");
+    CommandRun& run = cluster_.client("bob").begin("APPEND /f once");
+    world_.run_for(200ms);
+    world_.pause(cluster_.client("bob").process());
+    net.cut("ss1", "bob");
+    net.heal("ss1", "bob");
+    EXPECT_EQ(read("alice", "/f").contains("once"), done);
+    return run;
+  }
+  void wake(const CommandRun& run) {
+    world_.resume(cluster_.client("bob").process());
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 2min));
+    const Bytes text = read("alice", "/f");
+    EXPECT_NE(text.find("once"), text.npos);
+    EXPECT_EQ(text.find("once"), text.rfind("once"));
+  }
+};
+
+TEST_F(Outlasting, AReaderSeesTheCheckpointsFromTheSharingOnAndNoOlderOne) {
+  ASSERT_TRUE(cluster_.add_users({"bob", "carl"}));
+  put("/f", "secret");
+  perform("CHECKPOINT /f old");
+  perform("ADDACCESS -R /f carl");
+  put("/f", "public");
+  perform("ADDACCESS -R /f bob");
+  append_lines(10);
+  world_.run_for(1min);
+  const auto look = [this] {
+    EXPECT_THAT(as("bob", "VIEWCHECKPOINT /f old"), Not(HasSubstr("secret")));
+    EXPECT_THAT(as("bob", "HISTORY /f"), Not(HasSubstr("[old]")));
+    EXPECT_THAT(as("carl", "VIEWCHECKPOINT /f old"), HasSubstr("secret"));
+  };
+  look();
+  let_grow_old();
+  perform("PROMOTE ss1");  // The other half has not been asked yet.
+  world_.run_for(5s);
+  look();
+}
+
+TEST_F(Outlasting, ARepeatWhoseFirstTimeMayBeForgottenIsNotCarriedOut) {
+  ASSERT_TRUE(cluster_.add_users({"bob"}));
+  put("/f", "first");
+  const CommandRun& run = append_and_sleep(/*done=*/true);
+  append_lines(10);
+  let_grow_old();
+  wake(run);
+  EXPECT_THAT(run.output(), HasSubstr("outcome unknown"));
+}
+
+TEST_F(Outlasting, ALateRepeatIsCarriedOutIfNothingWasForgottenSince) {
+  ASSERT_TRUE(cluster_.add_users({"bob"}));
+  put("/f", "first");
+  append_lines(10);
+  let_grow_old();
+  const CommandRun& run = append_and_sleep(/*done=*/false);
+  let_grow_old();
+  wake(run);
+  EXPECT_EQ(run.status(), 0) << run.output();
+}
+
+TEST_F(Outlasting, AChangeOfNamesIsNotRepeatedAfterAnHour) {
+  put("/f", "first");
+  as("bob", "VIEW");
+  world_.net().partition_one_way("nm", "bob");
+  const CommandRun& run = cluster_.client("bob").begin("DELETE /f");
+  world_.run_for(500ms);
+  world_.pause(cluster_.client("bob").process());
+  world_.net().cut("nm", "bob");
+  world_.net().heal("nm", "bob");
+  ASSERT_EQ(read("alice", "/f"), "NOT_FOUND");
+  world_.run_for(61min);
+  put("/f", "once more");
+  wake(run);
+  EXPECT_THAT(run.output(), HasSubstr("outcome unknown"));
+}
+
+TEST_F(Outlasting, AStreamGoesOnWithItsVersionAtTheOtherHalf) {
+  Bytes text;
+  for (int n = 0; n < 3000; ++n) text += Bytes(500, static_cast<char>('a' + n % 26)) + " ";
+  world_.host("alice").disk.put("/text", text + "last");
+  perform("PUT /text /f");
+  perform("WAIT");
+  const CommandRun& run = cluster_.client("bob").begin("STREAM /f");
+  world_.run_for(2s);
+  append_lines(10);
+  world_.run_for(3min);
+  world_.kill(*world_.find_process("ss1"));
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10min));
+  EXPECT_EQ(run.status(), 0);
+  EXPECT_TRUE(run.output().contains(text + "last"));
+}
+
+TEST_F(Outlasting, AHistoryGoesOnBehindAVersionThatHasGone) {
+  put("/f", "first");
+  perform("CHECKPOINT /f kept");
+  append_lines(3);
+  SimClient& alice = cluster_.client("alice");
+  const auto page = *alice.await(alice.session().history("/f", {}), 1min);
+  ASSERT_TRUE(page);
+  append_lines(10);
+  let_grow_old();
+  const auto next = *alice.await(alice.session().history("/f", from_wire(page->entries(0).version())), 1min);
+  ASSERT_TRUE(next) << next.error().to_string();
+  EXPECT_EQ(next->entries_size(), 1);
+}
+
+}  // namespace
+}  // namespace understudy::sim
