@@ -102,6 +102,10 @@ dd if=/dev/zero of="$cluster/$victim/catalogue.db" bs=512 count=1 conv=notrunc s
 check "$victim starts on a damaged catalogue" understudy up
 check "and has got a whole one" until_true 30 eval 'understudy EVENTS | grep -q "repaired: nm.: the catalogue was damaged"'
 check "all three vote" until_true 30 voting 3
+check "a stop" understudy down
+dd if=/dev/zero of="$cluster/nm1/catalogue.db" bs=512 count=1 conv=notrunc status=none
+check "all start, though the first one's is damaged" understudy up
+check "all three vote" until_true 30 voting 3
 
 # ---- And back to one.
 check "nm1 is to lead" understudy NAMENODES --lead nm1

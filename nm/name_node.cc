@@ -136,9 +136,15 @@ void NameNode::stop() {
   ended_.try_set({});
 }
 
+// Where neither log nor catalogue can tell.
+bool NameNode::was_one_of_several() const { return !options_.alone && KnownLevels::knows_others(env_, options_.folder); }
+
 // The catalogue stands nowhere else: its log was cut when it had all that stood there.
-Error NameNode::with_way_back(Error error) {
-  if (error.code == Code::kCorrupt && error.message.find("--rebuild-from-servers") == std::string::npos) {
+Error NameNode::with_way_back(Error error) const {
+  if (error.code != Code::kCorrupt || error.message.contains("--rebuild-from-servers") || error.message.contains("--join")) return error;
+  if (was_one_of_several()) {
+    error.message += kJoinAnew;
+  } else {
     error.message += "; the catalogue is damaged: put back a copy of the folder, however old, or move "
                      "the folder away, put authority.pem from it into an empty one, and start there with --rebuild-from-servers (docs/operations.md)";
   }
@@ -168,7 +174,10 @@ Task<Status> NameNode::run() {
     drop_log();
     listener_.reset();
     co_await until_folder_rests();
-    CO_RETURN_IF_ERROR(co_await mend());
+    if (const Status mended = co_await mend(); !mended) {
+      if (!address_.empty()) log_error("the name node ends: " + mended.error().to_string());
+      co_return mended;
+    }
     if (stopped_) co_return Status{};
     ended_ = Promise<Status>(env_.executor);
     if (!address_.empty()) options_.listen = address_;
@@ -369,6 +378,7 @@ RaftNodeOptions NameNode::log_options() const {
   raft.id = me_.id;
   raft.address = std::to_string(me_.number);
   raft.joins = me_.id != MemberIdentity().id;  // The first of a cluster is the one that founds it.
+  raft.had_others = was_one_of_several();
   raft.segment_size = options_.log_segment_size;
   // The log is trimmed by segments, and has to go round within the reserve.
   if (const uint64_t reserve = reserve_.wanted_bytes())
@@ -413,6 +423,8 @@ Task<Status> NameNode::open_log() {
   hooks.fetch = [this](raft::MemberId from) { roles_.spawn(fetch_all(from)); };
   hooks.span_at = [this](uint64_t index) { return catalogue_->start_span(index); };
   auto node = co_await RaftNode::start(env_, std::move(raft), std::move(hooks));
+  if (!node && node.error().code == Code::kCorrupt && catalogue_->applied_index() == 0 && was_one_of_several())
+    damage_ = Error{Code::kCorrupt, options_.folder + "/" + kCatalogueFile + ": is empty"};
   if (!node && node.error().code == Code::kConflict && catalogue_->has_servers()) {
     // Copied at different times, while it ran, or a part of the log is lost: the catalogue alone is an older copy.
     log_warning(node.error().message + "; the storage servers know what is missing");

@@ -245,7 +245,8 @@ class NameNode : public Proposer {
   Task<void> answer_the_last();
   Task<void> watch_hint_store(bool sync);
   Task<void> watch_files();
-  static Error with_way_back(Error error);
+  bool was_one_of_several() const;
+  Error with_way_back(Error error) const;
   void fatal(Error error);
   void catalogue_failed(Error error);
   void drop_connections();

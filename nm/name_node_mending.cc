@@ -35,6 +35,7 @@ bool NameNode::mended_lately() const { return mended_at_ && env_.clock.now() < *
 
 Task<void> NameNode::fetch_spare_for_damage() {
   LogOnce fetching("the damaged catalogue stays");
+  bool told_of_room = false;
   for (Duration again = kMendAgainMin;;) {
     while (catalogue_scrub_->damage().empty()) {
       auto changed = catalogue_scrub_->changed().wait();
@@ -45,10 +46,15 @@ Task<void> NameNode::fetch_spare_for_damage() {
     again = std::min(again * 2, kMendAgainMax);
     auto givers = others_in(raft_->raft().membership(), me_.id);
     std::erase_if(givers, [this](const NameNodeMember& member) { return raft_->has_forked(member.id); });
+    if (auto leader = std::ranges::find(givers, raft_->raft().leader(), &NameNodeMember::id);
+        leader != givers.end())
+      std::iter_swap(givers.begin(), leader);
     // The log has to reach back to the copy.
     const auto hold = co_await raft_->hold_snapshots();
     auto spare = co_await mending_.fetch(members_.get(), std::move(givers), me_.id, raft_->snapshot_index());
     fetching.heard(spare ? Status() : std::unexpected(spare.error()));
+    if (!spare && spare.error().code == Code::kNoSpace && !std::exchange(told_of_room, true))
+      found_on_disk(false, "the damaged catalogue stays: " + spare.error().message);
     if (!spare) continue;
     co_await let_another_lead();
     damage_ = Error{Code::kCorrupt, catalogue_scrub_->damage()};
@@ -88,8 +94,12 @@ Task<Status> NameNode::mend() {
   const bool served = spare_.has_value();
   const auto log = co_await RaftNode::look(env_, log_options());
   if (stopped_) co_return Status{};
-  if (!log || log->membership().size() < 2)
-    co_return served ? Status() : std::unexpected(with_way_back(damage));
+  if (!log || log->membership().size() < 2) {
+    if (served) co_return Status{};
+    const bool log_too = !log && log.error().code == Code::kCorrupt;
+    co_return std::unexpected(
+        with_way_back({damage.code, damage.message + (log_too ? "; " + log.error().message : "")}));
+  }
   auto give_up = [&](const std::string& why) {
     return fail(Code::kCorrupt, damage.message + "; " + why +
                                     "; see \"The name node's disk is damaged\" in docs/operations.md");

@@ -177,6 +177,28 @@ TEST(Mending, ThoseThatGetNoneGoOnServing) {
   EXPECT_THAT(group.perform("VIEWFOLDER /"), HasSubstr("late"));
 }
 
+TEST(Mending, AGiverThatHangsIsPassedOver) {
+  Group group;
+  group.stop("nm3");
+  group.damage_page("nm3", 1);
+  group.start("nm3");
+  group.world.run_for(200ms);  // It has met the others, and not asked yet.
+  group.world.pause(*group.world.find_process("nm"));
+  ASSERT_TRUE(group.world.run_until([&] { return group.events().contains("repaired: nm3"); }, 30s));
+}
+
+TEST(Mending, AnEmptyFileAndAHeaderOfZerosAreDamage) {
+  Group group({"--snapshot-entries", "10"});
+  group.stop("nm2");
+  group.disk("nm2").put(kDatabase, "");
+  group.start("nm2");
+  group.restart("nm3");
+  ASSERT_TRUE(group.disk("nm3").write(*group.disk("nm3").find(kDatabase), 0, Bytes(512, '\0')));
+  group.world.run_for(15s);
+  EXPECT_THAT(group.events(), HasSubstr("repaired: nm2: the catalogue was damaged"));
+  EXPECT_THAT(group.events(), HasSubstr("repaired: nm3: the catalogue was damaged"));
+}
+
 TEST(Mending, AFollowerMakesItsLogWhole) {
   Group group;
   const auto first_segment = [&] {
@@ -193,11 +215,11 @@ TEST(Mending, AFollowerMakesItsLogWhole) {
 
 TEST(Mending, OneWhoseStartFindsItsLogDamagedIsToldToJoinAnew) {
   Group group;
-  group.stop("nm2");
-  ASSERT_TRUE(group.disk("nm2").flip_bit("/data/raft/term", 10));
-  group.start("nm2");
+  group.stop("nm");
+  ASSERT_TRUE(group.disk("nm").flip_bit("/data/raft/term", 10));
+  group.start("nm");
   group.world.run_for(3s);
-  const auto ended = group.cluster.result("nm2");
+  const auto ended = group.cluster.result("nm");
   ASSERT_TRUE(ended && !*ended);
   EXPECT_THAT(ended->error().message, HasSubstr("--join"));
   EXPECT_THAT(ended->error().message, Not(HasSubstr("--rebuild-from-servers")));

@@ -478,7 +478,14 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     };
     // Clients, and storage servers that still run, know it by its old address. One that is ending may still hold it.
     if (known && fs::exists(name_node)) RETURN_IF_ERROR(wait_for_folder(name_node));
-    auto address = start_at(known && (some_run || can_listen_on(known->front())) ? known->front() : "127.0.0.1:0");
+    const Address at = known && (some_run || can_listen_on(known->front())) ? known->front() : "127.0.0.1:0";
+    auto address = start_at(at);
+    // It gets a whole catalogue from the others.
+    if (!address && address.error().message.contains("CORRUPT") && others.empty() && !alone && known) {
+      cluster.name_nodes = {known->front()};
+      RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, *known, Further::kMembers, &cluster));
+      if (!cluster.started.empty()) address = start_at(at);
+    }
     if (!address && known && some_run && !wanted.contains("--listen") && !can_listen_on(known->front())) {
       address.error().message += "; free that address, or let all begin at a new one: understudy down, then up";
     }

@@ -37,7 +37,9 @@ Task<Result<std::string>> PageVerifier::verify(uint64_t bytes_per_second) {
   auto first = file->read(0, 4096);
   auto header = co_await first;
   if (!header) co_return unread(header.error());
-  const uint32_t page_size = checked_page_size(*header);
+  // A header that says otherwise later is damaged itself.
+  if (page_size_ == 0) page_size_ = checked_page_size(*header);
+  const uint32_t page_size = page_size_;
   if (page_size == 0) co_return std::string();
   std::string problems;
   int looks = 0;

@@ -25,6 +25,7 @@ class PageVerifier {
   Env& env_;
   std::string path_;
   std::shared_ptr<File> file_;
+  uint32_t page_size_ = 0;
 };
 
 }  // namespace understudy

@@ -21,6 +21,11 @@ Task<void> KnownLevels::open() {
   for (uint32_t level = 0; lines >> member >> level;) levels_.emplace(member, level);
 }
 
+bool KnownLevels::knows_others(Env& env, const std::string& folder) {
+  const auto file = env.disk.info(folder + "/" + kLevelsFile);
+  return file && file->size_bytes > 0;
+}
+
 bool KnownLevels::knows(raft::MemberId member, uint32_t level) const {
   const auto known = levels_.find(member);
   return known != levels_.end() && known->second >= level;

@@ -22,6 +22,8 @@ class KnownLevels {
 
   Task<void> open();
   void heard(raft::MemberId member, uint32_t level) { levels_[member] = level; }
+  // Without reading it.
+  static bool knows_others(Env& env, const std::string& folder);
   bool knows(raft::MemberId member, uint32_t level) const;
   // Writes the file anew if it says something else of these.
   Task<Status> keep(raft::Membership members);

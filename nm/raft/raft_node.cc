@@ -14,8 +14,6 @@ namespace {
 
 constexpr size_t kCommandSizeMax = 16 << 20;
 constexpr uint64_t kWaitingBytesMax = 32 << 20;
-constexpr char kJoinAnew[] =
-    "; move this folder away, and let the name node join the others anew with --join";
 constexpr auto kSpaceCheckedEvery = std::chrono::milliseconds(100);
 
 std::unexpected<Error> disk_is_full() {
@@ -79,8 +77,7 @@ Task<Status> RaftNode::open() {
   RaftDisk::Found found;
   auto disk = co_await RaftDisk::open(env_, std::move(options), &found);
   const bool had_others = found.membership().size() > 1;
-  if (!disk && disk.error().code == Code::kCorrupt &&
-      (had_others || (options_.joins && found.membership().empty())))
+  if (!disk && disk.error().code == Code::kCorrupt && (had_others || options_.had_others))
     co_return fail(Code::kCorrupt, disk.error().message + kJoinAnew);
   if (!disk && disk.error().code == Code::kCorrupt) {
     co_return fail(Code::kCorrupt,

@@ -151,7 +151,7 @@ Task<Result<Reply>> MemberCopies::piece(raft::MemberId reader, wire::FetchCatalo
 }
 
 Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft::MemberId from,
-                                             std::string path) {
+                                             std::string path, uint64_t leaves_free_bytes) {
   remove_database(env, path);
   CO_ASSIGN_OR_RETURN(auto file, env.disk.open(path, OpenMode::kCreate));
   wire::FetchCatalogueRequest request;
@@ -160,6 +160,11 @@ Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft:
     CO_ASSIGN_OR_RETURN(
         Reply piece, co_await links->ask(from, wire::FETCH_CATALOGUE, request.SerializeAsString(), timeout));
     CO_ASSIGN_OR_RETURN(auto reply, parse_message<wire::FetchCatalogueReply>(piece.message));
+    if (request.copy() == 0 && leaves_free_bytes > 0) {
+      const auto space = env.disk.space(folder_of(path));
+      if (space && space->free_bytes < reply.size() + leaves_free_bytes)
+        co_return fail(Code::kNoSpace, kNoRoomForCopy);
+    }
     if (!piece.body.empty()) {
       std::vector<Bytes> pieces;
       const uint64_t size = piece.body.size();

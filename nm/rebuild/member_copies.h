@@ -53,9 +53,12 @@ class MemberCopies {
   std::set<uint64_t> making_;
 };
 
-// On the side that lacks it: into `path`, durably.
+inline constexpr char kNoRoomForCopy[] = "its disk has no room for a second catalogue";
+
+// On the side that lacks it: into `path`, durably. With `leaves_free_bytes` it does not begin what would
+// leave less.
 Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft::MemberId from,
-                                             std::string path);
+                                             std::string path, uint64_t leaves_free_bytes = 0);
 // With the catalogue of that folder closed.
 Status put_catalogue_in_place(Env& env, const std::string& folder, const std::string& whole);
 // With its journals.

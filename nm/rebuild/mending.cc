@@ -1,19 +1,48 @@
 #include "nm/rebuild/mending.h"
 
 #include "nm/catalogue/catalogue.h"
+#include "nm/raft/member_links.h"
 #include "nm/rebuild/member_copies.h"
 
 namespace understudy {
+namespace {
+
+constexpr uint64_t kLeavesFreeBytes = 1 << 20;
+constexpr Duration kGiverSilence = std::chrono::seconds(5);
+
+using Copy = Result<raft::Snapshot>;
+
+Task<void> tell_copy(Task<Copy> fetching, Promise<Copy> done) { done.try_set(co_await fetching); }
+
+// A copy may take minutes to make, so one that hangs would be waited for as long.
+Task<void> tell_silence(Env& env, MemberLinks* links_outliving, raft::MemberId giver, Promise<Copy> done) {
+  while (true) {
+    co_await sleep_for(env, kGiverSilence / 5);
+    const auto reply = co_await links_outliving->ask(giver, wire::CONTACTS, {}, kGiverSilence);
+    if (!reply && reply.error().code == Code::kUnavailable) break;
+  }
+  done.try_set(fail(Code::kUnavailable, "it does not answer"));
+}
+
+}  // namespace
 
 Task<Result<Mending::Spare>> Mending::fetch(MemberLinks* links_outliving, std::vector<NameNodeMember> givers,
                                             raft::MemberId self, uint64_t index_min) {
   std::string refusals;
   for (const NameNodeMember& giver : givers) {
-    auto fetching = fetch_catalogue(env_, links_outliving, giver.id, spare_path());
-    auto fetched = co_await fetching;
+    Promise<Copy> done(env_.executor);
+    TaskGroup either(env_.executor);
+    either.spawn(
+        tell_copy(fetch_catalogue(env_, links_outliving, giver.id, spare_path(), kLeavesFreeBytes), done));
+    // The last one is waited for: on a slow line its answers stand behind the copy.
+    if (&giver != &givers.back()) either.spawn(tell_silence(env_, links_outliving, giver.id, done));
+    auto fetched = co_await done.future();
+    either.cancel();
     const Status usable = fetched ? check(*fetched, self, index_min) : std::unexpected(fetched.error());
     if (usable) co_return Spare{*std::move(fetched), giver.name()};
     remove_database(env_, spare_path());
+    if (usable.error().code == Code::kNoSpace && usable.error().message == kNoRoomForCopy)
+      co_return std::unexpected(usable.error());
     refusals += (refusals.empty() ? "" : "; ") + giver.name() + ": " + usable.error().message;
   }
   co_return fail(Code::kUnavailable, "no other name node gives a whole catalogue (" + refusals + ")");
