@@ -244,7 +244,7 @@ Task<Status> run_stream(Shell* shell, Command command) {
       want.file = answer.file;
       last = answer.bytes.empty() || want.offset >= answer.size_bytes;
       answer.bytes.clear();
-      if (!begun && !last) keeping.spawn(shell->session.keep_pinned(path, want));
+      if (!begun && !last) keeping.spawn(shell->session.keep_pinned(path, want, answer.server));
       if (!begun) begun = std::move(answer);
       continue;
     }

@@ -9,6 +9,7 @@
 #include "client/session/awake.h"
 #include "client/session/links.h"
 #include "client/session/locations.h"
+#include "client/session/patience.h"
 #include "client/session/request_numbers.h"
 #include "client/session/session_options.h"
 #include "common/wire/understudy.pb.h"
@@ -27,7 +28,7 @@ class ActingPrimary {
     // Begun before, together with others (put_files.h):
     uint64_t made = 0;     // the file whose name was made for it,
     uint64_t sent_to = 0;  // and the one that may have the change by now,
-    Instant sent_at{};     // since then.
+    Moment sent_at{};      // since then.
   };
   struct Answer {
     Reply reply;

@@ -137,8 +137,8 @@ Task<Status> fetch_rest(Env* env, ChunkHasher* hasher, Window* window, std::vect
 }  // namespace
 
 // A server keeps a version for two minutes after each piece; the sink may take longer than that.
-Task<void> Session::keep_pinned(std::string path, ReadWant want) {
-  for (Duration pause = std::chrono::seconds(1);; pause = kSignOfLifeEvery) {
+Task<void> Session::keep_pinned(std::string path, ReadWant want, std::string asked) {
+  for (Duration pause = std::chrono::milliseconds(200);; pause = kSignOfLifeEvery, asked.clear()) {
     co_await sleep_for(env_, pause);
     const auto location = co_await locations_.follow(&path, number(want.file), wire::RIGHT_READ);
     if (!location) continue;
@@ -149,7 +149,7 @@ Task<void> Session::keep_pinned(std::string path, ReadWant want) {
     request.set_length(1);
     for (const bool acts : {true, false}) {
       const wire::Endpoint half = acts ? location->primary() : location->other();
-      if (half.address().empty()) continue;
+      if (half.address().empty() || half.server() == asked) continue;
       request.set_epoch(acts ? location->epoch() : 0);
       auto asking = links_.call(half, wire::READ, request.SerializeAsString(), {}, kSignOfLifeEvery / 2);
       (void)co_await asking;
@@ -177,7 +177,8 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     if (options.size) options.size(to - from);
     uint64_t got = range_size(*start);
     TaskGroup keeping(env_.executor);
-    if (got < to - from) keeping.spawn(keep_pinned(path, {from + got, 1, start->version, start->file}));
+    if (got < to - from)
+      keeping.spawn(keep_pinned(path, {from + got, 1, start->version, start->file}, start->server));
     Status status;
     if (got > 0) {
       auto writing = write_range(&*start, sink);

@@ -26,7 +26,7 @@ Task<bool> Patience::again(std::string reason) {
   if (awake_->now() + pause > until_) co_return false;
   auto slept = sleep_for(awake_->env(), pause);
   co_await slept;
-  if (!sent_) attempt_at_ = awake_->env().clock.now();
+  if (!sent_) attempt_at_ = Moment::now(awake_->env());
   co_return true;
 }
 

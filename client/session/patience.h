@@ -37,6 +37,15 @@ class Backoff {
   Duration next_ = std::chrono::milliseconds(5);
 };
 
+// For ages in which sleep counts. A virtual machine that was saved learns of it only by its wall clock.
+struct Moment {
+  Instant at{};
+  WallTime wall{};
+
+  static Moment now(Env& env) { return {env.clock.now(), env.clock.wall()}; }
+  Duration ago(Env& env) const { return std::max<Duration>(env.clock.now() - at, env.clock.wall() - wall); }
+};
+
 // Goes on until it is answered, or for `timeout` without progress. Time that the process slept does not
 // count.
 class Patience {
@@ -48,13 +57,13 @@ class Patience {
         timeout_(timeout),
         what_(std::move(what)),
         change_(change),
-        attempt_at_(awake->env().clock.now()),
+        attempt_at_(Moment::now(awake->env())),
         begun_(awake->now()),
         until_(awake->now() + timeout) {}
 
   void progressed() {
     until_ = awake_->now() + timeout_;
-    if (!sent_) attempt_at_ = awake_->env().clock.now();
+    if (!sent_) attempt_at_ = Moment::now(awake_->env());
   }
   // An attempt stood so long behind others on a busy line, which is progress too. Moments would only add up,
   // and so would a line that is full of refusals.
@@ -63,13 +72,13 @@ class Patience {
   }
   // The outcome of an attempt is not known: whoever answers later may not know of it either.
   void was_sent() { sent_ = true; }
-  void was_sent_at(Instant time) {
+  void was_sent_at(Moment time) {
     sent_ = true;
     attempt_at_ = time;
   }
   bool sent() const { return sent_; }
   // Servers do not know a request for ever. 0: nothing was sent.
-  Duration sent_ago() const { return sent_ ? awake_->env().clock.now() - attempt_at_ : Duration{}; }
+  Duration sent_ago() const { return sent_ ? attempt_at_.ago(awake_->env()) : Duration{}; }
   // False once it is time to give up; waits a little before the next attempt.
   Task<bool> again(std::string reason);
   // What the name node's refusal means for all that was tried before.
@@ -90,7 +99,7 @@ class Patience {
   bool sent_ = false;
   bool told_ = false;  // What it waits for.
   int queued_ = 0;
-  Instant attempt_at_;  // Of the first one that was sent, else of this one; sleep counts.
+  Moment attempt_at_;  // Of the first one that was sent, else of this one.
   Instant begun_;
   Instant until_;
   std::string reason_;

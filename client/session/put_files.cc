@@ -92,7 +92,7 @@ Task<void> PutFiles::put_at(wire::Location place, std::vector<size_t> files) {
     *one->mutable_put() = files_[i].request;
     one->set_size(static_cast<uint32_t>(files_[i].content.size()));
     body += files_[i].content;
-    files_[i].sent_at = env_.clock.now();
+    files_[i].sent_at = Moment::now(env_);
   }
   const File& first = files_[files[0]];
   place.set_file_id(first.request.file_id());

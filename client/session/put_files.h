@@ -10,6 +10,7 @@
 #include "client/session/account.h"
 #include "client/session/acting_primary.h"
 #include "client/session/locations.h"
+#include "client/session/patience.h"
 #include "client/session/request_numbers.h"
 #include "common/wire/understudy.pb.h"
 
@@ -31,7 +32,7 @@ class PutFiles {
     // As in ActingPrimary::Call.
     uint64_t made = 0;
     uint64_t sent_to = 0;
-    Instant sent_at{};
+    Moment sent_at{};
   };
 
   // All outlive it. known: whether the servers know these calls, as far as this session has seen.

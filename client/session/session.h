@@ -190,7 +190,8 @@ class Session {
   Task<Result<wire::VersionReply>> upload(std::string path, Source* source, UploadOptions options);
   Task<Result<ReadAnswer>> download(std::string path, DownloadOptions options, Sink* sink);
   // Until it is cancelled, retention leaves that version of that file on both halves: either may have to go on with it.
-  Task<void> keep_pinned(std::string path, ReadWant want);
+  // `asked`: the one that has just answered.
+  Task<void> keep_pinned(std::string path, ReadWant want, std::string asked);
   // After all uploads were cancelled: the names that they made go again, unless they have a content by now.
   Task<void> remove_unwritten_names() { return primary_.remove_unwritten(); }
 
