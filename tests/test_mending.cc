@@ -199,6 +199,18 @@ TEST(Mending, AnEmptyFileAndAHeaderOfZerosAreDamage) {
   EXPECT_THAT(group.events(), HasSubstr("repaired: nm3: the catalogue was damaged"));
 }
 
+TEST(Mending, ACatalogueThatHasFailedLetsNoHintGo) {
+  Group group;
+  group.stop("nm2");
+  group.damage_page("nm2", group.root_of("nm2", "hints_by_place"));
+  SimProcess& process = group.world.start(group.world.host("nm2"), "looking");
+  bool failed = false;
+  auto catalogue = Catalogue::open(process.env(), kDatabase, [&](const Error&) { failed = true; });
+  ASSERT_TRUE(catalogue);
+  EXPECT_EQ((*catalogue)->first_hint_lsn(/*sync=*/true, 1), Lsn{0});
+  EXPECT_TRUE(failed);
+}
+
 TEST(Mending, AFollowerMakesItsLogWhole) {
   Group group;
   const auto first_segment = [&] {
