@@ -96,8 +96,8 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
       answered += !may_pass(code);
       // Older than what this session saw already: what is newer comes back, or is on the other half.
       bool too_old = code == Code::kConflict && !question.of_version;
-      bool decides = outcome.result || (halves[i].epoch != 0 && !may_pass(outcome.result.error().code) &&
-                                        !elsewhere && !too_old);
+      bool decides = outcome.result || (only_backup && code == Code::kDenied) ||
+                     (halves[i].epoch != 0 && !may_pass(code) && !elsewhere && !too_old);
       *behind = *behind || (too_old && halves[i].epoch != 0);
       if (decides) {
         *server = halves[i].at.server();

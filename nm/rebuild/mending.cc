@@ -51,7 +51,7 @@ Task<Result<Mending::Spare>> Mending::fetch(MemberLinks* links_outliving, std::v
 Status Mending::check(const raft::Snapshot& spare, raft::MemberId self, uint64_t index_min) {
   if (spare.index < index_min) return fail(Code::kUnavailable, "it is behind this one");
   if (raft::find(spare.membership, self) == nullptr)
-    return fail(Code::kConflict, "this one is none of its name nodes");
+    return fail(Code::kConflict, "it says that this one was taken out");
   // A newer program's has a format that is not known here.
   RETURN_IF_ERROR(Catalogue::open(env_, spare_path(), nullptr));
   return {};

@@ -278,6 +278,7 @@ Task<Result<Version>> Rescue::bring_version(std::string source, Node node, Versi
   *brought->mutable_undo_target() = record.undo_target();
   brought->set_tag(record.tag());
   brought->set_edit_record(record.edit_record());
+  brought->set_time_us(record.time_us());
   CO_ASSIGN_OR_RETURN(auto done, co_await this->put(std::move(source), std::move(put), std::move(record)));
   co_return from_wire(done.version());
 }

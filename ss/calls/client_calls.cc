@@ -337,6 +337,7 @@ Result<Task<Result<VersionInfo>>> ClientCalls::put_content(wire::PutRequest& req
   change.exclusive = request.exclusive();
   change.expected = from_wire(request.expected());
   change.more_follow = asker.name_node && request.more_follow();
+  if (asker.name_node) change.made_us = request.brought().time_us();
   // What comes back from the half that alone had it stays what it was.
   if (auto kind = request.brought().kind();
       asker.name_node && (kind == wire::CHANGE_UNDO || kind == wire::CHANGE_REVERT || kind == wire::CHANGE_APPEND ||
@@ -531,8 +532,8 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   }
   if (auto newest = state_->store->info(file, {}); asked && asker.past_from_us != 0 && !(newest && newest->version == asked)) {
     if (request.has_in_folder()) co_return fail(Code::kUnavailable, "of the file's past its own capability tells");
-    CO_ASSIGN_OR_RETURN(const Version first, co_await state_->past.first_seen(file, asker.past_from_us));
-    if (asked < first) co_return fail(Code::kDenied, asker.user + " may read the file as it was since it was shared, and no older version");
+    CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
+    if (!seen.has(asked)) co_return fail(Code::kDenied, asker.user + " may read the file as it was since it was shared, and no older version");
   }
   auto readable = state_->sync_writes->readable(file);
   if (asked ? readable && asked > *readable : state_->sync_writes->in_doubt(file)) {
@@ -629,9 +630,9 @@ Task<Result<Reply>> ClientCalls::stat(wire::StatRequest request, Asker asker) {
   if (request.has_in_folder() && asker.past_from_us != 0 && !checkpoints.empty()) {
     co_return fail(Code::kUnavailable, "of the file's past its own capability tells");
   }
-  CO_ASSIGN_OR_RETURN(const Version first, co_await state_->past.first_seen(file, asker.past_from_us));
+  CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
   for (auto& checkpoint : checkpoints) {
-    if (from_wire(checkpoint.version()) >= first) *reply.add_checkpoints() = std::move(checkpoint);
+    if (seen.has(from_wire(checkpoint.version()))) *reply.add_checkpoints() = std::move(checkpoint);
   }
   for (Version divergent : state_->store->divergent(file)) *reply.add_divergent() = to_wire(divergent);
   CO_ASSIGN_OR_RETURN(bool still, state_->fence.check_read(epoch, state_->env.clock.now()));

@@ -68,9 +68,9 @@ Task<Result<Reply>> ClientCalls::list_checkpoints(wire::ListCheckpointsRequest r
   CO_RETURN_IF_ERROR(state_->store->info(file, {}));
   CO_ASSIGN_OR_RETURN(auto checkpoints, co_await state_->store->checkpoints(file, request.tag()));
   wire::ListCheckpointsReply reply;
-  CO_ASSIGN_OR_RETURN(const Version first, co_await state_->past.first_seen(file, asker.past_from_us));
+  CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
   for (auto& checkpoint : checkpoints) {
-    if (from_wire(checkpoint.version()) >= first) *reply.add_checkpoints() = std::move(checkpoint);
+    if (seen.has(from_wire(checkpoint.version()))) *reply.add_checkpoints() = std::move(checkpoint);
   }
   CO_ASSIGN_OR_RETURN(bool linearizable, state_->fence.check_read(epoch, state_->env.clock.now()));
   reply.set_linearizable(linearizable);
@@ -83,8 +83,8 @@ Task<Result<Reply>> ClientCalls::history(wire::HistoryRequest request, Asker ask
   CO_RETURN_IF_ERROR(co_await state_->sync_writes->settled(FileId{request.file_id()}));
   const FileId file{request.file_id()};
   CO_ASSIGN_OR_RETURN(auto reply, co_await state_->store->history(std::move(request)));
-  CO_ASSIGN_OR_RETURN(const Version first, co_await state_->past.first_seen(file, asker.past_from_us));
-  while (!reply.entries().empty() && from_wire(reply.entries(reply.entries_size() - 1).version()) < first) {
+  CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
+  while (!reply.entries().empty() && !seen.in_line(from_wire(reply.entries().rbegin()->version()))) {
     reply.mutable_entries()->RemoveLast();
     reply.set_more(false);
   }

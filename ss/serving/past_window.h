@@ -13,17 +13,39 @@ class PastWindow {
  public:
   explicit PastWindow(FileStore* store) : store_(store) {}
 
-  // The version that was the newest then; none: there was none. Older ones are not seen. Time 0: all are.
-  Task<Result<Version>> first_seen(FileId file, int64_t since_us) {
-    if (since_us == 0) co_return Version{};
+  class Seen {
+   public:
+    Seen(FileStore* store, FileId file, int64_t since_us, Version first)
+        : store_(store), file_(file), since_us_(since_us), first_(first) {}
+    // Of the line of the newest version.
+    bool in_line(Version version) const { return version >= first_; }
+    // Also of those that were set aside, whose numbers say nothing of their time.
+    bool has(Version version) const {
+      if (since_us_ == 0 || version == first_) return true;
+      if (version < first_) return false;
+      const auto info = store_->info(file_, version);
+      return !info || info->time_us >= since_us_;
+    }
+
+   private:
+    FileStore* store_;
+    FileId file_;
+    int64_t since_us_;
+    Version first_;
+  };
+
+  // The version that was the newest then, and later ones. Time 0: all.
+  Task<Result<Seen>> since(FileId file, int64_t since_us) {
+    if (since_us == 0) co_return Seen(store_, file, 0, {});
     const std::pair key(file, since_us);
-    if (auto known = known_.find(key); known != known_.end()) co_return known->second;
+    if (auto known = known_.find(key); known != known_.end())
+      co_return Seen(store_, file, since_us, known->second);
     CO_RETURN_IF_ERROR(store_->info(file, {}));
     CO_ASSIGN_OR_RETURN(const LineSince line, co_await store_->line_since(file, since_us));
-    const Version first = line.first;
     if (known_.size() >= kKnownMax) known_.clear();
-    known_[key] = first;  // What comes from now on is newer.
-    co_return first;
+    // Until it has a newer one, a half may be behind.
+    if (line.any) known_[key] = line.first;
+    co_return Seen(store_, file, since_us, line.first);
   }
 
  private:

@@ -67,6 +67,7 @@ Result<StoredVersionRef> Changes::append_change(const Change& change, const Head
   record.set_kind(head.version || change.kind == wire::CHANGE_DELETE ? change.kind : wire::CHANGE_CREATE);
   record.set_user(change.user);
   record.set_time_us(purges(change) ? kPurgedUs : core_.wall_us());
+  if (change.made_us > 0) record.set_time_us(std::min(change.made_us, record.time_us()));
   Attributes attributes = change.attributes;
   if (!attributes.mode) attributes.mode = head.version ? head.mode : attributes_of(change.name).mode;
   if (!attributes.modified) attributes.modified = FileTime{record.time_us()};

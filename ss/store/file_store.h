@@ -52,6 +52,7 @@ struct Change {
   bool sync = false;       // Its writer is promised two machines.
   uint64_t sent_ms_ago = 0;  // Of a repeat: when it was first sent.
   bool more_follow = false;  // Of what comes back from the other half, a newer one is yet to follow.
+  int64_t made_us = 0;       // Of what comes back: when it was made there.
 };
 
 // A file's versions from some time on.
@@ -59,6 +60,7 @@ struct LineSince {
   // The one that was the newest then; none: there was none. Where its record has gone, or may have: a number
   // behind all that are known to be older.
   Version first;
+  bool any = false;   // One was made since.
   bool whole = true;  // Each one that was made since has its record here.
 };
 

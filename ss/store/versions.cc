@@ -236,6 +236,7 @@ Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us) {
   Version next = row ? row->version : Version{};
   while (row && row->time_us >= since_us) {
     line.whole = line.whole && row->version == next;
+    line.any = true;
     next = row->parent;
     if (turns.is_over()) {
       auto turn = turns.others();
