@@ -27,6 +27,19 @@ class Outlasting : public OnePair {
     EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 60s)) << line;
     return run.output();
   }
+  void sleep_cut_off_from(const std::string& server) {
+    world_.pause(cluster_.client("bob").process());
+    world_.net().cut(server, "bob");
+    world_.net().heal(server, "bob");
+  }
+  CommandRun& delete_and_sleep() {
+    world_.net().partition_one_way("nm", "bob");
+    CommandRun& run = cluster_.client("bob").begin("DELETE /f");
+    world_.run_for(500ms);
+    sleep_cut_off_from("nm");
+    EXPECT_EQ(read("alice", "/f"), "NOT_FOUND");
+    return run;
+  }
   // Its APPEND has been sent, and with `done` carried out. It sleeps before an answer can come.
   CommandRun& append_and_sleep(bool done) {
     perform("ADDACCESS -W /f bob");
@@ -35,9 +48,7 @@ class Outlasting : public OnePair {
     done ? net.partition_one_way("ss1", "bob") : net.partition("ss1", "bob");
     CommandRun& run = cluster_.client("bob").begin("APPEND /f once");
     world_.run_for(200ms);
-    world_.pause(cluster_.client("bob").process());
-    net.cut("ss1", "bob");
-    net.heal("ss1", "bob");
+    sleep_cut_off_from("ss1");
     EXPECT_EQ(read("alice", "/f").contains("once"), done);
     return run;
   }
@@ -81,6 +92,45 @@ TEST_F(Outlasting, ARepeatWhoseFirstTimeMayBeForgottenIsNotCarriedOut) {
   EXPECT_THAT(run.output(), HasSubstr("outcome unknown"));
 }
 
+TEST_F(Outlasting, NorAtADiskThatWasFilledSince) {
+  ASSERT_TRUE(cluster_.add_users({"bob"}));
+  put("/f", "first");
+  const CommandRun& run = append_and_sleep(/*done=*/true);
+  append_lines(10);
+  let_grow_old();
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.host("ss1_backup").disk.replace();
+  world_.run_for(10s);
+  perform("REPLACE ss1_backup");
+  cluster_.start("ss1_backup");
+  world_.run_for(30s);
+  perform("PROMOTE ss1");
+  wake(run);
+  EXPECT_THAT(run.output(), HasSubstr("outcome unknown"));
+}
+
+TEST_F(Outlasting, AChangeIsNotCalledRefusedForASessionThatHasEndedSince) {
+  put("/f", "first");
+  as("bob", "VIEW");
+  const CommandRun& run = delete_and_sleep();
+  perform("DELUSER bob --give-to alice");
+  put("/f", "once more");
+  wake(run);
+  EXPECT_THAT(run.output(), HasSubstr("outcome unknown"));
+}
+
+TEST_F(Outlasting, ANameThatHasGoneDuringASleepIsMadeAgain) {
+  as("bob", "VIEW");
+  world_.host("bob").disk.put("/text", "once");
+  world_.net().partition_one_way("nm", "bob");
+  const CommandRun& run = cluster_.client("bob").begin("PUT /text /f");
+  world_.run_for(500ms);
+  sleep_cut_off_from("nm");
+  world_.run_for(59min);
+  wake(run);
+  EXPECT_EQ(run.status(), 0) << run.output();
+}
+
 TEST_F(Outlasting, ALateRepeatIsCarriedOutIfNothingWasForgottenSince) {
   ASSERT_TRUE(cluster_.add_users({"bob"}));
   put("/f", "first");
@@ -95,13 +145,7 @@ TEST_F(Outlasting, ALateRepeatIsCarriedOutIfNothingWasForgottenSince) {
 TEST_F(Outlasting, AChangeOfNamesIsNotRepeatedAfterAnHour) {
   put("/f", "first");
   as("bob", "VIEW");
-  world_.net().partition_one_way("nm", "bob");
-  const CommandRun& run = cluster_.client("bob").begin("DELETE /f");
-  world_.run_for(500ms);
-  world_.pause(cluster_.client("bob").process());
-  world_.net().cut("nm", "bob");
-  world_.net().heal("nm", "bob");
-  ASSERT_EQ(read("alice", "/f"), "NOT_FOUND");
+  const CommandRun& run = delete_and_sleep();
   world_.run_for(61min);
   put("/f", "once more");
   wake(run);

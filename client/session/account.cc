@@ -150,15 +150,21 @@ Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience
   co_await renewing;
   if (options_->token.empty() && !options_->password.empty()) CO_RETURN_IF_ERROR(co_await replace_token({}));
   Bytes token = options_->token;
-  auto asking = name_nodes_->ask(type, request, patience);
+  Patience waiting = name_nodes_->patience_for(type);
+  auto asking = name_nodes_->ask(type, request, patience, &waiting);
   auto answer = co_await asking;
   // A short command hears only now how old its token is.
   if (answer) co_await renew_in_time();
-  bool refused = !answer && answer.error().code == Code::kUnauthenticated;
-  if (!refused || options_->password.empty()) co_return answer;
-  CO_RETURN_IF_ERROR(co_await replace_token(std::move(token)));
-  auto again = name_nodes_->ask(type, std::move(request), patience);
-  co_return co_await again;
+  const auto is_refused = [&answer] { return !answer && answer.error().code == Code::kUnauthenticated; };
+  if (is_refused() && !options_->password.empty()) {
+    const Status logged_in = co_await replace_token(std::move(token));
+    if (!logged_in) co_return std::unexpected(waiting.unless_sent(logged_in.error()));
+    auto again = name_nodes_->ask(type, std::move(request), patience, &waiting);
+    answer = co_await again;
+  }
+  // The session is looked at before a first answer is looked for.
+  if (is_refused()) co_return std::unexpected(waiting.unless_sent(std::move(answer).error()));
+  co_return answer;
 }
 
 }  // namespace understudy::client

@@ -72,6 +72,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
   Patience patience(awake_, options_->timeout, printable(call.path), call.change);
   wire::RequestNumber create_request;
   if (call.create != wire::LocateRequest::LOOK_UP) create_request = numbers_->next();
+  auto create_again = call.create;
   const bool creates = call.create == wire::LocateRequest::IF_MISSING;
   bool looked_afresh = false;
   uint64_t made = call.made;        // The file whose name this call made.
@@ -82,6 +83,12 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
     bool was_known = call.create != wire::LocateRequest::EXCLUSIVE && locations_->knows(call.path);
     auto locating = locations_->find(call.path, call.create, create_request, wire::RIGHT_WRITE);
     auto located = co_await locating;
+    if (!located && patience.outslept_name(located.error()) && create_again != wire::LocateRequest::LOOK_UP) {
+      call.create = std::exchange(create_again, wire::LocateRequest::LOOK_UP);
+      create_request = numbers_->next();
+      made = 0;
+      continue;
+    }
     if (!located) co_return std::unexpected(patience.unless_sent(std::move(located).error()));
     wire::Location& location = *located;
     if (sent_to != 0 && location.file_id() != sent_to) {

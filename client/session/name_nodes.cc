@@ -154,18 +154,21 @@ Task<CallOutcome> NameNodes::ask_once(uint16_t type, Bytes request, Duration tim
   co_return outcome;
 }
 
-Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patience) {
-  // If a change was sent and not answered, its outcome is unknown. A look-up tells whether a name is there
-  // now.
+// If a change was sent and not answered, its outcome is unknown. A look-up tells whether a name is there now.
+Patience NameNodes::patience_for(uint16_t type) const {
   const bool looks_up = type == wire::LOCATE || type == wire::LOCATE_FILES;
-  const bool changes = !looks_up && is_change(type);
-  Patience waiting(awake_, timeout_, "", changes);
+  return Patience(awake_, timeout_, "", !looks_up && is_change(type));
+}
+
+Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patience,
+                                   Patience* before_outliving) {
+  Patience own = patience_for(type);
+  Patience& waiting = before_outliving ? *before_outliving : own;
+  waiting.progressed();
   std::string missing;
   for (int fresh_starts = 0;;) {
     // They know a request for an hour.
-    if (changes && waiting.sent_ago() > std::chrono::minutes(50))
-      co_return std::unexpected(
-          waiting.unless_sent({Code::kUnavailable, "it was sent too long ago to be repeated"}));
+    if (waiting.sent_ago() > std::chrono::minutes(50)) co_return std::unexpected(waiting.too_long_ago());
     Duration attempt = std::min<Duration>(timeout_, kNameNodeSilence) + patience;
     std::optional<Awake::Silence> silence;
     if (patience == Duration(0)) silence.emplace(awake_, "the name node");

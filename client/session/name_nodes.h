@@ -9,6 +9,7 @@
 
 #include "client/session/awake.h"
 #include "client/session/links.h"
+#include "client/session/patience.h"
 
 namespace understudy::client {
 
@@ -21,7 +22,10 @@ class NameNodes {
   NameNodes(Awake* awake, Links* links, std::vector<Address> addresses, Duration timeout);
 
   // Goes on until one answers. `patience`: how long that may take by the call's own nature (WAIT).
-  Task<Result<Reply>> ask(uint16_t type, Bytes request, Duration patience);
+  // `before_outliving`: of a caller that may ask for the same once more; it knows what was sent.
+  Task<Result<Reply>> ask(uint16_t type, Bytes request, Duration patience,
+                          Patience* before_outliving = nullptr);
+  Patience patience_for(uint16_t type) const;
   // One attempt, at the one that answers. `hang_up`: if it says nothing, over a new connection the next time.
   Task<CallOutcome> ask_once(uint16_t type, Bytes request, Duration timeout, bool hang_up = false);
   // Hears which there are, of several; the leader first.

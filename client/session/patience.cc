@@ -44,6 +44,16 @@ Error Patience::unless_sent(Error refusal) {
   return error();
 }
 
+Error Patience::too_long_ago() {
+  reason_ += ", and it was sent too long ago to be repeated";
+  return error();
+}
+
+bool Patience::outslept_name(const Error& error) const {
+  const Duration slept = first_at_.ago(awake_->env()) - (awake_->now() - begun_);
+  return error.code == Code::kNotFound && !sent_ && slept > std::chrono::minutes(1);
+}
+
 Error Patience::error() const {
   if (reason_.starts_with(kAccessIsTaken)) return {Code::kUnavailable, reason_};
   const bool unknown = change_ && sent_;

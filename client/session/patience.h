@@ -58,6 +58,7 @@ class Patience {
         what_(std::move(what)),
         change_(change),
         attempt_at_(Moment::now(awake->env())),
+        first_at_(attempt_at_),
         begun_(awake->now()),
         until_(awake->now() + timeout) {}
 
@@ -77,8 +78,8 @@ class Patience {
     attempt_at_ = time;
   }
   bool sent() const { return sent_; }
-  // Servers do not know a request for ever. 0: nothing was sent.
-  Duration sent_ago() const { return sent_ ? attempt_at_.ago(awake_->env()) : Duration{}; }
+  // Servers do not know a request for ever. 0: no change was sent.
+  Duration sent_ago() const { return change_ && sent_ ? attempt_at_.ago(awake_->env()) : Duration{}; }
   // False once it is time to give up; waits a little before the next attempt.
   Task<bool> again(std::string reason);
   // What the name node's refusal means for all that was tried before.
@@ -87,6 +88,9 @@ class Patience {
   // server that is away and comes back with it.
   Error unless_sent(Error refusal);
   Error error() const;
+  Error too_long_ago();
+  // A name that was made for a change goes if its content is long in coming. It may be made again.
+  bool outslept_name(const Error& error) const;
 
  private:
   static constexpr int kQueuedMax = 5;
@@ -100,6 +104,7 @@ class Patience {
   bool told_ = false;  // What it waits for.
   int queued_ = 0;
   Moment attempt_at_;  // Of the first one that was sent, else of this one.
+  Moment first_at_;
   Instant begun_;
   Instant until_;
   std::string reason_;

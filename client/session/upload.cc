@@ -262,6 +262,11 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       path = given;
       located = co_await locations_->find(path, create, create_request, wire::RIGHT_WRITE);
     }
+    if (!located && patience.outslept_name(located.error()) && !options_.append) {
+      create = wire::LocateRequest::IF_MISSING;
+      create_request = numbers_->next();
+      located = co_await locations_->find(path, create, create_request, wire::RIGHT_WRITE);
+    }
     if (!located) co_return std::unexpected(patience.unless_sent(std::move(located).error()));
     wire::Location location = *std::move(located);
     if (sent_to != 0 && location.file_id() != sent_to) {

@@ -113,7 +113,7 @@ Status Sessions::check(Caller* caller) {
   auto user = catalogue_->user(caller->user);
   if (!user || user->leaving()) return fail(Code::kUnauthenticated, "there is no user " + caller->user + " any more");
   if (user->generation != caller->user_generation) {
-    return fail(Code::kUnauthenticated, "the password of " + caller->user + " was changed; log in again: LOGIN " + caller->user);
+    return fail(Code::kUnauthenticated, "the password of " + caller->user + " was changed, or all sessions were ended; log in again: LOGIN " + caller->user);
   }
   caller->looked_up_at = catalogue_->people_changes();
   return {};

@@ -229,6 +229,15 @@ Task<Result<wire::HistoryReply>> Versions::history(wire::HistoryRequest request)
   co_return reply;
 }
 
+// A copy for another disk puts a version whose parent has gone onto what is left before it. Of such a one
+// the number is not known: it is its own then, which no older record has.
+Task<Result<Version>> Versions::true_parent(VersionRow row) {
+  if (row.version.counter > 1) co_return Version{row.version.epoch, row.version.counter - 1};
+  if (!row.parent) co_return Version{};
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await contents_.load(row.lsn, 0));
+  co_return stored->record().parent_trimmed() ? row.version : row.parent;
+}
+
 Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us) {
   LineSince line;
   Turns turns(env_, kLookedUpAtOnce);
@@ -237,7 +246,7 @@ Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us) {
   while (row && row->time_us >= since_us) {
     line.whole = line.whole && row->version == next;
     line.any = true;
-    next = row->parent;
+    CO_ASSIGN_OR_RETURN(next, co_await true_parent(*row));
     if (turns.is_over()) {
       auto turn = turns.others();
       co_await turn;

@@ -36,6 +36,7 @@ class Versions {
   Error content_gone(const VersionRow& row) const;
 
  private:
+  Task<Result<Version>> true_parent(VersionRow row);
   // The records of checkpoints, oldest first; with a tag only that one.
   Task<Result<std::vector<VersionRow>>> tagged(FileId file, std::string tag);
   Task<Result<IndexDb::Target>> target_of(VersionRow row);
