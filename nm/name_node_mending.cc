@@ -96,6 +96,9 @@ Task<Status> NameNode::mend() {
   if (stopped_) co_return Status{};
   if (!log || log->membership().size() < 2) {
     if (served) co_return Status{};
+    // It had not got everything yet.
+    if (!options_.join.empty() && (!log || log->membership().empty()))
+      co_return fail(damage.code, damage.message + kJoinAnew);
     const bool log_too = !log && log.error().code == Code::kCorrupt;
     co_return std::unexpected(
         with_way_back({damage.code, damage.message + (log_too ? "; " + log.error().message : "")}));

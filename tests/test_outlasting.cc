@@ -27,6 +27,15 @@ class Outlasting : public OnePair {
     EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 60s)) << line;
     return run.output();
   }
+  void let_a_new_disk_act() {
+    world_.kill(*world_.find_process("ss1_backup"));
+    world_.host("ss1_backup").disk.replace();
+    world_.run_for(10s);
+    perform("REPLACE ss1_backup");
+    cluster_.start("ss1_backup");
+    world_.run_for(30s);
+    perform("PROMOTE ss1");
+  }
   void sleep_cut_off_from(const std::string& server) {
     world_.pause(cluster_.client("bob").process());
     world_.net().cut(server, "bob");
@@ -98,13 +107,26 @@ TEST_F(Outlasting, NorAtADiskThatWasFilledSince) {
   const CommandRun& run = append_and_sleep(/*done=*/true);
   append_lines(10);
   let_grow_old();
-  world_.kill(*world_.find_process("ss1_backup"));
-  world_.host("ss1_backup").disk.replace();
-  world_.run_for(10s);
-  perform("REPLACE ss1_backup");
-  cluster_.start("ss1_backup");
-  world_.run_for(30s);
-  perform("PROMOTE ss1");
+  let_a_new_disk_act();
+  wake(run);
+  EXPECT_THAT(run.output(), HasSubstr("outcome unknown"));
+}
+
+TEST_F(Outlasting, NorIsASentenceWrittenTwiceThere) {
+  put("/f", "First.");
+  CommandRun& run = cluster_.client("bob").begin("WRITE /f 1");
+  run.type("0 once.\n");
+  world_.run_for(1s);
+  world_.net().partition_one_way("ss1", "bob");
+  run.type("ETIRW\n");
+  world_.run_for(200ms);
+  sleep_cut_off_from("ss1");
+  world_.run_for(1s);
+  for (int n = 0; n < 10; ++n) perform("APPEND /f More.");
+  world_.run_for(16min);
+  perform("APPEND /f More.");
+  world_.run_for(11min);
+  let_a_new_disk_act();
   wake(run);
   EXPECT_THAT(run.output(), HasSubstr("outcome unknown"));
 }
@@ -166,6 +188,24 @@ TEST_F(Outlasting, AStreamGoesOnWithItsVersionAtTheOtherHalf) {
   ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10min));
   EXPECT_EQ(run.status(), 0);
   EXPECT_TRUE(run.output().contains(text + "last"));
+}
+
+using LongOutage = OnePair;
+
+TEST_F(LongOutage, NobodyReadsTheVersionsOnTheWayBackToTheNewest) {
+  start({}, {"--hints", "off"});
+  put("/f", "common");
+  perform("WAIT");
+  world_.kill(*world_.find_process("ss1_backup"));
+  for (int n = 1; n <= 40; ++n) put("/f", std::to_string(n));
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1_backup");
+  world_.run_for(5min);
+  ASSERT_EQ(read("bob", "/f"), "common");
+  cluster_.start("ss1");
+  Bytes text = "common";
+  for (int look = 0; look < 100'000 && text == "common"; ++look) text = read("bob", "/f");
+  EXPECT_EQ(text, "40");
 }
 
 TEST_F(Outlasting, AHistoryGoesOnBehindAVersionThatHasGone) {

@@ -31,6 +31,7 @@ TEST(SettingsText, TakesWhatPeopleWrite) {
   EXPECT_THAT(read("\r\n\r\ncolour=red"), HasSubstr("line 3"));
   EXPECT_EQ(read("[DEFAULT]\ndurability=[\"sync\"]\nlisten = [ '[::1]:1', b:2, ]\ndata=[::1]"),
             "durability=sync|listen=[::1]:1,b:2|data=[::1]|");
+  EXPECT_EQ(read("data=[ -e f ] || tell [us]"), "data=[ -e f ] || tell [us]|");
   EXPECT_EQ(read(""), "");
 }
 

@@ -163,7 +163,8 @@ Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience
     answer = co_await again;
   }
   // The session is looked at before a first answer is looked for.
-  if (is_refused()) co_return std::unexpected(waiting.unless_sent(std::move(answer).error()));
+  if (is_refused() && type != wire::LOGOUT)
+    co_return std::unexpected(waiting.unless_sent(std::move(answer).error()));
   co_return answer;
 }
 

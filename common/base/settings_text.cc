@@ -40,11 +40,13 @@ std::string_view unquoted(std::string_view value) {
   return value.substr(1, value.size() - 2);
 }
 
-// `["a", "b"]` is `a,b`. `[::1]` is an address.
+// `["a", "b"]` is `a,b`. `[::1]` is an address, and `[ -e f ] || tell [us]` a command.
 std::string plain_value(std::string_view value) {
   const bool address = std::ranges::count(value, ':') > 1 && value.find_first_of(",\"'") == value.npos &&
                        !value.starts_with("[[");
-  if (!value.starts_with('[') || !value.ends_with(']') || address) return std::string(unquoted(value));
+  const bool command = value.contains("] ");
+  if (command || !value.starts_with('[') || !value.ends_with(']') || address)
+    return std::string(unquoted(value));
   std::string all;
   for (value = value.substr(1, value.size() - 2); !trimmed(value).empty();) {
     const size_t end = std::min(value.find(','), value.size());

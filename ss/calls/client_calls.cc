@@ -533,7 +533,7 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   if (auto newest = state_->store->info(file, {}); asked && asker.past_from_us != 0 && !(newest && newest->version == asked)) {
     if (request.has_in_folder()) co_return fail(Code::kUnavailable, "of the file's past its own capability tells");
     CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
-    if (!seen.has(asked)) co_return fail(Code::kDenied, asker.user + " may read the file as it was since it was shared, and no older version");
+    if (!co_await seen.has(asked)) co_return fail(Code::kDenied, asker.user + " may read the file as it was since it was shared, and no older version");
   }
   auto readable = state_->sync_writes->readable(file);
   if (asked ? readable && asked > *readable : state_->sync_writes->in_doubt(file)) {
@@ -632,7 +632,7 @@ Task<Result<Reply>> ClientCalls::stat(wire::StatRequest request, Asker asker) {
   }
   CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
   for (auto& checkpoint : checkpoints) {
-    if (seen.has(from_wire(checkpoint.version()))) *reply.add_checkpoints() = std::move(checkpoint);
+    if (co_await seen.has(from_wire(checkpoint.version()))) *reply.add_checkpoints() = std::move(checkpoint);
   }
   for (Version divergent : state_->store->divergent(file)) *reply.add_divergent() = to_wire(divergent);
   CO_ASSIGN_OR_RETURN(bool still, state_->fence.check_read(epoch, state_->env.clock.now()));

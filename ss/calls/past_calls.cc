@@ -70,7 +70,7 @@ Task<Result<Reply>> ClientCalls::list_checkpoints(wire::ListCheckpointsRequest r
   wire::ListCheckpointsReply reply;
   CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
   for (auto& checkpoint : checkpoints) {
-    if (seen.has(from_wire(checkpoint.version()))) *reply.add_checkpoints() = std::move(checkpoint);
+    if (co_await seen.has(from_wire(checkpoint.version()))) *reply.add_checkpoints() = std::move(checkpoint);
   }
   CO_ASSIGN_OR_RETURN(bool linearizable, state_->fence.check_read(epoch, state_->env.clock.now()));
   reply.set_linearizable(linearizable);
@@ -87,6 +87,10 @@ Task<Result<Reply>> ClientCalls::history(wire::HistoryRequest request, Asker ask
   while (!reply.entries().empty() && !seen.in_line(from_wire(reply.entries().rbegin()->version()))) {
     reply.mutable_entries()->RemoveLast();
     reply.set_more(false);
+  }
+  // The last entry of a page that has more behind it stays: the next one begins there.
+  for (int i = reply.entries_size() - 1 - int{reply.more()}; asker.past_from_us != 0 && i >= 0; --i) {
+    if (!co_await seen.has(from_wire(reply.entries(i).version()))) reply.mutable_entries()->DeleteSubrange(i, 1);
   }
   CO_ASSIGN_OR_RETURN(bool linearizable, state_->fence.check_read(epoch, state_->env.clock.now()));
   reply.set_linearizable(linearizable);

@@ -19,12 +19,13 @@ class PastWindow {
         : store_(store), file_(file), since_us_(since_us), first_(first) {}
     // Of the line of the newest version.
     bool in_line(Version version) const { return version >= first_; }
-    // Also of those that were set aside, whose numbers say nothing of their time.
-    bool has(Version version) const {
-      if (since_us_ == 0 || version == first_) return true;
-      if (version < first_) return false;
-      const auto info = store_->info(file_, version);
-      return !info || info->time_us >= since_us_;
+    // Also of those that were set aside or came back, whose numbers say nothing of their time.
+    Task<bool> has(Version version) const {
+      if (since_us_ == 0 || version == first_) co_return true;
+      if (version < first_) co_return false;
+      const auto made_us = co_await store_->made_us(file_, version);
+      // That there is no such version is for the caller to say.
+      co_return made_us ? *made_us >= since_us_ : made_us.error().code == Code::kNotFound;
     }
 
    private:

@@ -67,7 +67,6 @@ Result<StoredVersionRef> Changes::append_change(const Change& change, const Head
   record.set_kind(head.version || change.kind == wire::CHANGE_DELETE ? change.kind : wire::CHANGE_CREATE);
   record.set_user(change.user);
   record.set_time_us(purges(change) ? kPurgedUs : core_.wall_us());
-  if (change.made_us > 0) record.set_time_us(std::min(change.made_us, record.time_us()));
   Attributes attributes = change.attributes;
   if (!attributes.mode) attributes.mode = head.version ? head.mode : attributes_of(change.name).mode;
   if (!attributes.modified) attributes.modified = FileTime{record.time_us()};
@@ -77,6 +76,7 @@ Result<StoredVersionRef> Changes::append_change(const Change& change, const Head
   record.set_tag(change.tag);
   if (change.sync) record.set_durability(wire::DURABILITY_SYNC);
   record.set_more_follow(change.more_follow);
+  if (change.more_follow) record.set_made_us(change.made_us);
   if (change.undo_target) *record.mutable_undo_target() = to_wire(change.undo_target);
 
   if (change.edit_record.size() > (1 << 20))

@@ -101,6 +101,7 @@ class StoreEngine final : public FileStore {
   Task<Result<std::vector<wire::Checkpoint>>> checkpoints(FileId file, std::string tag) override {
     return versions_.checkpoints(file, std::move(tag));
   }
+  Task<Result<int64_t>> made_us(FileId file, Version version) override { return versions_.made_us(file, version); }
   Task<Result<LineSince>> line_since(FileId file, int64_t since_us) override {
     return versions_.line_since(file, since_us);
   }

@@ -200,6 +200,8 @@ class FileStore {
   virtual Task<Result<wire::HistoryReply>> history(wire::HistoryRequest request) = 0;
   // Of the line of the newest durable version, with or without their contents.
   virtual Task<Result<LineSince>> line_since(FileId file, int64_t since_us) = 0;
+  // When it was made: here, or, if it came back and was never the newest here, on the other half.
+  virtual Task<Result<int64_t>> made_us(FileId file, Version version) = 0;
 
   // ---- Sync durability (ss/links/sync_writes.h)
   // Originated versions of that durability from `from` on, in log order: file, version and parent.

@@ -234,8 +234,16 @@ Task<Result<wire::HistoryReply>> Versions::history(wire::HistoryRequest request)
 Task<Result<Version>> Versions::true_parent(VersionRow row) {
   if (row.version.counter > 1) co_return Version{row.version.epoch, row.version.counter - 1};
   if (!row.parent) co_return Version{};
+  const auto stored = co_await contents_.load(row.lsn, 0);
+  if (!stored && !is_damage(stored.error().code)) co_return std::unexpected(stored.error());
+  co_return !stored || (*stored)->record().parent_trimmed() ? row.version : row.parent;
+}
+
+Task<Result<int64_t>> Versions::made_us(FileId file, Version version) {
+  CO_ASSIGN_OR_RETURN(const VersionRow row, durable_row(file, version));
+  if (!row.more_follow) co_return row.time_us;
   CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await contents_.load(row.lsn, 0));
-  co_return stored->record().parent_trimmed() ? row.version : row.parent;
+  co_return stored->record().made_us() != 0 ? stored->record().made_us() : row.time_us;
 }
 
 Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us) {
@@ -283,7 +291,8 @@ Task<Result<std::vector<TextStep>>> Versions::text_steps(FileId file, Version si
       auto turn = turns.others();
       co_await turn;
     }
-    reached = row->parent;
+    CO_ASSIGN_OR_RETURN(reached, co_await true_parent(*row));
+    if (reached == row->version) break;
     CO_ASSIGN_OR_RETURN(row, core_.index().version(file, reached));
   }
   if (reached != since) {

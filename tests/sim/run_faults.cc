@@ -120,7 +120,9 @@ Task<void> RunFaults::change_group(client::Session* session, Words words) {
 void RunFaults::renew_taken_out() {
   for (const std::string& name : servers_) {
     const auto ended = name.starts_with("nm") && running(name) == nullptr ? cluster_.result(name) : std::nullopt;
-    if (!ended || *ended || ended->error().message.find("was taken out") == std::string::npos) continue;
+    if (!ended || *ended) continue;
+    const std::string& why = ended->error().message;
+    if (!why.contains("was taken out") && !(counts_.contains("catalogue-rot") && why.ends_with(kJoinAnew))) continue;
     host(name).disk.replace();
     renewed_.insert(name);
     ++counts_["joins-anew"];
