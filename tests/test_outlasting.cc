@@ -144,11 +144,13 @@ TEST_F(Outlasting, AChangeIsNotCalledRefusedForASessionThatHasEndedSince) {
 TEST_F(Outlasting, ANameThatHasGoneDuringASleepIsMadeAgain) {
   as("bob", "VIEW");
   world_.host("bob").disk.put("/text", "once");
-  world_.net().partition_one_way("nm", "bob");
+  world_.net().partition("ss1", "bob");
   const CommandRun& run = cluster_.client("bob").begin("PUT /text /f");
   world_.run_for(500ms);
-  sleep_cut_off_from("nm");
-  world_.run_for(59min);
+  sleep_cut_off_from("ss1");
+  world_.run_for(61min);
+  put("/other", "The log's time goes on by its commands.");
+  world_.run_for(2min);
   wake(run);
   EXPECT_EQ(run.status(), 0) << run.output();
 }
