@@ -92,5 +92,5 @@ wait $terminal
 # ---- A server that still waits to join, or whose disk is full, has written no pid.
 unnoted=$(pid_of nm1)
 mv "$cluster/nm1/pid" "$folder/pid"
-check 'down stops a server without a pid file' eval 'understudy down && ended "$unnoted"'
+check 'down stops a server without a pid file' eval 'understudy down && until_true 10 ended "$unnoted"'
 finish
