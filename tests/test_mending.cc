@@ -103,7 +103,7 @@ TEST(Mending, AFollowerWhoseScrubberFindsDamage) {
   EXPECT_THAT(group.folders_at("nm2"), HasSubstr("early"));
 }
 
-TEST(Mending, ALeaderThatRunsIntoDamageGivesNoWrongAnswer) {
+TEST(Mending, ALeaderThatRunsIntoDamageWhileItChangesSomething) {
   Group group;
   group.stop("nm2");
   const uint64_t page = group.root_of("nm2", "access_requests");
@@ -239,7 +239,7 @@ TEST(Mending, OneWhoseStartFindsItsLogDamagedIsToldToJoinAnew) {
 
 // With `away` the log has to begin anew behind the copy.
 void cut_power_at_each_place(bool away) {
-  for (uint64_t place = 1;; place += 1 + place / 16) {
+  for (uint64_t place = 1;; ++place) {
     SCOPED_TRACE(place);
     Group group;
     group.stop("nm2");

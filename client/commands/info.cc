@@ -2,7 +2,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <ranges>
 
 #include "client/commands/commands.h"
 
@@ -230,10 +229,8 @@ Task<Status> run_info(Shell* shell, Command command) {
     line("perhaps lost", fmt::format("what was written last before {} failed, and never announced: its disk was given up {}",
                                      copies.lost_disk().server(), format_time(copies.lost_disk().time_us())));
   }
-  constexpr int kCheckpointsShown = 50;
-  const int earlier = std::max(0, stat.checkpoints_size() - kCheckpointsShown);
-  std::string checkpoints = earlier == 0 ? "" : fmt::format("{} more that LISTCHECKPOINTS lists", earlier);
-  for (const auto& checkpoint : stat.checkpoints() | std::views::drop(earlier)) {
+  std::string checkpoints;
+  for (const auto& checkpoint : stat.checkpoints()) {
     checkpoints += (checkpoints.empty() ? "" : ", ") + printable(checkpoint.tag()) + " (" + version_text(checkpoint.version()) + ")";
   }
   line("checkpoints", checkpoints.empty() ? "none" : checkpoints);

@@ -162,7 +162,7 @@ Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience
     auto again = name_nodes_->ask(type, std::move(request), patience, &waiting);
     answer = co_await again;
   }
-  // The session is looked at before a first answer is looked for.
+  // The session is looked at before a first answer is looked for. A LOGOUT has its aim by that refusal.
   if (is_refused() && type != wire::LOGOUT)
     co_return std::unexpected(waiting.unless_sent(std::move(answer).error()));
   co_return answer;
