@@ -47,7 +47,7 @@ TEST_F(ForcedCommands, AReplacementCountsAllThatIsLost) {
   EXPECT_THAT(replace.output(), testing::HasSubstr("the newest version of 3000 files is lost"));
 }
 
-TEST_F(ForcedCommands, AReplacementNamesTheLastDeletedFilesThatAreLostAndCountsTheRest) {
+TEST_F(ForcedCommands, AReplacementNamesAllDeletedFilesThatAreLost) {
   put_without_backup(1100);
   for (int i = 1; i <= 1020; ++i) end(begin("DELETE /tree/f" + std::to_string(i)));
   only_the_backup_comes_back();
@@ -56,7 +56,7 @@ TEST_F(ForcedCommands, AReplacementNamesTheLastDeletedFilesThatAreLostAndCountsT
   EXPECT_THAT(replace.output(), testing::HasSubstr("the last version of 1020 deleted files is lost"));
   const CommandRun& events = begin("EVENTS");
   end(events);
-  for (const char* path : {"20 more files", "/tree/f21:", "/tree/f600:", "/tree/f1020:"})
+  for (const char* path : {"/tree/f1:", "/tree/f600:", "/tree/f1020:"})
     EXPECT_THAT(events.output(), testing::HasSubstr(path));
 }
 

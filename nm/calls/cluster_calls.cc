@@ -4,7 +4,6 @@
 
 #include <algorithm>
 #include <ranges>
-#include <span>
 #include <utility>
 
 #include "common/base/amounts.h"
@@ -34,7 +33,6 @@ constexpr uint32_t kEventsMax = 1000;
 constexpr uint32_t kReadersTold = 20;
 constexpr size_t kFilesNamed = 3;  // In a refusal.
 constexpr int kLostInCommand = 100;
-constexpr size_t kLostNamed = 1000;  // Deleted files: more would push all other events out.
 constexpr int64_t kLostShownUs = int64_t{7 * 24 * 3600} * 1'000'000;
 constexpr auto kEventsWaitMax = std::chrono::seconds(10);
 // STATUS is for times of trouble, too: it does not wait long for a server that hangs.
@@ -422,15 +420,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   }
   // No job tells of these later, so they are named ahead of the command, or with it.
   wire::Command command;
-  const size_t unnamed = deleted.size() - std::min(deleted.size(), kLostNamed);
-  if (unnamed > 0) {
-    auto* rest = command.add_events();
-    rest->set_kind("lost");
-    rest->set_server(request.server());
-    rest->set_text(fmt::format("the last version of {}, deleted earlier than those that follow, is lost with the disk of {} too",
-                               counted(unnamed, "more file"), request.server()));
-  }
-  for (const LostDeleted& one : std::span(deleted).first(deleted.size() - unnamed)) {  // The last deleted stand first.
+  for (const LostDeleted& one : deleted) {
     if (command.events_size() == kLostInCommand) {
       command.mutable_add_events();
       wire::Command some = std::exchange(command, {});

@@ -10,6 +10,7 @@
 #include "common/env/space_reserve.h"
 #include "common/env/env_util.h"
 #include "nm/catalogue/change.h"
+#include "nm/catalogue/old_events.h"
 
 namespace understudy {
 namespace {
@@ -26,7 +27,6 @@ constexpr Duration kRetryEvery = milliseconds(1000);
 constexpr int64_t kAnswersKeptUs = int64_t{3600} * 1'000'000;
 constexpr uint64_t kPruneEvery = 512;
 constexpr uint64_t kIdsInRun = 128;  // Part of what a command means: it never changes.
-constexpr uint64_t kEventsKept = 10'000;
 
 Bytes serialized(const wire::CommandOutcome& outcome) { return outcome.SerializeAsString(); }
 
@@ -121,7 +121,7 @@ Bytes Catalogue::apply_to_transaction(uint64_t index, BytesView bytes) {
   }
   if (index % kPruneEvery == 0) {
     store_->prune_answers(change.now_us - kAnswersKeptUs, 4 * kPruneEvery);
-    if (cluster.next_event > kEventsKept) store_->prune_events(cluster.next_event - kEventsKept);
+    drop_old_events(store_.get(), change.now_us);
   }
   check_store();
   return outcome;
