@@ -141,6 +141,22 @@ TEST_F(Outlasting, AChangeIsNotCalledRefusedForASessionThatHasEndedSince) {
   EXPECT_THAT(run.output(), HasSubstr("outcome unknown"));
 }
 
+TEST_F(Outlasting, ALogoutWhoseAnswerWasLostIsNotCalledRefused) {
+  for (const auto& [line, told] :
+       {std::pair{"LOGOUT --all", "outcome unknown"}, {"LOGOUT", "is over; LOGIN"}}) {
+    put("/f", "once");
+    const std::string user = line == std::string("LOGOUT") ? "alice" : "bob";
+    as(user, "VIEW");
+    world_.net().partition_one_way("nm", user);
+    const CommandRun& run = cluster_.client(user).begin(line);
+    world_.run_for(500ms);
+    world_.net().cut("nm", user);
+    world_.net().heal("nm", user);
+    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 2min));
+    EXPECT_THAT(run.output(), HasSubstr(told));
+  }
+}
+
 TEST_F(Outlasting, ANameThatHasGoneDuringASleepIsMadeAgain) {
   as("bob", "VIEW");
   world_.host("bob").disk.put("/text", "once");

@@ -150,6 +150,8 @@ Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience
   co_await renewing;
   if (options_->token.empty() && !options_->password.empty()) CO_RETURN_IF_ERROR(co_await replace_token({}));
   Bytes token = options_->token;
+  wire::LogoutRequest logout;
+  const bool refusal_will_do = type == wire::LOGOUT && logout.ParseFromString(request) && !logout.all();
   Patience waiting = name_nodes_->patience_for(type);
   auto asking = name_nodes_->ask(type, request, patience, &waiting);
   auto answer = co_await asking;
@@ -162,8 +164,8 @@ Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience
     auto again = name_nodes_->ask(type, std::move(request), patience, &waiting);
     answer = co_await again;
   }
-  // The session is looked at before a first answer is looked for. A LOGOUT has its aim by that refusal.
-  if (is_refused() && type != wire::LOGOUT)
+  // The session is looked at before a first answer is looked for.
+  if (is_refused() && !refusal_will_do)
     co_return std::unexpected(waiting.unless_sent(std::move(answer).error()));
   co_return answer;
 }
