@@ -287,6 +287,8 @@ class NameNode : public Proposer {
   Task<Result<Mending::Spare>> fetch_spare_while_away(const RaftDisk::Found* log_outliving);
   Task<void> mend_while_away(const RaftDisk::Found* log_outliving, Promise<Status> done);
   Task<Status> mend();
+
+  // name_node_findings.cc
   Task<Result<HintStore*>> hints_if_any();
   void found_on_disk(bool repaired, std::string text);
   Task<void> tell_of_disk();
