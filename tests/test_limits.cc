@@ -33,7 +33,8 @@ const std::map<std::string, Constant> kLimits = {
     {"users in a folder's access list", {"nm/catalogue/rights.cc", "kFolderListMax"}},
     {"a user's requests for access that wait", {"nm/catalogue/rights.cc", "kRequestsOfUserMax"}},
     {"join tokens that hold", {"nm/calls/trust_calls.cc", "kTokensMax"}},
-    {"events that are kept, beside [those of a loss](operations.md#watch)", {"nm/catalogue/old_events.cc", "kEventsKept"}},
+    {"events that are kept, beside [those of a loss](operations.md#watch)",
+     {"nm/catalogue/old_events.cc", "kEventsKept"}},
     {"clients connected to one server", {"common/uv/server_process.cc", "kClientsMax"}},
 };
 

@@ -51,18 +51,6 @@ struct Told {
 
 // ---- Errors ------------------------------------------------------------------------
 
-// A bit rotted while a version of that path was on one half only: it may have hit the only copy.
-bool may_be_rotten(const History& history, const Op& refused) {
-  return std::ranges::any_of(history.losses, [&](const Loss& loss) {
-    return loss.one_bit && loss.at <= refused.ended && std::ranges::any_of(history.ops(), [&](const Op& op) {
-      // One whose outcome is unknown may have made a version too.
-      const bool wrote = op.version || (op.outcome == Op::Outcome::kUnknown && makes_version(op.kind));
-      return op.path == refused.path && wrote && op.begun <= loss.at &&
-             std::ranges::find(loss.survived, FileVersion{op.file, op.version}) == loss.survived.end();
-    });
-  });
-}
-
 void check_errors(const History& history, Violations* violations) {
   for (const Op& op : history.ops()) {
     if (op.outcome != Op::Outcome::kRefused && op.outcome != Op::Outcome::kUnknown) continue;
@@ -611,6 +599,17 @@ class StateCheck {
 };
 
 }  // namespace
+
+bool may_be_rotten(const History& history, const Op& refused) {
+  return std::ranges::any_of(history.losses, [&](const Loss& loss) {
+    return loss.one_bit && loss.at <= refused.ended && std::ranges::any_of(history.ops(), [&](const Op& op) {
+      // One whose outcome is unknown may have made a version too.
+      const bool wrote = op.version || (op.outcome == Op::Outcome::kUnknown && makes_version(op.kind));
+      return op.path == refused.path && wrote && op.begun <= loss.at &&
+             std::ranges::find(loss.survived, FileVersion{op.file, op.version}) == loss.survived.end();
+    });
+  });
+}
 
 void Violations::add(const std::string& rule, const std::string& what) {
   if (all_.size() < kViolationsMax) all_.push_back("[" + rule + "] " + what);

@@ -119,4 +119,7 @@ class EpochWatch {
   std::map<Epoch, std::string> holders_;
 };
 
+// A bit rotted while a version of that path was on one half only: it may have hit the only copy.
+bool may_be_rotten(const History& history, const Op& refused);
+
 }  // namespace understudy::sim

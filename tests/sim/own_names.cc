@@ -64,6 +64,11 @@ class OwnNames {
       name.doomed = true;
       return;
     }
+    // Its only copy was set aside unread. Rule `lost` wants an event that names it.
+    if (!done && op.code == Code::kNotFound && name.state == Name::State::kPresent && may_be_rotten(history_, op)) {
+      name.doomed = true;
+      return;
+    }
     if (op.kind == Op::Kind::kUndelete) return came_back(op, name);
     if (!done && op.code == Code::kNotFound && name.state == Name::State::kPresent && op.kind != Op::Kind::kRevert) {
       violated(op, "it was there");
