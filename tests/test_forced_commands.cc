@@ -47,6 +47,24 @@ TEST_F(ForcedCommands, AReplacementCountsAllThatIsLost) {
   EXPECT_THAT(replace.output(), testing::HasSubstr("the newest version of 3000 files is lost"));
 }
 
+TEST_F(ForcedCommands, AReplacementNamesFilesOfManyVersionsToo) {
+  const std::vector<std::string> files = {"/untouched", "/written"};
+  for (const std::string& file : files) {
+    end(begin("CREATE " + file));
+    for (int i = 0; i < 70; ++i) end(begin("APPEND " + file + " more"));
+  }
+  // The version that is lost is the only one of its epoch.
+  for (const char* line : {"WAIT", "PROMOTE ss1", "HANDBACK ss1"}) end(begin(line));
+  world_.kill(*world_.find_process("ss1_backup"));
+  for (const std::string& file : files) end(begin("APPEND " + file + " last"));
+  only_the_backup_comes_back();
+  for (const char* line : {"CHECKPOINT /written since", "REPLACE ss1 --force"})
+    end(begin(line));
+  const CommandRun& events = begin("EVENTS");
+  end(events);
+  for (const std::string& file : files) EXPECT_THAT(events.output(), testing::HasSubstr("lost: " + file));
+}
+
 TEST_F(ForcedCommands, AReplacementNamesAllDeletedFilesThatAreLost) {
   put_without_backup(1100);
   for (int i = 1; i <= 1020; ++i) end(begin("DELETE /tree/f" + std::to_string(i)));

@@ -14,12 +14,14 @@
 namespace understudy {
 namespace {
 
-constexpr int kRecentMax = 64;  // Beyond, who holds the newest is taken to hold it.
+constexpr int kRecentMax = 64;  // Beyond these, a half lists only the last version of each epoch.
 
 bool holds(const wire::MemberStatReply& stat, Version version) {
   auto is_it = [&](const auto& one) { return from_wire(one) == version; };
-  return is_it(stat.head()) || stat.recent_size() >= kRecentMax || std::ranges::any_of(stat.recent(), is_it) ||
-         std::ranges::any_of(stat.divergent(), is_it);
+  if (is_it(stat.head()) || std::ranges::any_of(stat.recent(), is_it) || std::ranges::any_of(stat.divergent(), is_it)) return true;
+  if (stat.recent_size() < kRecentMax) return false;
+  // What lies before all that it lists is taken to be there.
+  return version < from_wire(*stat.recent().rbegin()) || is_in_line(half_view(stat), version);
 }
 
 Task<Result<wire::MemberStatReply>> stat_of(ServerLinks* links, std::string server, FileId file) {
