@@ -3,6 +3,12 @@
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
+#include <sys/resource.h>
+#include <unistd.h>
+
+#include <csignal>
+#include <fstream>
+#include <sstream>
 
 #include "common/base/log.h"
 #include "common/env/env_util.h"
@@ -192,6 +198,29 @@ TEST(Audit, json_has_one_object_a_line) {
   EXPECT_THAT(text, HasSubstr(R"(,"user":"ann lee","operation":"PUT","asked":"file_id=77 request=abc.4)"));
   EXPECT_THAT(text, HasSubstr(R"("result":"done","answer":"version=12.3","took_us":)"));
   EXPECT_THAT(text, HasSubstr(R"("result":"DENIED","message":"no right to write /a b: ask \"ann\"\\x0afor it","took_us":)"));
+}
+
+TEST(Audit, no_line_is_glued_to_one_that_a_full_disk_has_torn) {
+  const std::string path = testing::TempDir() + "/audit." + std::to_string(getpid());
+  std::ofstream(path) << "torn before the start";
+  auto trail = open_rotated_file(path, 1 << 20, 1).value();
+  const auto write = [&trail](std::string_view line) {
+    trail->line(line);
+    trail->flush();
+  };
+  write("one");
+  rlimit before{};
+  getrlimit(RLIMIT_FSIZE, &before);
+  const rlimit full{.rlim_cur = 30, .rlim_max = before.rlim_max};
+  std::signal(SIGXFSZ, SIG_IGN);
+  setrlimit(RLIMIT_FSIZE, &full);
+  for (const char* line : {"half of it", "none of it"}) write(line);
+  setrlimit(RLIMIT_FSIZE, &before);
+  for (const char* line : {"two", "three"}) write(line);
+  std::ostringstream text;
+  text << std::ifstream(path).rdbuf();
+  EXPECT_EQ(text.str(), "torn before the start\none\nhalf\ntwo\nthree\n");
+  std::remove(path.c_str());
 }
 
 TEST(Audit, a_secret_is_never_shown) {

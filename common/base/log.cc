@@ -7,7 +7,9 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <fstream>
 #include <optional>
+#include <utility>
 
 namespace understudy {
 namespace {
@@ -29,6 +31,11 @@ class LogFile {
     return {};
   }
   spdlog::sink_ptr sink() const { return sink_; }
+  bool ends_within_line() const {
+    std::ifstream file(path_, std::ios::binary);
+    char last = 0;
+    return file.seekg(-1, std::ios::end).get(last) && last != '\n';
+  }
 
  private:
   std::string path_;
@@ -121,7 +128,7 @@ class RotatedFile final : public LineSink {
       : file_(std::move(file)),
         logger_(std::make_shared<spdlog::logger>("lines", file_.sink())),
         gathered_max_(std::min<uint64_t>(bytes_max / 64, 32 << 10)) {
-    logger_->set_error_handler([](const std::string&) {});
+    logger_->set_error_handler([this](const std::string&) { may_be_torn_ = true; });
   }
   ~RotatedFile() override { pass_on(); }
   void line(std::string_view text) override {
@@ -140,7 +147,10 @@ class RotatedFile final : public LineSink {
  private:
   // As one message, which the logger ends.
   void pass_on() {
-    if (!gathered_.empty()) logger_->log(spdlog::level::info, spdlog::string_view_t(gathered_.data(), gathered_.size() - 1));
+    if (gathered_.empty()) return;
+    if (may_be_torn_) logger_->flush();
+    if (std::exchange(may_be_torn_, false) && file_.ends_within_line()) gathered_.insert(0, "\n");
+    logger_->log(spdlog::level::info, spdlog::string_view_t(gathered_.data(), gathered_.size() - 1));
     gathered_.clear();
   }
 
@@ -148,6 +158,7 @@ class RotatedFile final : public LineSink {
   std::shared_ptr<spdlog::logger> logger_;
   uint64_t gathered_max_;
   std::string gathered_;
+  bool may_be_torn_ = true;  // By a full disk, or before the start. The next line is not to be glued to it.
 };
 
 }  // namespace
