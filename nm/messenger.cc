@@ -27,6 +27,12 @@ std::string event_line(const wire::Event& event) {
   return object.text("text", event.text()).str();
 }
 
+// Newer ones may have been told before it, such as that the trouble is over.
+std::string as_late(std::string text) {
+  if (!text.ends_with(kLate)) text.replace(text.size() - 1, 1, kLate);
+  return text;
+}
+
 }  // namespace
 
 Task<std::optional<uint64_t>> Messenger::last_seen() {
@@ -39,26 +45,44 @@ Task<std::optional<uint64_t>> Messenger::last_seen() {
     const auto [rest, error] = std::from_chars(line.data(), end, number);
     if (error != std::errc()) break;
     if (!last) last = seen_ = number;
-    if (std::string_view(rest, end).starts_with(" {")) plan_.add(std::string(rest + 1, end), number);
+    if (std::string_view(rest, end).starts_with(" {"))
+      plan_.restore({as_late(std::string(rest + 1, end)), number});
   }
   noted_ = *text;
   co_return last;
 }
 
 void Messenger::heard(const wire::Event& event) {
-  seen_ = event.id();
-  if (NoticePlan::matters(event.kind())) plan_.add(event_line(event));
+  if (event.id() != 0) seen_ = event.id();
+  if (event.kind() == "left") stopped_.insert(event.server());
+  if (NoticePlan::matters(event.kind())) {
+    const bool routine = stopped_.erase(event.server()) > 0 && event.kind() == "in-sync";
+    if (!routine || plan_.has_turns_to_spare(env_.clock.now())) plan_.add(event_line(event));
+  }
   heard_.notify_all();
+  changed_.notify_all();
 }
 
-Task<void> Messenger::note() {
-  if (seen_ == 0) co_return;
+std::string Messenger::untold() const {
+  auto notices = plan_.untold();
+  if (telling_) notices.insert(notices.begin(), *telling_);
   std::string text = std::to_string(seen_) + "\n";
-  for (const auto& notice : plan_.untold())
-    text += std::to_string(notice.left_out) + " " + notice.text + "\n";
-  if (std::exchange(noted_, text) == text) co_return;
-  auto noting = replace_small_file(env_, folder_ + kNotified, std::move(text));
-  (void)co_await noting;  // On a full disk some are told again after a restart.
+  for (const auto& notice : notices) text += std::to_string(notice.left_out) + " " + notice.text + "\n";
+  return text;
+}
+
+// Beside the command, which may run for a minute.
+Task<void> Messenger::keep_noted() {
+  for (;;) {
+    if (std::string text = untold(); seen_ != 0 && text != noted_) {
+      noted_ = text;
+      auto noting = replace_small_file(env_, folder_ + kNotified, std::move(text));
+      (void)co_await noting;  // On a full disk some are told again after a restart.
+    } else {
+      auto changed = changed_.wait();
+      co_await changed;
+    }
+  }
 }
 
 Task<void> Messenger::tell(NoticePlan::Notice notice) {
@@ -67,24 +91,24 @@ Task<void> Messenger::tell(NoticePlan::Notice notice) {
     line.pop_back();
     line += ",\"left_out\":" + std::to_string(notice.left_out) + "}";
   }
+  telling_ = notice;
   auto running = run_(line + "\n");
   const Status ended = co_await running;
+  telling_.reset();
+  changed_.notify_all();
   if (ended) co_return;
-  // Newer ones may be told before it, such as that the trouble is over.
-  if (!notice.text.ends_with(kLate)) notice.text.replace(notice.text.size() - 1, 1, kLate);
+  notice.text = as_late(std::move(notice.text));
   const bool again = plan_.failed(std::move(notice), env_.clock.now());
   log_warning("--notify: " + ended.error().message +
               (again ? "; it is run again later" : "; not told: " + line));
 }
 
 Task<void> Messenger::run() {
+  TaskGroup noting(env_.executor);
+  noting.spawn(keep_noted());
   for (;;) {
-    const uint64_t seen = seen_;
-    co_await note();
     if (auto notice = plan_.next(env_.clock.now())) {
       co_await tell(*std::move(notice));
-    } else if (seen != seen_) {
-      continue;
     } else if (plan_.empty()) {
       auto more = heard_.wait();
       co_await more;

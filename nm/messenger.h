@@ -2,11 +2,13 @@
 // standard input. One at a time, as often as NoticePlan lets it; whatever the command does, the name node
 // goes on.
 //
-// DATA/notified has the number of the last event that was looked at, and the notices that wait. So they are
-// told after a restart, whoever leads then.
+// DATA/notified has the number of the last event that was looked at, and the notices that wait or are being
+// told. So they are told after a restart, whoever leads then.
 #pragma once
 
 #include <functional>
+#include <optional>
+#include <set>
 #include <string>
 
 #include "common/env/env.h"
@@ -23,7 +25,11 @@ class Messenger {
   using Run = std::function<Task<Status>(std::string line)>;
 
   Messenger(Env& env, std::string folder, Run run)
-      : env_(env), folder_(std::move(folder)), run_(std::move(run)), heard_(env.executor) {}
+      : env_(env),
+        folder_(std::move(folder)),
+        run_(std::move(run)),
+        heard_(env.executor),
+        changed_(env.executor) {}
 
   // Reads DATA/notified; nothing: there is none.
   Task<std::optional<uint64_t>> last_seen();
@@ -32,7 +38,8 @@ class Messenger {
   Task<void> run();
 
  private:
-  Task<void> note();
+  std::string untold() const;
+  Task<void> keep_noted();
   Task<void> tell(NoticePlan::Notice notice);
 
   Env& env_;
@@ -41,7 +48,9 @@ class Messenger {
   NoticePlan plan_;
   uint64_t seen_ = 0;
   std::string noted_;
-  Notifier heard_;
+  std::optional<NoticePlan::Notice> telling_;
+  std::set<std::string> stopped_;  // Servers that have left, and of which nothing was told since.
+  Notifier heard_, changed_;
 };
 
 }  // namespace understudy

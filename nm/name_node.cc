@@ -40,7 +40,7 @@
 #include "nm/raft/raft_node.h"
 #include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
-#include "nm/servers/full_disks.h"
+#include "nm/servers/told_troubles.h"
 #include "nm/servers/mark_teller.h"
 #include "nm/rebuild/rebuild.h"
 #include "nm/failover/sync_calls.h"
@@ -210,6 +210,7 @@ Task<Status> NameNode::run_until_damage() {
                                          [this](bool repaired, std::string text) { found_on_disk(repaired, std::move(text)); });
     roles_.spawn(scrub_->run());
     roles_.spawn(tell_of_disk());
+    if (event_watcher_) roles_.spawn(watch_for_leader());
     if (authority_) roles_.spawn(keep_authority());
     roles_.spawn(keep_levels());
     roles_.spawn(let_go_of_hints());
@@ -396,7 +397,7 @@ Task<Status> NameNode::open_log() {
   if (!catalogue) co_return std::unexpected(catalogue.error());
   catalogue_ = *std::move(catalogue);
   catalogue_->set_ages(&ages_);
-  full_disks_ = std::make_unique<FullDisks>(catalogue_.get());
+  troubles_ = std::make_unique<ToldTroubles>(catalogue_.get());
   if (catalogue_->log_begins_anew()) CO_RETURN_IF_ERROR(co_await begin_log_anew());
 
   members_ = std::make_unique<MemberLinks>(
@@ -533,7 +534,7 @@ Task<Status> NameNode::lead() {
   balancer_ = std::make_unique<Balancer>(env_, options_.balances_by_itself, catalogue_.get(), this, &links_, failover_.get());
   cluster_ = std::make_unique<ClusterCalls>(env_, NameNodeFacts{me_.number, address_, options_.folder, options_.durability}, catalogue_.get(), this, &links_,
                                             failover_.get(), names_.get(), hint_places_.get());
-  group_ = std::make_unique<GroupCalls>(env_, GroupFacts{me_, shown_address(), options_.folder}, catalogue_.get(), raft_.get(), this, trust_.get(), full_disks_.get(),
+  group_ = std::make_unique<GroupCalls>(env_, GroupFacts{me_, shown_address(), options_.folder}, catalogue_.get(), raft_.get(), this, trust_.get(), troubles_.get(),
                                         members_.get());
   address_checks_ = std::make_unique<AddressChecks>(env_, catalogue_.get(), this, &links_);
   failover_->begin();
@@ -548,7 +549,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(trash_->run());
   tasks_.spawn(group_->run());
   tasks_.spawn(lead_mover_->run());
-  tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, full_disks_->contains(me_.name())));
+  tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, troubles_->is_full(me_.name())));
   tasks_.spawn(hints_->run());
   disk_news_ = std::make_unique<DiskNews>(env_, this);
   for (bool sync : {false, true}) tasks_.spawn(watch_hint_store(sync));

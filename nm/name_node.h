@@ -90,7 +90,7 @@ class FailoverDriver;
 class ForcedPromotion;
 class AddressChecks;
 class GroupCalls;
-class FullDisks;
+class ToldTroubles;
 class HalvesKeeper;
 class HintPlaces;
 class LeadMover;
@@ -242,6 +242,7 @@ class NameNode : public Proposer {
   Task<void> tell_reserve(bool drawn);
   void begin_to_watch_events();
   void watch_events();
+  Task<void> watch_for_leader();
   Task<void> answer_the_last();
   Task<void> watch_hint_store(bool sync);
   Task<void> watch_files();
@@ -330,6 +331,7 @@ class NameNode : public Proposer {
   std::map<std::string, uint64_t> events_;  // By kind, as far as they were seen.
   std::optional<uint64_t> last_event_;      // Seen.
   int64_t told_before_us_ = 0;              // Of earlier ones another name node has told.
+  bool told_no_leader_ = false;
   Attempts fetches_;                        // Of the whole catalogue.
   static constexpr Duration kFetchAgainMin = std::chrono::milliseconds(250);
   Duration fetch_again_ = kFetchAgainMin;
@@ -367,7 +369,7 @@ class NameNode : public Proposer {
   std::unique_ptr<DiskScrub> scrub_;
   std::unique_ptr<DiskNews> disk_news_;
   std::unique_ptr<HalvesKeeper> halves_;
-  std::unique_ptr<FullDisks> full_disks_;
+  std::unique_ptr<ToldTroubles> troubles_;
   std::unique_ptr<PartitionMoves> moves_;
   std::unique_ptr<Balancer> balancer_;
   std::unique_ptr<ClusterCalls> cluster_;

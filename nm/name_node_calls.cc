@@ -37,7 +37,7 @@
 #include "nm/raft/member_links.h"
 #include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
-#include "nm/servers/full_disks.h"
+#include "nm/servers/told_troubles.h"
 #include "nm/servers/mark_teller.h"
 
 namespace understudy {
@@ -436,7 +436,7 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
   vouched_.notify_all();
   reply.set_edit_idle_limit_ms(options_.edit_idle_limit / std::chrono::milliseconds(1));
   *reply.mutable_second_copy() = second_copy_for(server);
-  reply.set_disk_told_full(full_disks_->contains(server));
+  reply.set_disk_told_full(troubles_->is_full(server));
   co_await capabilities_->keep_house();
   capabilities_->hand_out(server, &reply);
   // No crowd of clients holds up a storage server.

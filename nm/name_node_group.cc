@@ -26,7 +26,7 @@
 #include "nm/replication/hint_store.h"
 #include "nm/replication/remote_hints.h"
 #include "nm/servers/contacts.h"
-#include "nm/servers/full_disks.h"
+#include "nm/servers/told_troubles.h"
 
 namespace understudy {
 namespace {
@@ -335,7 +335,7 @@ Error NameNode::nobody_leads() const {
     unreached = unreached || (!here && !members_->reaches(member.id));
     if (!here) away += (away.empty() ? "" : ", ") + member.name();
     // One that cannot store its vote says nothing.
-    if (!here && members_->reaches(member.id) && full_disks_->contains(member.name())) full = member.name();
+    if (!here && members_->reaches(member.id) && troubles_->is_full(member.name())) full = member.name();
   }
   if (voters < 2) {
     const bool lone = raft::is_voter(raft_->raft().membership(), me_.id);

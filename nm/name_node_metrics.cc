@@ -1,5 +1,6 @@
 // The name node as those see it who watch it: its metrics, and each event soon after it has happened.
 #include "common/env/disk_metrics.h"
+#include "common/env/env_util.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/calls/balancer.h"
 #include "nm/calls/cluster_calls.h"
@@ -17,6 +18,8 @@ namespace understudy {
 namespace {
 
 constexpr uint32_t kEventsAtOnce = 256;
+constexpr int kEventPagesAtOnce = 64;
+constexpr auto kNoLeaderToldAfter = std::chrono::seconds(30);  // The machines may start one after the other.
 constexpr auto kToldOnceMore = std::chrono::seconds(10);
 
 // What of a member is one number.
@@ -96,14 +99,35 @@ void NameNode::watch_events() {
   const uint64_t last = catalogue_->last_event();
   // An older copy of the folder counts from further back.
   if (!last_event_ || *last_event_ > last) last_event_ = last;
-  if (*last_event_ == last) return;
-  for (const EventRow& row : catalogue_->events(*last_event_, kEventsAtOnce)) {
+  // A loss can bring a million events, and the next alarm stands behind them.
+  for (int page = 0; page < kEventPagesAtOnce && *last_event_ < last; ++page) {
+    for (const EventRow& row : catalogue_->events(*last_event_, kEventsAtOnce)) {
+      last_event_ = row.id;
+      wire::Event event;
+      if (!event.ParseFromString(row.content) || event.time_us() < told_before_us_) continue;
+      event.set_id(row.id);
+      ++events_[event.kind()];
+      if (event_watcher_) event_watcher_(event);
+    }
+  }
+}
+
+// Nobody can write an event then, so this one has no number, and only the watcher hears of it.
+Task<void> NameNode::watch_for_leader() {
+  for (Instant led_at = env_.clock.now();;) {
+    co_await sleep_for(env_, std::chrono::seconds(1));
+    const bool led = leading_ || !leadership().leader().empty() || !has_others();
+    if (led) led_at = env_.clock.now();
+    const bool lacks = env_.clock.now() >= led_at + kNoLeaderToldAfter;
+    if (told_no_leader_ ? !led : !lacks) continue;
+    told_no_leader_ = !led;
     wire::Event event;
-    if (!event.ParseFromString(row.content)) event.Clear();
-    event.set_id(row.id);
-    ++events_[event.kind()];
-    if (event_watcher_ && event.time_us() >= told_before_us_) event_watcher_(event);
-    last_event_ = row.id;
+    event.set_time_us(env_.clock.wall().time_since_epoch().count());
+    event.set_kind(led ? "leader-back" : "no-leader");
+    event.set_server(me_.name());
+    event.set_text(me_.name() +
+                   (led ? " knows of a leader again" : " knows of no leader: " + nobody_leads().message));
+    event_watcher_(event);
   }
 }
 

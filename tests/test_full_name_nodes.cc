@@ -1,6 +1,7 @@
 // Name nodes whose disks somebody else has filled, on a simulated cluster: what goes on, and what is told.
 #include <gmock/gmock.h>
 
+#include "nm/name_node.h"
 #include "tests/one_pair_fixture.h"
 
 namespace understudy::sim {
@@ -74,6 +75,20 @@ TEST_F(FullNameNodes, APurgeThatCannotBeNotedSaysSo) {
   world_.host("nm").disk.set_quota(std::nullopt);
   world_.run_for(2s);
   EXPECT_THAT(perform("PURGE -a"), HasSubstr("nothing that was deleted comes back"));
+}
+
+TEST_F(FullNameNodes, WhatCannotBeAnnouncedCountsAsAtRisk) {
+  begin({}, 0, 1);
+  world_.host("nm").disk.set_quota(1);
+  for (const char* line : {"CREATE /a", "CREATE /b"}) {
+    says(line);
+    world_.run_for(2s);
+  }
+  perform("APPEND /t/1 more");
+  world_.run_for(350s);
+  MetricsPage page;
+  cluster_.name_nodes().at("nm")->write_metrics(&page);
+  EXPECT_THAT(page.text(), testing::ContainsRegex("oldest_at_risk_seconds.pair=\"ss1\". 3[45][0-9]"));
 }
 
 TEST_F(FullNameNodes, SyncStillDeletes) {

@@ -1,6 +1,7 @@
 // Those who watch a cluster miss nothing: the command of --notify, and EVENTS --follow.
 #include <gmock/gmock.h>
 
+#include "common/env/env_util.h"
 #include "nm/messenger.h"
 #include "nm/name_node.h"
 #include "tests/one_pair_fixture.h"
@@ -25,14 +26,15 @@ class Notices : public testing::Test {
   }
   Task<Status> take(std::string line) {
     ++runs_;
+    if (takes_ != 0s) co_await sleep_for(process_.env(), takes_);
     if (!refused_.empty() && line.contains(refused_)) co_return fail(Code::kUnavailable, "no");
     told_ += line;
     co_return Status{};
   }
-  void happens(const std::string& text) {
+  void happens(const std::string& text, const std::string& kind = "failed") {
     wire::Event event;
     event.set_id(++events_);
-    event.set_kind("failed");
+    event.set_kind(kind);
     event.set_text(text);
     messenger_->heard(event);
     world_.run_for(1s);
@@ -45,6 +47,7 @@ class Notices : public testing::Test {
   std::optional<uint64_t> last_seen_;
   uint64_t events_ = 0;
   int runs_ = 0;
+  Duration takes_{};
   std::string refused_, told_;
 };
 
@@ -56,7 +59,7 @@ TEST_F(Notices, ThoseThatWaitAreToldAfterARestart) {
   EXPECT_EQ(last_seen_, 25u);
   EXPECT_EQ(runs_, 20);
   EXPECT_THAT(told_, HasSubstr("number 11."));
-  EXPECT_THAT(told_, HasSubstr("number 25.\",\"left_out\":5}\n"));
+  EXPECT_THAT(told_, HasSubstr("number 25.\",\"late\":true,\"left_out\":5}\n"));
   start();
   world_.run_for(1h);
   EXPECT_EQ(runs_, 20);
@@ -75,6 +78,38 @@ TEST_F(Notices, OneThatFailsIsTriedAgainAndHoldsUpNoOther) {
   happens("third");
   world_.run_for(24h);
   EXPECT_EQ(runs_, 4);
+}
+
+TEST_F(Notices, WhatComesWhileTheCommandRunsOutlastsARestart) {
+  takes_ = 20s;
+  happens("first");
+  happens("second");
+  start();
+  world_.run_for(1min);
+  EXPECT_THAT(told_, testing::ContainsRegex("first.*second"));
+}
+
+TEST_F(Notices, ARestartDropsNoneThatFailedOrWaitsAndTheyHoldUpNoNewOne) {
+  refused_ = "number";
+  for (int n = 1; n <= 14; ++n) happens("number " + std::to_string(n) + ".");
+  refused_ = "";
+  start();
+  happens("new");
+  for (int n = 1; n <= 14; ++n)
+    EXPECT_THAT(told_, HasSubstr("number " + std::to_string(n) + ".\",\"late\":true}"));
+  EXPECT_THAT(told_, testing::EndsWith("\"new\"}\n"));
+}
+
+TEST_F(Notices, PlannedRestartsLeaveTurnsForAnAlarm) {
+  for (int n = 0; n < 12; ++n) {
+    happens("stopped", "left");
+    happens("back", "in-sync");
+  }
+  EXPECT_EQ(runs_, 5);
+  happens("stopped", "left");
+  happens("alarm");
+  happens("over", "in-sync");
+  EXPECT_THAT(told_, testing::ContainsRegex("alarm.*over"));
 }
 
 TEST_F(Notices, TheNoteOfAnOlderProgramIsRead) {
@@ -103,6 +138,56 @@ TEST_F(Watchers, ARestoreIsToldThoughItsEventsHaveOldNumbers) {
   EXPECT_THAT(following.output().substr(before), HasSubstr("restored: "));
   EXPECT_EQ(following.output().find("restored: "), following.output().rfind("restored: "));
   world_.kill(*world_.find_process("nm"));
+}
+
+class GroupWatchers : public OnePair {
+ protected:
+  void SetUp() override {
+    start();
+    for (const char* name : {"nm2", "nm3"}) {
+      cluster_.start(name);
+      ASSERT_TRUE(world_.run_until([&] { return cluster_.name_nodes().contains(name); }, 1s));
+      cluster_.name_nodes().at(name)->set_event_watcher(
+          {}, [this, name](const auto& event) { heard_[name] += event.kind() + " " + event.server() + ";"; });
+      world_.run_for(20s);
+    }
+  }
+  void TearDown() override {
+    for (const char* name : {"nm2", "nm3"}) kill(name);
+  }
+  void kill(const std::string& name) { world_.kill(*world_.find_process(name)); }
+
+  std::map<std::string, std::string> heard_;
+};
+
+TEST_F(GroupWatchers, TheLastNameNodeSaysThatNobodyLeads) {
+  kill("nm");
+  world_.run_for(1min);
+  EXPECT_THAT(heard_["nm2"] + heard_["nm3"], testing::Not(HasSubstr("leader")));
+  kill("nm3");
+  heard_["nm2"].clear();
+  world_.run_for(5min);
+  EXPECT_EQ(heard_["nm2"], "no-leader nm2;");
+  cluster_.start("nm3");
+  world_.run_for(10s);
+  EXPECT_THAT(heard_["nm2"], HasSubstr("leader-back nm2;"));
+}
+
+TEST_F(GroupWatchers, ANewLeaderTellsWhoIsBackAndCountsNoOldEvent) {
+  kill("nm3");
+  world_.run_for(30s);
+  CommandRun& lead = cluster_.client("admin").begin("NAMENODES --lead nm2");
+  world_.run_for(2s);
+  ASSERT_EQ(cluster_.leader(), "nm2") << lead.output();
+  EXPECT_EQ(heard_["nm2"].find("name-node-back"), std::string::npos);
+  MetricsPage page;
+  cluster_.name_nodes().at("nm2")->write_metrics(&page);
+  EXPECT_THAT(page.text(), testing::Not(HasSubstr("kind=\"name-node-away\"")));
+  cluster_.start("nm3");
+  world_.run_for(1min);
+  const std::string& heard = heard_["nm2"];
+  EXPECT_THAT(heard, HasSubstr("name-node-back nm3;"));
+  EXPECT_EQ(heard.find("name-node-back"), heard.rfind("name-node-back"));
 }
 
 }  // namespace

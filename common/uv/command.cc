@@ -34,6 +34,7 @@ Result<pid_t> start(const std::string& command, const std::string& input) {
   posix_spawnattr_init(&attributes);
   posix_spawn_file_actions_adddup2(&actions, words, 0);
   posix_spawn_file_actions_adddup2(&actions, 2, 1);
+  posix_spawn_file_actions_addclosefrom_np(&actions, 3);  // The logger's files are not closed on exec.
   sigset_t none, ignored;
   sigemptyset(&none);
   sigemptyset(&ignored);

@@ -145,6 +145,11 @@ wire::PairStatus ClusterCalls::pair_status(const Pair& pair) {
     status.set_bytes_at_risk(status.bytes_at_risk() + lag.bytes);
     if (const auto& why = worker->relayed_why(); !why.empty()) status.set_relayed(why);
     status.set_oldest_at_risk_ms(std::max(status.oldest_at_risk_ms(), member->oldest_job_ms()));
+    // No job tells of what could not be announced.
+    if (!member->announcement_refused().empty()) {
+      const int64_t refused_ms = milliseconds_of(env_.clock.now() - links_->find(server->name)->refused_since);
+      status.set_oldest_at_risk_ms(std::max(status.oldest_at_risk_ms(), refused_ms));
+    }
   }
   status.set_files_at_risk(status.files_at_risk() - catalogue_->files_lacked_by_both(pair));
   // All there is, and not twice where neither half is known.

@@ -16,7 +16,7 @@
 #include "nm/core/reachable_address.h"
 #include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
-#include "nm/servers/full_disks.h"
+#include "nm/servers/told_troubles.h"
 
 namespace understudy {
 namespace {
@@ -38,14 +38,14 @@ int64_t whole_ms(Duration duration) {
 }  // namespace
 
 GroupCalls::GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-                       TrustCalls* trust, FullDisks* full_disks, MemberLinks* links)
+                       TrustCalls* trust, ToldTroubles* troubles, MemberLinks* links)
     : env_(env),
       facts_(std::move(facts)),
       catalogue_(catalogue),
       raft_(raft),
       proposer_(proposer),
       trust_(trust),
-      full_disks_(full_disks),
+      troubles_(troubles),
       links_(links),
       leads_since_(env.clock.now()),
       joining_(env.executor, 1) {}
@@ -234,9 +234,10 @@ Task<void> GroupCalls::forget_lost_hints() {
 
 Task<void> GroupCalls::tell_who_is_away() {
   for (const auto& one : raft_->raft().progress()) {
-    if (one.member.role != raft::Role::kVoter || one.member.id == facts_.self.id) continue;
+    if (one.member.role != raft::Role::kVoter) continue;
     const std::string name = name_node_member(one.member).name();
-    const bool away = one.answered_at + kAwayToldAfter < env_.clock.now();
+    const bool self = one.member.id == facts_.self.id;
+    const bool away = !self && one.answered_at + kAwayToldAfter < env_.clock.now();
     const bool forked = raft_->has_forked(one.member.id);
     const auto told = away_.find(one.member.id);
     if (away && (told == away_.end() || (forked && !told->second))) {
@@ -244,8 +245,9 @@ Task<void> GroupCalls::tell_who_is_away() {
       std::string text = forked ? words_of_fork(name, facts_.self.name())
                                 : name + " does not answer the other name nodes; start it again";
       co_await tell("name-node-away", name, std::move(text));
-    } else if (!away && away_.erase(one.member.id) > 0) {
-      co_await tell("name-node-back", name, name + " answers again");
+    } else if (!away && (self || one.answered_at > leads_since_)) {
+      away_.erase(one.member.id);
+      if (troubles_->is_away(name)) co_await tell("name-node-back", name, name + " answers again");
     }
   }
 }
@@ -255,7 +257,7 @@ Task<void> GroupCalls::tell_of_disks() {
   for (const auto& one : raft_->raft().progress()) {
     if (one.member.id == facts_.self.id || one.answered_at <= leads_since_) continue;
     const std::string name = name_node_member(one.member).name();
-    if (one.low() == full_disks_->contains(name)) continue;
+    if (one.low() == troubles_->is_full(name)) continue;
     const std::string kind = one.low() ? "disk-full" : "disk-has-room";
     const std::string text = one.low() ? ": the disk is full; make room" : ": the disk has room";
     co_await tell(kind, name, name + text);

@@ -24,7 +24,7 @@ class MemberLinks;
 class MetricsPage;
 class Peer;
 class RaftNode;
-class FullDisks;
+class ToldTroubles;
 class TrustCalls;
 
 struct GroupFacts {
@@ -37,7 +37,7 @@ class GroupCalls {
  public:
   // All pointers outlive it. `trust`: nullptr without certificates.
   GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-             TrustCalls* trust, FullDisks* full_disks, MemberLinks* links);
+             TrustCalls* trust, ToldTroubles* troubles, MemberLinks* links);
 
   // Makes voters of those that have everything, and tells who is away.
   Task<void> run();
@@ -77,7 +77,7 @@ class GroupCalls {
   RaftNode* raft_;
   Proposer* proposer_;
   TrustCalls* trust_;
-  FullDisks* full_disks_;
+  ToldTroubles* troubles_;
   MemberLinks* links_;
   Instant leads_since_;
   Semaphore joining_;  // One after the other: each gets a number that is free.

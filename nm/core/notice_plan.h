@@ -34,11 +34,12 @@ class NoticePlan {
   };
 
   static bool matters(std::string_view kind) {
-    constexpr std::array<std::string_view, 24> kKinds = {
+    constexpr std::array<std::string_view, 26> kKinds = {
         "failed",         "promoted",       "in-sync",     "set-back",   "refused",     "disk-full",
         "disk-has-room",  "damaged",        "lost",        "lost-disk",  "behind",      "divergent",
         "certificate",    "expired",        "restored",    "rebuilt",    "password",    "halves-differ",
-        "name-node-away", "name-node-back", "line-broken", "disk-hangs", "unreachable", "retired"};
+        "name-node-away", "name-node-back", "line-broken", "disk-hangs", "unreachable", "retired",
+        "no-leader",      "leader-back"};
     return std::ranges::find(kKinds, kind) != kKinds.end();
   }
 
@@ -50,17 +51,30 @@ class NoticePlan {
     }
   }
 
+  // One that was untold at a restart. These come first, and take no turn.
+  void restore(Notice notice) {
+    restored_.push_back(std::move(notice));
+    if (restored_.size() <= kRestoredMax) return;
+    restored_[1].left_out += 1 + restored_.front().left_out;
+    restored_.pop_front();
+  }
+
+  // Whether half of the turns would be left for alarms behind one more.
+  bool has_turns_to_spare(Instant now) const {
+    const auto lately = std::ranges::count_if(told_, [now](Instant at) { return now < at + kWithin; });
+    return waiting_.size() + static_cast<size_t>(lately) < kAtOnce / 2;
+  }
+
   // The next one, if it is its turn.
   std::optional<Notice> next(Instant now) {
+    if (!restored_.empty()) return take_first(&restored_);
     if (waiting_.empty() || now < first_turn()) {
       if (again_.empty() || now < again_.begin()->first) return std::nullopt;
       return std::move(again_.extract(again_.begin()).mapped());
     }
     told_.push_back(now);
     if (told_.size() > kAtOnce) told_.pop_front();
-    Notice notice = std::move(waiting_.front());
-    waiting_.pop_front();
-    return notice;
+    return take_first(&waiting_);
   }
 
   // False: it is given up.
@@ -73,22 +87,31 @@ class NoticePlan {
 
   // When the next one may be told.
   Instant next_turn() const {
+    if (!restored_.empty()) return Instant::min();
     return std::min(waiting_.empty() ? Instant::max() : first_turn(),
                     again_.empty() ? Instant::max() : again_.begin()->first);
   }
-  bool empty() const { return waiting_.empty() && again_.empty(); }
+  bool empty() const { return restored_.empty() && waiting_.empty() && again_.empty(); }
   // The oldest first, about.
   std::vector<Notice> untold() const {
     std::vector<Notice> all;
     for (const auto& [due, notice] : again_) all.push_back(notice);
+    all.insert(all.end(), restored_.begin(), restored_.end());
     all.insert(all.end(), waiting_.begin(), waiting_.end());
     return all;
   }
 
  private:
+  static constexpr size_t kRestoredMax = 100;  // More than one run leaves. A restart forgets their failures.
+
+  static Notice take_first(std::deque<Notice>* notices) {
+    Notice notice = std::move(notices->front());
+    notices->pop_front();
+    return notice;
+  }
   Instant first_turn() const { return told_.size() < kAtOnce ? Instant::min() : told_.front() + kWithin; }
 
-  std::deque<Notice> waiting_;
+  std::deque<Notice> restored_, waiting_;
   std::multimap<Instant, Notice> again_;  // By when; no more than were told in an hour or so.
   std::deque<Instant> told_;              // The last ones.
 };

@@ -163,6 +163,7 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   auto proposed = co_await proposer_->propose(std::move(command));
   if (ServerLink* link = links_->find(request.server())) {
     const bool no_room = !proposed && proposed.error().code == Code::kNoSpace;
+    if (link->announcement_refused.empty()) link->refused_since = env_.clock.now();
     link->announcement_refused = no_room ? "the name node's disk is full" : "";
   }
   CO_ASSIGN_OR_RETURN(auto outcome, std::move(proposed));

@@ -20,6 +20,7 @@ struct ServerLink {
   bool reads_by_name = false;
   bool moves_partitions = false;          // Its program knows how.
   std::string announcement_refused{};     // Why, if its last one was.
+  Instant refused_since{};                // The first of those that were refused in a row.
   bool address_unreached = false;         // address_checks.h.
   std::string partner_told{};             // It lets no other server fetch from it.
   int64_t clock_ahead_us = 0;             // Of this machine's, about, when that came:

@@ -1,0 +1,51 @@
+// Of which servers the events say, as their last word, that the disk is full, or that they are away. A server
+// that starts or begins to lead does not remember what was said, and would never take it back.
+#pragma once
+
+#include <set>
+#include <string>
+
+#include "nm/catalogue/catalogue.h"
+
+namespace understudy {
+
+class ToldTroubles {
+ public:
+  // It outlives this.
+  explicit ToldTroubles(Catalogue* catalogue) : catalogue_(catalogue) {}
+
+  bool is_full(const std::string& server) {
+    read();
+    return full_.contains(server);
+  }
+  bool is_away(const std::string& name_node) {
+    read();
+    return away_.contains(name_node);
+  }
+
+ private:
+  static constexpr uint32_t kReadAtOnce = 1000;
+
+  void read() {
+    while (catalogue_->last_event() > read_upto_) {
+      const auto rows = catalogue_->events(read_upto_, kReadAtOnce);
+      if (rows.empty()) return;
+      for (const EventRow& row : rows) take(row);
+    }
+  }
+  void take(const EventRow& row) {
+    read_upto_ = row.id;
+    wire::Event event;
+    if (!event.ParseFromString(row.content)) return;
+    if (event.kind() == "disk-full") full_.insert(event.server());
+    if (event.kind() == "disk-has-room") full_.erase(event.server());
+    if (event.kind() == "name-node-away") away_.insert(event.server());
+    if (event.kind() == "name-node-back") away_.erase(event.server());
+  }
+
+  Catalogue* catalogue_;
+  uint64_t read_upto_ = 0;
+  std::set<std::string> full_, away_;
+};
+
+}  // namespace understudy
