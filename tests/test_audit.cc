@@ -12,6 +12,7 @@
 
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "common/uv/torn_line.h"
 #include "common/uv/uv_runtime.h"
 #include "common/wire/call.h"
 #include "common/wire/identity.pb.h"
@@ -203,7 +204,7 @@ TEST(Audit, json_has_one_object_a_line) {
 TEST(Audit, no_line_is_glued_to_one_that_a_full_disk_has_torn) {
   const std::string path = testing::TempDir() + "/audit." + std::to_string(getpid());
   std::ofstream(path) << "torn before the start";
-  auto trail = open_rotated_file(path, 1 << 20, 1).value();
+  auto trail = open_rotated_file(path, 1 << 20, 1, ends_within_line).value();
   const auto write = [&trail](std::string_view line) {
     trail->line(line);
     trail->flush();

@@ -7,7 +7,6 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
-#include <fstream>
 #include <optional>
 #include <utility>
 
@@ -31,11 +30,7 @@ class LogFile {
     return {};
   }
   spdlog::sink_ptr sink() const { return sink_; }
-  bool ends_within_line() const {
-    std::ifstream file(path_, std::ios::binary);
-    char last = 0;
-    return file.seekg(-1, std::ios::end).get(last) && last != '\n';
-  }
+  const std::string& path() const { return path_; }
 
  private:
   std::string path_;
@@ -124,8 +119,9 @@ namespace {
 
 class RotatedFile final : public LineSink {
  public:
-  RotatedFile(LogFile file, uint64_t bytes_max)
+  RotatedFile(LogFile file, uint64_t bytes_max, IsTorn is_torn)
       : file_(std::move(file)),
+        is_torn_(is_torn),
         logger_(std::make_shared<spdlog::logger>("lines", file_.sink())),
         gathered_max_(std::min<uint64_t>(bytes_max / 64, 32 << 10)) {
     logger_->set_error_handler([this](const std::string&) { may_be_torn_ = true; });
@@ -149,12 +145,13 @@ class RotatedFile final : public LineSink {
   void pass_on() {
     if (gathered_.empty()) return;
     if (may_be_torn_) logger_->flush();
-    if (std::exchange(may_be_torn_, false) && file_.ends_within_line()) gathered_.insert(0, "\n");
+    if (std::exchange(may_be_torn_, false) && is_torn_(file_.path())) gathered_.insert(0, "\n");
     logger_->log(spdlog::level::info, spdlog::string_view_t(gathered_.data(), gathered_.size() - 1));
     gathered_.clear();
   }
 
   LogFile file_;
+  IsTorn is_torn_;
   std::shared_ptr<spdlog::logger> logger_;
   uint64_t gathered_max_;
   std::string gathered_;
@@ -163,10 +160,10 @@ class RotatedFile final : public LineSink {
 
 }  // namespace
 
-Result<std::unique_ptr<LineSink>> open_rotated_file(const std::string& file, uint64_t bytes_max, uint32_t files_max) {
+Result<std::unique_ptr<LineSink>> open_rotated_file(const std::string& file, uint64_t bytes_max, uint32_t files_max, IsTorn is_torn) {
   LogFile opened(file, bytes_max, files_max, "%v");
   RETURN_IF_ERROR(opened.open());
-  return std::make_unique<RotatedFile>(std::move(opened), bytes_max);
+  return std::make_unique<RotatedFile>(std::move(opened), bytes_max, is_torn);
 }
 
 void log_flush() { sink().logger->flush(); }

@@ -30,6 +30,9 @@ void log_flush();
 // Goes on in a new file of that name if somebody moved the old one away (logrotate).
 void log_open_anew();
 
+// Whether the file at that path ends within a line.
+using IsTorn = bool (*)(const std::string& path);
+
 class LineSink {
  public:
   virtual ~LineSink() = default;
@@ -41,7 +44,7 @@ class LineSink {
 };
 // Lines into a file that begins anew when it is full: FILE, then FILE.1, … up to files_max older ones.
 // A full disk ends nobody: lines are lost then. INVALID: the file cannot be opened.
-Result<std::unique_ptr<LineSink>> open_rotated_file(const std::string& file, uint64_t bytes_max, uint32_t files_max);
+Result<std::unique_ptr<LineSink>> open_rotated_file(const std::string& file, uint64_t bytes_max, uint32_t files_max, IsTorn is_torn);
 bool log_level_enabled(LogLevel level);
 void log_line(LogLevel level, std::string_view message);
 

@@ -14,6 +14,7 @@
 #include "common/base/amounts.h"
 #include "common/base/version.h"
 #include "common/env/env_util.h"
+#include "common/uv/torn_line.h"
 
 namespace understudy {
 namespace {
@@ -116,7 +117,7 @@ Status open_server_log(const ServerFlags& flags) {
 
 Result<std::unique_ptr<LineSink>> open_audit_file(const ServerFlags& flags) {
   if (flags.audit == "off") return nullptr;
-  return open_rotated_file(flags.data + "/audit", flags.audit_bytes_max, flags.audit_files_max);
+  return open_rotated_file(flags.data + "/audit", flags.audit_bytes_max, flags.audit_files_max, ends_within_line);
 }
 
 Status write_note(const std::string& folder, const std::string& name, const std::string& line) {
