@@ -48,7 +48,7 @@ TEST_F(AppendsToAStore, ALineDoesNotCostAWalkThroughItsLogsPast) {
   instructions_run();
   ASSERT_TRUE(ss_.reopen());
   ss_->set_retention({.versions = 40});
-  ss_->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+  ss_->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
   ss_.put(1, some_bytes(1, 200'000));
   int lines = 0;
   auto cost_of_a_minute = [&] {

@@ -208,7 +208,7 @@ TEST_F(Carrying, ACopyThatTakesLongKeepsItsFirstChunksWhileVersionsAreTrimmed) {
   make(2 * kTopListMax);
   two_.epoch = 9;
   two_->set_retention({.versions = 1});
-  two_->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+  two_->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
   for (int half_minutes = 0; half_minutes < 24; ++half_minutes) {
     const ChunkRefInfo& ref = refs_[half_minutes == 0 ? 0 : 1];
     ASSERT_TRUE(two_.await(to_.store(ref, 0, from_.chunks[ref.hash])));

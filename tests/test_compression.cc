@@ -137,7 +137,7 @@ TEST(CompressedStore, WhatIsDeletedIsGivenBack) {
   texts.ss.put(100, Bytes(100'000, 'x'));
   const uint64_t before = texts.stored();
   texts.ss->set_retention({.versions = 1, .deleted = 1s});
-  texts.ss->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+  texts.ss->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
   for (uint64_t file = 1; file <= StoredTexts::kFiles; ++file) texts.ss.remove(file);
   texts.world.run_for(1min);
   EXPECT_LT(texts.stored(), before - StoredTexts::kBytes / 8);
@@ -150,7 +150,7 @@ TEST(CompressedStore, AlsoWhatDiesWhileItIsPacked) {
   ss.options.compaction_bytes_per_second = 1;  // A pause behind each record: ten seconds for the segment.
   ASSERT_TRUE(ss.open());
   ss->set_retention({.versions = 1, .deleted = 0s});
-  ss->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+  ss->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
   ss.put(1, some_text(1, 800'000));
   for (uint64_t file = 2; file < 2'000; ++file) ss.put(file, "x");
   ss.put(9'000, Bytes(100'000, 'x'));

@@ -396,7 +396,7 @@ TEST_F(FileStoreTest, WhoLostTheEndOfItsLogServesTheRest) {
     ss_.put(1, some_bytes(ss_.epoch * 10 + 1, 3500));
     if (lost == kSegmentBehindPacked) {
       ss_->set_retention({.versions = 1});
-      ss_->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+      ss_->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
     }
     for (int n = 0; n < 20 && !is_as_wanted(); ++n) {
       ss_.put(1, some_bytes(n, 3500));

@@ -58,8 +58,7 @@ TEST_F(ForcedCommands, AReplacementNamesFilesOfManyVersionsToo) {
   world_.kill(*world_.find_process("ss1_backup"));
   for (const std::string& file : files) end(begin("APPEND " + file + " last"));
   only_the_backup_comes_back();
-  for (const char* line : {"CHECKPOINT /written since", "REPLACE ss1 --force"})
-    end(begin(line));
+  for (const char* line : {"CHECKPOINT /written since", "REPLACE ss1 --force"}) end(begin(line));
   const CommandRun& events = begin("EVENTS");
   end(events);
   for (const std::string& file : files) EXPECT_THAT(events.output(), testing::HasSubstr("lost: " + file));

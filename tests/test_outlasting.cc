@@ -1,6 +1,8 @@
 // What lasts a while, beside a file that changes so fast that retention takes the versions of its beginning.
 #include <gmock/gmock.h>
 
+#include <random>
+
 #include "common/wire/convert.h"
 #include "tests/one_pair_fixture.h"
 
@@ -206,6 +208,66 @@ TEST_F(Outlasting, AStreamGoesOnWithItsVersionAtTheOtherHalf) {
   ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10min));
   EXPECT_EQ(run.status(), 0);
   EXPECT_TRUE(run.output().contains(text + "last"));
+}
+
+TEST_F(Outlasting, AndAcrossARestartOfEachHalf) {
+  Bytes text;
+  for (int n = 0; n < 3000; ++n) text += Bytes(500, static_cast<char>('a' + n % 26)) + " ";
+  world_.host("alice").disk.put("/text", text + "last");
+  perform("PUT /text /f");
+  perform("WAIT");
+  const CommandRun& run = cluster_.client("bob").begin("STREAM /f");
+  world_.run_for(2s);
+  append_lines(10);
+  for (const char* server : {"ss1_backup", "ss1"}) {
+    world_.kill(*world_.find_process(server));
+    cluster_.start(server);
+    world_.run_for(41s);
+  }
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10min));
+  EXPECT_TRUE(run.output().contains(text + "last"));
+}
+
+TEST_F(Outlasting, AFileThatTheOtherHalfRefusesHoldsUpTheRetentionOfNoOther) {
+  const auto is_kept = [this](const std::string& path, const std::string& put) {
+    const size_t number = put.find("version ") + 8;
+    const std::string version = put.substr(number, put.find(',', number) - number);
+    return !as("alice", "READ " + path + " --version " + version).contains("kept no more");
+  };
+  Bytes big(40 << 20, 0);
+  std::ranges::generate(big, [random = std::mt19937(1)]() mutable { return static_cast<char>(random()); });
+  world_.host("alice").disk.put("/big", big);
+  world_.host("alice").disk.put("/small", "small");
+  world_.host("ss1_backup").disk.leave_free(48 << 20);
+  const std::string on_both = perform("PUT /small /big");
+  perform("WAIT");
+  perform("PUT /big /big");
+  world_.run_for(10s);
+  const std::string first = perform("PUT /small /f");
+  for (int n = 0; n < 10; ++n) {
+    for (const char* line : {"APPEND /f more", "PUT /small /big"}) perform(line);
+  }
+  world_.run_for(10s);
+  ASSERT_THAT(perform("STATUS"), HasSubstr("only on ss1"));
+  EXPECT_FALSE(is_kept("/f", first));
+  EXPECT_TRUE(is_kept("/big", on_both));
+  world_.host("ss1_backup").disk.set_quota(std::nullopt);
+  perform("WAIT");
+  world_.run_for(10s);
+  EXPECT_FALSE(is_kept("/big", on_both));
+}
+
+TEST_F(Outlasting, ManyCheckpointsComeInPages) {
+  constexpr int kTags = 16'000;
+  const auto tag = [](int n) { return std::string(250, 't') + std::to_string(n); };
+  put("/f", "first");
+  SimClient& alice = cluster_.client("alice");
+  for (int n = 0; n < kTags; ++n) ASSERT_TRUE(*alice.await(alice.session().checkpoint("/f", tag(n)), 1min));
+  const auto stat = *alice.await(alice.session().stat("/f", false), 1min);
+  ASSERT_TRUE(stat);
+  EXPECT_EQ(answers_[wire::LIST_CHECKPOINTS], 2);
+  ASSERT_EQ(stat->checkpoints_size(), kTags);
+  for (int n = 0; n < kTags; ++n) ASSERT_EQ(stat->checkpoints(n).tag(), tag(n));
 }
 
 using LongOutage = OnePair;

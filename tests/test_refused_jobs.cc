@@ -42,6 +42,19 @@ TEST(RefusedJobs, MoreRoomThanBeforeIsWorthATry) {
   EXPECT_FALSE(jobs.is_waiting(kBig, kStart + 1min, 2 * kFree));
 }
 
+TEST(RefusedJobs, WaitsDoNotGrowWhileOthersThatWereRefusedGetThrough) {
+  RefusedJobs jobs;
+  for (uint64_t other = 100; other < 110; ++other) {
+    jobs.refuse(FileId{other}, "full", {kStart, kFree}, kStart);
+    jobs.taken(FileId{other});
+    jobs.refuse(kBig, "full", {kStart, kFree}, kStart);
+  }
+  EXPECT_FALSE(jobs.is_waiting(kBig, kStart + 200ms, kFree));
+  jobs.taken(FileId{99});  // It was never refused.
+  jobs.refuse(kBig, "full", {kStart, kFree}, kStart);
+  EXPECT_TRUE(jobs.is_waiting(kBig, kStart + 200ms, kFree));
+}
+
 TEST(RefusedJobs, WhatWasTakenIsForgotten) {
   RefusedJobs jobs;
   jobs.refuse(kBig, "full", {kStart, kFree}, kStart);

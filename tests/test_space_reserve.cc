@@ -34,7 +34,7 @@ class SpaceReserveTest : public testing::Test {
   }
   void retain() {
     ss_->set_retention({.deleted = 0ms});
-    ss_->set_trim_limits(kAll, kAll);
+    ss_->set_trim_limits({.all = kAll}, kAll);
   }
   uint64_t held() { return ss_.disk().peek("/data/reserve").value_or("").size(); }
 
@@ -156,7 +156,7 @@ TEST_F(SpaceReserveTest, PowerCutsAtEveryPoint) {
     world.run_for(2s);
     ss.disk().leave_free(0);
     std::set<uint64_t> deleted;
-    if (ss.alive()) ss->set_retention({.deleted = 0ms}), ss->set_trim_limits(kAll, kAll);
+    if (ss.alive()) ss->set_retention({.deleted = 0ms}), ss->set_trim_limits({.all = kAll}, kAll);
     for (uint64_t file = 1; file <= 6 && ss.alive(); ++file) {
       if (ss.remove(file) == "3.2") deleted.insert(file);
     }

@@ -157,7 +157,7 @@ TEST_F(StoreReplicaTest, AFileOfManyChunksCountsWholeWhenItIsDeleted) {
   one_.remove(1);
   replicate(one_, two_, 1);
   two_->set_retention({.deleted = std::chrono::hours(1)});
-  two_->set_trim_limits(Lsn{INT64_MAX}, Lsn{INT64_MAX});
+  two_->set_trim_limits({.all = Lsn{INT64_MAX}}, Lsn{INT64_MAX});
   world_.run_for(std::chrono::minutes(20));
   EXPECT_EQ(two_->space().deleted_files(), 1u);
   EXPECT_GT(two_->space().deleted(), 900'000u);

@@ -20,7 +20,7 @@ class StoreSpaceTest : public testing::Test {
   }
   void retain(Retention retention) {
     ss_->set_retention(retention);
-    ss_->set_trim_limits(kAll, kAll);
+    ss_->set_trim_limits({.all = kAll}, kAll);
   }
   uint64_t stored() {
     world_.run_for(2s);
@@ -210,7 +210,7 @@ class BusyFile : public StoreSpaceTest, public testing::WithParamInterface<Lsn> 
 TEST_P(BusyFile, AWriteCostsTheSameBehindALongPast) {
   sim::instructions_run();  // Before the index is opened.
   open({.versions = 5});
-  ss_->set_trim_limits(GetParam(), kAll);
+  ss_->set_trim_limits({.all = GetParam()}, kAll);
   auto cost_behind = [&](int versions) {
     for (int n = 0; n < versions; ++n) ss_.put(1, "x");
     world_.run_for(10s);
@@ -223,7 +223,7 @@ TEST_P(BusyFile, AWriteCostsTheSameBehindALongPast) {
   };
   const uint64_t at_first = cost_behind(1'100);
   EXPECT_LT(cost_behind(4'000), 2 * at_first);
-  ss_->set_trim_limits(kAll, kAll);
+  ss_->set_trim_limits({.all = kAll}, kAll);
   world_.run_for(10s);
   EXPECT_LE(entries(1), 7u);
 }
@@ -369,12 +369,12 @@ TEST_F(StoreSpaceTest, UndoEndsWhereRetentionDoes) {
 
 TEST_F(StoreSpaceTest, WhatTheOtherHalfMayLackStays) {
   open({.versions = 1});
-  ss_->set_trim_limits(kNoLsn, kNoLsn);
+  ss_->set_trim_limits({.all = kNoLsn}, kNoLsn);
   for (int n = 1; n <= 20; ++n) ss_.put(1, std::to_string(n));
   world_.run_for(30min);
   EXPECT_EQ(entries(1), 20u);
   EXPECT_GT(ss_->space().unreplicated(), 0u);
-  ss_->set_trim_limits(kAll, kAll);
+  ss_->set_trim_limits({.all = kAll}, kAll);
   world_.run_for(30min);
   EXPECT_EQ(entries(1), 2u);
 }
@@ -469,7 +469,7 @@ TEST_F(StoreSpaceTest, ADeletionByAClockThatWasAheadHoldsUpNoOther) {
 TEST_F(StoreSpaceTest, ADeletionThatTheNameNodeHasNotHeardOfTakesNothing) {
   open({.deleted = 0s});
   ss_.put(1, "one");
-  ss_->set_trim_limits(kNoLsn, kNoLsn);
+  ss_->set_trim_limits({.all = kNoLsn}, kNoLsn);
   ss_.remove(1);
   world_.run_for(1h);
   EXPECT_EQ(ss_.undelete(1), "3.3");
@@ -642,7 +642,7 @@ void live(sim::SimWorld& world, StoreOnHost& ss, Seen& seen) {
     seen.under_way.reset();
   };
   ss->set_retention({.versions = 2, .deleted = 3s});
-  ss->set_trim_limits(kAll, kAll);
+  ss->set_trim_limits({.all = kAll}, kAll);
   for (uint64_t round = 0; round < 6 && ss.alive() && !over; ++round) {
     for (uint64_t n = 0; n < 6; ++n) {
       const Bytes content = some_bytes(round * 100 + n, 9'000);
@@ -674,7 +674,7 @@ void check(sim::SimWorld& world, StoreOnHost& ss, Seen& seen) {
   ASSERT_EQ(ss.dump(), before);
   ASSERT_EQ(ss.put(99, "after").substr(0, 2), "3.");
   ss->set_retention({.versions = 2, .deleted = 3s});
-  ss->set_trim_limits(kAll, kAll);
+  ss->set_trim_limits({.all = kAll}, kAll);
   world.run_for(3s);
   ASSERT_TRUE(ss.alive());
   for (const auto& [file, content] : seen.contents) {

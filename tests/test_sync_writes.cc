@@ -217,7 +217,7 @@ TEST_F(SyncWritesTest, AFileThatIsWrittenAllTheTimeSettlesToo) {
 // As an older program left it, which kept too little of what is settled.
 TEST_F(SyncWritesTest, WhatRetentionTookWasSettled) {
   ss_->set_retention({.versions = 2});
-  ss_->set_trim_limits(Lsn{UINT64_MAX}, Lsn{UINT64_MAX});
+  ss_->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
   for (int i = 0; i < 9; ++i) put(1, "gone", true);
   world_.run_for(40min);
   for (int i = 0; i < 9; ++i) put(1, "only the record is left", true);

@@ -130,7 +130,9 @@ Result<pid_t> spawn_detached(const std::vector<std::string>& arguments, const fs
   int error = posix_spawn(&pid, arguments[0].c_str(), &actions, &attributes, words_of_command.data(), environment.data());
   posix_spawn_file_actions_destroy(&actions);
   posix_spawnattr_destroy(&attributes);
-  if (error != 0) return fail(Code::kUnavailable, arguments[0] + " cannot be started: " + std::strerror(error));
+  if (error != 0) {
+    return fail(Code::kUnavailable, arguments[0] + " cannot be started in " + words.parent_path().string() + ": " + std::strerror(error));
+  }
   return pid;
 }
 

@@ -370,7 +370,14 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
 Task<Result<wire::StatReply>> Session::stat(std::string path, bool count_words) {
   wire::StatRequest request;
   request.set_count_words(count_words);
-  return look_at<wire::StatReply>(std::move(path), wire::STAT, std::move(request));
+  request.set_checkpoints_apart(true);
+  auto asking = look_at<wire::StatReply>(path, wire::STAT, std::move(request));
+  auto stat = co_await asking;
+  if (!stat || !stat->checkpoints_apart()) co_return stat;
+  auto listing = checkpoints(std::move(path), "");
+  CO_ASSIGN_OR_RETURN(auto all, co_await listing);
+  stat->mutable_checkpoints()->Swap(all.mutable_checkpoints());
+  co_return stat;
 }
 
 Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
@@ -488,7 +495,15 @@ Task<Result<wire::VersionReply>> Session::revert(std::string path, std::string t
 Task<Result<wire::ListCheckpointsReply>> Session::checkpoints(std::string path, std::string tag) {
   wire::ListCheckpointsRequest request;
   request.set_tag(std::move(tag));
-  return look_at<wire::ListCheckpointsReply>(std::move(path), wire::LIST_CHECKPOINTS, std::move(request));
+  request.set_after("");
+  for (wire::ListCheckpointsReply all;;) {
+    auto asking = look_at<wire::ListCheckpointsReply>(path, wire::LIST_CHECKPOINTS, request);
+    CO_ASSIGN_OR_RETURN(auto page, co_await asking);
+    all.set_linearizable(page.linearizable() && (request.after().empty() || all.linearizable()));
+    all.mutable_checkpoints()->MergeFrom(page.checkpoints());
+    if (!page.more() || page.checkpoints().empty()) co_return all;
+    request.set_after(page.checkpoints().rbegin()->tag());
+  }
 }
 
 Task<Result<wire::HistoryReply>> Session::history(std::string path, Version before) {

@@ -426,7 +426,7 @@ class Catalogue {
 
   // Below this position of `server`'s log, which acts as primary, the other half has everything
   // too. 0: not known, or the other half is not in sync, or too much is waiting to tell.
-  Lsn replicated(const Server& server);
+  Replication replicated(const Server& server);
 
   // ---- Durability and hints.
   // Of files whose newest version was lost with a disk.

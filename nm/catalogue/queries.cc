@@ -11,6 +11,8 @@ namespace {
 
 constexpr uint32_t kNodesLookedAtMax = 2000;
 constexpr uint32_t kWaitingMax = 2000;
+constexpr size_t kBehindMax = 256;  // They go with each heartbeat, for which a lease waits.
+constexpr int64_t kWaitedLongUs = 5'000'000;
 
 }  // namespace
 
@@ -131,14 +133,22 @@ std::vector<Node> Catalogue::returning_files(uint32_t limit) {
   return answered(store_->unsettled(NodeState::kUndeleting, INT64_MAX, limit));
 }
 
-Lsn Catalogue::replicated(const Server& server) {
+Replication Catalogue::replicated(const Server& server) {
   const auto [self, pair, other, acting] = half(server.name);
-  if (pair == nullptr || pair->acting != server.id) return kNoLsn;
-  if (other == nullptr) return server.announced_lsn;
-  if (!other->in_sync || lag(other->id).jobs > kWaitingMax) return kNoLsn;
-  Lsn replicated = server.announced_lsn;
+  if (pair == nullptr || pair->acting != server.id) return {};
+  Replication replicated{.all = server.announced_lsn, .others = server.announced_lsn};
+  if (other == nullptr) return replicated;
+  if (!other->in_sync || lag(other->id).jobs > kWaitingMax) return {};
+  const int64_t long_ago_us = now_us() - kWaitedLongUs;
   for (const Job& job : jobs(other->id, 0, kWaitingMax)) {
-    if (job.to) replicated = std::min(replicated, Lsn{number(job.oldest_lsn) - std::min<uint64_t>(number(job.oldest_lsn), 1)});
+    if (!job.to) continue;
+    const Lsn before{number(job.oldest_lsn) - std::min<uint64_t>(number(job.oldest_lsn), 1)};
+    replicated.all = std::min(replicated.all, before);
+    if (job.created_us <= long_ago_us && replicated.behind.size() < kBehindMax) {
+      replicated.behind.emplace_back(job.object, std::min(before, server.announced_lsn));
+    } else {
+      replicated.others = std::min(replicated.others, before);
+    }
   }
   return replicated;
 }

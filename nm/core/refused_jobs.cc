@@ -13,7 +13,8 @@ constexpr uint64_t kMoreRoom = 1 << 20;
 void RefusedJobs::refuse(FileId object, std::string why, Attempt attempt, Instant now) {
   why_ = std::move(why);
   Refused& refused = refused_[object];
-  if (refused.tombstone != attempt.tombstone) refused = {.tombstone = attempt.tombstone};
+  if (refused.tombstone != attempt.tombstone || refused.taken != taken_)
+    refused = {.tombstone = attempt.tombstone, .taken = taken_};
   refused.wait = std::clamp<Duration>(refused.wait * 2, kFirstWait, kLongestWait);
   refused.factor = std::clamp(refused.factor * 2, kPauseFactor, kPauseFactorMax);
   refused.until = now + std::max(refused.wait, (now - attempt.began) * refused.factor);

@@ -25,7 +25,8 @@ class RefusedJobs {
     Version tombstone{};      // Of a deletion, which is not to wait for what was refused before it.
   };
   void refuse(FileId object, std::string why, Attempt attempt, Instant now);
-  void taken(FileId object) { refused_.erase(object); }
+  // Room comes and goes then, so the waits of the others begin anew when they are next refused.
+  void taken(FileId object) { taken_ += refused_.erase(object); }
   bool has(FileId object) const { return refused_.contains(object); }
   // `free_bytes`: of the target's disk now.
   bool is_waiting(FileId object, Instant now, uint64_t free_bytes, Version tombstone = {}) const;
@@ -42,7 +43,9 @@ class RefusedJobs {
     Instant until{};
     uint64_t free_bytes = 0;
     Version tombstone{};
+    uint64_t taken = 0;  // Of others, by then.
   };
+  uint64_t taken_ = 0;
   std::map<FileId, Refused> refused_;
   std::string why_;
 };

@@ -27,7 +27,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request, b
   monitor_->short_of_space(request.server(), is_nearly_out_of_space(request));
   if (answer.lease_epoch != kNoEpoch) {
     reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));
-    reply.set_replicated_lsn(number(replicated(request.server(), answer.lease_epoch)));
+    tell_replicated(request.server(), answer.lease_epoch, &reply);
   }
   reply.set_names_settled(names_settled());
   const auto [server, pair, partner, acting] = catalogue_->half(request.server());
@@ -48,14 +48,21 @@ uint64_t Heartbeats::names_settled() {
   return names_settled_;
 }
 
-Lsn Heartbeats::replicated(const std::string& name, Epoch epoch) {
+void Heartbeats::tell_replicated(const std::string& name, Epoch epoch, wire::HeartbeatReply* reply) {
   const auto [server, pair, partner, acting] = catalogue_->half(name);
-  if (pair == nullptr || pair->epoch != epoch) return kNoLsn;
+  if (pair == nullptr || pair->epoch != epoch) return;
   Told& told = replicated_[name];
   const Instant now = env_.clock.now();
   if (now >= told.at + kReplicatedEvery || told.at == Instant{})
     told = {now, catalogue_->replicated(*server)};
-  return told.replicated;
+  reply->set_replicated_lsn(number(told.replicated.all));
+  if (told.replicated.behind.empty()) return;
+  reply->set_others_replicated_lsn(number(told.replicated.others));
+  for (const auto& [file, lsn] : told.replicated.behind) {
+    wire::FileBehind* behind = reply->add_files_behind();
+    behind->set_file_id(number(file));
+    behind->set_replicated_lsn(number(lsn));
+  }
 }
 
 }  // namespace understudy

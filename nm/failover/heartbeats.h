@@ -7,6 +7,7 @@
 
 #include "common/env/env.h"
 #include "common/wire/understudy.pb.h"
+#include "nm/catalogue/types.h"
 #include "nm/core/pair_monitor.h"
 #include "nm/servers/server_links.h"
 
@@ -25,7 +26,7 @@ class Heartbeats {
 
  private:
   // How far the other half has what the server's log has.
-  Lsn replicated(const std::string& server, Epoch epoch);
+  void tell_replicated(const std::string& server, Epoch epoch, wire::HeartbeatReply* reply);
   uint64_t names_settled();
 
   Env& env_;
@@ -35,7 +36,7 @@ class Heartbeats {
   // What the last ones were told, and when: it is not worked out for each of them.
   struct Told {
     Instant at{};
-    Lsn replicated{};
+    Replication replicated{};
   };
   std::map<std::string, Told> replicated_;
   uint64_t names_settled_ = 0;

@@ -634,6 +634,10 @@ Task<Result<Reply>> ClientCalls::stat(wire::StatRequest request, Asker asker) {
   for (auto& checkpoint : checkpoints) {
     if (co_await seen.has(from_wire(checkpoint.version()))) *reply.add_checkpoints() = std::move(checkpoint);
   }
+  if (request.checkpoints_apart() && !checkpoints.empty() && reply.ByteSizeLong() > kCheckpointPageBytes) {
+    reply.clear_checkpoints();
+    reply.set_checkpoints_apart(true);
+  }
   for (Version divergent : state_->store->divergent(file)) *reply.add_divergent() = to_wire(divergent);
   CO_ASSIGN_OR_RETURN(bool still, state_->fence.check_read(epoch, state_->env.clock.now()));
   reply.set_linearizable(linearizable && still);

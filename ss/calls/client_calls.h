@@ -44,6 +44,8 @@ class ClientCalls : public PeerHandler {
   static constexpr Duration kWriterAnswersWithin = std::chrono::seconds(10);
 
  private:
+  static constexpr size_t kCheckpointPageBytes = 4 << 20;  // Each page looks all of them up.
+
   struct Client {
     ConnectionId id{};
     bool partner = false;  // The other half of the pair.

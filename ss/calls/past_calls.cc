@@ -69,8 +69,18 @@ Task<Result<Reply>> ClientCalls::list_checkpoints(wire::ListCheckpointsRequest r
   CO_ASSIGN_OR_RETURN(auto checkpoints, co_await state_->store->checkpoints(file, request.tag()));
   wire::ListCheckpointsReply reply;
   CO_ASSIGN_OR_RETURN(const auto seen, co_await state_->past.since(file, asker.past_from_us));
-  for (auto& checkpoint : checkpoints) {
-    if (co_await seen.has(from_wire(checkpoint.version()))) *reply.add_checkpoints() = std::move(checkpoint);
+  auto next = checkpoints.begin();
+  if (!request.after().empty()) {
+    next = std::ranges::find(checkpoints, request.after(), &wire::Checkpoint::tag);
+    if (next == checkpoints.end() || !co_await seen.has(from_wire(next->version())))
+      co_return fail(Code::kConflict, "its checkpoints have changed while they were listed; ask again");
+    ++next;
+  }
+  for (size_t bytes = 0; next != checkpoints.end() && !reply.more(); ++next) {
+    if (!co_await seen.has(from_wire(next->version()))) continue;
+    bytes += next->ByteSizeLong();
+    *reply.add_checkpoints() = std::move(*next);
+    reply.set_more(request.has_after() && bytes >= kCheckpointPageBytes);
   }
   CO_ASSIGN_OR_RETURN(bool linearizable, state_->fence.check_read(epoch, state_->env.clock.now()));
   reply.set_linearizable(linearizable);

@@ -445,16 +445,17 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
   if (state_->options.enrollment) state_->options.enrollment->heard(reply->trust_generation());
   // Up to where the other half has all of this log. An acting primary is told the position (0: not known, nothing goes);
   // a half that follows, only whether all of its past is there too.
-  Lsn replicated = kNoLsn;
+  Replicated replicated;
   if (reply->lease_epoch() != 0) {
-    replicated = Lsn{reply->replicated_lsn()};
+    replicated = {.all = Lsn{reply->replicated_lsn()}, .others = Lsn{reply->others_replicated_lsn()}};
+    for (const auto& file : reply->files_behind()) replicated.behind[FileId{file.file_id()}] = Lsn{file.replicated_lsn()};
   } else if (reply->may_trim()) {
-    replicated = Lsn{UINT64_MAX};
+    replicated.all = Lsn{UINT64_MAX};
   }
   const bool told = reply->lease_epoch() != 0 || reply->may_trim();
-  const bool spare = partner_can_go_on_ && !reply->partner_files_gone() && told && replicated >= announcer_->confirmed();
+  const bool spare = partner_can_go_on_ && !reply->partner_files_gone() && told && replicated.all >= announcer_->confirmed();
   spare_at_ = spare ? std::optional(sent) : std::nullopt;
-  state_->store->set_trim_limits(replicated, announcer_->confirmed());
+  state_->store->set_trim_limits(std::move(replicated), announcer_->confirmed());
   state_->store->names_settled(reply->names_settled());
   auto& fence = state_->fence;
   fence.grant(Epoch{reply->lease_epoch()}, sent + bounded_ms(reply->lease_ms()));

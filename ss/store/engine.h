@@ -124,7 +124,7 @@ class StoreEngine final : public FileStore {
     core_.room().set_retention(retention);
     trimmer_.set_retention(retention);
   }
-  void set_trim_limits(Lsn replicated, Lsn announced) override { trimmer_.set_limits(replicated, announced); }
+  void set_trim_limits(Replicated replicated, Lsn announced) override { trimmer_.set_limits(std::move(replicated), announced); }
   void names_settled(uint64_t upto) override { trimmer_.names_settled(upto); }
   wire::SpaceReport space() override;
   uint64_t room_bytes() override { return core_.room_bytes(); }

@@ -24,6 +24,7 @@
 #include "common/env/task.h"
 #include "common/wire/integrity.pb.h"
 #include "common/wire/understudy.pb.h"
+#include "ss/core/replicated.h"
 #include "ss/index/records.h"
 
 namespace understudy {
@@ -221,7 +222,7 @@ class FileStore {
   virtual void set_retention(Retention retention) = 0;
   // Up to `replicated` the other half has everything of this log; up to `announced` the name
   // node knows of it. What retention takes needs the one, deletions the other.
-  virtual void set_trim_limits(Lsn replicated, Lsn announced) = 0;
+  virtual void set_trim_limits(Replicated replicated, Lsn announced) = 0;
   // Every server of the cluster has all changes of names up to that Raft index.
   virtual void names_settled(uint64_t upto) = 0;
   virtual wire::SpaceReport space() = 0;

@@ -14,6 +14,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr Duration kTrimEvery = 1s;
+constexpr Duration kPinsRenewedWithin = 45s;  // Twice as long as clients take.
 constexpr size_t kNamesAtOnce = 1000;
 // With a record on its way each, that goes through the index in one go with the others.
 constexpr uint32_t kFilesAtOnceMin = 64, kFilesAtOnceMax = 1024;
@@ -39,12 +40,16 @@ void Trimmer::set_retention(Retention retention) {
   next_pass_ = {};  // It may have become shorter.
 }
 
-void Trimmer::set_limits(Lsn replicated, Lsn announced) {
-  if (replicated > core_.replicated()) {
-    later_.merge(waiting_);
-    waiting_.clear();
+void Trimmer::set_limits(Replicated replicated, Lsn announced) {
+  if (replicated != replicated_) {
+    std::erase_if(waiting_, [&](FileId file) {
+      const bool further = replicated.of(file) > replicated_.of(file);
+      if (further) later_.insert(file);
+      return further;
+    });
   }
-  core_.set_limits(replicated, announced);
+  core_.set_limits(replicated.all, announced);
+  replicated_ = std::move(replicated);
 }
 
 void Trimmer::note_version(const VersionRow& version) {
@@ -64,6 +69,8 @@ void Trimmer::note_version(const VersionRow& version) {
 Task<void> Trimmer::keep() {
   bool behind = false;
   Instant next_step{};
+  pins_known_at_ = env_.clock.now() + kPinsRenewedWithin;
+  end_at_start_ = core_.log().durable_end();
   while (!core_.failure()) {
     if (!behind) {
       auto sleep = sleep_for(env_, kTrimEvery);
@@ -270,7 +277,9 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
   if (rows.empty()) return line;
   const FileId file = rows[0].file;
   ASSIGN_OR_RETURN(auto object, core_.index().object(file));
+  const bool pins_unknown = env_.clock.now() < pins_known_at_ && object && object->head && !object->head->deleted();
   for (const auto& row : rows) {
+    const bool may_be_read = pins_unknown && row.end <= end_at_start_ && row.size_bytes > kChunkSizeMax;
     if (row.checkpoint() && !row.trimmed) {
       named->insert(row.version);
       named->insert(row.parent);
@@ -284,7 +293,7 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
                     .checkpoint = row.checkpoint(),
                     .named = named->contains(row.version),
                     .trimmed = row.trimmed,
-                    .being_read = read_pins_.is_read(file, row.version),
+                    .being_read = may_be_read || read_pins_.is_read(file, row.version),
                     .carries_name = object && object->name_lsn == row.lsn});
   }
   return line;
@@ -305,7 +314,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
   RetentionFacts facts{.retention = *retention_,
                        .now_us = core_.wall_us(),
                        .deleted = false,
-                       .replicated = core_.replicated()};
+                       .replicated = replicated_.of(file)};
   RetentionPassed passed;
   std::set<Version> named;
   CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(file));
@@ -383,12 +392,12 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
 // The last record may still be on its way. False: something moved, and the plan may be good no more.
 Task<Result<bool>> Trimmer::trim_planned(FileId file, Footing footing, std::vector<VersionRow> rows,
                                          std::vector<RetentionPlan::Step> steps) {
-  const Lsn replicated = core_.replicated(), announced = core_.announced();
+  const Lsn replicated = replicated_.of(file), announced = core_.announced();
   const Retention retention = *retention_;
   // From the look-ups to the first record nothing waits. Behind each the plan must still be good.
   for (size_t at = 0; at < steps.size();) {
     CO_ASSIGN_OR_RETURN(const bool holds, still_holds(file, footing));
-    const bool moved = !holds || core_.replicated() < replicated || core_.announced() < announced ||
+    const bool moved = !holds || replicated_.of(file) < replicated || core_.announced() < announced ||
                        !same(*retention_, retention) || core_.failure();
     if (moved) co_return false;
     wire::TrimRecord record;

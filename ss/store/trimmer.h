@@ -34,7 +34,7 @@ class Trimmer {
 
   // As FileStore has them.
   void set_retention(Retention retention);
-  void set_limits(Lsn replicated, Lsn announced);
+  void set_limits(Replicated replicated, Lsn announced);
   void names_settled(uint64_t upto) { names_settled_ = upto; }
 
   // Runs until destroyed.
@@ -77,7 +77,11 @@ class Trimmer {
   Env& env_;
   ReadPins& read_pins_;
   ChunkFreer chunk_freer_;
-  std::optional<Retention> retention_;     // Nothing: not told yet.
+  std::optional<Retention> retention_;  // Nothing: not told yet.
+  Replicated replicated_;
+  // Readers of before the start renew their pins until then. They read what ends here or before.
+  Instant pins_known_at_{};
+  Lsn end_at_start_{};
   uint64_t names_settled_ = 0;             // Every server has all changes of names up to this Raft index.
   std::vector<Future<Status>> under_way_;  // TRIM records, of several files.
   std::set<FileId> to_look_at_;            // Now,
