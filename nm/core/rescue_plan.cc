@@ -13,13 +13,23 @@ bool is_checkpoint(const wire::VersionRecord& record) { return record.kind() == 
 
 }  // namespace
 
+size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions) {
+  for (size_t i = versions.size(); i-- > 0;) {
+    if (!versions[i].trimmed() && !is_checkpoint(versions[i]) && versions[i].kind() != wire::CHANGE_DELETE) return i;
+  }
+  return 0;
+}
+
 RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
   plan_.bring = !target.empty() && target.back().kind() != wire::CHANGE_DELETE;
   plan_.came.resize(target.size());
+  const size_t whole = newest_whole_content(target);
   for (size_t i = 0; i < target.size(); ++i) {
     const RequestId request = from_wire(target[i].request());
     if (request) made_by_.emplace(request, i);
-    if (is_checkpoint(target[i]) || target[i].kind() == wire::CHANGE_DELETE) continue;
+    const bool passed_over = i < whole && target[i].trimmed();
+    plan_.passes_some = plan_.passes_some || passed_over || target[i].parent_trimmed();
+    if (passed_over || is_checkpoint(target[i]) || target[i].kind() == wire::CHANGE_DELETE) continue;
     contents_.push_back(request);
     newest_ = from_wire(target[i].version());
     if (request && target[i].kind() != wire::CHANGE_UNDELETE) newest_written_ = newest_;

@@ -23,9 +23,13 @@ struct RescuePlan {
   // What the next one to come goes onto.
   enum class Onto : uint8_t { kItsParent, kOvertaken, kTombstone };
   Onto onto = Onto::kItsParent;
-  // A request was carried out on both halves, and out of turn here: those that come are not each the parent of the next.
+  // A request was carried out on both halves, and out of turn here, or retention has taken some: those that come are not each the parent of the next.
   bool passes_some = false;
 };
+
+// Of a half's versions, oldest first: those before this index that have no content are passed over. Retention
+// has taken it, as far as the partner once had them too.
+size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions);
 
 // The file stood still at the acting primary if nothing happened there but checkpoints, which change no content,
 // and what an earlier rescue brought: versions under the requests that made the target's, in their order.

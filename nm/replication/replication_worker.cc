@@ -663,6 +663,14 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   HalvesPlan plan = compare_halves(half_view(*here), half_view(*there));
   if (plan.set_aside) {
     if (!co_await set_aside(source, job.object, plan.keep, from_wire(there->head()))) co_return;
+    // Without the content of what both had it has gone further back.
+    const auto left = co_await call_server<wire::MemberStatReply>(links_, target_, wire::MEMBER_STAT, ask);
+    if (!left) co_return;
+    if (const Version head = from_wire(left->head()); head < plan.keep) {
+      plan.job = true;
+      plan.from = head;
+      plan.to = from_wire(here->head());
+    }
   }
   // Before the job ends, which is all that tells of it.
   if (job.kind != JobKind::kDelete && catalogue_->node(job.object) && lost_on_both(*here, *there, job.to)) {

@@ -116,11 +116,15 @@ Task<Status> Rescue::keep_all_beside(std::string source, Ahead ahead) {
 
 Task<Status> Rescue::keep_rest_beside(std::string source, FileId file, const VersionRecords* versions) {
   Headers beside;
-  for (const auto& header : *versions) {
+  const size_t newest_whole = newest_whole_content(*versions);
+  for (size_t i = 0; i < versions->size(); ++i) {
+    const wire::VersionRecord& header = (*versions)[i];
     const Version version = from_wire(header.version());
     if (fates_.contains({file, version})) continue;
     if (header.kind() == wire::CHANGE_DELETE) {
       fates_[{file, version}] = {.deletion = true};
+    } else if (i < newest_whole && header.trimmed()) {
+      fates_[{file, version}] = {.trimmed = true};
     } else {
       beside.push_back(&header);
     }
@@ -165,6 +169,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   Version last;  // The newest content that is yet to come.
   size_t contents = 0;
   bool behind_own = plan.onto == kItsParent && !plan.passes_some;  // The content before is the newest when its turn comes.
+  const size_t newest_whole = newest_whole_content(*versions);
   for (size_t i = 0; i < versions->size(); ++i) {
     const wire::VersionRecord& header = (*versions)[i];
     if (plan.came[i]) {
@@ -172,6 +177,10 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
       if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
       if (contents == 0) to_come.clear();  // Checkpoints, as below.
       if (contents > 0) behind_own = false;
+      continue;
+    }
+    if (i < newest_whole && header.trimmed()) {
+      behind_own = behind_own && header.kind() == wire::CHANGE_CHECKPOINT;
       continue;
     }
     // Such a checkpoint would name another content. So it goes beside the line.

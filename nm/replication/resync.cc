@@ -207,7 +207,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       known.set_file_id(id);
       *known.add_versions() = to_wire(target_view.head);
       for (const Version& version : target_view.ancestors) {
-        if (version == plan.keep) break;
+        if (version <= plan.keep) break;
         *known.add_versions() = to_wire(version);
       }
       ahead.push_back({FileId{id}, plan.keep, target_view.head, plan.job ? source_view.head : plan.keep});
@@ -284,6 +284,15 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     }
     CO_RETURN_IF_ERROR(co_await set_aside(source, std::move(some), std::move(known)));
   }
+  // It lacks what both had, too. The job does not fit if it has a part of that, and is worked out anew.
+  for (const FileId file : std::exchange(keep_less_, {})) {
+    const HalfView source_view = view_of(*here, number(file));
+    if (!source_view.head) continue;
+    auto* job = jobs.mutable_add_jobs()->add_items();
+    job->set_object_id(number(file));
+    job->set_kind(source_view.deleted ? wire::JOB_DELETE : wire::JOB_SYNC);
+    *job->mutable_to() = to_wire(source_view.head);
+  }
   co_return co_await queue_jobs(proposer_, target_, std::move(*jobs.mutable_add_jobs()->mutable_items()));
 }
 
@@ -355,7 +364,7 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
     const FileId file{item.file_id()};
     auto fate = rescue_.fates().lower_bound({file, Version{}});
     for (; fate != rescue_.fates().end() && fate->first.first == file; ++fate) {
-      if (fate->second.as) *item.add_came() = to_wire(fate->first.second);
+      if (fate->second.as || fate->second.trimmed) *item.add_came() = to_wire(fate->first.second);
       if (!fate->second.overtaken) continue;
       wire::SetAsideDone own;
       own.set_file_id(item.file_id());
@@ -381,6 +390,7 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
   if (acting != nullptr) settled.mutable_jobs_done()->set_target(acting->name);
   for (const auto& file : done->files()) {
     FileId id{file.file_id()};
+    if (file.keeps_less()) keep_less_.insert(id);
     add_set_aside_events(*catalogue_, target_, unlisted(file, diverged[file.file_id()]), rescue_.fates(), &settled);
     auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, id);
     // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.

@@ -88,6 +88,7 @@ class Resync {
   bool damage_may_pass_ = false;
   bool filling_ = false;
   std::optional<std::string> damage_;
+  std::set<FileId> keep_less_;  // Their heads went further back than planned, and no job says so yet.
   uint64_t rescues_ = 0;  // Versions that came back.
   LineWindow rescued_{env_, LineBudget::among_servers(2 << 20)};
 };

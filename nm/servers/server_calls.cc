@@ -18,6 +18,7 @@ std::string fate_text(const std::string& path, bool deleted, const std::string& 
   if (fate != nullptr && fate->deletion) what = "its deletion (version " + version + ")";
   std::string text = what + " was " + where;
   if (fate != nullptr && fate->deletion) return text + ", and does not count any more";
+  if (fate != nullptr && fate->trimmed) return text + "; its content was not kept any more, and newer ones are";
   if (fate != nullptr && fate->as) {
     if (!checkpoint) return text + "; it came back as version " + fate->as.to_string();
     text += "; it came back, of version " + fate->as.to_string();
@@ -47,7 +48,7 @@ void add_set_aside_events(Catalogue& catalogue, const std::string& server, const
     const bool lost_there = lacking && lacking->kind == JobKind::kSync && from_wire(number) <= lacking->to;
     const std::string where = lost_there ? "missing on " + partner->name : "only on " + server + " when it failed";
     auto fate = fates.find({id, from_wire(number)});
-    const bool came = fate != fates.end() && fate->second.as;
+    const bool came = fate != fates.end() && (fate->second.as || fate->second.trimmed);
     auto* event = command->add_events();
     event->set_kind(came ? "rescued" : "divergent");
     event->set_server(server);

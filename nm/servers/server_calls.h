@@ -60,6 +60,7 @@ struct Fate {
   std::string tag;      // It is a checkpoint, of that name.
   bool deletion = false;
   bool overtaken = false;  // It is the acting primary's own, and newer ones came back onto it.
+  bool trimmed = false;    // Its content was not kept any more, and a newer one is.
 };
 using Fates = std::map<std::pair<FileId, Version>, Fate>;
 

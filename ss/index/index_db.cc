@@ -488,6 +488,14 @@ Result<std::vector<Version>> IndexDb::ancestors(FileId file, Version from, size_
     // The versions that one epoch made in a line are numbered from 1 on without a gap.
     if (all.size() >= count_max) next.counter = 1;
     ASSIGN_OR_RETURN(row, version(file, next));
+    while (!row) {
+      ASSIGN_OR_RETURN(row, older(file, next));
+      if (!row) return all;
+      all.push_back(row->version);
+      if (all.size() < count_max || all.size() >= count_max + kOlderEpochsMax) break;
+      next = {row->version.epoch, 1};
+      ASSIGN_OR_RETURN(row, version(file, next));
+    }
   }
   return all;
 }

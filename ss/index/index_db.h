@@ -91,6 +91,7 @@ class IndexDb {
   // In the file's line of versions: set-aside ones are not found.
   Result<std::optional<VersionRow>> request(FileId file, RequestId request);
   // The ancestors of `from`, newest first: the first `count_max`, then only the last one of each older epoch.
+  // Where records have gone it goes on with what is left.
   Result<std::vector<Version>> ancestors(FileId file, Version from, size_t count_max);
   Result<std::vector<Version>> aside(FileId file);
   // Of these, the contents that did not come back as newer versions.
@@ -163,6 +164,8 @@ class IndexDb {
   Result<std::vector<VersionRow>> versions_of(FileId file, Version before, size_t count_max);
   // The newest one of the file's line below `version`: its parent, or what is left of its ancestors.
   Result<std::optional<VersionRow>> older(FileId file, Version version);
+  // Of a version that has no row: whether what is left behind it shows that it was in the file's line.
+  Result<bool> was_in_line(FileId file, Version version);
   // Versions of the file's line newer than `version` ({}: all), up to and including `upto`, oldest first.
   Result<std::vector<VersionRow>> newer(FileId file, Version version, Version upto, size_t count_max);
   // In an order of the index's own, behind `after`.

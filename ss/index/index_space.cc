@@ -50,6 +50,15 @@ Result<std::vector<VersionRow>> IndexDb::newer(FileId file, Version version, Ver
   }
 }
 
+// The versions of one epoch follow each other without a gap, so a later one of it tells.
+Result<bool> IndexDb::was_in_line(FileId file, Version version) {
+  ASSIGN_OR_RETURN(const auto newest, head(file));
+  if (!newest) return false;
+  ASSIGN_OR_RETURN(const auto next, newer(file, version, newest->version, 1));
+  const auto follows = [version](Version later) { return later.epoch == version.epoch && later >= version; };
+  return !next.empty() && (follows(next[0].version) || follows(next[0].parent));
+}
+
 Result<std::vector<ChunkRow>> IndexDb::chunks_of(FileId file, std::optional<ChunkHash> after, size_t count_max) {
   std::vector<ChunkRow> all;
   auto find = statement("SELECT hash, lsn, size FROM chunks WHERE file_id = ?1 AND hash > ?2 ORDER BY hash LIMIT ?3");

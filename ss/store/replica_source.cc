@@ -111,17 +111,19 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
 Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_line(Version from, VersionRow to,
                                                                    wire::FetchedFile* fetched,
                                                                    Fetching* fetching) {
+  bool from_has_gone = false;  // By retention, or where the log was damaged.
   if (from) {
     CO_ASSIGN_OR_RETURN(auto base, core_.index().version(to.file, from));
-    if (!base || base->aside || from > to.version) {
+    if ((base && base->aside) || from > to.version) co_return wire::FetchedFile::NOT_A_DESCENDANT;
+    if (!base) {
+      CO_ASSIGN_OR_RETURN(from_has_gone, core_.index().was_in_line(to.file, from));
+    }
+    if (!base && !from_has_gone) {
       // It may have been there before the oldest one of which anything is left.
       CO_ASSIGN_OR_RETURN(auto next, core_.index().newer(to.file, from, to.version, 1));
-      if (base || next.empty() || !next[0].parent) co_return wire::FetchedFile::NOT_A_DESCENDANT;
+      if (next.empty() || !next[0].parent) co_return wire::FetchedFile::NOT_A_DESCENDANT;
       CO_ASSIGN_OR_RETURN(auto parent, core_.index().version(to.file, next[0].parent));
-      if (parent) co_return wire::FetchedFile::NOT_A_DESCENDANT;
-      // Or it was lost where the log was damaged. The versions of one epoch follow each other without a gap.
-      const bool in_line = next[0].parent.epoch == from.epoch && next[0].parent >= from;
-      if (!in_line || !core_.damage_at_start().past_lost) co_return wire::FetchedFile::GONE;
+      co_return parent ? wire::FetchedFile::NOT_A_DESCENDANT : wire::FetchedFile::GONE;
     }
   }
   if (to.parent == from && fetching->bytes_used < fetching->bytes_max) {
@@ -132,7 +134,8 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_line(Version from,
   for (Version at = from; at != to.version;) {
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().newer(to.file, at, to.version, kLinksAtOnce));
     if (rows.empty()) co_return wire::FetchedFile::GONE;  // Set aside, or trimmed, meanwhile.
-    CO_ASSIGN_OR_RETURN(bool linked, are_linked(at, rows));
+    // In a copy the first one names what is left before the gap.
+    CO_ASSIGN_OR_RETURN(bool linked, are_linked(from_has_gone && at == from ? rows[0].parent : at, rows));
     if (!linked) {
       if (at != from) co_return wire::FetchedFile::NOT_YET;
       auto back = fetch_back(from, to, fetched, fetching);

@@ -270,10 +270,11 @@ Task<Result<wire::SetAsideDone>> ReplicaTarget::set_aside_file(wire::SetAsideIte
   StoredVersionRef kept;
   if (keep) {
     CO_ASSIGN_OR_RETURN(auto row, core_.index().version(file, keep));
-    if (!row && !core_.damage_at_start().past_lost)
+    CO_ASSIGN_OR_RETURN(const bool was_here, core_.index().was_in_line(file, keep));
+    if (!row && !was_here && !core_.damage_at_start().past_lost)
       co_return fail(Code::kNotFound, fmt::format("{}: no version {}", name_of(file), keep.to_string()));
     if (!row) {
-      // It was lost where the log was damaged, and comes again with what goes onto the one before it.
+      // Retention or damage has taken it, and it comes again with what goes onto the one before it.
       CO_ASSIGN_OR_RETURN(row, core_.index().older(file, keep));
       keep = row ? row->version : Version{};
     }
@@ -302,6 +303,7 @@ Task<Result<wire::SetAsideDone>> ReplicaTarget::set_aside_file(wire::SetAsideIte
                    fmt::format("{}: has got version {} meanwhile", name_of(file), now.version.to_string()));
   }
   CO_ASSIGN_OR_RETURN(auto versions, newer_than(file, keep));
+  done.set_keeps_less(keep != from_wire(item.keep()));
   if (versions.empty()) co_return done;
   std::set<Version> came;
   for (const auto& version : item.came()) came.insert(from_wire(version));
