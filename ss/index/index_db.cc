@@ -487,7 +487,9 @@ Result<std::vector<Version>> IndexDb::ancestors(FileId file, Version from, size_
     Version next = row->parent;
     // The versions that one epoch made in a line are numbered from 1 on without a gap.
     if (all.size() >= count_max) next.counter = 1;
+    const bool tells_no_more = all.size() < count_max && next.epoch == row->version.epoch;
     ASSIGN_OR_RETURN(row, version(file, next));
+    if (!row && tells_no_more) all.pop_back();
     while (!row) {
       ASSIGN_OR_RETURN(row, older(file, next));
       if (!row) return all;

@@ -27,6 +27,9 @@ Task<bool> RunClient::prepare() {
 
 Task<void> RunClient::run(std::vector<Step> steps) {
   for (Step& step : steps) {
+    for (constexpr auto kPiece = std::chrono::seconds(10); step.time > kPiece && !record_->stopping; step.time -= kPiece)
+      co_await sleep_for(env_, kPiece);
+    if (record_->stopping) break;
     auto pause = sleep_for(env_, step.time);
     co_await pause;
     if (record_->stopping) break;

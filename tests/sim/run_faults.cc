@@ -320,6 +320,10 @@ bool RunFaults::strike_disk(const Words& words, Duration time) {
     if (SimProcess* process = running(name)) cluster_.world().kill(*process);
     disk.flip_bit("/data/catalogue.db", number_in(words[2]) % database->size());
     start_later(name, time);
+  } else if (verb == "copy-folder") {
+    return disk.copy("/data", "/snapshot");
+  } else if (verb == "put-back") {
+    return put_back(name, time);
   } else if (verb == "bit-rot") {
     return rot(name, number_in(words[2]));
   } else if (verb == "lose-disk") {
@@ -382,6 +386,18 @@ bool RunFaults::rot(const std::string& name, uint64_t place) {
     at -= inode->durable.size();
   }
   return false;
+}
+
+// While its partner acts and has all that it has, so that nothing may be lost.
+bool RunFaults::put_back(const std::string& name, Duration time) {
+  const Catalogue* catalogue = cluster_.catalogue();
+  if (catalogue == nullptr || cluster_.world().now() < silent_until_ || !held_by_other_half(name)) return false;
+  const auto [server, pair, partner, acting] = catalogue->half(name);
+  if (acting != partner || !server->in_sync || running(name) == nullptr || !host(name).disk.find("/snapshot")) return false;
+  cluster_.world().kill(*running(name));
+  host(name).disk.copy("/snapshot", "/data");
+  start_later(name, time);
+  return true;
 }
 
 // A machine is lost for good while the other half has all that was announced: what it had not

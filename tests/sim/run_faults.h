@@ -12,6 +12,8 @@
 //   failing-sync|failing-write NAME N   the N-th call from then
 //   bit-rot NAME PLACE, lose-disk NAME
 //   unreadable NAME PLACE               its segments, or a part of each; nothing in them is harmed
+//   copy-folder NAME                    a snapshot of a storage server's folder is taken
+//   put-back NAME                       it is killed and gets that snapshot, if it has nothing of its own
 //   catalogue-rot NAME PLACE            one of several name nodes is killed, and a bit of its catalogue turns
 //   hanging-disk NAME                   syncs that begin within half a second take that long
 //   move PAIR, hand-back PAIR, drain SERVER      planned moves, which are no faults
@@ -64,6 +66,7 @@ class RunFaults {
   void renew_taken_out();
   std::string nth_file(uint64_t n);
   bool lose_disk(const std::string& name, Duration time);
+  bool put_back(const std::string& name, Duration time);
   bool rot(const std::string& name, uint64_t place);
   std::optional<std::vector<std::pair<FileId, Version>>> held_by_other_half(const std::string& name);
   bool replay(const std::string& client, const std::string& server);

@@ -1,6 +1,7 @@
 #include "tests/sim/run_plan.h"
 
 #include <algorithm>
+#include <map>
 
 #include "tests/sim/sim_random.h"
 
@@ -363,6 +364,39 @@ void add_moves(const Scene& scene, SimRandom random, std::vector<Step>* faults) 
   std::ranges::sort(*faults, {}, by_time);
 }
 
+// In the middle all is quiet for so long that the records of old versions go. Snapshots are taken before that.
+void add_old_copies(RunScript* script, SimRandom random) {
+  constexpr Duration kQuiet = 27min;
+  Scene& scene = script->scene;
+  const Duration middle = scene.faulty_for / 2;
+  std::vector<Step> steps, faults;
+  std::map<int, Duration> clients_at;
+  for (Step& step : script->steps) {
+    if (step.client >= 0) {
+      const Duration before = std::exchange(clients_at[step.client], clients_at[step.client] + step.time);
+      if (before < middle && before + step.time >= middle) step.time += kQuiet;
+    }
+    (step.client < 0 ? faults : steps).push_back(std::move(step));
+  }
+  for (const std::string& pair : pair_names(scene)) {
+    for (const std::string& half : {pair, pair + "_backup"}) {
+      faults.push_back({-1, random.between(500ms, middle), {"copy-folder", half}});
+      for (Duration at = middle - 2s; at < scene.faulty_for; at += random.between(500ms, 4s))
+        faults.push_back({-1, at, {"put-back", half, "for", render_duration(random.between(50ms, 1s))}});
+    }
+    for (uint64_t left = random.below(4); left > 0; --left)
+      faults.push_back({-1, random.between(500ms, scene.faulty_for), {"move", pair}});
+  }
+  std::ranges::sort(faults, {}, by_time);
+  for (Step& fault : faults) {
+    if (fault.time >= middle) fault.time += kQuiet;
+    steps.push_back(std::move(fault));
+  }
+  script->steps = std::move(steps);
+  scene.faulty_for += kQuiet;
+  scene.retain = 2 + random.below(4);
+}
+
 void choose_durability(Scene& scene, SimRandom& random) {
   if (random.one_in(3)) scene.durability = "sync";
   if (random.one_in(3)) scene.path = "direct";
@@ -399,7 +433,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   std::vector<Fault> faults = some_of<Fault>(kFaults, random);
   if (random.one_in(16)) faults = {Fault::kMove, Fault::kMovePartition};
   if (options.real) faults = {Fault::kKill, Fault::kKill, Fault::kPause, Fault::kPartition, Fault::kClientPartition, Fault::kIsolate, Fault::kStop, Fault::kMove};
-  if (options.disks) {
+  if (options.disks || options.copies) {
     for (const Fault losing : {Fault::kBitRot, Fault::kLoseDisk}) std::ranges::replace(faults, losing, Fault::kPowerCut);
   }
   choose_durability(scene, random);
@@ -442,6 +476,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   script.steps.insert(script.steps.end(), struck.begin(), struck.end());
   if (scene.name_nodes > 1 && !options.real && !group.one_in(3)) FaultPlan(scene, {}, group).change_group(&script.steps);
   if (options.disks) FaultPlan(scene, {}, SimRandom(seed).split("disks")).trouble_disks(&script.steps);
+  if (options.copies) add_old_copies(&script, SimRandom(seed).split("copies"));
   // As the text says it, so that both are played alike.
   auto whole = [](Duration time) { return std::chrono::floor<std::chrono::milliseconds>(time); };
   scene.faulty_for = whole(scene.faulty_for);
