@@ -523,8 +523,10 @@ class StateCheck {
   }
 
   // What came back as a newer version moves to another pair as that one, without the original beside the line.
+  // So it fills an old copy.
   bool moved_as_rescued(const Op& op) const {
-    if (op.sync || !state_.moved.contains(partition_of(op.file)) || !told_.rescued.contains({op.file, op.version})) return false;
+    const bool copied = history_.copies_put_back || state_.moved.contains(partition_of(op.file));
+    if (op.sync || !copied || !told_.rescued.contains({op.file, op.version})) return false;
     return std::ranges::any_of(state_.halves, [&](auto& half) {
       auto file = half.files.find(op.file);
       return file != half.files.end() && std::ranges::any_of(file->second.line, [&](Version later) {

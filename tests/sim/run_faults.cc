@@ -396,6 +396,7 @@ bool RunFaults::put_back(const std::string& name, Duration time) {
   if (acting != partner || !server->in_sync || running(name) == nullptr || !host(name).disk.find("/snapshot")) return false;
   cluster_.world().kill(*running(name));
   host(name).disk.copy("/snapshot", "/data");
+  record_->history.copies_put_back = true;
   start_later(name, time);
   return true;
 }

@@ -98,6 +98,7 @@ class History {
 
   std::vector<Loss> losses;
   Instant unreadable_until{};  // Until then a disk may not read what it has, or has not been looked at again.
+  bool copies_put_back = false;  // Of halves that had nothing of their own.
   Setting setting;
 
  private:
