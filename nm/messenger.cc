@@ -54,9 +54,12 @@ Task<std::optional<uint64_t>> Messenger::last_seen() {
 
 void Messenger::heard(const wire::Event& event) {
   if (event.id() != 0) seen_ = event.id();
-  if (event.kind() == "left") stopped_.insert(event.server());
+  if (event.kind() == "left" && !troubled_.contains(event.server())) stopped_.insert(event.server());
   if (NoticePlan::matters(event.kind())) {
-    const bool routine = stopped_.erase(event.server()) > 0 && event.kind() == "in-sync";
+    const bool is_over = event.kind() == "in-sync";
+    const bool routine = stopped_.erase(event.server()) > 0 && is_over;
+    if (is_over) troubled_.erase(event.server());
+    if (!is_over) troubled_.insert(event.server());
     if (!routine || plan_.has_turns_to_spare(env_.clock.now())) plan_.add(event_line(event));
   }
   heard_.notify_all();

@@ -49,7 +49,8 @@ class Messenger {
   uint64_t seen_ = 0;
   std::string noted_;
   std::optional<NoticePlan::Notice> telling_;
-  std::set<std::string> stopped_;  // Servers that have left, and of which nothing was told since.
+  std::set<std::string> stopped_;   // Servers that have left, and of which nothing was told since.
+  std::set<std::string> troubled_;  // Something was told of them, and no `in-sync` since.
   Notifier heard_, changed_;
 };
 

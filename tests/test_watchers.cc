@@ -108,6 +108,7 @@ TEST_F(Notices, PlannedRestartsLeaveTurnsForAnAlarm) {
   EXPECT_EQ(runs_, 5);
   happens("stopped", "left");
   happens("alarm");
+  happens("stopped", "left");
   happens("over", "in-sync");
   EXPECT_THAT(told_, testing::ContainsRegex("alarm.*over"));
 }

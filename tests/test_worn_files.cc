@@ -88,13 +88,15 @@ TEST_P(WornFiles, AndByAPartnerThatWasFilledItself) {
 }
 
 TEST_P(WornFiles, TheNewestContentComesBackPastVersionsWithoutAny) {
+  perform("CHECKPOINT /f common");
   write("new");
   wear();
   put_both_back_and_force_the_backup();
   run("ss1");
   expect_on_both("new10");
   EXPECT_EQ(events("divergent"), 0);
-  EXPECT_FALSE(perform("LISTCHECKPOINTS /f").contains("recovered-"));
+  EXPECT_THAT(perform("VIEWCHECKPOINT /f common"), testing::HasSubstr("old10"));
+  EXPECT_THAT(perform("INFO /f"), testing::Not(testing::ContainsRegex("recovered-|set aside")));
 }
 
 TEST_P(WornFiles, OnlyVersionsWithAContentBecomeCheckpoints) {

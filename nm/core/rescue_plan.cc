@@ -28,7 +28,7 @@ RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
     const RequestId request = from_wire(target[i].request());
     if (request) made_by_.emplace(request, i);
     const bool passed_over = i < whole && target[i].trimmed();
-    plan_.passes_some = plan_.passes_some || passed_over || target[i].parent_trimmed();
+    plan_.has_gaps = plan_.has_gaps || passed_over || target[i].parent_trimmed();
     if (passed_over || is_checkpoint(target[i]) || target[i].kind() == wire::CHANGE_DELETE) continue;
     contents_.push_back(request);
     newest_ = from_wire(target[i].version());

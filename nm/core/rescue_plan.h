@@ -23,8 +23,9 @@ struct RescuePlan {
   // What the next one to come goes onto.
   enum class Onto : uint8_t { kItsParent, kOvertaken, kTombstone };
   Onto onto = Onto::kItsParent;
-  // A request was carried out on both halves, and out of turn here, or retention has taken some: those that come are not each the parent of the next.
+  // A request was carried out on both halves, and out of turn here: those that come are not each the parent of the next.
   bool passes_some = false;
+  bool has_gaps = false;  // Nor are they if retention has taken some.
 };
 
 // Of a half's versions, oldest first: those before this index that have no content are passed over. Retention

@@ -183,6 +183,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
       behind_own = behind_own && header.kind() == wire::CHANGE_CHECKPOINT;
       continue;
     }
+    if (header.parent_trimmed()) behind_own = false;
     // Such a checkpoint would name another content. So it goes beside the line.
     const bool misplaced = !behind_own && header.kind() == wire::CHANGE_CHECKPOINT;
     if (misplaced || header.kind() == wire::CHANGE_DELETE) continue;
@@ -213,7 +214,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
       }
       // It is no append to that one, and no edit of it.
       const bool is_content = whole.kind() != wire::CHANGE_CHECKPOINT;
-      if (const auto onto = std::exchange(plan.onto, kItsParent); onto != kItsParent || (is_content && plan.passes_some)) {
+      if (const auto onto = std::exchange(plan.onto, kItsParent); onto != kItsParent || (is_content && (plan.passes_some || plan.has_gaps))) {
         whole.set_kind(onto == kTombstone ? wire::CHANGE_UNDELETE : wire::CHANGE_PUT);
         whole.clear_undo_target();
         whole.clear_edit_record();

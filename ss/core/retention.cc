@@ -35,8 +35,8 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
     const PastVersion& at = line[i];
     const bool head = !before.begun;
     if (!head && !before.last.checkpoint) before.replaced_us = before.last.time_us;
-    // It tells how far an old copy of the other half is in this line.
-    const bool ends_epoch = !head && !expired && before.last.version.epoch != at.version.epoch;
+    // An epoch's first and last ones tell how far an old copy of the other half is in this line.
+    const bool joins_epochs = !expired && (at.version.counter == 1 || before.last.version.epoch != at.version.epoch);
     before.begun = true;
     before.last = at;
     const bool shared = at.end <= facts.replicated;
@@ -46,7 +46,7 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
       const bool old = facts.now_us - at.time_us >= microseconds(kRecordsKept);
       // It tells until when a checkpoint's content was the newest, and so which readers may see that.
       const bool ends_named = !expired && (i + 1 == line.size() || line[i + 1].checkpoint);
-      if (old && shared && !newest_common && !at.first && !at.carries_name && !head && !ends_named && !ends_epoch) plan.steps.push_back({i, true});
+      if (old && shared && !newest_common && !at.first && !at.carries_name && !head && !ends_named && !joins_epochs) plan.steps.push_back({i, true});
       continue;
     }
     if (head) continue;

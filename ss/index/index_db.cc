@@ -487,17 +487,14 @@ Result<std::vector<Version>> IndexDb::ancestors(FileId file, Version from, size_
     Version next = row->parent;
     // The versions that one epoch made in a line are numbered from 1 on without a gap.
     if (all.size() >= count_max) next.counter = 1;
-    const bool tells_no_more = all.size() < count_max && next.epoch == row->version.epoch;
+    const bool same_epoch = next.epoch == row->version.epoch;
     ASSIGN_OR_RETURN(row, version(file, next));
-    if (!row && tells_no_more) all.pop_back();
-    while (!row) {
-      ASSIGN_OR_RETURN(row, older(file, next));
-      if (!row) return all;
-      all.push_back(row->version);
-      if (all.size() < count_max || all.size() >= count_max + kOlderEpochsMax) break;
-      next = {row->version.epoch, 1};
-      ASSIGN_OR_RETURN(row, version(file, next));
-    }
+    if (row) continue;
+    // Only an epoch's first one tells where the epoch before it ended.
+    ASSIGN_OR_RETURN(row, older(file, next));
+    if (!row || row->version.epoch != next.epoch) break;
+    if (same_epoch) all.pop_back();
+    all.push_back(row->version);
   }
   return all;
 }

@@ -91,7 +91,7 @@ class IndexDb {
   // In the file's line of versions: set-aside ones are not found.
   Result<std::optional<VersionRow>> request(FileId file, RequestId request);
   // The ancestors of `from`, newest first: the first `count_max`, then only the last one of each older epoch.
-  // Where records have gone it goes on with what is left.
+  // Where records have gone it goes on with what is left of their epoch.
   Result<std::vector<Version>> ancestors(FileId file, Version from, size_t count_max);
   Result<std::vector<Version>> aside(FileId file);
   // Of these, the contents that did not come back as newer versions.

@@ -164,11 +164,19 @@ Result<wire::MemberStatReply> Inventory::member_stat(FileId file) {
   ASSIGN_OR_RETURN(auto object, core_.index().object(file));
   if (!object) return reply;
   reply.set_meta_version(object->meta_version);
+  std::vector<Version> passed_over;  // By a rescue: they share the fate of the next content.
   for (Version version : versions_.divergent(file)) {
     *reply.add_divergent() = to_wire(version);
     ASSIGN_OR_RETURN(auto row, core_.index().version(file, version));
     if (!row) continue;
     ASSIGN_OR_RETURN(const bool came_back, came_back_here(*row));
+    if (!came_back && row->rescued && row->trimmed) {
+      passed_over.push_back(version);
+    } else if (!row->checkpoint()) {
+      for (Version older : std::exchange(passed_over, {})) {
+        if (came_back) *reply.add_came_back() = to_wire(older);
+      }
+    }
     if (came_back) *reply.add_came_back() = to_wire(version);
   }
   if (!object->head) return reply;
