@@ -350,6 +350,29 @@ TEST_F(DamagedSegments, APackThatWasCutShortIsFoundAtTheStart) {
   EXPECT_TRUE(read("alice", "/big") == big);
 }
 
+TEST_F(DamagedSegments, APackThatWasCutShortIsCompressedAgain) {
+  const std::string pack = stop_with_a_pack_of(some_text(1, 900'000));
+  SimDisk& disk = world_.host("ss1").disk;
+  const size_t before = disk.peek(pack)->size();
+  disk.put(pack, disk.peek(pack)->substr(0, 8192));
+  cluster_.start("ss1", {"--segment-size", "131072"});
+  world_.run_for(10s);
+  EXPECT_GT(disk.peek(pack)->size(), 8192u);
+  EXPECT_LT(disk.peek(pack)->size(), before + before / 4);
+}
+
+TEST_F(DamagedSegments, AServerThatWasFilledWithoutItsFirstSegmentPassesTheCheck) {
+  stop_with_a_pack_of(some_text(1, 900'000));
+  ASSERT_TRUE(world_.host("ss1").disk.remove(first_segment("ss1")));
+  remove_index("ss1");
+  cluster_.start("ss1", {"--segment-size", "131072"});
+  world_.run_for(3min);
+  stop("ss1");
+  SimProcess& process = world_.start(world_.host("ss1"), "check");
+  const auto say = [](const std::string& line) { EXPECT_FALSE(line.contains("DAMAGED")) << line; };
+  EXPECT_TRUE(world_.await(process, check_store(process.env(), "/data", say)));
+}
+
 TEST_F(DamagedSegments, ALostListOfChunksIsLookedForUntilItIsBack) {
   start({"--compress", "off"});
   cluster_.client("alice");

@@ -72,6 +72,17 @@ TEST_P(WornFiles, SoIsOneOfAnEarlierEpoch) {
   EXPECT_EQ(events("divergent") + events("rescued"), 0);
 }
 
+TEST_P(WornFiles, WhatWasPurgedSinceIsNotSetAside) {
+  for (const char* line : {"PROMOTE ss1", "HANDBACK ss1"}) perform(line);
+  write("new");
+  for (const char* line : {"DELETE /f", "WAIT", "PURGE -a"}) perform(line);
+  wear();
+  put_back("ss1_backup");
+  run("ss1_backup");
+  expect_on_both("NOT_FOUND");
+  EXPECT_EQ(events("divergent"), 0);
+}
+
 // Its versions name other parents than the first ones did.
 TEST_P(WornFiles, AndByAPartnerThatWasFilledItself) {
   write("new");

@@ -41,12 +41,13 @@ Task<Result<std::shared_ptr<const PackedTable>>> recover_packed(std::shared_ptr<
   auto read = read_or_nothing(file, 0, kPackedHeaderSize);
   CO_ASSIGN_OR_RETURN(Bytes bytes, co_await read);
   auto header = decode_packed_header(bytes);
-  const bool fits = header && header->base == range.base && header->end == range.end && header->store_id == store_id &&
-                    header->table_at >= kPackedHeaderSize && header->table_at <= size;
+  const bool is_its_own = header && header->base == range.base && header->end == range.end && header->store_id == store_id;
+  const bool fits = is_its_own && header->table_at >= kPackedHeaderSize && header->table_at <= size;
   auto table = std::make_shared<PackedTable>();
   table->recovered = true;
   // When it was packed is not known any more: never, as far as that keeps more.
   table->header = fits ? *header : PackedHeader{store_id, range.base, range.end, kNoLsn, with_lost_end(size)};
+  if (is_its_own) table->header.compressed = header->compressed;
   LogReader reader(file, path, std::make_shared<const PackedTable>(*table), range.base);
   uint64_t end = kPackedHeaderSize;
   bool behind_damage = true;

@@ -36,7 +36,7 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
     const bool head = !before.begun;
     if (!head && !before.last.checkpoint) before.replaced_us = before.last.time_us;
     // An epoch's first and last ones tell how far an old copy of the other half is in this line.
-    const bool joins_epochs = !expired && (at.version.counter == 1 || before.last.version.epoch != at.version.epoch);
+    const bool joins_epochs = at.version.counter == 1 || before.last.version.epoch != at.version.epoch;
     before.begun = true;
     before.last = at;
     const bool shared = at.end <= facts.replicated;

@@ -1,6 +1,8 @@
 // What repairing and checking a store ask of the index.
 #include <fmt/format.h>
 
+#include <cstring>
+
 #include "ss/index/index_rows.h"
 
 namespace understudy {
@@ -87,7 +89,7 @@ Result<std::string> IndexDb::integrity_problems() {
 Status IndexDb::compare(std::string path, const std::function<void(const std::string& row, bool only_here)>& tell) {
   for (size_t at = 0; (at = path.find('\'', at)) != std::string::npos; at += 2) path.insert(at, 1, '\'');
   RETURN_IF_ERROR(db_->execute(("ATTACH DATABASE '" + path + "' AS other").c_str()));
-  // Left out is what the log does not tell: hints, and what depends on when something was trimmed.
+  // Left out is what the log does not tell: hints, where it began, and what depends on when something was trimmed.
   const std::pair<const char*, const char*> tables[] = {
       {"changes", "lsn, CASE WHEN flags & 8 THEN 0 ELSE end_lsn END, file_id, epoch, counter, parent_epoch, parent_counter, "
                   "client, sequence, kind, flags, size, new_bytes, user, time_us, mode, modified_us, meta_version"},
@@ -95,7 +97,7 @@ Status IndexDb::compare(std::string path, const std::function<void(const std::st
       {"aside", "*"},
       {"checkpoints", "*"},
       {"chunks", "file_id, hash, lsn, size"},
-      {"meta", "*"}};
+      {"meta WHERE key != 'state.log_begins'", "*"}};
   for (auto [table, columns] : tables) {
     for (bool only_here : {true, false}) {
       auto rows = statement(fmt::format("SELECT {0} FROM {1}.{3} EXCEPT SELECT {0} FROM {2}.{3}", columns,
@@ -103,7 +105,7 @@ Status IndexDb::compare(std::string path, const std::function<void(const std::st
       while (true) {
         ASSIGN_OR_RETURN(bool found, rows.step());
         if (!found) break;
-        std::string text = std::string(table) + ":";
+        std::string text = std::string(table, std::strcspn(table, " ")) + ":";
         for (int i = 0; i < rows.columns(); ++i) {
           BytesView value = rows.column_bytes(i);
           text += value.find_first_not_of("0123456789abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ._-/ ") == BytesView::npos
