@@ -298,6 +298,21 @@ TEST_F(StoreReplicaTest, ARetryAfterFailoverIsAnsweredOnce) {
   EXPECT_EQ(two_.get(1), "ax");
 }
 
+TEST_F(StoreReplicaTest, AVersionBehindAGapGoesOntoAnyHeadOfItsEpochInThatGap) {
+  for (const char* content : {"one", "two"}) one_.put(1, content);
+  replicate(one_, two_, 1);
+  for (const char* content : {"three", "four"}) one_.put(1, content);
+  wire::VersionRecord last = fetch(one_, 1, {Epoch{3}, 3}).versions(0);
+  *last.mutable_parent() = to_wire(Version{Epoch{3}, 1});
+  EXPECT_EQ(apply(two_, last), "NOT_ON_HEAD");
+  last.set_parent_trimmed(true);
+  wire::VersionRecord of_another_epoch = last;
+  of_another_epoch.mutable_version()->set_epoch(4);
+  EXPECT_EQ(apply(two_, of_another_epoch), "NOT_ON_HEAD");
+  EXPECT_EQ(apply(two_, last), "APPLIED");
+  EXPECT_EQ(two_.get(1), "four");
+}
+
 TEST_F(StoreReplicaTest, WhatDivergedIsSetAsideAndStays) {
   one_.put(1, "common");
   replicate(one_, two_, 1);

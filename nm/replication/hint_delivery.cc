@@ -196,6 +196,8 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     sent.push_back(one);
   }
   if (sent.empty()) co_return Status{};
+  const Server* server = catalogue_->server(target);
+  const uint64_t incarnation = server == nullptr ? 0 : server->incarnation;
   const Instant left = env_.clock.now();
   const uint64_t in_call = request.ByteSizeLong();
   auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, request);
@@ -212,6 +214,8 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     if (taken(outcome)) {
       if (outcome.outcome() == wire::ApplyOutcome::APPLIED) lines_.at(target).refused = false;
       one.upto = wanted.hint.version;
+      one.log_end = applied->lsn();
+      one.incarnation = incarnation;
       one.bytes += wanted.hint.bytes;
       ++delivered_[target].hints;
       delivered_[target].bytes += wanted.hint.bytes;
@@ -388,10 +392,20 @@ Task<Status> HintDelivery::bring_what_it_lost(std::string target) {
   co_return Status{};
 }
 
+uint64_t HintDelivery::confirmed_lsn(const std::string& target, const std::vector<Done>& done) const {
+  const Server* server = catalogue_->server(target);
+  uint64_t lsn = 0;
+  for (const Done& one : done) {
+    if (server != nullptr && one.incarnation == server->incarnation) lsn = std::max(lsn, one.log_end);
+  }
+  return lsn;
+}
+
 Task<Status> HintDelivery::end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done) {
   wire::Command command;
   auto* jobs_done = command.mutable_jobs_done();
   jobs_done->set_target(target);
+  jobs_done->set_confirmed_lsn(confirmed_lsn(target, done));
   for (size_t i = 0; i < jobs.size(); ++i) {
     if (!done[i].upto) continue;
     auto* item = jobs_done->add_items();

@@ -46,7 +46,11 @@ class HintDelivery {
     std::string refused;     // Why the target takes nothing now: its disk is full, say.
     bool promised = false;   // The first hint that it did not take is a promised one.
     Status keeper;           // Why a promised hint was left out: its name node is away.
+    uint64_t log_end = 0;    // Of the target behind them,
+    uint64_t incarnation = 0;  // at this start of it.
   };
+  // A copy of the target's folder whose log ends before this is an old one. 0: not known of the disk that it has now.
+  uint64_t confirmed_lsn(const std::string& target, const std::vector<Done>& done) const;
   // A call brings some thousand hints at most: one command ends them, and what follows is not begun anew after a failure.
   // As many as jobs. UNAVAILABLE: the target does not answer. `kept_for`: whose hints, if not its own.
   Task<Result<std::vector<Done>>> bring(std::string target, std::vector<Job> jobs, ServerId kept_for = kNoServer);

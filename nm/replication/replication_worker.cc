@@ -370,6 +370,7 @@ Task<Result<std::vector<Job>>> ReplicationWorker::carry_hinted(std::vector<Job> 
   if (server == nullptr || catalogue_->hint_totals(server->id).hints == 0) co_return jobs;
   auto brought = co_await delivery_->bring(target_, jobs);
   if (!brought) co_return std::unexpected(brought.error());
+  if (const uint64_t lsn = delivery_->confirmed_lsn(target_, *brought); lsn != 0) confirm(lsn);
   std::vector<Job> rest;
   for (size_t i = 0; i < jobs.size(); ++i) {
     const HintDelivery::Done& hinted = (*brought)[i];

@@ -99,7 +99,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
                                                               Leaving leaving, bool of_line) {
   const FileId file{record.file_id()};
   const Version wanted = from_wire(record.version());
-  const Version parent = from_wire(record.parent());
+  Version parent = from_wire(record.parent());
   wire::ApplyOutcome outcome;
   auto stored = std::make_shared<StoredVersion>();
   stored->inline_content = std::move(*record.mutable_inline_content());
@@ -120,6 +120,12 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
   if (!fills && (head.version == wanted || (known && !known->aside))) {
     outcome.set_outcome(wire::ApplyOutcome::ALREADY);
     co_return outcome;
+  }
+  // An old copy has more of the gap before it than its sender had: an epoch has one line only.
+  if (record.parent_trimmed() && head.version.epoch == wanted.epoch && parent < head.version &&
+      head.version < wanted) {
+    parent = head.version;
+    *record.mutable_parent() = to_wire(parent);
   }
   // What both halves had and was set aside all the same (set_aside_file) comes again.
   if (!fills && ((known && !known->rescued && !of_line) || head.version != parent)) {
