@@ -252,7 +252,11 @@ class Run {
                             std::ranges::count(record_.history.losses, name, &Loss::server) > 0;
       if (may_lack && op.version != newest[op.file]) continue;
       const auto& all = made[op.file];
-      if (std::distance(all.upper_bound(op.version), all.end()) >= static_cast<ptrdiff_t>(scene_.retain)) continue;
+      // With its tombstone an UNDELETE is two versions, whose numbers no client is told.
+      const auto undeletes = scene_.retain >= Scene().retain ? 0 : std::ranges::count_if(record_.history.ops(), [&](const Op& later) {
+        return later.kind == Op::Kind::kUndelete && later.outcome == Op::Outcome::kDone && later.path == op.path && later.begun > op.begun;
+      });
+      if (std::distance(all.upper_bound(op.version), all.end()) + 2 * undeletes >= static_cast<ptrdiff_t>(scene_.retain)) continue;
       if (!op.sync || op.outcome != Op::Outcome::kDone || !makes_version(op.kind) || pair_of(op.file) != pair) continue;
       // A server that was paused may begin an epoch that is over. It gets no lease for it.
       if (op.version.epoch > epoch) continue;
