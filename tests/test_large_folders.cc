@@ -137,5 +137,28 @@ TEST_F(LargeFolders, TabDoesNotWaitLongForANameNodeThatHangs) {
   EXPECT_LT(world_.now() - began, 4s);
 }
 
+using RemovedFolders = OnePair;
+
+TEST_F(RemovedFolders, APairThatIsAwayKeepsOnlyItsOwnFiles) {
+  start();
+  for (const char* server : {"ss2", "ss2_backup"}) cluster_.start(server);
+  world_.run_for(5s);
+  cluster_.client("alice");
+  for (int n = 0; n < 1200; ++n) world_.host("alice").disk.put(fmt::format("/in/{}/{}", n % 3, n), "x");
+  for (const char* line : {"CREATEFOLDER -p /t/a", "CREATEFOLDER /t/b", "SETPLACE /t/a ss2",
+                           "SETPLACE /t/b ss1", "PUT -r /in /t/a/in", "PUT -r /in /t/b/in", "WAIT"})
+    perform(line);
+  ASSERT_EQ(cluster_.digest("ss1")->files(), 1200u);
+  for (const char* server : {"ss2", "ss2_backup"}) world_.kill(*world_.find_process(server));
+  world_.run_for(5s);
+  for (const char* line : {"DELETEFOLDER -r /t", "PURGE -a"}) perform(line);
+  world_.run_for(5s);
+  EXPECT_EQ(cluster_.digest("ss1")->files(), 0u);
+  for (const char* server : {"ss2", "ss2_backup"}) cluster_.start(server);
+  world_.run_for(30s);
+  EXPECT_EQ(cluster_.digest("ss2")->files(), 0u);
+  EXPECT_TRUE(const_cast<Catalogue*>(cluster_.catalogue())->trash(1).empty());
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -36,9 +36,10 @@ TEST(MoveTurns, WhatWaitsHoldsUpNoOthers) {
   moves.push_back({.id = 7, .from = 1, .to = 2});
   moves.erase(moves.begin() + 2, moves.begin() + 6);
   EXPECT_EQ(moves_to_begin(moves, kLimits), (Ids{7}));
-  // But so many that wait are enough.
-  moves.push_back({.id = 8, .from = 5, .to = 6, .under_way = true, .waits = true});
-  EXPECT_EQ(moves_to_begin(moves, kLimits), Ids());
+  // But so many that wait are enough, between those two pairs.
+  moves.push_back({.id = 8, .from = 1, .to = 2, .under_way = true, .waits = true});
+  moves.push_back({.id = 9, .from = 1, .to = 3});
+  EXPECT_EQ(moves_to_begin(moves, kLimits), Ids{9});
 }
 
 TEST(MoveTurns, EightSmallOnesCountAsOne) {

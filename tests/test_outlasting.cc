@@ -238,7 +238,7 @@ TEST_F(Outlasting, AFileThatTheOtherHalfRefusesHoldsUpTheRetentionOfNoOther) {
   std::ranges::generate(big, [random = std::mt19937(1)]() mutable { return static_cast<char>(random()); });
   world_.host("alice").disk.put("/big", big);
   world_.host("alice").disk.put("/small", "small");
-  world_.host("ss1_backup").disk.leave_free(48 << 20);
+  world_.host("ss1_backup").disk.leave_free(40 << 20);
   const std::string on_both = perform("PUT /small /big");
   perform("WAIT");
   perform("PUT /big /big");
@@ -250,6 +250,16 @@ TEST_F(Outlasting, AFileThatTheOtherHalfRefusesHoldsUpTheRetentionOfNoOther) {
   world_.run_for(10s);
   ASSERT_THAT(perform("STATUS"), HasSubstr("only on ss1"));
   EXPECT_FALSE(is_kept("/f", first));
+  EXPECT_TRUE(is_kept("/big", on_both));
+  // With that file it does not get in sync again.
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(10s);
+  cluster_.start("ss1_backup");
+  const std::string later = perform("PUT /small /g");
+  for (int n = 0; n < 10; ++n) perform("APPEND /g more");
+  world_.run_for(90s);
+  ASSERT_THAT(perform("STATUS"), HasSubstr("not in sync"));
+  EXPECT_FALSE(is_kept("/g", later));
   EXPECT_TRUE(is_kept("/big", on_both));
   world_.host("ss1_backup").disk.set_quota(std::nullopt);
   perform("WAIT");

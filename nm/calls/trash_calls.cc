@@ -26,6 +26,7 @@ constexpr Duration kHurry = 5s;
 constexpr uint64_t kOwedMax = 4 * kFilesAtOnce;
 constexpr Duration kInStepWithin = 1s;
 constexpr Duration kStuckTriedAgain = 10s;
+constexpr Duration kWalkedAgain = 5min;  // A folder may have a million files of a pair that is away.
 constexpr Duration kLookForRoom = 100ms;
 constexpr Duration kRoomAwaited = 1s;  // A checkpoint may make some.
 
@@ -85,18 +86,22 @@ Task<bool> TrashCalls::empty_some() {
     auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce, catalogue_->awaited().upto_us);
     if (!over.empty()) (void)co_await forget_folders(std::move(over));
   }
+  if (passed_) co_return co_await empty_behind_passed();
   if (env_.clock.now() >= from_the_first_at_) stuck_.reset();
   if (!stuck_) from_the_first_at_ = env_.clock.now() + kStuckTriedAgain;
   // Small folders go side by side, and share their syncs.
   std::deque<std::pair<FileId, uint64_t>> gone;
   TaskGroup emptying(env_.executor);
   std::optional<FileId> last = stuck_;
+  std::optional<Catalogue::Trash> cut;  // The one that has more.
   for (uint32_t nodes = 0; nodes < kFilesAtOnce && gone.size() < kEmptiedAtOnce;) {
     Catalogue::Trash trash = catalogue_->trash(kFilesAtOnce - nodes, last);
     if (trash.empty()) break;
     last = trash.folder;
     nodes += static_cast<uint32_t>(trash.nodes.size());
     gone.emplace_back(trash.folder, 0);
+    if (nodes == kFilesAtOnce && gone.size() == 1 && !trash.rest_behind.empty())
+      cut = {.folder = trash.folder, .nodes = {}, .rest_behind = trash.rest_behind};
     emptying.spawn(empty(std::move(trash), &gone.back().second));
   }
   if (gone.empty()) {
@@ -104,8 +109,31 @@ Task<bool> TrashCalls::empty_some() {
     co_return false;
   }
   co_await emptying.join();
+  if (env_.clock.now() >= walk_again_at_) walked_.clear();
+  if (cut && gone.front().second < kFilesAtOnce / 2 && walked_.insert(cut->folder).second) {
+    passed_ = std::move(cut);
+    in_vain_ = gone.front().second == 0;
+    co_return true;
+  }
   for (; !gone.empty() && gone.front().second == 0; gone.pop_front()) stuck_ = gone.front().first;
   in_vain_ = gone.empty();
+  co_return true;
+}
+
+Task<bool> TrashCalls::empty_behind_passed() {
+  const Catalogue::Trash passed = *std::exchange(passed_, std::nullopt);
+  Catalogue::Trash trash = catalogue_->trash(kFilesAtOnce, FileId{number(passed.folder) - 1}, &passed);
+  if (trash.folder != passed.folder) co_return true;
+  if (trash.rest_behind.empty()) {
+    stuck_ = trash.folder;
+    from_the_first_at_ = env_.clock.now() + kStuckTriedAgain;
+  } else {
+    passed_ = {.folder = trash.folder, .nodes = {}, .rest_behind = trash.rest_behind};
+  }
+  walk_again_at_ = env_.clock.now() + kWalkedAgain;
+  uint64_t gone = 0;
+  co_await empty(std::move(trash), &gone);
+  in_vain_ = gone == 0;
   co_return true;
 }
 

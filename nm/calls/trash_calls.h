@@ -56,6 +56,7 @@ class TrashCalls {
   Task<Status> forget_folders(std::vector<FileId> folders);
   // True: there is more to do at once.
   Task<bool> empty_some();
+  Task<bool> empty_behind_passed();
   // Adds to `gone` how many names went.
   Task<void> empty(Catalogue::Trash trash, uint64_t* gone);
 
@@ -66,6 +67,10 @@ class TrashCalls {
   FailoverDriver* failover_;
   Retention retention_;
   std::optional<FileId> stuck_;  // Of the folders up to that one nothing goes now.
+  // The last nodes of the next folder that were tried, if most of them stay: those of other pairs may follow.
+  std::optional<Catalogue::Trash> passed_;
+  std::set<FileId> walked_;  // To their end in that way, lately.
+  Instant walk_again_at_{};
   Instant from_the_first_at_{};  // Then they are tried again, although others keep coming.
   Instant hurry_until_{};        // Somebody waits for the space.
   bool in_vain_ = false;         // Nothing went the last time.

@@ -193,10 +193,11 @@ class Catalogue {
     FileId folder = kNoFile;
     bool purged = false;  // What goes cannot come back: else each file is deleted by itself, and can.
     std::vector<Node> nodes;
+    std::vector<std::string> rest_behind;  // The names that lead to where these end; empty: no more follow.
     bool empty() const { return nodes.empty(); }
   };
-  // `behind`: not of that folder, nor of one before it.
-  Trash trash(uint32_t limit, std::optional<FileId> behind = {});
+  // `behind`: not of that folder, nor of one before it. `passed`: of its folder, only what comes behind these nodes.
+  Trash trash(uint32_t limit, std::optional<FileId> behind = {}, const Trash* passed = nullptr);
   std::optional<RemovedFolder> removed_folder(FileId folder) { return answered(store_->removed_folder(folder)); }
   // In folders that are going for good; of `owner` unless empty.
   TreeSize going_size(std::string_view owner) const { return store_->going_size(owner); }
@@ -426,7 +427,7 @@ class Catalogue {
 
   // Below this position of `server`'s log, which acts as primary, the other half has everything
   // too. 0: not known, or the other half is not in sync, or too much is waiting to tell.
-  Replication replicated(const Server& server);
+  Replication replicated(const Server& server, bool other_only_lags);
 
   // ---- Durability and hints.
   // Of files whose newest version was lost with a disk.

@@ -133,16 +133,18 @@ std::vector<Node> Catalogue::returning_files(uint32_t limit) {
   return answered(store_->unsettled(NodeState::kUndeleting, INT64_MAX, limit));
 }
 
-Replication Catalogue::replicated(const Server& server) {
+Replication Catalogue::replicated(const Server& server, bool other_only_lags) {
   const auto [self, pair, other, acting] = half(server.name);
   if (pair == nullptr || pair->acting != server.id) return {};
   Replication replicated{.all = server.announced_lsn, .others = server.announced_lsn};
   if (other == nullptr) return replicated;
-  if (!other->in_sync || lag(other->id).jobs > kWaitingMax) return {};
+  if ((!other->in_sync && !other_only_lags) || lag(other->id).jobs > kWaitingMax) return {};
   const int64_t long_ago_us = now_us() - kWaitedLongUs;
   for (const Job& job : jobs(other->id, 0, kWaitingMax)) {
     if (!job.to) continue;
-    const Lsn before{number(job.oldest_lsn) - std::min<uint64_t>(number(job.oldest_lsn), 1)};
+    // A comparison may have found that it lacks more than the job was made for.
+    const uint64_t oldest = other->in_sync ? number(job.oldest_lsn) : 0;
+    const Lsn before{oldest - std::min<uint64_t>(oldest, 1)};
     replicated.all = std::min(replicated.all, before);
     if (job.created_us <= long_ago_us && replicated.behind.size() < kBehindMax) {
       replicated.behind.emplace_back(job.object, std::min(before, server.announced_lsn));
@@ -150,6 +152,7 @@ Replication Catalogue::replicated(const Server& server) {
       replicated.others = std::min(replicated.others, before);
     }
   }
+  if (!other->in_sync) replicated.all = kNoLsn;
   return replicated;
 }
 

@@ -7,7 +7,7 @@
 
 namespace understudy {
 
-Catalogue::Trash Catalogue::trash(uint32_t limit, std::optional<FileId> behind) {
+Catalogue::Trash Catalogue::trash(uint32_t limit, std::optional<FileId> behind, const Trash* passed) {
   Trash trash;
   auto folder = store_->next_to_empty(behind);
   auto top = folder ? store_->node(folder->id) : std::nullopt;
@@ -18,11 +18,24 @@ Catalogue::Trash Catalogue::trash(uint32_t limit, std::optional<FileId> behind) 
   struct Level {
     Node folder;
     Children<Node> children;
+    std::string last{};
   };
   std::vector<Level> open;
   open.push_back({*std::move(top), Children<Node>(store_.get(), trash.folder)});
+  if (passed != nullptr && passed->folder == trash.folder) {
+    for (const std::string& name : passed->rest_behind) {
+      const FileId at = open.back().folder.id;
+      open.back().children = Children<Node>(store_.get(), at, name);
+      open.back().last = name;
+      auto below = &name == &passed->rest_behind.back() ? std::nullopt : store_->child(at, name);
+      if (!below) break;
+      const FileId id = below->id;
+      open.push_back({*std::move(below), Children<Node>(store_.get(), id)});
+    }
+  }
   while (!open.empty() && trash.nodes.size() < limit) {
     auto child = open.back().children.next();
+    if (child) open.back().last = child->name;
     if (!child) {
       trash.nodes.push_back(std::move(open.back().folder));
       open.pop_back();
@@ -32,6 +45,7 @@ Catalogue::Trash Catalogue::trash(uint32_t limit, std::optional<FileId> behind) 
       trash.nodes.push_back(*std::move(child));
     }
   }
+  for (Level& level : open) trash.rest_behind.push_back(std::move(level.last));
   check_store();
   return trash;
 }

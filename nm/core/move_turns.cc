@@ -6,7 +6,8 @@
 namespace understudy {
 
 std::vector<uint64_t> moves_to_begin(const std::vector<WantedMove>& moves, const MoveLimits& limits) {
-  size_t going = 0, waiting = 0;
+  size_t going = 0;
+  std::map<std::pair<uint64_t, uint64_t>, size_t> waiting;
   std::map<uint64_t, size_t> of_pair;
   auto goes_on = [&](const WantedMove& move) {
     const size_t weight = move.small ? 1 : limits.small_as_one;
@@ -18,15 +19,15 @@ std::vector<uint64_t> moves_to_begin(const std::vector<WantedMove>& moves, const
   for (const WantedMove& move : moves) {
     if (!move.under_way) continue;
     if (move.waits) {
-      ++waiting;
+      ++waiting[{move.from, move.to}];
     } else {
       goes_on(move);
     }
   }
   std::vector<uint64_t> begin;
   for (const WantedMove& move : moves) {
-    if (is_full(going, limits.at_once) || waiting >= limits.waiting) break;
-    if (move.under_way || move.in_the_way) continue;
+    if (is_full(going, limits.at_once)) break;
+    if (move.under_way || move.in_the_way || waiting[{move.from, move.to}] >= limits.waiting) continue;
     if (is_full(std::max(of_pair[move.from], of_pair[move.to]), limits.of_a_pair)) continue;
     begin.push_back(move.id);
     goes_on(move);

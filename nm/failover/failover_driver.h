@@ -48,7 +48,7 @@ class FailoverDriver {
   // That start of it found its log to lack something that nobody can name; 0: it did not.
   void note_damage(const std::string& server, Incarnation incarnation);
   wire::HeartbeatReply handle_heartbeat(const wire::HeartbeatRequest& request) {
-    return heartbeats_.answer(request, returning_.only_lags(request.server(), request.incarnation()));
+    return heartbeats_.answer(request, returning_);
   }
   Result<wire::SettledNamesReply> settled_names(const wire::SettledNamesRequest& request) {
     return settled_names_.of(request);

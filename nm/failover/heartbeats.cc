@@ -5,6 +5,7 @@
 #include "common/base/bounded_time.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/told_space.h"
+#include "nm/failover/returning_halves.h"
 
 namespace understudy {
 namespace {
@@ -14,7 +15,9 @@ constexpr auto kNamesSettledEvery = std::chrono::seconds(1);
 
 }  // namespace
 
-wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request, bool only_lags) {
+wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request,
+                                        const ReturningHalves& returning) {
+  const bool only_lags = returning.only_lags(request.server(), request.incarnation());
   wire::HeartbeatReply reply;
   const auto answer =
       monitor_->heartbeat(request.server(), request.incarnation(), Epoch{request.epoch()}, env_.clock.now());
@@ -27,7 +30,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request, b
   monitor_->short_of_space(request.server(), is_nearly_out_of_space(request));
   if (answer.lease_epoch != kNoEpoch) {
     reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));
-    tell_replicated(request.server(), answer.lease_epoch, &reply);
+    tell_replicated(request.server(), answer.lease_epoch, returning, &reply);
   }
   reply.set_names_settled(names_settled());
   const auto [server, pair, partner, acting] = catalogue_->half(request.server());
@@ -48,13 +51,16 @@ uint64_t Heartbeats::names_settled() {
   return names_settled_;
 }
 
-void Heartbeats::tell_replicated(const std::string& name, Epoch epoch, wire::HeartbeatReply* reply) {
+void Heartbeats::tell_replicated(const std::string& name, Epoch epoch, const ReturningHalves& returning,
+                                 wire::HeartbeatReply* reply) {
   const auto [server, pair, partner, acting] = catalogue_->half(name);
   if (pair == nullptr || pair->epoch != epoch) return;
   Told& told = replicated_[name];
   const Instant now = env_.clock.now();
   if (now >= told.at + kReplicatedEvery || told.at == Instant{})
-    told = {now, catalogue_->replicated(*server)};
+    told = {now,
+            catalogue_->replicated(
+                *server, partner != nullptr && returning.only_lags(partner->name, partner->incarnation))};
   reply->set_replicated_lsn(number(told.replicated.all));
   if (told.replicated.behind.empty()) return;
   reply->set_others_replicated_lsn(number(told.replicated.others));

@@ -14,6 +14,7 @@
 namespace understudy {
 
 class Catalogue;
+class ReturningHalves;
 
 class Heartbeats {
  public:
@@ -21,12 +22,12 @@ class Heartbeats {
   Heartbeats(Env& env, Catalogue* catalogue, ServerLinks* links, PairMonitor* monitor)
       : env_(env), catalogue_(catalogue), links_(links), monitor_(monitor) {}
 
-  // only_lags: it is not in sync yet, but its partner has all that it has.
-  wire::HeartbeatReply answer(const wire::HeartbeatRequest& request, bool only_lags);
+  wire::HeartbeatReply answer(const wire::HeartbeatRequest& request, const ReturningHalves& returning);
 
  private:
   // How far the other half has what the server's log has.
-  void tell_replicated(const std::string& server, Epoch epoch, wire::HeartbeatReply* reply);
+  void tell_replicated(const std::string& server, Epoch epoch, const ReturningHalves& returning,
+                       wire::HeartbeatReply* reply);
   uint64_t names_settled();
 
   Env& env_;

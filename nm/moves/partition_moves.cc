@@ -170,7 +170,9 @@ void PartitionMoves::tell(wire::StatusReply* status) const {
     told->set_bytes_total(move.bytes);
     told->set_left_ms(-1);
     auto mover = under_way_.find(id);
-    if (mover == under_way_.end() || move.state != MoveState::kCopying) continue;
+    if (mover == under_way_.end()) continue;
+    told->set_waits_for(mover->second->waits_for());
+    if (move.state != MoveState::kCopying) continue;
     const CopyProgress progress = mover->second->progress();
     const double left = part_left(move, progress);
     told->set_files_left(progress.files_left);
@@ -179,7 +181,6 @@ void PartitionMoves::tell(wire::StatusReply* status) const {
       const std::chrono::duration<double, std::milli> took = env_.clock.now() - progress.began;
       told->set_left_ms(static_cast<int64_t>(took.count() * left / (1 - left)));
     }
-    told->set_waits_for(mover->second->waits_for());
   }
 }
 
