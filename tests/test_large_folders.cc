@@ -149,8 +149,14 @@ TEST_F(RemovedFolders, APairThatIsAwayKeepsOnlyItsOwnFiles) {
                            "SETPLACE /t/b ss1", "PUT -r /in /t/a/in", "PUT -r /in /t/b/in", "WAIT"})
     perform(line);
   ASSERT_EQ(cluster_.digest("ss1")->files(), 1200u);
+  // Some of these come before it.
+  for (int n = 0; n < 8; ++n) {
+    for (const char* line : {"CREATEFOLDER /s{}", "SETPLACE /s{} ss2", "CREATE /s{}/f", "WAIT /s{}"})
+      perform(fmt::format(fmt::runtime(line), n));
+  }
   for (const char* server : {"ss2", "ss2_backup"}) world_.kill(*world_.find_process(server));
   world_.run_for(5s);
+  for (int n = 0; n < 8; ++n) perform(fmt::format("DELETEFOLDER -r /s{}", n));
   for (const char* line : {"DELETEFOLDER -r /t", "PURGE -a"}) perform(line);
   world_.run_for(5s);
   EXPECT_EQ(cluster_.digest("ss1")->files(), 0u);

@@ -40,6 +40,9 @@ TEST(MoveTurns, WhatWaitsHoldsUpNoOthers) {
   moves.push_back({.id = 8, .from = 1, .to = 2, .under_way = true, .waits = true});
   moves.push_back({.id = 9, .from = 1, .to = 3});
   EXPECT_EQ(moves_to_begin(moves, kLimits), Ids{9});
+  for (uint64_t id = 10; id < 19; ++id)
+    moves.push_back({.id = id, .from = id, .to = 2, .under_way = true, .waits = true});
+  EXPECT_EQ(moves_to_begin(moves, kLimits), Ids());
 }
 
 TEST(MoveTurns, EightSmallOnesCountAsOne) {

@@ -86,6 +86,7 @@ Task<bool> TrashCalls::empty_some() {
     auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce, catalogue_->awaited().upto_us);
     if (!over.empty()) (void)co_await forget_folders(std::move(over));
   }
+  if (no_room_since_) passed_.reset();
   if (passed_) co_return co_await empty_behind_passed();
   if (env_.clock.now() >= from_the_first_at_) stuck_.reset();
   if (!stuck_) from_the_first_at_ = env_.clock.now() + kStuckTriedAgain;
@@ -93,15 +94,17 @@ Task<bool> TrashCalls::empty_some() {
   std::deque<std::pair<FileId, uint64_t>> gone;
   TaskGroup emptying(env_.executor);
   std::optional<FileId> last = stuck_;
-  std::optional<Catalogue::Trash> cut;  // The one that has more.
+  std::optional<Catalogue::Trash> cut;  // The last one, if it has more.
+  size_t of_last = 0;
   for (uint32_t nodes = 0; nodes < kFilesAtOnce && gone.size() < kEmptiedAtOnce;) {
     Catalogue::Trash trash = catalogue_->trash(kFilesAtOnce - nodes, last);
     if (trash.empty()) break;
     last = trash.folder;
     nodes += static_cast<uint32_t>(trash.nodes.size());
     gone.emplace_back(trash.folder, 0);
-    if (nodes == kFilesAtOnce && gone.size() == 1 && !trash.rest_behind.empty())
+    if (!trash.rest_behind.empty())
       cut = {.folder = trash.folder, .nodes = {}, .rest_behind = trash.rest_behind};
+    of_last = trash.nodes.size();
     emptying.spawn(empty(std::move(trash), &gone.back().second));
   }
   if (gone.empty()) {
@@ -110,9 +113,9 @@ Task<bool> TrashCalls::empty_some() {
   }
   co_await emptying.join();
   if (env_.clock.now() >= walk_again_at_) walked_.clear();
-  if (cut && gone.front().second < kFilesAtOnce / 2 && walked_.insert(cut->folder).second) {
+  if (cut && !no_room_since_ && 2 * gone.back().second < of_last && walked_.insert(cut->folder).second) {
     passed_ = std::move(cut);
-    in_vain_ = gone.front().second == 0;
+    in_vain_ = std::ranges::all_of(gone, [](const auto& folder) { return folder.second == 0; });
     co_return true;
   }
   for (; !gone.empty() && gone.front().second == 0; gone.pop_front()) stuck_ = gone.front().first;
@@ -230,6 +233,7 @@ Task<Result<wire::PurgeReply>> TrashCalls::purge(wire::PurgeRequest request, std
   }
   const std::string owner = request.all() ? "" : user;
   hurry_until_ = env_.clock.now() + kHurry;
+  if (request.before_us() <= 0) walked_.clear();
   wire::PurgeReply reply;
   reply.set_before_us(request.before_us() > 0 ? request.before_us() : catalogue_->time_us() + 1);
   const int64_t kept_upto_us = catalogue_->awaited().upto_us;

@@ -425,8 +425,8 @@ class Catalogue {
   // Up to this Raft index every server has every change of a name. 0: too much is waiting to tell.
   uint64_t names_settled();
 
-  // Below this position of `server`'s log, which acts as primary, the other half has everything
-  // too. 0: not known, or the other half is not in sync, or too much is waiting to tell.
+  // Of `server`, which acts as primary. Nothing is known while the other half is not in sync, or too much waits.
+  // other_only_lags: that one is not in sync, but was compared, so its jobs tell what it lacks.
   Replication replicated(const Server& server, bool other_only_lags);
 
   // ---- Durability and hints.

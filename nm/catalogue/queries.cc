@@ -146,7 +146,7 @@ Replication Catalogue::replicated(const Server& server, bool other_only_lags) {
     const uint64_t oldest = other->in_sync ? number(job.oldest_lsn) : 0;
     const Lsn before{oldest - std::min<uint64_t>(oldest, 1)};
     replicated.all = std::min(replicated.all, before);
-    if (job.created_us <= long_ago_us && replicated.behind.size() < kBehindMax) {
+    if ((job.created_us <= long_ago_us || !other->in_sync) && replicated.behind.size() < kBehindMax) {
       replicated.behind.emplace_back(job.object, std::min(before, server.announced_lsn));
     } else {
       replicated.others = std::min(replicated.others, before);

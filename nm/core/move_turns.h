@@ -22,7 +22,7 @@ struct WantedMove {
 struct MoveLimits {
   size_t at_once = 4;       // That go on; those that wait do not count.
   size_t of_a_pair = 4;     // Of those.
-  size_t waiting = 12;      // From one pair to another.
+  size_t waiting = 12;      // From one pair to another; in all four times as many.
   size_t small_as_one = 8;  // So many small ones count as one that goes on.
 };
 
