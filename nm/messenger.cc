@@ -46,7 +46,7 @@ Task<std::optional<uint64_t>> Messenger::last_seen() {
     if (error != std::errc()) break;
     if (!last) last = seen_ = number;
     if (std::string_view(rest, end).starts_with(" {"))
-      plan_.restore({as_late(std::string(rest + 1, end)), number});
+      plan_.carry_over({as_late(std::string(rest + 1, end)), number});
   }
   noted_ = *text;
   co_return last;
@@ -62,7 +62,6 @@ void Messenger::heard(const wire::Event& event) {
     if (!is_over) troubled_.insert(event.server());
     if (!routine || plan_.has_turns_to_spare(env_.clock.now())) plan_.add(event_line(event));
   }
-  heard_.notify_all();
   changed_.notify_all();
 }
 
@@ -113,10 +112,10 @@ Task<void> Messenger::run() {
     if (auto notice = plan_.next(env_.clock.now())) {
       co_await tell(*std::move(notice));
     } else if (plan_.empty()) {
-      auto more = heard_.wait();
+      auto more = changed_.wait();
       co_await more;
     } else {
-      co_await wait_until(env_, {&heard_}, plan_.next_turn());
+      co_await wait_until(env_, {&changed_}, plan_.next_turn());
     }
   }
 }

@@ -25,11 +25,7 @@ class Messenger {
   using Run = std::function<Task<Status>(std::string line)>;
 
   Messenger(Env& env, std::string folder, Run run)
-      : env_(env),
-        folder_(std::move(folder)),
-        run_(std::move(run)),
-        heard_(env.executor),
-        changed_(env.executor) {}
+      : env_(env), folder_(std::move(folder)), run_(std::move(run)), changed_(env.executor) {}
 
   // Reads DATA/notified; nothing: there is none.
   Task<std::optional<uint64_t>> last_seen();
@@ -51,7 +47,7 @@ class Messenger {
   std::optional<NoticePlan::Notice> telling_;
   std::set<std::string> stopped_;   // Servers that have left, and of which nothing was told since.
   std::set<std::string> troubled_;  // Something was told of them, and no `in-sync` since.
-  Notifier heard_, changed_;
+  Notifier changed_;
 };
 
 }  // namespace understudy

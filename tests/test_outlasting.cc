@@ -29,6 +29,21 @@ class Outlasting : public OnePair {
     EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 60s)) << line;
     return run.output();
   }
+  const CommandRun& stream_and_overwrite() {
+    for (int n = 0; n < 3000; ++n) streamed_ += Bytes(500, static_cast<char>('a' + n % 26)) + " ";
+    world_.host("alice").disk.put("/text", streamed_ += "last");
+    perform("PUT /text /f");
+    perform("WAIT");
+    const CommandRun& run = cluster_.client("bob").begin("STREAM /f");
+    world_.run_for(2s);
+    append_lines(10);
+    return run;
+  }
+  void expect_streamed(const CommandRun& run) {
+    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10min));
+    EXPECT_EQ(run.status(), 0);
+    EXPECT_TRUE(run.output().contains(streamed_));
+  }
   void let_a_new_disk_act() {
     world_.kill(*world_.find_process("ss1_backup"));
     world_.host("ss1_backup").disk.replace();
@@ -70,6 +85,8 @@ class Outlasting : public OnePair {
     EXPECT_NE(text.find("once"), text.npos);
     EXPECT_EQ(text.find("once"), text.rfind("once"));
   }
+
+  Bytes streamed_;
 };
 
 TEST_F(Outlasting, AReaderSeesTheCheckpointsFromTheSharingOnAndNoOlderOne) {
@@ -195,44 +212,27 @@ TEST_F(Outlasting, AChangeOfNamesIsNotRepeatedAfterAnHour) {
 }
 
 TEST_F(Outlasting, AStreamGoesOnWithItsVersionAtTheOtherHalf) {
-  Bytes text;
-  for (int n = 0; n < 3000; ++n) text += Bytes(500, static_cast<char>('a' + n % 26)) + " ";
-  world_.host("alice").disk.put("/text", text + "last");
-  perform("PUT /text /f");
-  perform("WAIT");
-  const CommandRun& run = cluster_.client("bob").begin("STREAM /f");
-  world_.run_for(2s);
-  append_lines(10);
+  const CommandRun& run = stream_and_overwrite();
   world_.run_for(3min);
   world_.kill(*world_.find_process("ss1"));
-  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10min));
-  EXPECT_EQ(run.status(), 0);
-  EXPECT_TRUE(run.output().contains(text + "last"));
+  expect_streamed(run);
 }
 
 TEST_F(Outlasting, AndAcrossARestartOfEachHalf) {
-  Bytes text;
-  for (int n = 0; n < 3000; ++n) text += Bytes(500, static_cast<char>('a' + n % 26)) + " ";
-  world_.host("alice").disk.put("/text", text + "last");
-  perform("PUT /text /f");
-  perform("WAIT");
-  const CommandRun& run = cluster_.client("bob").begin("STREAM /f");
-  world_.run_for(2s);
-  append_lines(10);
+  const CommandRun& run = stream_and_overwrite();
   for (const char* server : {"ss1_backup", "ss1"}) {
     world_.kill(*world_.find_process(server));
     cluster_.start(server);
     world_.run_for(41s);
   }
-  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10min));
-  EXPECT_TRUE(run.output().contains(text + "last"));
+  expect_streamed(run);
 }
 
 TEST_F(Outlasting, AFileThatTheOtherHalfRefusesHoldsUpTheRetentionOfNoOther) {
-  const auto is_kept = [this](const std::string& path, const std::string& put) {
+  const auto content_of = [this](const std::string& path, const std::string& put) {
     const size_t number = put.find("version ") + 8;
     const std::string version = put.substr(number, put.find(',', number) - number);
-    return !as("alice", "READ " + path + " --version " + version).contains("kept no more");
+    return as("alice", "READ " + path + " --version " + version);
   };
   Bytes big(40 << 20, 0);
   std::ranges::generate(big, [random = std::mt19937(1)]() mutable { return static_cast<char>(random()); });
@@ -249,8 +249,8 @@ TEST_F(Outlasting, AFileThatTheOtherHalfRefusesHoldsUpTheRetentionOfNoOther) {
   }
   world_.run_for(10s);
   ASSERT_THAT(perform("STATUS"), HasSubstr("only on ss1"));
-  EXPECT_FALSE(is_kept("/f", first));
-  EXPECT_TRUE(is_kept("/big", on_both));
+  EXPECT_THAT(content_of("/f", first), HasSubstr("kept no more"));
+  EXPECT_THAT(content_of("/big", on_both), testing::StartsWith("small"));
   // With that file it does not get in sync again.
   world_.kill(*world_.find_process("ss1_backup"));
   world_.run_for(10s);
@@ -259,12 +259,12 @@ TEST_F(Outlasting, AFileThatTheOtherHalfRefusesHoldsUpTheRetentionOfNoOther) {
   for (int n = 0; n < 10; ++n) perform("APPEND /g more");
   world_.run_for(90s);
   ASSERT_THAT(perform("STATUS"), HasSubstr("not in sync"));
-  EXPECT_FALSE(is_kept("/g", later));
-  EXPECT_TRUE(is_kept("/big", on_both));
+  EXPECT_THAT(content_of("/g", later), HasSubstr("kept no more"));
+  EXPECT_THAT(content_of("/big", on_both), testing::StartsWith("small"));
   world_.host("ss1_backup").disk.set_quota(std::nullopt);
   perform("WAIT");
   world_.run_for(10s);
-  EXPECT_FALSE(is_kept("/big", on_both));
+  EXPECT_THAT(content_of("/big", on_both), HasSubstr("kept no more"));
 }
 
 TEST_F(Outlasting, ManyCheckpointsComeInPages) {

@@ -46,6 +46,12 @@ class WornFiles : public OnePair, public testing::WithParamInterface<bool> {
     perform("PROMOTE ss1");
     EXPECT_EQ(read("alice", "/f"), content);
   }
+  void expect_old_backup_to_be_filled() {
+    put_back("ss1_backup");
+    run("ss1_backup");
+    expect_on_both("new10");
+    EXPECT_EQ(events("divergent") + events("rescued"), 0);
+  }
   int64_t events(const std::string& kind) {
     return std::ranges::count(cluster_.events(), kind, &wire::Event::kind);
   }
@@ -54,10 +60,7 @@ class WornFiles : public OnePair, public testing::WithParamInterface<bool> {
 TEST_P(WornFiles, AnOldCopyIsFilled) {
   write("new");
   wear();
-  put_back("ss1_backup");
-  run("ss1_backup");
-  expect_on_both("new10");
-  EXPECT_EQ(events("divergent") + events("rescued"), 0);
+  expect_old_backup_to_be_filled();
 }
 
 TEST_P(WornFiles, SoIsOneOfAnEarlierEpoch) {
@@ -66,10 +69,7 @@ TEST_P(WornFiles, SoIsOneOfAnEarlierEpoch) {
     write("new");
   }
   wear();
-  put_back("ss1_backup");
-  run("ss1_backup");
-  expect_on_both("new10");
-  EXPECT_EQ(events("divergent") + events("rescued"), 0);
+  expect_old_backup_to_be_filled();
 }
 
 TEST_P(WornFiles, WhatWasPurgedSinceIsNotSetAside) {
@@ -92,10 +92,7 @@ TEST_P(WornFiles, AndByAPartnerThatWasFilledItself) {
   world_.run_for(10s);
   perform("REPLACE ss1");
   run("ss1");
-  put_back("ss1_backup");
-  run("ss1_backup");
-  expect_on_both("new10");
-  EXPECT_EQ(events("divergent") + events("rescued"), 0);
+  expect_old_backup_to_be_filled();
 }
 
 TEST_P(WornFiles, TheNewestContentComesBackPastVersionsWithoutAny) {

@@ -67,13 +67,13 @@ class TrashCalls {
   FailoverDriver* failover_;
   Retention retention_;
   std::optional<FileId> stuck_;  // Of the folders up to that one nothing goes now.
+  Instant from_the_first_at_{};  // Then they are tried again, although others keep coming.
   // The last nodes of the next folder that were tried, if most of them stay: those of other pairs may follow.
   std::optional<Catalogue::Trash> passed_;
   std::set<FileId> walked_;  // To their end in that way, lately.
   Instant walk_again_at_{};
-  Instant from_the_first_at_{};  // Then they are tried again, although others keep coming.
-  Instant hurry_until_{};        // Somebody waits for the space.
-  bool in_vain_ = false;         // Nothing went the last time.
+  Instant hurry_until_{};  // Somebody waits for the space.
+  bool in_vain_ = false;   // Nothing went the last time.
   bool behind_ = false;
   bool step_taken_ = false;
   Notifier forgotten_{env_.executor};  // There is something to empty.

@@ -27,6 +27,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/base/folder_cache.h"
+#include "common/base/replicated.h"
 #include "nm/catalogue/store.h"
 #include "nm/core/catalogue_room.h"
 #include "nm/core/raft/message.h"
@@ -427,7 +428,7 @@ class Catalogue {
 
   // Of `server`, which acts as primary. Nothing is known while the other half is not in sync, or too much waits.
   // other_only_lags: that one is not in sync, but was compared, so its jobs tell what it lacks.
-  Replication replicated(const Server& server, bool other_only_lags);
+  Replicated replicated(const Server& server, bool other_only_lags);
 
   // ---- Durability and hints.
   // Of files whose newest version was lost with a disk.

@@ -133,10 +133,10 @@ std::vector<Node> Catalogue::returning_files(uint32_t limit) {
   return answered(store_->unsettled(NodeState::kUndeleting, INT64_MAX, limit));
 }
 
-Replication Catalogue::replicated(const Server& server, bool other_only_lags) {
+Replicated Catalogue::replicated(const Server& server, bool other_only_lags) {
   const auto [self, pair, other, acting] = half(server.name);
   if (pair == nullptr || pair->acting != server.id) return {};
-  Replication replicated{.all = server.announced_lsn, .others = server.announced_lsn};
+  Replicated replicated{.all = server.announced_lsn, .others = server.announced_lsn};
   if (other == nullptr) return replicated;
   if ((!other->in_sync && !other_only_lags) || lag(other->id).jobs > kWaitingMax) return {};
   const int64_t long_ago_us = now_us() - kWaitedLongUs;
@@ -147,7 +147,7 @@ Replication Catalogue::replicated(const Server& server, bool other_only_lags) {
     const Lsn before{oldest - std::min<uint64_t>(oldest, 1)};
     replicated.all = std::min(replicated.all, before);
     if ((job.created_us <= long_ago_us || !other->in_sync) && replicated.behind.size() < kBehindMax) {
-      replicated.behind.emplace_back(job.object, std::min(before, server.announced_lsn));
+      replicated.behind.emplace(job.object, std::min(before, server.announced_lsn));
     } else {
       replicated.others = std::min(replicated.others, before);
     }

@@ -188,13 +188,6 @@ struct Job {
   int64_t created_us = 0;
 };
 
-// How far the other half has what an acting primary's log has; kNoLsn: not known.
-struct Replication {
-  Lsn all = kNoLsn;
-  std::vector<std::pair<FileId, Lsn>> behind{};  // Files whose jobs have waited long, as refused ones do.
-  Lsn others = kNoLsn;
-};
-
 // The folders and links that a server is to get, and has no job for yet (nm/catalogue/owed_names.cc).
 struct OwedNames {
   std::optional<FileId> after;  // The last one that was queued.

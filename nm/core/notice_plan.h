@@ -52,11 +52,11 @@ class NoticePlan {
   }
 
   // One that was untold at a restart. These come first, and take no turn.
-  void restore(Notice notice) {
-    restored_.push_back(std::move(notice));
-    if (restored_.size() <= kRestoredMax) return;
-    restored_[1].left_out += 1 + restored_.front().left_out;
-    restored_.pop_front();
+  void carry_over(Notice notice) {
+    carried_over_.push_back(std::move(notice));
+    if (carried_over_.size() <= kCarriedOverMax) return;
+    carried_over_[1].left_out += 1 + carried_over_.front().left_out;
+    carried_over_.pop_front();
   }
 
   // Whether half of the turns would be left for alarms behind one more.
@@ -67,7 +67,7 @@ class NoticePlan {
 
   // The next one, if it is its turn.
   std::optional<Notice> next(Instant now) {
-    if (!restored_.empty()) return take_first(&restored_);
+    if (!carried_over_.empty()) return take_first(&carried_over_);
     if (waiting_.empty() || now < first_turn()) {
       if (again_.empty() || now < again_.begin()->first) return std::nullopt;
       return std::move(again_.extract(again_.begin()).mapped());
@@ -87,22 +87,23 @@ class NoticePlan {
 
   // When the next one may be told.
   Instant next_turn() const {
-    if (!restored_.empty()) return Instant::min();
+    if (!carried_over_.empty()) return Instant::min();
     return std::min(waiting_.empty() ? Instant::max() : first_turn(),
                     again_.empty() ? Instant::max() : again_.begin()->first);
   }
-  bool empty() const { return restored_.empty() && waiting_.empty() && again_.empty(); }
+  bool empty() const { return carried_over_.empty() && waiting_.empty() && again_.empty(); }
   // The oldest first, about.
   std::vector<Notice> untold() const {
     std::vector<Notice> all;
     for (const auto& [due, notice] : again_) all.push_back(notice);
-    all.insert(all.end(), restored_.begin(), restored_.end());
+    all.insert(all.end(), carried_over_.begin(), carried_over_.end());
     all.insert(all.end(), waiting_.begin(), waiting_.end());
     return all;
   }
 
  private:
-  static constexpr size_t kRestoredMax = 100;  // More than one run leaves. A restart forgets their failures.
+  static constexpr size_t kCarriedOverMax =
+      100;  // More than one run leaves. A restart forgets their failures.
 
   static Notice take_first(std::deque<Notice>* notices) {
     Notice notice = std::move(notices->front());
@@ -111,7 +112,7 @@ class NoticePlan {
   }
   Instant first_turn() const { return told_.size() < kAtOnce ? Instant::min() : told_.front() + kWithin; }
 
-  std::deque<Notice> restored_, waiting_;
+  std::deque<Notice> carried_over_, waiting_;
   std::multimap<Instant, Notice> again_;  // By when; no more than were told in an hour or so.
   std::deque<Instant> told_;              // The last ones.
 };

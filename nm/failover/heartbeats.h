@@ -5,9 +5,9 @@
 #include <map>
 #include <string>
 
+#include "common/base/replicated.h"
 #include "common/env/env.h"
 #include "common/wire/understudy.pb.h"
-#include "nm/catalogue/types.h"
 #include "nm/core/pair_monitor.h"
 #include "nm/servers/server_links.h"
 
@@ -37,7 +37,7 @@ class Heartbeats {
   // What the last ones were told, and when: it is not worked out for each of them.
   struct Told {
     Instant at{};
-    Replication replicated{};
+    Replicated replicated{};
   };
   std::map<std::string, Told> replicated_;
   uint64_t names_settled_ = 0;

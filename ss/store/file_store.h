@@ -24,7 +24,7 @@
 #include "common/env/task.h"
 #include "common/wire/integrity.pb.h"
 #include "common/wire/understudy.pb.h"
-#include "ss/core/replicated.h"
+#include "common/base/replicated.h"
 #include "ss/index/records.h"
 
 namespace understudy {
