@@ -235,7 +235,7 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
   if (pair.serve != Serve::kServing || partner == nullptr || !partner->alive) return;
   // One that serves is out of sync if it registered anew with a shorter log than was known. Only as a backup is it compared.
   const bool refused = partner->refused_at && now < *partner->refused_at + kSparedFor;
-  const bool spared = !pair.move_asked_for && (refused || (partner->short_of_space && !acting->short_of_space));
+  const bool spared = !pair.move_asked_for && (refused || partner->refuses_versions || (partner->short_of_space && !acting->short_of_space));
   const bool should_change = (partner->server == pair.preferred && !spared) || acting->stopping || !acting->in_sync;
   if (!partner->in_sync) {
     if (!partner->resyncing && now >= partner->resync_at) {
@@ -320,6 +320,20 @@ Effects PairMonitor::refused_for_space(const std::string& server, Epoch epoch, I
 void PairMonitor::short_of_space(const std::string& server, bool is_short) {
   Member* m = member(server);
   if (m != nullptr && std::exchange(m->short_of_space, is_short) && !is_short) m->refused_at.reset();
+}
+
+void PairMonitor::refuses_versions(const std::string& server, bool refuses) {
+  if (Member* m = member(server)) m->refuses_versions = refuses;
+}
+
+bool PairMonitor::takes_place(const std::string& server) {
+  const Member* m = member(server);
+  if (m == nullptr || !m->alive || m->stopping || !serving(m->pair)) return false;
+  Pair& pair = pairs_[m->pair];
+  if (pair.handing_over || pair.acting == server || (m->short_of_space && !member(pair.acting)->short_of_space)) return false;
+  pair.handing_over = true;
+  pair.hand_over_to = server;
+  return true;
 }
 
 Effects PairMonitor::caught_up(const std::string& server, bool ok, Instant now) {

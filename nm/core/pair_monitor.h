@@ -89,6 +89,9 @@ class PairMonitor {
   // The comparison is done, every job queued before its end is confirmed and
   // MemberInSync is committed (ok); or it failed and is to be tried again.
   [[nodiscard]] Effects caught_up(const std::string& server, bool ok, Instant now);
+  // A half that is being filled, and has versions for which its acting primary has no room, begins a hand-over
+  // to itself. It has to be in sync by handed_over(). False: not now.
+  [[nodiscard]] bool takes_place(const std::string& server);
   // DRAIN is sent next: the acting primary gets no lease any more. Until then it serves as ever.
   void draining(const std::string& pair);
   // The hand-over ended: the old primary is drained and the other half has
@@ -116,6 +119,8 @@ class PairMonitor {
 
   // With each heartbeat: whether its disk is so full that it may not be able to begin an epoch.
   void short_of_space(const std::string& server, bool is_short);
+  // With each heartbeat: whether it has refused versions. A hand-back would wait for them in vain.
+  void refuses_versions(const std::string& server, bool refuses);
 
   // ---- For STATUS and LOCATE ----
   MemberState state(const std::string& server) const;
@@ -146,6 +151,7 @@ class PairMonitor {
     std::optional<Instant> uploading_since;
     Instant resync_at{};    // No resync is tried before this.
     bool short_of_space = false;
+    bool refuses_versions = false;
     std::optional<Instant> refused_at;  // It had no room for an epoch: for a while nothing is handed back to it.
   };
   enum class Serve : uint8_t { kNeedsEpoch, kProposing, kSending, kServing };

@@ -43,7 +43,7 @@ FailoverDriver::FailoverDriver(Env& env, MonitorSettings settings, Catalogue* ca
       workers_(env, catalogue, proposer, links, delivery, direct),
       heartbeats_(env, catalogue, links, &monitor_),
       settled_names_(env, catalogue),
-      returning_(env, settings.failure_timeout, catalogue, proposer, links, &workers_),
+      returning_(env, settings.failure_timeout, catalogue, proposer, links, &workers_, std::bind_front(&FailoverDriver::take_place, this)),
       hand_over_(env, settings.failure_timeout, catalogue, links, &changed_),
       lost_disks_(env, catalogue, proposer, links, &monitor_),
       damaged_halves_(env, catalogue, proposer, links, delivery),
@@ -224,24 +224,60 @@ void FailoverDriver::facts_changed() {
   perform(monitor_.tick(env_.clock.now()));
 }
 
-Task<void> FailoverDriver::hand_over(Effect effect) {
+Task<Status> FailoverDriver::drain_for(Effect effect) {
   const Server* acting = catalogue_->halves(effect.pair).acting;
-  Status status = fail(Code::kInternal, "no acting primary");
-  if (acting != nullptr) {
-    const std::string from = acting->name;
-    status = co_await hand_over_.nearly_catch_up(from, effect.server);
-    if (status) {
-      monitor_.draining(effect.pair);
-      metrics_.hands_over(effect.pair);
-      status = co_await hand_over_.drain(from, effect.server, effect.epoch);
-    }
-  }
-  if (!status) {
-    log_warning("hand-over to " + effect.server + " put off: " + status.error().to_string());
-    metrics_.put_off(effect.pair);
-  }
-  perform(monitor_.handed_over(effect.pair, status.has_value(), env_.clock.now()));
+  if (acting == nullptr) co_return fail(Code::kInternal, "no acting primary");
+  const std::string from = acting->name;
+  CO_RETURN_IF_ERROR(co_await hand_over_.nearly_catch_up(from, effect.server));
+  monitor_.draining(effect.pair);
+  metrics_.hands_over(effect.pair);
+  co_return co_await hand_over_.drain(from, effect.server, effect.epoch);
+}
+
+void FailoverDriver::put_off(const Effect& effect, const Error& why) {
+  log_warning("hand-over to " + effect.server + " put off: " + why.to_string());
+  metrics_.put_off(effect.pair);
+}
+
+Task<void> FailoverDriver::hand_over(Effect effect) {
+  const Status drained = co_await drain_for(effect);
+  if (!drained) put_off(effect, drained.error());
+  perform(monitor_.handed_over(effect.pair, drained.has_value(), env_.clock.now()));
   changed_.notify_all();
+}
+
+// It has versions of its own in its line, so it is in sync only once nobody can write on what the other half has.
+Task<Status> FailoverDriver::take_place(std::string name, Incarnation incarnation) {
+  const auto [server, pair, partner, acting] = catalogue_->half(name);
+  if (acting == nullptr || !monitor_.takes_place(name)) co_return fail(Code::kUnavailable, name + " cannot take over now");
+  const Effect effect{EffectKind::kHandOver, pair->name, name, pair->epoch};
+  const std::string other = acting->name;
+  log_info("decided: " + to_string(effect) + ", for whose versions " + other + " has no room");
+  Status ready = co_await drain_for(effect);
+  if (ready) ready = co_await returning_.note_in_sync(name, incarnation, /*unfit=*/0);
+  if (!ready) put_off(effect, ready.error());
+  update_facts();
+  Effects effects = monitor_.handed_over(effect.pair, ready.has_value(), env_.clock.now());
+  const bool begins = !effects.empty() && effects.front().kind == EffectKind::kBeginEpoch && effects.front().server == name;
+  if (begins) co_await begin_epoch(std::move(effects.front()), false);
+  if (!begins) perform(std::move(effects));
+  changed_.notify_all();
+  CO_RETURN_IF_ERROR(ready);
+  const Server* acts = catalogue_->halves(effect.pair).acting;
+  if (acts == nullptr || acts->name != name) {
+    (void)co_await compare_anew(name, incarnation, {});
+    co_return fail(Code::kUnavailable, name + " has not taken over");
+  }
+  wire::Command told;
+  *told.add_events() = event("behind", effect.pair, other, other + " has no room for what only " + name + " has, and is not in sync any more");
+  (void)co_await compare_anew(other, /*incarnation=*/0, std::move(told));
+  co_return Status{};
+}
+
+wire::HeartbeatReply FailoverDriver::handle_heartbeat(const wire::HeartbeatRequest& request) {
+  if (catalogue_->server(request.server()) != nullptr)
+    monitor_.refuses_versions(request.server(), workers_.of(request.server())->refused().size() > 0);
+  return heartbeats_.answer(request, returning_);
 }
 
 Task<void> FailoverDriver::watch(std::string server, Incarnation incarnation, ProcessIdentity process) {

@@ -47,9 +47,7 @@ class FailoverDriver {
   void registered(const wire::RegisterRequest& request, bool new_incarnation);
   // That start of it found its log to lack something that nobody can name; 0: it did not.
   void note_damage(const std::string& server, Incarnation incarnation);
-  wire::HeartbeatReply handle_heartbeat(const wire::HeartbeatRequest& request) {
-    return heartbeats_.answer(request, returning_);
-  }
+  wire::HeartbeatReply handle_heartbeat(const wire::HeartbeatRequest& request);
   Result<wire::SettledNamesReply> settled_names(const wire::SettledNamesRequest& request) {
     return settled_names_.of(request);
   }
@@ -112,6 +110,9 @@ class FailoverDriver {
   Task<void> serve(Effect effect);
   Task<void> resync(Effect effect);
   Task<void> hand_over(Effect effect);
+  Task<Status> drain_for(Effect effect);
+  void put_off(const Effect& effect, const Error& why);
+  Task<Status> take_place(std::string server, Incarnation incarnation);
   Task<void> hand_over_before_stop(std::string server, Incarnation incarnation);
   Task<void> watch(std::string server, Incarnation incarnation, ProcessIdentity process);
 

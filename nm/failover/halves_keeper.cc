@@ -1,6 +1,7 @@
 #include "nm/failover/halves_keeper.h"
 
 #include <algorithm>
+#include <set>
 
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
@@ -14,6 +15,7 @@ using namespace std::chrono_literals;
 
 constexpr int kEventsMax = 1000;
 constexpr int kAttempts = 3;
+constexpr uint32_t kRefusedMax = kPartitions / 4;  // With more, too little would be compared.
 constexpr Duration kAttemptAfter = 2s;
 constexpr Duration kLookEvery = 1s;
 
@@ -99,6 +101,7 @@ Task<std::optional<bool>> HalvesKeeper::equal(std::string name) {
   };
   wire::DigestReply digests[2];
   std::optional<Standing> before;
+  std::set<uint32_t> refused;  // The partitions of files that the other half does not take.
   for (int turn = 0; turn < 2; ++turn) {
     const auto [pair, acting, other] = catalogue_->halves(name);
     if (acting == nullptr || other == nullptr || !acting->in_sync || !other->in_sync || !failover_->monitor().serving(name)) co_return std::nullopt;
@@ -109,7 +112,11 @@ Task<std::optional<bool>> HalvesKeeper::equal(std::string name) {
     if (!flushed) co_return std::nullopt;
     standing.announced = flushed->announced_lsn();
     standing.jobs_made = catalogue_->last_job_sequence();
-    if (catalogue_->lag(other_id).jobs > 0 || catalogue_->lag(acting_id).jobs > 0) co_return std::nullopt;
+    if (catalogue_->lag(other_id).jobs > kRefusedMax || catalogue_->lag(acting_id).jobs > 0) co_return std::nullopt;
+    for (const Job& job : catalogue_->jobs(other_id, 0, kRefusedMax)) {
+      if (!failover_->worker(other_name)->refused().has(job.object)) co_return std::nullopt;
+      refused.insert(partition_of(job.object));
+    }
     if (turn == 1) {
       if (*before != standing) co_return std::nullopt;
       break;
@@ -123,7 +130,7 @@ Task<std::optional<bool>> HalvesKeeper::equal(std::string name) {
   }
   const Pair* pair = catalogue_->pair(name);
   for (int i = 0; pair != nullptr && i < std::min(digests[0].partitions_size(), digests[1].partitions_size()); ++i) {
-    if (digests[0].partitions(i) == digests[1].partitions(i)) continue;
+    if (digests[0].partitions(i) == digests[1].partitions(i) || refused.contains(static_cast<uint32_t>(i))) continue;
     // Of one that comes or goes the halves may have heard differently.
     if (!catalogue_->is_moving(pair->id, static_cast<uint32_t>(i))) co_return false;
   }

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/base/amounts.h"
+#include "common/base/disk_marks.h"
 #include "common/base/log.h"
 #include "common/base/path.h"
 #include "common/env/wait_until.h"
@@ -45,13 +47,30 @@ Task<std::optional<Status>> ReturningHalves::bring_in_sync(std::string name) {
   if (started_anew(name, incarnation)) co_return std::nullopt;
   const Attempts attempts = attempts_at_pair(name);
   FileId no_room = kNoFile;
-  Status filled = co_await fill(name, incarnation, &no_room);
+  std::erase_if(next_way_, [&](const auto& half) { return half.first == name && half.second.first != incarnation; });
+  const Way way = way_back(name);
+  const bool is_first_rescue = way == Way::kRescue && !next_way_.contains(name);
+  Status filled = co_await fill(name, incarnation, way, &no_room);
+  next_way_.erase(name);
   if (started_anew(name, incarnation)) co_return std::nullopt;
+  // By turns: a rescue may take less room than it seems, and its attempts become rarer.
+  if (!filled && way == Way::kChangePlaces) next_way_[name] = {incarnation, Way::kRescue};
+  if (!filled && way == Way::kRescue && no_room != kNoFile) next_way_[name] = {incarnation, Way::kChangePlaces};
   if (filled) std::erase_if(without_room_, [&](const auto& half) { return attempts.contains(half.first); });
   if (!filled) log_warning("resync of " + name + " to be tried again: " + filled.error().to_string());
-  if (!filled && no_room != kNoFile) co_await wait_for_room(name, incarnation, no_room, attempts);
+  if (!filled && no_room != kNoFile && !is_first_rescue) co_await wait_for_room(name, incarnation, no_room, attempts);
   if (started_anew(name, incarnation)) co_return std::nullopt;
   co_return filled;
+}
+
+ReturningHalves::Way ReturningHalves::way_back(const std::string& name) const {
+  const auto next = next_way_.find(name);
+  if (next != next_way_.end()) return next->second.second;
+  const Server* acting = catalogue_->half(name).acting;
+  const ServerLink* link = acting == nullptr ? nullptr : links_->find(acting->name);
+  if (link == nullptr || !link->last_heartbeat.has_space()) return Way::kRescue;
+  const bool fits = catalogue_->lag(acting->id).bytes + kContentLeavesFree <= link->last_heartbeat.disk_free_bytes();
+  return fits ? Way::kRescue : Way::kChangePlaces;
 }
 
 ReturningHalves::Attempts ReturningHalves::attempts_at_pair(const std::string& name) const {
@@ -100,7 +119,7 @@ Task<void> ReturningHalves::wait_for_room(std::string name, Incarnation incarnat
   }
 }
 
-Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, FileId* no_room) {
+Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Way way, FileId* no_room) {
   Resync resync(
       env_, name, catalogue_, proposer_, links_,
       [this](const std::string& server) { return workers_->of(server); }, &told_[name]);
@@ -112,12 +131,19 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Fi
   const auto since = unreadable_since_.find(name);
   if (since == unreadable_since_.end() || env_.clock.now() < since->second.second + kWaitForDisk)
     resync.wait_for_disk();
+  const Server* server = catalogue_->server(name);
+  if (way == Way::kChangePlaces && server != nullptr && catalogue_->contents_known(server->id)) resync.leave_in_place();
   const Status compared = co_await resync.run();
   if (resync.met_damage()) unreadable_since_.try_emplace(name, incarnation, env_.clock.now());
   *no_room = resync.no_room();
   CO_RETURN_IF_ERROR(compared);
   unreadable_since_.erase(name);
+  if (!resync.left().empty()) co_return co_await take_place_(name, incarnation);
   finishing_.insert(name);
+  co_return co_await note_in_sync(name, incarnation, resync.unfit());
+}
+
+Task<Status> ReturningHalves::note_in_sync(std::string name, Incarnation incarnation, size_t unfit) {
   const auto [server, pair, partner, acting] = catalogue_->half(name);
   if (pair == nullptr) co_return fail(Code::kInternal, name + " has no pair");
   const std::string pair_name = pair->name;
@@ -129,7 +155,8 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Fi
   event->set_kind("in-sync");
   event->set_pair(pair_name);
   event->set_server(name);
-  event->set_text(name + " has everything that was announced");
+  event->set_text(name + " has everything that was announced" +
+                  (unfit == 0 ? "" : ", but for " + counted(unfit, "file") + " that it does not take"));
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
   filled_[name] = incarnation;

@@ -2,6 +2,7 @@
 // noted in the log.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <optional>
 #include <set>
@@ -23,23 +24,29 @@ class ReplicationWorkers;
 
 class ReturningHalves {
  public:
+  // Has that start of a half take the place of its acting primary, by a hand-over in which it comes to be in sync.
+  using TakePlace = std::function<Task<Status>(std::string server, Incarnation incarnation)>;
+
   // All pointers outlive it. `patience`: for hints that are to be handed off.
   ReturningHalves(Env& env, Duration patience, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                  ReplicationWorkers* workers)
+                  ReplicationWorkers* workers, TakePlace take_place)
       : env_(env),
         patience_(patience),
         catalogue_(catalogue),
         proposer_(proposer),
         links_(links),
         workers_(workers),
+        take_place_(std::move(take_place)),
         ended_(env.executor) {}
 
   // One at a time for each server. None: it was started anew meanwhile, which is another return.
   Task<std::optional<Status>> bring_in_sync(std::string server);
+  // The last step of that. `unfit`: so many files it still lacks.
+  Task<Status> note_in_sync(std::string server, Incarnation incarnation, size_t unfit);
 
-  // Under way; nullptr: none is.
   // That start of it was compared, nothing is on it alone, and it is being filled.
   bool only_lags(const std::string& server, Incarnation incarnation) const;
+  // Under way; nullptr: none is.
   const ResyncProgress* progress(const std::string& server) const;
   // The last step: promised hints are handed off, then it is in sync. Sync writes wait for that: a new hint
   // would put it off.
@@ -52,7 +59,10 @@ class ReturningHalves {
 
  private:
   class UnderWay;
-  Task<Status> fill(std::string server, Incarnation incarnation, FileId* no_room);
+  // What only the returning half has comes to the acting primary, or stays where it is and the two change places.
+  enum class Way : bool { kRescue, kChangePlaces };
+  Way way_back(const std::string& server) const;
+  Task<Status> fill(std::string server, Incarnation incarnation, Way way, FileId* no_room);
   using Attempts = std::map<std::string, RefusedJobs::Attempt>;  // By half.
   Attempts attempts_at_pair(const std::string& server) const;
   Task<void> wait_for_room(std::string server, Incarnation incarnation, FileId file, Attempts attempts);
@@ -66,7 +76,9 @@ class ReturningHalves {
   Proposer* proposer_;
   ServerLinks* links_;
   ReplicationWorkers* workers_;
+  TakePlace take_place_;
   Notifier ended_;
+  std::map<std::string, std::pair<Incarnation, Way>> next_way_;  // After an attempt that failed.
   std::map<std::string, Resync*> under_way_;  // Each lives in its task.
   std::set<std::string> finishing_;
   std::map<std::string, std::set<std::string>> told_;  // From one resync of a half to its next.

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 
 #include "nm/catalogue/catalogue.h"
 
@@ -16,12 +17,15 @@ class Backlog {
   Backlog(Catalogue* catalogue, ServerId target)
       : catalogue_(catalogue), target_(target), last_sequence_(catalogue->last_job_sequence()) {}
 
-  bool is_done() {
-    const std::vector<Job> oldest = catalogue_->jobs(target_, 0, kLookedAt);
+  // Of the files in `but` only the names count.
+  bool is_done(const std::set<FileId>& but = {}) {
+    const auto looked_at = static_cast<uint32_t>(kLookedAt + but.size());
+    const std::vector<Job> oldest = catalogue_->jobs(target_, 0, looked_at);
     std::map<FileId, Version> wanted;
-    bool done = oldest.size() < kLookedAt || oldest.back().sequence > last_sequence_;
+    bool done = oldest.size() < looked_at || oldest.back().sequence > last_sequence_;
     for (const Job& job : oldest) {
       if (job.sequence > last_sequence_) break;
+      if (job.meta_version == 0 && but.contains(job.object)) continue;
       const auto known = wanted_.find(job.object);
       const Version upto = known == wanted_.end() || !known->second ? job.to : known->second;
       wanted[job.object] = upto;

@@ -36,8 +36,7 @@ constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
-bool is_big_job(const Job& job) { return job.bytes > kJobBytes.bytes_max; }
-bool is_big_batch(const std::vector<Job>& jobs) { return is_big_job(jobs.front()); }
+bool is_big_batch(const std::vector<Job>& jobs) { return ReplicationWorker::is_big_job(jobs.front()); }
 
 Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job.to : Version{}; }
 
@@ -70,6 +69,8 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       job_bytes_(kJobBytes),
       tasks_(env.executor) {}
 
+bool ReplicationWorker::is_big_job(const Job& job) { return job.bytes > kJobBytes.bytes_max; }
+
 void ReplicationWorker::wake() {
   in_order_.woken = true;
   for (Intake& intake : passing_) intake.woken = true;
@@ -84,6 +85,7 @@ void ReplicationWorker::pause(bool paused) {
 void ReplicationWorker::hold_back(std::set<FileId> files) {
   held_back_ = std::move(files);
   rest_compared_ = !held_back_.empty();
+  holds_versions_back_ = false;
   wake();
 }
 
@@ -157,13 +159,17 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
     if (page.empty()) return batch;
     after = page.back().sequence;
     for (Job& job : page) {
-      if (job.bytes < intake->job_bytes_min || job.bytes > intake->job_bytes_max || held_back_.contains(job.object)) continue;
-      if (under_way_.contains(job.object) || refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job))) continue;
-      if (is_big_job(job) && refused_.has(job.object) && under_way_.contains(tried_again_)) continue;
-      if (job.to && !is_purge(job) && (names_only || (target_acts && job.kind != JobKind::kDelete))) {
+      if (job.bytes < intake->job_bytes_min || job.bytes > intake->job_bytes_max || under_way_.contains(job.object)) continue;
+      const bool is_held = job.to && held_back_.contains(job.object);
+      const bool is_refused = refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job)) ||
+                              (is_big_job(job) && refused_.has(job.object) && under_way_.contains(tried_again_));
+      holds_versions_back_ |= is_held;
+      if ((is_held || is_refused) && (job.kind == JobKind::kDelete || is_old_copy(job))) continue;
+      if (job.to && (is_held || is_refused || (!is_purge(job) && (names_only || (target_acts && job.kind != JobKind::kDelete))))) {
         // The row stays; the name that goes with it can be brought.
         if (job.meta_version == 0) continue;
         job.to = Version{};
+        job.bytes = 0;
       }
       if (!batch.empty() && (bytes + job.bytes > std::min(job_bytes_.bytes, intake->job_bytes_max) || batch.size() == kJobsInBatch)) {
         if (goes_on) intake->after = batch.back().sequence;
@@ -175,6 +181,17 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
   }
   intake->after = after;
   return batch;
+}
+
+std::vector<Job> ReplicationWorker::waiting_for_room() const {
+  std::vector<Job> waiting;
+  const Server* server = catalogue_->server(target_);
+  const RefusedJobs::Attempt now = attempt();
+  for (const FileId object : refused_.objects(kNoFile, kJobsInBatch)) {
+    const auto job = server == nullptr ? std::nullopt : catalogue_->job(server->id, object);
+    if (job && refused_.is_waiting(object, now.began, now.free_bytes, tombstone_of(*job))) waiting.push_back(*job);
+  }
+  return waiting;
 }
 
 uint64_t ReplicationWorker::carried_bytes() const {
@@ -250,7 +267,8 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
   }
   if (ok) {
     for (const Job& job : going) {
-      if (!job.to) done(job);
+      // One whose versions wait keeps its place in the queue.
+      if (!job.to) done(job, /*partial=*/refused_.has(job.object) || held_back_.contains(job.object));
     }
   }
   if (intake == &in_order_) job_bytes_.carried(bytes, env_.clock.now() - began, ok && bytes > job_bytes_.bytes / 4);
@@ -278,7 +296,7 @@ wire::JobDone ReplicationWorker::as_done(const Job& job) {
 }
 
 void ReplicationWorker::done(const Job& job, bool partial) {
-  refused_.taken(job.object);
+  if (job.to) refused_.taken(job.object);
   done_.push_back(as_done(job));
   done_.back().set_partial(partial);
 }

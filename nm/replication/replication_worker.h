@@ -66,11 +66,17 @@ class ReplicationWorker {
   // All was compared but these files: it gets the versions of the others. None: that is over.
   void hold_back(std::set<FileId> files);
   bool holds_back() const { return !held_back_.empty(); }
+  // Versions of one of them are queued.
+  bool holds_versions_back() const { return holds_versions_back_; }
   bool is_compared() const { return compared_; }
   // Why bytes go through here although the path is direct; empty: they do not.
   const std::string& relayed_why() const { return relayed_why_; }
   // What it did not take, and is offered again later.
   const RefusedJobs& refused() const { return refused_; }
+  // Some hundreds at most of those that are not offered again yet.
+  std::vector<Job> waiting_for_room() const;
+  // It has more bytes than a batch ever has.
+  static bool is_big_job(const Job& job);
   // Chunks that the target got of jobs that are yet to end.
   uint64_t carried_bytes() const;
   // While the target is not in sync, it gets so many bytes a second; 0: as many as it takes.
@@ -138,6 +144,7 @@ class ReplicationWorker {
   bool rest_compared_ = false;
   uint64_t doubts_ = 0;
   std::set<FileId> held_back_;
+  bool holds_versions_back_ = false;
   ByteRate resync_rate_;
   // Objects in a batch, until their JobsDone is committed, with the bytes of the chunks that were carried.
   std::map<FileId, uint64_t> under_way_;

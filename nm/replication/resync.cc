@@ -48,15 +48,6 @@ struct Paused {
   ~Paused() { worker->pause(false); }
 };
 
-// While it lives, the target gets the versions of all files but these.
-struct HeldBack {
-  ReplicationWorker* worker;
-  HeldBack(ReplicationWorker* w, std::set<FileId> files) : worker(w) { worker->hold_back(std::move(files)); }
-  HeldBack(const HeldBack&) = delete;
-  HeldBack& operator=(const HeldBack&) = delete;
-  ~HeldBack() { worker->hold_back({}); }
-};
-
 }  // namespace
 
 Resync::Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
@@ -76,6 +67,7 @@ Task<Status> Resync::run() {
   if (acting == nullptr || acting->name == target_) co_return fail(Code::kUnavailable, "nobody to compare with");
   std::string source = acting->name;
   incarnation_ = server->incarnation;
+  epoch_ = pair->epoch;
   const ServerId target_id = server->id;
   // What moved away or came with a move is settled first: only then do both halves list what is the pair's.
   if (!catalogue_->places().empty() || !catalogue_->moves().empty()) {
@@ -87,23 +79,20 @@ Task<Status> Resync::run() {
     std::optional<Paused> paused(worker_);
     co_await worker_->idle();
     CO_RETURN_IF_ERROR(co_await worker_->hints()->bring_what_partner_lost(target_));
-    const uint64_t doubts = worker_->doubts();
+    doubts_ = worker_->doubts();
     CO_RETURN_IF_ERROR(co_await compare(source));
-    std::optional<HeldBack> big_ones;
-    if (!last_there_.empty()) {
-      std::set<FileId> files;
+    if (!last_there_.empty() || !left_.empty()) {
+      std::set<FileId> files = left_;
       for (const auto& [id, file] : last_there_) files.insert(FileId{id});
-      if (worker_->doubts() != doubts) co_return fail(Code::kUnavailable, target_ + " went away during its resync");
-      big_ones.emplace(worker_, std::move(files));
+      if (worker_->doubts() != doubts_) co_return fail(Code::kUnavailable, target_ + " went away during its resync");
+      held_back_.emplace(worker_, std::move(files));
       paused.reset();
       CO_RETURN_IF_ERROR(co_await compare_listed(source, &last_here_, &last_there_, BigOnes::kNow));
     }
-    AsideCopies copies(env_, catalogue_, proposer_, links_, worker_of_, &rescued_);
-    const Status even = co_await copies.even_out(source, target_);
-    if (copies.no_room() != kNoFile) not_set_aside_ = copies.no_room();
-    CO_RETURN_IF_ERROR(even);
-    CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
-    worker_->set_compared(true);
+    // Else the source is compared when the two have changed places.
+    if (left_.empty()) CO_RETURN_IF_ERROR(co_await settle(source));
+    if (!left_.empty() && worker_->doubts() != doubts_) co_return fail(Code::kUnavailable, target_ + " went away during its resync");
+    held_back_.emplace(worker_, left_);
     backlog.emplace(catalogue_, target_id);
   }
   filling_ = true;
@@ -111,11 +100,30 @@ Task<Status> Resync::run() {
   // Sync writes go on with hints meanwhile, and wait while the last of these are brought. So there are to be few.
   for (Duration before = Duration::max();; backlog.emplace(catalogue_, target_id)) {
     const Instant began = env_.clock.now();
-    CO_RETURN_IF_ERROR(co_await until_jobs_done(*backlog));
+    CO_RETURN_IF_ERROR(co_await until_jobs_done(source, *backlog));
     const Duration took = env_.clock.now() - began;
     if (took < kShortRound || took >= before || catalogue_->hint_totals(target_id).sync_hints == 0) co_return Status{};
     before = took;
   }
+}
+
+// When all heads are compared, and nothing is in the target's line alone.
+Task<Status> Resync::settle(std::string source) {
+  AsideCopies copies(env_, catalogue_, proposer_, links_, worker_of_, &rescued_);
+  const Status even = co_await copies.even_out(source, target_);
+  if (copies.no_room() != kNoFile) not_set_aside_ = copies.no_room();
+  CO_RETURN_IF_ERROR(even);
+  CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
+  worker_->set_compared(true);
+  co_return Status{};
+}
+
+// The source's line is the beginning of the target's.
+bool Resync::may_be_left(FileId id, const HalfView& source, const HalfView& target, const HalvesPlan& plan) {
+  if (!leaves_ || !plan.set_aside || plan.job || source.deleted || target.deleted) return false;
+  const auto node = catalogue_->node(id);
+  const auto job = catalogue_->job(catalogue_->server(target_)->id, id);
+  return node && node->state != NodeState::kDeleting && node->state != NodeState::kUndeleting && !(job && job->to);
 }
 
 bool Resync::is_filling(Incarnation incarnation) const {
@@ -240,6 +248,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       // It may have been listed before.
       last_here_.erase(id);
       last_there_.erase(id);
+      left_.erase(FileId{id});
     }
     HalfView source_view = view_of(*here, id), target_view = view_of(*there, id);
     if (is_another_pairs(FileId{id}, source_view, target_view)) {
@@ -257,7 +266,10 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       const auto node = catalogue_->node(FileId{id});
       if (node && node->state == NodeState::kLive && node->announced > source_view.head) came_back.push_back(FileId{id});
     }
-    if (big_ones == BigOnes::kLast && plan.set_aside && bytes_to_rescue(FileId{id}, target_view.head) > kRescuedLastBytes) {
+    if (big_ones == BigOnes::kLast && may_be_left(FileId{id}, source_view, target_view, plan)) {
+      left_.insert(FileId{id});
+      one(id, source_view, target_view, {.metadata = plan.metadata});
+    } else if (big_ones == BigOnes::kLast && plan.set_aside && bytes_to_rescue(FileId{id}, target_view.head) > kRescuedLastBytes) {
       if (here->contains(id)) last_here_[id] = here->at(id);
       last_there_[id] = there->at(id);
     } else {
@@ -419,20 +431,30 @@ std::optional<Duration> ResyncProgress::time_left(Instant now) const {
   return Duration(static_cast<int64_t>(std::max(at_pace(files_total, files_left), at_pace(bytes_total, bytes_left))));
 }
 
-Task<Status> Resync::until_jobs_done(Backlog backlog) {
+Status Resync::check_goes_on() {
+  const auto [server, pair, partner, acting] = catalogue_->half(target_);
+  // After a new start or a failure it is compared anew, and gets nothing before. It may be back already from that.
+  const bool is_compared = left_.empty() ? worker_->is_compared() : worker_->doubts() == doubts_;
+  if (pair == nullptr || server->incarnation != incarnation_ || !is_compared || server->failed || !links_->peer(target_))
+    return fail(Code::kUnavailable, target_ + " went away during its resync");
+  if (left_.empty()) return {};
+  if (pair->epoch != epoch_) return fail(Code::kUnavailable, "another epoch has begun");
+  if (worker_->holds_versions_back()) return fail(Code::kUnavailable, "a file has changed of which " + target_ + " has versions alone");
+  if (!worker_->waiting_for_room().empty()) return fail(Code::kUnavailable, target_ + " does not take all that it lacks");
+  return {};
+}
+
+Task<Status> Resync::until_jobs_done(std::string source, Backlog backlog) {
   while (true) {
+    unfit_ = co_await unfit_files_.look(source);
+    CO_RETURN_IF_ERROR(check_goes_on());
     const Server* server = catalogue_->server(target_);
-    // After a new start or a failure it is compared anew, and gets nothing before. It may be back already from that.
-    const bool same = server != nullptr && server->incarnation == incarnation_ && worker_->is_compared();
-    if (!same || server->failed || !links_->peer(target_)) {
-      co_return fail(Code::kUnavailable, target_ + " went away during its resync");
-    }
     const Lag lag = catalogue_->lag(server->id);
     progress_.files_left = lag.jobs;
     progress_.bytes_total = std::max(progress_.bytes_total, lag.bytes);
     progress_.bytes_left = lag.bytes - std::min(lag.bytes, worker_->carried_bytes());
     progress_.files_total = std::max(progress_.files_total, progress_.files_left);
-    if (backlog.is_done()) co_return Status{};
+    if (backlog.is_done(unfit_)) co_return Status{};
     co_await wait_until(env_, {&worker_->jobs_ended()}, env_.clock.now() + kLookAgain);
   }
 }

@@ -18,6 +18,7 @@
 #include "nm/core/compare_halves.h"
 #include "nm/replication/backlog.h"
 #include "nm/replication/rescue.h"
+#include "nm/replication/unfit_files.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_links.h"
 
@@ -48,6 +49,12 @@ class Resync {
   bool met_damage() const { return damage_.has_value(); }
   // The file for which a disk had no room, if that is why it ended.
   FileId no_room() const { return not_set_aside_ != kNoFile ? not_set_aside_ : rescue_.no_room(); }
+  // Before run(). What only the target has of files that stood still at the source is not rescued, and stays in its line.
+  void leave_in_place() { leaves_ = true; }
+  // Those files. If there are any, the target is in sync only as the acting primary, and gets no versions of them while this lives.
+  const std::set<FileId>& left() const { return left_; }
+  // How many files the target still lacks when run() has ended well (unfit_files.h).
+  size_t unfit() const { return unfit_.size(); }
 
   // OK: every version announced when the comparison ended is confirmed by the target.
   Task<Status> run();
@@ -56,7 +63,22 @@ class Resync {
   const ResyncProgress& progress() const { return progress_; }
 
  private:
+  // While it lives, the target gets the versions of all files but these.
+  class HeldBack {
+   public:
+    HeldBack(ReplicationWorker* worker, std::set<FileId> files) : worker_(worker) { worker_->hold_back(std::move(files)); }
+    HeldBack(const HeldBack&) = delete;
+    HeldBack& operator=(const HeldBack&) = delete;
+    ~HeldBack() { worker_->hold_back({}); }
+
+   private:
+    ReplicationWorker* worker_;
+  };
+
+  Task<Status> settle(std::string source);
   Task<Status> compare(std::string source);
+  bool may_be_left(FileId id, const HalfView& source, const HalfView& target, const HalvesPlan& plan);
+  Status check_goes_on();
   bool is_another_pairs(FileId id, const HalfView& source, const HalfView& target);
   Task<Status> compare_partitions(std::string source, std::vector<uint32_t> partitions);
   using Listed = std::map<uint64_t, wire::FileDigest>;
@@ -70,11 +92,13 @@ class Resync {
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> set_aside(std::string source, wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
   void sum_up_rescued(wire::Command* command);
-  Task<Status> until_jobs_done(Backlog backlog);
+  Task<Status> until_jobs_done(std::string source, Backlog backlog);
 
   Env& env_;
   std::string target_;
   Incarnation incarnation_ = 0;  // Of the target, when the comparison began.
+  Epoch epoch_ = kNoEpoch;       // Of the pair, then.
+  uint64_t doubts_ = 0;          // Of the worker, then.
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;
@@ -83,6 +107,11 @@ class Resync {
   Rescue::WorkerOf worker_of_;
   Rescue rescue_;
   Listed last_here_, last_there_;  // The big ones, at the source and at the target.
+  bool leaves_ = false;
+  std::set<FileId> left_;
+  std::optional<HeldBack> held_back_;
+  UnfitFiles unfit_files_{target_, catalogue_, links_, worker_};
+  std::set<FileId> unfit_;
   FileId not_set_aside_ = kNoFile;
   std::set<std::string>* told_;
   bool damage_may_pass_ = false;

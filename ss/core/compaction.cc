@@ -13,6 +13,7 @@ constexpr uint64_t kScarce = 48 << 20;
 constexpr uint64_t kWorthwhile = 64 << 10;
 // All of a run is read before any of it is given back. In whole segments.
 constexpr uint64_t kRunMax = 4;
+constexpr uint64_t kShareWhenFull = 32;
 
 }  // namespace
 
@@ -20,7 +21,7 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   const auto& segments = facts.segments;
   // With little left, an eighth of a segment is worth its copy, and a thirty-second on a full disk.
   const bool scarce = facts.full || facts.free_bytes < std::max(facts.total_bytes / 8, kScarce);
-  const uint64_t share = facts.full ? 32 : 8;
+  const uint64_t share = facts.full ? kShareWhenFull : 8;
   const uint64_t room = facts.free_bytes - std::min(facts.free_bytes, kPackingLeavesFree);
   // One between them may not be packed now.
   auto adjoin = [&](size_t i) { return segments[i].end == segments[i + 1].base; };
@@ -58,6 +59,10 @@ std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts) {
   while (first > 0 && adjoin(first - 1) && joins(segments[first - 1])) --first;
   while (last + 1 < segments.size() && adjoin(last) && joins(segments[last + 1])) ++last;
   return SegmentRun{segments[first].base, segments[last].end};
+}
+
+bool is_last_worth_closing(uint64_t dead_bytes, uint64_t segment_size, bool full) {
+  return dead_bytes >= segment_size / (full ? kShareWhenFull : 2);
 }
 
 bool has_room_to_spare(const CompactionFacts& facts, const SegmentFacts& segment) {

@@ -48,6 +48,8 @@ inline constexpr uint64_t kPackingLeavesFree = 2 << 20;
 
 // Nothing: none is worth it, or the copy of none has room.
 std::optional<SegmentRun> choose_compaction(const CompactionFacts& facts);
+// The segment that is appended to, when nobody does. On a full disk nobody can.
+bool is_last_worth_closing(uint64_t dead_bytes, uint64_t segment_size, bool full);
 
 // Whether a copy that nobody needs leaves enough of the disk to those who write.
 bool has_room_to_spare(const CompactionFacts& facts, const SegmentFacts& segment);

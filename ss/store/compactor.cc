@@ -69,16 +69,19 @@ Task<Result<std::vector<SegmentFacts>>> Compactor::segment_facts() {
 }
 
 Task<void> Compactor::keep() {
+  Duration after_no_room = kCompactEvery;  // Whoever took it may have given it back a moment later.
   while (!core_.failure()) {
     auto sleep = sleep_for(env_, std::clamp<Duration>(kRestAfterLook * look_took_, kCompactEvery, kRestMax));
     co_await sleep;
     if (core_.failure()) co_return;
     auto compacted = co_await compact_one();
     tell();
+    if (compacted) after_no_room = kCompactEvery;
     if (compacted) continue;
+    after_no_room = std::min(2 * after_no_room, kAfterFailure);
     // Nothing was lost or changed; a damaged segment is named by whoever checks it.
     log_warning("compaction: " + compacted.error().to_string());
-    auto pause = sleep_for(env_, kAfterFailure);
+    auto pause = sleep_for(env_, compacted.error().code == Code::kNoSpace ? after_no_room : kAfterFailure);
     co_await pause;
   }
 }
@@ -104,6 +107,8 @@ Task<Status> Compactor::close_last_segment() {
   co_return co_await said;
 }
 
+bool Compactor::is_full(uint64_t free_bytes) { return free_bytes < 2 * kContentLeavesFree || core_.reserve().drawn(); }
+
 // The best run of segments, until none is worth it.
 Task<Status> Compactor::compact_one() {
   CompactionFacts facts;
@@ -114,7 +119,9 @@ Task<Status> Compactor::compact_one() {
       CO_ASSIGN_OR_RETURN(facts.segments, co_await segment_facts());
       const Lsn end = core_.log().end();
       const bool at_rest = std::exchange(end_, end) == end;
-      if (at_rest && dead_in_last_ >= core_.segment_size() / 2 && co_await close_last_segment()) continue;
+      CO_ASSIGN_OR_RETURN(const auto space, env_.disk.space(core_.options().folder));
+      const bool is_worth_it = is_last_worth_closing(dead_in_last_, core_.segment_size(), is_full(space.free_bytes));
+      if (at_rest && is_worth_it && co_await close_last_segment()) continue;
       runs_left = 1 + facts.segments.size() / kSegmentsForRun;
     }
     std::erase_if(left_alone_, [now = env_.clock.now()](const auto& left) { return left.second <= now; });
@@ -125,7 +132,7 @@ Task<Status> Compactor::compact_one() {
     // A copy gives back more than it takes, and may use up to three quarters of the reserve: the rest is for what
     // packing leaves free elsewhere.
     if (const uint64_t held = core_.reserve().held_bytes()) facts.free_bytes += held / 4 * 3 + kPackingLeavesFree;
-    facts.full = space.free_bytes < 2 * kContentLeavesFree || core_.reserve().drawn();
+    facts.full = is_full(space.free_bytes);
     facts.total_bytes = space.total_bytes;
     auto run = choose_compaction(facts);
     if (!run) {

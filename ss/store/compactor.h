@@ -26,6 +26,7 @@ class Compactor {
  private:
   Task<Result<std::vector<SegmentFacts>>> segment_facts();
   Task<Status> close_last_segment();
+  bool is_full(uint64_t free_bytes);
   Task<Status> compact_one();
   Task<Status> compact_run(SegmentRun run, uint64_t bytes_before, uint64_t bytes_per_second);
   void tell();
