@@ -81,7 +81,9 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
   if (made != 0 || sent_to != 0) call.create = wire::LocateRequest::LOOK_UP;
   for (;;) {
     bool was_known = call.create != wire::LocateRequest::EXCLUSIVE && locations_->knows(call.path);
-    auto locating = locations_->find(call.path, call.create, create_request, wire::RIGHT_WRITE);
+    auto locating = call.follows != 0
+                        ? locations_->follow(&call.path, call.follows, wire::RIGHT_WRITE)
+                        : locations_->find(call.path, call.create, create_request, wire::RIGHT_WRITE);
     auto located = co_await locating;
     if (!located && patience.outslept_name(located.error()) && create_again != wire::LocateRequest::LOOK_UP) {
       call.create = std::exchange(create_again, wire::LocateRequest::LOOK_UP);

@@ -29,6 +29,7 @@ class ActingPrimary {
     uint64_t made = 0;     // the file whose name was made for it,
     uint64_t sent_to = 0;  // and the one that may have the change by now,
     Moment sent_at{};      // since then.
+    uint64_t follows = 0;  // The file that had `path`: the call is for that one, wherever it is now.
   };
   struct Answer {
     Reply reply;

@@ -14,6 +14,7 @@ namespace {
 constexpr Duration kDialTimeout = std::chrono::seconds(2);
 constexpr uint32_t kProtocolVersion = 1;
 constexpr size_t kSessionsOverMax = 10'000;
+constexpr size_t kWhyMax = 256;
 
 bool is_server(const Peer& peer, const wire::Endpoint& server) {
   if (server.server().empty()) return true;
@@ -69,10 +70,18 @@ Task<Result<Reply>> Links::handle(Peer* peer, uint16_t type, Bytes message, Byte
   CO_ASSIGN_OR_RETURN(auto told, parse_message<wire::EditLostRequest>(message));
   for (auto& [address, link] : links_) {
     if (link->peer.get() != peer) continue;
-    if (link->sessions_over.size() < kSessionsOverMax) link->sessions_over.insert(told.session());
+    const uint64_t session = told.ended_session() != 0 ? told.ended_session() : told.session();
+    if (link->sessions_over.size() < kSessionsOverMax) link->sessions_over.insert(session);
+    if (told.ended_session() != 0 && ended_.size() < kSessionsOverMax)
+      ended_[session] = printable_whole(told.why().substr(0, kWhyMax));
     link->changed.notify_all();
   }
   co_return make_reply(wire::Done());
+}
+
+std::optional<std::string> Links::take_ended(uint64_t session) {
+  auto found = ended_.extract(session);
+  return found ? std::optional(std::move(found.mapped())) : std::nullopt;
 }
 
 Task<bool> Links::lost(Address address, uint64_t session) {

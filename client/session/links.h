@@ -57,6 +57,8 @@ class Links : private PeerHandler {
   void on_authorities(std::function<void(std::vector<Bytes>)> hear) { on_authorities_ = std::move(hear); }
   // Until there is no connection to it, or it has said that the session of a sentence is over there: true.
   Task<bool> lost(Address address, uint64_t session);
+  // Why a server has ended that session for good, if one has said so.
+  std::optional<std::string> take_ended(uint64_t session);
   // The next call dials anew; those under way fail.
   void hang_up(const Address& address);
 
@@ -81,6 +83,7 @@ class Links : private PeerHandler {
   std::function<void(std::vector<Bytes>)> on_authorities_;
   std::function<void(const Address&, const wire::Leadership&)> on_leadership_;
   std::map<Address, std::shared_ptr<Link>> links_;
+  std::map<uint64_t, std::string> ended_;  // Not of a link: it counts at other servers too.
   std::map<std::string, LineWindow> lines_to_, lines_from_;
   TaskGroup tasks_;
 };

@@ -28,7 +28,7 @@ SentenceEdit::SentenceEdit(Session* session, std::string path, uint64_t sentence
       turn_(session->env().executor, 1) {}
 
 SentenceEdit::~SentenceEdit() {
-  if (edit_) session_->edit_drop(*std::move(edit_));
+  if (edit_ && !error_) session_->edit_drop(*std::move(edit_));
 }
 
 Task<Status> SentenceEdit::open() {
@@ -41,7 +41,12 @@ SentenceEdit::Cause SentenceEdit::cause_of(const Error& error) {
   return error.code == Code::kUnauthenticated ? Cause::kRights : Cause::kLost;
 }
 
+// Its server may still hold the sentence for it.
 Error SentenceEdit::over(Error error) {
+  if (!error_) {
+    static_cast<void>(session_->edit_ended(*edit_));
+    session_->edit_drop(*edit_);
+  }
   error_ = error;
   return error;
 }
@@ -60,6 +65,7 @@ Task<Status> SentenceEdit::take_again(std::string reason, Patience* patience, Ca
   const std::string before = edit_->location.primary().server();
   const uint64_t number_before = edit_->opened.sentence();
   for (;;) {
+    if (auto why = session_->edit_ended(*edit_)) co_return std::unexpected(over({Code::kConflict, *std::move(why)}));
     auto going_on = patience->again(reason);
     if (!co_await going_on) co_return std::unexpected(over(patience->error()));
     auto opening = session_->edit_open(path_, sentence_, *edit_, encoding_);

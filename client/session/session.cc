@@ -529,6 +529,7 @@ Task<Result<Session::Edit>> Session::edit_open(std::string path, uint64_t senten
   }
   ActingPrimary::Call call{path, wire::LocateRequest::LOOK_UP, wire::EDIT_OPEN, primary_.filled(request), {},
                            false};
+  if (before) call.follows = before->location.file_id();
   auto calling = primary_.call(std::move(call));
   auto answer = co_await calling;
   if (!answer) co_return std::unexpected(co_await with_loss(path, std::move(answer).error()));
@@ -567,12 +568,11 @@ Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
   request.set_session(edit.opened.session());
   *request.mutable_request() = number;
   // The sentence was opened a while ago: what its folder says now counts, and the old capability may be over.
-  auto locating = locations_.find(edit.path, wire::RIGHT_WRITE);
+  auto locating = locations_.follow(&edit.path, edit.location.file_id(), wire::RIGHT_WRITE);
   auto located = co_await locating;
   if (!located && located.error().code == Code::kDenied)
     co_return CallOutcome{std::unexpected(located.error()), false};
-  bool same =
-      located && located->file_id() == edit.location.file_id() && located->epoch() == edit.location.epoch();
+  const bool same = located && located->epoch() == edit.location.epoch();
   Bytes message = primary_.filled(request)(same ? *located : edit.location);
   auto outcome =
       co_await primary_.call_at(edit.path, edit.location, wire::EDIT_COMMIT, std::move(message), {});
@@ -592,6 +592,7 @@ Task<Result<wire::VersionReply>> Session::edit_committed(Edit edit, wire::Reques
   *request.mutable_request() = number;
   ActingPrimary::Call call{
       edit.path, wire::LocateRequest::LOOK_UP, wire::EDIT_COMMIT, primary_.filled(request), {}, true};
+  call.follows = edit.location.file_id();
   return change_file(std::move(call));
 }
 

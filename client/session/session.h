@@ -214,6 +214,8 @@ class Session {
   void edit_drop(Edit edit);
   // Until its connection is gone.
   Task<bool> edit_lost(Edit edit);
+  // Why, if its server has said that it is over for good. Told once.
+  std::optional<std::string> edit_ended(const Edit& edit) { return links_.take_ended(edit.opened.session()); }
   // Whether another server serves the file now than `known` says; one quick question.
   Task<bool> has_moved(std::string path, wire::Location known) {
     return locations_.has_moved(std::move(path), std::move(known));

@@ -15,11 +15,12 @@ constexpr Duration kLooksTogether = std::chrono::milliseconds(20);
 
 // Whoever writes learns at once that another server is to be asked, not at the next line.
 ClientCalls::ClientCalls(ServerState* state) : state_(state), changes_(state), writers_changed_(state->env.executor) {
-  state_->edits.on_dropped([this](ConnectionId owner, uint64_t session, FileId file) {
+  state_->edits.on_dropped([this](ConnectionId owner, uint64_t session, FileId file, std::string why) {
     auto writer = writers_.find(owner);
     if (writer == writers_.end() || writer->second.peer->closed()) return;
     wire::EditLostRequest lost;
-    lost.set_session(session);
+    why.empty() ? lost.set_session(session) : lost.set_ended_session(session);
+    lost.set_why(std::move(why));
     lost.set_file_id(number(file));
     writer->second.peer->notify(wire::EDIT_LOST, lost.SerializeAsString());
   });

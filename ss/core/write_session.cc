@@ -36,6 +36,11 @@ uint64_t words_begun(BytesView text, bool in_word) {
   return words;
 }
 
+// The two would be one run of closers, which is the sentence before's.
+bool prolongs(BytesView left, BytesView right) {
+  return !left.empty() && !right.empty() && last_character(left).closes() && first_character(Encoding::kUtf8, right).closes();
+}
+
 }  // namespace
 
 bool needs_blank(BytesView left, BytesView right) {
@@ -138,7 +143,7 @@ Bytes WriteSession::tail() const {
 Bytes WriteSession::result(BytesView before, BytesView behind) const {
   Bytes bytes;
   bytes.reserve(size_bytes_ + 2);
-  if (head_inserted_ && needs_blank(before, blocks_.front().bytes)) bytes.push_back(' ');
+  if (head_inserted_ && (needs_blank(before, blocks_.front().bytes) || prolongs(before, blocks_.front().bytes))) bytes.push_back(' ');
   for (const Block& block : blocks_) bytes += block.bytes;
   if (tail_inserted_ && needs_blank(tail(), behind)) bytes.push_back(' ');
   return bytes;

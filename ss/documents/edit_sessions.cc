@@ -14,6 +14,10 @@ constexpr uint32_t kCharacterSizeMax = 4;
 // Raised whenever sentences of a text get other numbers than before.
 constexpr uint32_t kCounting = 1;
 
+std::string is_over(const std::string& why) {
+  return "this WRITE is over" + (why.empty() ? "" : ": " + why) + "; nothing was changed, WRITE it again";
+}
+
 Status follow_all(SentencePlace& place, const std::vector<TextStep>& steps) {
   const std::string sentence = "sentence " + std::to_string(place.ordinal);
   for (const TextStep& step : steps) {
@@ -68,6 +72,14 @@ Task<Result<EditSessions::Opened>> EditSessions::place_again(VersionInfo head, w
   const wire::SentenceBytes& told = request.place();
   const bool trimmed = !sentence_then;
   Opened opened = trimmed ? Opened{{sentence, {told.offset(), told.size()}, told.at_end(), told.closed()}, {}} : *std::move(sentence_then);
+  if (!trimmed && request.has_place() && !told.at_end()) {
+    // It was taken again before. Words that its neighbour had left behind a full stop are no part of it.
+    const ByteSpan found = opened.place.span, own{told.offset(), told.size()};
+    if (opened.place.at_end || own.offset < found.offset || own.offset > found.end() || own.end() != found.end())
+      co_return fail(Code::kConflict, "sentence " + std::to_string(sentence) + " is not the same any more; WRITE it again");
+    opened.text.erase(0, own.offset - found.offset);
+    opened.place.span = own;
+  }
   CO_RETURN_IF_ERROR(follow_all(opened.place, *steps));
   if (trimmed && !opened.place.at_end) {
     // What a client has told counts only as far as the text bears it out.
@@ -174,8 +186,7 @@ Result<EditSessions::Session*> EditSessions::find(ConnectionId owner, uint64_t s
   auto at = sessions_.find(WriteId{session});
   if (at == sessions_.end() || at->second.owner != owner) {
     auto ended = ended_.find(WriteId{session});
-    return fail(Code::kConflict, "this WRITE is over" + (ended == ended_.end() ? "" : ": " + ended->second) +
-                                     "; nothing was changed, WRITE it again");
+    return fail(Code::kConflict, is_over(ended == ended_.end() ? "" : ended->second));
   }
   return &at->second;
 }
@@ -275,10 +286,17 @@ wire::LocksReply EditSessions::list(std::optional<FileId> file) const {
 Status EditSessions::break_lock(FileId file, uint64_t sentence) {
   for (const SentenceLock& held : locks_.list(file)) {
     if (held.place.ordinal != sentence) continue;
-    end(held.id, "its lock was broken by the file's owner");
+    end_for_good(held.id, "its lock was broken by the file's owner");
     return {};
   }
   return fail(Code::kNotFound, "nobody is writing sentence " + std::to_string(sentence) + "; LOCKS lists who writes what");
+}
+
+// Else its writer would take the sentence again after a failover.
+void EditSessions::end_for_good(WriteId id, std::string why) {
+  const auto at = sessions_.find(id);
+  if (at != sessions_.end() && on_dropped_) on_dropped_(at->second.owner, static_cast<uint64_t>(id), at->second.file, is_over(why));
+  end(id, std::move(why));
 }
 
 void EditSessions::end(WriteId id, std::string why) {
@@ -306,7 +324,7 @@ void EditSessions::connection_closed(ConnectionId owner) {
 }
 
 void EditSessions::give_way(FileId file) {
-  for (WriteId id : locks_.of_file(file)) end(id, "a newer version of the file came back with a failed server");
+  for (WriteId id : locks_.of_file(file)) end_for_good(id, "a newer version of the file came back with a failed server");
 }
 
 void EditSessions::drop(FileId file, const std::string& user, uint64_t login) {
@@ -327,7 +345,7 @@ std::vector<FileId> EditSessions::files_of(const std::string& user) const {
 void EditSessions::drop_all() {
   for (const auto& [id, session] : sessions_) {
     locks_.release(id);
-    if (on_dropped_) on_dropped_(session.owner, static_cast<uint64_t>(id), session.file);
+    if (on_dropped_) on_dropped_(session.owner, static_cast<uint64_t>(id), session.file, {});
   }
   sessions_.clear();
   owners_.clear();
@@ -341,13 +359,13 @@ void EditSessions::drop_partition(uint32_t partition) {
   }
   for (WriteId id : gone) {
     const Session& session = sessions_.at(id);
-    if (on_dropped_) on_dropped_(session.owner, static_cast<uint64_t>(id), session.file);
+    if (on_dropped_) on_dropped_(session.owner, static_cast<uint64_t>(id), session.file, {});
     end(id, {});
   }
 }
 
 void EditSessions::expire(Instant now) {
-  for (WriteId id : locks_.expire(now)) end(id, "it was idle for too long");
+  for (WriteId id : locks_.expire(now)) end_for_good(id, "it was idle for too long");
 }
 
 }  // namespace understudy

@@ -67,8 +67,8 @@ class EditSessions {
   void connection_closed(ConnectionId owner);
   // A version that only the other half had comes back: what is being written was begun without it.
   void give_way(FileId file);
-  // Hears of every session that drop_all() ends.
-  using OnDropped = std::function<void(ConnectionId owner, uint64_t session, FileId file)>;
+  // Hears of sessions that the server ends, but not of those whose rights ended. `why`: empty if it may be taken again.
+  using OnDropped = std::function<void(ConnectionId owner, uint64_t session, FileId file, std::string why)>;
   void on_dropped(OnDropped hear) { on_dropped_ = std::move(hear); }
   // The epoch is over: every session with it.
   void drop_all();
@@ -99,6 +99,7 @@ class EditSessions {
   Task<Result<Opened>> place_again(VersionInfo head, wire::EditOpenRequest request);
   // `why`: for its writer, once; empty if there is nobody to tell.
   void end(WriteId id, std::string why);
+  void end_for_good(WriteId id, std::string why);
 
   Env& env_;
   FileStore* store_;

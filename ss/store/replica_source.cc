@@ -240,7 +240,10 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
       header ? 1024 + 48 * static_cast<uint64_t>(version->record().chunks_size()) : version->memory_bytes();
   auto* record = fetched->add_versions();
   *record = fetching->headers_only ? version->record() : version->to_wire();
-  if (row.trimmed) strip_content(*record);
+  if (row.trimmed) {
+    strip_content(*record);
+    record->set_edit_record(version->record().edit_record());  // An open sentence is found again by it.
+  }
   if (is_lost(record->name())) record->clear_name();
   if (onto) {
     *record->mutable_parent() = to_wire(*onto);
