@@ -113,7 +113,7 @@ NameNode::NameNode(Env& env, NameNodeOptions options)
       vouched_(env.executor),
       backing_up_(env.executor, 1),
       crowd_(env, options_.clients_max),
-      ages_(env, options_.folder, kCatalogueFile),
+      ages_(env, options_.folder, kCatalogueFile, [this] { return catalogue_ ? std::optional(catalogue_->now_us()) : std::nullopt; }),
       reserve_(env, {options_.folder, options_.reserve_bytes, kLeavesFreeBytes}),
       ended_(env.executor), started_(env.executor), roles_(env.executor), tasks_(env.executor) {}
 

@@ -466,6 +466,22 @@ TEST_F(StoreSpaceTest, ADeletionByAClockThatWasAheadHoldsUpNoOther) {
   EXPECT_EQ(ss_.undelete(1), "NOT_FOUND");
 }
 
+TEST_F(StoreSpaceTest, ADeletionOfYearsAheadGoesWhenTheServerHasRunForItsTime) {
+  open({.deleted = 1h});
+  ss_.host().clock.jump_wall(3650 * 24h);
+  ss_.put(1, some_bytes(1, 60'000));
+  ss_.put(2, some_bytes(2, 60'000));
+  ss_.remove(1);
+  ss_.remove(2);
+  ss_.kill();
+  ss_.host().clock.jump_wall(-3650 * 24h);
+  open({.deleted = 1h});
+  world_.run_for(55min);
+  EXPECT_EQ(ss_.undelete(1), "3.3");
+  world_.run_for(30min);
+  EXPECT_EQ(ss_.undelete(2), "NOT_FOUND");
+}
+
 TEST_F(StoreSpaceTest, ADeletionThatTheNameNodeHasNotHeardOfTakesNothing) {
   open({.deleted = 0s});
   ss_.put(1, "one");

@@ -20,8 +20,8 @@ constexpr Duration kClockNotedEvery = std::chrono::hours(1);
 
 }  // namespace
 
-AgeClock::AgeClock(Env& env, const std::string& folder, const std::string& database)
-    : env_(env), path_(folder + "/clocks"), seen_at_(env.clock.now()) {
+AgeClock::AgeClock(Env& env, const std::string& folder, const std::string& database, Stamps stamps)
+    : env_(env), path_(folder + "/clocks"), stamps_(std::move(stamps)), seen_at_(env.clock.now()) {
   for (const char* ending : {"", "-wal"}) {
     if (auto info = env.disk.info(folder + "/" + database + ending))
       seen_us_ = std::max<int64_t>(seen_us_, info->modified.time_since_epoch().count());
@@ -39,10 +39,10 @@ Task<void> AgeClock::open() {
 
 Task<void> AgeClock::keep() {
   for (;;) {
-    auto rest = sleep_for(env_, kClockWatchedEvery);
-    co_await rest;
     look();
     if (seen_at_ >= note_due_) co_await write_note();
+    auto rest = sleep_for(env_, kClockWatchedEvery);
+    co_await rest;
   }
 }
 
@@ -57,11 +57,14 @@ int64_t AgeClock::jumped_since_us(int64_t stamp_us) {
 }
 
 void AgeClock::look() {
+  const std::optional<int64_t> shown_us = stamps_ ? stamps_() : env_.clock.wall().time_since_epoch().count();
+  if (!shown_us) return;
   const Instant now = env_.clock.now();
   const int64_t expected_us =
       seen_us_ + std::chrono::duration_cast<std::chrono::microseconds>(now - seen_at_).count();
-  seen_us_ = env_.clock.wall().time_since_epoch().count();
+  seen_us_ = *shown_us;
   seen_at_ = now;
+  if (!std::exchange(looked_, true)) note_due_ = now;
   const int64_t jump_us = seen_us_ - expected_us;
   if (std::abs(jump_us) <= kDayUs) return;
   if (formers_.size() == kFormersMax) formers_.erase(formers_.begin());

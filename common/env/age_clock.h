@@ -9,6 +9,8 @@
 // They are noted in the file `clocks`. An older note only makes things stay longer.
 #pragma once
 
+#include <functional>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,9 +21,12 @@ namespace understudy {
 
 class AgeClock {
  public:
+  // The clock that gives things their times, in microseconds since 1970. None: it cannot be read just now.
+  using Stamps = std::function<std::optional<int64_t>()>;
+
   // `database`: a file of SQLite in `folder`, not opened yet. Without a note it tells when the server ran
-  // last.
-  AgeClock(Env& env, const std::string& folder, const std::string& database);
+  // last. `stamps`: in place of the wall clock.
+  AgeClock(Env& env, const std::string& folder, const std::string& database, Stamps stamps = {});
 
   // Reads the note, and writes it anew. Before the database is opened; once is enough.
   Task<void> open();
@@ -44,7 +49,9 @@ class AgeClock {
 
   Env& env_;
   const std::string path_;
+  Stamps stamps_;
   bool opened_ = false;
+  bool looked_ = false;
   int64_t seen_us_ = 0;  // The wall clock,
   Instant seen_at_;      // at that moment.
   Instant note_due_{};

@@ -32,6 +32,9 @@ Result<Bytes> make_certificate_request(BytesView private_key);
 // The fingerprint of the key that signed it; INVALID if it is no such request.
 Result<Bytes> check_certificate_request(BytesView request);
 
+// A server's certificate begins so long before it was issued: older programs look at their clocks, which may be behind.
+inline constexpr auto kCertificateBackdated = std::chrono::hours(1);
+
 struct Validity {
   WallTime from;
   WallTime to;

@@ -16,8 +16,6 @@ constexpr uint32_t kPublicMode = 0644;
 constexpr uint32_t kFileSizeMax = 64 << 10;
 // What ends an authority is ROTATEAUTHORITY: until then it holds, whatever a clock says.
 constexpr Validity kAlways = {WallTime(), WallTime(std::chrono::sys_days(std::chrono::year(9999) / 12 / 31))};
-// Programs of before look at their clocks, which may be behind.
-constexpr auto kClockDifference = std::chrono::hours(1);
 constexpr Duration kClockSteps = std::chrono::minutes(10);
 
 }  // namespace
@@ -173,7 +171,7 @@ Result<ClusterAuthority::Issued> ClusterAuthority::issue(BytesView request, Peer
   Issued issued;
   WallTime now = env_.clock.wall();
   issued.expires = now + std::chrono::duration_cast<std::chrono::microseconds>(options_.certificate_lifetime);
-  ASSIGN_OR_RETURN(Bytes certificate, issue_certificate(signer_, request, role, name, {now - kClockDifference, issued.expires}));
+  ASSIGN_OR_RETURN(Bytes certificate, issue_certificate(signer_, request, role, name, {now - kCertificateBackdated, issued.expires}));
   issued.certificates.push_back(std::move(certificate));
   for (Bytes& further : chain()) issued.certificates.push_back(std::move(further));
   return issued;

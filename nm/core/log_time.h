@@ -3,7 +3,8 @@
 // up. So sessions end and ages grow whatever the clock once said.
 //
 // One that takes over from another name node goes on from what that one stamped last, however far its own
-// clock is ahead: then time runs a tenth faster until it has caught up.
+// clock is ahead: then time runs a tenth faster until it has caught up. Where others confirm that clock,
+// it leaps: it is compared with the times that they give to versions.
 #pragma once
 
 #include <algorithm>
@@ -16,6 +17,9 @@ namespace understudy {
 
 class LogTime {
  public:
+  // So much two clocks may differ without anybody minding.
+  static constexpr int64_t kUsualDifferenceUs = 10'000'000;
+
   // A command of that time was applied.
   void committed(int64_t time_us, Instant now) {
     if (time_us > running_us(now)) from_ = {time_us, now};
@@ -25,18 +29,16 @@ class LogTime {
     from_ = {std::max(time_us, running_us(now)), now};
     follows_ = true;
   }
+  void trust_clock() { follows_ = false; }
   int64_t now_us(WallTime wall, Instant now) const {
     const int64_t clock = wall.time_since_epoch().count();
     if (!follows_) return std::max(clock, running_us(now));
     const int64_t passed = std::chrono::duration_cast<std::chrono::microseconds>(now - from_.at).count();
-    // So much two clocks may differ without anybody minding.
     if (clock <= from_.time_us + passed + kUsualDifferenceUs) return std::max(clock, running_us(now));
     return from_.time_us + passed / 10 * 11;
   }
 
  private:
-  static constexpr int64_t kUsualDifferenceUs = 10'000'000;
-
   struct Point {
     int64_t time_us = 0;
     Instant at{};

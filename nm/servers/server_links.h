@@ -53,6 +53,12 @@ class ServerLinks {
     ServerLink* link = find(server);
     return link == nullptr ? nullptr : link->peer;
   }
+  // How many have told of a clock that differs from this machine's by no more than that.
+  size_t clocks_within(int64_t us) const {
+    size_t near = 0;
+    for (const auto& [name, link] : links_) near += link.last_heartbeat.clock_us() != 0 && std::abs(link.clock_ahead_us) <= us;
+    return near;
+  }
   void heard(const wire::HeartbeatRequest& heartbeat) {
     ServerLink* link = find(heartbeat.server());
     if (link == nullptr) return;

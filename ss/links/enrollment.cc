@@ -101,13 +101,16 @@ Status Enrollment::use(Bytes private_key, std::vector<Bytes> certificates) {
   RETURN_IF_ERROR(tls_->credentials()->set(std::move(material)));
   private_key_ = std::move(private_key);
   // Of a clock that is wrong now only this comes, that it is renewed early.
-  renew_after(std::clamp<Duration>(own.validity.to - env_.clock.wall(), 0s, own.validity.to - own.validity.from));
+  const Duration life = own.validity.to - own.validity.from;
+  const Duration left = std::clamp<Duration>(own.validity.to - env_.clock.wall(), 0s, life);
+  renew_after(left, std::max<Duration>(left, life - kCertificateBackdated));
   generation_ = load_fixed<uint64_t>(sha256(all).data()) | 1;
   return {};
 }
 
-void Enrollment::renew_after(Duration left) {
-  renew_at_ = env_.clock.now() + left / 3 * 2;
+// When two thirds of its life are over, however often the server was started since.
+void Enrollment::renew_after(Duration left, Duration life) {
+  renew_at_ = env_.clock.now() + left - life / 3;
   try_again_after_ = std::clamp<Duration>(left / 10, 200ms, kAgainAfter);
 }
 
@@ -218,7 +221,8 @@ Task<Status> Enrollment::ask(Peer* name_node, Bytes private_key, std::optional<J
   if (certificates.empty()) co_return fail(Code::kInternal, "the name node gave no certificate");
   CO_RETURN_IF_ERROR(co_await replace_small_file(env_, options_.folder + kFile, std::move(text), kSecretMode));
   CO_RETURN_IF_ERROR(use(std::move(private_key), std::move(certificates)));
-  if (reply->lifetime_ms() > 0) renew_after(std::chrono::milliseconds(std::min<int64_t>(reply->lifetime_ms(), 1ll << 40)));
+  const std::chrono::milliseconds life(std::min<int64_t>(reply->lifetime_ms(), 1ll << 40));
+  if (life > 0ms) renew_after(life, life);
   log_info("has a certificate as " + options_.name);
   co_return Status();
 }

@@ -68,7 +68,7 @@ class Enrollment {
   Task<Status> ask(Peer* name_node, Bytes private_key, std::optional<JoinToken> token);
   Task<Status> renew(Peer* name_node);
   Status use(Bytes private_key, std::vector<Bytes> certificates);
-  void renew_after(Duration left);
+  void renew_after(Duration left, Duration life);
 
   Env& env_;
   EnrollmentOptions options_;

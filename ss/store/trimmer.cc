@@ -69,7 +69,7 @@ void Trimmer::note_version(const VersionRow& version) {
 Task<void> Trimmer::keep() {
   bool behind = false;
   Instant next_step{};
-  pins_known_at_ = env_.clock.now() + kPinsRenewedWithin;
+  started_ = env_.clock.now();
   end_at_start_ = core_.log().durable_end();
   while (!core_.failure()) {
     if (!behind) {
@@ -277,7 +277,9 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
   if (rows.empty()) return line;
   const FileId file = rows[0].file;
   ASSIGN_OR_RETURN(auto object, core_.index().object(file));
-  const bool pins_unknown = env_.clock.now() < pins_known_at_ && object && object->head && !object->head->deleted();
+  const bool pins_unknown = env_.clock.now() < started_ + kPinsRenewedWithin && object && object->head && !object->head->deleted();
+  // What was there then is no younger, whatever a clock that was ahead has said.
+  const int64_t start_us = core_.wall_us() - std::chrono::duration_cast<std::chrono::microseconds>(env_.clock.now() - started_).count();
   for (const auto& row : rows) {
     const bool may_be_read = pins_unknown && row.end <= end_at_start_ && row.size_bytes > kChunkSizeMax;
     if (row.checkpoint() && !row.trimmed) {
@@ -287,7 +289,7 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
     line.push_back({.version = row.version,
                     // What the other half once made it has, as soon as it is told to be in sync.
                     .end = row.originated ? row.end : kFromTheOther,
-                    .time_us = by_wall_clock(row.time_us),
+                    .time_us = std::min(by_wall_clock(row.time_us), row.end <= end_at_start_ ? start_us : INT64_MAX),
                     .bytes = row.new_bytes,
                     .first = !row.parent,
                     .checkpoint = row.checkpoint(),

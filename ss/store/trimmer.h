@@ -80,7 +80,7 @@ class Trimmer {
   std::optional<Retention> retention_;  // Nothing: not told yet.
   Replicated replicated_;
   // Readers of before the start renew their pins until then. They read what ends here or before.
-  Instant pins_known_at_{};
+  Instant started_{};
   Lsn end_at_start_{};
   uint64_t names_settled_ = 0;             // Every server has all changes of names up to this Raft index.
   std::vector<Future<Status>> under_way_;  // TRIM records, of several files.
