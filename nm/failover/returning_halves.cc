@@ -47,7 +47,8 @@ Task<std::optional<Status>> ReturningHalves::bring_in_sync(std::string name) {
   if (started_anew(name, incarnation)) co_return std::nullopt;
   const Attempts attempts = attempts_at_pair(name);
   FileId no_room = kNoFile;
-  std::erase_if(next_way_, [&](const auto& half) { return half.first == name && half.second.first != incarnation; });
+  std::erase_if(next_way_,
+                [&](const auto& half) { return half.first == name && half.second.first != incarnation; });
   const Way way = way_back(name);
   const bool is_first_rescue = way == Way::kRescue && !next_way_.contains(name);
   Status filled = co_await fill(name, incarnation, way, &no_room);
@@ -55,10 +56,12 @@ Task<std::optional<Status>> ReturningHalves::bring_in_sync(std::string name) {
   if (started_anew(name, incarnation)) co_return std::nullopt;
   // By turns: a rescue may take less room than it seems, and its attempts become rarer.
   if (!filled && way == Way::kChangePlaces) next_way_[name] = {incarnation, Way::kRescue};
-  if (!filled && way == Way::kRescue && no_room != kNoFile) next_way_[name] = {incarnation, Way::kChangePlaces};
+  if (!filled && way == Way::kRescue && no_room != kNoFile)
+    next_way_[name] = {incarnation, Way::kChangePlaces};
   if (filled) std::erase_if(without_room_, [&](const auto& half) { return attempts.contains(half.first); });
   if (!filled) log_warning("resync of " + name + " to be tried again: " + filled.error().to_string());
-  if (!filled && no_room != kNoFile && !is_first_rescue) co_await wait_for_room(name, incarnation, no_room, attempts);
+  if (!filled && no_room != kNoFile && !is_first_rescue)
+    co_await wait_for_room(name, incarnation, no_room, attempts);
   if (started_anew(name, incarnation)) co_return std::nullopt;
   co_return filled;
 }
@@ -69,7 +72,8 @@ ReturningHalves::Way ReturningHalves::way_back(const std::string& name) const {
   const Server* acting = catalogue_->half(name).acting;
   const ServerLink* link = acting == nullptr ? nullptr : links_->find(acting->name);
   if (link == nullptr || !link->last_heartbeat.has_space()) return Way::kRescue;
-  const bool fits = catalogue_->lag(acting->id).bytes + kContentLeavesFree <= link->last_heartbeat.disk_free_bytes();
+  const bool fits =
+      catalogue_->lag(acting->id).bytes + kContentLeavesFree <= link->last_heartbeat.disk_free_bytes();
   return fits ? Way::kRescue : Way::kChangePlaces;
 }
 
@@ -132,7 +136,8 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Wa
   if (since == unreadable_since_.end() || env_.clock.now() < since->second.second + kWaitForDisk)
     resync.wait_for_disk();
   const Server* server = catalogue_->server(name);
-  if (way == Way::kChangePlaces && server != nullptr && catalogue_->contents_known(server->id)) resync.leave_in_place();
+  if (way == Way::kChangePlaces && server != nullptr && catalogue_->contents_known(server->id))
+    resync.leave_in_place();
   const Status compared = co_await resync.run();
   if (resync.met_damage()) unreadable_since_.try_emplace(name, incarnation, env_.clock.now());
   *no_room = resync.no_room();

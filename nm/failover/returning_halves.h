@@ -24,7 +24,8 @@ class ReplicationWorkers;
 
 class ReturningHalves {
  public:
-  // Has that start of a half take the place of its acting primary, by a hand-over in which it comes to be in sync.
+  // Has that start of a half take the place of its acting primary, by a hand-over in which it comes to be in
+  // sync.
   using TakePlace = std::function<Task<Status>(std::string server, Incarnation incarnation)>;
 
   // All pointers outlive it. `patience`: for hints that are to be handed off.
@@ -59,7 +60,8 @@ class ReturningHalves {
 
  private:
   class UnderWay;
-  // What only the returning half has comes to the acting primary, or stays where it is and the two change places.
+  // What only the returning half has comes to the acting primary, or stays where it is and the two change
+  // places.
   enum class Way : bool { kRescue, kChangePlaces };
   Way way_back(const std::string& server) const;
   Task<Status> fill(std::string server, Incarnation incarnation, Way way, FileId* no_room);
@@ -79,7 +81,7 @@ class ReturningHalves {
   TakePlace take_place_;
   Notifier ended_;
   std::map<std::string, std::pair<Incarnation, Way>> next_way_;  // After an attempt that failed.
-  std::map<std::string, Resync*> under_way_;  // Each lives in its task.
+  std::map<std::string, Resync*> under_way_;                     // Each lives in its task.
   std::set<std::string> finishing_;
   std::map<std::string, std::set<std::string>> told_;  // From one resync of a half to its next.
   std::map<std::string, RefusedJobs> without_room_;    // For both halves of a pair.
