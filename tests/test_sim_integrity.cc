@@ -124,6 +124,16 @@ TEST_F(SimIntegrity, HalvesThatDifferAreFoundByComparing) {
   EXPECT_TRUE(std::ranges::equal(one->partitions(), other->partitions()));
 }
 
+TEST_F(SimIntegrity, HalvesAreComparedBesideAFileThatOneRefuses) {
+  disk("ss1_backup").set_quota(1000);
+  ASSERT_EQ(perform("APPEND /f1 more"), "");
+  ASSERT_TRUE(told("refused", "/f1"));
+  const int64_t before_us = cluster_.status()->pairs(0).compared_us();
+  world_.run_for(15s);
+  EXPECT_GT(cluster_.status()->pairs(0).compared_us(), before_us);
+  EXPECT_FALSE(told("halves-differ", "ss1", 10s));
+}
+
 // Clients share the read of a chunk, so that one is asked for as by the other half.
 Task<void> read_into(FileStore* store, FileId file, std::vector<std::string>* said) {
   const auto chunks = co_await store->chunks(file, {});
