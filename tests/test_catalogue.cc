@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "nm/calls/unsettled_pages.h"
 #include "nm/calls/delete_files.h"
 #include "nm/calls/new_files.h"
 #include "nm/core/command_level.h"
@@ -249,10 +250,23 @@ TEST_F(CatalogueTest, RemovingFolders) {
 TEST_F(CatalogueTest, PendingFilesAreFoundByTheirAge) {
   make_pair();
   auto f = done(file("/f")).object_id();
-  EXPECT_EQ(catalogue_->pending_files(now_us_, 10).size(), 0u);
-  EXPECT_EQ(catalogue_->pending_files(now_us_ + 1, 10).size(), 1u);
+  EXPECT_EQ(catalogue_->unsettled_files(NodeState::kPending, 10, now_us_).size(), 0u);
+  EXPECT_EQ(catalogue_->unsettled_files(NodeState::kPending, 10, now_us_ + 1).size(), 1u);
   done(removed(f, 0, 1));
-  EXPECT_EQ(catalogue_->pending_files(INT64_MAX, 10).size(), 0u);
+  EXPECT_EQ(catalogue_->unsettled_files(NodeState::kPending, 10, INT64_MAX).size(), 0u);
+}
+
+TEST_F(CatalogueTest, HouseworkComesToEveryPendingFileAlthoughNoneEnds) {
+  make_pair();
+  for (int n = 0; n < 5; ++n) done(file("/f" + std::to_string(n)));
+  UnsettledPages pages(NodeState::kPending, 2);
+  for (int round = 0; round < 2; ++round) {
+    std::multiset<std::string> seen;
+    for (int page = 0; page < 3; ++page) {
+      for (const Node& node : pages.next(catalogue_.get())) seen.insert(node.name);
+    }
+    EXPECT_EQ(seen, (std::multiset<std::string>{"f0", "f1", "f2", "f3", "f4"}));
+  }
 }
 
 TEST_F(CatalogueTest, Registration) {

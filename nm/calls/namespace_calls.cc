@@ -23,7 +23,6 @@
 namespace understudy {
 namespace {
 
-constexpr uint32_t kHouseworkAtOnce = 256;
 constexpr auto kStatPatience = std::chrono::seconds(3);
 constexpr auto kAskAgainAfter = std::chrono::milliseconds(20);
 constexpr auto kLookAgainAfter = std::chrono::milliseconds(1000);
@@ -517,12 +516,12 @@ Task<void> NamespaceCalls::end_removal(Node begun, uint64_t* ended) {
 // Removals that were begun and not ended: the asker or the primary went away.
 Task<bool> NamespaceCalls::end_removals() {
   uint64_t ended = 0;
-  std::vector<Node> deleting = catalogue_->deleting_files(kHouseworkAtOnce);
+  std::vector<Node> deleting = deleting_pages_.next(catalogue_);
   TaskGroup removals(env_.executor);
   for (const Node& node : deleting) removals.spawn(end_removal(node, &ended));
   co_await removals.join();
   if (ended > 0) failover_->wake_workers();
-  co_return ended > 0 && deleting.size() == kHouseworkAtOnce;
+  co_return ended > 0 && deleting_pages_.has_more();
 }
 
 }  // namespace understudy

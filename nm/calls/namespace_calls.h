@@ -20,6 +20,7 @@
 #include "nm/access/sessions.h"
 #include "nm/calls/new_files.h"
 #include "nm/calls/taken_access.h"
+#include "nm/calls/unsettled_pages.h"
 #include "common/wire/progress.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/core/followed_links.h"
@@ -186,6 +187,10 @@ class NamespaceCalls {
   std::map<uint64_t, std::array<Sought, 2>> sought_;  // Pending files: the last two who wanted to write them, the last first.
   std::deque<std::pair<uint64_t, Sought>> made_;  // The names made last, and by whom.
   AtWork removing_;   // Files that a DELETE is taking away right now.
+  static constexpr uint32_t kHouseworkAtOnce = 256;
+  UnsettledPages pending_pages_{NodeState::kPending, kHouseworkAtOnce};
+  UnsettledPages deleting_pages_{NodeState::kDeleting, kHouseworkAtOnce};
+  UnsettledPages returning_pages_{NodeState::kUndeleting, kHouseworkAtOnce};
   AtWork returning_;  // Files that an UNDELETE is bringing back right now.
   std::function<std::string(const std::string&)> second_copy_refusal_;
 };

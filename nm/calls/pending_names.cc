@@ -9,7 +9,6 @@
 namespace understudy {
 namespace {
 
-constexpr uint32_t kExpiredAtOnce = 256;
 constexpr uint32_t kUnbornAtOnce = 64;
 constexpr size_t kMadeMax = 20'000;
 constexpr auto kForgetPatience = std::chrono::seconds(1);
@@ -94,7 +93,7 @@ Task<void> NamespaceCalls::expire_names() {
   const Instant now = env_.clock.now();
   if (now < began_ + kSoughtFor) co_return;  // Who was asking before is not known.
   std::erase_if(sought_, [&](const auto& one) { return one.second.front().at + kSoughtFor < now; });
-  for (const Node& node : catalogue_->pending_files(catalogue_->time_us() - kPendingLifeUs, kExpiredAtOnce)) {
+  for (const Node& node : pending_pages_.next(catalogue_, catalogue_->time_us() - kPendingLifeUs)) {
     if (sought_.contains(number(node.id))) continue;
     (void)co_await forget_unborn(number(node.id), node.owner, env_.clock.now());
   }

@@ -284,7 +284,7 @@ Result<wire::ListDeletedReply> NamespaceCalls::list_deleted(const wire::ListDele
 
 // Ends returns that were begun, and forgets the names of those whose time is over.
 Task<bool> NamespaceCalls::keep_deleted() {
-  for (const Node& node : catalogue_->returning_files(kAtOnce)) {
+  for (const Node& node : returning_pages_.next(catalogue_)) {
     if (returning_.contains(number(node.id))) continue;
     (void)co_await end_undelete(number(node.id), node.announced, {}, node.owner, env_.clock.now());
   }

@@ -177,8 +177,8 @@ class Catalogue {
   Page search(std::string_view text, std::string_view after, uint32_t limit);
   // Files, folders and links whose ids are of that partition, in order of id, behind `after`.
   std::vector<Node> nodes_of_partition(uint32_t partition, FileId after, uint32_t limit);
-  std::vector<Node> pending_files(int64_t created_before_us, uint32_t limit);
-  std::vector<Node> deleting_files(uint32_t limit);
+  // PENDING, DELETING or UNDELETING ones, the oldest first.
+  std::vector<Node> unsettled_files(NodeState state, uint32_t limit, int64_t created_before_us = INT64_MAX, Made after = {});
   // How a MOVE would go: sizes are of paths, in bytes. nullopt: it would be refused.
   struct Journey {
     Node node;
@@ -228,8 +228,6 @@ class Catalogue {
   // Its path, or the one that it had when it was deleted or removed with a folder; empty: none is known.
   std::string last_path(FileId id);
   std::optional<int64_t> oldest_deleted_us() { return answered(store_->oldest_deleted_us()); }
-  // What has its name again, and nothing more yet.
-  std::vector<Node> returning_files(uint32_t limit);
 
   // ---- People. An empty name is the name node itself, which may do everything.
   bool is_administrator(std::string_view name);

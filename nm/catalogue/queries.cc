@@ -121,16 +121,8 @@ std::vector<Node> Catalogue::nodes_of_partition(uint32_t partition, FileId after
   return answered(store_->nodes_of_partition(partition, after, limit));
 }
 
-std::vector<Node> Catalogue::pending_files(int64_t created_before_us, uint32_t limit) {
-  return answered(store_->unsettled(NodeState::kPending, created_before_us, limit));
-}
-
-std::vector<Node> Catalogue::deleting_files(uint32_t limit) {
-  return answered(store_->unsettled(NodeState::kDeleting, INT64_MAX, limit));
-}
-
-std::vector<Node> Catalogue::returning_files(uint32_t limit) {
-  return answered(store_->unsettled(NodeState::kUndeleting, INT64_MAX, limit));
+std::vector<Node> Catalogue::unsettled_files(NodeState state, uint32_t limit, int64_t created_before_us, Made after) {
+  return answered(store_->unsettled(state, created_before_us, after, limit));
 }
 
 Replicated Catalogue::replicated(const Server& server, bool other_only_lags) {

@@ -563,9 +563,10 @@ std::vector<Node> CatalogueStore::nodes_of_partition(uint32_t partition, FileId 
   return found;
 }
 
-std::vector<Node> CatalogueStore::unsettled(NodeState state, int64_t created_before_us, uint32_t limit) {
+std::vector<Node> CatalogueStore::unsettled(NodeState state, int64_t created_before_us, Made after, uint32_t limit) {
   static const std::string sql = fmt::format(
-      "SELECT {} FROM nodes WHERE state = ?1 AND state != 1 AND created_us < ?2 ORDER BY created_us, id LIMIT ?3",
+      "SELECT {} FROM nodes WHERE state = ?1 AND state != 1 AND created_us < ?2 AND (created_us, id) > (?4, ?5) "
+      "ORDER BY created_us, id LIMIT ?3",
       kNodeColumns);
   // Housework asks twice a second and mostly finds nothing. Settling each time would write new files twice: now, and once announced.
   auto is_asked_for = [&](const auto& one) {
@@ -576,6 +577,7 @@ std::vector<Node> CatalogueStore::unsettled(NodeState state, int64_t created_bef
   for (;; settle()) {
     auto find = db_->statement(sql);
     find.bind(static_cast<uint64_t>(state)).bind(static_cast<uint64_t>(created_before_us)).bind(uint64_t{limit});
+    find.bind(static_cast<uint64_t>(after.time_us)).bind(number(after.file));
     std::vector<Node> found;
     while (step(find)) found.push_back(placed(node_of(find)));
     if (std::ranges::none_of(found, [&](const Node& node) { return nodes_.contains(node.id); })) return found;

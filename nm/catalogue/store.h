@@ -175,7 +175,7 @@ class CatalogueStore {
   std::vector<Name> names_in(FileId folder, std::string_view after, uint32_t limit);
   std::vector<Node> nodes_of_partition(uint32_t partition, FileId after, uint32_t limit);
   // PENDING, DELETING or UNDELETING files made before `created_before_us`, oldest first.
-  std::vector<Node> unsettled(NodeState state, int64_t created_before_us, uint32_t limit);
+  std::vector<Node> unsettled(NodeState state, int64_t created_before_us, Made after, uint32_t limit);
   // Folders and links but the root and the trash: (id, meta_version). Of the first so many objects that were made.
   std::vector<std::pair<FileId, uint64_t>> names(std::optional<FileId> after = {}, uint64_t objects_before = INT64_MAX,
                                                  uint64_t limit = INT64_MAX);

@@ -172,6 +172,12 @@ struct PartitionMove {
 
 enum class JobKind : uint8_t { kCreate = 1, kWrite = 2, kDelete = 3, kMetadata = 4, kSync = 5 };
 
+// A place in the order in which files were made.
+struct Made {
+  int64_t time_us = INT64_MIN;
+  FileId file = kNoFile;
+};
+
 // What one object still lacks at one target. A DELETE with no `to` is that of a
 // name (a folder or link), known by its meta_version.
 struct Job {

@@ -299,8 +299,8 @@ class Run {
       if (catalogue->hint_totals(server->id).hints != 0) violated("left-behind", name + ": hints are kept for it");
       if (catalogue->lag(server->id).jobs != 0) violated("left-behind", name + ": jobs wait for it");
     }
-    if (!catalogue->deleting_files(1).empty()) violated("left-behind", "a file that is half deleted");
-    if (!catalogue->returning_files(1).empty()) violated("left-behind", "a file that is half brought back");
+    if (!catalogue->unsettled_files(NodeState::kDeleting, 1).empty()) violated("left-behind", "a file that is half deleted");
+    if (!catalogue->unsettled_files(NodeState::kUndeleting, 1).empty()) violated("left-behind", "a file that is half brought back");
     if (!catalogue->trash(1).empty()) violated("left-behind", "a folder that is half removed");
   }
 
