@@ -136,6 +136,12 @@ Task<Status> PartitionMover::copy_and_switch(PartitionMove move) {
   for (const std::string& half : halves_of(*catalogue_, move.from)) {
     if (!links_->peer(half)) co_return fail(Code::kUnavailable, half + " is not connected");
   }
+  // Nor could a copy tell what its log lost from what retention took.
+  const wire::HeartbeatRequest& heard = links_->find(source->name)->last_heartbeat;
+  if (understudy != nullptr && (heard.seeks_past() || heard.incarnation() == 0))
+    co_return fail(
+        Code::kUnavailable,
+        source->name + (heard.seeks_past() ? " is yet to fetch what its log lost" : " is not heard yet"));
   // Whoever registers from here on may bring what was not looked at.
   const uint64_t since = catalogue_->applied_index();
   const std::string source_name = source->name;

@@ -402,6 +402,7 @@ wire::HeartbeatRequest NameNodeLink::heartbeat_request() {
   request.set_program_version(kVersion);
   request.set_disk_waits(disk_.waits());
   if (state_->options.enrollment) request.set_trust_generation(state_->options.enrollment->generation());
+  request.set_seeks_past(state_->store->seeks_past());
   request.set_files_gone(!state_->store->files_there());
   request.set_clock_us(state_->env.clock.wall().time_since_epoch().count());
   if (const auto began = state_->uploads.oldest_long_one()) request.set_long_upload_ms((state_->env.clock.now() - *began) / 1ms);

@@ -271,6 +271,8 @@ class FileStore {
   virtual wire::ScrubStatus scrub_status() const = 0;
   // Opening met damage, and what stood there is not known.
   virtual bool damaged_at_start() const = 0;
+  // And it is yet to fetch that from the other half, as far as anybody can say that it will.
+  virtual bool seeks_past() const = 0;
 
   // For metrics: pages of the index, and chunks that are read ahead.
   struct Caches {

@@ -33,6 +33,7 @@ Task<void> PastRepair::keep() {
     if (brought) brought = co_await core_.set_state(lost, "");
     core_.damage_at_start().past_lost = !brought;
     if (brought) break;
+    core_.damage_at_start().past_out_of_reach = brought.error().code != Code::kUnavailable;
     log_warning("looking for what the log lost of the past: " + brought.error().to_string());
     auto rest = sleep_for(env_, kAfterFailure);
     co_await rest;
