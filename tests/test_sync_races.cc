@@ -224,6 +224,93 @@ TEST_F(SyncRace, ATopThatIsMadeAnewIsNotTheOneThatWasAskedFor) {
   EXPECT_THAT(getting.output(), HasSubstr("/t: was replaced in the store meanwhile"));
 }
 
+// Versions are numbered in each file by itself, so only its id tells one file from the other.
+class NamesAreSwapped : public SyncRace {
+ protected:
+  void swap(const std::string& one, const std::string& other) {
+    for (const auto& [from, to] : {std::pair(one, std::string("/aside")), {other, one}, {"/aside", other}})
+      bob_does("MOVE " + from + " " + to);
+  }
+  CommandRun& with_swap(const std::string& line, int moment, const std::string& one,
+                        const std::string& other) {
+    world_.run_for(3s);
+    for (const char* server : {"nm", "ss1", "ss1_backup"}) slow_down(server);
+    auto& command = cluster_.client("alice").begin(line);
+    world_.run_for(moment * 1s + 700ms);
+    swap(one, other);
+    until_ended(command);
+    for (const char* server : {"nm", "ss1", "ss1_backup"}) world_.net().clear_link("alice", server);
+    world_.run_for(3s);
+    return command;
+  }
+  static constexpr int kMoments = 14;
+};
+
+TEST_F(NamesAreSwapped, WhatIsShownIsOfOneFile) {
+  file("/other", "another text");
+  for (const char* line : {"PUT /in/a /a", "CHECKPOINT /a v1", "PUT /other /b"}) does(line);
+  for (int moment = 0; moment < 6; ++moment) {
+    EXPECT_THAT(with_swap("VIEWCHECKPOINT /a v1", moment, "/a", "/b").output(), Not(HasSubstr("another")))
+        << moment;
+    swap("/a", "/b");
+    const std::string info = with_swap("INFO /a", moment, "/a", "/b").output();
+    EXPECT_NE(info.contains("5 bytes"), info.contains("12 bytes")) << moment << ": " << info;
+    swap("/a", "/b");
+  }
+}
+
+TEST_F(NamesAreSwapped, AGetOfATreeIsMendedByTheNext) {
+  for (const char* name : {"a", "b", "sub/c", "sub/deep/d"})
+    file(fmt::format("/no/{}", name), fmt::format("/no/{}", name));
+  for (const char* line : {"PUT -r /in /t", "PUT -r /no /u"}) does(line);
+  for (int moment = 0; moment < kMoments; ++moment) {
+    const std::string out = fmt::format("/out{}", moment);
+    with_swap("GET -r /t " + out, moment, "/t", "/u");
+    swap("/t", "/u");
+    does("GET -r /t " + out);
+    for (const char* name : {"/a", "/b", "/sub/c", "/sub/deep/d"})
+      EXPECT_EQ(world_.host("alice").disk.find(out + name)->content, std::string("/in") + name) << moment;
+  }
+}
+
+TEST_F(NamesAreSwapped, NoFileIsRenamedThatWasNotCompared) {
+  file("/in/a", some_bytes(1, 100'000));
+  for (int moment = 0; moment < kMoments; ++moment) does(fmt::format("PUT -r /in /t{}", moment));
+  ASSERT_TRUE(disk().rename("/in/a", "/in/private"));
+  file("/other", "another text");
+  int renamed = 0;
+  for (int moment = 0; moment < kMoments; ++moment) {
+    const std::string tree = fmt::format("/t{}", moment), other = fmt::format("/other{}", moment);
+    does("PUT /other " + other);
+    world_.run_for(3s);
+    for (const char* server : {"nm", "ss1", "ss1_backup"}) slow_down(server);
+    auto& syncing = cluster_.client("alice").begin("SYNC --delete --renames /in " + tree);
+    world_.run_for(moment * 1s + 700ms);
+    if (run("MOVE " + tree + "/a " + tree + "-a", "bob").status() == 0)
+      bob_does("MOVE " + other + " " + tree + "/a");
+    until_ended(syncing);
+    for (const char* server : {"nm", "ss1", "ss1_backup"}) world_.net().clear_link("alice", server);
+    EXPECT_THAT(run("HISTORY " + tree + "/private").output(), Not(HasSubstr(" 12 bytes"))) << moment;
+    renamed += syncing.output().contains("1 file renamed");
+  }
+  EXPECT_GT(renamed, 0);
+}
+
+TEST_F(SyncRace, NothingIsDeletedInAFolderThatWasNotListed) {
+  does("PUT -r /in /t");
+  ASSERT_TRUE(disk().remove("/in/sub/c"));
+  file("/in/big", some_bytes(1, 8 << 20));
+  world_.run_for(3s);
+  slow_down("ss1");
+  auto& syncing = cluster_.client("alice").begin("SYNC --delete /in /t");
+  ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 10s));
+  for (const char* line : {"MOVE /t/sub /archive", "CREATEFOLDER /t/sub", "CREATE /t/sub/c"}) bob_does(line);
+  until_ended(syncing);
+  EXPECT_THAT(syncing.output(),
+              HasSubstr("/t/sub: was replaced in the store meanwhile; nothing in it was deleted"));
+  EXPECT_EQ(does("VIEWFOLDER /t/sub"), "c\n");
+}
+
 // At each moment of the command, and with the name free for a while.
 TEST_F(SyncRace, AFileThatIsDeletedAndMadeAnewIsNoFailure) {
   does("PUT -r /in /t");

@@ -56,8 +56,9 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
 struct ListedFile {
   Version version;   // The newest that the name node knows.
   std::string pair;  // An older name node does not tell.
+  FileId file = kNoFile;
 };
-// The newest version of a file in a tree. Where the half that answered first has not got the `listed` one yet, that one is
+// The newest version of a file in a tree, or of another one that has its name by now. Where the half that answered first has not got the `listed` one yet, that one is
 // fetched; if it cannot be, a note says so.
 Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedFile listed, Sink* sink);
 // By size, time and those bits of the mode, as the file's server knows them. A version before `listed` is not the same.

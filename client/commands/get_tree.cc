@@ -147,7 +147,9 @@ void remove_folder_in_the_way(Tree* tree, const Place& place, const std::string&
   if (has_folder(place, name)) remove_local(tree, *place.folder, name, join_local(place.local, name));
 }
 
-ListedFile listed_file(const wire::Entry& entry) { return {from_wire(entry.announced()), entry.pair()}; }
+ListedFile listed_file(const wire::Entry& entry) {
+  return {from_wire(entry.announced()), entry.pair(), FileId{entry.object_id()}};
+}
 
 Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
   const std::string& name = entry.name();
@@ -163,7 +165,10 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
                                          std::unexpected(std::move(downloaded).error()));
     co_return co_await looking;
   }
-  const Version listed = from_wire(entry.announced());
+  // Each file numbers its versions by itself.
+  const bool is_another = number(downloaded->file) != entry.object_id();
+  const Version listed = is_another ? Version{} : from_wire(entry.announced());
+  tree->met_others |= is_another;
   if (lacks_listed(*downloaded, listed)) {
     ++tree->outdated;
     const auto here = place->folder->info(name);
@@ -392,7 +397,7 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   auto finishing = tree->finish();
   co_await finishing;
   tree->stop_for_away_pairs();
-  if (tree->gone == 0) co_return;
+  if (tree->gone == 0 && !tree->met_others) co_return;
   auto again = tree->shell->session.look_up(top.remote, true);
   auto there = co_await again;
   if (!there)

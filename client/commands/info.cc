@@ -141,7 +141,8 @@ void show_folder(Shell* shell, const std::string& path, const wire::Location& lo
 
 }  // namespace
 
-Task<Status> run_info(Shell* shell, Command command) {
+// `looks_left`: it begins again if its answers are about two files that had the name in turn.
+static Task<Status> show_info(Shell* shell, Command command, int looks_left) {
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
   auto looking = shell->session.look_up(path, true);
   CO_ASSIGN_OR_RETURN(wire::Location location, co_await looking);
@@ -153,13 +154,18 @@ Task<Status> run_info(Shell* shell, Command command) {
     show_folder(shell, path, location, reply);
     co_return Status{};
   }
-  auto asking_stat = shell->session.stat(path, true);
+  FileId file = kNoFile;
+  auto asking_stat = shell->session.stat(path, true, &file);
   auto told = co_await asking_stat;
   if (!told && told.error().code == Code::kNotFound && location.pending())
     told.error().message += "; the name is taken but has no content, and DELETE frees it";
   CO_ASSIGN_OR_RETURN(wire::StatReply stat, std::move(told));
   auto explaining = shell->session.ask<wire::ExplainReply>(wire::EXPLAIN, explain.SerializeAsString());
   CO_ASSIGN_OR_RETURN(wire::ExplainReply copies, co_await explaining);
+  if (number(file) != location.file_id() || number(file) != copies.location().file_id()) {
+    if (looks_left == 0) co_return fail(Code::kConflict, printable(path) + ": other files get that name all the time");
+    co_return co_await show_info(shell, std::move(command), looks_left - 1);
+  }
   // Both halves are read; who read last at which of them is the name node's to know.
   if (!copies.reads().empty() && copies.reads(0).time_us() > stat.accessed_us()) {
     stat.set_accessed_us(copies.reads(0).time_us());
@@ -236,6 +242,8 @@ Task<Status> run_info(Shell* shell, Command command) {
   line("checkpoints", checkpoints.empty() ? "none" : checkpoints);
   co_return Status{};
 }
+
+Task<Status> run_info(Shell* shell, Command command) { return show_info(shell, std::move(command), /*looks_left=*/8); }
 
 Task<Status> run_explain(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));

@@ -44,8 +44,9 @@ std::string entry_line(const wire::HistoryEntry& entry) {
 Task<Status> run_history(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
   Version before{};
+  FileId file = kNoFile;
   for (bool more = true; more;) {
-    auto asking = shell->session.history(path, before);
+    auto asking = shell->session.history(path, before, &file);
     CO_ASSIGN_OR_RETURN(wire::HistoryReply reply, co_await asking);
     for (const auto& entry : reply.entries()) {
       if (shell->out.json())
@@ -168,10 +169,10 @@ Task<Status> run_list_checkpoints(Shell* shell, Command command) {
 Task<Status> run_view_checkpoint(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
   if (command.arguments[1].empty()) co_return fail(Code::kInvalid, "a tag is not empty");
-  auto asking = shell->session.checkpoints(path, command.arguments[1]);
+  DownloadOptions options;
+  auto asking = shell->session.checkpoints(path, command.arguments[1], &options.file);
   CO_ASSIGN_OR_RETURN(auto reply, co_await asking);
   if (reply.checkpoints().empty()) co_return fail(Code::kNotFound, printable(path) + ": no such checkpoint");
-  DownloadOptions options;
   options.version = from_wire(reply.checkpoints(0).version());
   shell->out.flush();
   OutputSink sink(shell->env, shell->out.console());

@@ -105,6 +105,7 @@ class PutTree {
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes, Attributes there);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
   Task<Status> remove_extra_folder(std::string remote);
+  Task<bool> is_still_there(PutFolder folder);
   Task<void> remove_extra(std::string remote, wire::NodeKind kind);
   void spare_what_cannot_be_here(const PutFolder& folder, const StoredFolder& there,
                                  std::vector<const StoredEntry*>* extra);
@@ -555,8 +556,9 @@ Task<void> PutTree::remove_extras(std::span<const Extras> some) {
     const std::string& local = some[i].folder.local;
     const auto here = disk_.list(local);
     if (!here) tree_.check(local, tree_.unless_vanished_here(local, std::unexpected(here.error())));
+    if (!here || !co_await is_still_there(some[i].folder)) continue;
     for (const auto& [name, id] : some[i].entries) {
-      if (!here || tree_.stopped) break;
+      if (tree_.stopped) break;
       const auto now = std::ranges::lower_bound(there[i], name, {}, &StoredEntry::name);
       if (now == there[i].end() || now->name != name || now->id != id ||
           std::ranges::binary_search(*here, name))
@@ -564,6 +566,16 @@ Task<void> PutTree::remove_extras(std::span<const Extras> some) {
       co_await remove_extra(join_remote(some[i].folder.remote, name), now->kind);
     }
   }
+}
+
+// It was listed by its id, and names go by their paths.
+Task<bool> PutTree::is_still_there(PutFolder folder) {
+  auto now = co_await shell_->session.look_up(folder.remote, true);
+  if (now && now->file_id() == folder.id) co_return true;
+  if (now) now = fail(Code::kConflict, "was replaced in the store meanwhile; nothing in it was deleted");
+  if (now.error().code != Code::kNotFound)
+    tree_.check(folder.remote, std::unexpected(std::move(now).error()));
+  co_return false;
 }
 
 Task<void> PutTree::remove_extra(std::string remote, wire::NodeKind kind) {

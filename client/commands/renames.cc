@@ -97,6 +97,7 @@ Task<void> Renamer::rename(RenameGuess guess) {
     NameChanges::Change change;
     change.mutable_move()->set_from(in_target(from));
     change.mutable_move()->set_to(in_target(to));
+    change.mutable_move()->set_expected_id(number(lone_.listed[stored_of(guess)].file));
     co_await moves_.add(in_target(from), std::move(change), &sync_->renamed);
   }
 }

@@ -68,7 +68,8 @@ Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedF
   const auto expected = session.expect_at(path, listed.pair);
   auto reading = session.download(path, {}, sink);
   auto read = co_await reading;
-  if (!read || read->linearizable || read->version >= listed.version) co_return read;
+  if (!read || read->linearizable || read->file != listed.file || read->version >= listed.version)
+    co_return read;
   auto looking = session.look_up(path, true);
   const auto location = co_await looking;
   if (location && location->epoch() != 0 && session.options().read_from == ReadFrom::kPrimary) {
@@ -77,7 +78,7 @@ Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedF
       // It may be a checkpoint of the content before the missing one, and a read of it would not say so.
       if (version && location->has_lacked() && from_wire(location->lacked()) < version) continue;
       CO_RETURN_IF_ERROR(sink->restart());
-      auto again = session.download(path, {.version = version}, sink);
+      auto again = session.download(path, {.version = version, .file = listed.file}, sink);
       read = co_await again;
       if (read && version) co_return read;
       if (!read && read.error().code != Code::kNotFound) break;
@@ -98,7 +99,7 @@ Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path,
   auto read = co_await reading;
   if (sink.differs()) co_return false;
   if (!read) co_return std::unexpected(std::move(read).error());
-  if (lacks_listed(*read, listed.version)) ++tree->outdated;
+  if (read->file == listed.file && lacks_listed(*read, listed.version)) ++tree->outdated;
   CO_ASSIGN_OR_RETURN(const auto* source, co_await sink.source());
   const auto& mode = read->attributes.mode;
   if (mode && ((*mode ^ source->info().mode) & mode_bits) != 0) co_return false;

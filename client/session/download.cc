@@ -163,8 +163,9 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     const uint64_t more = options.last && *options.last >= from ? *options.last - from : UINT64_MAX;
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(more, kChunkSizeMax - 1) + 1);
     const bool ranged = options.first || options.last;
-    auto reading = read(path, {from, length, options.version, kNoFile, sink->takes_hashes() && !options.last,
-                               !ranged && sink->replaced_size() > kUnchunkedMax, sink->hash_key()});
+    auto reading =
+        read(path, {from, length, options.version, options.file, sink->takes_hashes() && !options.last,
+                    !ranged && sink->replaced_size() > kUnchunkedMax, sink->hash_key()});
     auto start = co_await reading;
     if (!start) co_return start;
     uint64_t last = options.last.value_or(start->size_bytes == 0 ? 0 : start->size_bytes - 1);

@@ -138,15 +138,18 @@ Task<std::optional<Session::Named<ReplyMessage>>> Session::ask_by_name(std::stri
 }
 
 template <class ReplyMessage, class Request>
-Task<Result<ReplyMessage>> Session::look_at(std::string path, wire::MessageType type, Request request) {
+Task<Result<ReplyMessage>> Session::look_at(std::string path, wire::MessageType type, Request request, FileId* file) {
+  FileId any = kNoFile;
+  if (file == nullptr) file = &any;
   Halves::Question question{
-      .type = type, .message = {}, .of_version = false, .patience = 2 * options_.hedge_after};
+      .type = type, .message = {}, .of_version = false, .patience = 2 * options_.hedge_after, .file = *file};
   // To count the words of a large text takes a while.
   if constexpr (requires { request.count_words(); }) question.patience *= request.count_words() ? 10 : 1;
   if constexpr (requires { request.in_folder(); }) {
     question.by_name = true;
     auto asking = ask_by_name<ReplyMessage>(path, type, request, question.patience);
-    if (auto found = co_await asking) {
+    if (auto found = co_await asking; found && (*file == kNoFile || number(*file) == found->message.file_id())) {
+      *file = FileId{found->message.file_id()};
       auto comparing = seen_.answered({.path = std::move(path),
                                        .file_id = found->message.file_id(),
                                        .epoch = found->epoch,
@@ -169,6 +172,7 @@ Task<Result<ReplyMessage>> Session::look_at(std::string path, wire::MessageType 
   ReplyMessage message;
   if (!message.ParseFromString(looked->reply.message)) co_return std::unexpected(garbled());
   const wire::Location& location = looked->location;
+  *file = FileId{location.file_id()};
   Seen::Answer answer{.path = path,
                       .file_id = location.file_id(),
                       .epoch = location.epoch(),
@@ -367,14 +371,16 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
   co_return done;
 }
 
-Task<Result<wire::StatReply>> Session::stat(std::string path, bool count_words) {
+Task<Result<wire::StatReply>> Session::stat(std::string path, bool count_words, FileId* file) {
+  FileId any = kNoFile;
+  if (file == nullptr) file = &any;
   wire::StatRequest request;
   request.set_count_words(count_words);
   request.set_checkpoints_apart(true);
-  auto asking = look_at<wire::StatReply>(path, wire::STAT, std::move(request));
+  auto asking = look_at<wire::StatReply>(path, wire::STAT, std::move(request), file);
   auto stat = co_await asking;
   if (!stat || !stat->checkpoints_apart()) co_return stat;
-  auto listing = checkpoints(std::move(path), "");
+  auto listing = checkpoints(std::move(path), "", file);
   CO_ASSIGN_OR_RETURN(auto all, co_await listing);
   stat->mutable_checkpoints()->Swap(all.mutable_checkpoints());
   co_return stat;
@@ -492,12 +498,14 @@ Task<Result<wire::VersionReply>> Session::revert(std::string path, std::string t
   return change_file(std::move(call));
 }
 
-Task<Result<wire::ListCheckpointsReply>> Session::checkpoints(std::string path, std::string tag) {
+Task<Result<wire::ListCheckpointsReply>> Session::checkpoints(std::string path, std::string tag, FileId* file) {
+  FileId any = kNoFile;
+  if (file == nullptr) file = &any;
   wire::ListCheckpointsRequest request;
   request.set_tag(std::move(tag));
   request.set_after("");
   for (wire::ListCheckpointsReply all;;) {
-    auto asking = look_at<wire::ListCheckpointsReply>(path, wire::LIST_CHECKPOINTS, request);
+    auto asking = look_at<wire::ListCheckpointsReply>(path, wire::LIST_CHECKPOINTS, request, file);
     CO_ASSIGN_OR_RETURN(auto page, co_await asking);
     all.set_linearizable(page.linearizable() && (request.after().empty() || all.linearizable()));
     all.mutable_checkpoints()->MergeFrom(page.checkpoints());
@@ -506,11 +514,11 @@ Task<Result<wire::ListCheckpointsReply>> Session::checkpoints(std::string path, 
   }
 }
 
-Task<Result<wire::HistoryReply>> Session::history(std::string path, Version before) {
+Task<Result<wire::HistoryReply>> Session::history(std::string path, Version before, FileId* file) {
   wire::HistoryRequest request;
   *request.mutable_before() = to_wire(before);
   request.set_limit(kHistoryPage);
-  return look_at<wire::HistoryReply>(std::move(path), wire::HISTORY, std::move(request));
+  return look_at<wire::HistoryReply>(std::move(path), wire::HISTORY, std::move(request), file);
 }
 
 // ---- Editing a sentence --------------------------------------------------------------
@@ -568,6 +576,7 @@ Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
   request.set_session(edit.opened.session());
   *request.mutable_request() = number;
   // The sentence was opened a while ago: what its folder says now counts, and the old capability may be over.
+  const std::string opened_as = edit.path;
   auto locating = locations_.follow(&edit.path, edit.location.file_id(), wire::RIGHT_WRITE);
   auto located = co_await locating;
   if (!located && located.error().code == Code::kDenied)
@@ -578,6 +587,7 @@ Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
       co_await primary_.call_at(edit.path, edit.location, wire::EDIT_COMMIT, std::move(message), {});
   wire::VersionReply reply;
   if (outcome.result && reply.ParseFromString(outcome.result->message)) {
+    if (edit.path != opened_as) co_await locations_.note_if_moved(opened_as, edit.location.file_id());
     reply.set_file_id(edit.location.file_id());  // As in every answer about a version.
     auto comparing = changed(edit.path, reply);
     co_await comparing;

@@ -178,11 +178,12 @@ class Session {
   Task<Result<wire::VersionReply>> revert(std::string path, std::string tag);
   // A new version with the content and time of `newest`; CONFLICT if the path has another file or version. An older server refuses it.
   Task<Result<wire::VersionReply>> set_mode(std::string path, uint32_t mode, FileId file, Version newest);
-  Task<Result<wire::StatReply>> stat(std::string path, bool count_words);
+  // `file`, here and below: if it is given and set, the question is about that file, wherever it is by now. It is set to the one of the answer.
+  Task<Result<wire::StatReply>> stat(std::string path, bool count_words, FileId* file = nullptr);
   // A page, newest first: from the newest version, or from the one older than `before`.
-  Task<Result<wire::HistoryReply>> history(std::string path, Version before);
+  Task<Result<wire::HistoryReply>> history(std::string path, Version before, FileId* file = nullptr);
   // With a tag only that one, or NOT_FOUND.
-  Task<Result<wire::ListCheckpointsReply>> checkpoints(std::string path, std::string tag);
+  Task<Result<wire::ListCheckpointsReply>> checkpoints(std::string path, std::string tag, FileId* file = nullptr);
   Task<Result<ReadAnswer>> read(std::string path, ReadWant want);
 
   // Of any size, in a bounded amount of memory; see transfer.h. `source` and `sink`
@@ -238,7 +239,7 @@ class Session {
   Task<std::optional<Named<ReplyMessage>>> ask_by_name(std::string path, wire::MessageType type, Request request,
                                                        Duration patience);
   template <class ReplyMessage, class Request>
-  Task<Result<ReplyMessage>> look_at(std::string path, wire::MessageType type, Request request);
+  Task<Result<ReplyMessage>> look_at(std::string path, wire::MessageType type, Request request, FileId* file);
   Task<void> go_on(PutFiles::File* file);
   Task<void> stay_logged_in(std::string path);
   template <class Request>

@@ -78,6 +78,7 @@ struct DownloadOptions {
   std::optional<uint64_t> last;
   std::function<void(uint64_t size_bytes)> size;  // Told before the first byte.
   Progress progress;
+  FileId file = kNoFile;  // That one, wherever it is by now: each file numbers its versions by itself.
 };
 
 }  // namespace understudy::client

@@ -5,6 +5,7 @@
 
 #include <list>
 #include <map>
+#include <set>
 
 #include "common/wire/trees.pb.h"
 #include "nm/calls/delete_files.h"
@@ -83,6 +84,16 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     }
     *together.mutable_together()->add_commands() = std::move(command);
   }
+  // Such a command stays, to be refused: a repeat gets the first outcomes by their places.
+  std::set<int> replaced;
+  for (int i = 0; i < request.changes_size(); ++i) {
+    const wire::MoveRequest& move = request.changes(i).move();
+    if (move.expected_id() == 0) continue;
+    if (const auto found = catalogue_->find(move.from()); !found || number(found->id) == move.expected_id())
+      continue;
+    replaced.insert(i);
+    *together.mutable_together()->mutable_commands(i) = command_of(wire::MoveRequest());
+  }
   const wire::Together commands = together.together();
   CO_ASSIGN_OR_RETURN(auto outcomes, co_await propose_together(std::move(together)));
   failover_->wake_workers();
@@ -94,6 +105,11 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   for (int i = 0; i < request.changes_size(); ++i) {
     wire::CommandOutcome& outcome = outcomes[static_cast<size_t>(i)];
     auto* told = reply.add_changes();
+    if (outcome.code() != 0 && replaced.contains(i)) {
+      refuse(told,
+             {Code::kConflict, request.changes(i).move().from() + ": another file has that name by now"});
+      continue;
+    }
     if (outcome.code() != 0) {
       refuse(told, {code_from_number(outcome.code()), outcome.message()});
       continue;
