@@ -326,12 +326,13 @@ void PairMonitor::refuses_versions(const std::string& server, bool refuses) {
   if (Member* m = member(server)) m->refuses_versions = refuses;
 }
 
-bool PairMonitor::takes_place(const std::string& server) {
+bool PairMonitor::takes_place(const std::string& server, Instant now) {
   const Member* m = member(server);
   if (m == nullptr || !m->alive || m->stopping || !serving(m->pair)) return false;
   Pair& pair = pairs_[m->pair];
   if (pair.handing_over || pair.acting == server || (m->short_of_space && !member(pair.acting)->short_of_space)) return false;
-  pair.handing_over = true;
+  if (m->refused_at && now < *m->refused_at + kSparedFor) return false;
+  pair.handing_over = pair.to_filled_one = true;
   pair.hand_over_to = server;
   return true;
 }
@@ -363,7 +364,8 @@ Effects PairMonitor::handed_over(const std::string& name, bool ok, Instant now) 
   pair.handing_over = pair.draining = false;
   pair.hand_over_at = now + settings_.failure_timeout;
   Member* next = member(pair.hand_over_to);
-  if (ok && next != nullptr && next->alive && next->in_sync) {
+  const bool is_filled = std::exchange(pair.to_filled_one, false);
+  if (ok && next != nullptr && next->alive && (next->in_sync || is_filled)) {
     pair.acting_has_no_lease = true;  // Drained: it gave its lease back.
     propose_epoch(pair, *next, false, now, effects);
   } else {

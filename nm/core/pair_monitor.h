@@ -90,8 +90,8 @@ class PairMonitor {
   // MemberInSync is committed (ok); or it failed and is to be tried again.
   [[nodiscard]] Effects caught_up(const std::string& server, bool ok, Instant now);
   // A half that is being filled, and has versions for which its acting primary has no room, begins a hand-over
-  // to itself. It has to be in sync by handed_over(). False: not now.
-  [[nodiscard]] bool takes_place(const std::string& server);
+  // to itself. It gets its epoch although it is not in sync. False: not now.
+  [[nodiscard]] bool takes_place(const std::string& server, Instant now);
   // DRAIN is sent next: the acting primary gets no lease any more. Until then it serves as ever.
   void draining(const std::string& pair);
   // The hand-over ended: the old primary is drained and the other half has
@@ -172,6 +172,7 @@ class PairMonitor {
     Instant epoch_at{};                    // Then it is asked again.
     bool handing_over = false;
     bool draining = false;
+    bool to_filled_one = false;  // The hand-over was begun by takes_place().
     Instant hand_over_at{};  // No hand-over is tried before this.
     std::optional<Instant> hand_back_due;
     bool move_asked_for = false;

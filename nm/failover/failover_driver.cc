@@ -112,7 +112,7 @@ void FailoverDriver::perform(Effects effects) {
   for (Effect& effect : effects) {
     log_info("decided: " + to_string(effect));
     switch (effect.kind) {
-      case EffectKind::kBeginEpoch: tasks_.spawn(begin_epoch(std::move(effect), false)); break;
+      case EffectKind::kBeginEpoch: tasks_.spawn(begin_epoch(std::move(effect), Begins::kInSync)); break;
       case EffectKind::kMemberFailed: tasks_.spawn(member_failed(std::move(effect))); break;
       case EffectKind::kServe: tasks_.spawn(serve(std::move(effect))); break;
       case EffectKind::kResync: tasks_.spawn(resync(std::move(effect))); break;
@@ -129,14 +129,16 @@ std::string FailoverDriver::why_not(const Server& before) const {
   return monitor_.refused_at(before.name) ? " has no room left on its disk" : " failed";
 }
 
-Task<void> FailoverDriver::begin_epoch(Effect effect, bool forced) {
+Task<void> FailoverDriver::begin_epoch(Effect effect, Begins begins) {
+  const bool forced = begins == Begins::kByForce;
   const auto [pair, before, other] = catalogue_->halves(effect.pair);
   wire::Command command;
   auto* begin = command.mutable_begin_epoch();
   begin->set_pair(effect.pair);
   begin->set_server(effect.server);
   begin->set_other_failed(effect.other_failed);
-  begin->set_forced(forced);
+  begin->set_forced(begins != Begins::kInSync);
+  if (begins == Begins::kFilled) *command.add_events() = in_sync_event(effect.pair, effect.server, /*unfit=*/0);
   if (pair != nullptr) begin->set_expected_epoch(number(pair->epoch));
   if (forced && (before == nullptr || before->name == effect.server)) {
     *command.add_events() = event("promoted", effect.pair, effect.server, effect.server + " is acting primary by force, in sync or not");
@@ -246,28 +248,33 @@ Task<void> FailoverDriver::hand_over(Effect effect) {
   changed_.notify_all();
 }
 
-// It has versions of its own in its line, so it is in sync only once nobody can write on what the other half has.
+// It has versions of its own in its line. So it is never in sync while the other half acts: its epoch makes it so.
 Task<Status> FailoverDriver::take_place(std::string name, Incarnation incarnation) {
   const auto [server, pair, partner, acting] = catalogue_->half(name);
-  if (acting == nullptr || !monitor_.takes_place(name)) co_return fail(Code::kUnavailable, name + " cannot take over now");
+  if (acting == nullptr || !monitor_.takes_place(name, env_.clock.now())) co_return fail(Code::kUnavailable, name + " cannot take over now");
   const Effect effect{EffectKind::kHandOver, pair->name, name, pair->epoch};
   const std::string other = acting->name;
   log_info("decided: " + to_string(effect) + ", for whose versions " + other + " has no room");
   Status ready = co_await drain_for(effect);
-  if (ready) ready = co_await returning_.note_in_sync(name, incarnation, /*unfit=*/0);
+  const Server* now = catalogue_->server(name);
+  if (ready && (now == nullptr || now->incarnation != incarnation || now->failed || !links_->peer(name)))
+    ready = fail(Code::kUnavailable, name + " went away");
+  if (ready && catalogue_->hint_totals(now->id).sync_hints > 0) ready = fail(Code::kUnavailable, "its hints are not handed off");
   if (!ready) put_off(effect, ready.error());
-  update_facts();
-  Effects effects = monitor_.handed_over(effect.pair, ready.has_value(), env_.clock.now());
-  const bool begins = !effects.empty() && effects.front().kind == EffectKind::kBeginEpoch && effects.front().server == name;
-  if (begins) co_await begin_epoch(std::move(effects.front()), false);
-  if (!begins) perform(std::move(effects));
+  for (Effect& next : monitor_.handed_over(effect.pair, ready.has_value(), env_.clock.now())) {
+    const bool is_its_epoch = next.kind == EffectKind::kBeginEpoch && next.server == name;
+    if (is_its_epoch) co_await begin_epoch(std::move(next), Begins::kFilled);
+    if (!is_its_epoch) perform({std::move(next)});
+  }
   changed_.notify_all();
   CO_RETURN_IF_ERROR(ready);
-  const Server* acts = catalogue_->halves(effect.pair).acting;
-  if (acts == nullptr || acts->name != name) {
-    (void)co_await compare_anew(name, incarnation, {});
-    co_return fail(Code::kUnavailable, name + " has not taken over");
+  // If it has no room for its epoch, the other half is still in sync, and takes over again.
+  const auto acts = [&] { return catalogue_->halves(effect.pair).acting == catalogue_->server(name); };
+  while (acts() && is_alive(name) && !monitor_.serving(effect.pair)) {
+    auto changed = changed_.wait();
+    co_await changed;
   }
+  if (!acts() || !is_alive(name)) co_return fail(Code::kUnavailable, name + " has not taken over");
   wire::Command told;
   *told.add_events() = event("behind", effect.pair, other, other + " has no room for what only " + name + " has, and is not in sync any more");
   (void)co_await compare_anew(other, /*incarnation=*/0, std::move(told));
@@ -410,7 +417,7 @@ Task<Status> FailoverDriver::renew_epoch(std::string name) {
 Task<Status> FailoverDriver::begin_by_force(std::string pair, std::string server) {
   Effects effects = monitor_.force(pair, server, env_.clock.now());
   if (effects.empty()) co_return still_leased(pair);
-  co_await begin_epoch(std::move(effects.front()), true);
+  co_await begin_epoch(std::move(effects.front()), Begins::kByForce);
   const Server* acts = catalogue_->halves(pair).acting;
   if (acts == nullptr || acts->name != server) co_return fail(Code::kUnavailable, pair + ": " + server + " was not promoted");
   co_return Status{};

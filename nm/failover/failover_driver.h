@@ -103,7 +103,9 @@ class FailoverDriver {
   void update_facts();
   bool is_unheard(const Server& server) const;
   void perform(Effects effects);
-  Task<void> begin_epoch(Effect effect, bool forced);
+  // kFilled: the log does not say yet that it is in sync.
+  enum class Begins : uint8_t { kInSync, kFilled, kByForce };
+  Task<void> begin_epoch(Effect effect, Begins begins);
   std::string why_not(const Server& before) const;
   Task<void> member_failed(Effect effect);
   Task<void> hold_back(std::string server, Incarnation incarnation);

@@ -12,6 +12,16 @@
 
 namespace understudy {
 
+wire::Event in_sync_event(const std::string& pair, const std::string& server, size_t unfit) {
+  wire::Event event;
+  event.set_kind("in-sync");
+  event.set_pair(pair);
+  event.set_server(server);
+  event.set_text(server + " has everything that was announced" +
+                 (unfit == 0 ? "" : ", but for " + counted(unfit, "file") + " that it does not take"));
+  return event;
+}
+
 // A resync is found by its server while it runs.
 class ReturningHalves::UnderWay {
  public:
@@ -58,6 +68,7 @@ Task<std::optional<Status>> ReturningHalves::bring_in_sync(std::string name) {
   if (!filled && way == Way::kChangePlaces) next_way_[name] = {incarnation, Way::kRescue};
   if (!filled && way == Way::kRescue && no_room != kNoFile)
     next_way_[name] = {incarnation, Way::kChangePlaces};
+  if (filled) filled_[name] = incarnation;
   if (filled) std::erase_if(without_room_, [&](const auto& half) { return attempts.contains(half.first); });
   if (!filled) log_warning("resync of " + name + " to be tried again: " + filled.error().to_string());
   if (!filled && no_room != kNoFile && !is_first_rescue)
@@ -156,15 +167,9 @@ Task<Status> ReturningHalves::note_in_sync(std::string name, Incarnation incarna
   wire::Command command;
   command.mutable_member_in_sync()->set_server(name);
   command.mutable_member_in_sync()->set_incarnation(incarnation);
-  auto* event = command.add_events();
-  event->set_kind("in-sync");
-  event->set_pair(pair_name);
-  event->set_server(name);
-  event->set_text(name + " has everything that was announced" +
-                  (unfit == 0 ? "" : ", but for " + counted(unfit, "file") + " that it does not take"));
+  *command.add_events() = in_sync_event(pair_name, name, unfit);
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
-  filled_[name] = incarnation;
   co_return Status{};
 }
 

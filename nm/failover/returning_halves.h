@@ -22,6 +22,9 @@ namespace understudy {
 class Catalogue;
 class ReplicationWorkers;
 
+// `unfit`: so many files it still lacks.
+wire::Event in_sync_event(const std::string& pair, const std::string& server, size_t unfit);
+
 class ReturningHalves {
  public:
   // Has that start of a half take the place of its acting primary, by a hand-over in which it comes to be in
@@ -42,8 +45,6 @@ class ReturningHalves {
 
   // One at a time for each server. None: it was started anew meanwhile, which is another return.
   Task<std::optional<Status>> bring_in_sync(std::string server);
-  // The last step of that. `unfit`: so many files it still lacks.
-  Task<Status> note_in_sync(std::string server, Incarnation incarnation, size_t unfit);
 
   // That start of it was compared, nothing is on it alone, and it is being filled.
   bool only_lags(const std::string& server, Incarnation incarnation) const;
@@ -69,6 +70,7 @@ class ReturningHalves {
   Attempts attempts_at_pair(const std::string& server) const;
   Task<void> wait_for_room(std::string server, Incarnation incarnation, FileId file, Attempts attempts);
   Task<void> tell_no_room(std::string server, FileId file);
+  Task<Status> note_in_sync(std::string server, Incarnation incarnation, size_t unfit);
   Task<Status> until_hints_are_gone(ServerId target);
   bool started_anew(const std::string& server, Incarnation incarnation) const;
 

@@ -151,6 +151,10 @@ void add_disk_verbs(ScriptRunner& runner, SimWorld* world) {
     }
     return "";
   });
+  runner.add_verb("hide-quota", "hide-quota HOST", 1, [world](const ScriptCommand& command) -> Output {
+    world->host(command.words[0]).disk.hide_quota();
+    return "";
+  });
   runner.add_verb("slow-disk", "slow-disk HOST TIME", 2, [world](const ScriptCommand& command) -> Output {
     ASSIGN_OR_RETURN(Duration latency, parse_duration(command.words[1]));
     const DiskLatency quick{std::chrono::microseconds(5), std::chrono::microseconds(30)};

@@ -14,7 +14,7 @@
 //   date-ahead HOST TIME          only its time of day does; date-back is the reverse
 //   copy HOST FROM TO             a folder, as `cp -a` does; whoever uses either of them is stopped
 //   slow-disk HOST TIME           each sync takes so long
-//   disk-quota HOST BYTES|none, disk-fail HOST read|write|sync|name N, bit-rot HOST FILE BYTE
+//   disk-quota HOST BYTES|none, hide-quota HOST, disk-fail HOST read|write|sync|name N, bit-rot HOST FILE BYTE
 //   rot HOST TEXT                 flips a bit wherever that text stands in its server's log
 //   cut-power-at HOST N           at the N-th crash point from now
 //   alive [NAME]                  who runs
