@@ -456,8 +456,6 @@ Task<Result<wire::HeartbeatReply>> NameNode::heartbeat(wire::HeartbeatRequest re
   auto reply = failover_->handle_heartbeat(request);
   if (ServerLink* link = links_.find(request.server())) {
     link->clock_ahead_us = request.clock_us() - env_.clock.wall().time_since_epoch().count();
-    if (catalogue_->is_behind_clock() && 2 * links_.clocks_within(LogTime::kUsualDifferenceUs) > catalogue_->servers().size())
-      catalogue_->clock_is_confirmed();
   }
   read_notes_->heard(request.reads());
   *reply.mutable_second_copy() = second_copy_for(request.server());

@@ -259,6 +259,16 @@ TEST_F(NamesAreSwapped, WhatIsShownIsOfOneFile) {
   }
 }
 
+TEST_F(NamesAreSwapped, InfoFollowsALinkAndIsNotMisledByWhatWasKnown) {
+  file("/other", "another text");
+  for (const char* line : {"PUT /in/a /a", "PUT /other /b"}) does(line);
+  link("/link", "a");
+  EXPECT_THAT(does("INFO /link"), HasSubstr("5 bytes"));
+  does("READ /a");
+  swap("/a", "/b");
+  EXPECT_THAT(does("INFO /a"), Not(HasSubstr("5 bytes")));
+}
+
 TEST_F(NamesAreSwapped, AGetOfATreeIsMendedByTheNext) {
   for (const char* name : {"a", "b", "sub/c", "sub/deep/d"})
     file(fmt::format("/no/{}", name), fmt::format("/no/{}", name));

@@ -154,18 +154,21 @@ static Task<Status> show_info(Shell* shell, Command command, int looks_left) {
     show_folder(shell, path, location, reply);
     co_return Status{};
   }
-  FileId file = kNoFile;
+  FileId file{location.file_id()};
   auto asking_stat = shell->session.stat(path, true, &file);
   auto told = co_await asking_stat;
+  if (!told && told.error().code == Code::kNotFound && !location.pending() && looks_left > 0) {
+    const auto now = co_await shell->session.look_up(path, true);
+    if (now && now->file_id() != location.file_id()) co_return co_await show_info(shell, std::move(command), looks_left - 1);
+  }
   if (!told && told.error().code == Code::kNotFound && location.pending())
     told.error().message += "; the name is taken but has no content, and DELETE frees it";
   CO_ASSIGN_OR_RETURN(wire::StatReply stat, std::move(told));
   auto explaining = shell->session.ask<wire::ExplainReply>(wire::EXPLAIN, explain.SerializeAsString());
   CO_ASSIGN_OR_RETURN(wire::ExplainReply copies, co_await explaining);
-  if (number(file) != location.file_id() || number(file) != copies.location().file_id()) {
-    if (looks_left == 0) co_return fail(Code::kConflict, printable(path) + ": other files get that name all the time");
+  // Of a link the name node explains the link itself.
+  if (copies.location().kind() != wire::KIND_LINK && copies.location().file_id() != location.file_id() && looks_left > 0)
     co_return co_await show_info(shell, std::move(command), looks_left - 1);
-  }
   // Both halves are read; who read last at which of them is the name node's to know.
   if (!copies.reads().empty() && copies.reads(0).time_us() > stat.accessed_us()) {
     stat.set_accessed_us(copies.reads(0).time_us());

@@ -294,15 +294,16 @@ class Catalogue {
   }
   // For what is thrown away because of its age, and is of the time `oldest_us` or later.
   int64_t age_now_us(int64_t oldest_us) const {
-    return now_us() - (ages_ == nullptr ? 0 : ages_->jumped_since_us(oldest_us));
+    if (ages_ == nullptr) return now_us();
+    const int64_t aged_us = now_us() - ages_->jumped_since_us(oldest_us);
+    // Log time is ahead of the clock since that one was corrected, and alone tells the age of what it has stamped.
+    const int64_t wall_us = env_.clock.wall().time_since_epoch().count();
+    return oldest_us > wall_us ? aged_us : std::min(aged_us, wall_us);
   }
   // It watches now_us().
   void set_ages(AgeClock* ages) { ages_ = ages; }
   // What was applied last came from another name node, just now.
   void heard_time() { log_time_.heard(time_us(), env_.clock.now()); }
-  bool is_behind_clock() const { return now_us() < env_.clock.wall().time_since_epoch().count() - LogTime::kUsualDifferenceUs; }
-  // Most storage servers' clocks show what this one's does.
-  void clock_is_confirmed() { log_time_.trust_clock(); }
   int64_t failure_timeout_ms() const { return store_->cluster.failure_timeout_ms; }  // NoteLease's.
   const std::map<ServerId, Server>& servers() const { return store_->servers; }
   const std::map<PairId, Pair>& pairs() const { return store_->pairs; }

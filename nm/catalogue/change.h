@@ -12,6 +12,7 @@ namespace understudy {
 struct Catalogue::Change {
   uint64_t index = 0;
   int64_t now_us = 0;
+  int64_t clock_us = now_us;  // For what is compared with the times that storage servers give to versions.
   std::string user;
   wire::CommandOutcome outcome;
   std::vector<wire::Event> events;  // Beside those that came with the command.

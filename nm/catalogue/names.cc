@@ -283,7 +283,7 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
   Rights before;
   if (elsewhere) {
     before = rights_from_above(*from->there, node.parent, change);
-    node.placed_us = change.now_us;
+    node.placed_us = std::max(change.now_us, change.clock_us);  // It is compared with log time too.
     store_->people().erase_limits(node.id);
   }
   store_->update_node(*from->there, node);

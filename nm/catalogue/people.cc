@@ -160,7 +160,7 @@ void Catalogue::set_group(const wire::SetGroup& command, Change& change) {
     return change.refuse(Code::kExists, shown + ": there is such a group already");
   }
   people.put_group(command.group());
-  for (const std::string& user : command.add()) people.put_member(command.group(), user, change.now_us);
+  for (const std::string& user : command.add()) people.put_member(command.group(), user, change.clock_us);
   for (const std::string& user : command.remove()) {
     people.erase_member(command.group(), user);
     take_from(user, change);

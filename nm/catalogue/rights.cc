@@ -322,7 +322,7 @@ void Catalogue::change_access(const Node& there, const std::string& user, Right 
   } else {
     AccessRow row{.user = user, .right = after};
     if (in_tree)
-      row.since_us = before.right == Right::kNone ? change.now_us : std::max(before.since_us, kAlways);
+      row.since_us = before.right == Right::kNone ? change.clock_us : std::max(before.since_us, kAlways);
     people.put_access(there.id, row);
   }
   rights_changed(change);

@@ -25,6 +25,7 @@ inline constexpr uint32_t kLevelOfToldJoins =
     10;  // From this one on, a name node tells its level when it joins.
 inline constexpr uint32_t kLevelOfDeleters = 11;       // also_deleter.
 inline constexpr uint32_t kLevelOfClosedDeleted = 12;  // FollowTree.with_deleted.
-inline constexpr uint32_t kCommandLevel = kLevelOfClosedDeleted;
+inline constexpr uint32_t kLevelOfAgreedClocks = 13;   // Command.clock_us.
+inline constexpr uint32_t kCommandLevel = kLevelOfAgreedClocks;
 
 }  // namespace understudy

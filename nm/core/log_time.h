@@ -3,8 +3,7 @@
 // up. So sessions end and ages grow whatever the clock once said.
 //
 // One that takes over from another name node goes on from what that one stamped last, however far its own
-// clock is ahead: then time runs a tenth faster until it has caught up. Where others confirm that clock,
-// it leaps: it is compared with the times that they give to versions.
+// clock is ahead: then time runs a tenth faster until it has caught up.
 #pragma once
 
 #include <algorithm>
@@ -29,7 +28,6 @@ class LogTime {
     from_ = {std::max(time_us, running_us(now)), now};
     follows_ = true;
   }
-  void trust_clock() { follows_ = false; }
   int64_t now_us(WallTime wall, Instant now) const {
     const int64_t clock = wall.time_since_epoch().count();
     if (!follows_) return std::max(clock, running_us(now));

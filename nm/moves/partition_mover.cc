@@ -138,7 +138,7 @@ Task<Status> PartitionMover::copy_and_switch(PartitionMove move) {
   }
   // Nor could a copy tell what its log lost from what retention took.
   const wire::HeartbeatRequest& heard = links_->find(source->name)->last_heartbeat;
-  if (understudy != nullptr && (heard.seeks_past() || heard.incarnation() == 0))
+  if (halves_of(*catalogue_, move.from).size() > 1 && (heard.seeks_past() || heard.incarnation() == 0))
     co_return fail(
         Code::kUnavailable,
         source->name + (heard.seeks_past() ? " is yet to fetch what its log lost" : " is not heard yet"));
