@@ -285,6 +285,47 @@ TEST_F(SimIntegrity, ThePastComesBackToo) {
   check_folder("ss1_backup");
 }
 
+// The records of ss1 with these texts are damaged while it is down, and its index is gone.
+class LostPast : public SimIntegrity {
+ protected:
+  void put(char letter) {
+    disk("alice").put("/doc", Bytes(900, letter));
+    ASSERT_EQ(perform("PUT /doc /doc"), "");
+  }
+  void lose(const std::vector<Bytes>& texts) {
+    ASSERT_EQ(perform("WAIT"), "");
+    world_.kill(*world_.find_process("ss1"));
+    for (const Bytes& text : texts) spoil_record("ss1", text);
+    forget_index("ss1");
+  }
+  void expect_checkpoint_on_ss1_alone(char letter) {
+    start("ss1");
+    ASSERT_TRUE(in_sync());
+    world_.run_for(90s);
+    world_.kill(*world_.find_process("ss1_backup"));
+    world_.run_for(5s);
+    EXPECT_EQ(perform(std::string("VIEWCHECKPOINT /doc ") + kTag).substr(0, 900), Bytes(900, letter)) << perform("EVENTS");
+  }
+  static constexpr char kTag[] = "a-tag-of-some-length";
+};
+
+TEST_F(LostPast, RetentionWaitsForACheckpointThatIsToComeBack) {
+  put('P');
+  ASSERT_EQ(perform(std::string("CHECKPOINT /doc ") + kTag), "");
+  for (const char letter : {'Q', 'R', 'S', 'T'}) put(letter);
+  lose({kTag});
+  expect_checkpoint_on_ss1_alone('P');
+}
+
+TEST_F(LostPast, ComesBackBesideARecordThatThePartnerCannotRead) {
+  put('P');
+  ASSERT_EQ(perform(std::string("CHECKPOINT /doc ") + kTag), "");
+  put('Q');
+  lose({kTag});
+  spoil_record("ss1_backup", Bytes(900, 'Q'));
+  expect_checkpoint_on_ss1_alone('P');
+}
+
 // Acknowledged, and announced; the index went too, and nobody has it any more.
 TEST_F(SimIntegrity, WhatADamagedOnlyCopyLostIsNamed) {
   world_.kill(*world_.find_process("ss1_backup"));

@@ -4,6 +4,7 @@
 #include <set>
 
 #include "common/base/log.h"
+#include "common/base/no_partner.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/servers/server_calls.h"
@@ -45,7 +46,7 @@ Task<Result<Reply>> HalvesKeeper::partner_fetch(wire::PartnerFetchRequest reques
     co_return make_reply(answer);
   }
   const std::string partner = partner_of(request.server());
-  if (partner.empty()) co_return fail(Code::kUnavailable, request.server() + " has no partner");
+  if (partner.empty()) co_return fail(Code::kUnavailable, request.server() + std::string(kHasNoPartner));
   std::shared_ptr<Peer> peer = links_->peer(partner);
   if (!peer) co_return fail(Code::kUnavailable, partner + " is not connected");
   if (request.has_chunk()) {

@@ -49,8 +49,10 @@ struct OpeningDamage {
   std::vector<Range> skipped;  // The same for good: the store went on without what stands there.
   // Now or at an earlier start, and the other half was not asked yet what stood there.
   bool past_lost = false;
-  bool past_out_of_reach =
-      false;  // The last attempt at that failed, and not because the other half was away.
+  // The last attempt at that failed, and not because the other half was away.
+  bool past_out_of_reach = false;
+
+  bool seeks_past() const { return past_lost && !past_out_of_reach; }
 };
 
 // For errors and events.

@@ -171,7 +171,7 @@ class StoreEngine final : public FileStore {
   Task<void> scrub(ScrubOptions options) override;
   wire::ScrubStatus scrub_status() const override { return scrubber_.status(); }
   bool damaged_at_start() const override { return core_.damage_at_start().past_lost; }
-  bool seeks_past() const override { return damaged_at_start() && !core_.damage_at_start().past_out_of_reach; }
+  bool seeks_past() const override { return core_.damage_at_start().seeks_past(); }
 
   Caches caches() const override { return {core_.index().cache_counts(), reader_.cache_counts()}; }
   void look_for_gone() override { core_.look_for_gone(); }

@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include "common/base/log.h"
+#include "common/base/no_partner.h"
 #include "common/env/env_util.h"
 
 namespace understudy {
@@ -33,7 +34,7 @@ Task<void> PastRepair::keep() {
     if (brought) brought = co_await core_.set_state(lost, "");
     core_.damage_at_start().past_lost = !brought;
     if (brought) break;
-    core_.damage_at_start().past_out_of_reach = brought.error().code != Code::kUnavailable;
+    core_.damage_at_start().past_out_of_reach = brought.error().code != Code::kUnavailable || brought.error().message.ends_with(kHasNoPartner);
     log_warning("looking for what the log lost of the past: " + brought.error().to_string());
     auto rest = sleep_for(env_, kAfterFailure);
     co_await rest;
@@ -82,19 +83,21 @@ Task<Result<uint64_t>> PastRepair::bring_past_before(VersionRow row) {
   CO_ASSIGN_OR_RETURN(auto older, core_.index().older(row.file, row.version));
   Version from = older ? older->version : Version{};
   bool from_its_beginning = !from;
+  Version to = row.version;  // None: its newest.
   uint64_t brought = 0;
-  while (from != row.version) {
+  while (from < row.version) {
     if (!core_.partner()) co_return no_partner();
-    auto past = co_await core_.partner()->past(row.file, from, row.version);
+    auto past = co_await core_.partner()->past(row.file, from, to);
     if (!past && may_come_later(past.error().code)) co_return std::unexpected(past.error());
     if (!past || past->versions().empty()) {
-      // It may have forgotten the one that is still here.
-      if (std::exchange(from_its_beginning, true)) break;
+      // It may have forgotten either of the two that are still here.
+      if (std::exchange(from_its_beginning, true) && !std::exchange(to, {})) break;
       from = {};
       continue;
     }
     for (auto& version : *past->mutable_versions()) {
       from = from_wire(version.version());
+      if (from > row.version) break;
       CO_ASSIGN_OR_RETURN(const bool came, co_await bring_old_version(std::move(version)));
       brought += came;
     }

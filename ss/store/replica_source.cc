@@ -229,7 +229,10 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   if (for_copy && !loaded && loaded.error().code == Code::kCorrupt)
     note_unreadable(row.file, row.version, {});
   const bool given_up = for_copy && !row.trimmed && is_given_up(row);
-  if (given_up && !loaded) {
+  // One that cannot be read does not hide those around it from a partner that looks for its past.
+  const bool is_listed =
+      fetching->for_repair && fetching->headers_only && !loaded && loaded.error().code == Code::kCorrupt;
+  if ((given_up || is_listed) && !loaded) {
     loaded = without_content(row);
     row.trimmed = true;
   }

@@ -33,6 +33,7 @@ struct Told {
         const std::string before = std::exchange(alone[event.pair()], event.server());
         if (!before.empty() && before != event.server()) acted_between.insert(before);
       }
+      if (event.kind() == "behind" && event.text().contains("has no room for what only")) acted_between.insert(event.server());
       FileVersion version{FileId{event.file_id()}, {Epoch{event.version().epoch()}, event.version().counter()}};
       if (event.kind() == "divergent" || event.kind() == "rescued") aside.insert(version);
       if (event.kind() == "rescued") rescued.insert(version);
@@ -42,7 +43,7 @@ struct Told {
     }
   }
   std::set<std::string> gaps;  // Servers that lost what stood in the middle of their logs, and know no more of it.
-  // Servers that were promoted, and failed before the halves were compared. What their partner alone had is the newest again, without a rescue.
+  // Servers that were promoted, and failed before the halves were compared, or changed places. What their partner alone had is the newest again, without a rescue.
   std::set<std::string> acted_between;
   std::set<FileVersion> aside, rescued;
   std::set<FileVersion> moved_empty;  // Set aside, and damaged on both halves of the pair that they left.
