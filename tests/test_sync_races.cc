@@ -246,13 +246,23 @@ class NamesAreSwapped : public SyncRace {
   static constexpr int kMoments = 14;
 };
 
-TEST_F(NamesAreSwapped, WhatIsShownIsOfOneFile) {
+TEST_F(NamesAreSwapped, ACheckpointIsReadOfTheFileThatHasIt) {
+  file("/other", "another text");
+  for (const char* line : {"PUT /in/a /a", "CHECKPOINT /a v1", "PUT /other /b"}) does(line);
+  world_.run_for(3s);
+  for (const char* server : {"ss1", "ss1_backup"})
+    world_.net().set_link("alice", server, {.latency_min = 1s, .latency_max = 1s});
+  auto& viewing = cluster_.client("alice").begin("VIEWCHECKPOINT /a v1");
+  world_.run_for(500ms);
+  swap("/a", "/b");
+  until_ended(viewing);
+  EXPECT_THAT(viewing.output(), HasSubstr("/in/a"));
+}
+
+TEST_F(NamesAreSwapped, InfoIsOfOneFile) {
   file("/other", "another text");
   for (const char* line : {"PUT /in/a /a", "CHECKPOINT /a v1", "PUT /other /b"}) does(line);
   for (int moment = 0; moment < 6; ++moment) {
-    EXPECT_THAT(with_swap("VIEWCHECKPOINT /a v1", moment, "/a", "/b").output(), Not(HasSubstr("another")))
-        << moment;
-    swap("/a", "/b");
     const std::string info = with_swap("INFO /a", moment, "/a", "/b").output();
     EXPECT_NE(info.contains("5 bytes"), info.contains("12 bytes")) << moment << ": " << info;
     swap("/a", "/b");
