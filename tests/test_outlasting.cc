@@ -251,10 +251,11 @@ TEST_F(Outlasting, AFileThatTheOtherHalfRefusesHoldsUpTheRetentionOfNoOther) {
   ASSERT_THAT(perform("STATUS"), HasSubstr("only on ss1"));
   EXPECT_THAT(content_of("/f", first), HasSubstr("kept no more"));
   EXPECT_THAT(content_of("/big", on_both), testing::StartsWith("small"));
-  // With that file it does not get in sync again.
+  // Without that file a new disk does not get in sync.
   world_.kill(*world_.find_process("ss1_backup"));
   world_.run_for(10s);
-  cluster_.start("ss1_backup");
+  perform("REPLACE ss1_backup");
+  cluster_.start("ss1_backup", {"--data", "/anew"});
   const std::string later = perform("PUT /small /g");
   for (int n = 0; n < 10; ++n) perform("APPEND /g more");
   world_.run_for(90s);

@@ -318,7 +318,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
                        .deleted = false,
                        .replicated = replicated_.of(file)};
   // What was lost may be a checkpoint of any version that is left.
-  if (core_.damage_at_start().seeks_past()) facts.retention = {.versions = 0, .age = {}, .deleted = retention_->deleted};
+  if (core_.partner() != nullptr && core_.damage_at_start().seeks_past()) facts.retention = {.versions = 0, .age = {}, .deleted = retention_->deleted};
   RetentionPassed passed;
   std::set<Version> named;
   CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(file));

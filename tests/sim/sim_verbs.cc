@@ -151,6 +151,12 @@ void add_disk_verbs(ScriptRunner& runner, SimWorld* world) {
     }
     return "";
   });
+  runner.add_verb("lose-index", "lose-index HOST", 1, [world](const ScriptCommand& command) -> Output {
+    SimDisk& disk = world->host(command.words[0]).disk;
+    for (const char* part : {"-wal", "-shm"}) (void)disk.remove("/data/index.db" + std::string(part));
+    RETURN_IF_ERROR(disk.remove("/data/index.db"));
+    return "";
+  });
   runner.add_verb("hide-quota", "hide-quota HOST", 1, [world](const ScriptCommand& command) -> Output {
     world->host(command.words[0]).disk.hide_quota();
     return "";
