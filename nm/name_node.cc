@@ -608,8 +608,9 @@ Task<Status> NameNode::note_longer_lease() {
 
 Task<Result<wire::CommandOutcome>> NameNode::propose(wire::Command command) {
   command.set_time_us(catalogue_->now_us());
+  // Never an earlier one: all clocks may be behind together, and a reader would see too much.
   const int64_t wall_us = env_.clock.wall().time_since_epoch().count();
-  if (std::abs(wall_us - command.time_us()) > LogTime::kUsualDifferenceUs && all_know(kLevelOfAgreedClocks) &&
+  if (wall_us > command.time_us() + LogTime::kUsualDifferenceUs && all_know(kLevelOfAgreedClocks) &&
       2 * links_.clocks_within(LogTime::kUsualDifferenceUs) > catalogue_->servers().size())
     command.set_clock_us(wall_us);
   auto applied = co_await raft_->propose(command.SerializeAsString(), reserve_for(command));

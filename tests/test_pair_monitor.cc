@@ -154,6 +154,23 @@ TEST_F(PairMonitorTest, AHalfWithoutRoomKeepsItsPlaceIfTheOtherIsAsFull) {
   EXPECT_EQ(monitor_.lease_over_at("ss1"), now_ + seconds(3));
 }
 
+TEST_F(PairMonitorTest, AFullHalfGetsItsPlaceBackFromOneThatTookItAndCannotServe) {
+  Pair();
+  lease_end_.erase("ss1");
+  Died("ss1", 1);
+  Register("ss1", 3);
+  monitor_.short_of_space("ss1_backup", true);
+  without_room_ = "ss1";
+  ASSERT_TRUE(monitor_.takes_place("ss1", now_));
+  monitor_.draining("ss1");
+  lease_end_.erase("ss1_backup");
+  Do(monitor_.handed_over("ss1", true, now_));
+  EXPECT_TRUE(Story().contains("begin-epoch ss1\n"));
+  Pass(seconds(10), {{"ss1", 3}, {"ss1_backup", 2}});
+  EXPECT_EQ(facts_.acting_primary, "ss1_backup");
+  EXPECT_FALSE(monitor_.takes_place("ss1", now_));
+}
+
 TEST_F(PairMonitorTest, NothingIsHandedBackToAHalfThatIsNearlyOutOfSpace) {
   Pair();
   lease_end_.erase("ss1");

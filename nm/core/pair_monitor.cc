@@ -192,6 +192,7 @@ Effects PairMonitor::tick(Instant now) {
 
 void PairMonitor::propose_epoch(Pair& pair, const Member& m, bool other_failed, Instant now, Effects& effects) {
   pair.serve = Serve::kProposing;
+  pair.took_place = m.server == pair.acting ? pair.took_place : !m.in_sync && !other_failed;
   pair.proposed_without_leases = !lease_may_live(pair, now);
   effects.push_back({EffectKind::kBeginEpoch, pair.name, m.server, kNoEpoch, other_failed});
 }
@@ -226,7 +227,7 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
     return;
   }
   if (pair.serve == Serve::kNeedsEpoch && pair.refused_since) {
-    const bool partner_can = partner != nullptr && partner->alive && partner->in_sync && !partner->short_of_space && !partner->stopping;
+    const bool partner_can = partner != nullptr && partner->alive && partner->in_sync && (!partner->short_of_space || pair.took_place) && !partner->stopping;
     if (partner_can && !lease_may_live(pair, now)) return propose_epoch(pair, *partner, true, now, effects);
     if (now < pair.epoch_at) return;
   }
@@ -293,6 +294,7 @@ Effects PairMonitor::served(const std::string& server, Epoch epoch, bool ok, Ins
   if (ok && m->alive) {
     pair.serve = Serve::kServing;
     pair.acting_has_no_lease = false;
+    pair.took_place = false;
     pair.refused_since.reset();
     m->refused_at.reset();
     m->last_answer = now;

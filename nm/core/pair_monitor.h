@@ -173,6 +173,7 @@ class PairMonitor {
     bool handing_over = false;
     bool draining = false;
     bool to_filled_one = false;  // The hand-over was begun by takes_place().
+    bool took_place = false;     // The acting primary came by it, and has not served yet: the other half did until then.
     Instant hand_over_at{};  // No hand-over is tried before this.
     std::optional<Instant> hand_back_due;
     bool move_asked_for = false;
