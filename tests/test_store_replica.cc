@@ -87,6 +87,20 @@ class StoreReplicaTest : public testing::Test {
   StoreOnHost two_{world_, "ss2"};
 };
 
+Task<void> put_aside(StoreOnHost* store) { (void)co_await (*store)->put(store->change(1), "late"); }
+
+// As of a former primary whose disk is slow: the half would count as compared, and then have more.
+TEST_F(StoreReplicaTest, ADigestWaitsForWhatIsBeingWritten) {
+  using std::chrono::seconds;
+  one_.disk().set_latency({}, {seconds(5), seconds(5)}, {});
+  one_.spawn(put_aside(&one_));
+  world_.run_for(seconds(1));
+  const auto meanwhile = digests(one_);
+  world_.run_for(seconds(20));
+  ASSERT_EQ(one_.get(1), "late");
+  EXPECT_EQ(meanwhile, digests(one_));
+}
+
 TEST_F(StoreReplicaTest, HalvesBecomeEqual) {
   const Bytes big = some_bytes(1, (2 << 20) + 1000);
   one_.put(1, "small");

@@ -38,6 +38,11 @@ Result<wire::ListAsideReply> Inventory::list_aside(const wire::ListAsideRequest&
 }
 
 Task<Result<wire::DigestReply>> Inventory::digest() {
+  // What a former primary was still writing would else come into its line behind the comparison.
+  if (core_.log().end() > core_.log().durable_end()) {
+    auto flush = core_.log().flush();
+    (void)co_await flush;
+  }
   wire::DigestReply reply;
   for (uint64_t digest : core_.index().digests()) reply.add_partitions(digest);
   Bytes kept;
