@@ -7,6 +7,7 @@
 #include "ss/storage_server.h"
 #include "ss/store/check.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/some_bytes.h"
 
 namespace understudy::sim {
 namespace {
@@ -315,6 +316,28 @@ TEST_F(LostPast, RetentionWaitsForACheckpointThatIsToComeBack) {
   for (const char letter : {'Q', 'R', 'S', 'T'}) put(letter);
   lose({kTag});
   expect_checkpoint_on_ss1_alone('P');
+}
+
+TEST_F(LostPast, RetentionDoesNotWaitForAPartnerWithANewDisk) {
+  put('P');
+  put('Q');
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  world_.kill(*world_.find_process("ss1"));
+  spoil_record("ss1", Bytes(900, 'P'));
+  forget_index("ss1");
+  start("ss1");
+  world_.run_for(5s);
+  ASSERT_EQ(perform("REPLACE ss1_backup --force"), "");
+  disk("alice").put("/big", some_bytes(1, 50'000'000));
+  ASSERT_EQ(perform("PUT /big /big"), "");
+  disk("ss1_backup").leave_free(40 << 20);
+  cluster_.start("ss1_backup", {"--data", "/anew", "--reserve", "2000000"});
+  world_.run_for(30s);
+  for (const char letter : {'R', 'S', 'T', 'U', 'V', 'W'}) put(letter);
+  world_.run_for(60s);
+  ASSERT_TRUE(perform("STATUS").contains("not in sync"));
+  EXPECT_EQ(std::ranges::count(perform("HISTORY /doc"), '\n'), 3);
 }
 
 TEST_F(LostPast, ComesBackBesideARecordThatThePartnerCannotRead) {

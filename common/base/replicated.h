@@ -13,6 +13,8 @@ struct Replicated {
   Lsn all{};                       // Of every file; kNoLsn: not known.
   Lsn others{};                    // Of every file that is not named here,
   std::map<FileId, Lsn> behind{};  // and of those.
+  bool other_is_new = false;       // It lost what it had.
+  bool is_filling = false;         // This one is yet to get some of what the other has.
 
   Lsn of(FileId file) const {
     const auto named = behind.find(file);

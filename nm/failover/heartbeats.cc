@@ -36,6 +36,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request,
   const auto [server, pair, partner, acting] = catalogue_->half(request.server());
   reply.set_may_trim(!answer.register_again && pair != nullptr && pair->acting != server->id &&
                      (server->in_sync || only_lags) && server->incarnation == request.incarnation());
+  reply.set_is_filling(reply.may_trim() && !server->in_sync);
   const ServerLink* partner_link = partner == nullptr ? nullptr : links_->find(partner->name);
   reply.set_partner_can_go_on(partner_link != nullptr && !partner_link->last_heartbeat.disk_waits() &&
                               partner->in_sync && monitor_->state(partner->name) == MemberState::kAlive);
@@ -62,6 +63,7 @@ void Heartbeats::tell_replicated(const std::string& name, Epoch epoch, const Ret
             catalogue_->replicated(
                 *server, partner != nullptr && returning.only_lags(partner->name, partner->incarnation))};
   reply->set_replicated_lsn(number(told.replicated.all));
+  reply->set_other_is_new(partner != nullptr && !catalogue_->contents_known(partner->id));
   if (told.replicated.behind.empty()) return;
   reply->set_others_replicated_lsn(number(told.replicated.others));
   for (const auto& [file, lsn] : told.replicated.behind) {

@@ -290,6 +290,10 @@ Status IndexDb::apply_aside(const AsideRow& row) {
   count(object, -1);
   for (Version version : row.versions) RETURN_IF_ERROR(set_aside(object, version, row.rescued));
   ASSIGN_OR_RETURN(object.head, version(row.file, row.keep));
+  if (!object.head && row.keep) {
+    // Its record is lost: the line goes on from what is left of it.
+    ASSIGN_OR_RETURN(object.head, older(row.file, row.keep));
+  }
   count(object, 1);
   return put_objects({&object});
 }

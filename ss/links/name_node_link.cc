@@ -448,10 +448,10 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
   // a half that follows, only whether all of its past is there too.
   Replicated replicated;
   if (reply->lease_epoch() != 0) {
-    replicated = {.all = Lsn{reply->replicated_lsn()}, .others = Lsn{reply->others_replicated_lsn()}};
+    replicated = {.all = Lsn{reply->replicated_lsn()}, .others = Lsn{reply->others_replicated_lsn()}, .other_is_new = reply->other_is_new()};
     for (const auto& file : reply->files_behind()) replicated.behind[FileId{file.file_id()}] = Lsn{file.replicated_lsn()};
   } else if (reply->may_trim()) {
-    replicated.all = Lsn{UINT64_MAX};
+    replicated = {.all = Lsn{UINT64_MAX}, .is_filling = reply->is_filling()};
   }
   const bool told = reply->lease_epoch() != 0 || reply->may_trim();
   const bool spare = partner_can_go_on_ && !reply->partner_files_gone() && told && replicated.all >= announcer_->confirmed();

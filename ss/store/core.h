@@ -162,10 +162,10 @@ class StoreCore {
   }
   // Whether undoing, reverting or bringing back to it is still to be had, with nothing on its way to take it.
   Result<bool> content_stays(FileId file, Version version);
-  // Up to `replicated` the other half has everything of this log (kNoLsn: it is not in sync), up to
-  // `announced` the name node knows of it.
-  void set_limits(Lsn replicated, Lsn announced) { replicated_ = replicated, announced_ = announced; }
-  Lsn replicated() const { return replicated_; }
+  // Up to `announced` the name node knows of this log.
+  void set_limits(bool in_step, Lsn announced) { in_step_ = in_step, announced_ = announced; }
+  // Both halves are in sync, and so were compared.
+  bool in_step() const { return in_step_; }
   Lsn announced() const { return announced_; }
 
  private:
@@ -210,7 +210,7 @@ class StoreCore {
   std::multiset<FileId> beside_;
   std::multiset<FileId> trimming_;    // Their TRIM records are on the way,
   std::set<ChunkPins::Key> freeing_;  // with these chunks.
-  Lsn replicated_{};
+  bool in_step_ = false;
   Lsn announced_{};
   Notifier durable_changed_;
   Notifier index_fed_;

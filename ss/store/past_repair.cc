@@ -27,9 +27,8 @@ Task<void> PastRepair::keep() {
   while (core_.damage_at_start().past_lost && !core_.failure()) {
     auto pause = sleep_for(env_, kLookEvery);
     co_await pause;
-    // Told only while both halves are in sync, and so compared since: before, the other one may lack what it
-    // has.
-    if (!core_.partner() || core_.replicated() == kNoLsn) continue;
+    // Before, either half may lack what it is about to get.
+    if (!core_.partner() || !core_.in_step()) continue;
     auto brought = co_await bring_lost_past();
     if (brought) brought = co_await core_.set_state(lost, "");
     core_.damage_at_start().past_lost = !brought;
@@ -56,6 +55,7 @@ Task<Status> PastRepair::bring_lost_past() {
     for (const VersionRow& row : rows) {
       if (row.size_bytes > kInlineSizeMax)
         CO_RETURN_IF_ERROR(co_await lost_chunks_.bring(row.file, row.version, &pace));
+      CO_RETURN_IF_ERROR(co_await set_aside_before(row.file, row.version));
       if (row.aside || !row.parent) continue;
       CO_ASSIGN_OR_RETURN(auto parent, core_.index().version(row.file, row.parent));
       if (parent) continue;
@@ -76,6 +76,21 @@ Task<Status> PastRepair::bring_lost_past() {
   event.set_text(std::move(text));
   core_.report(std::move(event));
   co_return Status{};
+}
+
+// What lies between the first version of an epoch and its parent was set aside by a record that is lost.
+// Whether it came back since is not known, so it counts as a checkpoint.
+Task<Status> PastRepair::set_aside_before(FileId file, Version version) {
+  if (version.counter != 1) co_return Status{};
+  CO_ASSIGN_OR_RETURN(const auto row, core_.index().version(file, version));
+  std::vector<Version> passed;
+  for (Version at = version; row && !row->aside;) {
+    CO_ASSIGN_OR_RETURN(const auto older, core_.index().older(file, at));
+    if (!older || older->version <= row->parent) break;
+    passed.push_back(at = older->version);
+  }
+  if (passed.empty()) co_return Status{};
+  co_return co_await repair_.retelling().set_aside_again(file, std::move(passed));
 }
 
 // What the other half has between that version and the one before it here: so many.
@@ -128,9 +143,10 @@ Task<Result<bool>> PastRepair::bring_old_version(wire::VersionRecord about) {
   CO_ASSIGN_OR_RETURN(const Head head, core_.head_of(file));
   if (here || head.version <= wanted) co_return false;
   // A half that is compared anew is told what stands beside its line, and this would be taken for it.
-  if (core_.replicated() == kNoLsn) co_return no_partner();
+  if (!core_.in_step()) co_return no_partner();
   auto appended = core_.append_beside(stored);
   CO_RETURN_IF_ERROR(co_await appended);
+  CO_RETURN_IF_ERROR(co_await set_aside_before(file, wanted));
   // Chunks that nothing named may just be on their way out.
   co_await core_.not_trimming(file);
   Pace pace(env_, LostChunks::kBytesPerSecond);

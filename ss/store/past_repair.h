@@ -18,6 +18,7 @@ class PastRepair {
 
  private:
   Task<Status> bring_lost_past();
+  Task<Status> set_aside_before(FileId file, Version version);
   Task<Result<uint64_t>> bring_past_before(VersionRow row);
   Task<Result<bool>> bring_old_version(wire::VersionRecord about);
 

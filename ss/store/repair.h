@@ -70,6 +70,7 @@ class Repair final : public Mender {
   // So many records came back, ever.
   uint64_t repaired() const { return repaired_; }
   void add_repaired(uint64_t records) { repaired_ += records; }
+  Retelling& retelling() { return retelling_; }
 
  private:
   struct Brought {

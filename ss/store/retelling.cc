@@ -26,6 +26,11 @@ Task<Status> Retelling::repeat_aside(FileId file, StoredVersionRef keep, std::ve
   co_return co_await said;
 }
 
+Task<Status> Retelling::set_aside_again(FileId file, std::vector<Version> versions) {
+  CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await contents_.load_head(file));
+  co_return co_await repeat_aside(file, std::move(head), std::move(versions), /*rescued=*/false);
+}
+
 // The index keeps no positions of epochs, states and set-aside records, so nobody knows which stood in a
 // damaged range. Appended again, an index that is rebuilt from the log has them all.
 Task<Status> Retelling::repeat_small_records() {

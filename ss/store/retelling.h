@@ -15,6 +15,8 @@ class Retelling {
 
   // Epochs, states, and what was set aside.
   Task<Status> repeat_small_records();
+  // Versions behind the file's head, of which the index does not know it.
+  Task<Status> set_aside_again(FileId file, std::vector<Version> versions);
   // What retention took of what stands in front of `before`.
   Task<Status> repeat_trims(Lsn before);
 

@@ -48,7 +48,7 @@ void Trimmer::set_limits(Replicated replicated, Lsn announced) {
       return further;
     });
   }
-  core_.set_limits(replicated.all, announced);
+  core_.set_limits(/*in_step=*/replicated.all != kNoLsn && !replicated.is_filling, announced);
   replicated_ = std::move(replicated);
 }
 
@@ -318,7 +318,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
                        .deleted = false,
                        .replicated = replicated_.of(file)};
   // What was lost may be a checkpoint of any version that is left.
-  if (core_.partner() != nullptr && core_.damage_at_start().seeks_past()) facts.retention = {.versions = 0, .age = {}, .deleted = retention_->deleted};
+  if (core_.partner() != nullptr && !replicated_.other_is_new && core_.damage_at_start().seeks_past()) facts.retention = {.versions = 0, .age = {}, .deleted = retention_->deleted};
   RetentionPassed passed;
   std::set<Version> named;
   CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(file));

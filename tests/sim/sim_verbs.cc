@@ -2,6 +2,10 @@
 
 #include <charconv>
 
+#include "common/base/coding.h"
+#include "common/segment_log/log_format.h"
+#include "ss/index/records.h"
+
 namespace understudy::sim {
 namespace {
 
@@ -189,6 +193,19 @@ void add_disk_verbs(ScriptRunner& runner, SimWorld* world) {
       return fail(Code::kNotFound, command.words[1] + ": no such byte");
     }
     return "";
+  });
+  runner.add_verb("rot-asides", "rot-asides HOST", 1, [world](const ScriptCommand& command) -> Output {
+    auto& disk = world->host(command.words[0]).disk;
+    uint64_t records = 0;
+    for (const auto& [name, inode] : disk.find("/data/segments")->entries) {
+      const Bytes content = name.ends_with(".log") ? inode->content : Bytes();
+      for (size_t at = kSegmentHeaderSize; at + kRecordHeaderSize < content.size();) {
+        const auto field = [&](size_t index) { return load_fixed<uint32_t>(content.data() + at + 4 * index); };
+        if (field(2) == static_cast<uint32_t>(RecordType::kAside)) records += disk.flip_bit("/data/segments/" + name, at + kRecordHeaderSize) ? 1 : 0;
+        at += record_size(uint64_t{field(0)} + field(1));
+      }
+    }
+    return std::to_string(records) + " records";
   });
   runner.add_verb("rot", "rot HOST TEXT", 2, [world](const ScriptCommand& command) -> Output {
     // Wherever the text stands in a segment of the storage server's log.

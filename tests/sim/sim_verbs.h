@@ -16,6 +16,7 @@
 //   slow-disk HOST TIME           each sync takes so long
 //   disk-quota HOST BYTES|none, hide-quota HOST, disk-fail HOST read|write|sync|name N, bit-rot HOST FILE BYTE
 //   rot HOST TEXT                 flips a bit wherever that text stands in its server's log
+//   rot-asides HOST               the same in each record that sets versions aside
 //   lose-index HOST               of a storage server that is down: its next start makes it anew
 //   cut-power-at HOST N           at the N-th crash point from now
 //   alive [NAME]                  who runs
