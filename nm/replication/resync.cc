@@ -122,7 +122,8 @@ Task<Status> Resync::settle(std::string source) {
 bool Resync::may_be_left(FileId id, const HalfView& source, const HalfView& target, const HalvesPlan& plan) {
   if (!leaves_ || !plan.set_aside || plan.job || source.deleted || target.deleted) return false;
   const auto node = catalogue_->node(id);
-  const auto job = catalogue_->job(catalogue_->server(target_)->id, id);
+  const Server* server = catalogue_->server(target_);
+  const auto job = server == nullptr ? std::nullopt : catalogue_->job(server->id, id);
   return node && node->state != NodeState::kDeleting && node->state != NodeState::kUndeleting && !(job && job->to);
 }
 
