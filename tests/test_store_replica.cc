@@ -65,7 +65,9 @@ class StoreReplicaTest : public testing::Test {
     return chunks;
   }
   std::vector<uint64_t> digests(StoreOnHost& store) {
-    auto reply = store.await(store->digest()).value();
+    wire::DigestRequest request;
+    request.set_settled(true);
+    auto reply = store.await(store->digest(request)).value();
     return {reply.partitions().begin(), reply.partitions().end()};
   }
   std::string set_aside(StoreOnHost& store, uint64_t file, Version keep, Version head = {}) {

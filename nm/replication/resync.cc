@@ -148,7 +148,10 @@ Task<Status> Resync::compare(std::string source) {
   if (!flushed) co_return std::unexpected(flushed.error());
   auto here = co_await call_server<wire::DigestReply>(links_, source, wire::DIGEST, wire::DigestRequest());
   if (!here) co_return std::unexpected(here.error());
-  auto there = co_await call_server<wire::DigestReply>(links_, target_, wire::DIGEST, wire::DigestRequest());
+  // What a former primary is still writing would else come into its line behind the comparison.
+  wire::DigestRequest settled;
+  settled.set_settled(true);
+  auto there = co_await call_server<wire::DigestReply>(links_, target_, wire::DIGEST, settled);
   if (!there) co_return std::unexpected(there.error());
   if (here->partitions_size() != kPartitions || there->partitions_size() != kPartitions) {
     co_return fail(Code::kInternal, "a digest without its partitions");

@@ -42,11 +42,6 @@ Task<Result<Reply>> answered(FileStore* store, Task<Result<Answer>> (FileStore::
   CO_ASSIGN_OR_RETURN(auto answer, co_await (store->*method)(std::move(request)));
   co_return make_reply(answer);
 }
-template <class Answer>
-Task<Result<Reply>> answered(FileStore* store, Task<Result<Answer>> (FileStore::*method)()) {
-  CO_ASSIGN_OR_RETURN(auto answer, co_await (store->*method)());
-  co_return make_reply(answer);
-}
 
 template <class Answer>
 Task<Result<Reply>> at_once(Result<Answer> answer) {

@@ -63,7 +63,7 @@ Task<Result<Reply>> ReplicaCalls::handle(Peer* peer, uint16_t type, Bytes messag
     case wire::DROP_COPIES: return with<wire::DropCopiesRequest>(this, &ReplicaCalls::drop_copies, message);
     case wire::FETCH_LENT: return fetch_lent(peer, std::move(message));
     case wire::UNDELETE_FILE: return with<wire::UndeleteFileRequest>(this, &ReplicaCalls::undelete_file, message);
-    case wire::DIGEST: return answered(store, &FileStore::digest);
+    case wire::DIGEST: return answered<wire::DigestRequest>(store, &FileStore::digest, std::move(message));
     case wire::LIST_PARTITION:
       return answered<wire::ListPartitionRequest>(store, &FileStore::list_partition, std::move(message));
     case wire::MEMBER_STAT: {

@@ -151,7 +151,7 @@ class StoreEngine final : public FileStore {
   Task<Result<wire::KeepAsideReply>> keep_aside(wire::KeepAsideRequest request) override {
     return target_.keep_aside(std::move(request));
   }
-  Task<Result<wire::DigestReply>> digest() override { return inventory_.digest(); }
+  Task<Result<wire::DigestReply>> digest(wire::DigestRequest request) override { return inventory_.digest(std::move(request)); }
   Task<Result<wire::ListPartitionReply>> list_partition(wire::ListPartitionRequest request) override {
     return inventory_.list_partition(std::move(request));
   }

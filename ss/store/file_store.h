@@ -246,7 +246,7 @@ class FileStore {
   // `level` above 0: a list chunk. UNAVAILABLE unless all that it names is here.
   virtual Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;
   virtual Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) = 0;  // Remembers the epoch.
-  virtual Task<Result<wire::DigestReply>> digest() = 0;
+  virtual Task<Result<wire::DigestReply>> digest(wire::DigestRequest request) = 0;
   virtual Task<Result<wire::ListPartitionReply>> list_partition(wire::ListPartitionRequest request) = 0;
   virtual Task<Result<wire::SetAsideReply>> set_aside(wire::SetAsideRequest request) = 0;
   // Versions that diverged on the other half, beside the line of the head; what is known already stays.

@@ -37,9 +37,8 @@ Result<wire::ListAsideReply> Inventory::list_aside(const wire::ListAsideRequest&
   return reply;
 }
 
-Task<Result<wire::DigestReply>> Inventory::digest() {
-  // What a former primary was still writing would else come into its line behind the comparison.
-  if (core_.log().end() > core_.log().durable_end()) {
+Task<Result<wire::DigestReply>> Inventory::digest(wire::DigestRequest request) {
+  if (request.settled() && core_.log().end() > core_.log().durable_end()) {
     auto flush = core_.log().flush();
     (void)co_await flush;
   }

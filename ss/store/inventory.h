@@ -10,7 +10,7 @@ class Inventory {
   Inventory(StoreCore& core, Versions& versions) : core_(core), env_(core.env()), versions_(versions) {}
 
   // As FileStore has them.
-  Task<Result<wire::DigestReply>> digest();
+  Task<Result<wire::DigestReply>> digest(wire::DigestRequest request);
   Task<Result<wire::ListPartitionReply>> list_partition(wire::ListPartitionRequest request);
   Result<wire::ListPartitionReply> list_changed(const wire::ListPartitionRequest& request);
   Result<wire::ListAsideReply> list_aside(const wire::ListAsideRequest& request);

@@ -313,7 +313,7 @@ std::optional<wire::DigestReply> Cluster::digest(const std::string& name) {
   StorageServer* running = server(name);
   SimProcess* process = world_.find_process(name);
   if (running == nullptr || running->state() == nullptr || process == nullptr) return std::nullopt;
-  auto digest = world_.try_await(*process, running->state()->store->digest(), 10s);
+  auto digest = world_.try_await(*process, running->state()->store->digest({}), 10s);
   if (!digest || !*digest) return std::nullopt;
   return **std::move(digest);
 }
