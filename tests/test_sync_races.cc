@@ -276,7 +276,7 @@ TEST_F(NamesAreSwapped, InfoFollowsALinkAndIsNotMisledByWhatWasKnown) {
   EXPECT_THAT(does("INFO /link"), HasSubstr("5 bytes"));
   does("READ /a");
   swap("/a", "/b");
-  EXPECT_THAT(does("INFO /a"), Not(HasSubstr("5 bytes")));
+  EXPECT_THAT(does("INFO /a"), testing::AllOf(HasSubstr("12 bytes"), Not(HasSubstr("5 bytes"))));
 }
 
 TEST_F(NamesAreSwapped, AGetOfATreeIsMendedByTheNext) {
@@ -310,7 +310,7 @@ TEST_F(NamesAreSwapped, NoFileIsRenamedThatWasNotCompared) {
       bob_does("MOVE " + other + " " + tree + "/a");
     until_ended(syncing);
     for (const char* server : {"nm", "ss1", "ss1_backup"}) world_.net().clear_link("alice", server);
-    EXPECT_THAT(run("HISTORY " + tree + "/private").output(), Not(HasSubstr(" 12 bytes"))) << moment;
+    EXPECT_THAT(does("HISTORY " + tree + "/private"), Not(HasSubstr(" 12 bytes"))) << moment;
     renamed += syncing.output().contains("1 file renamed");
   }
   EXPECT_GT(renamed, 0);

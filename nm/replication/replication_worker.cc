@@ -165,7 +165,8 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
                               (is_big_job(job) && refused_.has(job.object) && under_way_.contains(tried_again_));
       holds_versions_back_ |= is_held;
       if ((is_held || is_refused) && (job.kind == JobKind::kDelete || is_old_copy(job))) continue;
-      if (job.to && (is_held || is_refused || (!is_purge(job) && (names_only || (target_acts && job.kind != JobKind::kDelete))))) {
+      const bool takes_none = names_only || (target_acts && job.kind != JobKind::kDelete);
+      if (job.to && (is_held || is_refused || (takes_none && !is_purge(job)))) {
         // The row stays; the name that goes with it can be brought.
         if (job.meta_version == 0) continue;
         job.to = Version{};
