@@ -10,6 +10,12 @@
 
 namespace understudy {
 
+std::string hints_are_damaged(bool sync, const std::string& how) {
+  return fmt::format("the name node's {} hints are damaged {}: {}", sync ? "promised" : "expiring", how,
+                     sync ? "an acknowledged write may stand on one storage server only until its other half is back"
+                          : "what stood there comes by comparing the halves instead");
+}
+
 Task<void> DiskScrub::run() {
   if (options_.bytes_per_second == 0) co_return;
   Duration wait = DiskScrubOptions::kFirstLook;
@@ -43,11 +49,7 @@ Task<Status> DiskScrub::look_at_hints(bool sync) {
   CO_ASSIGN_OR_RETURN(HintStore* hints, co_await hints_());
   if (hints == nullptr) co_return Status{};
   CO_ASSIGN_OR_RETURN(auto damaged, co_await hints->verify(sync, options_.bytes_per_second));
-  for (auto [from, to] : damaged) {
-    tell(false, fmt::format("the name node's {} hints are damaged at position {}: {}", sync ? "promised" : "expiring", number(from),
-                            sync ? "an acknowledged write may stand on one storage server only until its other half is back"
-                                 : "what stood there comes by comparing the halves instead"));
-  }
+  for (auto [from, to] : damaged) tell(false, hints_are_damaged(sync, fmt::format("at position {}", number(from))));
   co_return Status{};
 }
 

@@ -25,6 +25,9 @@ struct DiskScrubOptions {
   uint64_t bytes_per_second = 8 << 20;         // 0: never.
 };
 
+// The text of the event.
+std::string hints_are_damaged(bool sync, const std::string& how);
+
 class DiskScrub {
  public:
   using Hints = std::function<Task<Result<HintStore*>>()>;  // nullptr: there are none.

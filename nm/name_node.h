@@ -291,6 +291,7 @@ class NameNode : public Proposer {
 
   // name_node_findings.cc
   Task<Result<HintStore*>> hints_if_any();
+  void look_for_lost_hints();
   void found_on_disk(bool repaired, std::string text);
   Task<void> tell_of_disk();
 

@@ -1,18 +1,33 @@
 // How the cluster hears of what a name node's scrubbers find on its disk.
+#include "common/base/amounts.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "nm/catalogue/catalogue.h"
 #include "nm/catalogue_scrub.h"
 #include "nm/disk_news.h"
+#include "nm/disk_scrub.h"
 #include "nm/name_node.h"
 #include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
+#include "nm/replication/hint_store.h"
 
 namespace understudy {
 
 Task<Result<HintStore*>> NameNode::hints_if_any() {
-  if (!hint_store_ && !env_.disk.info(options_.folder + "/hints")) co_return nullptr;
+  auto is_listed = [this](bool sync) { return catalogue_->hints_outside(sync, me_.id, kNoLsn, kNoLsn) > 0; };
+  if (!hint_store_ && !env_.disk.info(options_.folder + "/hints") && !is_listed(false) && !is_listed(true))
+    co_return nullptr;
   CO_RETURN_IF_ERROR(co_await open_hints());
   co_return hint_store_.get();
+}
+
+// Before other hints take their positions. A log cannot tell by itself that it was longer.
+void NameNode::look_for_lost_hints() {
+  for (const bool sync : {false, true}) {
+    const uint64_t lost =
+        catalogue_->hints_outside(sync, me_.id, hint_store_->begin(sync), hint_store_->end(sync));
+    if (lost > 0) found_on_disk(false, hints_are_damaged(sync, "by the loss of " + counted(lost, "version")));
+  }
 }
 
 void NameNode::found_on_disk(bool repaired, std::string text) {

@@ -29,6 +29,7 @@ namespace {
 
 constexpr Duration kComesAgainWithin = std::chrono::seconds(30);  // A storage server that was turned away.
 
+constexpr size_t kHintsCheckedAtOnce = 16;
 constexpr uint32_t kEventsMax = 1000;
 constexpr uint32_t kReadersTold = 20;
 constexpr size_t kFilesNamed = 3;  // In a refusal.
@@ -59,6 +60,11 @@ std::string named_deleted(const std::vector<LostDeleted>& files) {
   std::string names;
   for (size_t i = 0; i < std::min(files.size(), kFilesNamed); ++i) names += (i == 0 ? "" : ", ") + printable(files[i].path);
   return fmt::format("{} ({}{})", counted(files.size(), "deleted file"), names, files.size() > kFilesNamed ? ", ..." : "");
+}
+
+Task<void> note_if_lost(HintPlaces* places, Hint hint, std::set<FileId>* files) {
+  const auto record = co_await places->record_of(hint);
+  if (!record && record.error().code != Code::kUnavailable) files->insert(hint.object);
 }
 
 }  // namespace
@@ -477,6 +483,22 @@ void ClusterCalls::SomeFiles::add(FileId file) {
   if (++count <= kFilesNamed) first.push_back(file);
 }
 
+// The catalogue lists a hint whatever has happened to its name node's disk.
+Task<std::set<FileId>> ClusterCalls::with_lost_hints(ServerId half, const std::vector<Job>* jobs) {
+  std::set<FileId> files;
+  if (catalogue_->hint_totals(half).hints == 0) co_return files;
+  TaskGroup reading(env_.executor);
+  size_t begun = 0;
+  for (const Job& job : *jobs) {
+    for (const Hint& hint : catalogue_->hints(half, job.object)) {
+      reading.spawn(note_if_lost(hints_, hint, &files));
+      if (++begun % kHintsCheckedAtOnce == 0) co_await reading.join();
+    }
+  }
+  co_await reading.join();
+  co_return files;
+}
+
 // The version jobs of a half that no hint would bring.
 Task<ClusterCalls::Lacking> ClusterCalls::lacking(ServerId half) {
   Lacking found;
@@ -487,9 +509,10 @@ Task<ClusterCalls::Lacking> ClusterCalls::lacking(ServerId half) {
   for (JobPages pages(env_, catalogue_, half);;) {
     const std::vector<Job> page = co_await pages.next();
     if (page.empty()) co_return found;
+    const std::set<FileId> unreadable = co_await with_lost_hints(half, &page);
     for (const Job& job : page) {
       if (!job.to || job.kind == JobKind::kDelete) continue;
-      if (catalogue_->held_with_hints(half, job.object, false) < job.to) {
+      if (unreadable.contains(job.object) || catalogue_->held_with_hints(half, job.object, false) < job.to) {
         found.alone.add(job.object);
         continue;
       }

@@ -77,6 +77,8 @@ class ClusterCalls {
     uint64_t wholly_hinted = 0;  // Files of which hints have every version.
   };
   Task<Lacking> lacking(ServerId half);
+  // `jobs` outlives it.
+  Task<std::set<FileId>> with_lost_hints(ServerId half, const std::vector<Job>* jobs);
   std::string named(const SomeFiles& files);
   // Whether its last heartbeat came in time.
   bool beats(const std::string& server) const;

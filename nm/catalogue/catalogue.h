@@ -456,6 +456,8 @@ class Catalogue {
     return !answered(store_->old_hints(target, created_us, 1)).empty();
   }
   Lsn first_hint_lsn(bool sync, uint64_t name_node) { return answered(store_->first_hint_lsn(sync, name_node)); }
+  // So many have their records elsewhere than in [begin, end) of that hint store.
+  uint64_t hints_outside(bool sync, uint64_t name_node, Lsn begin, Lsn end) { return answered(store_->hints_outside(sync, name_node, begin, end)); }
   // Acknowledged versions that only that name node keeps for a server that is away; counted up to 100,000.
   uint64_t promised_hints(uint64_t name_node) { return answered(store_->promised_hints(name_node)); }
   std::vector<uint64_t> hint_keepers() { return answered(store_->hint_keepers()); }

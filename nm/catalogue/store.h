@@ -253,6 +253,7 @@ class CatalogueStore {
   int64_t oldest_hint_us(ServerId target);
   // The first position that any of these needs in that name node's store.
   Lsn first_hint_lsn(bool sync, uint64_t name_node);
+  uint64_t hints_outside(bool sync, uint64_t name_node, Lsn begin, Lsn end);
   uint64_t promised_hints(uint64_t name_node);
   std::vector<Hint> hints_kept_by(uint64_t name_node, uint32_t limit);
   // The name nodes that keep any.

@@ -123,6 +123,12 @@ Lsn CatalogueStore::first_hint_lsn(bool sync, uint64_t name_node) {
   return find.column_is_null(0) ? Lsn{UINT64_MAX} : Lsn{find.column_uint64(0)};
 }
 
+uint64_t CatalogueStore::hints_outside(bool sync, uint64_t name_node, Lsn begin, Lsn end) {
+  auto find = db_->statement("SELECT count(*) FROM hints WHERE sync = ?1 AND name_node = ?2 AND (lsn < ?3 OR lsn >= ?4)");
+  find.bind(uint64_t{sync}).bind(name_node).bind(number(begin)).bind(number(end));
+  return step(find) ? find.column_uint64(0) : 0;
+}
+
 void CatalogueStore::count_hint(const Hint& hint, int by) {
   HintTotals& totals = hint_totals[hint.target];
   const auto bytes = by * static_cast<int64_t>(hint.bytes);

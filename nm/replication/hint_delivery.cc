@@ -124,10 +124,7 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   co_return done;
 }
 
-Task<void> HintDelivery::read_hint(Read* hint) {
-  const Hint where = hint->wanted.hint;
-  if (HintReader* keeper = places_->reader(where.name_node)) hint->record = co_await keeper->version(where.sync, where.lsn);
-}
+Task<void> HintDelivery::read_hint(Read* hint) { hint->record = co_await places_->record_of(hint->wanted.hint); }
 
 Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done,
                                                               Line* line) {
@@ -140,7 +137,7 @@ Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wa
       if (bytes >= kBytesAtOnce || about >= bytes_in_call) break;
       const Wanted& one = wanted->front();
       if ((*done)[one.job].diverged) continue;
-      read.push_back({one, fail(Code::kUnavailable, "the name node that keeps it is away")});
+      read.push_back({one, {}});
       bytes += one.hint.bytes;
       about += std::min<uint64_t>(one.hint.bytes, kRecordBytesGuess);
     }
@@ -266,9 +263,8 @@ Task<Result<bool>> HintDelivery::goes_before_own(std::string target, ServerId id
   for (std::vector<Hint> some; !(some = chain(id, job, kHintsInCall)).empty(); job.from = some.back().version) {
     for (const Hint& hint : some) {
       if (hint.sync && passing == Passing::kPromisedToo) co_return true;
-      HintReader* keeper = places_->reader(hint.name_node);
-      if (keeper == nullptr) co_return false;
-      auto record = co_await keeper->version(hint.sync, hint.lsn);
+      if (places_->reader(hint.name_node) == nullptr) co_return false;
+      auto record = co_await places_->record_of(hint);
       if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
       if (!record) co_return false;  // Nothing behind it fits.
       if (record->version().kind() != wire::CHANGE_CHECKPOINT && (hint.sync || hint.version > own)) co_return true;

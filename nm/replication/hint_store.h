@@ -19,7 +19,7 @@ namespace understudy {
 
 class HintStore final : public HintReader {
  public:
-  // Makes the folder. CORRUPT: what was promised there cannot be read.
+  // Makes the folder. Damage costs only the hints that it has hit.
   static Task<Result<std::unique_ptr<HintStore>>> open(Env& env, std::string folder, StoreId store_id,
                                                        uint64_t segment_size = 8 << 20);
 
@@ -38,6 +38,7 @@ class HintStore final : public HintReader {
   Task<Result<wire::HintRecord>> version(bool sync, Lsn lsn) override;
   Task<Result<Chunk>> chunk(bool sync, Lsn lsn, Bytes hash) override;
 
+  Lsn begin(bool sync) { return log(sync).begin(); }
   Lsn end(bool sync) { return log(sync).durable_end(); }
   // Nobody needs what stands before. Where the disk refuses, the next call tries again.
   Task<void> trim(bool sync, Lsn first_needed);

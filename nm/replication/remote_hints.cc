@@ -1,6 +1,7 @@
 #include "nm/replication/remote_hints.h"
 
 #include "common/wire/call.h"
+#include "common/wire/convert.h"
 #include "nm/raft/member_links.h"
 #include "nm/replication/hint_store.h"
 
@@ -64,6 +65,17 @@ HintReader* HintPlaces::reader(raft::MemberId keeper) {
   auto& remote = remote_[keeper];
   if (!remote) remote = std::make_unique<Remote>(links_, keeper);
   return remote->hangs() ? nullptr : remote.get();
+}
+
+Task<Result<wire::HintRecord>> HintPlaces::record_of(Hint hint) {
+  HintReader* keeper = reader(hint.name_node);
+  if (keeper == nullptr) co_return fail(Code::kUnavailable, "the name node that keeps it is away");
+  CO_ASSIGN_OR_RETURN(wire::HintRecord record, co_await keeper->version(hint.sync, hint.lsn));
+  // A log that has lost its end gives those positions to other hints.
+  if (FileId{record.version().file_id()} != hint.object ||
+      from_wire(record.version().version()) != hint.version)
+    co_return fail(Code::kCorrupt, "the hint store has lost it, and another one stands in its place");
+  co_return record;
 }
 
 std::string HintPlaces::away(raft::MemberId keeper) const {

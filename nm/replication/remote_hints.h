@@ -6,6 +6,7 @@
 
 #include "common/wire/name_nodes.pb.h"
 #include "common/wire/peer.h"
+#include "nm/catalogue/types.h"
 #include "nm/core/raft/entry.h"
 #include "nm/replication/hint_reader.h"
 
@@ -23,6 +24,8 @@ class HintPlaces {
 
   // nullptr: that name node is not in reach, or hangs.
   HintReader* reader(raft::MemberId keeper);
+  // UNAVAILABLE: its name node is away. Anything else: it is damaged or lost.
+  Task<Result<wire::HintRecord>> record_of(Hint hint);
   // Its name if that is another member, and silent.
   std::string away(raft::MemberId keeper) const;
   // UNAVAILABLE, and what to do, if that name node is a member and not in reach.

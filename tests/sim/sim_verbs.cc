@@ -161,6 +161,10 @@ void add_disk_verbs(ScriptRunner& runner, SimWorld* world) {
     RETURN_IF_ERROR(disk.remove("/data/index.db"));
     return "";
   });
+  runner.add_verb("lose-file", "lose-file HOST FILE", 2, [world](const ScriptCommand& command) -> Output {
+    RETURN_IF_ERROR(world->host(command.words[0]).disk.remove(command.words[1]));
+    return "";
+  });
   runner.add_verb("hide-quota", "hide-quota HOST", 1, [world](const ScriptCommand& command) -> Output {
     world->host(command.words[0]).disk.hide_quota();
     return "";

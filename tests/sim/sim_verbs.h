@@ -18,6 +18,7 @@
 //   rot HOST TEXT                 flips a bit wherever that text stands in its server's log
 //   rot-asides HOST               the same in each record that sets versions aside
 //   lose-index HOST               of a storage server that is down: its next start makes it anew
+//   lose-file HOST FILE
 //   cut-power-at HOST N           at the N-th crash point from now
 //   alive [NAME]                  who runs
 #pragma once
