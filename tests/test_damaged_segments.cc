@@ -121,6 +121,54 @@ INSTANTIATE_TEST_SUITE_P(At, SegmentCutShort,
                          testing::Combine(testing::Values("on", "off"),
                                           testing::Values(0, 64, 96, 8192, 8195), testing::Bool()));
 
+// As if it were another user's. Reads go to the partner meanwhile, and nothing else waits for it.
+class SegmentDoesNotOpen : public DamagedSegments, public testing::WithParamInterface<std::string> {};
+
+TEST_P(SegmentDoesNotOpen, ItCountsAsDamageUntilItDoes) {
+  const std::vector<std::string> options{"--segment-size", "131072", "--compress", GetParam()};
+  start(options);
+  put_texts();
+  put("/purged", some_bytes(1, 1 << 20));
+  put("/behind", "all");
+  world_.run_for(10s);
+  stop("ss1");
+  SimDisk& disk = world_.host("ss1").disk;
+  const std::string path = first_segment("ss1");
+  ASSERT_TRUE(disk.rename(path, "/data/away") && disk.make_folder(path));
+  cluster_.start("ss1", options);
+  world_.run_for(20s);
+  auto ss1 = [&] { return cluster_.status()->pairs(0).members(0); };
+  EXPECT_GT(ss1().scrub().damaged(), 0);
+  EXPECT_TRUE(read("alice", path_of(3)) == text(3));
+  const uint64_t before = ss1().space().stored();
+  perform("DELETE /purged");
+  perform("PURGE");
+  world_.run_for(3min);
+  EXPECT_LT(ss1().space().stored(), before - (1 << 19));
+  EXPECT_EQ(events("damaged"), 1);
+
+  world_.kill(*world_.find_process("ss1_backup"));
+  ASSERT_TRUE(disk.remove(path) && disk.rename("/data/away", path));
+  world_.run_for(70s);
+  EXPECT_EQ(ss1().scrub().damaged(), 0);
+  for (int n = 0; n < kTexts; ++n) ASSERT_TRUE(read("alice", path_of(n)) == text(n)) << n;
+}
+
+INSTANTIATE_TEST_SUITE_P(Compress, SegmentDoesNotOpen, testing::Values("on", "off"));
+
+TEST_F(DamagedSegments, TheScrubberGoesOnBehindASegmentThatDoesNotOpen) {
+  start({"--segment-size", "131072", "--compress", "off", "--scrub-interval", "3s"});
+  put_texts();
+  SimDisk& disk = world_.host("ss1").disk;
+  const std::string first = first_segment("ss1");
+  stop("ss1");
+  ASSERT_TRUE(disk.remove(first));
+  ASSERT_TRUE(disk.flip_bit(first_segment("ss1"), 50'000) && disk.make_folder(first));
+  cluster_.start("ss1", {"--scrub-interval", "3s"});
+  world_.run_for(20s);
+  EXPECT_EQ(events("repaired"), 1);
+}
+
 // One lost block reaches over several files, and somebody reads one of them. No scrubber comes by.
 TEST_F(DamagedSegments, AReadRepairsAllThatWasDamagedWithItsFile) {
   start({"--segment-size", "131072"});

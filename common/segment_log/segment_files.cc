@@ -214,6 +214,16 @@ Status SegmentFiles::check_there(Lsn base) const {
   return fail(Code::kCorrupt, path + " was removed or replaced while the server ran");
 }
 
+Status SegmentFiles::check_opens(Lsn base) const {
+  const auto found = segments_.find(base);
+  if (found == segments_.end()) return {};
+  const auto file = env_.disk.open(path(base), found->second.packed_end ? OpenMode::kRead : OpenMode::kReadWrite);
+  const Code why = file ? Code{} : file.error().code;
+  const bool leads_nowhere = why == Code::kNotFound && env_.disk.info(path(base));
+  if (why != Code::kDenied && why != Code::kIsFolder && !leads_nowhere) return {};
+  return fail(Code::kCorrupt, file.error().message + "; let the server open that file again");
+}
+
 Status SegmentFiles::look_for_gone() {
   if (empty()) return {};
   if (const auto& written = segments_.at(last()).file; written && written->has_lost_its_disk())

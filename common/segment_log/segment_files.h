@@ -63,6 +63,8 @@ class SegmentFiles {
   // [base, end). After an error either stands there, with the same meaning.
   Task<Status> put_packed(Lsn base, Lsn end);
 
+  // As SegmentLog has it.
+  Status check_opens(Lsn base) const;
   // CORRUPT: somebody else has removed or replaced one. Each call looks at the last one, and at a few others in turn.
   Status look_for_gone();
 

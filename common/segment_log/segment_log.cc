@@ -130,10 +130,18 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   std::string packed_path;
   auto damage = [&](const char* what) { return damaged(packed_path.empty() ? files_->path(base) : packed_path, offset, what); };
   auto checking = std::make_shared<Checking>(lsn);
+  auto unopened = [&](const Error& error) {
+    const Status opens = options_.damaged ? check_opens(base) : Status{};
+    return std::unexpected(opens ? error : opens.error());
+  };
   if (!files_->is_packed(base)) {
-    CO_ASSIGN_OR_RETURN(file, files_->open(base));
+    auto opened = files_->open(base);
+    if (!opened) co_return unopened(opened.error());
+    file = *std::move(opened);
   } else {
-    CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(base));
+    auto opened = co_await files_->open_any(base);
+    if (!opened) co_return unopened(opened.error());
+    OpenSegment& segment = *opened;
     CO_ASSIGN_OR_RETURN(offset, co_await offset_in_packed(segment, checking));
     // The caller knows its full size only.
     size_hint = static_cast<uint32_t>(std::min<uint64_t>(size_hint, segment.packed->block_of(lsn)->end - offset));

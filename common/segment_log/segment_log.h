@@ -101,6 +101,8 @@ class SegmentLog {
 
   // In order. The segment that is being written is not among them.
   Result<std::vector<ClosedSegment>> closed_segments() const;
+  // CORRUPT: its name is there, but it cannot be opened as a file: it is another user's, say, or a link to a disk that is away.
+  Status check_opens(Lsn base) const { return files_->check_opens(base); }
   // The file of that plain, closed one ends before the next one begins.
   bool is_cut_short(Lsn base) const;
   // Writes what stays of the closed segments in [base, end) into one packed segment, and
@@ -140,6 +142,7 @@ class SegmentLog {
   // elsewhere. UNAVAILABLE: it is the last one; the next append begins another.
   using Stretches = std::map<Lsn, Lsn>;  // [first, second); no two overlap.
   Task<Status> put_back(Lsn in_segment, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable = Unreadable::kSpare);
+  Lsn end_of_segment(Lsn base) const { return files_->end_of(base).value_or(durable_end()); }
   Lsn segment_of(Lsn lsn) const { return files_->containing(lsn); }
   bool is_packed(Lsn lsn) const { return files_->is_packed(files_->containing(lsn)); }
 

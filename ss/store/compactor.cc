@@ -170,10 +170,12 @@ Task<Status> Compactor::compact_one() {
       if (packed) continue;
       if (packed.error().code != Code::kCorrupt) co_return packed;
       log_warning("compaction leaves a segment alone for now: " + packed.error().to_string());
-      left_alone_[part.base] = env_.clock.now() + kLeftAlone;
+      leave_alone(part.base);
     }
   }
 }
+
+void Compactor::leave_alone(Lsn base) { left_alone_[base] = env_.clock.now() + kLeftAlone; }
 
 Task<Status> Compactor::compact_run(SegmentRun run, uint64_t bytes_before, uint64_t bytes_per_second) {
   const auto first = packings_.lower_bound(run.base), behind = packings_.lower_bound(run.end);
@@ -205,7 +207,9 @@ Task<Status> Compactor::note_packings() {
     auto known = packings_.find(segment.base);
     PackedHeader packing = segment.packed && known != packings_.end() ? known->second : PackedHeader{};
     if (segment.packed && packing.end != segment.end) {
-      CO_ASSIGN_OR_RETURN(packing, co_await core_.log().packed_header(segment.base));
+      auto header = co_await core_.log().packed_header(segment.base);
+      if (!header && core_.log().check_opens(segment.base)) co_return std::unexpected(header.error());
+      packing = header.value_or(PackedHeader{});
     }
     packings[segment.base] = std::move(packing);
     if (turns.is_over()) {

@@ -17,6 +17,8 @@ class Compactor {
 
   // Packs what is worth it; runs until destroyed.
   Task<void> keep();
+  // For some minutes.
+  void leave_alone(Lsn base);
   // Something damaged was repaired: a segment that was left alone for it may be packed now.
   void look_again() { left_alone_.clear(); }
   // Bytes that packing would give back, about, and those that it gave back since the start.

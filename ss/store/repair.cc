@@ -130,7 +130,7 @@ Task<void> Repair::try_again(bool only_untried) {
   for (const auto& [from, stretch] : damaged_.stretches()) of_segments[core_.log().segment_of(from)].push_back(from);
   for (const auto& [base, known] : of_segments) {
     SegmentLog::Stretches again;
-    bool anew = !only_untried && unreadable_since_.contains(base);
+    bool anew = !only_untried && (unreadable_since_.contains(base) || unopened_.contains(base));
     for (const Lsn from : known) {
       const auto still = damaged_.stretches().find(from);
       if (still == damaged_.stretches().end() || (only_untried && !still->second.why.empty())) continue;
@@ -369,6 +369,7 @@ Task<Result<std::map<Lsn, FileId>>> Repair::names_in(Lsn from, Lsn to) {
 // What goes wrong with one stretch is its own `left`, and holds up no other.
 Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
   const Lsn first = repairs->front().from;
+  CO_RETURN_IF_ERROR(core_.log().check_opens(core_.log().segment_of(first)));
   CO_ASSIGN_OR_RETURN(const auto chunks, co_await chunks_in(first, repairs->back().to));
   CO_ASSIGN_OR_RETURN(const auto names, co_await names_in(first, repairs->back().to));
   Turns turns(env_, kRecordsAtOnce);
@@ -569,8 +570,22 @@ Task<void> Repair::mend_frame(Lsn base) {
   co_await look_through(base);
 }
 
+bool Repair::opens(Lsn base) {
+  const Lsn from{number(base) + kSegmentHeaderSize}, to = core_.log().end_of_segment(base);
+  const Status opened = core_.log().check_opens(base);
+  if (opened) {
+    if (unopened_.erase(base)) no_longer_damaged(from, to);
+    return true;
+  }
+  unopened_.insert(base);
+  compactor_.leave_alone(base);
+  if (from < to) keep_as_damaged({.from = from, .to = to, .left = {{opened.error().message}}});
+  return false;
+}
+
 // At once: where the disk lost a block it may have lost more.
 Task<void> Repair::look_through(Lsn base) {
+  if (!opens(base)) co_return;
   auto opened = co_await core_.log().open_segment(base, kNoLsn, core_.log().durable_end());
   if (!opened && opened.error().code == Code::kCorrupt) opened = co_await core_.log().open_without_frame(base);
   if (!opened) co_return;

@@ -55,6 +55,8 @@ class Repair final : public Mender {
   // What frames the records of a segment; of all that were found damaged.
   Task<void> mend_frame(Lsn base);
   Task<void> mend_frames();
+  // False: all of it counts as damaged until its file can be opened again. True: it is to be read now.
+  bool opens(Lsn base);
   // Reads a segment at once: where the disk lost a block it may have lost more.
   Task<void> look_through(Lsn base);
   // A chunk's bytes may have been wrong before they got their checksum.
@@ -127,6 +129,7 @@ class Repair final : public Mender {
   Notifier more_suspected_;
   // Segments of which the disk could not read a part. They are mended as a whole, and tried once a minute.
   std::map<Lsn, Instant> unreadable_since_;
+  std::set<Lsn> unopened_;     // Segments whose files could not be opened when that was last tried.
   bool unknown_said_ = false;  // What small records say was said again, for what the index was never told.
   uint64_t repaired_ = 0;
 };

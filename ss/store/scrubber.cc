@@ -85,7 +85,7 @@ Task<void> Scrubber::load_damage() {
 Task<void> Scrubber::note_short_segments() {
   Turns turns(env_, kSegmentsAtOnce);
   for (const Lsn base : core_.log().segment_bases(kNoLsn)) {
-    if (core_.log().is_cut_short(base)) damaged_before_.insert(base);
+    if (core_.log().is_cut_short(base) || !core_.log().check_opens(base)) damaged_before_.insert(base);
     if (!turns.is_over()) continue;
     auto turn = turns.others();
     co_await turn;
@@ -212,6 +212,7 @@ Task<void> Scrubber::breathe(Pace* pace, uint64_t bytes) {
 }
 
 Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
+  if (!repair_.opens(base)) co_return Status{};
   auto whole = co_await core_.log().header_is_whole(base);
   if (whole && !*whole) co_await repair_.mend_frame(base);
   auto opened = co_await core_.log().open_segment(base, scrub_position_, upto);
