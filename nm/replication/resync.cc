@@ -242,6 +242,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   for (const auto& [id, file] : *there) ids.insert(id);
   std::map<std::string, std::vector<FileId>> left_behind;  // By the half that has them.
   std::vector<FileId> came_back;  // At the target, while the source was away.
+  std::vector<Rescue::Ahead> lost_deleted;
   uint32_t looked_at = 0;
   for (uint64_t id : ids) {
     if (++looked_at % kFilesCompared == 0) {
@@ -263,7 +264,10 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       continue;
     }
     // A deletion that the log has stands, although the acting primary is yet to hear of it.
-    if (target_view.deleted && !catalogue_->node(FileId{id})) continue;
+    if (target_view.deleted && !catalogue_->node(FileId{id})) {
+      if (const auto lost = lost_of_deleted(FileId{id}, source_view, target_view)) lost_deleted.push_back(*lost);
+      continue;
+    }
     const HalvesPlan plan = compare_halves(source_view, target_view);
     // Where the target went on from that very tombstone, the rescue brings the file back.
     if (source_view.deleted && (plan.job || !plan.set_aside)) {
@@ -283,6 +287,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   CO_RETURN_IF_ERROR(co_await undelete_at_source(source, std::move(came_back)));
   // Or at the next comparison: nothing else depends on it.
   for (auto& [half, files] : left_behind) (void)co_await drop_old_copies(catalogue_, links_, half, std::move(files));
+  CO_RETURN_IF_ERROR(co_await keep_for_undelete(source, std::move(lost_deleted)));
   const ListedHalf acts{source, here}, returns{target_, there};
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, acts, returns));
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, returns, acts));
@@ -310,6 +315,26 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     *job->mutable_to() = to_wire(source_view.head);
   }
   co_return co_await queue_jobs(proposer_, target_, std::move(*jobs.mutable_add_jobs()->mutable_items()));
+}
+
+// What the source's log has lost of a file that can come back, with its deletion. It is about to delete the file by itself
+// (lost_names.h), and no comparison tells two tombstones apart.
+std::optional<Rescue::Ahead> Resync::lost_of_deleted(FileId id, const HalfView& source, const HalfView& target) const {
+  const Server* acting = catalogue_->half(target_).acting;
+  if (source.deleted || acting == nullptr || catalogue_->job(acting->id, id) || !catalogue_->deleted_node(id)) return std::nullopt;
+  const HalvesPlan plan = compare_halves(source, target);
+  return plan.set_aside ? std::optional(Rescue::Ahead{id, plan.keep, target.head, {}}) : std::nullopt;
+}
+
+// A full disk does not hold the return up for them.
+Task<Status> Resync::keep_for_undelete(std::string source, std::vector<Rescue::Ahead> files) {
+  for (const Rescue::Ahead& file : files) {
+    Rescue rescue(&env_.executor, target_, catalogue_, links_, worker_of_);
+    const Status kept = co_await rescue.keep_all_beside(source, file);
+    if (!kept && kept.error().code == Code::kUnavailable && rescue.no_room() == kNoFile) co_return kept;
+    if (!kept) log_warning("kept on " + target_ + " only: " + kept.error().to_string());
+  }
+  co_return Status{};
 }
 
 // Else its tombstone would go before the versions of a file that has a name. UNAVAILABLE: what was listed is not true any more.

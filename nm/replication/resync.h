@@ -88,6 +88,8 @@ class Resync {
   Task<Status> compare_listed(std::string source, const Listed* here, const Listed* there, BigOnes big_ones);
   uint64_t bytes_to_rescue(FileId file, Version newest) const;
   Task<Status> undelete_at_source(std::string source, std::vector<FileId> files);
+  std::optional<Rescue::Ahead> lost_of_deleted(FileId id, const HalfView& source, const HalfView& target) const;
+  Task<Status> keep_for_undelete(std::string source, std::vector<Rescue::Ahead> files);
   Task<Status> bring_back(std::string source, std::vector<Rescue::Ahead> files);
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> set_aside(std::string source, wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
