@@ -21,8 +21,11 @@ class MemorySource final : public Source {
   explicit MemorySource(Bytes content) : content_(std::move(content)) {}
   Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override {
     if (offset == fails_at) co_return fail(Code::kUnavailable, "gone");
+    bytes_read += size;
     co_return content_.substr(offset, size);
   }
+  uint64_t hole_at(uint64_t offset) const override { return std::min(content_.find_first_not_of('\0', offset), content_.size()) - offset; }
+  uint64_t bytes_read = 0;
   uint64_t fails_at = UINT64_MAX;
 
  private:
@@ -45,6 +48,7 @@ Task<void> read_all(Env& env, MemorySource* from, std::vector<Bytes>* chunks, St
     if (!some) *ended = std::unexpected(some.error());
     if (!some || some->empty()) co_return;
     for (Bytes& chunk : *some) chunks->push_back(std::move(chunk));
+    chunks->insert(chunks->end(), source.pass_hole(), Bytes(kChunkSizeMax, '\0'));
   }
 }
 
@@ -65,6 +69,16 @@ TEST(ChunkedSource, CutsAsTheWholeWouldBeCut) {
     Status ended;
     EXPECT_TRUE(chunks_of(&source, &ended) == cut_whole(content)) << content.size();
     EXPECT_TRUE(ended);
+  }
+}
+
+TEST(ChunkedSource, HolesAreNotReadAndCutLikeOtherZeros) {
+  const Bytes data = random_bytes(8, 700'001), hole(40 << 20, '\0');
+  for (const Bytes& content : {hole, hole + "x", data + hole + data, hole + data + hole + Bytes(77, '\0')}) {
+    MemorySource source(content);
+    Status ended;
+    EXPECT_TRUE(chunks_of(&source, &ended) == cut_whole(content)) << content.size();
+    EXPECT_LT(source.bytes_read, content.size() / 2);
   }
 }
 

@@ -142,6 +142,11 @@ Task<Result<Bytes>> FileSource::read(uint64_t offset, uint32_t size) {
   co_return bytes;
 }
 
+uint64_t FileSource::hole_at(uint64_t offset) const {
+  const auto* local = dynamic_cast<const LocalFile*>(file_.get());
+  return local == nullptr || offset >= info_.size_bytes ? 0 : std::min(local->hole_at(offset), info_.size_bytes - offset);
+}
+
 std::optional<FileTime> FileSource::changed_at() const {
   const auto* local = dynamic_cast<const LocalFile*>(file_.get());
   return local != nullptr ? local->changed_at() : std::nullopt;

@@ -73,7 +73,18 @@ Task<Result<std::vector<Bytes>>> ChunkedSource::next() {
   auto done = std::exchange(cutting_, nullptr);
   // The next ones are cut while the caller sends these.
   if (!last) begin_cut(std::move(done->rest));
+  for (const Bytes& chunk : done->chunks) given_to_ += chunk.size();
   co_return std::move(done->chunks);
+}
+
+uint64_t ChunkedSource::pass_hole() {
+  if (!cutting_) return 0;
+  const uint64_t chunks = source_->hole_at(given_to_) / kChunkSizeMax;
+  if (given_to_ + chunks * kChunkSizeMax < read_to_) return 0;  // What was read ahead is worth more.
+  read_to_ = given_to_ += chunks * kChunkSizeMax;
+  cutting_.reset();
+  began_ = false;
+  return chunks;
 }
 
 }  // namespace understudy::client

@@ -32,6 +32,8 @@ class Source {
   // Exactly `size` bytes, fewer only at the end. UNAVAILABLE if it cannot go back
   // that far. One read at a time.
   virtual Task<Result<Bytes>> read(uint64_t offset, uint32_t size) = 0;
+  // So many bytes from there on are known to be zeros, without reading them.
+  virtual uint64_t hole_at(uint64_t /*offset*/) const { return 0; }
 };
 
 struct HashedRange {

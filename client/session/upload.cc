@@ -21,6 +21,11 @@ constexpr Duration kStagedAgainEvery = std::chrono::minutes(1);
 constexpr int kRestartsMax = 5;
 // Photos arrive one after the other, so that the second copy of one is made while the next comes.
 constexpr uint64_t kChunksInTurn = 24;
+constexpr uint64_t kNameOfChunkBytes = 512;  // On the line, about.
+
+// In this file an empty chunk stands for the zero chunk.
+uint64_t size_of(const Bytes& chunk) { return chunk.empty() ? kChunkSizeMax : chunk.size(); }
+Bytes bytes_of(const Bytes& chunk) { return chunk.empty() ? Bytes(kChunkSizeMax, '\0') : chunk; }
 
 bool is_same_place(const wire::Location& now, const wire::Location& before) {
   return now.file_id() == before.file_id() && now.epoch() != 0 &&
@@ -52,7 +57,8 @@ struct Upload::Staging {
   bool has_zeros = false;    // The zero chunk is staged.
   bool takes_known = true;   // An older server does not know STAGE_KNOWN.
   uint64_t staged_chunks = 0;
-  Bytes first;  // Chunk.
+  uint64_t turn = 0;  // On the line.
+  Bytes first;        // Chunk.
   // A long upload outlives the capability that it began with, and the epoch too while the same server acts.
   wire::Location location;
   Instant capability_until{};
@@ -66,7 +72,7 @@ struct Upload::Staging {
 Task<bool> Upload::is_known(std::string path, wire::Location location, const wire::StageRequest* stage,
                             const Bytes* chunk, Staging* staging) {
   ChunkHash hash = kZeroChunkHash;
-  if (!is_zero_chunk(*chunk)) {
+  if (!chunk->empty()) {
     auto hashing = hasher_->hash(*chunk, /*whole=*/true);
     hash = (co_await hashing)[0].hash;
   }
@@ -77,13 +83,13 @@ Task<bool> Upload::is_known(std::string path, wire::Location location, const wir
   request.set_index(stage->index());
   request.set_capability(stage->capability());
   request.set_hash(Bytes(hash.view()));
-  request.set_size(static_cast<uint32_t>(chunk->size()));
+  request.set_size(static_cast<uint32_t>(size_of(*chunk)));
   auto outcome =
       co_await primary_->call_at(path, location, wire::STAGE_KNOWN, request.SerializeAsString(), {});
   // Whatever else is wrong shows when it is sent.
   if (!outcome.result && outcome.result.error().code == Code::kInvalid) staging->takes_known = false;
   if (!outcome.result) co_return false;
-  staging->staged_bytes += chunk->size();
+  staging->staged_bytes += size_of(*chunk);
   if (options_.progress) options_.progress(staging->staged_bytes);
   co_return true;
 }
@@ -94,7 +100,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
   request.set_file_id(location.file_id());
   request.set_upload_id(upload_id_);
   request.set_index(index);
-  const bool zeros = is_zero_chunk(chunk);
+  const bool zeros = chunk.empty();
   Patience patience(awake_, session_->timeout, printable(path), false);
   while (!staging->failed) {
     if (env_.clock.now() >= staging->look_at) {
@@ -134,14 +140,14 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     }
     const uint64_t staged_before = staging->staged_chunks;
     auto outcome =
-        co_await primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), chunk);
+        co_await primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), bytes_of(chunk));
     if (outcome.result) {
       wire::StageReply reply;
       if (reply.ParseFromString(outcome.result->message) && reply.staged() < staged_before &&
           !staging->failed)
         staging->failed = Error{Code::kMoved, location.primary().server() + " has lost what was sent"};
       staging->staged_chunks = std::max<uint64_t>(staging->staged_chunks, reply.staged());
-      staging->staged_bytes += chunk.size();
+      staging->staged_bytes += size_of(chunk);
       staging->has_zeros |= zeros;
       if (options_.progress) options_.progress(staging->staged_bytes);
       break;
@@ -201,43 +207,47 @@ Task<void> Upload::keep_alive(std::string path, wire::Location location, const S
   }
 }
 
+// Returns once it is on its way.
+Task<void> Upload::stage_next(std::string path, wire::Location location, Bytes chunk, Staging* staging) {
+  auto room = staging->window.acquire(1);
+  co_await room;
+  LineWindow* line = primary_->line_to(location);
+  if (staging->chunks == 0 || staging->chunks % kChunksInTurn == kChunksInTurn - 1)
+    staging->turn = line->next_turn();
+  const bool by_name = chunk.empty() && staging->has_zeros && staging->takes_known;
+  auto share = co_await line->take(by_name ? kNameOfChunkBytes : size_of(chunk), staging->turn);
+  if (staging->failed) co_return;
+  if (staging->chunks == 0) staging->first = bytes_of(chunk);
+  staging->size_bytes += size_of(chunk);
+  const bool first_zeros = chunk.empty() && !staging->has_zeros;
+  auto sending = stage_chunk(path, location, staging->chunks++, std::move(chunk), std::move(share), staging);
+  if (first_zeros) {
+    co_await sending;  // The next ones can go by name only once this one is there.
+  } else {
+    staging->tasks.spawn(std::move(sending));
+  }
+}
+
 // The chunks are cut where the content says, so that what is there already is not stored again.
 Task<Status> Upload::stage_all(std::string path, wire::Location location, Staging* staging) {
   ChunkedSource source(env_, source_);
-  uint64_t index = 0;
-  uint64_t size = 0;
-  LineWindow* line = primary_->line_to(location);
-  uint64_t turn = line->next_turn();
   TaskGroup keeping(env_.executor);
   keeping.spawn(keep_alive(path, location, staging));
-  bool more = true;
-  while (more && !staging->failed) {
-    auto cutting = source.next();
-    auto chunks = co_await cutting;
-    if (!chunks) co_return std::unexpected(std::move(chunks).error());
-    more = !chunks->empty();
-    for (Bytes& chunk : *chunks) {
-      auto room = staging->window.acquire(1);
-      co_await room;
-      if (index % kChunksInTurn == kChunksInTurn - 1) turn = line->next_turn();
-      auto share = co_await line->take(chunk.size(), turn);
-      if (staging->failed) break;
-      if (index == 0) staging->first = chunk;
-      size += chunk.size();
-      const bool first_zeros = !staging->has_zeros && is_zero_chunk(chunk);
-      auto sending = stage_chunk(path, location, index++, std::move(chunk), std::move(share), staging);
-      if (first_zeros) {
-        co_await sending;  // The next ones can go by name only once this one is there.
-      } else {
-        staging->tasks.spawn(std::move(sending));
-      }
+  while (!staging->failed) {
+    CO_ASSIGN_OR_RETURN(std::vector<Bytes> chunks, co_await source.next());
+    if (chunks.empty()) break;
+    bool zeros = false;
+    for (size_t i = 0; i < chunks.size() && !staging->failed; ++i) {
+      zeros = is_zero_chunk(chunks[i]);
+      co_await stage_next(path, location, zeros ? Bytes() : std::move(chunks[i]), staging);
     }
+    // Only behind zeros: some file systems write all that is pending before they tell of holes.
+    for (uint64_t left = zeros ? source.pass_hole() : 0; left > 0 && !staging->failed; --left)
+      co_await stage_next(path, location, {}, staging);
   }
   auto ended = staging->tasks.join();
   co_await ended;
   if (staging->failed) co_return std::unexpected(*staging->failed);
-  staging->chunks = index;
-  staging->size_bytes = size;
   co_return Status{};
 }
 

@@ -28,6 +28,7 @@ class Upload {
   struct Staging;
   Task<void> keep_alive(std::string path, wire::Location location, const Staging* staging);
   Task<Status> stage_all(std::string path, wire::Location location, Staging* staging);
+  Task<void> stage_next(std::string path, wire::Location location, Bytes chunk, Staging* staging);
   Task<void> stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
                          std::unique_ptr<LineWindow::Share> share, Staging* staging);
   Task<bool> is_known(std::string path, wire::Location location, const wire::StageRequest* stage,

@@ -27,6 +27,8 @@ class LocalFile : public File {
   virtual bool has_other_names() const { return false; }
   // When anything of it changed last, which no program can set back. Not every disk knows.
   virtual std::optional<FileTime> changed_at() const { return std::nullopt; }
+  // So many bytes from there on lie in a hole, as far as its file system tells.
+  virtual uint64_t hole_at(uint64_t /*offset*/) const { return 0; }
 };
 
 // kForeign: NTFS, a share of Windows, or a disk behind FUSE. What it keeps depends on how it is mounted.

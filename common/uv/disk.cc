@@ -297,6 +297,14 @@ class UvFile final : public LocalFile, public DirectIo {
     return FileTime{int64_t{time.tv_sec} * 1'000'000 + time.tv_nsec / 1000, static_cast<uint32_t>(time.tv_nsec % 1000)};
   }
 
+  uint64_t hole_at(uint64_t offset) const override {
+    // First: what is written behind the end after the question is no part of the hole.
+    const uint64_t end = size().value_or(0);
+    const off_t data = lseek(file_->number, static_cast<off_t>(offset), SEEK_DATA);
+    const uint64_t upto = data >= 0 ? static_cast<uint64_t>(data) : errno == ENXIO ? end : offset;
+    return upto - std::min(upto, offset);
+  }
+
  private:
   Future<Status> submit_write(uint64_t offset, std::vector<Bytes> pieces, Sync sync, bool direct) {
     Promise<Status> promise(loop_);
