@@ -38,5 +38,9 @@ step 'tree out, by contents' 'SYNC --back --checksum /tree our-tree' "-r --check
 step 'all names' VIEW "-r $there/"
 step 'all names, with words' 'VIEW -l'
 step search 'SEARCH f'
+find tree -type f -printf '%h/%f\t%h\n' | sort -u -t $'\t' -k 2 | cut -f 1 | xargs -d '\n' rm
+step 'a file deleted in each folder' 'SYNC --delete tree /tree' "-r --delete tree $there/"
+step 'those files listed' 'UNDELETE -r --dry-run /tree'
+step 'those files undeleted' 'UNDELETE -r /tree'
 step 'tree deleted' 'DELETEFOLDER -r /tree'
 step 'tree undeleted' 'UNDELETE /tree'

@@ -38,6 +38,20 @@ TEST_F(FarClient, ATreeComesInFewRoundTrips) {
   EXPECT_LT(end(begin("SYNC --checksum /tree /t")) / kTrip, 24);
 }
 
+TEST_F(FarClient, AFileInEachOfManyFoldersGoesAndComesBackInFewRoundTrips) {
+  for (int i = 0; i < 300; ++i) {
+    for (const char* name : {"stays", "goes"}) disk().put(fmt::format("/tree/d{}/{}", i, name), name);
+  }
+  run("PUT -r /tree /t");
+  for (int i = 0; i < 300; ++i) ASSERT_TRUE(disk().remove(fmt::format("/tree/d{}/goes", i)));
+  EXPECT_LT(end(begin("SYNC --delete /tree /t")) / kTrip, 30);
+  EXPECT_LT(end(begin("UNDELETE -r --dry-run /t")) / kTrip, 30);
+  EXPECT_THAT(run("UNDELETE -r --dry-run /t"),
+              HasSubstr("undelete /t/d98/goes\nundelete /t/d99/goes\nwould bring back in /t: 300 files"));
+  EXPECT_LT(end(begin("UNDELETE -r /t")) / kTrip, 30);
+  EXPECT_THAT(run("SYNC --delete --dry-run /tree /t"), HasSubstr(" 300 changes"));
+}
+
 TEST_F(FarClient, FilesAndLinksTakeEachOthersPlacesTogether) {
   make_tree(600, 100, 300);
   put_tree();

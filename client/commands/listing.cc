@@ -11,6 +11,10 @@ constexpr auto kListFolders = static_cast<wire::MessageType>(wire::LIST_FOLDERS)
 // How a name node of before LIST_FOLDERS refuses it.
 bool is_unknown(const Error& error) { return error.code == Code::kInvalid || error.code == Code::kDenied; }
 
+Task<void> look_up_into(Session* session, std::string path, bool follow_link, Result<wire::Location>* found) {
+  *found = co_await session->look_up(std::move(path), follow_link);
+}
+
 StoredEntry stored_entry(wire::Entry& entry) {
   StoredEntry stored{.name = std::move(*entry.mutable_name()), .kind = entry.kind(), .id = entry.object_id()};
   stored.info.kind = entry.kind() == wire::KIND_FOLDER ? FileInfo::Kind::kFolder
@@ -89,6 +93,16 @@ void append_page(FolderPage page, StoredFolder* into) {
   for (uint32_t absent : page.absent()) {
     if (before + absent < into->size()) (*into)[before + absent].absent = true;
   }
+}
+
+Task<std::vector<Result<wire::Location>>> look_up_all(Session* session, Executor* executor,
+                                                      std::vector<std::string> paths, bool follow_link) {
+  std::vector<Result<wire::Location>> found(paths.size());
+  TaskGroup looking(*executor);
+  for (size_t i = 0; i < paths.size(); ++i)
+    looking.spawn(look_up_into(session, std::move(paths[i]), follow_link, &found[i]));
+  co_await looking.join();
+  co_return found;
 }
 
 Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders) {

@@ -49,6 +49,10 @@ struct ListedFolder {
 };
 Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders);
 
+// As Session::look_up() of each, side by side: a far name node is waited for once. For some hundred at most.
+Task<std::vector<Result<wire::Location>>> look_up_all(Session* session, Executor* executor,
+                                                      std::vector<std::string> paths, bool follow_link);
+
 // Of which pairs a listing has every version that was acknowledged before.
 struct Settled {
   enum Of : uint8_t { kAllBut, kNoneNow, kNoneEver };  // kNoneEver: an older name node; its files are unsure.

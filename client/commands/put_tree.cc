@@ -19,6 +19,7 @@
 namespace understudy::client {
 namespace {
 
+constexpr size_t kNamesBehindALook = 1024;
 // A file that has grown keeps all chunks but its last; a smaller one has hardly any others.
 constexpr uint64_t kSharesChunksFrom = 512 << 10;
 
@@ -52,6 +53,15 @@ struct Extras {
   PutFolder folder;
   std::vector<std::pair<std::string, uint64_t>> entries;  // Names and ids.
 };
+
+// How many from the first on. Few deletions stand between the look at a folder and its own.
+size_t looked_at_together(std::span<const Extras> all) {
+  size_t count = 0;
+  for (size_t names = 0; count < std::min(all.size(), kFoldersListedAtOnce) && names < kNamesBehindALook;
+       ++count)
+    names += all[count].entries.size();
+  return count;
+}
 
 struct Portion {
   explicit Portion(Executor& executor) : preparing(executor) {}
@@ -105,7 +115,7 @@ class PutTree {
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes, Attributes there);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
   Task<Status> remove_extra_folder(std::string remote);
-  Task<bool> is_still_there(PutFolder folder);
+  bool is_still_there(const PutFolder& folder, Result<wire::Location> now);
   Task<void> remove_extra(std::string remote, wire::NodeKind kind);
   void spare_what_cannot_be_here(const PutFolder& folder, const StoredFolder& there,
                                  std::vector<const StoredEntry*>* extra);
@@ -548,15 +558,22 @@ void PutTree::spare_what_cannot_be_here(const PutFolder& folder, const StoredFol
 Task<void> PutTree::remove_extras(std::span<const Extras> some) {
   std::vector<StoredFolder> there(some.size());
   std::vector<ListedFolder> wanted;
-  for (size_t i = 0; i < some.size(); ++i)
+  std::vector<std::string> paths;
+  for (size_t i = 0; i < some.size(); ++i) {
     wanted.push_back({some[i].folder.id, some[i].folder.remote, &there[i]});
-  if (Status listed = co_await list_folders(&shell_->session, std::move(wanted)); !listed)
+    paths.push_back(some[i].folder.remote);
+  }
+  if (Status listed = co_await list_folders(&shell_->session, std::move(wanted)); !listed) {
     tree_.stopped = std::move(listed).error();
+    co_return;
+  }
+  auto places =
+      co_await look_up_all(&shell_->session, &shell_->env.executor, std::move(paths), /*follow_link=*/true);
   for (size_t i = 0; i < some.size() && !tree_.stopped; ++i) {
     const std::string& local = some[i].folder.local;
     const auto here = disk_.list(local);
     if (!here) tree_.check(local, tree_.unless_vanished_here(local, std::unexpected(here.error())));
-    if (!here || !co_await is_still_there(some[i].folder)) continue;
+    if (!here || !is_still_there(some[i].folder, std::move(places[i]))) continue;
     for (const auto& [name, id] : some[i].entries) {
       if (tree_.stopped) break;
       const auto now = std::ranges::lower_bound(there[i], name, {}, &StoredEntry::name);
@@ -569,13 +586,12 @@ Task<void> PutTree::remove_extras(std::span<const Extras> some) {
 }
 
 // It was listed by its id, and names go by their paths.
-Task<bool> PutTree::is_still_there(PutFolder folder) {
-  auto now = co_await shell_->session.look_up(folder.remote, true);
-  if (now && now->file_id() == folder.id) co_return true;
+bool PutTree::is_still_there(const PutFolder& folder, Result<wire::Location> now) {
+  if (now && now->file_id() == folder.id) return true;
   if (now) now = fail(Code::kConflict, "was replaced in the store meanwhile; nothing in it was deleted");
   if (now.error().code != Code::kNotFound)
     tree_.check(folder.remote, std::unexpected(std::move(now).error()));
-  co_return false;
+  return false;
 }
 
 Task<void> PutTree::remove_extra(std::string remote, wire::NodeKind kind) {
@@ -634,7 +650,7 @@ Task<Status> PutTree::run(PutFolder top) {
   tree_.stop_for_away_pairs();
   co_await replace_folders();
   for (std::span<const Extras> left = extras_; !left.empty() && !tree_.stopped;) {
-    const auto some = left.first(std::min(left.size(), kFoldersListedAtOnce));
+    const auto some = left.first(looked_at_together(left));
     left = left.subspan(some.size());
     co_await remove_extras(some);
   }

@@ -2,7 +2,10 @@
 #include <fmt/format.h>
 
 #include <map>
+#include <set>
+#include <span>
 
+#include "client/commands/listing.h"
 #include "client/commands/tree.h"
 #include "common/base/amounts.h"
 #include "common/wire/identity.pb.h"
@@ -12,6 +15,7 @@ namespace {
 
 constexpr uint32_t kDeletedListedAtOnce = 1000;
 constexpr uint64_t kUndeletedAtOnce = 64;
+constexpr size_t kLookedUpAtOnce = 128;
 constexpr int kLinksOnTheWayMax = 16;
 
 Task<Result<wire::ChangeReply>> undelete_one(Session* session, std::string path) {
@@ -38,7 +42,11 @@ class TreeReturn {
     int64_t deleted_us = 0;
     std::string only_for;  // Its owner, if the user can by no means bring it back.
   };
+  using Deleted = const std::pair<const std::string, Entry>*;
+
   Task<Status> list(int64_t since_us);
+  Task<void> look_ahead(std::span<const Deleted> some);
+  Task<void> begin_to_bring(std::span<const Deleted> some);
   void add(const wire::DeletedFile& deleted);
   Status may_bring(const std::string& path, const Entry& entry) const;
   Task<bool> make_place(std::string folder);
@@ -53,8 +61,9 @@ class TreeReturn {
   std::map<std::string, Entry> last_;       // What was deleted last under each path.
   std::map<std::string, bool> places_;      // Folders, and whether anything can come back into them.
   std::map<std::string, int64_t> staying_;  // Removed folders that do not come back, and when they went.
-  uint64_t stay_ = 0;                       // Files.
-  Tree tree_;                               // Last: its tasks use the rest.
+  std::map<std::string, Result<wire::Location>> ahead_;  // What look_ahead() has found.
+  uint64_t stay_ = 0;                                    // Files.
+  Tree tree_;                                            // Last: its tasks use the rest.
 };
 
 Task<Status> TreeReturn::list(int64_t since_us) {
@@ -121,7 +130,7 @@ Task<bool> TreeReturn::make_place(std::string folder) {
   if (folder == "/") co_return true;
   if (const auto known = places_.find(folder); known != places_.end()) co_return known->second;
   if (!co_await make_place(folder_of(folder))) co_return places_[folder] = false;
-  const auto there = co_await shell_->session.look_up(folder, false);
+  const auto there = ahead_.at(folder);
   Status usable;
   if (there && there->kind() != wire::KIND_FOLDER) {
     usable = fail(Code::kNotFolder,
@@ -147,7 +156,7 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
   Result<wire::ChangeReply> back;
   if (!tree_.dry_run) {
     back = co_await undelete_one(&shell_->session, path);
-  } else if (const auto there = co_await shell_->session.look_up(path, false); there && !there->pending()) {
+  } else if (const auto& there = ahead_.at(path); there && !there->pending()) {
     back = fail(Code::kExists, "");
   }
   if (entry.is_folder && !back) staying_[path] = entry.deleted_us;
@@ -164,6 +173,45 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
   tree_.bytes += entry.bytes;
   tree_.bar.show(tree_.bytes, shell_->env.clock.now());
   co_return Status{};
+}
+
+// All that make_place() asks of them, and bring() in a dry run.
+Task<void> TreeReturn::look_ahead(std::span<const Deleted> some) {
+  std::set<std::string> wanted;
+  for (const Deleted one : some) {
+    if (tree_.dry_run) wanted.insert(one->first);
+    std::string above = folder_of(one->first);
+    while (above != "/" && !places_.contains(above) && wanted.insert(above).second) above = folder_of(above);
+  }
+  ahead_.clear();
+  for (auto next = wanted.begin(); next != wanted.end();) {
+    std::vector<std::string> paths;
+    while (next != wanted.end() && paths.size() < kLookedUpAtOnce) paths.push_back(*next++);
+    auto found = co_await look_up_all(&shell_->session, &shell_->env.executor, paths, /*follow_link=*/false);
+    for (size_t i = 0; i < paths.size(); ++i) {
+      if (!found[i] && Tree::ends_all(found[i].error()))
+        co_return tree_.check(paths[i], std::unexpected(found[i].error()));
+      ahead_.emplace(std::move(paths[i]), std::move(found[i]));
+    }
+  }
+}
+
+// They are equally deep.
+Task<void> TreeReturn::begin_to_bring(std::span<const Deleted> some) {
+  co_await look_ahead(some);
+  for (size_t i = 0; i < some.size() && !tree_.stopped; ++i) {
+    const auto& [path, entry] = *some[i];
+    const Status may = may_bring(path, entry);
+    tree_.check(path, may);
+    if (!may && entry.is_folder) staying_[path] = entry.deleted_us;
+    if (!may || !co_await make_place(folder_of(path))) {
+      stay_ += entry.files;
+    } else if (tree_.dry_run) {
+      tree_.check(path, co_await bring(path, entry));
+    } else {
+      co_await tree_.spawn(path, bring(path, entry), Tree::kRoom / kUndeletedAtOnce);
+    }
+  }
 }
 
 Status TreeReturn::report() {
@@ -205,22 +253,13 @@ Task<Status> TreeReturn::run(std::string top, int64_t since_us) {
                     printable(top_), since_us > 0 ? " in that time" : ""));
   }
   // Level by level: what was deleted before its folder needs that folder.
-  std::multimap<ptrdiff_t, const std::pair<const std::string, Entry>*> by_depth;
-  for (const auto& one : last_) by_depth.emplace(std::ranges::count(one.first, '/'), &one);
-  for (auto at = by_depth.begin(); at != by_depth.end() && !tree_.stopped; ++at) {
-    if (at != by_depth.begin() && std::prev(at)->first != at->first) co_await tree_.finish();
-    const auto& [path, entry] = *at->second;
-    const Status may = may_bring(path, entry);
-    tree_.check(path, may);
-    if (!may && entry.is_folder) staying_[path] = entry.deleted_us;
-    if (may && co_await make_place(folder_of(path))) {
-      co_await tree_.spawn(path, bring(path, entry),
-                           tree_.dry_run ? Tree::kRoom : Tree::kRoom / kUndeletedAtOnce);
-    } else {
-      stay_ += entry.files;
-    }
+  std::map<ptrdiff_t, std::vector<Deleted>> by_depth;
+  for (const auto& one : last_) by_depth[std::ranges::count(one.first, '/')].push_back(&one);
+  for (const auto& [depth, level] : by_depth) {
+    for (size_t at = 0; at < level.size() && !tree_.stopped; at += kLookedUpAtOnce)
+      co_await begin_to_bring(std::span(level).subspan(at, std::min(kLookedUpAtOnce, level.size() - at)));
+    co_await tree_.finish();
   }
-  co_await tree_.finish();
   co_return report();
 }
 
