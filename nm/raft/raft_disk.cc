@@ -161,6 +161,8 @@ Task<Status> RaftDisk::read_term(Found* found) {
   auto read = co_await read_small_file(env_, term_path(), kSmallFileMax);
   if (!read && read.error().code != Code::kNotFound) co_return std::unexpected(read.error());
   if (!read) {
+    if (const auto segments = env_.disk.list(options_.folder + "/log"); segments && !segments->empty())
+      co_return fail(Code::kCorrupt, term_path() + ": is missing");
     for (int i = 0; i < 2; ++i) store_id_ += fmt::format("{:016x}", env_.random.next());
     found->vote.term = 1;
     co_return co_await save(found->vote);

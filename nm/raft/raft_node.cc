@@ -76,8 +76,8 @@ Task<Status> RaftNode::open() {
   options.fatal = [this](Error error) { fail_for_good(std::move(error)); };
   RaftDisk::Found found;
   auto disk = co_await RaftDisk::open(env_, std::move(options), &found);
-  const bool had_others = found.membership().size() > 1;
-  if (!disk && disk.error().code == Code::kCorrupt && (had_others || options_.had_others))
+  const bool had_others = found.membership().size() > 1 || options_.had_others;
+  if (!disk && disk.error().code == Code::kCorrupt && had_others)
     co_return fail(Code::kCorrupt, disk.error().message + kJoinAnew);
   if (!disk && disk.error().code == Code::kCorrupt) {
     co_return fail(Code::kCorrupt,

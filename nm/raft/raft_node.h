@@ -37,7 +37,7 @@ struct RaftNodeOptions {
   uint64_t id = 1;
   std::string address = "1";   // Of a new group's first member.
   bool joins = false;          // Nothing is here, and no group is made: the others fill it.
-  bool had_others = false;     // For the advice where the log cannot be read.
+  bool had_others = false;     // Known also where the log is lost, or cannot be read.
   std::string database_id;     // Of the database that commands are applied to.
   uint64_t applied_index = 0;  // That database has everything up to here.
   uint64_t snapshot_entries = raft::Settings().snapshot_entries;

@@ -77,7 +77,7 @@ Task<Status> Enrollment::load() {
   }
   Status used = blocks ? use(std::move(key), std::move(certificates)) : std::unexpected(blocks.error());
   if (used) co_return used;
-  co_return fail(Code::kCorrupt, path + ": " + used.error().message + "; remove it, REPLACE " + options_.name + ", and give --join-token FILE");
+  co_return fail(Code::kCorrupt, path + ": " + used.error().message + "; remove it, and start with the token of JOINTOKEN --for " + options_.name);
 }
 
 // The first certificate is the server's; those that are self-signed are the authorities.
