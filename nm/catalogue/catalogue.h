@@ -452,6 +452,7 @@ class Catalogue {
   HintTotals hint_totals(ServerId target) const;
   HintTotals all_hints() const;
   int64_t oldest_hint_us(ServerId target) { return answered(store_->oldest_hint_us(target)); }
+  std::vector<Hint> newest_promised(ServerId target, uint32_t limit) { return answered(store_->newest_promised(target, limit)); }
   bool has_hints_before(ServerId target, int64_t created_us) {
     return !answered(store_->old_hints(target, created_us, 1)).empty();
   }

@@ -249,6 +249,7 @@ class CatalogueStore {
   std::vector<Hint> hints(ServerId target, FileId object, Version from = {}, std::optional<Version> upto = {},
                           size_t limit = SIZE_MAX);
   std::optional<Hint> last_hint(ServerId target, FileId object, bool promised);
+  std::vector<Hint> newest_promised(ServerId target, uint32_t limit);
   std::vector<Hint> old_hints(ServerId target, int64_t created_before_us, uint32_t limit);
   int64_t oldest_hint_us(ServerId target);
   // The first position that any of these needs in that name node's store.

@@ -93,6 +93,15 @@ std::vector<Hint> CatalogueStore::old_hints(ServerId target, int64_t created_bef
   return found;
 }
 
+std::vector<Hint> CatalogueStore::newest_promised(ServerId target, uint32_t limit) {
+  static const std::string sql = fmt::format("SELECT {} FROM hints WHERE target = ?1 AND sync = 1 ORDER BY created_us DESC LIMIT ?2", kHintColumns);
+  auto find = db_->statement(sql);
+  find.bind(number(target)).bind(uint64_t{limit});
+  std::vector<Hint> found;
+  while (step(find)) found.push_back(hint_of(find));
+  return found;
+}
+
 std::vector<Hint> CatalogueStore::hints_kept_by(uint64_t name_node, uint32_t limit) {
   static const std::string sql = fmt::format("SELECT {} FROM hints WHERE name_node = ?1 ORDER BY target, object, epoch, counter LIMIT ?2", kHintColumns);
   auto find = db_->statement(sql);

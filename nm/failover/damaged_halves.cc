@@ -6,12 +6,24 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/missing_versions.h"
+#include "nm/servers/server_calls.h"
 
 namespace understudy {
 namespace {
 
 constexpr Duration kLookAtDamagedEvery = std::chrono::milliseconds(100);
 constexpr Duration kHintsAgainAfter = std::chrono::seconds(1);  // Each attempt lists all its files.
+// Writes that are under way together become hints in any order.
+constexpr uint32_t kPromisedAskedFor = 256;
+
+Task<void> ask_for_version(ServerLinks* links, std::string server, FileId file, Version version,
+                           Result<bool>* has_all) {
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(file));
+  const auto stat = co_await call_server<wire::MemberStatReply>(links, server, wire::MEMBER_STAT, ask);
+  if (!stat) *has_all = std::unexpected(stat.error());
+  if (stat && *has_all && from_wire(stat->head()) < version) *has_all = false;
+}
 
 }  // namespace
 
@@ -19,11 +31,13 @@ bool DamagedHalves::registered(const wire::RegisterRequest& request) {
   const auto [server, pair, partner, acting] = catalogue_->half(request.server());
   if (pair == nullptr || is_held(*server)) return false;
   held_.erase(server->name);
-  if (!request.damaged() || !server->in_sync || partner == nullptr) return false;
+  if (!server->in_sync || partner == nullptr) return false;
+  if (!request.damaged() && (acting != server || catalogue_->hint_totals(partner->id).sync_hints == 0))
+    return false;
   // A server says that it is damaged for as long as it runs, so also when it was filled or looked at since.
   const bool serves = request.serving() && Epoch{request.epoch()} == pair->epoch;
   if (serves || (acting != server && partner->in_sync)) return false;
-  held_[server->name] = {.incarnation = request.incarnation()};
+  held_[server->name] = {.incarnation = request.incarnation(), .may_be_whole = !request.damaged()};
   return true;
 }
 
@@ -55,10 +69,29 @@ Task<void> DamagedHalves::look_after(std::string server, Incarnation incarnation
   }
 }
 
+Task<Result<bool>> DamagedHalves::has_newest_promised(std::string server) {
+  const Server* partner = catalogue_->half(server).partner;
+  if (partner == nullptr) co_return true;
+  std::map<FileId, Version> promised;
+  for (const Hint& hint : catalogue_->newest_promised(partner->id, kPromisedAskedFor))
+    promised[hint.object] = std::max(promised[hint.object], hint.version);
+  Result<bool> has_all = true;
+  TaskGroup asking(env_.executor);
+  for (const auto& [file, version] : promised)
+    asking.spawn(ask_for_version(links_, server, file, version, &has_all));
+  co_await asking.join();
+  co_return has_all;
+}
+
 // What fails is tried again by the next one.
 Task<void> DamagedHalves::step(std::string server, Incarnation incarnation) {
   const Held held = *find(server, incarnation);
-  if (held.in_vain || !partner_may_take_over(server)) {
+  if (held.may_be_whole) {
+    const auto whole = co_await has_newest_promised(server);
+    if (!whole || find(server, incarnation) == nullptr) co_return;
+    held_[server].may_be_whole = false;
+    if (*whole) release(server);
+  } else if (held.in_vain || !partner_may_take_over(server)) {
     const Status back = co_await delivery_->bring_what_it_lost(server);
     if (find(server, incarnation) == nullptr) co_return;
     if (!back) co_return co_await wait_again(server, back.error());

@@ -5,6 +5,9 @@
 // - Wherever it goes on without the partner's versions, it first gets those that the partner's hints have,
 // and then its jobs name the others. Nothing else of this stands in the log; a new leader finds it out again
 // from the server's registration.
+//
+// A log that lost its last records looks whole. If those were not announced yet, only the hints that were
+// promised for them tell. So a half that is to act is asked for the newest of these first.
 #pragma once
 
 #include <map>
@@ -49,10 +52,12 @@ class DamagedHalves {
     Incarnation incarnation = 0;
     uint64_t files_awaited = 0;
     bool in_vain = false;
-    std::set<Code> told{};  // Why it does not get its partner's hints.
+    bool may_be_whole = false;  // It has told of no damage, and is yet to be asked for what was promised.
+    std::set<Code> told{};      // Why it does not get its partner's hints.
   };
   const Held* find(const std::string& server, Incarnation incarnation) const;
   bool partner_may_take_over(const std::string& server) const;
+  Task<Result<bool>> has_newest_promised(std::string server);
   Task<void> step(std::string server, Incarnation incarnation);
   Task<void> wait_again(std::string server, Error why);
   Task<void> tell(std::string server, std::string why);
