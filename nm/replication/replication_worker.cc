@@ -256,11 +256,9 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
   if (ok && !names.empty()) ok = (co_await carry_names(std::move(names))).has_value();
   if (ok && source == target_) {
     // What the log says is gone is gone here too, also if only the other half knew.
-    for (const Job& job : versions) {
-      Status removed = co_await remove_at_primary(job);
-      if (removed) done(job);
-      ok = ok && removed;
-    }
+    TaskGroup removing(env_.executor);
+    for (const Job& job : versions) removing.spawn(end_at_primary(job, &ok));
+    co_await removing.join();
   } else if (ok && !versions.empty()) {
     auto rest = co_await carry_hinted(versions);
     if (rest) rest = without_hopeless(*std::move(rest));
@@ -355,6 +353,12 @@ Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
     if (now != nullptr && now->in_sync) confirm(reply.lsn());
   }
   co_return Status{};
+}
+
+Task<void> ReplicationWorker::end_at_primary(Job job, bool* all_ended) {
+  const Status removed = co_await remove_at_primary(job);
+  if (removed) done(job);
+  *all_ended = *all_ended && removed;
 }
 
 Task<Status> ReplicationWorker::remove_at_primary(Job job) {

@@ -109,6 +109,8 @@ class ReplicationWorker {
   Task<Status> carry_names(std::vector<Job> jobs);
   class Receiving;
   Task<Status> remove_at_primary(Job job);
+  // `all_ended` outlives it.
+  Task<void> end_at_primary(Job job, bool* all_ended);
   Task<Status> set_aside(std::string source, FileId file, Version keep, Version head);
   Task<void> repair(std::string source, Job job);
   RefusedJobs::Attempt attempt() const;
