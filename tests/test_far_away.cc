@@ -52,6 +52,25 @@ TEST_F(FarClient, AFileInEachOfManyFoldersGoesAndComesBackInFewRoundTrips) {
   EXPECT_THAT(run("SYNC --delete --dry-run /tree /t"), HasSubstr(" 300 changes"));
 }
 
+TEST_F(FarClient, AnImageWithLongRunsOfZerosTravelsInFewRoundTrips) {
+  Bytes image = Bytes(300'001, 'a') + Bytes(120 << 20, '\0') + "middle" + Bytes(40 << 20, '\0');
+  disk().put("/tree/image", image);
+  run("VIEW");
+  EXPECT_LT(end(begin("PUT -r /tree /t")) / kTrip, 14);
+  EXPECT_LT(end(begin("GET -r /t /back")) / kTrip, 14);
+  EXPECT_TRUE(disk().peek("/back/image") == image);
+  EXPECT_LT(end(begin("SYNC --checksum /tree /t")) / kTrip, 14);
+  EXPECT_THAT(run("SYNC --checksum /tree /t"), HasSubstr("1 file unchanged"));
+
+  image[90 << 20] = 'x';
+  disk().put("/tree/image", image);
+  EXPECT_THAT(run("SYNC --checksum --dry-run /tree /t"), HasSubstr("1 change to make"));
+  disk().put("/back/image", image + "longer");
+  run("GET -r /t /back");
+  image[90 << 20] = '\0';
+  EXPECT_TRUE(disk().peek("/back/image") == image);
+}
+
 TEST_F(FarClient, FilesAndLinksTakeEachOthersPlacesTogether) {
   make_tree(600, 100, 300);
   put_tree();
@@ -339,6 +358,22 @@ TEST_P(FarUnderstudy, GetsTheOtherHintsWhenOneAmongThemIsDamaged) {
   EXPECT_LT(answers_[wire::FETCH_CHUNK], 30u + 5) << "into the hints, and only the damaged one once more";
   EXPECT_GT(answers_[wire::FETCH_CHUNK], 30u);
   expect_whole_on_backup();
+}
+
+TEST_P(FarUnderstudy, CatchesUpOnDeletionsManyAtOnceWhenItTakesOver) {
+  make_tree(200, 100);
+  put_tree();
+  kill("ss1_backup");
+  end(begin("DELETEFOLDER -r /t"));
+  end(begin("PURGE"));
+  kill("ss1");
+  cluster_.start("ss1_backup");
+  auto backup = [&] { return cluster_.status()->pairs(0).members(1); };
+  for (int trips = 0; trips < 500 && cluster_.status()->pairs(0).acting_primary() != "ss1_backup"; ++trips)
+    world_.run_for(kTrip);
+  ASSERT_EQ(cluster_.status()->pairs(0).acting_primary(), "ss1_backup");
+  world_.run_for(20 * kTrip);
+  EXPECT_EQ(backup().jobs(), 0u);
 }
 
 TEST_P(FarUnderstudy, GetsWhatOnlyTheFailedHalfHadManyAtOnce) {

@@ -101,6 +101,10 @@ class LateSink : public Sink {
     CO_ASSIGN_OR_RETURN(auto* to, co_await file());
     co_return co_await to->write(std::move(bytes));
   }
+  Task<Status> write_zeros(uint64_t size) override {
+    CO_ASSIGN_OR_RETURN(auto* to, co_await file());
+    co_return co_await to->write_zeros(size);
+  }
   Status restart() override { return file_ ? file_->restart() : Status{}; }
   uint64_t replaced_size() override {
     const auto info = place_->folder->info(name_);

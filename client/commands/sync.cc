@@ -36,6 +36,15 @@ class ComparingSink : public Sink {
     CO_ASSIGN_OR_RETURN(const Bytes here, co_await next(static_cast<uint32_t>(bytes.size())));
     co_return compared(here == bytes);
   }
+  Task<Status> write_zeros(uint64_t size) override {
+    CO_ASSIGN_OR_RETURN(const auto* from, co_await source());
+    for (const uint64_t end = at_ + size; at_ < end;) {
+      at_ += std::min(from->hole_at(at_), end - at_);
+      if (at_ < end)
+        CO_RETURN_IF_ERROR(co_await Sink::write_zeros(std::min<uint64_t>(end - at_, kChunkSizeMax)));
+    }
+    co_return Status{};
+  }
   Status restart() override {
     at_ = 0;
     return {};

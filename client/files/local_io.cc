@@ -270,13 +270,19 @@ Task<Status> FileSink::write(Bytes bytes) {
   co_return Status{};
 }
 
+Task<Status> FileSink::write_zeros(uint64_t size) {
+  size_ += size;
+  ends_in_hole_ = true;
+  co_return Status{};
+}
+
 Status FileSink::restart() {
   size_ = 0;
   return file_->truncate(0);
 }
 
 Status FileSink::finish(Attributes attributes) {
-  if (ends_in_hole_) RETURN_IF_ERROR(file_->truncate(size_));
+  if (Status whole = ends_in_hole_ ? file_->truncate(size_) : Status{}; !whole) return by_final_name(std::move(whole).error(), temporary_, name_);
   if (Status written = file_->check_written(); !written) return by_final_name(std::move(written).error(), temporary_, name_);
   if (attributes.mode) {
     *attributes.mode &= kModeTaken;

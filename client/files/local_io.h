@@ -112,6 +112,7 @@ class FileSink : public Sink {
   static Result<std::unique_ptr<FileSink>> create(Env& env, std::shared_ptr<Folder> folder, std::string name);
   ~FileSink() override;
   Task<Status> write(Bytes bytes) override;
+  Task<Status> write_zeros(uint64_t size) override;
   Status restart() override;
   Status finish(Attributes attributes);
   // Also behind an error of finish(), if that was only about its mode or time.

@@ -6,6 +6,7 @@
 #include "client/session/session.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/path.h"
+#include "common/base/zeros.h"
 #include "common/env/sync.h"
 
 namespace understudy::client {
@@ -15,11 +16,13 @@ namespace {
 constexpr int kRestartsMax = 5;
 
 uint64_t range_size(const ReadAnswer& answer) {
+  if (answer.hole > 0) return answer.hole;
   if (answer.keyed) return answer.keyed->size;
   return answer.hashed ? answer.hashed->size : answer.bytes.size();
 }
 
 Task<Status> write_range(ReadAnswer* answer, Sink* sink) {
+  if (answer->hole > 0) return sink->write_zeros(answer->hole);
   if (answer->keyed) return sink->write_keyed(*answer->keyed);
   return answer->hashed ? sink->write_hashed(*answer->hashed) : sink->write(std::move(answer->bytes));
 }
@@ -43,7 +46,7 @@ class Window {
   // The next range, from the server unless its bytes are given. It waits for room.
   Task<Status> add(uint32_t size, std::optional<Bytes> bytes = std::nullopt) {
     CO_RETURN_IF_ERROR(co_await write_until(kWindowChunks * kChunkSizeMax - size));
-    Range& range = ranges_.emplace_back(size);
+    Range& range = ranges_.emplace_back(size, at() + size);
     next_.length = size;
     if (bytes) {
       range.answer.emplace(ReadAnswer{.bytes = *std::move(bytes)});
@@ -53,6 +56,14 @@ class Window {
     next_.offset += size;
     bytes_ += size;
     co_return Status{};
+  }
+  // So many bytes from at() on are known to be zeros.
+  uint64_t hole() const { return hole_end_ - std::min(hole_end_, at()); }
+  // They take no room.
+  Task<Status> add_zeros(uint64_t size) {
+    next_.offset += size;
+    ranges_.emplace_back(0, at(), ReadAnswer{.hole = size});
+    return write_until(UINT64_MAX);
   }
   // Of the chunks from at() on; none if the server does not tell.
   Task<Result<std::vector<HashedRange>>> list() {
@@ -64,7 +75,8 @@ class Window {
 
  private:
   struct Range {
-    uint32_t size = 0;
+    uint32_t size = 0;  // In memory, at most.
+    uint64_t end = 0;
     std::optional<Result<ReadAnswer>> answer;
   };
 
@@ -72,21 +84,28 @@ class Window {
     const auto share = co_await line_->take(want.length);
     auto answer = co_await session_->read(path_, want);
     if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
-    if (answer && (answer->hashed || answer->keyed || answer->counted)) share->went_unused();
+    if (answer && (answer->hashed || answer->keyed || answer->counted || answer->hole > 0))
+      share->went_unused();
+    if (answer && answer->hole > 0) {
+      hole_end_ = std::max(hole_end_, want.offset + answer->hole);
+      answer->hole = std::min<uint64_t>(answer->hole, want.length);
+    }
     range->answer.emplace(std::move(answer));
     changed_.notify_all();
   }
   // And whatever else is ready: it would only take memory.
   Task<Status> write_until(uint64_t bytes_left) {
-    while (bytes_ > bytes_left || (bytes_ > 0 && ranges_.front().answer)) {
+    while (bytes_ > bytes_left || (!ranges_.empty() && ranges_.front().answer)) {
       while (!ranges_.front().answer) co_await changed_.wait();
       const uint32_t size = ranges_.front().size;
+      const uint64_t end = ranges_.front().end;
       CO_ASSIGN_OR_RETURN(ReadAnswer answer, std::move(*ranges_.front().answer));
       ranges_.pop_front();
       bytes_ -= size;
-      if (range_size(answer) != size) co_return fail(Code::kInternal, "a server answered with a short read");
+      if (size > 0 && range_size(answer) != size)
+        co_return fail(Code::kInternal, "a server answered with a short read");
       CO_RETURN_IF_ERROR(co_await write_range(&answer, sink_));
-      written_(at() - bytes_);
+      written_(end);
     }
     co_return Status{};
   }
@@ -99,6 +118,7 @@ class Window {
   Progress written_;
   std::deque<Range> ranges_;
   uint64_t bytes_ = 0;  // Of ranges_.
+  uint64_t hole_end_ = 0;
   Notifier changed_;
   TaskGroup tasks_;  // Last: its tasks use the rest.
 };
@@ -110,6 +130,11 @@ Task<Status> add_changes(Window* window, ReplacedFile* replaced, std::vector<Has
     for (size_t i = 0; i < chunks.size(); ++i) {
       const HashedRange chunk = chunks[i];
       if (chunk.size > to - window->at()) co_return std::unexpected(garbled());
+      if (chunk.hash == kZeroChunkHash && chunk.size == kChunkSizeMax) {
+        replaced->pass(chunk.size);
+        CO_RETURN_IF_ERROR(co_await window->add_zeros(chunk.size));
+        continue;
+      }
       auto bytes = co_await replaced->next(chunk, std::span(chunks).subspan(i + 1));
       CO_RETURN_IF_ERROR(co_await window->add(chunk.size, std::move(bytes)));
     }
@@ -128,8 +153,13 @@ Task<Status> fetch_rest(Env* env, ChunkHasher* hasher, Window* window, std::vect
     CO_RETURN_IF_ERROR(co_await add_changes(window, &replaced, std::move(chunks), to));
   }
   while (window->at() < to) {
-    const auto size = static_cast<uint32_t>(std::min<uint64_t>(kChunkSizeMax, to - window->at()));
-    CO_RETURN_IF_ERROR(co_await window->add(size));
+    const uint64_t left = to - window->at();
+    if (window->hole() >= std::min<uint64_t>(kChunkSizeMax, left)) {
+      CO_RETURN_IF_ERROR(co_await window->add_zeros(std::min(window->hole(), left)));
+    } else {
+      CO_RETURN_IF_ERROR(
+          co_await window->add(static_cast<uint32_t>(std::min<uint64_t>(kChunkSizeMax, left))));
+    }
   }
   co_return co_await window->finish();
 }
@@ -189,8 +219,8 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     if (status && got < to - from) {
       Window window(
           this, links_.line_from(start->server), path,
-          {from + got, 0, start->version, start->file, sink->takes_hashes(), false, sink->hash_key()}, sink,
-          [&](uint64_t written) {
+          {from + got, 0, start->version, start->file, sink->takes_hashes(), false, sink->hash_key(), true},
+          sink, [&](uint64_t written) {
             if (options.progress) options.progress(written - from);
           });
       status = co_await fetch_rest(&env_, &hasher_, &window, std::exchange(start->chunks, {}), to, sink);

@@ -3,6 +3,8 @@
 #include <bit>
 #include <cstring>
 
+#include "common/base/zeros.h"
+
 namespace understudy::client {
 namespace {
 
@@ -54,6 +56,12 @@ Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk, std::span<const
   co_return bytes;
 }
 
+void ReplacedFile::pass(uint32_t size) {
+  expected_ += size;
+  furthest_ += size;
+  if (cut_to_ < expected_) cutting_.reset();  // The next search begins behind it.
+}
+
 Task<void> ReplacedFile::look_ahead(HashedRange chunk, std::span<const HashedRange> behind) {
   std::vector<Bytes> pieces;
   for (uint64_t at = expected_; at + chunk.size <= size_bytes_ && at - expected_ < kAhead;
@@ -62,7 +70,7 @@ Task<void> ReplacedFile::look_ahead(HashedRange chunk, std::span<const HashedRan
     if (!bytes || bytes->size() != chunk.size) break;
     pieces.push_back(*std::move(bytes));
     at += chunk.size;
-    if (behind.empty()) break;
+    if (behind.empty() || behind.front().hash == kZeroChunkHash) break;
     chunk = behind.front();
   }
   uint64_t at = expected_;

@@ -22,6 +22,8 @@ class ReplacedFile {
   // Asked for each chunk of the new content in turn. Nothing: it has to travel. `behind`: some that follow;
   // it outlives the call.
   Task<std::optional<Bytes>> next(HashedRange chunk, std::span<const HashedRange> behind = {});
+  // In place of next(), for a chunk that is not looked for.
+  void pass(uint32_t size);
 
  private:
   struct Piece {

@@ -403,6 +403,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   if (want.key) range.set_hash_key(Bytes(want.key->bytes()));
   range.set_listed(want.listed);
   range.set_counts_zeros(static_cast<bool>(want.version));
+  range.set_tells_hole(want.hole && want.version);
   if (!want.version) {
     auto asking = ask_by_name<wire::ReadReply>(path, wire::READ, range, question.patience);
     if (auto found = co_await asking) {
@@ -444,6 +445,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   }
   ReadAnswer answer = read_answer(reply);
   if (reply.zeros() > want.length) co_return std::unexpected(garbled());
+  answer.hole = reply.hole();
   answer.counted = reply.zeros() > 0;
   answer.bytes = answer.counted ? Bytes(reply.zeros(), '\0') : std::move(looked->reply.body);
   answer.file = FileId{looked->location.file_id()};

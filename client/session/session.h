@@ -47,6 +47,7 @@ struct ReadWant {
   bool hashed = false;  // A hash will do.
   bool listed = false;  // The names of the chunks from there on will do.
   std::optional<HashKey> key{};  // With `hashed`: so will a keyed hash.
+  bool hole = false;  // Of zeros it will do to know how far they go. Only of a named version.
 };
 
 struct ReadAnswer {
@@ -64,6 +65,7 @@ struct ReadAnswer {
   Version
       lost{};  // Not none: this session saw it, and it went with a disk that was given up; this one is older.
   bool counted = false;               // The bytes are zeros, and only their number travelled.
+  uint64_t hole = 0;                  // In place of the bytes: so many zeros, which may be more than was asked for.
   std::optional<HashedRange> hashed;  // In place of the bytes.
   std::vector<HashedRange> chunks;    // The same, one behind the other.
   std::optional<KeyedRange> keyed;  // In place of the bytes.

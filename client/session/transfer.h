@@ -2,11 +2,13 @@
 // Both hold a window of a few chunks in memory whatever the size.
 #pragma once
 
+#include <algorithm>
 #include <chrono>
 #include <cstdint>
 #include <functional>
 #include <optional>
 
+#include "common/base/chunk_cutter.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/attributes.h"
 #include "common/base/result.h"
@@ -51,6 +53,14 @@ class Sink {
   virtual ~Sink() = default;
   // In order, without gaps.
   virtual Task<Status> write(Bytes bytes) = 0;
+  // The same of so many zeros, which may be terabytes.
+  virtual Task<Status> write_zeros(uint64_t size) {
+    for (uint64_t piece = 0; size > 0; size -= piece) {
+      piece = std::min<uint64_t>(size, kChunkSizeMax);
+      CO_RETURN_IF_ERROR(co_await write(Bytes(piece, '\0')));
+    }
+    co_return Status{};
+  }
   // All from the start again; UNAVAILABLE if what was written cannot be taken back.
   virtual Status restart() = 0;
   // One that only compares needs no bytes. It gets them all the same from an older server.

@@ -22,6 +22,7 @@ constexpr int kRestartsMax = 5;
 // Photos arrive one after the other, so that the second copy of one is made while the next comes.
 constexpr uint64_t kChunksInTurn = 24;
 constexpr uint64_t kNameOfChunkBytes = 512;  // On the line, about.
+constexpr uint64_t kNamesAsOneChunk = 16;    // Among those that are under way.
 
 // In this file an empty chunk stands for the zero chunk.
 uint64_t size_of(const Bytes& chunk) { return chunk.empty() ? kChunkSizeMax : chunk.size(); }
@@ -49,7 +50,7 @@ Upload::Upload(Awake* awake, const SessionOptions* session, Locations* locations
       upload_id_(env_.random.next() | 1) {}
 
 struct Upload::Staging {
-  explicit Staging(Env& env) : window(env.executor, kStagedAtOnce), tasks(env.executor) {}
+  explicit Staging(Env& env) : window(env.executor, kStagedAtOnce * kNamesAsOneChunk), tasks(env.executor) {}
   uint64_t chunks = 0;
   uint64_t size_bytes = 0;
   uint64_t staged_bytes = 0;
@@ -95,7 +96,7 @@ Task<bool> Upload::is_known(std::string path, wire::Location location, const wir
 }
 
 Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
-                               std::unique_ptr<LineWindow::Share> share, Staging* staging) {
+                               uint64_t weight, std::unique_ptr<LineWindow::Share> share, Staging* staging) {
   wire::StageRequest request;
   request.set_file_id(location.file_id());
   request.set_upload_id(upload_id_);
@@ -185,7 +186,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     }
     if (!staging->failed) staging->failed = std::move(error);
   }
-  staging->window.release(1);
+  staging->window.release(weight);
 }
 
 // While the source pauses, as a pipe may for hours, look-ups keep the session and a pending name, and the
@@ -209,18 +210,20 @@ Task<void> Upload::keep_alive(std::string path, wire::Location location, const S
 
 // Returns once it is on its way.
 Task<void> Upload::stage_next(std::string path, wire::Location location, Bytes chunk, Staging* staging) {
-  auto room = staging->window.acquire(1);
+  const bool by_name = chunk.empty() && staging->has_zeros && staging->takes_known;
+  const uint64_t weight = by_name ? 1 : kNamesAsOneChunk;
+  auto room = staging->window.acquire(weight);
   co_await room;
   LineWindow* line = primary_->line_to(location);
   if (staging->chunks == 0 || staging->chunks % kChunksInTurn == kChunksInTurn - 1)
     staging->turn = line->next_turn();
-  const bool by_name = chunk.empty() && staging->has_zeros && staging->takes_known;
   auto share = co_await line->take(by_name ? kNameOfChunkBytes : size_of(chunk), staging->turn);
   if (staging->failed) co_return;
   if (staging->chunks == 0) staging->first = bytes_of(chunk);
   staging->size_bytes += size_of(chunk);
   const bool first_zeros = chunk.empty() && !staging->has_zeros;
-  auto sending = stage_chunk(path, location, staging->chunks++, std::move(chunk), std::move(share), staging);
+  auto sending =
+      stage_chunk(path, location, staging->chunks++, std::move(chunk), weight, std::move(share), staging);
   if (first_zeros) {
     co_await sending;  // The next ones can go by name only once this one is there.
   } else {

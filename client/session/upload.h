@@ -30,7 +30,7 @@ class Upload {
   Task<Status> stage_all(std::string path, wire::Location location, Staging* staging);
   Task<void> stage_next(std::string path, wire::Location location, Bytes chunk, Staging* staging);
   Task<void> stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
-                         std::unique_ptr<LineWindow::Share> share, Staging* staging);
+                         uint64_t weight, std::unique_ptr<LineWindow::Share> share, Staging* staging);
   Task<bool> is_known(std::string path, wire::Location location, const wire::StageRequest* stage,
                       const Bytes* chunk, Staging* staging);
 

@@ -560,7 +560,11 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
     CO_ASSIGN_OR_RETURN(reply.body, co_await state_->store->read(file, version.version, request.offset(),
                                                                  static_cast<uint32_t>(size)));
   }
-  if (request.hashed()) {
+  if (request.tells_hole() && is_zeros(reply.body)) {
+    reply.body = {};
+    const auto hole = co_await state_->store->hole_at(file, version.version, request.offset());
+    message.set_hole(std::max(size, hole.value_or(0)));
+  } else if (request.hashed()) {
     message.set_hashed_bytes(static_cast<uint32_t>(reply.body.size()));
     if (const auto key = HashKey::parse(request.hash_key())) {
       message.set_keyed_hash(key->hash(std::exchange(reply.body, {})));

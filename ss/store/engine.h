@@ -87,6 +87,9 @@ class StoreEngine final : public FileStore {
   Task<Result<ChunkRefs>> chunks_from(FileId file, Version version, uint64_t offset) override {
     return reader_.chunks_from(file, version, offset);
   }
+  Task<Result<uint64_t>> hole_at(FileId file, Version version, uint64_t offset) override {
+    return reader_.hole_at(file, version, offset);
+  }
   Result<FileId> file_named(FileId folder, std::string_view name) override {
     return versions_.file_named(folder, name);
   }

@@ -186,6 +186,8 @@ class FileStore {
   virtual Task<Result<Bytes>> read(FileId file, Version version, uint64_t offset, uint32_t size) = 0;
   // A page of the version's own chunks, from the one that begins at `offset`; none if none does. It stays as for read().
   virtual Task<Result<ChunkRefs>> chunks_from(FileId file, Version version, uint64_t offset) = 0;
+  // So many bytes from `offset` on lie in zero chunks (common/base/zeros.h); of a very long run, its beginning.
+  virtual Task<Result<uint64_t>> hole_at(FileId file, Version version, uint64_t offset) = 0;
   // The file of that name in a folder, as far as this server was told of names. NOT_FOUND: it may be elsewhere.
   virtual Result<FileId> file_named(FileId folder, std::string_view name) = 0;
   // The same of the folder that `way` ("a/b") leads to from `top`; its meta_version is the greatest on the way.

@@ -12,6 +12,8 @@ namespace {
 // A page of chunks: some 850 of the usual size, which a slow disk copies well within the time of a pin.
 constexpr uint64_t kListedBytesMax = 256 << 20;
 constexpr size_t kListedMax = 4096;
+// The end of a hole is looked for in ever longer steps.
+constexpr uint64_t kHoleStepMin = 16 << 20, kHoleStepMax = uint64_t{4} << 30;
 
 }  // namespace
 
@@ -42,6 +44,20 @@ Task<Result<ChunkRefs>> Reader::chunks_from(FileId file, Version version, uint64
   CO_ASSIGN_OR_RETURN(ChunkRun run, co_await contents_.chunk_run(stored, offset, offset + kListedBytesMax));
   run.chunks.resize(run.begin == offset ? std::min(run.chunks.size(), kListedMax) : 0);
   co_return std::move(run.chunks);
+}
+
+Task<Result<uint64_t>> Reader::hole_at(FileId file, Version version, uint64_t offset) {
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await open(file, version, offset, kChunkSizeMax));
+  uint64_t end = offset;
+  for (uint64_t step = kHoleStepMin; step <= kHoleStepMax && !stored->is_inline(); step *= 16) {
+    CO_ASSIGN_OR_RETURN(const ChunkRun run, co_await contents_.chunk_run(stored, end, end + step));
+    const auto data =
+        std::ranges::find_if(run.chunks, [](const ChunkRefInfo& ref) { return ref.hash != kZeroChunkHash; });
+    if (data != run.chunks.begin())
+      end = run.begin + static_cast<uint64_t>(data - run.chunks.begin()) * kChunkSizeMax;
+    if (data != run.chunks.end() || run.chunks.empty()) break;
+  }
+  co_return end - offset;
 }
 
 Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, uint32_t size) {

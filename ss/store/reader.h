@@ -13,6 +13,7 @@ class Reader {
   Reader(StoreCore& core, Contents& contents, Versions& versions, ReadPins& pins);
   Task<Result<Bytes>> read(FileId file, Version version, uint64_t offset, uint32_t size);
   Task<Result<ChunkRefs>> chunks_from(FileId file, Version version, uint64_t offset);
+  Task<Result<uint64_t>> hole_at(FileId file, Version version, uint64_t offset);
   const CacheCounts& cache_counts() const { return read_ahead_.counts(); }
 
  private:
