@@ -374,6 +374,7 @@ TEST_P(FarUnderstudy, CatchesUpOnDeletionsManyAtOnceWhenItTakesOver) {
   ASSERT_EQ(cluster_.status()->pairs(0).acting_primary(), "ss1_backup");
   world_.run_for(20 * kTrip);
   EXPECT_EQ(backup().jobs(), 0u);
+  EXPECT_LT(bring_back("ss1") / kTrip, 40);
 }
 
 TEST_P(FarUnderstudy, GetsWhatOnlyTheFailedHalfHadManyAtOnce) {

@@ -35,6 +35,7 @@ constexpr auto kRestBehindPages = std::chrono::milliseconds(10);
 constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
+constexpr size_t kRepairsAtOnce = 32;
 
 bool is_big_batch(const std::vector<Job>& jobs) { return ReplicationWorker::is_big_job(jobs.front()); }
 
@@ -447,6 +448,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
   if (pulled->files_size() != static_cast<int>(jobs.size())) co_return false;
   confirm(pulled->lsn());
   bool progress = false;
+  std::vector<Job> misfits;
   for (size_t i = 0; i < jobs.size(); ++i) {
     const wire::PulledFile& file = pulled->files(static_cast<int>(i));
     Version upto = from_wire(file.upto());
@@ -459,7 +461,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
     // As after a DELETE of a file that was about to come back: its tombstone is the one that it had.
     const bool names_none = jobs[i].from == jobs[i].to;
     if (gone || names_none || file.applied().outcome() == wire::ApplyOutcome::NOT_ON_HEAD) {
-      co_await repair(source, jobs[i]);
+      misfits.push_back(jobs[i]);
       progress = true;
       continue;
     }
@@ -470,6 +472,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
     done(brought, partial);
     progress = true;
   }
+  co_await repair_all(std::move(source), std::move(misfits));
   co_return progress;
 }
 
@@ -569,6 +572,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
     }
   }
   bool all = true, any = false;
+  std::vector<Job> misfits;
   for (size_t i = 0; i < jobs.size(); ++i) {
     switch (carried[i]) {
       case Carried::kWhole:
@@ -576,11 +580,12 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
         done(jobs[i], carried[i] == Carried::kPart);
         any = true;
         break;
-      case Carried::kMisfit: co_await repair(source, jobs[i]); break;
+      case Carried::kMisfit: misfits.push_back(jobs[i]); break;
       case Carried::kRefused: refuse(jobs[i], why[i], began); break;
       case Carried::kNotYet: all = false; break;
     }
   }
+  co_await repair_all(std::move(source), std::move(misfits));
   // What did not fit into this fetch is taken again with the next batch.
   co_return all || any;
 }
@@ -672,6 +677,16 @@ Task<Status> ReplicationWorker::set_aside(std::string source, FileId file, Versi
     if (!kept) log_warning("kept on " + target_ + " only: " + kept.error().to_string());
   }
   co_return co_await aside_.set_aside(target_, file, keep, head, rescue.fates());
+}
+
+// Each takes some round trips. After a failover there is one for every file that both halves have deleted by themselves.
+Task<void> ReplicationWorker::repair_all(std::string source, std::vector<Job> jobs) {
+  TaskGroup repairing(env_.executor);
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    repairing.spawn(repair(source, jobs[i]));
+    if ((i + 1) % kRepairsAtOnce == 0) co_await repairing.join();
+  }
+  co_await repairing.join();
 }
 
 // A job that does not fit what its halves hold: look at both, and queue what is

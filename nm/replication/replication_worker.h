@@ -112,6 +112,7 @@ class ReplicationWorker {
   // `all_ended` outlives it.
   Task<void> end_at_primary(Job job, bool* all_ended);
   Task<Status> set_aside(std::string source, FileId file, Version keep, Version head);
+  Task<void> repair_all(std::string source, std::vector<Job> jobs);
   Task<void> repair(std::string source, Job job);
   RefusedJobs::Attempt attempt() const;
   void refuse(const Job& job, const std::string& why, RefusedJobs::Attempt attempt);
