@@ -498,6 +498,7 @@ Task<Status> NameNode::lead() {
   CO_RETURN_IF_ERROR(co_await follow_tree());
   CO_RETURN_IF_ERROR(co_await note_longer_lease());
   CO_RETURN_IF_ERROR(co_await open_hints());
+  look_for_lost_hints(LogSide::kBeginning);
   if (options_.tls) {
     // Whoever led before may have changed it a moment ago; what does not go is told by keep_authority().
     auto following = follow_authority();

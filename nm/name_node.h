@@ -291,7 +291,8 @@ class NameNode : public Proposer {
 
   // name_node_findings.cc
   Task<Result<HintStore*>> hints_if_any();
-  void look_for_lost_hints();
+  enum class LogSide : bool { kBeginning, kEnd };
+  void look_for_lost_hints(LogSide side);
   void found_on_disk(bool repaired, std::string text);
   Task<void> tell_of_disk();
 

@@ -21,11 +21,13 @@ Task<Result<HintStore*>> NameNode::hints_if_any() {
   co_return hint_store_.get();
 }
 
-// Before other hints take their positions. A log cannot tell by itself that it was longer.
-void NameNode::look_for_lost_hints() {
+// A log cannot tell by itself that it was longer. Its end is looked at before other hints take those
+// positions; its beginning only by a leader, because a catalogue that is behind still lists what was trimmed.
+void NameNode::look_for_lost_hints(LogSide side) {
   for (const bool sync : {false, true}) {
-    const uint64_t lost =
-        catalogue_->hints_outside(sync, me_.id, hint_store_->begin(sync), hint_store_->end(sync));
+    const Lsn begin = side == LogSide::kBeginning ? hint_store_->begin(sync) : kNoLsn;
+    const Lsn end = side == LogSide::kEnd ? hint_store_->end(sync) : Lsn{INT64_MAX};
+    const uint64_t lost = catalogue_->hints_outside(sync, me_.id, begin, end);
     if (lost > 0) found_on_disk(false, hints_are_damaged(sync, "by the loss of " + counted(lost, "version")));
   }
 }

@@ -423,7 +423,7 @@ Task<Status> NameNode::open_hints() {
   auto opening = HintStore::open(env_, options_.folder + "/hints", catalogue_->cluster_id(),
                                  options_.log_segment_size / 2);
   CO_ASSIGN_OR_RETURN(hint_store_, co_await opening);
-  look_for_lost_hints();
+  look_for_lost_hints(LogSide::kEnd);
   co_return Status{};
 }
 

@@ -110,6 +110,13 @@ TEST_F(ChangedPartsTest, ZerosTravelOnce) {
   EXPECT_TRUE(disk().peek("/from-the-backup") == content);
 }
 
+TEST_F(ChangedPartsTest, WhatStandsBehindALongerRunOfZerosIsFound) {
+  const Bytes first = some_bytes(1, kMiB), last = some_bytes(2, 12 * kMiB);
+  const Bytes content = first + Bytes(24 * kMiB, 0) + last;
+  store(content);
+  EXPECT_LT(carried_onto(first + Bytes(8 * kMiB, 0) + last, content), 2 * kMiB);
+}
+
 TEST_F(ChangedPartsTest, ACopyOfSomethingFarBackDoesNotLoseThePlace) {
   const Bytes older = some_bytes(1, 80 * kMiB);
   const Bytes content = Bytes(older).replace(60 * kMiB, 8 * kMiB, older, 2 * kMiB, 8 * kMiB);

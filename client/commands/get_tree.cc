@@ -80,6 +80,10 @@ class OpenSource : public Source {
   Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override {
     co_return co_await file_->read(offset, size);
   }
+  uint64_t hole_at(uint64_t offset) const override {
+    const auto* local = dynamic_cast<const LocalFile*>(file_.get());
+    return local == nullptr ? 0 : local->hole_at(offset);
+  }
 
  private:
   std::unique_ptr<File> file_;

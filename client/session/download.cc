@@ -130,13 +130,10 @@ Task<Status> add_changes(Window* window, ReplacedFile* replaced, std::vector<Has
     for (size_t i = 0; i < chunks.size(); ++i) {
       const HashedRange chunk = chunks[i];
       if (chunk.size > to - window->at()) co_return std::unexpected(garbled());
-      if (chunk.hash == kZeroChunkHash && chunk.size == kChunkSizeMax) {
-        replaced->pass(chunk.size);
-        CO_RETURN_IF_ERROR(co_await window->add_zeros(chunk.size));
-        continue;
-      }
       auto bytes = co_await replaced->next(chunk, std::span(chunks).subspan(i + 1));
-      CO_RETURN_IF_ERROR(co_await window->add(chunk.size, std::move(bytes)));
+      auto adding = chunk.hash == kZeroChunkHash ? window->add_zeros(chunk.size)
+                                                 : window->add(chunk.size, std::move(bytes));
+      CO_RETURN_IF_ERROR(co_await adding);
     }
     if (window->at() == to) break;
     CO_ASSIGN_OR_RETURN(chunks, co_await window->list());

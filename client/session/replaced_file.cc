@@ -35,7 +35,7 @@ Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk, std::span<const
   while (!ahead_.empty() && ahead_.front().offset < expected_) ahead_.pop_front();
   if (!ahead_.empty() && ahead_.front().offset != expected_) ahead_.clear();
   // The further, the longer all has been where it was expected.
-  if (ahead_.empty() && found_ > 1 && !behind.empty())
+  if (ahead_.empty() && chunk.hash != kZeroChunkHash && found_ > 1 && !behind.empty())
     co_await look_ahead(chunk, behind.first(std::min<size_t>(found_, behind.size())));
   std::optional<Bytes> bytes;
   // Chunks that APPEND made are found in no other way. Ever more seldom, for a file that is all new.
@@ -54,12 +54,6 @@ Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk, std::span<const
   missed_ = bytes ? 0 : missed_ + 1;
   missed_bytes_ = bytes ? 0 : missed_bytes_ + chunk.size;
   co_return bytes;
-}
-
-void ReplacedFile::pass(uint32_t size) {
-  expected_ += size;
-  furthest_ += size;
-  if (cut_to_ < expected_) cutting_.reset();  // The next search begins behind it.
 }
 
 Task<void> ReplacedFile::look_ahead(HashedRange chunk, std::span<const HashedRange> behind) {
@@ -89,8 +83,10 @@ Task<std::optional<Bytes>> ReplacedFile::take(uint64_t offset, HashedRange chunk
     co_return std::move(piece.bytes);
   }
   if (offset + chunk.size > size_bytes_) co_return std::nullopt;
+  if (chunk.hash == kZeroChunkHash && source_->hole_at(offset) >= chunk.size) co_return Bytes();
   auto bytes = co_await source_->read(offset, chunk.size);
   if (!bytes || bytes->size() != chunk.size) co_return std::nullopt;
+  if (chunk.hash == kZeroChunkHash) co_return is_zero_chunk(*bytes) ? std::optional(Bytes()) : std::nullopt;
   auto hashing = hasher_->hash(*std::move(bytes), /*whole=*/true);
   auto hashed = co_await hashing;
   if (hashed[0].hash != chunk.hash) co_return std::nullopt;

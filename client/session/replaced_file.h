@@ -20,10 +20,8 @@ class ReplacedFile {
   // `source` has `size_bytes`. It and `hasher` outlive it.
   ReplacedFile(Env& env, ChunkHasher* hasher, Source* source, uint64_t size_bytes, uint64_t new_size_bytes);
   // Asked for each chunk of the new content in turn. Nothing: it has to travel. `behind`: some that follow;
-  // it outlives the call.
+  // it outlives the call. Of the zero chunk no bytes need come, and a hole is not read.
   Task<std::optional<Bytes>> next(HashedRange chunk, std::span<const HashedRange> behind = {});
-  // In place of next(), for a chunk that is not looked for.
-  void pass(uint32_t size);
 
  private:
   struct Piece {

@@ -217,7 +217,7 @@ Status SegmentFiles::check_there(Lsn base) const {
 Status SegmentFiles::check_opens(Lsn base) const {
   const auto found = segments_.find(base);
   if (found == segments_.end()) return {};
-  const auto file = env_.disk.open(path(base), found->second.packed_end ? OpenMode::kRead : OpenMode::kReadWrite);
+  const auto file = env_.disk.open(path(base), found->second.packed_end || found->second.file ? OpenMode::kRead : OpenMode::kReadWrite);
   const Code why = file ? Code{} : file.error().code;
   const bool leads_nowhere = why == Code::kNotFound && env_.disk.info(path(base));
   if (why != Code::kDenied && why != Code::kIsFolder && !leads_nowhere) return {};

@@ -34,7 +34,7 @@ std::string StableText::from_cluster(std::string_view given) {
   static const std::regex kAge(R"(\b\d+ (ms|s|min|h|days)\b)");
   static const std::regex kVersion(R"(\b(\d+)\.(\d+)\b(?! (KB|MB|GB)))");
   static const std::regex kEpoch(R"(\bepoch (\d+)\b)");
-  static const std::regex kIndex(R"(\b(log index|position|offset) \d+)");
+  static const std::regex kIndex(R"(\b(log index|position|offset|database is at) \d+)");
   // Which one leads behind the first is drawn.
   static const std::regex kLater(R"(\balso on nm[2-9])");
   static const std::regex kBackup(R"(on its machine, [^;]+B;)");
