@@ -127,6 +127,10 @@ class SegmentDoesNotOpen : public DamagedSegments, public testing::WithParamInte
 TEST_P(SegmentDoesNotOpen, ItCountsAsDamageUntilItDoes) {
   const std::vector<std::string> options{"--segment-size", "131072", "--compress", GetParam()};
   start(options);
+  put("/gap", text(0));  // A pack has no record where it stood.
+  perform("DELETE /gap");
+  perform("PURGE");
+  world_.run_for(10s);
   put_texts();
   put("/purged", some_bytes(1, 1 << 20));
   put("/behind", "all");

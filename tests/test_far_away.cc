@@ -364,8 +364,10 @@ TEST_P(FarUnderstudy, CatchesUpOnDeletionsManyAtOnceWhenItTakesOver) {
   make_tree(200, 100);
   put_tree();
   kill("ss1_backup");
-  end(begin("DELETEFOLDER -r /t"));
-  end(begin("PURGE"));
+  world_.host("alice").disk.put("/other/file", "x");
+  end(begin("SYNC --delete /other /t"));
+  world_.run_for(1min);  // For its hint.
+  set_line(kLong);
   kill("ss1");
   cluster_.start("ss1_backup");
   auto backup = [&] { return cluster_.status()->pairs(0).members(1); };
