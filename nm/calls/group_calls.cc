@@ -4,6 +4,7 @@
 
 #include <algorithm>
 
+#include "common/base/amounts.h"
 #include "common/base/log.h"
 #include "common/base/metrics.h"
 #include "common/base/path.h"
@@ -33,6 +34,15 @@ constexpr size_t kNameNodesMax = 7;
 
 int64_t whole_ms(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
+}
+
+// It keeps promised hints, and some are for a half whose partner is away too.
+bool may_keep_only_copies(Catalogue& catalogue, raft::MemberId member) {
+  return catalogue.promised_hints(member) > 0 &&
+         std::ranges::any_of(catalogue.servers(), [&](const auto& one) {
+           const Server* partner = catalogue.half(one.second.name).partner;
+           return catalogue.hint_totals(one.first).sync_hints > 0 && (partner == nullptr || partner->failed);
+         });
 }
 
 }  // namespace
@@ -152,6 +162,13 @@ Task<Result<wire::JoinNameNodesReply>> GroupCalls::join(wire::JoinNameNodesReque
       co_return fail(Code::kUnavailable,
                      fmt::format("{} answers at {}: each name node needs an address of its own",
                                  member.name(), member.address));
+    }
+    // Its disk may only be not mounted yet.
+    if (may_keep_only_copies(*catalogue_, member.id)) {
+      co_return fail(Code::kConflict,
+                     fmt::format("{0} may have the only copy of acknowledged versions; start it with its own "
+                                 "folder, or give them up with NAMENODES --remove {0} --force",
+                                 member.name()));
     }
     CO_RETURN_IF_ERROR(co_await take_out(member, true));
   }
@@ -383,7 +400,8 @@ Task<Status> GroupCalls::check_majority_without(NameNodeMember leaving) {
 }
 
 Task<Status> GroupCalls::take_out(NameNodeMember member, bool force) {
-  if (const uint64_t promised = catalogue_->promised_hints(member.id); promised > 0 && !force) {
+  const uint64_t promised = catalogue_->promised_hints(member.id);
+  if (promised > 0 && !force) {
     co_return fail(Code::kConflict, fmt::format("{} keeps {} acknowledged versions for a storage server that "
                                                 "is away: start that server first, or "
                                                 "add --force and lose them if its partner is lost too",
@@ -400,7 +418,10 @@ Task<Status> GroupCalls::take_out(NameNodeMember member, bool force) {
       continue;
     }
     if (removed) co_await forget_lost_hints();
-    if (removed) co_await tell("name-node", member.name(), member.name() + " is no name node any more");
+    const std::string hints =
+        promised == 0 ? "" : "; its second copy of " + counted(promised, "sync write") + " is given up";
+    if (removed)
+      co_await tell("name-node", member.name(), member.name() + " is no name node any more" + hints);
     co_return removed;
   }
 }

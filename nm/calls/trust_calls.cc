@@ -113,8 +113,8 @@ Task<Result<wire::EnrollReply>> TrustCalls::enroll(wire::EnrollRequest request, 
   // With the key before, its last renewal never reached its disk.
   if (!known.key.empty() && key != known.key && key != known.previous && !shows_its_key && !has_own_token) {
     co_return fail(Code::kUnauthenticated,
-                   fmt::format("{0} has a key already, and this is another; start it with its own data folder, or give its place to "
-                               "an empty one by REPLACE {0}; an older copy of its folder needs the token of JOINTOKEN --for {0}", server));
+                   fmt::format("{0} has a key already, and this is another; start it with its own data folder (is its disk mounted?). If "
+                               "the folder has its files but not that key, use the token of JOINTOKEN --for {0}; if they are gone, REPLACE {0}", server));
   }
   if (key != known.key && !shows_its_key && !has_token) {
     co_return fail(Code::kUnauthenticated, request.token_id().empty()

@@ -79,6 +79,12 @@ Task<Status> RaftNode::open() {
   const bool had_others = found.membership().size() > 1 || options_.had_others;
   if (!disk && disk.error().code == Code::kCorrupt && had_others)
     co_return fail(Code::kCorrupt, disk.error().message + kJoinAnew);
+  if (!disk && disk.error().code == Code::kCorrupt && options_.applied_index > 0) {
+    co_return fail(
+        Code::kCorrupt,
+        disk.error().message + "; move only " + options_.folder +
+            " away and start again: that keeps more than --rebuild-from-servers (docs/operations.md)");
+  }
   if (!disk && disk.error().code == Code::kCorrupt) {
     co_return fail(Code::kCorrupt,
                    disk.error().message +

@@ -12,7 +12,7 @@ namespace {
 
 constexpr size_t kStoreIdDigits = 32;
 
-constexpr const char* kPutLabelBack = "; put it back, or treat the disk as lost (docs/operations.md)";
+constexpr const char* kWriteLabelAnew = "; write it anew, as \"Damage\" in docs/operations.md says";
 
 std::string format_line(bool may_compress) {
   return fmt::format("understudy store, format {}\n", may_compress ? 2 : 1);
@@ -25,7 +25,7 @@ Status check_folder(Env& env, const std::string& folder) {
   ASSIGN_OR_RETURN(auto names, env.disk.list(folder));
   if (std::ranges::find(names, "store") != names.end()) return {};
   if (std::ranges::find(names, "segments") != names.end())
-    return fail(Code::kInvalid, folder + "/store: is missing" + kPutLabelBack);
+    return fail(Code::kInvalid, folder + "/store: is missing" + kWriteLabelAnew);
   for (const auto& name : names) {
     if (std::ranges::find(kLeftBehind, name) != std::end(kLeftBehind)) continue;
     return fail(Code::kInvalid, fmt::format("{}: has {} but no file 'store': not a storage server's folder; "
@@ -40,7 +40,7 @@ Status check_folder(Env& env, const std::string& folder) {
 Task<Result<StoreLabel>> read_store_label(Env& env, std::string folder) {
   const std::string path = folder + "/store";
   CO_ASSIGN_OR_RETURN(const Bytes content, co_await read_small_file(env, path, 4096));
-  if (content.empty()) co_return fail(Code::kInvalid, path + ": is empty" + kPutLabelBack);
+  if (content.empty()) co_return fail(Code::kInvalid, path + ": is empty" + kWriteLabelAnew);
   for (const bool may_compress : {false, true}) {
     const std::string line = format_line(may_compress);
     if (!content.starts_with(line) || content.size() != line.size() + kStoreIdDigits + 1) continue;
