@@ -20,7 +20,7 @@ constexpr Duration kStagedAgainEvery = std::chrono::minutes(1);
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
 // Photos arrive one after the other, so that the second copy of one is made while the next comes.
-constexpr uint64_t kChunksInTurn = 24;
+constexpr uint64_t kChunksInLineTurn = 24;
 constexpr uint64_t kNameOfChunkBytes = 512;  // On the line, about.
 constexpr uint64_t kNamesAsOneChunk = 16;    // Among those that are under way.
 
@@ -57,6 +57,7 @@ struct Upload::Staging {
   bool known_first = false;  // The file may have some of the chunks: those need not travel.
   bool has_zeros = false;    // The zero chunk is staged.
   bool takes_known = true;   // An older server does not know STAGE_KNOWN.
+  bool takes_runs = false;   // Of zero chunks, in one STAGE_KNOWN.
   uint64_t staged_chunks = 0;
   uint64_t turn = 0;  // On the line.
   Bytes first;        // Chunk.
@@ -69,9 +70,10 @@ struct Upload::Staging {
   TaskGroup tasks;  // Last: its tasks use the rest.
 };
 
-// Whether the file has that chunk already, and it is staged with that. `stage` and `chunk` outlive the call.
-Task<bool> Upload::is_known(std::string path, wire::Location location, const wire::StageRequest* stage,
-                            const Bytes* chunk, Staging* staging) {
+// How many of `count` places are staged with that chunk; none if the file does not have it. `stage` and
+// `chunk` outlive the call.
+Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, const wire::StageRequest* stage,
+                                   const Bytes* chunk, uint32_t count, Staging* staging) {
   ChunkHash hash = kZeroChunkHash;
   if (!chunk->empty()) {
     auto hashing = hasher_->hash(*chunk, /*whole=*/true);
@@ -85,25 +87,29 @@ Task<bool> Upload::is_known(std::string path, wire::Location location, const wir
   request.set_capability(stage->capability());
   request.set_hash(Bytes(hash.view()));
   request.set_size(static_cast<uint32_t>(size_of(*chunk)));
+  request.set_repeats(count - 1);
   auto outcome =
       co_await primary_->call_at(path, location, wire::STAGE_KNOWN, request.SerializeAsString(), {});
   // Whatever else is wrong shows when it is sent.
   if (!outcome.result && outcome.result.error().code == Code::kInvalid) staging->takes_known = false;
-  if (!outcome.result) co_return false;
-  staging->staged_bytes += size_of(*chunk);
+  if (!outcome.result) co_return 0;
+  wire::StageReply reply;
+  const uint32_t staged = reply.ParseFromString(outcome.result->message) && reply.takes_runs() ? count : 1;
+  staging->staged_bytes += staged * size_of(*chunk);
   if (options_.progress) options_.progress(staging->staged_bytes);
-  co_return true;
+  co_return staged;
 }
 
 Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
-                               uint64_t weight, std::unique_ptr<LineWindow::Share> share, Staging* staging) {
+                               uint32_t count, uint64_t weight, std::unique_ptr<LineWindow::Share> share,
+                               Staging* staging) {
   wire::StageRequest request;
   request.set_file_id(location.file_id());
   request.set_upload_id(upload_id_);
-  request.set_index(index);
   const bool zeros = chunk.empty();
   Patience patience(awake_, session_->timeout, printable(path), false);
-  while (!staging->failed) {
+  for (uint32_t done = 0; done < count && !staging->failed;) {
+    request.set_index(index + done);
     if (env_.clock.now() >= staging->look_at) {
       staging->look_at = env_.clock.now() + kLookForPrimaryEvery;
       if (co_await locations_->has_moved(path, staging->location)) {
@@ -133,10 +139,11 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     request.set_epoch(location.epoch());
     request.set_capability(location.capability());
     if (staging->takes_known && (zeros ? staging->has_zeros : staging->known_first)) {
-      auto asking = is_known(path, location, &request, &chunk, staging);
-      if (co_await asking) {
+      if (const uint32_t staged =
+              co_await stage_known(path, location, &request, &chunk, count - done, staging)) {
         share->went_unused();
-        break;
+        done += staged;
+        continue;
       }
     }
     const uint64_t staged_before = staging->staged_chunks;
@@ -150,8 +157,10 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
       staging->staged_chunks = std::max<uint64_t>(staging->staged_chunks, reply.staged());
       staging->staged_bytes += size_of(chunk);
       staging->has_zeros |= zeros;
+      staging->takes_runs = reply.takes_runs();
       if (options_.progress) options_.progress(staging->staged_bytes);
-      break;
+      ++done;
+      continue;
     }
     patience.queued_for(outcome.queued);
     Error error = std::move(outcome.result.error());
@@ -208,22 +217,24 @@ Task<void> Upload::keep_alive(std::string path, wire::Location location, const S
   }
 }
 
-// Returns once it is on its way.
-Task<void> Upload::stage_next(std::string path, wire::Location location, Bytes chunk, Staging* staging) {
+// For the next `count` places. Returns once it is on its way.
+Task<void> Upload::stage_next(std::string path, wire::Location location, Bytes chunk, uint32_t count,
+                              Staging* staging) {
   const bool by_name = chunk.empty() && staging->has_zeros && staging->takes_known;
-  const uint64_t weight = by_name ? 1 : kNamesAsOneChunk;
+  const uint64_t weight = by_name && count == 1 ? 1 : kNamesAsOneChunk;
   auto room = staging->window.acquire(weight);
   co_await room;
   LineWindow* line = primary_->line_to(location);
-  if (staging->chunks == 0 || staging->chunks % kChunksInTurn == kChunksInTurn - 1)
+  if (staging->chunks == 0 || staging->chunks % kChunksInLineTurn == kChunksInLineTurn - 1)
     staging->turn = line->next_turn();
   auto share = co_await line->take(by_name ? kNameOfChunkBytes : size_of(chunk), staging->turn);
   if (staging->failed) co_return;
   if (staging->chunks == 0) staging->first = bytes_of(chunk);
-  staging->size_bytes += size_of(chunk);
+  staging->size_bytes += count * size_of(chunk);
+  const uint64_t index = std::exchange(staging->chunks, staging->chunks + count);
   const bool first_zeros = chunk.empty() && !staging->has_zeros;
   auto sending =
-      stage_chunk(path, location, staging->chunks++, std::move(chunk), weight, std::move(share), staging);
+      stage_chunk(path, location, index, std::move(chunk), count, weight, std::move(share), staging);
   if (first_zeros) {
     co_await sending;  // The next ones can go by name only once this one is there.
   } else {
@@ -242,11 +253,15 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
     bool zeros = false;
     for (size_t i = 0; i < chunks.size() && !staging->failed; ++i) {
       zeros = is_zero_chunk(chunks[i]);
-      co_await stage_next(path, location, zeros ? Bytes() : std::move(chunks[i]), staging);
+      co_await stage_next(path, location, zeros ? Bytes() : std::move(chunks[i]), 1, staging);
     }
     // Only behind zeros: some file systems write all that is pending before they tell of holes.
-    for (uint64_t left = zeros ? source.pass_hole() : 0; left > 0 && !staging->failed; --left)
-      co_await stage_next(path, location, {}, staging);
+    for (uint64_t left = zeros ? source.pass_hole() : 0; left > 0 && !staging->failed;) {
+      const auto count =
+          static_cast<uint32_t>(std::min<uint64_t>(left, staging->takes_runs ? kZeroChunksInRun : 1));
+      co_await stage_next(path, location, {}, count, staging);
+      left -= count;
+    }
   }
   auto ended = staging->tasks.join();
   co_await ended;

@@ -28,11 +28,13 @@ class Upload {
   struct Staging;
   Task<void> keep_alive(std::string path, wire::Location location, const Staging* staging);
   Task<Status> stage_all(std::string path, wire::Location location, Staging* staging);
-  Task<void> stage_next(std::string path, wire::Location location, Bytes chunk, Staging* staging);
+  Task<void> stage_next(std::string path, wire::Location location, Bytes chunk, uint32_t count,
+                        Staging* staging);
   Task<void> stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
-                         uint64_t weight, std::unique_ptr<LineWindow::Share> share, Staging* staging);
-  Task<bool> is_known(std::string path, wire::Location location, const wire::StageRequest* stage,
-                      const Bytes* chunk, Staging* staging);
+                         uint32_t count, uint64_t weight, std::unique_ptr<LineWindow::Share> share,
+                         Staging* staging);
+  Task<uint32_t> stage_known(std::string path, wire::Location location, const wire::StageRequest* stage,
+                             const Bytes* chunk, uint32_t count, Staging* staging);
 
   Env& env_;
   Awake* awake_;

@@ -1,5 +1,7 @@
 #include "common/base/chunk_list.h"
 
+#include <set>
+
 #include "common/base/coding.h"
 
 namespace understudy {
@@ -61,6 +63,14 @@ BuiltList build_list(std::vector<ChunkRefs> spine, const ChunkRefs& added) {
     built.top.insert(built.top.end(), above.begin(), above.end());
   }
   return built;
+}
+
+uint64_t bytes_not_among(const ChunkRefs& chunks, const ChunkRefs& known) {
+  std::set<ChunkHash> seen;
+  for (const ChunkRefInfo& chunk : known) seen.insert(chunk.hash);
+  uint64_t bytes = 0;
+  for (const ChunkRefInfo& chunk : chunks) bytes += seen.insert(chunk.hash).second ? chunk.size : 0;
+  return bytes;
 }
 
 bool may_be_list(uint64_t size) {

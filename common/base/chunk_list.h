@@ -49,6 +49,9 @@ struct BuiltList {
 // of it. A list from nothing: one empty spine.
 BuiltList build_list(std::vector<ChunkRefs> spine, const ChunkRefs& added);
 
+// Of those `chunks` that are not among `known`, each counted once.
+uint64_t bytes_not_among(const ChunkRefs& chunks, const ChunkRefs& known);
+
 // False: a chunk of that size is no list.
 bool may_be_list(uint64_t size);
 

@@ -16,6 +16,9 @@ inline bool is_zeros(BytesView bytes) {
 
 inline bool is_zero_chunk(BytesView bytes) { return bytes.size() == kChunkSizeMax && is_zeros(bytes); }
 
+// One call stages so many of them at most.
+inline constexpr uint32_t kZeroChunksInRun = 1024;
+
 // SHA-256 of kChunkSizeMax zeros.
 inline constexpr ChunkHash kZeroChunkHash{{0x30, 0xe1, 0x49, 0x55, 0xeb, 0xf1, 0x35, 0x22, 0x66, 0xdc, 0x2f,
                                            0xf8, 0x06, 0x7e, 0x68, 0x10, 0x46, 0x07, 0xe7, 0x50, 0xab, 0xb9,

@@ -28,6 +28,19 @@ Task<Status> allocate_aside(Env& env, std::string path, uint64_t size) {
   return aside(env, [disk = &env.disk, path = std::move(path), size] { return disk->allocate(path, size); });
 }
 
+Task<void> aside_if_long(Env& env, size_t chunks, std::function<void()> work) {
+  if (chunks <= kChunksInTurn) co_return work();
+  co_await env.workers.run(std::move(work));
+}
+
+Task<uint64_t> bytes_added(Env& env, ChunkRefs chunks, ChunkRefs known) {
+  const auto bytes = std::make_shared<uint64_t>();
+  const size_t count = chunks.size() + known.size();
+  auto counting = aside_if_long(env, count, [bytes, chunks = std::move(chunks), known = std::move(known)] { *bytes = bytes_not_among(chunks, known); });
+  co_await counting;
+  co_return *bytes;
+}
+
 Task<ChunkHash> hash_aside(Env& env, Bytes bytes) {
   constexpr size_t kHashedHereMax = 16 << 10;  // The way to a thread and back costs as much.
   if (bytes.size() <= kHashedHereMax) co_return chunk_hash(bytes);

@@ -1,9 +1,11 @@
 // What keeps a server's ready loop free: calls of the disk that may take long, and turns in long walks.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "common/base/chunk_hash.h"
+#include "common/base/chunk_list.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
 
@@ -14,6 +16,13 @@ Task<Status> sync_folder_aside(Env& env, std::string folder);
 Task<Status> remove_aside(Env& env, std::string path);
 Task<Status> allocate_aside(Env& env, std::string path, uint64_t size);
 Task<ChunkHash> hash_aside(Env& env, Bytes bytes);
+
+// Of a file's list of chunks, which may have millions: so many take a few milliseconds.
+inline constexpr uint32_t kChunksInTurn = 8192;
+// For work on such a list that touches nothing else: a long one goes to another thread. `work` owns what it uses.
+Task<void> aside_if_long(Env& env, size_t chunks, std::function<void()> work);
+// bytes_not_among(), in that way.
+Task<uint64_t> bytes_added(Env& env, ChunkRefs chunks, ChunkRefs known);
 
 // For whatever goes through many things in one go: counts steps, and says when it is the others' turn, for whom
 // `auto turn = turns.others(); co_await turn;` waits. What is read may all be in memory, so that nothing else

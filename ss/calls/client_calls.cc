@@ -41,16 +41,6 @@ class StagingRoom {
   uint64_t units_;
 };
 
-// So much of the chunks is not in the newest version.
-Task<uint64_t> bytes_added(FileStore* store, FileId file, ChunkRefs chunks) {
-  std::set<ChunkHash> known;
-  auto before = co_await store->chunks(file, {});
-  for (const auto& chunk : before ? *before : ChunkRefs()) known.insert(chunk.hash);
-  uint64_t bytes = 0;
-  for (const auto& chunk : chunks) bytes += known.insert(chunk.hash).second ? chunk.size : 0;
-  co_return bytes;
-}
-
 }  // namespace
 
 // A repeat gets the first answer, if the first was the same user's.
@@ -407,6 +397,7 @@ Result<Reply> ClientCalls::staged(FileId file, uint64_t upload, uint64_t index, 
   }
   wire::StageReply reply;
   reply.set_staged(state_->uploads.add(file, upload, index, *chunk));
+  reply.set_takes_runs(true);
   return make_reply(reply);
 }
 
@@ -415,14 +406,19 @@ Task<Result<Reply>> ClientCalls::stage_known(wire::StageKnownRequest request, As
   ChunkHash hash;
   if (file == kNoFile || !parse_chunk_hash(request.hash(), hash)) co_return fail(Code::kInvalid, "a staged chunk names its file and itself");
   if (state_->fence.serving() == kNoEpoch) co_return fail(Code::kMoved, "this server is not the acting primary");
-  CO_RETURN_IF_ERROR(state_->uploads.check(file, request.upload_id(), request.index()));
+  if (request.repeats() >= kZeroChunksInRun || (request.repeats() > 0 && hash != kZeroChunkHash))
+    co_return fail(Code::kInvalid, "only the zero chunk is staged in runs, of " + std::to_string(kZeroChunksInRun) + " at most");
   const uint64_t size = std::min<uint64_t>(request.size(), kChunkSizeMax);
   co_await state_->staging.acquire(size);
   StagingRoom room(&state_->staging, size);
   const ChunkRefInfo chunk{hash, request.size()};
-  const Status known = co_await state_->store->stage_known(file, chunk);
-  if (!known) co_return staged(file, request.upload_id(), request.index(), std::unexpected(known.error()));
-  co_return staged(file, request.upload_id(), request.index(), chunk);
+  for (uint64_t index = request.index();; ++index) {
+    CO_RETURN_IF_ERROR(state_->uploads.check(file, request.upload_id(), index));
+    const Status known = co_await state_->store->stage_known(file, chunk);
+    if (!known) co_return staged(file, request.upload_id(), index, std::unexpected(known.error()));
+    if (index == request.index() + request.repeats()) co_return staged(file, request.upload_id(), index, chunk);
+    state_->uploads.add(file, request.upload_id(), index, chunk);
+  }
 }
 
 Task<Result<Reply>> ClientCalls::commit(wire::CommitRequest request, Asker asker) {
@@ -447,7 +443,7 @@ Task<Result<VersionInfo>> ClientCalls::commit_upload(Change change, wire::Commit
   CO_ASSIGN_OR_RETURN(auto upload, state_->uploads.take(file, request.upload_id(), request.chunk_count(),
                                                         request.size_bytes()));
   if (request.append() && state_->edits.open_in(file)) {
-    auto chunks = upload.chunks();
+    const ChunkRefs& chunks = upload.chunks();
     auto first = chunks.empty() ? Result<Bytes>(" ") : co_await chunk_bytes(file, chunks.front());
     Status allowed = first ? may_append(change, *first) : Status(std::unexpected(std::move(first).error()));
     if (!allowed) {
@@ -456,7 +452,8 @@ Task<Result<VersionInfo>> ClientCalls::commit_upload(Change change, wire::Commit
     }
   }
   if (!state_->sync_writes->room_for(change, request.size_bytes())) {
-    const uint64_t new_bytes = co_await bytes_added(state_->store, file, upload.chunks());
+    auto newest = co_await state_->store->chunks(file, {});
+    const uint64_t new_bytes = co_await bytes_added(state_->env, upload.chunks(), std::move(newest).value_or(ChunkRefs()));
     if (Status room = state_->sync_writes->room_for(change, new_bytes); !room) {
       upload.put_back();
       co_return std::unexpected(std::move(room).error());

@@ -2,6 +2,8 @@
 
 #include <algorithm>
 
+#include "common/env/aside.h"
+
 namespace understudy {
 namespace {
 
@@ -12,13 +14,20 @@ constexpr Duration kStragglersFor = std::chrono::seconds(1);
 }  // namespace
 
 Uploads::Uploads(Env& env, FileStore* store, Duration idle_limit)
-    : env_(env), store_(store), idle_limit_(idle_limit) {}
+    : env_(env), store_(store), idle_limit_(idle_limit), unpinning_(env.executor) {}
 
-void Uploads::unpin(FileId file, const std::map<uint64_t, ChunkRefInfo>& chunks) {
-  ChunkRefs all;
-  all.reserve(chunks.size());
-  for (const auto& [index, chunk] : chunks) all.push_back(chunk);
-  if (!all.empty()) store_->unpin(file, all);
+void Uploads::unpin(FileId file, ChunkRefs chunks) {
+  if (chunks.size() > kChunksInTurn) return unpinning_.spawn(unpin_in_turns(file, std::move(chunks)));
+  if (!chunks.empty()) store_->unpin(file, chunks);
+}
+
+Task<void> Uploads::unpin_in_turns(FileId file, ChunkRefs chunks) {
+  while (!chunks.empty()) {
+    const size_t left = chunks.size() - std::min<size_t>(chunks.size(), kChunksInTurn);
+    store_->unpin(file, ChunkRefs(chunks.begin() + static_cast<ptrdiff_t>(left), chunks.end()));
+    chunks.resize(left);
+    co_await yield_now(env_);
+  }
 }
 
 Status Uploads::check(FileId file, uint64_t upload, uint64_t index) {
@@ -32,48 +41,30 @@ Status Uploads::check(FileId file, uint64_t upload, uint64_t index) {
 uint64_t Uploads::add(FileId file, uint64_t upload, uint64_t index, ChunkRefInfo chunk) {
   auto& entry = uploads_[{file, upload}];
   entry.last_used = env_.clock.now();
-  if (entry.chunks.empty()) entry.began = entry.last_used;
-  auto [at, fresh] = entry.chunks.try_emplace(index, chunk);
-  if (!fresh) {
-    store_->unpin(file, {at->second});
-    entry.bytes -= at->second.size;
-    at->second = chunk;
-  }
-  entry.bytes += chunk.size;
-  return entry.chunks.size();
+  if (entry.chunks.count() == 0) entry.began = entry.last_used;
+  if (const auto before = entry.chunks.put(index, chunk)) store_->unpin(file, {*before});
+  return entry.chunks.count();
 }
 
 Result<Uploads::Taken> Uploads::take(FileId file, uint64_t upload, uint64_t chunk_count,
                                      uint64_t size_bytes) {
-  auto at = uploads_.find({file, upload});
-  uint64_t next = 0, size = 0;
-  if (at != uploads_.end()) {
-    at->second.last_used = env_.clock.now();
-    for (const auto& [index, chunk] : at->second.chunks) {
-      if (index != next || next == chunk_count) break;
-      ++next;
-      size += chunk.size;
-    }
+  const auto at = uploads_.find({file, upload});
+  StagedChunks none;
+  StagedChunks& staged = at == uploads_.end() ? none : at->second.chunks;
+  if (at != uploads_.end()) at->second.last_used = env_.clock.now();
+  if (staged.first().size() < chunk_count) {
+    return fail(Code::kNotFound, "chunk " + std::to_string(staged.first().size()) + " of the upload is not staged");
   }
-  if (next < chunk_count) {
-    return fail(Code::kNotFound, "chunk " + std::to_string(next) + " of the upload is not staged");
-  }
-  if (size != size_bytes) return fail(Code::kInvalid, "the upload's chunks do not add up to its size");
-  std::map<uint64_t, ChunkRefInfo> chunks;
-  if (at != uploads_.end()) {
-    auto beyond = at->second.chunks.lower_bound(chunk_count);
-    std::map<uint64_t, ChunkRefInfo> unused(beyond, at->second.chunks.end());
-    at->second.chunks.erase(beyond, at->second.chunks.end());
-    unpin(file, unused);
-    chunks = std::move(at->second.chunks);
-    uploads_.erase(at);
-  }
-  return Taken(this, file, upload, std::move(chunks));
+  if (staged.bytes_before(chunk_count) != size_bytes) return fail(Code::kInvalid, "the upload's chunks do not add up to its size");
+  unpin(file, staged.cut(chunk_count));
+  Taken taken(this, file, upload, std::move(staged));
+  if (at != uploads_.end()) uploads_.erase(at);
+  return taken;
 }
 
 bool Uploads::is_long(const Upload& upload) const {
   constexpr uint64_t kLongBytes = 8 << 20;  // Less is sent again, also where it came from a pipe.
-  return upload.bytes >= kLongBytes && env_.clock.now() - upload.last_used <= kLately;
+  return upload.chunks.bytes() >= kLongBytes && env_.clock.now() - upload.last_used <= kLately;
 }
 
 bool Uploads::has_long_one(uint32_t partition) const {
@@ -91,7 +82,7 @@ std::optional<Instant> Uploads::oldest_long_one() const {
 void Uploads::did_not_fit(FileId file, uint64_t upload, std::optional<uint64_t> index) {
   const auto at = uploads_.find({file, upload});
   if (at == uploads_.end()) return;
-  at->second.given_up |= !index || !at->second.chunks.contains(*index);
+  at->second.given_up |= !index || !at->second.chunks.has(*index);
   at->second.last_used = env_.clock.now();
 }
 
@@ -104,7 +95,7 @@ void Uploads::expire(Instant now) {
   if (uploads_.empty()) return;
   // Those that are coming in may well need as much again.
   uint64_t coming = 0;
-  for (const auto& [key, upload] : uploads_) coming += now - upload.last_used <= kStragglersFor ? upload.bytes : 0;
+  for (const auto& [key, upload] : uploads_) coming += now - upload.last_used <= kStragglersFor ? upload.chunks.bytes() : 0;
   const bool room_is_wanted = store_->room_bytes() <= coming;
   for (auto at = uploads_.begin(); at != uploads_.end();) {
     Duration limit = idle_limit_;
@@ -114,7 +105,7 @@ void Uploads::expire(Instant now) {
       ++at;
       continue;
     }
-    unpin(at->first.first, at->second.chunks);
+    unpin(at->first.first, at->second.chunks.cut(0));
     at = uploads_.erase(at);
   }
 }
@@ -126,19 +117,16 @@ Uploads::Taken::Taken(Taken&& other) noexcept
       chunks_(std::move(other.chunks_)) {}
 
 Uploads::Taken::~Taken() {
-  if (uploads_) uploads_->unpin(file_, chunks_);
+  if (uploads_) uploads_->unpin(file_, chunks_.cut(0));
 }
 
-ChunkRefs Uploads::Taken::chunks() const {
-  ChunkRefs all;
-  all.reserve(chunks_.size());
-  for (const auto& [index, chunk] : chunks_) all.push_back(chunk);
-  return all;
-}
-
+// What was staged again meanwhile is the same.
 void Uploads::Taken::put_back() {
-  for (const auto& [index, chunk] : chunks_) uploads_->add(file_, upload_, index, chunk);
-  uploads_ = nullptr;
+  Uploads* uploads = std::exchange(uploads_, nullptr);
+  if (chunks_.count() == 0) return;
+  Upload& entry = uploads->uploads_[{file_, upload_}];
+  entry.began = entry.last_used = uploads->env_.clock.now();
+  uploads->unpin(file_, std::exchange(entry.chunks, std::move(chunks_)).cut(0));
 }
 
 }  // namespace understudy

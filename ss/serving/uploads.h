@@ -14,6 +14,8 @@
 #include "common/base/result.h"
 #include "common/base/types.h"
 #include "common/env/env.h"
+#include "common/env/task.h"
+#include "ss/core/staged_chunks.h"
 #include "ss/store/file_store.h"
 
 namespace understudy {
@@ -34,19 +36,19 @@ class Uploads {
   // unpinned when it goes.
   class Taken {
    public:
-    Taken(Uploads* uploads, FileId file, uint64_t upload, std::map<uint64_t, ChunkRefInfo> chunks)
+    Taken(Uploads* uploads, FileId file, uint64_t upload, StagedChunks chunks)
         : uploads_(uploads), file_(file), upload_(upload), chunks_(std::move(chunks)) {}
     Taken(Taken&& other) noexcept;
     Taken& operator=(Taken&&) = delete;
     ~Taken();
-    ChunkRefs chunks() const;
+    const ChunkRefs& chunks() const { return chunks_.first(); }
     void put_back();
 
    private:
     Uploads* uploads_;
     FileId file_;
     uint64_t upload_;
-    std::map<uint64_t, ChunkRefInfo> chunks_;
+    StagedChunks chunks_;
   };
   // NOT_FOUND names the first chunk that is not staged; INVALID: the sizes do not add up.
   Result<Taken> take(FileId file, uint64_t upload, uint64_t chunk_count, uint64_t size_bytes);
@@ -67,19 +69,20 @@ class Uploads {
  private:
   using Key = std::pair<FileId, uint64_t>;
   struct Upload {
-    std::map<uint64_t, ChunkRefInfo> chunks;
-    uint64_t bytes = 0;  // Of them.
+    StagedChunks chunks;
     Instant began{};
     Instant last_used{};
     bool given_up = false;
   };
   bool is_long(const Upload& upload) const;
-  void unpin(FileId file, const std::map<uint64_t, ChunkRefInfo>& chunks);
+  void unpin(FileId file, ChunkRefs chunks);
+  Task<void> unpin_in_turns(FileId file, ChunkRefs chunks);
 
   Env& env_;
   FileStore* store_;
   Duration idle_limit_;
   std::map<Key, Upload> uploads_;
+  TaskGroup unpinning_;
 };
 
 }  // namespace understudy

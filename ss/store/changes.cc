@@ -2,8 +2,7 @@
 
 #include <fmt/format.h>
 
-#include <set>
-
+#include "common/env/aside.h"
 #include "ss/core/purge.h"
 #include "ss/core/version.h"
 
@@ -129,15 +128,13 @@ Task<Status> Changes::check_room_for(Change change, StoredVersionRef content) {
   if (!core_.options().has_room || !change.sync || content->is_inline())
     co_return Status{};  // submit() sees what is inline.
   if (core_.options().has_room(change, content->record().size_bytes())) co_return Status{};
-  std::set<ChunkHash> there;
+  ChunkRefs there;
   CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await contents_.load_head(change.file));
   if (head) {
-    CO_ASSIGN_OR_RETURN(ChunkRefs chunks, co_await contents_.all_chunks(head));
-    for (const auto& chunk : chunks) there.insert(chunk.hash);
+    CO_ASSIGN_OR_RETURN(there, co_await contents_.all_chunks(head));
   }
   CO_ASSIGN_OR_RETURN(ChunkRefs chunks, co_await contents_.all_chunks(content));
-  uint64_t new_bytes = 0;
-  for (const auto& chunk : chunks) new_bytes += there.insert(chunk.hash).second ? chunk.size : 0;
+  const uint64_t new_bytes = co_await bytes_added(env_, std::move(chunks), std::move(there));
   co_return core_.options().has_room(change, new_bytes);
 }
 

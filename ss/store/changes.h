@@ -52,6 +52,7 @@ class Changes {
     uint64_t spine_bytes = 0;             // which is so much,
     ChunkRefs stored;                     // then these chunks, which stand in the log;
     std::vector<HashedChunk> fresh;       // then these, which may not.
+    std::optional<BuiltList> built;       // In place of the spine: all of it, in `spine_bytes`.
     uint64_t new_bytes = 0;               // So much of `stored` is new since the version before.
   };
 
@@ -71,9 +72,15 @@ class Changes {
   Task<Result<std::vector<ChunkRefs>>> spine_of(StoredVersionRef version);
   Task<Result<Content>> appended_content(StoredVersionRef before, Bytes content);
   Task<Result<Content>> typed_content(StoredVersionRef before, std::string encoding, Bytes text);
-  Task<void> verify_lists(FileId file, ChunkRefs chunks);
-  Result<ChunkRefs> stored_chunks(FileId file, ChunkRefs chunks, StoredVersionRef before,
-                                  uint64_t* new_bytes);
+  // `chunks` outlives the task.
+  Task<Result<uint64_t>> check_stored(FileId file, const ChunkRefs* chunks, StoredVersionRef before,
+                                      bool in_turns);
+  struct Listed {
+    ChunkRefs chunks;
+    BuiltList built;
+    uint64_t bytes = 0;
+  };
+  Task<void> list_ahead(FileId file, std::shared_ptr<Listed> listed);
   Status append_content(FileId file, Content& content, wire::VersionRecord& record, uint64_t* new_bytes);
 
   Task<Result<StoredVersionRef>> load_durable_head(FileId file);

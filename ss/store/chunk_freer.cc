@@ -96,10 +96,15 @@ Task<Status> ChunkFreer::look_and_free(FileId file, std::vector<Future<Status>>*
   if (core_.is_trimming(file) || is_to_be_left(file)) co_return Status{};
   struct OneWalk {
     Walk* walk;
-    OneWalk(Walk* w, FileId file) : walk(w) { *walk = {.file = file}; }
+    Workers* workers;
+    OneWalk(Walk* w, Workers* aside, FileId file) : walk(w), workers(aside) { *walk = {.file = file}; }
     OneWalk(const OneWalk&) = delete;
-    ~OneWalk() { *walk = {}; }
-  } one(&walk_, file);
+    ~OneWalk() {
+      // Even to free millions takes its time.
+      if (walk->named.size() > kChunksInTurn) (void)workers->run([named = std::move(walk->named)]() mutable { named.clear(); });
+      *walk = {};
+    }
+  } one(&walk_, &env_.workers, file);
   if (core_.pins().may_need_others(file)) {
     // A list chunk that came before the walk is to be in the index: it has to go before what it names.
     auto flush = core_.log().flush();
@@ -203,8 +208,10 @@ Task<Status> ChunkFreer::note_named(FileId file, ChunkRefs entries, uint32_t lev
   uint32_t looked_at = kChunksLikeAVersion;
   for (;; --level) {
     ChunkRefs below;
-    looked_at += static_cast<uint32_t>(entries.size());
+    looked_at += static_cast<uint32_t>(std::min<size_t>(entries.size(), kChunksInTurn));
+    Turns turns(env_, kChunksInTurn);
     for (const auto& ref : entries) {
+      if (turns.is_over(level == 0 ? 1 : kListSizeMin)) co_await turns.others();
       if (!walk_.named.insert(ref.hash).second || level == 0) continue;
       CO_ASSIGN_OR_RETURN(ChunkRefs more, co_await contents_.read_list(file, ref, level - 1));
       below.insert(below.end(), more.begin(), more.end());
@@ -232,9 +239,11 @@ Task<Result<std::vector<ChunkRow>>> ChunkFreer::unnamed_chunks(FileId file, Lsn 
     auto turn = yield_now(env_);
     co_await turn;
   }
-  auto order = [](const ChunkRow& row) { return std::pair(may_be_list(row.size), row.lsn); };
-  std::ranges::sort(unnamed, std::greater(), order);
-  co_return unnamed;
+  const auto rows = std::make_shared<std::vector<ChunkRow>>(std::move(unnamed));
+  co_await aside_if_long(env_, rows->size(), [rows] {
+    std::ranges::sort(*rows, std::greater(), [](const ChunkRow& row) { return std::pair(may_be_list(row.size), row.lsn); });
+  });
+  co_return std::move(*rows);
 }
 
 }  // namespace understudy

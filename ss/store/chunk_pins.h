@@ -40,9 +40,7 @@ class ChunkPins {
     return found != pins_.end() && found->second.holders > 0;
   }
   void pin(FileId file, const ChunkHash& hash, ChunkPlace place) {
-    Pin& pin = pins_[{file, hash}];
-    pin.place = place;
-    ++pin.holders;
+    ++placed(file, hash, place).holders;
   }
   void unpin(FileId file, const ChunkHash& hash) {
     auto found = pins_.find({file, hash});
@@ -53,9 +51,7 @@ class ChunkPins {
   // Without a holder, until forget_idle() is called kKeptFor later.
   void keep(FileId file, const ChunkHash& hash, ChunkPlace place, Instant now) {
     const Instant until = now + kKeptFor;
-    Pin& pin = pins_[{file, hash}];
-    pin.place = place;
-    pin.until = until;
+    set_until(file, placed(file, hash, place), until);
     kept_.emplace_back(until, Key{file, hash});
   }
   // The append was refused: the place holds something else soon.
@@ -68,7 +64,7 @@ class ChunkPins {
       auto found = pins_.find(kept_.front().second);
       // Kept again later, it stands further behind in the queue once more.
       if (found != pins_.end() && found->second.until == kept_.front().first) {
-        found->second.until = {};
+        set_until(found->first.first, found->second, {});
         outlived_.insert(found->first.first);
         drop_if_free(found);
       }
@@ -89,10 +85,11 @@ class ChunkPins {
   }
   // What is kept of a file without a holder, before that position, was for a version that has come.
   void end_kept(FileId file, Lsn before = kBehindAll) {
+    if (!kept_of_.contains(file)) return;
     for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file;) {
       auto pin = at++;
       if (pin->second.place.lsn >= before) continue;
-      pin->second.until = {};
+      set_until(file, pin->second, {});
       drop_if_free(pin);
     }
   }
@@ -104,7 +101,7 @@ class ChunkPins {
     return bytes;
   }
   bool was_kept_since(FileId file, Instant since) const {
-    return any_of(file, [since](const Pin& pin) { return pin.until > since + kKeptFor; });
+    return kept_of_.contains(file) && any_of(file, [since](const Pin& pin) { return pin.until > since + kKeptFor; });
   }
   // Any chunk of the file that stands before that position.
   bool holds(FileId file, Lsn before = kBehindAll) const {
@@ -114,6 +111,7 @@ class ChunkPins {
   // them takes longer than they were kept.
   bool may_need_others(FileId file, Lsn before = kBehindAll) const {
     if (outlived_.contains(file)) return true;
+    if (!lists_of_.contains(file)) return false;
     return any_of(file, [before](const Pin& pin) { return pin.place.lsn < before && may_be_list(pin.place.size); });
   }
   size_t size() const { return pins_.size(); }
@@ -124,6 +122,20 @@ class ChunkPins {
     uint32_t holders = 0;
     Instant until{};
   };
+  using Counts = std::map<FileId, int64_t>;  // None is 0.
+  static void count(Counts& counts, FileId file, int by) {
+    if (by != 0 && (counts[file] += by) == 0) counts.erase(file);
+  }
+  Pin& placed(FileId file, const ChunkHash& hash, ChunkPlace place) {
+    Pin& pin = pins_[{file, hash}];
+    count(lists_of_, file, int{may_be_list(place.size)} - int{may_be_list(pin.place.size)});
+    pin.place = place;
+    return pin;
+  }
+  void set_until(FileId file, Pin& pin, Instant until) {
+    count(kept_of_, file, int{until != Instant{}} - int{pin.until != Instant{}});
+    pin.until = until;
+  }
   template <class Fits>
   bool any_of(FileId file, Fits fits) const {
     for (auto at = pins_.lower_bound({file, ChunkHash{}}); at != pins_.end() && at->first.first == file; ++at) {
@@ -136,10 +148,15 @@ class ChunkPins {
   }
   void erase(std::map<Key, Pin>::iterator at) {
     const FileId file = at->first.first;
+    set_until(file, at->second, {});
+    count(lists_of_, file, -int{may_be_list(at->second.place.size)});
     pins_.erase(at);
     if (outlived_.contains(file) && !holds(file)) outlived_.erase(file);
   }
   std::map<Key, Pin> pins_;
+  // Of a file's pins, those that are kept, and those that may be lists. An upload holds millions that are neither, and
+  // nobody is to go through them.
+  Counts kept_of_, lists_of_;
   std::deque<std::pair<Instant, Key>> kept_;
   std::map<FileId, Instant> given_up_;
   std::set<FileId> outlived_;  // They have pins, and lost others by age.

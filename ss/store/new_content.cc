@@ -4,6 +4,7 @@
 
 #include "common/base/checksum.h"
 #include "common/base/zeros.h"
+#include "common/env/aside.h"
 #include "ss/store/changes.h"
 
 namespace understudy {
@@ -12,6 +13,7 @@ namespace {
 // Of a file that grows by little: smaller chunks at its end are written again with what
 // comes behind them, so that there are never many.
 constexpr uint32_t kTailChunkMin = 4 << 10;
+constexpr int kTriesInTurns = 3;
 
 }  // namespace
 
@@ -156,37 +158,52 @@ void Changes::unpin(FileId file, const ChunkRefs& chunks) {
   for (const auto& chunk : chunks) core_.pins().unpin(file, chunk.hash);
 }
 
-// Chunks that are stored here; `before` (may be null) tells which of them are new since.
-Result<ChunkRefs> Changes::stored_chunks(FileId file, ChunkRefs chunks, StoredVersionRef before,
-                                         uint64_t* new_bytes) {
-  for (size_t i = 0; i < chunks.size(); ++i) {
-    ASSIGN_OR_RETURN(auto place, contents_.whole_place_of(file, chunks[i].hash));
-    if (!place || place->size != chunks[i].size) {
+// That all are stored here, and how many of their bytes are new since `before` (may be null).
+Task<Result<uint64_t>> Changes::check_stored(FileId file, const ChunkRefs* chunks, StoredVersionRef before,
+                                             bool in_turns) {
+  uint64_t new_bytes = 0;
+  Turns turns(env_, kChunksInTurn);
+  for (size_t i = 0; i < chunks->size(); ++i) {
+    const ChunkRefInfo& chunk = (*chunks)[i];
+    CO_ASSIGN_OR_RETURN(auto place, contents_.whole_place_of(file, chunk.hash));
+    if (!place || place->size != chunk.size) {
       // Why, if the disk refused it behind the back of whoever staged it.
-      if (chunk_refused_) return std::unexpected(*std::exchange(chunk_refused_, std::nullopt));
-      return fail(Code::kNotFound,
-                  fmt::format("{}: chunk {} of {} is not stored here", name_of(file), i, chunks.size()));
+      if (chunk_refused_) co_return std::unexpected(*std::exchange(chunk_refused_, std::nullopt));
+      co_return fail(Code::kNotFound,
+                     fmt::format("{}: chunk {} of {} is not stored here", name_of(file), i, chunks->size()));
     }
-    if (!before || place->lsn > before->lsn) *new_bytes += chunks[i].size;
+    if (!before || place->lsn > before->lsn) new_bytes += chunk.size;
+    if (in_turns && turns.is_over()) co_await turns.others();
   }
-  return chunks;
+  co_return new_bytes;
 }
 
-// The lists that would name these chunks, where they are stored already.
-Task<void> Changes::verify_lists(FileId file, ChunkRefs chunks) {
-  const BuiltList built = build_list({{}}, chunks);
-  for (const ListChunk& list : built.lists) co_await contents_.verify_stored(file, list.ref);
+// Builds the lists that name its chunks, and verifies those that are stored already.
+Task<void> Changes::list_ahead(FileId file, std::shared_ptr<Listed> listed) {
+  co_await aside_if_long(env_, listed->chunks.size(), [listed] {
+    listed->built = build_list({{}}, listed->chunks);
+    for (const ChunkRefInfo& chunk : listed->chunks) listed->bytes += chunk.size;
+  });
+  Turns turns(env_, kChunksInTurn);
+  const ListChunk* last = nullptr;
+  for (const ListChunk& list : listed->built.lists) {
+    // Runs of zeros have the same list again and again.
+    if (last == nullptr || last->ref != list.ref) co_await contents_.verify_stored(file, list.ref);
+    last = &list;
+    if (turns.is_over(kListSizeMin)) co_await turns.others();
+  }
 }
 
 Task<Result<VersionInfo>> Changes::commit(Change change, ChunkRefs chunks, bool append) {
+  const auto listed = std::make_shared<Listed>(std::move(chunks));
   FileGates::Hold turn;
   if (append) {
     change.kind = wire::CHANGE_APPEND;
     turn = co_await appending_.alone(change.file);
   } else {
-    co_await verify_lists(change.file, chunks);
+    co_await list_ahead(change.file, listed);
   }
-  while (true) {
+  for (int tries = 0;; ++tries) {
     if (change.request) {
       // A repeat waits for the first one's sync, and nobody for the repeat.
       if (core_.in_flight(change.file, change.request)) turn = {};
@@ -206,9 +223,18 @@ Task<Result<VersionInfo>> Changes::commit(Change change, ChunkRefs chunks, bool 
       CO_ASSIGN_OR_RETURN(content.spine, co_await spine_of(before));
       content.spine_bytes = before->record().size_bytes();
     }
+    // Only a refusal of the disk takes pinned chunks away. If others come first again and again, they have to
+    // wait.
+    CO_ASSIGN_OR_RETURN(content.new_bytes,
+                        co_await check_stored(change.file, &listed->chunks, before, tries < kTriesInTurns));
     CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
     if (!unchanged) continue;
-    CO_ASSIGN_OR_RETURN(content.stored, stored_chunks(change.file, chunks, before, &content.new_bytes));
+    if (append) {
+      content.stored = std::move(listed->chunks);
+    } else {
+      content.built = std::move(listed->built);
+      content.spine_bytes = listed->bytes;
+    }
     if (!small.empty()) {
       CO_ASSIGN_OR_RETURN(const Head head, core_.head_of(change.file));
       CO_RETURN_IF_ERROR(check_change(change, head));
@@ -242,7 +268,7 @@ Status Changes::append_content(FileId file, Content& content, wire::VersionRecor
     RETURN_IF_ERROR(contents_.store_once(file, std::move(chunk), nullptr));
   }
   for (const auto& ref : added) size += ref.size;
-  BuiltList built = build_list(std::move(content.spine), added);
+  BuiltList built = content.built ? *std::move(content.built) : build_list(std::move(content.spine), added);
   for (auto& list : built.lists) {
     ASSIGN_OR_RETURN(auto place, contents_.whole_place_of(file, list.ref.hash));
     if (place) continue;
