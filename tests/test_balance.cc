@@ -93,6 +93,15 @@ TEST_F(BalanceTest, ARetiringPairWithoutPlaceElsewhereIsToldOf) {
   EXPECT_EQ(plan.no_room_bytes, held()[2]);
 }
 
+TEST_F(BalanceTest, SparseAndCompressedFilesNeedTheRoomThatTheyTake) {
+  add(1, 2000 * kGiB), add(2, 3000 * kGiB);
+  pair(1).stored_bytes = pair(2).stored_bytes = 400 * kGiB;
+  pair(2).retiring = true;
+  EXPECT_EQ(plan_balance(pairs_, units_).no_room_bytes, 0u);
+  pair(2).stored_bytes = 600 * kGiB;
+  EXPECT_GT(plan_balance(pairs_, units_).no_room_bytes, 0u);
+}
+
 TEST_F(BalanceTest, UnevenDisksGetTheirShare) {
   add(1, 600 * kGiB), add(2, 600 * kGiB, 4000 * kGiB), add(3, 600 * kGiB, 1000 * kGiB);
   balance();

@@ -54,17 +54,24 @@ bool may_be_joining(const Catalogue& catalogue, const Pair& pair) {
   return pair.files == 0 || (!has_both(pair) && is_doubled(catalogue));
 }
 
+// 0: not known.
+uint64_t stored_by(const Catalogue& catalogue, ServerLinks* links, PairId pair) {
+  const Server* acting = catalogue.halves(pair).acting;
+  const ServerLink* link = acting == nullptr ? nullptr : links->find(acting->name);
+  return link == nullptr ? 0 : link->last_heartbeat.space().live();
+}
+
 // What does not fit on the other pairs' disks of all that a pair stores: the catalogue, by which moves are
 // planned, knows the sizes of the newest versions only.
 uint64_t bytes_beyond_room(const Catalogue& catalogue, ServerLinks* links, const FailoverDriver& failover,
                            const std::string& retires) {
   uint64_t stored = 0, free_bytes = 0;
   for (const PairRoom& room : rooms_of_pairs(catalogue, links, failover)) {
-    const auto [pair, acting, other] = catalogue.halves(PairId{room.pair});
+    const Pair* pair = catalogue.pair(PairId{room.pair});
     if (!pair->retiring && pair->name != retires) {
       free_bytes += room.free_bytes;
-    } else if (const ServerLink* link = acting == nullptr ? nullptr : links->find(acting->name)) {
-      stored += link->last_heartbeat.space().live();
+    } else {
+      stored += stored_by(catalogue, links, pair->id);
     }
   }
   return stored - std::min(stored, free_bytes);
@@ -102,7 +109,11 @@ std::vector<BalancePair> Balancer::look_at_pairs(const std::string& retires) con
       const ServerLink* link = links_->find(server->name);
       whole = whole && server->in_sync && !server->failed && link != nullptr && link->moves_partitions;
     }
-    pairs.push_back({.pair = room.pair, .size_bytes = room.size_bytes, .retiring = retiring, .away = !whole});
+    pairs.push_back({.pair = room.pair,
+                     .size_bytes = room.size_bytes,
+                     .retiring = retiring,
+                     .away = !whole,
+                     .stored_bytes = stored_by(*catalogue_, links_, pair.id)});
   }
   return pairs;
 }

@@ -16,7 +16,9 @@ constexpr size_t kPartitionsLeft = 64;
 struct Holder {
   const BalancePair* pair = nullptr;
   double bytes = 0;
-  double share = 0;  // That it is to have.
+  double share = 0;    // That it is to have.
+  double density = 1;  // What a byte of its own files takes on the disk, at most one.
+  double on_disk = 0;  // With what it gets from pairs that retire.
   std::vector<const BalanceUnit*> units;
   size_t next = 0;      // The units before it went, or stay.
   size_t in_place = 0;  // Of those that it has now.
@@ -54,6 +56,9 @@ class Planner {
     for (const auto& [number, holder] : holders_)
       size += stays(holder) ? static_cast<double>(holder.pair->size_bytes) : 0;
     for (auto& [number, holder] : holders_) {
+      const auto stored = static_cast<double>(holder.pair->stored_bytes);
+      if (stored > 0 && stored < holder.bytes) holder.density = stored / holder.bytes;
+      holder.on_disk = holder.density * holder.bytes;
       if (stays(holder)) holder.share = bytes * static_cast<double>(holder.pair->size_bytes) / size;
     }
   }
@@ -105,11 +110,12 @@ class Planner {
   }
 
   void find_place(const BalanceUnit& unit, Holder* from) {
-    const Holder* to = takers_.empty() ? nullptr : &holders_[takers_.top().second];
-    const double filled = to == nullptr ? 0 : to->bytes + static_cast<double>(unit.bytes);
+    Holder* to = takers_.empty() ? nullptr : &holders_[takers_.top().second];
+    const double filled = to == nullptr ? 0 : to->on_disk + from->density * static_cast<double>(unit.bytes);
     if (to == nullptr || filled > kFilledAtMost * static_cast<double>(to->pair->size_bytes)) {
       plan_.no_room_bytes += unit.bytes;
     } else {
+      to->on_disk = filled;
       move(unit, from);
     }
   }

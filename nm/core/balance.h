@@ -27,6 +27,9 @@ struct BalancePair {
   bool retiring = false;
   bool away = false;   // Nothing goes there, or comes from there.
   bool named = false;  // By a SETPLACE, as far as is known.
+  // What its files take on a disk. Sparse and compressed ones need less room than their sizes say. 0: not
+  // known.
+  uint64_t stored_bytes = 0;
 };
 
 struct BalanceMove {
