@@ -379,6 +379,25 @@ TEST_P(FarUnderstudy, CatchesUpOnDeletionsManyAtOnceWhenItTakesOver) {
   EXPECT_LT(bring_back("ss1") / kTrip, 40);
 }
 
+TEST_P(FarUnderstudy, FilesWhoseUndeleteWasLostComeBackManyAtOnce) {
+  make_tree(200, 100);
+  put_tree();
+  world_.host("alice").disk.put("/other/file", "x");
+  end(begin("SYNC --delete /other /t"));
+  end(begin("WAIT"));
+  kill("ss1_backup");
+  end(begin("UNDELETE -r /t"));
+  world_.run_for(2s);
+  kill("ss1");
+  set_line(kLong);
+  cluster_.start("ss1_backup");
+  world_.run_for(5s);
+  end(begin("REPLACE ss1 --force"));
+  end(begin("PROMOTE ss1 --force"));
+  world_.run_for(1s + 30 * kTrip);
+  EXPECT_EQ(std::ranges::count(cluster_.events(), "lost", &wire::Event::kind), 200);
+}
+
 TEST_P(FarUnderstudy, GetsWhatOnlyTheFailedHalfHadManyAtOnce) {
   fail_with_a_backlog();
   EXPECT_LT(bring_back("ss1") / kTrip, 60);

@@ -2,18 +2,17 @@
 
 #include <span>
 
+#include "common/env/side_by_side.h"
+
 namespace understudy::client {
 namespace {
 
+constexpr size_t kLookUpsAtOnce = 128;
 constexpr uint32_t kListedAtOnce = 1000;
 constexpr auto kListFolders = static_cast<wire::MessageType>(wire::LIST_FOLDERS);
 
 // How a name node of before LIST_FOLDERS refuses it.
 bool is_unknown(const Error& error) { return error.code == Code::kInvalid || error.code == Code::kDenied; }
-
-Task<void> look_up_into(Session* session, std::string path, bool follow_link, Result<wire::Location>* found) {
-  *found = co_await session->look_up(std::move(path), follow_link);
-}
 
 StoredEntry stored_entry(wire::Entry& entry) {
   StoredEntry stored{.name = std::move(*entry.mutable_name()), .kind = entry.kind(), .id = entry.object_id()};
@@ -98,10 +97,10 @@ void append_page(FolderPage page, StoredFolder* into) {
 Task<std::vector<Result<wire::Location>>> look_up_all(Session* session, Executor* executor,
                                                       std::vector<std::string> paths, bool follow_link) {
   std::vector<Result<wire::Location>> found(paths.size());
-  TaskGroup looking(*executor);
+  std::vector<Task<void>> tasks;
   for (size_t i = 0; i < paths.size(); ++i)
-    looking.spawn(look_up_into(session, std::move(paths[i]), follow_link, &found[i]));
-  co_await looking.join();
+    tasks.push_back(result_into(session->look_up(std::move(paths[i]), follow_link), &found[i]));
+  co_await side_by_side(executor, std::move(tasks), kLookUpsAtOnce);
   co_return found;
 }
 

@@ -12,6 +12,7 @@
 #include "common/base/log.h"
 #include "common/base/path.h"
 #include "common/env/wait_until.h"
+#include "common/env/side_by_side.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/calls/deleted_versions.h"
@@ -487,15 +488,11 @@ void ClusterCalls::SomeFiles::add(FileId file) {
 Task<std::set<FileId>> ClusterCalls::with_lost_hints(ServerId half, const std::vector<Job>* jobs) {
   std::set<FileId> files;
   if (catalogue_->hint_totals(half).hints == 0) co_return files;
-  TaskGroup reading(env_.executor);
-  size_t begun = 0;
+  std::vector<Task<void>> tasks;
   for (const Job& job : *jobs) {
-    for (const Hint& hint : catalogue_->hints(half, job.object)) {
-      reading.spawn(note_if_lost(hints_, hint, &files));
-      if (++begun % kHintsCheckedAtOnce == 0) co_await reading.join();
-    }
+    for (const Hint& hint : catalogue_->hints(half, job.object)) tasks.push_back(note_if_lost(hints_, hint, &files));
   }
-  co_await reading.join();
+  co_await side_by_side(&env_.executor, std::move(tasks), kHintsCheckedAtOnce);
   co_return files;
 }
 

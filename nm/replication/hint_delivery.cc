@@ -4,6 +4,7 @@
 #include <span>
 
 #include "common/base/log.h"
+#include "common/env/side_by_side.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/hinted_chunks.h"
 #include "nm/replication/job_pages.h"
@@ -273,24 +274,30 @@ Task<Result<bool>> HintDelivery::goes_before_own(std::string target, ServerId id
   co_return false;
 }
 
+// What the target made itself and nobody else has stays there, beside what was acknowledged since. False: it goes before the hints.
+Task<Result<bool>> HintDelivery::make_way(std::string target, ServerId id, Job job, Version head, Passing passing) {
+  CO_ASSIGN_OR_RETURN(const bool goes_before, co_await goes_before_own(target, id, job, head, passing));
+  if (!goes_before) co_return false;
+  const Status aside = co_await aside_.set_aside(target, job.object, job.from, head, {});
+  // NOT_FOUND: an older copy of its folder, which lacks what the hints go onto. The other files still get theirs.
+  if (!aside && aside.error().code != Code::kNotFound) co_return std::unexpected(aside.error());
+  co_return true;
+}
+
 // As bring(), and what is in their way is set aside. NO_SPACE: the target refuses one.
 Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::string target, ServerId id, std::vector<Job> jobs,
                                                                            Passing passing) {
   CO_ASSIGN_OR_RETURN(auto done, co_await bring(target, jobs));
   CO_RETURN_IF_ERROR(none_refused(target, done));
-  std::vector<std::pair<Job, Version>> diverged;  // With the head that is there instead.
+  std::vector<Result<bool>> made_way(jobs.size(), false);
+  std::vector<Task<void>> tasks;
   for (size_t i = 0; i < jobs.size(); ++i) {
     if (!done[i].diverged || done[i].upto || !catalogue_->has_hints(id, jobs[i].object)) continue;
-    CO_ASSIGN_OR_RETURN(const bool goes_before, co_await goes_before_own(target, id, jobs[i], done[i].head, passing));
-    if (goes_before) diverged.emplace_back(jobs[i], done[i].head);
+    tasks.push_back(result_into(make_way(target, id, jobs[i], done[i].head, passing), &made_way[i]));
   }
-  if (diverged.empty()) co_return done;
-  for (const auto& [job, head] : diverged) {
-    // What the target made itself and nobody else has stays there, beside what was acknowledged since.
-    auto aside = co_await aside_.set_aside(target, job.object, job.from, head, {});
-    // NOT_FOUND: an older copy of its folder, which lacks what the hints go onto. The other files still get theirs.
-    if (!aside && aside.error().code != Code::kNotFound) co_return std::unexpected(aside.error());
-  }
+  co_await side_by_side(&env_.executor, std::move(tasks));
+  for (const Result<bool>& one : made_way) CO_RETURN_IF_ERROR(one);
+  if (std::ranges::none_of(made_way, [](const Result<bool>& one) { return *one; })) co_return done;
   CO_ASSIGN_OR_RETURN(done, co_await bring(target, jobs));
   CO_RETURN_IF_ERROR(none_refused(target, done));
   co_return done;

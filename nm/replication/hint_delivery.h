@@ -112,6 +112,7 @@ class HintDelivery {
     kAll,
   };
   Task<Result<bool>> goes_before_own(std::string target, ServerId id, Job job, Version head, Passing passing);
+  Task<Result<bool>> make_way(std::string target, ServerId id, Job job, Version head, Passing passing);
   Task<Result<bool>> partner_has_lost(std::string target, ServerId id, Job job);
   Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Passing passing);
   Task<Status> try_what_partner_lost(std::string target);

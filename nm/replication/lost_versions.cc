@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/path.h"
+#include "common/env/side_by_side.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
 #include "nm/replication/job_pages.h"
@@ -126,6 +127,14 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     TaskGroup looking(env.executor);
     for (size_t i = 0; i < page.size(); ++i) looking.spawn(look_for(links, source, gone ? "" : target, page[i], &found[i]));
     co_await looking.join();
+    std::vector<Result<Version>> brought_back(page.size());
+    std::vector<Task<void>> tasks;
+    for (size_t i = 0; i < page.size(); ++i) {
+      CO_RETURN_IF_ERROR(found[i].here);
+      if (!found[i].is_lost || !found[i].here->deleted()) continue;
+      tasks.push_back(result_into(undelete_again(catalogue, links, proposer, source, page[i].object), &brought_back[i]));
+    }
+    co_await side_by_side(&env.executor, std::move(tasks));
     NewJobs names;
     for (size_t i = 0; i < page.size(); ++i) {
       const Job& job = page[i];
@@ -147,7 +156,7 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
         name->set_meta_version(node->meta_version);
       }
       if (here.deleted()) {
-        CO_ASSIGN_OR_RETURN(const Version back, co_await undelete_again(catalogue, links, proposer, source, job.object));
+        CO_ASSIGN_OR_RETURN(const Version back, brought_back[i]);
         here.set_deleted(!back);
         if (back) *here.mutable_head() = to_wire(back);
       }

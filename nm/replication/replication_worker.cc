@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/base/path.h"
+#include "common/env/side_by_side.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
 #include "nm/core/told_space.h"
@@ -35,7 +36,6 @@ constexpr auto kRestBehindPages = std::chrono::milliseconds(10);
 constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
-constexpr size_t kRepairsAtOnce = 32;
 
 bool is_big_batch(const std::vector<Job>& jobs) { return ReplicationWorker::is_big_job(jobs.front()); }
 
@@ -681,12 +681,9 @@ Task<Status> ReplicationWorker::set_aside(std::string source, FileId file, Versi
 
 // Each takes some round trips. After a failover there is one for every file that both halves have deleted by themselves.
 Task<void> ReplicationWorker::repair_all(std::string source, std::vector<Job> jobs) {
-  TaskGroup repairing(env_.executor);
-  for (size_t i = 0; i < jobs.size(); ++i) {
-    repairing.spawn(repair(source, jobs[i]));
-    if ((i + 1) % kRepairsAtOnce == 0) co_await repairing.join();
-  }
-  co_await repairing.join();
+  std::vector<Task<void>> tasks;
+  for (const Job& job : jobs) tasks.push_back(repair(source, job));
+  return side_by_side(&env_.executor, std::move(tasks));
 }
 
 // A job that does not fit what its halves hold: look at both, and queue what is

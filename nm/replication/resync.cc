@@ -8,6 +8,7 @@
 
 #include "common/base/amounts.h"
 #include "common/base/log.h"
+#include "common/env/side_by_side.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/aside_copies.h"
@@ -339,9 +340,14 @@ Task<Status> Resync::keep_for_undelete(std::string source, std::vector<Rescue::A
 
 // Else its tombstone would go before the versions of a file that has a name. UNAVAILABLE: what was listed is not true any more.
 Task<Status> Resync::undelete_at_source(std::string source, std::vector<FileId> files) {
+  std::vector<Result<Version>> brought_back(files.size());
+  std::vector<Task<void>> tasks;
+  for (size_t i = 0; i < files.size(); ++i)
+    tasks.push_back(result_into(undelete_again(catalogue_, links_, proposer_, source, files[i]), &brought_back[i]));
+  co_await side_by_side(&env_.executor, std::move(tasks));
   bool any = false;
-  for (const FileId file : files) {
-    CO_ASSIGN_OR_RETURN(const Version back, co_await undelete_again(catalogue_, links_, proposer_, source, file));
+  for (const Result<Version>& one : brought_back) {
+    CO_ASSIGN_OR_RETURN(const Version back, one);
     any = any || back;
   }
   if (any) co_return fail(Code::kUnavailable, source + " has brought back files that it had as deleted");
