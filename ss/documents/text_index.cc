@@ -3,11 +3,15 @@
 #include <algorithm>
 #include <cstring>
 
+#include "common/env/aside.h"
+
 namespace understudy {
 namespace {
 
 // A text up to this size is scanned where it stands; a longer one by a worker.
 constexpr size_t kScannedAtOnce = 64 << 10;
+// Of a turn. Small chunks that are in memory wait for nothing.
+constexpr uint32_t kStepsOfAChunk = 4, kBytesInAStep = 256;
 constexpr uint64_t kChunkEntryBytes = sizeof(PartSummary) + 160;
 
 // What a worker works on; shared, because whoever waits may be cancelled.
@@ -118,19 +122,23 @@ Task<Result<TextIndex::TextRef>> TextIndex::build(FileId file, Version version) 
   text->version = version;
   std::optional<TextScan> scan;
   uint64_t offset = 0;
+  Turns turns(env_, kChunksInTurn);
   for (const auto& chunk : chunks) {
     const std::optional<TextForm> form = scan ? std::optional(scan->form()) : std::nullopt;
     const ChunkKey key{file, chunk.hash, as_of(form, offset)};
     PartSummary part;
+    uint32_t steps = kStepsOfAChunk;
     if (const PartSummary* known = is_inline ? nullptr : chunks_.find(key)) {
       part = *known;
     } else {
       CO_ASSIGN_OR_RETURN(part, co_await summarize(file, version, offset, chunk.size, form));
       if (!is_inline) chunks_.put(key, part, kChunkEntryBytes, bytes_max_);
+      if (chunk.size <= kScannedAtOnce) steps += kStepsOfAChunk + chunk.size / kBytesInAStep;
     }
     if (!scan) scan.emplace(part.form);
     offset += chunk.size;
     text->parts.push_back({scan->add(part), offset});
+    if (turns.is_over(steps)) co_await turns.others();
   }
   if (!scan) scan.emplace(TextForm());
   scan->end();

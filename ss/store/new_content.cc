@@ -13,7 +13,7 @@ namespace {
 // Of a file that grows by little: smaller chunks at its end are written again with what
 // comes behind them, so that there are never many.
 constexpr uint32_t kTailChunkMin = 4 << 10;
-constexpr int kTriesInTurns = 3;
+constexpr int kChecksInTurns = 3;
 
 }  // namespace
 
@@ -203,7 +203,9 @@ Task<Result<VersionInfo>> Changes::commit(Change change, ChunkRefs chunks, bool 
   } else {
     co_await list_ahead(change.file, listed);
   }
-  for (int tries = 0;; ++tries) {
+  std::optional<uint64_t> checked_at;  // So many refusals.
+  uint64_t new_bytes = 0;              // At most: since the head of then.
+  for (int checks = 0;;) {
     if (change.request) {
       // A repeat waits for the first one's sync, and nobody for the repeat.
       if (core_.in_flight(change.file, change.request)) turn = {};
@@ -223,10 +225,13 @@ Task<Result<VersionInfo>> Changes::commit(Change change, ChunkRefs chunks, bool 
       CO_ASSIGN_OR_RETURN(content.spine, co_await spine_of(before));
       content.spine_bytes = before->record().size_bytes();
     }
-    // Only a refusal of the disk takes pinned chunks away. If others come first again and again, they have to
+    // Only a refusal of the disk takes pinned chunks away. If those come again and again, everybody has to
     // wait.
-    CO_ASSIGN_OR_RETURN(content.new_bytes,
-                        co_await check_stored(change.file, &listed->chunks, before, tries < kTriesInTurns));
+    if (std::exchange(checked_at, refusals) != refusals) {
+      CO_ASSIGN_OR_RETURN(
+          new_bytes, co_await check_stored(change.file, &listed->chunks, before, ++checks <= kChecksInTurns));
+    }
+    content.new_bytes = new_bytes;
     CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
     if (!unchanged) continue;
     if (append) {
