@@ -330,6 +330,18 @@ TEST_P(FarUnderstudy, GetsItsHintsManyAtOnce) {
   expect_whole_on_backup();
 }
 
+TEST_P(FarUnderstudy, AHintThatTakesLongIsFetchedOnce) {
+  cluster_.ask_for_sync("alice");
+  make_tree(1, 90'000'000);
+  kill("ss1_backup");
+  world_.net().set_link("ss1", "nm", kNarrow);
+  EXPECT_LT(end(begin("PUT -r /tree /t")), 90s) << "the line needs 75 s";
+  kill("ss1");
+  cluster_.start("ss1_backup");
+  world_.run_for(20s);
+  get_tree();
+}
+
 TEST_P(FarPair, AFileWithALongPastIsHintedInPartsAndHoldsUpNoOther) {
   make_tree(1, 10);
   kill("ss1_backup");

@@ -88,6 +88,7 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
     batch.upto = job.sequence;
     // What waits for longer than a hint lives comes by resync.
     if (!job.to || job.kind == JobKind::kDelete || job.created_us < keeper_->oldest_kept_us()) continue;
+    if (keeper_->is_being_promised(job.object)) continue;
     const bool big = job.bytes > kFetchBytes;
     batch.has_big |= big;
     if (sizes == (big ? Sizes::kSmall : Sizes::kBig)) continue;

@@ -31,6 +31,11 @@ struct Paused {
   ~Paused() { worker->pause(false); }
 };
 
+bool is_in_sync(const Catalogue& catalogue, const std::string& name) {
+  const Server* server = catalogue.server(name);
+  return server != nullptr && server->in_sync;
+}
+
 std::string counted(uint64_t hints) { return fmt::format("{} hint{}", hints, hints == 1 ? "" : "s"); }
 
 }  // namespace
@@ -283,6 +288,11 @@ bool HintKeeper::is_collected_for(const std::string& target) const {
   return !gave_way_.contains(target) && (!is_here(target) || waiting_partner_of(target) != nullptr);
 }
 
+bool HintKeeper::is_being_promised(FileId file) const {
+  const auto attempt = being_promised_.find(file);
+  return attempt != being_promised_.end() && !attempt->second.expired();
+}
+
 // Else each attempt would store all that stands before the damaged chunk once more.
 Task<Status> HintKeeper::check_readable(std::string source, const wire::VersionRecord* version) {
   const auto known = unreadable_.find(FileId{version->file_id()});
@@ -300,6 +310,13 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     Keeping& operator=(const Keeping&) = delete;
     ~Keeping() { --*count; }
   };
+  // A storage server asks again while a long hint is being stored. A second attempt would only take the line from the first.
+  std::erase_if(being_promised_, [](const auto& one) { return one.second.expired(); });
+  const auto this_attempt = std::make_shared<Unit>();
+  for (const wire::VersionRecord& version : versions) {
+    if (sync && is_big(version) && being_promised_.try_emplace(FileId{version.file_id()}, this_attempt).first->second.lock() != this_attempt)
+      co_return fail(Code::kUnavailable, "the hint for " + target + " is still being stored");
+  }
   uint64_t inline_bytes = 0, put_bytes = 0;  // Other changes of a big file share most of its chunks.
   for (const wire::VersionRecord& version : versions) {
     inline_bytes += version.inline_content().size();
@@ -333,7 +350,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   const uint64_t refusals = store_->refusals(sync);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
-  if (!sync) chunks.only_while([this, target] { return is_collected_for(target); });
+  chunks.only_while([this, target, sync] { return sync ? !is_in_sync(*catalogue_, target) : is_collected_for(target); });
   std::vector<FileId> read_whole;
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];

@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <map>
+#include <memory>
 #include <set>
 #include <string>
 #include <vector>
@@ -59,6 +60,8 @@ class HintKeeper {
   Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
   bool is_here(const std::string& server) const;
   bool is_collected_for(const std::string& target) const;
+  // A big version of it is being stored as a promised hint.
+  bool is_being_promised(FileId file) const;
   bool is_unable(const Pair& pair, const Server& acting) const;
 
  private:
@@ -102,6 +105,7 @@ class HintKeeper {
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
   UnfitHints unfit_;
   std::map<FileId, ChunkHash> unreadable_;  // At which the last hint of each file failed.
+  std::map<FileId, std::weak_ptr<Unit>> being_promised_;  // For as long as that attempt lives.
   std::map<std::string, RefusedJobs> without_room_;  // Halves, for a restore from hints.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
   uint32_t keeping_[2] = {};  // Under way between the store and the log: those that expire, and promised ones.
