@@ -100,6 +100,9 @@ TEST_F(BalanceTest, SparseAndCompressedFilesNeedTheRoomThatTheyTake) {
   EXPECT_EQ(plan_balance(pairs_, units_).no_room_bytes, 0u);
   pair(2).stored_bytes = 600 * kGiB;
   EXPECT_GT(plan_balance(pairs_, units_).no_room_bytes, 0u);
+  add(3, 2000 * kGiB);
+  pair(3).stored_bytes = 400 * kGiB;
+  EXPECT_GT(plan_balance(pairs_, units_).no_room_bytes, 0u) << "either might get all that is not sparse";
 }
 
 TEST_F(BalanceTest, UnevenDisksGetTheirShare) {

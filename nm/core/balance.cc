@@ -16,9 +16,7 @@ constexpr size_t kPartitionsLeft = 64;
 struct Holder {
   const BalancePair* pair = nullptr;
   double bytes = 0;
-  double share = 0;    // That it is to have.
-  double density = 1;  // What a byte of its own files takes on the disk, at most one.
-  double on_disk = 0;  // With what it gets from pairs that retire.
+  double share = 0;  // That it is to have.
   std::vector<const BalanceUnit*> units;
   size_t next = 0;      // The units before it went, or stay.
   size_t in_place = 0;  // Of those that it has now.
@@ -26,6 +24,8 @@ struct Holder {
 
   bool beyond = false;  // It had more or less than is tolerated.
 
+  double had = 0;  // Before the plan.
+  double on_disk() const { return pair->stored_bytes > 0 ? static_cast<double>(pair->stored_bytes) : had; }
   double excess() const { return bytes - share; }
   double filled() const { return bytes / static_cast<double>(pair->size_bytes); }
 };
@@ -56,9 +56,8 @@ class Planner {
     for (const auto& [number, holder] : holders_)
       size += stays(holder) ? static_cast<double>(holder.pair->size_bytes) : 0;
     for (auto& [number, holder] : holders_) {
-      const auto stored = static_cast<double>(holder.pair->stored_bytes);
-      if (stored > 0 && stored < holder.bytes) holder.density = stored / holder.bytes;
-      holder.on_disk = holder.density * holder.bytes;
+      holder.had = holder.bytes;
+      if (holder.pair->retiring) leaving_on_disk_ += holder.on_disk();
       if (stays(holder)) holder.share = bytes * static_cast<double>(holder.pair->size_bytes) / size;
     }
   }
@@ -109,13 +108,18 @@ class Planner {
     }
   }
 
+  // Sparse and compressed files take less than their sizes, but nobody knows which partitions have them.
+  bool could_take_all(const Holder& taker) const {
+    return taker.on_disk() + leaving_on_disk_ <= kFilledAtMost * static_cast<double>(taker.pair->size_bytes);
+  }
+
   void find_place(const BalanceUnit& unit, Holder* from) {
-    Holder* to = takers_.empty() ? nullptr : &holders_[takers_.top().second];
-    const double filled = to == nullptr ? 0 : to->on_disk + from->density * static_cast<double>(unit.bytes);
-    if (to == nullptr || filled > kFilledAtMost * static_cast<double>(to->pair->size_bytes)) {
+    const Holder* to = takers_.empty() ? nullptr : &holders_[takers_.top().second];
+    const double filled = to == nullptr ? 0 : to->bytes + static_cast<double>(unit.bytes);
+    if (to == nullptr ||
+        (filled > kFilledAtMost * static_cast<double>(to->pair->size_bytes) && !could_take_all(*to))) {
       plan_.no_room_bytes += unit.bytes;
     } else {
-      to->on_disk = filled;
       move(unit, from);
     }
   }
@@ -184,6 +188,7 @@ class Planner {
 
   const BalanceOptions options_;
   std::map<uint64_t, Holder> holders_;
+  double leaving_on_disk_ = 0;          // Of all pairs that retire.
   std::priority_queue<Ranked> takers_;  // The emptiest first.
   BalancePlan plan_;
 };
