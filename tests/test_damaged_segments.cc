@@ -173,6 +173,25 @@ TEST_F(DamagedSegments, TheScrubberGoesOnBehindASegmentThatDoesNotOpen) {
   EXPECT_EQ(events("repaired"), 1);
 }
 
+// The disk could read nothing of a pack when that was opened. Nobody else has its files, and no repair comes
+// by so soon.
+TEST_F(DamagedSegments, APackIsWholeSoonAfterTheDiskReadsAgain) {
+  start({"--segment-size", "131072"});
+  put_texts();
+  stop("ss1_backup");
+  stop("ss1");
+  SimDisk& disk = world_.host("ss1").disk;
+  const std::string pack = first_segment("ss1");
+  ASSERT_TRUE(disk.spoil(pack, 0, disk.peek(pack)->size()));
+  cluster_.start("ss1");
+  world_.run_for(8s);
+  ASSERT_NE(read("alice", path_of(3)), text(3));
+  disk.find(pack)->bad_blocks.clear();
+  world_.run_for(6s);
+  read("alice", path_of(3));
+  EXPECT_TRUE(read("alice", path_of(3)) == text(3));
+}
+
 // One lost block reaches over several files, and somebody reads one of them. No scrubber comes by.
 TEST_F(DamagedSegments, AReadRepairsAllThatWasDamagedWithItsFile) {
   start({"--segment-size", "131072"});

@@ -9,6 +9,7 @@ namespace understudy {
 namespace {
 
 constexpr int kLookedForAtOnce = 16;
+constexpr Duration kTableDoubtedAfter = std::chrono::seconds(5);  // To make one reads the whole segment.
 
 uint64_t bytes_of(const PackedTable* table) { return table ? table->marks.capacity() * sizeof(PackedTable::Mark) : 0; }
 
@@ -214,6 +215,12 @@ Status SegmentFiles::check_there(Lsn base) const {
   return fail(Code::kCorrupt, path + " was removed or replaced while the server ran");
 }
 
+void SegmentFiles::doubt_table(Lsn base) {
+  const auto found = segments_.find(base);
+  if (found == segments_.end() || !recovered_.contains(base)) return;
+  if (env_.clock.now() - found->second.opened >= kTableDoubtedAfter) close(found->second);
+}
+
 Status SegmentFiles::check_opens(Lsn base) const {
   const auto found = segments_.find(base);
   if (found == segments_.end()) return {};
@@ -249,6 +256,7 @@ std::vector<Lsn> SegmentFiles::bases_from(Lsn from) const {
 void SegmentFiles::hold(Lsn base, std::shared_ptr<File> file, std::shared_ptr<const PackedTable> packed) {
   Segment& segment = segments_[base];
   table_bytes_ += bytes_of(packed.get());
+  segment.opened = env_.clock.now();
   segment.file = std::move(file);
   segment.packed = std::move(packed);
   segment.use = uses_.insert(uses_.end(), base);

@@ -63,6 +63,9 @@ class SegmentFiles {
   // [base, end). After an error either stands there, with the same meaning.
   Task<Status> put_packed(Lsn base, Lsn end);
 
+  // A table that was made from the records lacks those that the disk could not read then. Its segment is opened anew
+  // by the next reader, if that was some seconds ago.
+  void doubt_table(Lsn base);
   // As SegmentLog has it.
   Status check_opens(Lsn base) const;
   // CORRUPT: somebody else has removed or replaced one. Each call looks at the last one, and at a few others in turn.
@@ -88,6 +91,7 @@ class SegmentFiles {
 
  private:
   struct Segment {
+    Instant opened{};
     std::shared_ptr<File> file;  // Null: closed.
     std::list<Lsn>::iterator use;  // Of an open one.
     std::optional<Lsn> packed_end;

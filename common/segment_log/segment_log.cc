@@ -142,7 +142,9 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
     auto opened = co_await files_->open_any(base);
     if (!opened) co_return unopened(opened.error());
     OpenSegment& segment = *opened;
-    CO_ASSIGN_OR_RETURN(offset, co_await offset_in_packed(segment, checking));
+    const auto found = co_await offset_in_packed(segment, checking);
+    if (!found) files_->doubt_table(base);
+    CO_ASSIGN_OR_RETURN(offset, found);
     // The caller knows its full size only.
     size_hint = static_cast<uint32_t>(std::min<uint64_t>(size_hint, segment.packed->block_of(lsn)->end - offset));
     file = std::move(segment.file);
