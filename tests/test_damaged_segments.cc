@@ -185,11 +185,11 @@ TEST_F(DamagedSegments, APackIsWholeSoonAfterTheDiskReadsAgain) {
   ASSERT_TRUE(disk.spoil(pack, 0, disk.peek(pack)->size()));
   cluster_.start("ss1");
   world_.run_for(8s);
-  ASSERT_NE(read("alice", path_of(3)), text(3));
+  ASSERT_GT(events("damaged"), 0);
   disk.find(pack)->bad_blocks.clear();
-  world_.run_for(6s);
-  read("alice", path_of(3));
+  const Instant began = world_.now();
   EXPECT_TRUE(read("alice", path_of(3)) == text(3));
+  EXPECT_LT(world_.now() - began, 10s);
 }
 
 // One lost block reaches over several files, and somebody reads one of them. No scrubber comes by.
