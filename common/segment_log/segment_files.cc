@@ -256,7 +256,7 @@ std::vector<Lsn> SegmentFiles::bases_from(Lsn from) const {
 void SegmentFiles::hold(Lsn base, std::shared_ptr<File> file, std::shared_ptr<const PackedTable> packed) {
   Segment& segment = segments_[base];
   table_bytes_ += bytes_of(packed.get());
-  segment.opened = env_.clock.now();
+  if (packed) segment.opened = env_.clock.now();
   segment.file = std::move(file);
   segment.packed = std::move(packed);
   segment.use = uses_.insert(uses_.end(), base);

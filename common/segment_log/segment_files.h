@@ -91,7 +91,7 @@ class SegmentFiles {
 
  private:
   struct Segment {
-    Instant opened{};
+    Instant opened{};            // Of an open packed one.
     std::shared_ptr<File> file;  // Null: closed.
     std::list<Lsn>::iterator use;  // Of an open one.
     std::optional<Lsn> packed_end;
