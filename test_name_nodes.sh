@@ -75,6 +75,18 @@ check "and does not wait there" until_true 10 test ! -e "$cluster/nm2/new-passwo
 disown
 check "a storage server gets its certificate by the address of one that follows" until_true 20 grep -q 'has a certificate' "$folder/far/log"
 
+# ---- One of its small files is lost.
+start_says() { ! understudy up 2>"$folder/said" && grep -F "$1" "$folder/said"; }
+end_by TERM nm3
+for file in member authority.pem; do
+  mv "$cluster/nm3/$file" "$folder/lost"
+  check "without its $file a name node does not start" start_says "nm3/$file: is missing"
+  check "and makes no other" test ! -e "$cluster/nm3/$file"
+  mv "$folder/lost" "$cluster/nm3/$file"
+done
+check "with them it does" understudy up
+check "all three vote" until_true 30 voting 3
+
 # ---- The first one is taken out, and all are stopped: it has to wait for the others.
 check "nm2 is to lead" understudy NAMENODES --lead nm2
 pid=$(pid_of nm1)
@@ -83,6 +95,7 @@ check "its process ends" until_true 30 ended "$pid"
 check "a new authority without it" eval 'understudy ROTATEAUTHORITY && until_true 20 understudy ROTATEAUTHORITY --finish'
 check "is believed by the cluster's client" understudy READ /file
 check "a stop" understudy down
+rm "$cluster/nm3/authority.pem"  # The log has a replaced one.
 check "a start lets it join anew" understudy up
 check "all three vote" until_true 30 voting 3
 check "admin logs out" understudy LOGOUT

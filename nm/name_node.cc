@@ -466,9 +466,12 @@ Task<Status> NameNode::open() {
   CO_ASSIGN_OR_RETURN(me_, co_await read_member_file(env_, options_.folder));
   const bool fresh = !env_.disk.info(options_.folder + "/" + kCatalogueFile);
   if (fresh && !options_.join.empty()) CO_RETURN_IF_ERROR(co_await join(me_.id != MemberIdentity().id));
-  CO_RETURN_IF_ERROR(co_await open_authority());
+  if (!fresh) CO_RETURN_IF_ERROR(check_member_file());
+  const bool lost_authority = !fresh && options_.tls && ClusterAuthority::is_lost(env_, options_.folder);
+  if (!lost_authority) CO_RETURN_IF_ERROR(co_await open_authority());
   if (!options_.rebuild_from.empty()) CO_RETURN_IF_ERROR(co_await rebuild(authority_.get()));
   CO_RETURN_IF_ERROR(co_await open_log());
+  if (lost_authority) CO_RETURN_IF_ERROR(co_await make_up_for_authority());
   if (!fresh && !options_.join.empty() && raft_->raft().membership().empty()) {
     // It was let in and never got anything; where it listens may have changed since.
     CO_RETURN_IF_ERROR(co_await close_log());

@@ -277,6 +277,8 @@ class NameNode : public Proposer {
   Status install_catalogue();
   Task<Status> go_on_alone();
   Task<Status> open_authority();
+  Task<Status> make_up_for_authority();
+  Status check_member_file() const;
   Task<Status> follow_authority();
   Task<void> keep_authority();
   Task<void> keep_levels();

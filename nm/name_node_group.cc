@@ -83,6 +83,23 @@ Task<Status> NameNode::join(bool again) {
   co_return Status{};
 }
 
+// Without that file it would pass for the first name node.
+Status NameNode::check_member_file() const {
+  const std::string path = options_.folder + "/" + kMemberFile;
+  const bool has_met_the_first = levels_.knows(MemberIdentity().id, 0);
+  if (options_.alone || !has_met_the_first || env_.disk.info(path)) return {};
+  return fail(Code::kCorrupt, path + ": is missing" + kJoinAnew);
+}
+
+// One that it made by itself would be nobody else's. The log has the authority only once that was replaced.
+Task<Status> NameNode::make_up_for_authority() {
+  if (options_.alone || !has_others() || catalogue_->authority()) co_return co_await open_authority();
+  co_return fail(Code::kNotFound,
+                 options_.folder +
+                     "/authority.pem: is missing; copy it from another name node, with mode 600. "
+                     "If none has it, remove ca.pem too: then this one makes a new authority");
+}
+
 // Raft tells of a removal only to one whose own log says that it is a member, and who knows another one that
 // still is. One that has just joined may know few, and those of one that was away may all be replaced.
 Task<void> NameNode::ask_whether_member() {

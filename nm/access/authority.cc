@@ -30,6 +30,10 @@ Task<Result<std::unique_ptr<ClusterAuthority>>> ClusterAuthority::open(Env& env,
   co_return std::move(authority);
 }
 
+bool ClusterAuthority::is_lost(Env& env, const std::string& folder) {
+  return !env.disk.info(folder + kKeyFile) && env.disk.info(folder + kPublicFile);
+}
+
 Result<Signer> ClusterAuthority::make_signer() const {
   Signer signer;
   ASSIGN_OR_RETURN(signer.private_key, make_private_key());

@@ -34,6 +34,8 @@ class ClusterAuthority {
  public:
   // Makes it if the folder has none. CORRUPT: it cannot be read, which never makes a new one.
   static Task<Result<std::unique_ptr<ClusterAuthority>>> open(Env& env, AuthorityOptions options, TlsCredentials* credentials);
+  // The folder had one, and has only its certificate now.
+  static bool is_lost(Env& env, const std::string& folder);
 
   struct Issued {
     std::vector<Bytes> certificates;  // Its own, then all that leads up to any authority that is believed.
