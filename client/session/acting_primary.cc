@@ -115,6 +115,8 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
       if (outcome.result) co_return Answer{std::move(*outcome.result), std::move(location)};
       patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();
+      if (call.asks_whether_done && error.code == Code::kConflict)
+        co_return std::unexpected(std::move(error));
       // What was known of the path may have been the mistake, or somebody deleted the file since.
       bool stale_path =
           error.code == Code::kNotFound && (was_known || (creates && !patience.sent())) && !looked_afresh;

@@ -30,6 +30,9 @@ class ActingPrimary {
     uint64_t sent_to = 0;  // and the one that may have the change by now,
     Moment sent_at{};      // since then.
     uint64_t follows = 0;  // The file that had `path`: the call is for that one, wherever it is now.
+    // The caller has sent the change before, and knows what that means. CONFLICT tells it that this server
+    // lacks it.
+    bool asks_whether_done = false;
   };
   struct Answer {
     Reply reply;

@@ -3,8 +3,10 @@
 #include <algorithm>
 #include <set>
 
+#include "client/session/awake.h"
 #include "common/base/bounded_time.h"
 #include "common/base/path.h"
+#include "common/base/writer_watch.h"
 #include "common/wire/call.h"
 #include "common/wire/understudy.pb.h"
 
@@ -37,6 +39,7 @@ struct Links::Link {
   Error refused{Code::kUnavailable, "not dialled"};
   Notifier changed;
   std::set<uint64_t> sessions_over;  // As its server told over this connection.
+  Instant pinged_at{};
 };
 
 Links::Links(Env& env, std::string user, uint64_t client, std::vector<Address> name_nodes)
@@ -51,7 +54,12 @@ Task<void> Links::run_peer(std::shared_ptr<Link> link, std::shared_ptr<Peer> pee
 }
 
 Task<Result<Reply>> Links::handle(Peer* peer, uint16_t type, Bytes message, Bytes) {
-  if (type == wire::PING) co_return make_reply(wire::Done());
+  if (type == wire::PING) {
+    for (auto& [address, link] : links_) {
+      if (link->peer.get() == peer) link->pinged_at = env_.clock.now();
+    }
+    co_return make_reply(wire::Done());
+  }
   if (type == wire::PROGRESS) {
     peer->renew_calls();
     progress_heard_ += std::ranges::any_of(name_nodes_, [&](const Address& address) {
@@ -84,17 +92,18 @@ std::optional<std::string> Links::take_ended(uint64_t session) {
   return found ? std::optional(std::move(found.mapped())) : std::nullopt;
 }
 
-Task<bool> Links::lost(Address address, uint64_t session) {
+Task<Links::Loss> Links::lost(Address address, uint64_t session, Instant since, Duration late) {
   auto known = links_.find(address);
-  if (known == links_.end()) co_return false;
+  if (known == links_.end()) co_return Loss::kConnection;
   std::shared_ptr<Link> link = known->second;
   std::shared_ptr<Peer> peer = link->peer;
   while (peer && !peer->closed()) {
-    if (link->sessions_over.contains(session)) co_return true;
-    auto changed = link->changed.wait();
-    co_await changed;
+    if (link->sessions_over.contains(session)) co_return Loss::kSession;
+    const Instant silent_at = std::max(since, link->pinged_at + kAskWritersEvery) + late;
+    if (env_.clock.now() >= silent_at) co_return Loss::kSilence;
+    co_await wait_until(env_, &link->changed, silent_at);
   }
-  co_return false;
+  co_return Loss::kConnection;
 }
 
 Task<void> Links::dial(std::shared_ptr<Link> link) {

@@ -55,8 +55,10 @@ class Links : private PeerHandler {
   // There is another one than those that were given.
   void add_name_node(const Address& address) { name_nodes_.push_back(address); }
   void on_authorities(std::function<void(std::vector<Bytes>)> hear) { on_authorities_ = std::move(hear); }
-  // Until there is no connection to it, or it has said that the session of a sentence is over there: true.
-  Task<bool> lost(Address address, uint64_t session);
+  // Until there is no connection to it, or it has said that the session of a sentence is over there, or its
+  // PING is `late` by so much. That is counted from `since` at the earliest.
+  enum class Loss : uint8_t { kConnection, kSession, kSilence };
+  Task<Loss> lost(Address address, uint64_t session, Instant since, Duration late);
   // Why a server has ended that session for good, if one has said so.
   std::optional<std::string> take_ended(uint64_t session);
   // The next call dials anew; those under way fail.

@@ -6,6 +6,7 @@
 #include "client/session/upload.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/path.h"
+#include "common/base/writer_watch.h"
 #include "common/wire/trees.pb.h"
 
 namespace understudy::client {
@@ -605,6 +606,7 @@ Task<Result<wire::VersionReply>> Session::edit_committed(Edit edit, wire::Reques
   ActingPrimary::Call call{
       edit.path, wire::LocateRequest::LOOK_UP, wire::EDIT_COMMIT, primary_.filled(request), {}, true};
   call.follows = edit.location.file_id();
+  call.asks_whether_done = true;
   return change_file(std::move(call));
 }
 
@@ -626,8 +628,14 @@ Task<void> Session::edit_drop_now(Edit edit) {
 
 void Session::edit_drop(Edit edit) { dropping_.spawn(edit_drop_now(std::move(edit))); }
 
+// The connection to a server that hangs stays open.
 Task<bool> Session::edit_lost(Edit edit) {
-  return links_.lost(edit.location.primary().address(), edit.opened.session());
+  constexpr Duration kLate = 2s;
+  for (Instant since = env_.clock.now() + kAskWritersEvery;; since = env_.clock.now()) {
+    const auto loss = co_await links_.lost(edit.location.primary().address(), edit.opened.session(), since, kLate);
+    if (loss != Links::Loss::kSilence) co_return loss == Links::Loss::kSession;
+    if (co_await locations_.has_moved(edit.path, edit.location)) co_return false;
+  }
 }
 
 }  // namespace understudy::client

@@ -215,7 +215,7 @@ class Session {
   Task<Status> edit_abort(Edit edit);
   // As edit_abort(), by itself.
   void edit_drop(Edit edit);
-  // Until its connection is gone.
+  // Until its connection is gone, or another server acts in place of a silent one. True: its server gave it up.
   Task<bool> edit_lost(Edit edit);
   // Why, if its server has said that it is over for good. Told once.
   std::optional<std::string> edit_ended(const Edit& edit) { return links_.take_ended(edit.opened.session()); }

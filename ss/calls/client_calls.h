@@ -40,8 +40,6 @@ class ClientCalls : public PeerHandler {
   // Until cancelled: asks those who hold sentences open whether they are still there. A cable that was
   // pulled, a machine without power or a stopped process says nothing, and frees its sentences so.
   Task<void> watch_writers();
-  static constexpr Duration kAskWritersEvery = std::chrono::seconds(10);
-  static constexpr Duration kWriterAnswersWithin = std::chrono::seconds(10);
 
  private:
   static constexpr size_t kCheckpointPageBytes = 4 << 20;  // Each page looks all of them up.

@@ -1,4 +1,5 @@
 // The calls of ClientCalls that write sentences, and the watch over who writes.
+#include "common/base/writer_watch.h"
 #include "common/env/env_util.h"
 #include "common/wire/progress.h"
 #include "ss/calls/answers.h"
