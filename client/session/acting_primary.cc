@@ -31,7 +31,7 @@ Task<CallOutcome> ActingPrimary::call_at(const std::string* path, const wire::Lo
                                          uint16_t type, Bytes message, Bytes body) {
   Calls calls(env_, links_, locations_);
   calls.begin(0, location->primary(), type, std::move(message), std::move(body));
-  calls.watch(path, location, false);
+  calls.watch(path, location, Locations::Asked::kPrimary);
   const std::string& server = location->primary().server();
   const Awake::Watch watch(awake_);
   const Awake::Silence silence(awake_, server);

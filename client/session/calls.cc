@@ -25,10 +25,10 @@ Instant Calls::overdue_at(Duration patience) const {
   return at;
 }
 
-void Calls::watch(const std::string* path, const wire::Location* location, bool halves) {
+void Calls::watch(const std::string* path, const wire::Location* location, Locations::Asked asked) {
   first_look_ = env_.clock.schedule(env_.clock.now() + kLookAgain, [=, this] {
     first_look_.reset();
-    tasks_.spawn(look_again(*path, *location, halves));
+    tasks_.spawn(look_again(*path, *location, asked));
   });
 }
 
@@ -41,12 +41,12 @@ Task<void> Calls::deliver(size_t slot, Task<CallOutcome> call) {
   changed_.notify_all();
 }
 
-Task<void> Calls::look_again(std::string path, wire::Location location, bool halves) {
+Task<void> Calls::look_again(std::string path, wire::Location location, Locations::Asked asked) {
   co_await yield_now(env_);  // Out of the timer's callback.
   while (true) {
     while (env_.clock.now() < overdue_at(kLookAgain))
       co_await sleep_for(env_, overdue_at(kLookAgain) - env_.clock.now());
-    auto looking = locations_->has_moved(path, location, halves);
+    auto looking = locations_->has_moved(path, location, asked);
     moved_ = co_await looking;
     if (moved_) break;
     const Instant next = env_.clock.now() + kLookAgain;

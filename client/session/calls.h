@@ -29,16 +29,15 @@ class Calls {
   // count.
   Instant overdue_at(Duration patience) const;
   // Looks from time to time whether the file is still served as `location` says, which changes then.
-  // `halves`: whether the half that does not act counts too.
   // Both pointers outlive this.
-  void watch(const std::string* path, const wire::Location* location, bool halves);
+  void watch(const std::string* path, const wire::Location* location, Locations::Asked asked);
   bool moved() const { return moved_; }
   // Until one ends, or moved(), or `at`.
   Task<void> wait_until(Instant at) { return client::wait_until(env_, &changed_, at); }
 
  private:
   Task<void> deliver(size_t slot, Task<CallOutcome> call);
-  Task<void> look_again(std::string path, wire::Location location, bool halves);
+  Task<void> look_again(std::string path, wire::Location location, Locations::Asked asked);
 
   Env& env_;
   Links* links_;

@@ -12,6 +12,8 @@
 namespace understudy::client {
 namespace {
 
+constexpr Duration kLookForRoomEvery = std::chrono::milliseconds(10);
+
 struct Half {
   wire::Endpoint at;
   uint64_t epoch = 0;  // 0: asked as the half that does not act.
@@ -44,6 +46,14 @@ Error damage_refusal(Error damage, const std::string& server, bool on_both, bool
 
 }  // namespace
 
+bool Halves::may_hedge(const Address& first, Duration patience, std::optional<Hedges::One>* hedge) {
+  const Instant heard_at = links_->heard_at(first);
+  if (heard_at > env_.clock.now() - patience) return true;  // It answers, and has passed this one over.
+  Hedges& hedges = hedges_[first];
+  if (hedges.has_room(heard_at)) hedge->emplace(&hedges);
+  return hedge->has_value();
+}
+
 Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Question question,
                                  ReadFrom wanted, std::string* server, bool* behind) {
   // Which half's bytes are read is for who reads to say; a refusal about the past is the acting primary's.
@@ -54,7 +64,9 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
     co_return CallOutcome{fail(Code::kUnavailable, "no server of " + location.pair() + " is there")};
   }
   Calls calls(env_, links_, locations_);
-  calls.watch(&path, &location, true);
+  const bool only_other = halves.size() == 1 && halves[0].at.address() == location.other().address();
+  calls.watch(&path, &location, only_other ? Locations::Asked::kOther : Locations::Asked::kBoth);
+  std::optional<Hedges::One> hedge;
   size_t asked = 0, damaged = 0;
   const Instant give_up = awake_->now() + options_->timeout;
   const Awake::Silence silence(awake_, halves[0].at.server());
@@ -70,8 +82,11 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
   size_t answered = 0, refused_by = 0;
   for (;;) {
     Instant now = env_.clock.now();
+    const bool overdue =
+        asked == 1 && halves.size() == 2 && !calls.outcome(0) && now >= calls.overdue_at(question.patience);
     if (asked < halves.size() &&
-        (asked == 0 || refusal || (!calls.outcome(0) && now >= calls.overdue_at(question.patience)))) {
+        (asked == 0 || refusal ||
+         (overdue && may_hedge(halves[0].at.address(), question.patience, &hedge)))) {
       Bytes message = question.message(location, halves[asked].epoch);
       calls.begin(asked, halves[asked].at, question.type, std::move(message), {});
       ++asked;
@@ -101,6 +116,7 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
       *behind = *behind || (too_old && halves[i].epoch != 0);
       if (decides) {
         *server = halves[i].at.server();
+        if (hedge && i == 1) hedge->won();
         if (env_.clock.now() < calls.overdue_at(question.patience))
           locations_->folders()->answered_in_time(*server);
         co_return outcome;
@@ -126,9 +142,10 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
     // What hangs is waited for only while nobody else has taken over.
     if (calls.moved()) co_return CallOutcome{fail(Code::kMoved, halves[0].at.server() + " does not answer")};
     Instant look = AnswerFlow::next_look(now + time_left(), now, options_->timeout);
-    if (asked < halves.size())
-      look =
-          std::min(look, AnswerFlow::next_look(calls.overdue_at(question.patience), now, question.patience));
+    if (asked < halves.size()) {
+      const Instant hedge_at = overdue ? now + kLookForRoomEvery : calls.overdue_at(question.patience);
+      look = std::min(look, AnswerFlow::next_look(hedge_at, now, question.patience));
+    }
     co_await calls.wait_until(look);
   }
 }

@@ -2,9 +2,12 @@
 #pragma once
 
 #include <functional>
+#include <map>
+#include <optional>
 #include <string>
 
 #include "client/session/awake.h"
+#include "client/session/hedges.h"
 #include "client/session/links.h"
 #include "client/session/locations.h"
 #include "client/session/seen.h"
@@ -49,6 +52,8 @@ class Halves {
   // acting primary has nothing as new as what this session saw.
   Task<CallOutcome> ask_at(std::string path, wire::Location location, Question question, ReadFrom wanted,
                            std::string* server, bool* behind);
+  // Whether a call that is overdue at `first` may go to the other half now. `hedge` counts it, if need be.
+  bool may_hedge(const Address& first, Duration patience, std::optional<Hedges::One>* hedge);
 
   Env& env_;
   Awake* awake_;
@@ -56,6 +61,7 @@ class Halves {
   Links* links_;
   Locations* locations_;
   Seen* seen_;
+  std::map<Address, Hedges> hedges_;
 };
 
 }  // namespace understudy::client

@@ -35,11 +35,12 @@ struct Links::Link {
   Link(Env& env, Address address) : address(std::move(address)), changed(env.executor) {}
   Address address;
   std::shared_ptr<Peer> peer;
+  uint64_t connection = 0;  // Of `peer`.
   bool dialling = false;
   Error refused{Code::kUnavailable, "not dialled"};
   Notifier changed;
   std::set<uint64_t> sessions_over;  // As its server told over this connection.
-  Instant pinged_at{};
+  Instant greeted_at{}, pinged_at{};
 };
 
 Links::Links(Env& env, std::string user, uint64_t client, std::vector<Address> name_nodes)
@@ -92,12 +93,13 @@ std::optional<std::string> Links::take_ended(uint64_t session) {
   return found ? std::optional(std::move(found.mapped())) : std::nullopt;
 }
 
-Task<Links::Loss> Links::lost(Address address, uint64_t session, Instant since, Duration late) {
-  auto known = links_.find(address);
-  if (known == links_.end()) co_return Loss::kConnection;
-  std::shared_ptr<Link> link = known->second;
-  std::shared_ptr<Peer> peer = link->peer;
-  while (peer && !peer->closed()) {
+uint64_t Links::connection_to(const Address& address) const {
+  return connected_to(address) ? links_.at(address)->connection : 0;
+}
+
+Task<Links::Loss> Links::lost(Address address, uint64_t connection, uint64_t session, Instant since, Duration late) {
+  while (connection != 0 && connection_to(address) == connection) {
+    const std::shared_ptr<Link> link = links_.at(address);
     if (link->sessions_over.contains(session)) co_return Loss::kSession;
     const Instant silent_at = std::max(since, link->pinged_at + kAskWritersEvery) + late;
     if (env_.clock.now() >= silent_at) co_return Loss::kSilence;
@@ -132,10 +134,12 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
     hello.set_hears_progress(true);
     hello.set_client(client_);
     hello.set_connection(++connections_);
+    link->greeted_at = env_.clock.now();
     auto greeting = understudy::call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kDialTimeout);
     auto greeted = co_await greeting;
     if (greeted) {
       link->peer = std::move(peer);
+      link->connection = hello.connection();
       if (greeted->token_left_ms() > 0 && hello.token() == token_ && on_token_left_) on_token_left_(bounded_ms(greeted->token_left_ms()));
       const auto& told = greeted->authorities();
       if (greeted->has_leadership() && on_leadership_) on_leadership_(link->address, greeted->leadership());
@@ -181,7 +185,14 @@ bool Links::connected_to(const Address& address) const {
 
 Instant Links::overdue_at(const Address& address, Instant asked, Duration patience) const {
   auto link = links_.find(address);
-  return link != links_.end() && link->second->peer ? link->second->peer->flow().overdue_at(asked, patience) : asked + patience;
+  if (link == links_.end() || !link->second->peer) return asked + patience;
+  // What waited for the connection was not passed over by its HELLO.
+  return link->second->peer->flow().overdue_at(std::max(asked, link->second->greeted_at), patience);
+}
+
+Instant Links::heard_at(const Address& address) const {
+  auto link = links_.find(address);
+  return link != links_.end() && link->second->peer ? link->second->peer->flow().heard_at() : Instant::min();
 }
 
 void Links::hang_up(const Address& address) {

@@ -40,6 +40,8 @@ class Links : private PeerHandler {
   bool connected_to(const Address& address) const;
   // Of a call to a storage server: common/wire/answer_flow.h. The timeout of call() counts so too.
   Instant overdue_at(const Address& address, Instant asked, Duration patience) const;
+  // When the last answer, or part of one, came from there. Instant::min(): none has.
+  Instant heard_at(const Address& address) const;
   // For big contents. More would only queue on the line, until the capabilities in the queue have expired.
   static constexpr LineBudget kLine{8 << 20, 2 << 20, UINT64_MAX, std::chrono::seconds(1)};
   LineWindow* line_to(const std::string& server) { return &lines_to_.try_emplace(server, env_, kLine).first->second; }
@@ -55,10 +57,12 @@ class Links : private PeerHandler {
   // There is another one than those that were given.
   void add_name_node(const Address& address) { name_nodes_.push_back(address); }
   void on_authorities(std::function<void(std::vector<Bytes>)> hear) { on_authorities_ = std::move(hear); }
-  // Until there is no connection to it, or it has said that the session of a sentence is over there, or its
+  // Another number for each connection; 0: there is none.
+  uint64_t connection_to(const Address& address) const;
+  // Until that connection to it is gone, or it has said that the session of a sentence is over there, or its
   // PING is `late` by so much. That is counted from `since` at the earliest.
   enum class Loss : uint8_t { kConnection, kSession, kSilence };
-  Task<Loss> lost(Address address, uint64_t session, Instant since, Duration late);
+  Task<Loss> lost(Address address, uint64_t connection, uint64_t session, Instant since, Duration late);
   // Why a server has ended that session for good, if one has said so.
   std::optional<std::string> take_ended(uint64_t session);
   // The next call dials anew; those under way fail.

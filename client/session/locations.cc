@@ -280,7 +280,7 @@ Task<Error> Locations::refusal(Error error, std::string path, wire::Location loc
   co_return Error{error.code, with_path(std::move(error.message), location.file_id(), path)};
 }
 
-Task<bool> Locations::has_moved(std::string path, wire::Location known, bool halves) {
+Task<bool> Locations::has_moved(std::string path, wire::Location known, Asked asked) {
   wire::LocateRequest question = by_id(path, is_by_name(known) ? 0 : known.file_id(), wire::RIGHT_NONE);
   auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question.SerializeAsString(), 1s);
   if (!outcome.result && outcome.result.error().code == Code::kNotFound) {
@@ -292,7 +292,8 @@ Task<bool> Locations::has_moved(std::string path, wire::Location known, bool hal
   const wire::Location& now = reply.location();
   if (now.file_id() != known.file_id()) co_return true;
   const std::string& other = now.other().address();
-  if (halves && !other.empty() && other != known.other().address()) co_return true;
+  const bool other_counts = asked == Asked::kOther || (asked == Asked::kBoth && !other.empty());
+  if (other_counts && other != known.other().address()) co_return true;
   const bool same = now.epoch() == known.epoch() && now.primary().address() == known.primary().address();
   co_return now.epoch() != 0 && !same;
 }

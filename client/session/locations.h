@@ -50,9 +50,10 @@ class Locations {
   Task<void> note_if_moved(std::string path, uint64_t file_id);
   // Never from what is known; of folders and links too.
   Task<Result<wire::Location>> look_up(std::string path, bool follow_link);
-  // Whether another server serves the file now than `known` says, or with `halves` whether another one can be
-  // asked beside it; one quick question.
-  Task<bool> has_moved(std::string path, wire::Location known, bool halves = false);
+  // Whether another server serves the file now than `known` says, or others are to be `asked`; one quick
+  // question.
+  enum class Asked : uint8_t { kPrimary, kBoth, kOther };
+  Task<bool> has_moved(std::string path, wire::Location known, Asked asked = Asked::kPrimary);
 
   // How the halves of its pair stand with a file; nothing if no name node says it quickly.
   Task<std::optional<wire::ExplainReply>> explain(std::string path, uint64_t file_id);

@@ -548,6 +548,7 @@ Task<Result<Session::Edit>> Session::edit_open(std::string path, uint64_t senten
   if (!edit.opened.ParseFromString(answer->reply.message)) co_return std::unexpected(garbled());
   edit.path = std::move(path);
   edit.location = std::move(answer->location);
+  edit.connection = links_.connection_to(edit.location.primary().address());
   // One that tells no counting would put UTF-8 into the file.
   if (!request.encoding().empty() && edit.opened.counting() == 0) {
     const std::string server = edit.location.primary().server();
@@ -566,12 +567,21 @@ Task<Result<Session::Edit>> Session::edit_open(std::string path, uint64_t senten
   co_return edit;
 }
 
+// Over a later connection the server knows the sentence no more, which is no conflict with anybody.
+Task<CallOutcome> Session::call_for_edit(Edit edit, wire::MessageType type, Bytes message) {
+  auto outcome = co_await primary_.call_at(edit.path, edit.location, type, std::move(message), {});
+  const bool refused = !outcome.result && outcome.result.error().code == Code::kConflict;
+  if (refused && links_.connection_to(edit.location.primary().address()) != edit.connection)
+    co_return CallOutcome{fail(Code::kUnavailable, "its connection was lost")};
+  co_return outcome;
+}
+
 Task<CallOutcome> Session::edit_insert(Edit edit, uint64_t word, Bytes content) {
   wire::EditInsertRequest request;
   request.set_session(edit.opened.session());
   request.set_word(word);
   request.set_content(std::move(content));
-  return primary_.call_at(edit.path, edit.location, wire::EDIT_INSERT, request.SerializeAsString(), {});
+  return call_for_edit(std::move(edit), wire::EDIT_INSERT, request.SerializeAsString());
 }
 
 Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
@@ -586,8 +596,7 @@ Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
     co_return CallOutcome{std::unexpected(located.error()), false};
   const bool same = located && located->epoch() == edit.location.epoch();
   Bytes message = primary_.filled(request)(same ? *located : edit.location);
-  auto outcome =
-      co_await primary_.call_at(edit.path, edit.location, wire::EDIT_COMMIT, std::move(message), {});
+  auto outcome = co_await call_for_edit(edit, wire::EDIT_COMMIT, std::move(message));
   wire::VersionReply reply;
   if (outcome.result && reply.ParseFromString(outcome.result->message)) {
     if (edit.path != opened_as) co_await locations_.note_if_moved(opened_as, edit.location.file_id());
@@ -632,7 +641,7 @@ void Session::edit_drop(Edit edit) { dropping_.spawn(edit_drop_now(std::move(edi
 Task<bool> Session::edit_lost(Edit edit) {
   constexpr Duration kLate = 2s;
   for (Instant since = env_.clock.now() + kAskWritersEvery;; since = env_.clock.now()) {
-    const auto loss = co_await links_.lost(edit.location.primary().address(), edit.opened.session(), since, kLate);
+    const auto loss = co_await links_.lost(edit.location.primary().address(), edit.connection, edit.opened.session(), since, kLate);
     if (loss != Links::Loss::kSilence) co_return loss == Links::Loss::kSession;
     if (co_await locations_.has_moved(edit.path, edit.location)) co_return false;
   }

@@ -204,6 +204,7 @@ class Session {
     std::string path;
     wire::Location location;
     wire::EditOpenReply opened;
+    uint64_t connection = 0;  // It ends with that one.
   };
   // `before`: the same sentence as it was opened before and lost.
   Task<Result<Edit>> edit_open(std::string path, uint64_t sentence, std::optional<Edit> before,
@@ -246,6 +247,7 @@ class Session {
   Task<void> stay_logged_in(std::string path);
   template <class Request>
   Task<void> change_one(wire::MessageType type, Request request, std::optional<Result<wire::ChangeReply>>* done);
+  Task<CallOutcome> call_for_edit(Edit edit, wire::MessageType type, Bytes message);
   Task<void> edit_drop_now(Edit edit);
   void note(std::string text) {
     if (on_note_) on_note_(std::move(text));

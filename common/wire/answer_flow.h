@@ -40,6 +40,7 @@ class AnswerFlow {
     if (asked.is_read) slow_until_ = now + std::min(2 * (queued_ - round_trip_), 4 * kPause);
   }
 
+  Instant heard_at() const { return heard_at_; }
   // When the server has had a call for `patience` without answering it, unless more comes until then.
   Instant overdue_at(Instant asked, Duration patience) const {
     const Instant from = patience >= kLongPatience ? std::max(asked, progressed_at_) : asked;
