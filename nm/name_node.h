@@ -230,6 +230,7 @@ class NameNode : public Proposer {
   // For an answer to that server.
   wire::SecondCopy second_copy_for(const std::string& server);
   Task<Result<wire::HeartbeatReply>> heartbeat(wire::HeartbeatRequest request, Session* session);
+  Task<Result<wire::SideHeartbeatReply>> side_heartbeat(wire::SideHeartbeatRequest request, Session* session);
   Task<Result<wire::KeptFilesReply>> kept_files(wire::KeptFilesRequest request, Session* session);
   Task<Result<wire::SettledNamesReply>> settled_names(wire::SettledNamesRequest request, Session* session);
   Task<Result<wire::AnnounceReply>> announce(wire::AnnounceRequest request, Session* session, ToldContents contents);

@@ -238,6 +238,7 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     // Storage servers.
     {wire::REGISTER, Asker::kServer, by<&NameNode::register_server>},
     {wire::HEARTBEAT, Asker::kServer, by<&NameNode::heartbeat>},
+    {wire::SIDE_HEARTBEAT, Asker::kServer, by<&NameNode::side_heartbeat>},
     {wire::SETTLED_NAMES, Asker::kServer, by<&NameNode::settled_names>},
     {wire::KEPT_FILES, Asker::kServer, by<&NameNode::kept_files>},
     {wire::ANNOUNCE, Asker::kServer, announce},
@@ -436,6 +437,7 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
   vouched_.notify_all();
   reply.set_edit_idle_limit_ms(options_.edit_idle_limit / std::chrono::milliseconds(1));
   *reply.mutable_second_copy() = second_copy_for(server);
+  reply.set_takes_side_heartbeats(true);
   reply.set_disk_told_full(troubles_->is_full(server));
   co_await capabilities_->keep_house();
   capabilities_->hand_out(server, &reply);
@@ -464,6 +466,17 @@ Task<Result<wire::HeartbeatReply>> NameNode::heartbeat(wire::HeartbeatRequest re
     trust_->heard(request.server(), request.trust_generation());
     reply.set_trust_generation(trust_->generation());
   }
+  co_return reply;
+}
+
+Task<Result<wire::SideHeartbeatReply>> NameNode::side_heartbeat(wire::SideHeartbeatRequest request, Session* session) {
+  const PeerIdentity& identity = session->peer->identity();
+  if (!identity.may_be(PeerIdentity::Role::kStorageServer, request.server()))
+    co_return fail(Code::kDenied, printable(request.server()) + " has not proven to be that server");
+  if (trust_) CO_RETURN_IF_ERROR(trust_->check_key(identity, {}));
+  CO_RETURN_IF_ERROR(co_await raft_->barrier());
+  auto reply = failover_->handle_heartbeat(request);
+  if (reply) session->peer->leave_crowd();
   co_return reply;
 }
 

@@ -258,6 +258,9 @@ TEST_F(HostileIdentity, AUsersTokenIsNoServersAndNoCapability) {
   wire::HeartbeatRequest heartbeat;
   heartbeat.set_server("ss1");
   EXPECT_EQ(word(ask(talk, wire::HEARTBEAT, heartbeat)), "DENIED");
+  wire::SideHeartbeatRequest side;
+  side.set_server("ss1");
+  EXPECT_EQ(word(ask(talk, wire::SIDE_HEARTBEAT, side)), "DENIED");
   wire::AnnounceRequest announce;
   announce.set_server("ss1");
   EXPECT_EQ(word(ask(talk, wire::ANNOUNCE, announce)), "DENIED");

@@ -208,7 +208,7 @@ Task<void> HostileTransport::outsiders() {
   // An administrator's session is no server's certificate.
   auto administrator = co_await talk(believer());
   CO_ASSERT_OK(administrator);
-  for (auto type : {wire::REGISTER, wire::HEARTBEAT, wire::ANNOUNCE, wire::LEAVE, wire::REPLICATE, wire::PASS_CHUNK, wire::STILL_MEMBER}) {
+  for (auto type : {wire::REGISTER, wire::HEARTBEAT, wire::SIDE_HEARTBEAT, wire::ANNOUNCE, wire::LEAVE, wire::REPLICATE, wire::PASS_CHUNK, wire::STILL_MEMBER}) {
     auto reply = co_await administrator->peer->call(type, {}, {}, 60s);
     CO_ASSERT(!reply);
     EXPECT_EQ(reply.error().code, Code::kDenied) << type;

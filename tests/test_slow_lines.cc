@@ -160,6 +160,101 @@ TEST_P(TenMegabitsBetweenServers, LeaveRoomForHeartbeats) {
 INSTANTIATE_TEST_SUITE_P(Of, TenMegabitsBetweenServers,
                          testing::Combine(testing::Values(50'000, 4'000'000), testing::Bool()));
 
+// A chunk takes seconds. By the path, the server behind that line, the size of a file, and whether it is
+// written with sync.
+class OneMegabit : public SlowLines,
+                   public testing::WithParamInterface<std::tuple<std::string, std::string, int, bool>> {
+ protected:
+  OneMegabit() : SlowLines(std::get<0>(GetParam())) {}
+};
+
+TEST_P(OneMegabit, FailsNobodyAndCarriesEverythingOnce) {
+  const auto& [path, server, size, sync] = GetParam();
+  if (sync) cluster_.ask_for_sync("alice");
+  make_tree(4'000'000 / size, size);
+  for (const char* other : {"nm", "ss1", "ss1_backup"}) {
+    if (other != server) world_.net().set_link(server, other, {.bytes_per_second = 125'000});
+  }
+  const auto events = cluster_.events().size();
+  // The line takes 32 s. Small sync files use both of the name node's by turns.
+  EXPECT_LT(put_tree(), sync && size < 65'536 ? 70s : 45s);
+  EXPECT_EQ(cluster_.events().size(), events) << cluster_.events().back().text();
+  expect_whole_on_backup();
+}
+
+INSTANTIATE_TEST_SUITE_P(Of, OneMegabit,
+                         testing::Combine(testing::Values("relay", "direct"),
+                                          testing::Values("ss1", "ss1_backup"),
+                                          testing::Values(40'000, 4'000'000), testing::Bool()));
+
+class BehindOneMegabit : public SlowLines {
+ protected:
+  void narrow(const std::string& server) {
+    world_.net().set_link("nm", server, {.bytes_per_second = 125'000});
+  }
+};
+
+TEST_F(BehindOneMegabit, AHalfGetsItsHints) {
+  ASSERT_TRUE(cluster_.stop("ss1_backup"));
+  world_.run_for(5s);
+  cluster_.ask_for_sync("alice");
+  make_tree(100, 40'000);
+  end(begin("PUT -r /tree /t"));
+  EXPECT_LT(cluster_.status().value().pairs(0).bytes_at_risk(), 4'100'000u) << "each byte counts once";
+  narrow("ss1_backup");
+  cluster_.start("ss1_backup");
+  EXPECT_LT(end(begin("WAIT")), 45s);
+  expect_whole_on_backup();
+}
+
+TEST_F(BehindOneMegabit, ASmallFileIsWaitedForWhileABigOneIsCopied) {
+  narrow("ss1");
+  world_.host("alice").disk.put("/big", some_bytes(1, 20'000'000));
+  world_.host("alice").disk.put("/small", "A line.");
+  end(begin("PUT /big /big"));
+  world_.run_for(10s);
+  end(begin("PUT /small /small"));
+  EXPECT_LT(end(begin("WAIT /small")), 30s) << "the big one takes 160 s";
+}
+
+TEST_F(BehindOneMegabit, APrimaryThatLosesItsPowerIsReplacedAsSoonAsEver) {
+  narrow("ss1");
+  world_.host("alice").disk.put("/big", some_bytes(1, 20'000'000));
+  end(begin("PUT /big /big"));
+  world_.run_for(20s);
+  world_.power_cut(world_.host("ss1"));
+  world_.run_for(3500ms);
+  EXPECT_EQ(cluster_.status().value().pairs(0).acting_primary(), "ss1_backup");
+}
+
+// The first answers are late, and look like a server that hangs.
+TEST_F(SlowLines, OfATreeOverANarrowLineFewFilesComeTwice) {
+  make_tree(60, 100'000);
+  put_tree();
+  set_lines_of("alice", {.latency_min = 20ms, .latency_max = 20ms, .bytes_per_second = 250'000});
+  world_.net().cut("alice", "ss1");
+  world_.run_for(1s);
+  get_tree();
+  EXPECT_LE(read_bytes_, 6'300'000u);
+}
+
+TEST_F(SlowLines, ATreeComesFromTheOtherHalfWhileThePrimaryIsSilent) {
+  make_tree(500, 1000);
+  put_tree();
+  set_lines_of("alice", {.latency_min = 20ms, .latency_max = 20ms});
+  world_.net().partition("alice", "ss1");
+  EXPECT_LT(get_tree(), 5s) << "one file after the other would take 20 s";
+}
+
+TEST_F(SlowLines, AReaderOfTheBackupGoesOnAtThePrimaryWhenTheBackupHangs) {
+  make_tree(1, 1000);
+  put_tree();
+  SimClient& reader = cluster_.client("backup-alice");
+  end(reader.begin("READ /t/f0"));
+  world_.pause(*world_.find_process("ss1_backup"));
+  EXPECT_LT(end(reader.begin("READ /t/f0")), 5s);
+}
+
 class PowerCutAmidATree : public SlowLines,
                           public testing::WithParamInterface<std::tuple<std::string, bool>> {};
 

@@ -15,6 +15,7 @@ namespace {
 constexpr uint64_t kLongFrame = 256 << 10;
 // A frame that has begun is to be whole by then: 1 MiB at 9 KiB/s is.
 constexpr Duration kFrameWithin = std::chrono::minutes(2);
+constexpr Duration kSlowFrame = std::chrono::milliseconds(500);
 // How a TLS client begins, where it does not belong.
 constexpr char kTlsHandshake = 22;
 constexpr char kTlsMajor = 3;
@@ -202,6 +203,7 @@ Task<void> Peer::run() {
       break;
     }
     bool tls = !greeted_ && bytes->size() > 1 && (*bytes)[0] == kTlsHandshake && (*bytes)[1] == kTlsMajor;
+    received_bytes_ += bytes->size();
     decoder_.feed(*std::move(bytes));
     auto status = co_await take_frames();
     if (!status) {
@@ -223,6 +225,7 @@ Task<Status> Peer::take_frames() {
     CO_ASSIGN_OR_RETURN(auto frame, decoder_.next());
     if (!frame) {
       if (options_.allows_for_line && decoder_.amid_answer()) flow_.part_came(env_.clock.now());
+      if (tells_of_slow_frames_ && !decoder_.idle()) tell_if_slow();
       if (options_.crowd && expected_bytes_ == 0 && decoder_.expected_bytes() > kLongFrame) co_await expect_long_frame();
       // Half a frame holds memory and a place: whoever sends one a byte at a time has to make room. Its timer is the
       // Hello's, which is over.
@@ -236,6 +239,7 @@ Task<Status> Peer::take_frames() {
       }
       break;
     }
+    half_frame_at_.reset();
     if (greeted_ && frame_timer_) {
       env_.clock.cancel(*frame_timer_);
       frame_timer_.reset();
@@ -259,6 +263,12 @@ Task<Status> Peer::take_frames() {
     }
   }
   co_return Status();
+}
+
+void Peer::tell_if_slow() {
+  const Instant now = env_.clock.now();
+  if (half_frame_at_ && now < *half_frame_at_ + kSlowFrame) return;
+  if (std::exchange(half_frame_at_, now)) notify(wire::PROGRESS, {});
 }
 
 // Its header is here, most of it is not: it has its place before it comes.

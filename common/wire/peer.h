@@ -98,6 +98,9 @@ class Peer {
   Task<void> join_handlers();
 
   bool closed() const { return closed_; }
+  uint64_t received_bytes() const { return received_bytes_; }
+  // From now on the other end gets a PROGRESS now and then while a frame of its takes long to come.
+  void tell_of_slow_frames() { tells_of_slow_frames_ = true; }
   const Address& address() const { return address_; }
   // Hears nothing without `allows_for_line`.
   const AnswerFlow& flow() const { return flow_; }
@@ -134,6 +137,7 @@ class Peer {
   void send_answer(uint16_t type, uint64_t request_id, Result<Reply> reply);
   void fail_calls(const Error& error);
   Task<void> expect_long_frame();
+  void tell_if_slow();
   void count(uint64_t& held, uint64_t bytes);
   void uncount(uint64_t& held, uint64_t bytes);
   bool full() const;
@@ -159,6 +163,9 @@ class Peer {
   uint64_t answer_bytes_writing_ = 0;
   uint32_t handled_requests_ = 0;
   uint64_t expected_bytes_ = 0;  // Of a long frame that is coming.
+  uint64_t received_bytes_ = 0;
+  bool tells_of_slow_frames_ = false;
+  std::optional<Instant> half_frame_at_;  // When the frame that is coming began, or was last told of.
   Instant moved_at_{};
   AnswerFlow flow_;
   std::optional<TimerId> frame_timer_;  // Until the Hello is there; later, until a frame that has begun is whole.

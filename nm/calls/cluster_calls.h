@@ -86,6 +86,14 @@ class ClusterCalls {
   Task<void> ask_to_tell(PairId pair, std::set<PairId>* told);
   wire::PairStatus pair_status(const Pair& pair);
   wire::MemberStatus member_status(const Pair& pair, const Server& server);
+  // A FLUSH may take longer than one call of a WAIT, as behind contents on a narrow line.
+  struct Flushing {
+    Flushing(Executor& executor, Epoch under) : under(under), answered(executor), asking(executor) {}
+    Epoch under;
+    std::optional<Result<wire::FlushReply>> reply;
+    Notifier answered;
+    TaskGroup asking;
+  };
   // What a WAIT waits for at one pair: all that it had acknowledged when the WAIT began.
   struct Goal {
     Epoch under = kNoEpoch;  // kNoEpoch: there is none yet.
@@ -93,6 +101,7 @@ class ClusterCalls {
     using Other = std::pair<bool, Incarnation>;
     Other other;  // Whether the other half was in sync when the walks began, and which start of it.
     QueueWalks::Walk at_primary, at_other;
+    std::shared_ptr<Flushing> flushing{};
   };
   struct Goals {
     FileId scope = kNoFile;
@@ -115,6 +124,9 @@ class ClusterCalls {
   Task<std::vector<PairId>> pairs_for_folder(FileId folder, Instant end, Goals* goals);
   Task<bool> has_nothing_of(PairId pair, Instant end, Goals* goals);
   wire::WaitReply wait_reply(const std::string& acting, const Server& other, Lag at_primary, Lag left);
+  Task<void> ask_to_flush(std::string acting, Flushing* flushing);
+  // Whether the goal is set by `end`: the acting primary has announced all that it had committed.
+  Task<bool> set_goal(PairId pair, Instant end, Goal* goal);
   // What one pair still has to bring to its other half, after its primary announced all.
   Task<Result<wire::WaitReply>> wait_for_pair(PairId pair, FileId scope, Instant end, Goal* goal);
 

@@ -169,6 +169,29 @@ wire::WaitReply ClusterCalls::wait_reply(const std::string& acting, const Server
   return reply;
 }
 
+Task<void> ClusterCalls::ask_to_flush(std::string acting, Flushing* flushing) {
+  flushing->reply = co_await call_server<wire::FlushReply>(links_, acting, wire::FLUSH, wire::FlushRequest());
+  flushing->answered.notify_all();
+}
+
+Task<bool> ClusterCalls::set_goal(PairId id, Instant end, Goal* goal) {
+  const auto [pair, acting, other] = catalogue_->halves(id);
+  const ServerId acting_id = acting->id;
+  const Epoch epoch = pair->epoch;
+  if (!goal->flushing || goal->flushing->under != epoch) {
+    goal->flushing = std::make_shared<Flushing>(env_.executor, epoch);
+    goal->flushing->asking.spawn(ask_to_flush(acting->name, goal->flushing.get()));
+  }
+  const Instant until = std::max<Instant>(end, env_.clock.now() + kLookAgain);
+  if (!goal->flushing->reply) co_await wait_until(env_, {&goal->flushing->answered}, until);
+  if (!goal->flushing->reply) co_return false;
+  const Result<wire::FlushReply> flushed = *std::exchange(goal->flushing, nullptr)->reply;
+  const Pair* now = catalogue_->pair(id);
+  if (!flushed || now == nullptr || now->epoch != epoch || now->acting != acting_id) co_return false;
+  *goal = {epoch, {Lsn{flushed->announced_lsn()}, catalogue_->last_job_sequence(), catalogue_->time_us()}};
+  co_return true;
+}
+
 Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scope, Instant end, Goal* goal) {
   wire::WaitReply reply;
   while (true) {
@@ -183,21 +206,12 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
     if (acting == nullptr || !failover_->monitor().serving(pair->name)) {
       reply.set_why(pair->name + " has no acting primary");
     } else if (goal->under != pair->epoch) {
-      // All that is committed by now is announced, and so in the queue, up to the goal.
-      ServerId acting_id = acting->id;
-      Epoch epoch = pair->epoch;
-      std::string name = acting->name;
-      Duration patience =
-          std::clamp<Duration>(end - env_.clock.now(), std::chrono::milliseconds(100), kServerCallTimeout);
-      auto flushed =
-          co_await call_server<wire::FlushReply>(links_, name, wire::FLUSH, wire::FlushRequest(), patience);
-      const Pair* now = catalogue_->pair(id);
-      if (flushed && now != nullptr && now->epoch == epoch && now->acting == acting_id) {
-        *goal = {epoch,
-                 {Lsn{flushed->announced_lsn()}, catalogue_->last_job_sequence(), catalogue_->time_us()}};
-        continue;
-      }
+      const std::string name = acting->name, other_name = other == nullptr ? "" : other->name;
+      if (co_await set_goal(id, end, goal)) continue;
       reply.set_why(name + " has not announced all of its versions");
+      const Server* announcing = catalogue_->server(name);
+      if (announcing != nullptr && links_->peer(other_name))
+        reply.set_taken_lsn(number(announcing->announced_lsn) + progress_of(other_name));
     } else if (other == nullptr) {
       reply.set_why(pair->name + " has no backup yet");
     } else {

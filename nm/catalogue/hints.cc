@@ -129,7 +129,7 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
            .kind = behind ? JobKind::kWrite : JobKind::kCreate,
            .from = behind,
            .to = version,
-           .bytes = item.bytes(),
+           .bytes = version > old->announced ? item.bytes() : 0,  // Else its announcement has counted them.
            .oldest_lsn = Lsn{item.lsn()},
            .newest_lsn = Lsn{item.lsn()},
            .created_us = change.now_us});

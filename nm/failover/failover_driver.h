@@ -48,6 +48,9 @@ class FailoverDriver {
   // That start of it found its log to lack something that nobody can name; 0: it did not.
   void note_damage(const std::string& server, Incarnation incarnation);
   wire::HeartbeatReply handle_heartbeat(const wire::HeartbeatRequest& request);
+  Result<wire::SideHeartbeatReply> handle_heartbeat(const wire::SideHeartbeatRequest& request) {
+    return heartbeats_.answer(request);
+  }
   Result<wire::SettledNamesReply> settled_names(const wire::SettledNamesRequest& request) {
     return settled_names_.of(request);
   }

@@ -3,6 +3,8 @@
 #include <algorithm>
 
 #include "common/base/bounded_time.h"
+#include "common/base/path.h"
+#include "common/wire/peer.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/told_space.h"
 #include "nm/failover/returning_halves.h"
@@ -41,6 +43,20 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request,
   reply.set_partner_can_go_on(partner_link != nullptr && !partner_link->last_heartbeat.disk_waits() &&
                               partner->in_sync && monitor_->state(partner->name) == MemberState::kAlive);
   reply.set_partner_files_gone(partner_link != nullptr && partner_link->last_heartbeat.files_gone());
+  return reply;
+}
+
+Result<wire::SideHeartbeatReply> Heartbeats::answer(const wire::SideHeartbeatRequest& request) {
+  // A server that cannot be told anything is not to be kept alive.
+  const ServerLink* link = links_->find(request.server());
+  if (link == nullptr || link->incarnation != request.incarnation() || link->peer->closed())
+    return fail(Code::kUnavailable, printable(request.server()) + " is not registered here");
+  const auto answer =
+      monitor_->heartbeat(request.server(), request.incarnation(), Epoch{request.epoch()}, env_.clock.now());
+  wire::SideHeartbeatReply reply;
+  reply.set_lease_epoch(number(answer.lease_epoch));
+  reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));
+  reply.set_received_bytes(link->peer->received_bytes());
   return reply;
 }
 

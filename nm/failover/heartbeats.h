@@ -23,6 +23,7 @@ class Heartbeats {
       : env_(env), catalogue_(catalogue), links_(links), monitor_(monitor) {}
 
   wire::HeartbeatReply answer(const wire::HeartbeatRequest& request, const ReturningHalves& returning);
+  Result<wire::SideHeartbeatReply> answer(const wire::SideHeartbeatRequest& request);
 
  private:
   // How far the other half has what the server's log has.

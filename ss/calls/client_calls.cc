@@ -279,6 +279,7 @@ Task<Result<Reply>> ClientCalls::hello(Peer* peer, Bytes message) {
     CO_RETURN_IF_ERROR(check_partner(*state_, *peer, request.name()));
     client(peer).partner = true;
     peer->leave_crowd();  // No crowd of clients holds up the other half.
+    peer->tell_of_slow_frames();
   }
   if (!latest_.came(request.client(), request.connection(), peer)) {
     co_return fail(Code::kUnavailable, "this client has come by another connection since");

@@ -160,7 +160,7 @@ size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
     const auto how = held(items[i]);
     items[i].set_held(how == SyncWrites::Held::kByOtherHalf);
     if (how != SyncWrites::Held::kNotYet) continue;
-    if (Lsn{items[i].lsn()} > waits_upto_) {
+    if (Lsn{items[i].lsn()} > waits_upto_ || (patient && i > 0)) {
       waits_upto_ = Lsn{items.back().lsn()};
       waits_since_ = now;
     }

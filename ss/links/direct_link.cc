@@ -11,7 +11,7 @@ using namespace std::chrono_literals;
 
 constexpr Duration kPartnerTimeout = 1s;
 constexpr Duration kPartnerAgainAfter = 1s;
-// Something is asked, and for so long nothing at all is answered: it hangs, or nothing passes any more.
+// Something is asked, and for so long nothing at all comes: it hangs, or nothing passes any more.
 constexpr Duration kSilence = 3s;
 constexpr Duration kAgainAfterSilence = 5s;
 constexpr Duration kLookEvery = 500ms;
@@ -85,8 +85,15 @@ Task<void> DirectLink::run(std::shared_ptr<Peer> peer) { co_await peer->run(); }
 
 Task<void> DirectLink::watch(std::shared_ptr<Peer> peer) {
   while (!peer->closed()) {
+    const Instant looked = state_->env.clock.now();
+    const uint64_t received = peer->received_bytes();
     auto pause = sleep_for(state_->env, kLookEvery);
     co_await pause;
+    // Bytes, but no answer: a long one is coming, or the other end tells that a long call is.
+    if (heard_ <= looked && peer->received_bytes() != received) {
+      heard_ = state_->env.clock.now();
+      peer->renew_calls();
+    }
     if (asked_ > 0 && state_->env.clock.now() - heard_ >= kSilence) give_up(peer.get());
   }
 }

@@ -46,7 +46,7 @@ class DirectLink {
     co_return parse_message<R>(reply.message);
   }
 
-  // Of no more than the line brings soon: a long answer would count as a silence.
+  // Of no more than the line brings soon: other calls wait behind its answer.
   Task<Result<wire::FetchReply>> fetch(wire::Endpoint other, wire::FetchRequest request, Duration timeout);
   LineWindow* chunks() { return &chunks_; }
 

@@ -48,6 +48,7 @@ struct NameNodeLink::Connected {
     link_->second_copies_->set_name_node(nullptr);
     link_->heartbeats_in_flight_ = 0;
     link_->heartbeat_due_.reset();
+    link_->side_.reset();
     link_->peer_.reset();
   }
   NameNodeLink* link_;
@@ -323,6 +324,7 @@ Task<Status> NameNodeLink::register_here(Peer* peer) {
   if (reply.disk_told_full()) state_->store->was_told_full();
   announcer_->go_on_after(Lsn{reply.announced_lsn()});
   registered_ = true;
+  if (reply.takes_side_heartbeats() && !side_) side_.emplace(state_->env, at_, greeting(), side_heartbeat_request(kNoEpoch));
   second_copies_->set_name_node(peer);
   state_->sync_writes->wake();
   if (!std::exchange(ever_registered_, true) && state_->options.first_registered) state_->options.first_registered(peer->address());
@@ -370,9 +372,10 @@ void NameNodeLink::heartbeat_soon() {
 Task<void> NameNodeLink::send_heartbeats(Peer* peer) {
   TaskGroup in_flight(state_->env.executor);
   while (!lost_) {
-    Instant next = state_->env.clock.now() + heartbeat_interval_;
+    const Instant now = state_->env.clock.now(), next = now + heartbeat_interval_;
     // Sent on time also while earlier ones wait for their answers.
     if (heartbeats_in_flight_ < kHeartbeatsInFlightMax && !disk_.stays_away()) in_flight.spawn(heartbeat(peer));
+    if (side_ && !disk_.stays_away()) in_flight.spawn(side_heartbeat_if_late(peer, now));
     Promise<Unit> due(state_->env.executor);
     heartbeat_due_ = due;
     auto timer = state_->env.clock.schedule(next, [due] { due.try_set({}); });
@@ -434,6 +437,7 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
     wake(/*lost=*/true);
     co_return;
   }
+  answered_upto_ = std::max(answered_upto_, sent);
   if (reply->register_again()) {
     epoch_is_over(Epoch{request.epoch()});
     wake(/*lost=*/false);
@@ -471,6 +475,29 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
     lease_retry_ *= 2;
     heartbeat_soon();
   }
+}
+
+wire::SideHeartbeatRequest NameNodeLink::side_heartbeat_request(Epoch epoch) const {
+  wire::SideHeartbeatRequest request;
+  request.set_server(state_->options.name);
+  request.set_incarnation(incarnation_);
+  request.set_epoch(number(epoch));
+  return request;
+}
+
+// `due`: when an ordinary one was.
+Task<void> NameNodeLink::side_heartbeat_if_late(Peer* peer, Instant due) {
+  co_await sleep_for(state_->env, heartbeat_interval_ / 4);
+  if (answered_upto_ >= due) co_return;
+  const Instant sent = state_->env.clock.now();
+  const auto reply = co_await side_->beat(side_heartbeat_request(state_->fence.last_served()), failure_timeout_);
+  if (!reply) co_return;
+  state_->fence.grant(Epoch{reply->lease_epoch()}, sent + bounded_ms(reply->lease_ms()));
+  // While bytes flow and even the one before has no answer, all calls stand in that queue. On a line that is only long
+  // they keep their time.
+  const uint64_t carried = reply->received_bytes() + peer->received_bytes();
+  const bool flows = std::exchange(carried_bytes_, carried) != carried;
+  if (flows && heartbeats_in_flight_ > 1) peer->renew_calls();
 }
 
 Task<Result<Reply>> NameNodeLink::ask(uint16_t type, Bytes message, Duration timeout) {

@@ -6,7 +6,8 @@
 // Of several name nodes it registers at the one that leads. Any of them says which that is; the others are
 // listened to meanwhile (leader_watch.h).
 //
-// Leases come in by heartbeat answers and count from the sending of the heartbeat.
+// Leases come in by heartbeat answers and count from the sending of the heartbeat. One that is late is
+// followed by a side heartbeat (side_line.h).
 #pragma once
 
 #include <memory>
@@ -19,6 +20,7 @@
 #include "ss/core/disk_watch.h"
 #include "ss/links/announcer.h"
 #include "ss/links/leader_watch.h"
+#include "ss/links/side_line.h"
 #include "ss/serving/server_state.h"
 
 namespace understudy {
@@ -68,6 +70,8 @@ class NameNodeLink : public PeerHandler {
   Task<void> send_heartbeats(Peer* peer);
   Task<void> keep_certificate(Peer* peer);
   Task<void> heartbeat(Peer* peer);
+  Task<void> side_heartbeat_if_late(Peer* peer, Instant due);
+  wire::SideHeartbeatRequest side_heartbeat_request(Epoch epoch) const;
   void epoch_is_over(Epoch epoch);
   Task<Status> say_goodbye(bool hand_over, Duration limit);
   wire::RegisterRequest registration();
@@ -102,6 +106,9 @@ class NameNodeLink : public PeerHandler {
   Notifier changed_;              // One of the two above, or group_.
   std::optional<Promise<Unit>> heartbeat_due_;
   uint32_t heartbeats_in_flight_ = 0;
+  Instant answered_upto_{};       // When the last one was sent that is answered.
+  std::optional<SideLine> side_;  // If that name node takes side heartbeats.
+  uint64_t carried_bytes_ = 0;    // By peer_ in both directions, at the last of those.
   Duration lease_retry_;
   DiskWatch disk_;
   uint64_t disk_free_bytes_ = 0;  // As last known.

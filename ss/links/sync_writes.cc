@@ -187,7 +187,7 @@ Task<Status> SyncWrites::until_held(FileId file, Version version, Epoch epoch, D
     if (at == files_.end() || at->second.held >= std::min(version, at->second.wanted)) co_return Status{};
     if (env_.clock.now() >= end) {
       const File& open = at->second;
-      const bool queues = open.big && !open.has_failed();
+      const bool queues = !open.has_failed();
       if ((queues ? sent_at_ : open.sent_at) > end - limit / 2) co_return fail(Code::kUnavailable, std::string(kSecondCopyOnItsWay));
       co_return fail(Code::kUnavailable, "outcome unknown: no second machine holds it yet" + (why_.empty() ? "" : " (" + why_ + ")"));
     }
