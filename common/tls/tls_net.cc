@@ -96,7 +96,7 @@ Task<void> TlsNet::dial(Address address, Duration timeout, Promise<Result<std::u
   auto established = connection->established();
   TlsConnection* waiting = connection.get();
   Timer timer(env_.clock, until, [waiting, address] {
-    waiting->break_with({Code::kUnavailable, "cannot connect to " + address + ": no TLS handshake in time; does it run with --insecure?"});
+    waiting->break_with({Code::kUnavailable, "cannot connect to " + address + ": no TLS handshake in time; does it hang, or is the line full?"});
   });
   Status status = co_await established;
   if (status) {
