@@ -456,7 +456,7 @@ Task<Result<wire::HeartbeatReply>> NameNode::heartbeat(wire::HeartbeatRequest re
   CO_RETURN_IF_ERROR(session->speaks_for(request.server()));
   CO_RETURN_IF_ERROR(co_await raft_->barrier());
   auto reply = failover_->handle_heartbeat(request);
-  if (ServerLink* link = links_.find(request.server())) {
+  if (ServerLink* link = links_.find(request.server()); link != nullptr && env_.clock.now() >= link->full_until) {
     link->clock_ahead_us = request.clock_us() - env_.clock.wall().time_since_epoch().count();
   }
   read_notes_->heard(request.reads());
@@ -476,7 +476,14 @@ Task<Result<wire::SideHeartbeatReply>> NameNode::side_heartbeat(wire::SideHeartb
   if (trust_) CO_RETURN_IF_ERROR(trust_->check_key(identity, {}));
   CO_RETURN_IF_ERROR(co_await raft_->barrier());
   auto reply = failover_->handle_heartbeat(request);
-  if (reply) session->peer->leave_crowd();
+  if (!reply) co_return reply;
+  session->peer->leave_crowd();
+  // Any call may be waiting for that server, and its client would take this name node for silent.
+  if (links_.line_is_full(request.server(), env_.clock.now())) {
+    for (const auto& [number, client] : hearers_) {
+      if (client->hears_progress && client->peer->handled_requests() > 0) client->peer->notify(wire::PROGRESS, {});
+    }
+  }
   co_return reply;
 }
 

@@ -1,5 +1,6 @@
 // Where lines are narrow or long, every byte travels once, the lines are kept full, and nothing that
 // moves is given up. Times are the simulator's.
+#include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
 #include "common/wire/answer_flow.h"
@@ -207,6 +208,26 @@ TEST_F(BehindOneMegabit, AHalfGetsItsHints) {
   expect_whole_on_backup();
 }
 
+// A chunk takes more than ten seconds.
+TEST_F(SlowLines, HintsComeFromAnotherNameNodeOverANarrowLine) {
+  for (const char* node : {"nm2", "nm3"}) {
+    cluster_.start(node);
+    world_.run_for(5s);
+  }
+  ASSERT_TRUE(cluster_.stop("ss1_backup"));
+  world_.run_for(5s);
+  cluster_.ask_for_sync("alice");
+  make_tree(1, 1'000'000);
+  end(begin("PUT -r /tree /t"));
+  end(cluster_.client("admin").begin("NAMENODES --lead nm2"));
+  world_.run_for(5s);
+  world_.kill(*world_.find_process("ss1"));
+  world_.net().set_link("nm", "nm2", {.bytes_per_second = 20'000});
+  cluster_.start("ss1_backup");
+  world_.run_for(70s);
+  get_tree();
+}
+
 TEST_F(BehindOneMegabit, ASmallFileIsWaitedForWhileABigOneIsCopied) {
   narrow("ss1");
   world_.host("alice").disk.put("/big", some_bytes(1, 20'000'000));
@@ -215,6 +236,30 @@ TEST_F(BehindOneMegabit, ASmallFileIsWaitedForWhileABigOneIsCopied) {
   world_.run_for(10s);
   end(begin("PUT /small /small"));
   EXPECT_LT(end(begin("WAIT /small")), 30s) << "the big one takes 160 s";
+}
+
+TEST_F(BehindOneMegabit, CommandsThatAskThePrimaryWaitForIt) {
+  ASSERT_TRUE(cluster_.add_users({"bob"}));
+  world_.net().set_link("nm", "ss1", {.bytes_per_second = 64'000});
+  world_.host("alice").disk.put("/big", some_bytes(1, 20'000'000));
+  end(begin("CREATE /doc"));
+  end(begin("ADDACCESS -W /doc bob"));
+  end(begin("PUT /big /big"));
+  world_.run_for(20s);
+  const CommandRun& status = begin("STATUS");
+  end(status);
+  EXPECT_THAT(status.output(), testing::HasSubstr("ss1 is behind a full line"));
+  EXPECT_THAT(status.output(), testing::Not(testing::ContainsRegex("absent|clock")));
+  for (const char* line : {"LOCKS", "LOCKS /doc", "REMACCESS /doc bob"}) end(begin(line));
+}
+
+TEST_F(BehindOneMegabit, AClientSendsEveryByteOnce) {
+  set_lines_of("alice", {.bytes_per_second = 125'000});
+  for (const int size : {500'000, 16'000'000}) {
+    make_tree(16'000'000 / size, size);
+    const std::string file = size == 500'000 ? "-r /tree" : "/tree/f0";
+    EXPECT_LT(end(begin(fmt::format("PUT {} /t{}", file, size))), 135s) << "the line takes 128 s; " << size;
+  }
 }
 
 TEST_F(BehindOneMegabit, APrimaryThatLosesItsPowerIsReplacedAsSoonAsEver) {

@@ -58,6 +58,7 @@ std::string summary(const wire::PairStatus& pair) {
     if (member.state() == wire::MemberStatus::FAILED) what = " has failed";
     else if (member.no_room_to_act()) what = " takes no writes until you make room on its disk, and may alone have what it acknowledged last";
     else if (!member.announcement_refused().empty()) what = " alone has what it acknowledged last, because " + member.announcement_refused();
+    else if (member.state() == wire::MemberStatus::ABSENT && member.line_is_full()) what = " is behind a full line: what it acknowledged last may be on it alone";
     else if (member.state() == wire::MemberStatus::ABSENT) what = (member.acting_primary() ? " does not answer: what it acknowledged last may be on it alone" : " is not connected");
     else if (!member.resync_waits_for().empty()) what = " is not in sync until it has its hints (" + member.resync_waits_for() + ")";
     else if (!member.in_sync()) what = " is not in sync yet";
@@ -90,6 +91,7 @@ bool all_on_both(const wire::StatusReply& status) {
 
 std::string_view state_name(const wire::MemberStatus& member) {
   if (!member.announcement_refused().empty() || member.no_room_to_act()) return "alive";
+  if (member.state() == wire::MemberStatus::ABSENT && member.line_is_full()) return "alive";
   switch (member.state()) {
     case wire::MemberStatus::ALIVE: return "alive";
     case wire::MemberStatus::FAILED: return "failed";
@@ -126,7 +128,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.count("scrub_bytes", scrub.pass_bytes()).count("scrub_total", scrub.pass_total());
   object.count("damaged", scrub.damaged()).count("repaired", scrub.repaired());
   object.text("announcement_refused", member.announcement_refused()).truth("disk_waits", member.disk_waits());
-  object.truth("no_room_to_act", member.no_room_to_act());
+  object.truth("no_room_to_act", member.no_room_to_act()).truth("line_is_full", member.line_is_full());
   object.text("program_version", member.program_version()).number("clock_ahead_ms", member.clock_ahead_ms());
   return object;
 }
@@ -195,6 +197,7 @@ std::string member_line(const wire::MemberStatus& member, const std::string& ver
     line += ", DISK FULL: " + format_size(member.disk_free_bytes()) + " free, content is refused";
   }
   if (member.address_unreached()) line += ", UNREACHABLE at this address, see EVENTS";
+  if (member.line_is_full()) line += ", its line is full";
   if (member.disk_waits()) line += ", DISK HANGS or is very slow";
   const auto& scrub = member.scrub();
   if (scrub.last_end_us() > 0) line += ", last scrubbed " + format_time(scrub.last_end_us()) + ", " + format_size(scrub.last_bytes());

@@ -80,8 +80,8 @@ Task<Status> wait_until_up(Env& env, Session* session, Awaited awaited, Duration
     if (may_see ? lacking.empty() : registered) co_return Status{};
     if (hopeful) hopeful_at = env.clock.now();
     if (env.clock.now() > limit || env.clock.now() > hopeful_at + 5s) {
-      co_return fail(Code::kUnavailable, "the servers run, but " + lacking +
-                                             "; see STATUS, and the log in each server's folder");
+      co_return fail(Code::kUnavailable,
+                     "the servers run, but " + lacking + "; see STATUS, and the log in each server's folder");
     }
     auto pause = sleep_for(env, 20ms);
     co_await pause;

@@ -16,6 +16,7 @@ constexpr uint64_t kLongFrame = 256 << 10;
 // A frame that has begun is to be whole by then: 1 MiB at 9 KiB/s is.
 constexpr Duration kFrameWithin = std::chrono::minutes(2);
 constexpr Duration kSlowFrame = std::chrono::milliseconds(500);
+constexpr Duration kLongCall = std::chrono::seconds(10);
 // How a TLS client begins, where it does not belong.
 constexpr char kTlsHandshake = 22;
 constexpr char kTlsMajor = 3;
@@ -138,10 +139,12 @@ void Peer::time_is_over(uint64_t id) {
 
 void Peer::renew_calls() {
   if (options_.allows_for_line) return flow_.progressed(env_.clock.now());
-  for (auto& [id, call] : calls_) {
-    env_.clock.cancel(call.timer);
-    call.timer = env_.clock.schedule(env_.clock.now() + call.timeout, [this, id] { time_is_over(id); });
-  }
+  for (auto& [id, call] : calls_) renew(id, &call);
+}
+
+void Peer::renew(uint64_t id, Call* call) {
+  env_.clock.cancel(call->timer);
+  call->timer = env_.clock.schedule(env_.clock.now() + call->timeout, [this, id] { time_is_over(id); });
 }
 
 void Peer::notify(uint16_t type, Bytes message, Bytes body) {
@@ -225,7 +228,7 @@ Task<Status> Peer::take_frames() {
     CO_ASSIGN_OR_RETURN(auto frame, decoder_.next());
     if (!frame) {
       if (options_.allows_for_line && decoder_.amid_answer()) flow_.part_came(env_.clock.now());
-      if (tells_of_slow_frames_ && !decoder_.idle()) tell_if_slow();
+      if (!decoder_.idle()) look_at_half_frame();
       if (options_.crowd && expected_bytes_ == 0 && decoder_.expected_bytes() > kLongFrame) co_await expect_long_frame();
       // Half a frame holds memory and a place: whoever sends one a byte at a time has to make room. Its timer is the
       // Hello's, which is over.
@@ -265,10 +268,16 @@ Task<Status> Peer::take_frames() {
   co_return Status();
 }
 
-void Peer::tell_if_slow() {
+void Peer::look_at_half_frame() {
   const Instant now = env_.clock.now();
   if (half_frame_at_ && now < *half_frame_at_ + kSlowFrame) return;
-  if (std::exchange(half_frame_at_, now)) notify(wire::PROGRESS, {});
+  if (!std::exchange(half_frame_at_, now)) return;
+  if (tells_of_slow_frames_) notify(wire::PROGRESS, {});
+  if (options_.allows_for_line) return;
+  // It is their answer, or that stands behind it. Who gave a short time has somebody waiting.
+  for (auto& [id, call] : calls_) {
+    if (call.timeout >= kLongCall) renew(id, &call);
+  }
 }
 
 // Its header is here, most of it is not: it has its place before it comes.

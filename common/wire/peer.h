@@ -83,7 +83,7 @@ class Peer {
 
   // Sent at once. What the other side answered, an error as an error; UNAVAILABLE when
   // the connection is lost or nothing came within `timeout` (a late answer is dropped):
-  // then the outcome is unknown.
+  // then the outcome is unknown. A timeout of ten seconds or more begins anew while a frame is slowly coming in.
   Future<Result<Reply>> call(uint16_t type, Bytes message, Bytes body, Duration timeout);
   // The calls under way have their whole time again; with allows_for_line only long ones (answer_flow.h).
   void renew_calls();
@@ -137,7 +137,8 @@ class Peer {
   void send_answer(uint16_t type, uint64_t request_id, Result<Reply> reply);
   void fail_calls(const Error& error);
   Task<void> expect_long_frame();
-  void tell_if_slow();
+  void look_at_half_frame();
+  void renew(uint64_t id, Call* call);
   void count(uint64_t& held, uint64_t bytes);
   void uncount(uint64_t& held, uint64_t bytes);
   bool full() const;
@@ -165,7 +166,7 @@ class Peer {
   uint64_t expected_bytes_ = 0;  // Of a long frame that is coming.
   uint64_t received_bytes_ = 0;
   bool tells_of_slow_frames_ = false;
-  std::optional<Instant> half_frame_at_;  // When the frame that is coming began, or was last told of.
+  std::optional<Instant> half_frame_at_;  // When the frame that is coming began, or was last found slow.
   Instant moved_at_{};
   AnswerFlow flow_;
   std::optional<TimerId> frame_timer_;  // Until the Hello is there; later, until a frame that has begun is whole.

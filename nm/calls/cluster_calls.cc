@@ -118,6 +118,7 @@ wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& s
     status.set_disk_free_bytes(link->last_heartbeat.disk_free_bytes());
     status.set_reserve_bytes(link->last_heartbeat.reserve_bytes());
     status.set_reserve_wanted_bytes(link->last_heartbeat.reserve_wanted_bytes());
+    status.set_line_is_full(links_->line_is_full(server.name, env_.clock.now()));
     status.set_address_unreached(link->address_unreached);
     status.set_disk_waits(link->last_heartbeat.disk_waits());
     *status.mutable_scrub() = link->last_heartbeat.scrub();

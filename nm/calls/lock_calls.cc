@@ -9,7 +9,9 @@ namespace understudy {
 namespace {
 
 // A pair that does not answer this soon is named instead.
-constexpr Duration kAskFor = std::chrono::seconds(3);
+Duration time_to_ask(ServerLinks* links, const std::string& server, Instant now) {
+  return links->line_is_full(server, now) ? kServerCallTimeout : std::chrono::seconds(3);
+}
 
 }  // namespace
 
@@ -26,13 +28,14 @@ Task<Result<wire::LocksReply>> ClusterCalls::locks(wire::LocksRequest request, s
     co_return fail(Code::kUnavailable, "nobody serves " + request.path() + " now, so nobody writes in it; try again");
   }
   std::string name = acting->name;
+  const Duration within = time_to_ask(links_, name, env_.clock.now());
   if (request.break_lock()) {
     CO_RETURN_IF_ERROR(catalogue_->check_right(node, request.path(), user, Right::kOwn));
     wire::BreakLockRequest order;
     order.set_file_id(number(node.id));
     order.set_sentence(request.sentence());
     order.set_epoch(number(pair->epoch));
-    auto breaking = call_server<wire::Done>(links_, name, wire::BREAK_LOCK, order, kAskFor);
+    auto breaking = call_server<wire::Done>(links_, name, wire::BREAK_LOCK, order, within);
     auto broken = co_await breaking;
     if (!broken) co_return std::unexpected(std::move(broken).error());
     co_return wire::LocksReply();
@@ -40,7 +43,7 @@ Task<Result<wire::LocksReply>> ClusterCalls::locks(wire::LocksRequest request, s
   CO_RETURN_IF_ERROR(catalogue_->check_right(node, request.path(), user, Right::kRead));
   wire::ListLocksRequest question;
   question.set_file_id(number(node.id));
-  auto asking = call_server<wire::LocksReply>(links_, name, wire::LIST_LOCKS, question, kAskFor);
+  auto asking = call_server<wire::LocksReply>(links_, name, wire::LIST_LOCKS, question, within);
   auto reply = co_await asking;
   if (!reply) co_return std::unexpected(std::move(reply).error());
   for (auto& open : *reply->mutable_locks()) open.set_path(request.path());
@@ -57,7 +60,8 @@ Task<Result<wire::LocksReply>> ClusterCalls::all_locks(std::string user) {
     else all.add_unanswered(pair.name);
   }
   for (const auto& [pair, server] : acting) {
-    auto asking = call_server<wire::LocksReply>(links_, server, wire::LIST_LOCKS, wire::ListLocksRequest(), kAskFor);
+    const Duration within = time_to_ask(links_, server, env_.clock.now());
+    auto asking = call_server<wire::LocksReply>(links_, server, wire::LIST_LOCKS, wire::ListLocksRequest(), within);
     auto reply = co_await asking;
     if (!reply) {
       all.add_unanswered(pair);

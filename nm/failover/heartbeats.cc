@@ -14,6 +14,7 @@ namespace {
 
 constexpr auto kReplicatedEvery = std::chrono::milliseconds(500);
 constexpr auto kNamesSettledEvery = std::chrono::seconds(1);
+constexpr uint64_t kFullLineBytes = 16 << 10;  // From one side heartbeat to the next.
 
 }  // namespace
 
@@ -48,11 +49,15 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request,
 
 Result<wire::SideHeartbeatReply> Heartbeats::answer(const wire::SideHeartbeatRequest& request) {
   // A server that cannot be told anything is not to be kept alive.
-  const ServerLink* link = links_->find(request.server());
+  ServerLink* link = links_->find(request.server());
   if (link == nullptr || link->incarnation != request.incarnation() || link->peer->closed())
     return fail(Code::kUnavailable, printable(request.server()) + " is not registered here");
   const auto answer =
       monitor_->heartbeat(request.server(), request.incarnation(), Epoch{request.epoch()}, env_.clock.now());
+  // On a line that is only long every heartbeat is late.
+  const uint64_t carried = link->peer->received_bytes() + request.received_bytes();
+  if (carried >= std::exchange(link->carried_bytes, carried) + kFullLineBytes)
+    link->full_until = env_.clock.now() + monitor_->settings().failure_timeout;
   wire::SideHeartbeatReply reply;
   reply.set_lease_epoch(number(answer.lease_epoch));
   reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));

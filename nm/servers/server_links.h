@@ -23,6 +23,8 @@ struct ServerLink {
   Instant refused_since{};                // The first of those that were refused in a row.
   bool address_unreached = false;         // address_checks.h.
   std::string partner_told{};             // It lets no other server fetch from it.
+  uint64_t carried_bytes = 0;             // In both directions, at its last side heartbeat.
+  Instant full_until{};                   // Until then its line counts as full.
   int64_t clock_ahead_us = 0;             // Of this machine's, about, when that came:
   wire::HeartbeatRequest last_heartbeat;  // For STATUS and WAIT; its capability_key decides which key signs (capabilities.cc).
 };
@@ -52,6 +54,11 @@ class ServerLinks {
   std::shared_ptr<Peer> peer(const std::string& server) {
     ServerLink* link = find(server);
     return link == nullptr ? nullptr : link->peer;
+  }
+  // Answers of that server take seconds, although all is well.
+  bool line_is_full(const std::string& server, Instant now) {
+    const ServerLink* link = find(server);
+    return link != nullptr && now < link->full_until;
   }
   // How many have told of a clock that differs from this machine's by no more than that.
   size_t clocks_within(int64_t us) const {

@@ -482,6 +482,7 @@ wire::SideHeartbeatRequest NameNodeLink::side_heartbeat_request(Epoch epoch) con
   request.set_server(state_->options.name);
   request.set_incarnation(incarnation_);
   request.set_epoch(number(epoch));
+  request.set_received_bytes(peer_->received_bytes());
   return request;
 }
 
