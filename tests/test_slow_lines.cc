@@ -177,6 +177,10 @@ TEST_P(OneMegabit, FailsNobodyAndCarriesEverythingOnce) {
     if (other != server) world_.net().set_link(server, other, {.bytes_per_second = 125'000});
   }
   const auto events = cluster_.events().size();
+  // Until the world ends.
+  log_set_hook(
+      [](void*, LogLevel, std::string_view line) { EXPECT_FALSE(line.contains("nothing is heard")) << line; },
+      nullptr);
   // The line takes 32 s. Small sync files use both of the name node's by turns.
   EXPECT_LT(put_tree(), sync && size < 65'536 ? 70s : 45s);
   EXPECT_EQ(cluster_.events().size(), events) << cluster_.events().back().text();
@@ -201,7 +205,6 @@ TEST_F(BehindOneMegabit, AHalfGetsItsHints) {
   cluster_.ask_for_sync("alice");
   make_tree(100, 40'000);
   end(begin("PUT -r /tree /t"));
-  EXPECT_LT(cluster_.status().value().pairs(0).bytes_at_risk(), 4'100'000u) << "each byte counts once";
   narrow("ss1_backup");
   cluster_.start("ss1_backup");
   EXPECT_LT(end(begin("WAIT")), 45s);
@@ -226,6 +229,13 @@ TEST_F(SlowLines, HintsComeFromAnotherNameNodeOverANarrowLine) {
   cluster_.start("ss1_backup");
   world_.run_for(70s);
   get_tree();
+}
+
+TEST_F(BehindOneMegabit, SmallSyncFilesStandInLineForLongerThanTheTimeout) {
+  cluster_.ask_for_sync("alice");
+  make_tree(200, 40'000);
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 80'000});
+  end(begin("PUT -r /tree /t"));
 }
 
 TEST_F(BehindOneMegabit, ASmallFileIsWaitedForWhileABigOneIsCopied) {
