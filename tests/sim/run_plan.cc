@@ -225,6 +225,17 @@ class FaultPlan {
     steps->insert(later, {-1, at, {"catalogue-rot", any_name_node(), text(random_.next() >> 20), "for", time(50ms, 2s)}});
   }
 
+  // Heartbeats stand behind contents, so leases live by side heartbeats while the other faults strike.
+  void narrow_lines(std::vector<Step>* steps) {
+    for (Duration at = pause(); at < scene_.faulty_for; at += pause()) {
+      const std::string server = any_storage(), speed = text(20'000 + random_.below(200'000)), lasts = time(2s, 8s);
+      auto later = std::ranges::find_if(*steps, [at](const Step& step) { return step.client < 0 && step.time > at; });
+      for (const std::string& name : servers_) {
+        if (name.starts_with("nm")) later = steps->insert(later, {-1, at, {"narrow", name, server, speed, "for", lasts}});
+      }
+    }
+  }
+
   // One half is cut off from the name nodes, goes on for a moment, and dies. So does the other one, a while after it has taken over.
   void take_turns(const std::string& pair, std::vector<Step>* steps) {
     const Duration timeout = 3 * scene_.heartbeat;
@@ -476,6 +487,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   script.steps.insert(script.steps.end(), struck.begin(), struck.end());
   if (scene.name_nodes > 1 && !options.real && !group.one_in(3)) FaultPlan(scene, {}, group).change_group(&script.steps);
   if (options.disks) FaultPlan(scene, {}, SimRandom(seed).split("disks")).trouble_disks(&script.steps);
+  if (options.lines) FaultPlan(scene, {}, SimRandom(seed).split("lines")).narrow_lines(&script.steps);
   if (options.copies) add_old_copies(&script, SimRandom(seed).split("copies"));
   // As the text says it, so that both are played alike.
   auto whole = [](Duration time) { return std::chrono::floor<std::chrono::milliseconds>(time); };

@@ -14,6 +14,7 @@ struct PlanOptions {
   bool disks = false;     // Disks hang and cannot read for a while, and none loses anything.
   bool turns = false;     // The halves fail in turn, each with versions of its own, of files that are seldom touched.
   bool copies = false;    // Old copies of halves are put back, after retention has dropped the records of what they hold.
+  bool lines = false;     // The lines between storage servers and name nodes are narrow for a while.
 };
 
 RunScript plan_run(uint64_t seed, const PlanOptions& options = {});
