@@ -36,6 +36,7 @@ constexpr Duration kHeldLookedAtEvery = 500ms;
 constexpr size_t kHeldRememberedMax = 1 << 16;
 
 constexpr std::string_view kOvertaken = "outcome unknown: the file was deleted before a second machine confirmed the change";
+constexpr std::string_view kLostHere = "outcome unknown: its content was damaged before a second machine had it, so PUT the file anew";
 
 bool may_pass(Code code) {
   return code == Code::kUnavailable || code == Code::kMoved || code == Code::kStaleEpoch;
@@ -169,6 +170,7 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
   CO_RETURN_IF_ERROR(fence_->check_acknowledge(epoch, env_.clock.now()));
   const auto still = files_.find(file);
   if (!done || still == files_.end()) co_return done;
+  if (sync && still->second.lost.contains(done->version)) co_return fail(Code::kUnavailable, std::string(kLostHere));
   if (still->second.held >= done->version) {
     done->second_holder = still->second.holder;
   } else if (sync) {
@@ -403,6 +405,13 @@ uint64_t SyncWrites::bytes_to_push(const wire::FetchedFile& file) const {
   return std::max(bytes, kInlineSizeMax);
 }
 
+// Of a version that was fetched without its content. Retention takes only what both halves have had.
+void SyncWrites::note_if_lost(FileId file, Version version) {
+  const auto at = files_.find(file);
+  const auto content = kept_content(file, version);
+  if (at != files_.end() && (!content || *content)) at->second.lost.insert(version);
+}
+
 Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool alone) {
   wire::FetchRequest fetch;
   // Files of which the second holder lacks many versions add more than was thought.
@@ -441,6 +450,7 @@ Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool al
     }
     Pushed one{.file = files[i], .first = versions.size(), .versions = {}};
     for (auto& version : *file.mutable_versions()) {
+      if (version.trimmed()) note_if_lost(files[i], from_wire(version.version()));
       one.versions.push_back({from_wire(version.version()), version.kind() == wire::CHANGE_CHECKPOINT});
       versions.push_back(std::move(version));
     }

@@ -119,6 +119,7 @@ class SyncWrites {
     Version wanted;         // The newest durable record here. A push sends (from, wanted].
     Version from;           // The newest record that the second holder is believed to have.
     Version doubted;        // Of an earlier epoch: up to here it may have been acknowledged.
+    std::set<Version> lost;  // Damaged here, so they go without their contents.
     Lsn wanted_at = kNoLsn;   // Since this place of the log it waits for a push.
     uint64_t size_bytes = 0;  // Of `wanted`.
     uint64_t bytes_to_send = 0;  // So many more in chunks count as progress,
@@ -144,6 +145,7 @@ class SyncWrites {
 
   File& open(FileId file);
   Result<std::optional<Version>> kept_content(FileId file, Version version) const;
+  void note_if_lost(FileId file, Version version);
   void want(FileId file);
   bool is_deleted(FileId file) const;
   void close_if_settled(FileId file);
