@@ -470,7 +470,8 @@ Task<void> NameNode::fetch_all(raft::MemberId from) {
   co_await turn;
   const std::string path = options_.folder + kIncoming;
   Attempt attempt(env_, &fetches_);
-  auto fetching = while_it_leads(env_, raft_.get(), from, fetch_catalogue(env_, members_.get(), from, path));
+  auto fetching = while_it_leads(
+      env_, raft_.get(), from, fetch_catalogue(env_, members_.get(), from, path, {.outlasts_breaks = true}));
   auto fetched = co_await fetching;
   if (!fetched) {
     if (std::exchange(fetch_error_, fetched.error().message) != fetch_error_) {

@@ -122,7 +122,9 @@ Task<void> HintKeeper::trim(bool sync) {
   const Lsn needed = std::min(catalogue_->first_hint_lsn(sync, name_node_), store_->end(sync));
   // Nobody may be between writing a hint and having it listed, so this is for quiet times.
   if (keeping_[sync] > 0 || (undecided_ && needed == store_->end(sync))) co_return;
-  co_await store_->trim(sync, needed);
+  // On a small disk they could be in the way of another hint.
+  if (store_->room_bytes(sync) < settings_.hint_bytes_max) left_[sync].forget_all();
+  co_await store_->trim(sync, std::min(needed, left_[sync].first_needed(env_.clock.now())));
 }
 
 Task<void> HintKeeper::look_after_pair(PairId id) {
@@ -350,7 +352,11 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   const uint64_t refusals = store_->refusals(sync);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
-  chunks.only_while([this, target, sync] { return sync ? !is_in_sync(*catalogue_, target) : is_collected_for(target); });
+  const auto is_wanted = [this, target, sync] { return sync ? !is_in_sync(*catalogue_, target) : is_collected_for(target); };
+  chunks.only_while(is_wanted);
+  LeftChunks::Key key;
+  if (const auto big = std::ranges::find_if(versions, is_big); big != versions.end()) key = {FileId{big->file_id()}, from_wire(big->version())};
+  chunks.go_on_with(left_[sync].take(key, refusals));
   std::vector<FileId> read_whole;
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];
@@ -374,6 +380,8 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
         if (unreadable_.size() >= kUnreadableMax) unreadable_.clear();
         unreadable_[FileId{version.file_id()}] = *chunks.unreadable();
       }
+      if (!places && places.error().code == Code::kUnavailable && is_wanted())
+        left_[sync].leave(key, chunks.take_contents(), refusals, env_.clock.now());
       if (!places && !chunks.is_over_budget()) co_return std::unexpected(std::move(places).error());
       read_whole.push_back(FileId{version.file_id()});
       for (Lsn place : places.value_or(std::vector<Lsn>())) record.add_chunk_lsns(number(place));

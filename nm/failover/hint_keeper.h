@@ -22,6 +22,7 @@
 #include "nm/failover/hint_collector.h"
 #include "nm/failover/hint_turns.h"
 #include "nm/replication/hint_delivery.h"
+#include "nm/replication/left_chunks.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/servers/server_links.h"
 
@@ -109,6 +110,7 @@ class HintKeeper {
   std::map<std::string, RefusedJobs> without_room_;  // Halves, for a restore from hints.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
   uint32_t keeping_[2] = {};  // Under way between the store and the log: those that expire, and promised ones.
+  LeftChunks left_[2];        // Likewise.
   HintCollector collector_;
   HintTurns turns_;
 };

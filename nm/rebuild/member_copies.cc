@@ -15,12 +15,25 @@ constexpr uint32_t kPieceSize = 1 << 20;
 constexpr Duration kPieceTimeout = std::chrono::seconds(50);  // A line of 200 kbit/s will do.
 constexpr Duration kCopyTimeout = std::chrono::minutes(10);   // To make one of a large catalogue.
 constexpr Duration kLeftAfter = std::chrono::minutes(1);
+constexpr Duration kPieceAgainAfter = std::chrono::milliseconds(200);
 constexpr Duration kLookEvery = std::chrono::seconds(10);
 constexpr const char* kDatabaseParts[] = {"", "-wal", "-shm", "-journal"};
 
 // To free the blocks of a large copy takes longer than a leader may be silent. What stays is found again.
 void remove_soon(Env& env, std::string path) {
   (void)env.workers.run([disk = &env.disk, path = std::move(path)] { (void)disk->remove(path); });
+}
+
+Task<Result<Reply>> fetch_piece(Env& env, MemberLinks* links, raft::MemberId from,
+                                wire::FetchCatalogueRequest request, bool outlasts_breaks) {
+  const bool first = request.copy() == 0;
+  for (const Instant end = env.clock.now() + kLeftAfter;;) {
+    auto piece = co_await links->ask(from, wire::FETCH_CATALOGUE, request.SerializeAsString(),
+                                     first ? kCopyTimeout : kPieceTimeout);
+    const bool broke = !piece && piece.error().code == Code::kUnavailable;
+    if (!broke || first || !outlasts_breaks || env.clock.now() >= end) co_return piece;
+    co_await sleep_for(env, kPieceAgainAfter);
+  }
 }
 
 }  // namespace
@@ -151,38 +164,35 @@ Task<Result<Reply>> MemberCopies::piece(raft::MemberId reader, wire::FetchCatalo
 }
 
 Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft::MemberId from,
-                                             std::string path, uint64_t leaves_free_bytes) {
+                                             std::string path, FetchOptions options) {
   remove_database(env, path);
   CO_ASSIGN_OR_RETURN(auto file, env.disk.open(path, OpenMode::kCreate));
   wire::FetchCatalogueRequest request;
-  while (true) {
-    const Duration timeout = request.copy() == 0 ? kCopyTimeout : kPieceTimeout;
-    CO_ASSIGN_OR_RETURN(
-        Reply piece, co_await links->ask(from, wire::FETCH_CATALOGUE, request.SerializeAsString(), timeout));
-    CO_ASSIGN_OR_RETURN(auto reply, parse_message<wire::FetchCatalogueReply>(piece.message));
-    if (request.copy() == 0 && leaves_free_bytes > 0) {
+  wire::FetchCatalogueReply reply;
+  do {
+    CO_ASSIGN_OR_RETURN(Reply piece,
+                        co_await fetch_piece(env, links, from, request, options.outlasts_breaks));
+    CO_ASSIGN_OR_RETURN(reply, parse_message<wire::FetchCatalogueReply>(piece.message));
+    if (request.copy() == 0 && options.leaves_free_bytes > 0) {
       const auto space = env.disk.space(folder_of(path));
-      if (space && space->free_bytes < reply.size() + leaves_free_bytes)
+      if (space && space->free_bytes < reply.size() + options.leaves_free_bytes)
         co_return fail(Code::kNoSpace, kNoRoomForCopy);
     }
-    if (!piece.body.empty()) {
-      std::vector<Bytes> pieces;
-      const uint64_t size = piece.body.size();
-      pieces.push_back(std::move(piece.body));
-      auto writing = file->write(request.offset(), std::move(pieces), Sync::kNo);
-      CO_RETURN_IF_ERROR(co_await writing);
-      request.set_copy(reply.copy());
-      request.set_offset(request.offset() + size);
-      continue;
-    }
-    if (reply.size() == 0 || request.offset() != reply.size())
+    const uint64_t size = piece.body.size();
+    if (size == 0 || request.offset() + size > reply.size())
       co_return fail(Code::kUnavailable, "a copy of the catalogue was cut short");
-    auto syncing = file->sync();
-    CO_RETURN_IF_ERROR(co_await syncing);
-    auto members = raft::decode_membership(reply.members());
-    if (!members) co_return fail(Code::kInvalid, "a copy of the catalogue names no members");
-    co_return raft::Snapshot{.index = reply.index(), .term = reply.term(), .membership = *std::move(members)};
-  }
+    std::vector<Bytes> pieces;
+    pieces.push_back(std::move(piece.body));
+    CO_RETURN_IF_ERROR(co_await file->write(request.offset(), std::move(pieces), Sync::kNo));
+    request.set_copy(reply.copy());
+    request.set_offset(request.offset() + size);
+  } while (request.offset() < reply.size());
+  // By this it knows that the copy can go.
+  static_cast<void>(co_await fetch_piece(env, links, from, request, /*outlasts_breaks=*/false));
+  CO_RETURN_IF_ERROR(co_await file->sync());
+  auto members = raft::decode_membership(reply.members());
+  if (!members) co_return fail(Code::kInvalid, "a copy of the catalogue names no members");
+  co_return raft::Snapshot{.index = reply.index(), .term = reply.term(), .membership = *std::move(members)};
 }
 
 }  // namespace understudy

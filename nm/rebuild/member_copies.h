@@ -55,10 +55,14 @@ class MemberCopies {
 
 inline constexpr char kNoRoomForCopy[] = "its disk has no room for a second catalogue";
 
-// On the side that lacks it: into `path`, durably. With `leaves_free_bytes` it does not begin what would
-// leave less.
+struct FetchOptions {
+  uint64_t leaves_free_bytes = 0;  // It does not begin what would leave less.
+  bool outlasts_breaks = false;    // It goes on if the connection is back within a minute.
+};
+
+// On the side that lacks it: into `path`, durably.
 Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft::MemberId from,
-                                             std::string path, uint64_t leaves_free_bytes = 0);
+                                             std::string path, FetchOptions options = {});
 // With the catalogue of that folder closed.
 Status put_catalogue_in_place(Env& env, const std::string& folder, const std::string& whole);
 // With its journals.

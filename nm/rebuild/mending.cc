@@ -32,8 +32,9 @@ Task<Result<Mending::Spare>> Mending::fetch(MemberLinks* links_outliving, std::v
   for (const NameNodeMember& giver : givers) {
     Promise<Copy> done(env_.executor);
     TaskGroup either(env_.executor);
-    either.spawn(
-        tell_copy(fetch_catalogue(env_, links_outliving, giver.id, spare_path(), kLeavesFreeBytes), done));
+    either.spawn(tell_copy(fetch_catalogue(env_, links_outliving, giver.id, spare_path(),
+                                           {.leaves_free_bytes = kLeavesFreeBytes}),
+                           done));
     // The last one is waited for: on a slow line its answers stand behind the copy.
     if (&giver != &givers.back()) either.spawn(tell_silence(env_, links_outliving, giver.id, done));
     auto fetched = co_await done.future();

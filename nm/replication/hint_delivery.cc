@@ -25,6 +25,7 @@ constexpr uint64_t kRecordBytesGuess = 64 << 10;  // The rest of a larger hint i
 // Of one call of bring().
 constexpr size_t kHintsInCall = 2048;
 constexpr uint64_t kHintBytesInCall = 32 << 20;
+constexpr Duration kCallLasts = std::chrono::seconds(2);  // A line that breaks takes what the call has done with it.
 
 bool taken(const wire::ApplyOutcome& outcome) {
   return outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY;
@@ -117,7 +118,12 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
   request.set_epoch(number(pair->epoch));
   request.set_pair(pair->name);
   Line* line = &lines_.try_emplace(target, env_).first->second;
+  const Instant end = env_.clock.now() + kCallLasts;
   for (std::span<const Wanted> left(wanted); !left.empty();) {
+    if (env_.clock.now() >= end) {
+      for (const Wanted& one : left) done[one.job].goes_on = true;
+      break;
+    }
     std::vector<Read> read = co_await read_some(&left, &done, line);
     CO_RETURN_IF_ERROR(co_await apply(target, request, std::move(read), &done));
   }

@@ -51,7 +51,7 @@ class HintDelivery {
   };
   // A copy of the target's folder whose log ends before this is an old one. 0: not known of the disk that it has now.
   uint64_t confirmed_lsn(const std::string& target, const std::vector<Done>& done) const;
-  // A call brings some thousand hints at most: one command ends them, and what follows is not begun anew after a failure.
+  // A call brings some thousand hints at most, for some seconds: one command ends them, and what follows is not begun anew after a failure.
   // As many as jobs. UNAVAILABLE: the target does not answer. `kept_for`: whose hints, if not its own.
   Task<Result<std::vector<Done>>> bring(std::string target, std::vector<Job> jobs, ServerId kept_for = kNoServer);
 

@@ -145,7 +145,13 @@ Task<Result<std::vector<uint32_t>>> HintWriter::missing(ChunkRefs list, uint32_t
   for (uint32_t i = 0; i < list.size(); ++i) {
     if (is_before(list[i].hash, level)) {
       before_.shared.insert(list[i].hash);
-    } else if (!stored_.contains(list[i].hash) && wanted.insert(list[i].hash).second) {
+    } else if (stored_.contains(list[i].hash)) {
+      continue;
+    } else if (const auto left = contents_.find(list[i].hash); level == 0 && left != contents_.end()) {
+      CO_RETURN_IF_ERROR(count(list[i], list[i].size));
+      stored_.insert(*left);
+      first_ = std::min(first_, left->second);
+    } else if (wanted.insert(list[i].hash).second) {
       missing.push_back(i);
     }
   }
@@ -199,6 +205,7 @@ Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   CO_RETURN_IF_ERROR(co_await room_on_disk(bytes.size()));
   const Lsn lsn = store_->append_chunk(sync_, std::move(head), std::move(bytes));
   stored_[ref.hash] = lsn;
+  if (level == 0) contents_[ref.hash] = lsn;
   first_ = std::min(first_, lsn);
   co_return Status{};
 }

@@ -14,6 +14,7 @@
 #include "common/wire/chunk_carrier.h"
 #include "common/wire/durability.pb.h"
 #include "nm/replication/hint_store.h"
+#include "nm/replication/left_chunks.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -51,6 +52,11 @@ class HintWriter final : private ChunkTarget {
   void when_disk_is_short(std::function<Task<void>()> make_room) { make_room_ = std::move(make_room); }
   // Asked before each chunk is stored; UNAVAILABLE once it says no.
   void only_while(std::function<bool()> wanted) { wanted_ = std::move(wanted); }
+
+  // These stand in the store already, and count as stored when a version names them. take_contents() gives them
+  // back, with all that was stored since.
+  void go_on_with(StoredChunks contents) { contents_ = std::move(contents); }
+  StoredChunks take_contents() { return std::move(contents_); }
 
   // Where each of version.chunks stands in the store; kNoLsn: the version before has it.
   // NO_SPACE beyond the budget.
@@ -94,6 +100,7 @@ class HintWriter final : private ChunkTarget {
   std::optional<ChunkHash> suspect_, unreadable_;
   Lsn first_{UINT64_MAX};
   std::map<ChunkHash, Lsn> stored_;
+  StoredChunks contents_;
   // Of the version that is being kept: the one before it, down to `level`, by level.
   struct Before {
     wire::VersionRecord record;
