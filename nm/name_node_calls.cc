@@ -456,7 +456,7 @@ Task<Result<wire::HeartbeatReply>> NameNode::heartbeat(wire::HeartbeatRequest re
   CO_RETURN_IF_ERROR(session->speaks_for(request.server()));
   CO_RETURN_IF_ERROR(co_await raft_->barrier());
   auto reply = failover_->handle_heartbeat(request);
-  if (ServerLink* link = links_.find(request.server()); link != nullptr && env_.clock.now() >= link->full_until) {
+  if (ServerLink* link = links_.find(request.server()); link != nullptr && env_.clock.now() >= link->late_until) {
     link->clock_ahead_us = request.clock_us() - env_.clock.wall().time_since_epoch().count();
   }
   read_notes_->heard(request.reads());

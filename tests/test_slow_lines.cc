@@ -151,7 +151,7 @@ TEST_P(TenMegabitsBetweenServers, LeaveRoomForHeartbeats) {
   make_tree(16'000'000 / size, size);
   set_lines_of("nm", {.bytes_per_second = 1'200'000});
   // Each line takes 13 s. One push of small files fills the budget, so those use the lines by turns.
-  EXPECT_LT(put_tree(), sync && size < 65'536 ? 35s : 22s);
+  EXPECT_LT(put_tree(), sync && size < 65'536 ? 35s : 24s);
   EXPECT_LE(answers_[wire::FETCH_CHUNK], answers_[wire::STAGE] + 4)
       << "each chunk once, and a list for each file";
   EXPECT_EQ(std::ranges::count(cluster_.events(), "failed", &wire::Event::kind), 0);
@@ -270,6 +270,41 @@ TEST_F(BehindOneMegabit, AClientSendsEveryByteOnce) {
     const std::string file = size == 500'000 ? "-r /tree" : "/tree/f0";
     EXPECT_LT(end(begin(fmt::format("PUT {} /t{}", file, size))), 135s) << "the line takes 128 s; " << size;
   }
+}
+
+TEST_F(BehindOneMegabit, AStopKeepsToItsTime) {
+  narrow("ss1");
+  world_.host("alice").disk.put("/big", some_bytes(1, 20'000'000));
+  end(begin("PUT /big /big"));
+  world_.run_for(10s);
+  const Instant began = world_.now();
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  EXPECT_TRUE(world_.run_until([&] { return cluster_.result("ss1").has_value(); }, 3min));
+  EXPECT_LT(world_.now() - began, 33s);
+}
+
+TEST_F(SlowLines, AServerThatStallsOnceIsNotBehindAFullLine) {
+  make_tree(10, 100'000);
+  put_tree();
+  world_.pause(*world_.find_process("nm"));
+  world_.run_for(1400ms);
+  world_.resume(*world_.find_process("nm"));
+  world_.run_for(100ms);
+  for (const auto status = cluster_.status(); const auto& member : status.value().pairs(0).members())
+    EXPECT_FALSE(member.line_is_full());
+}
+
+TEST_F(SlowLines, AFileThatTheOtherHalfLacksKeepsNoOtherReadFromIt) {
+  make_tree(20, 1000);
+  put_tree();
+  world_.net().partition("nm", "ss1_backup");
+  world_.host("alice").disk.put("/a", "New.");
+  end(begin("PUT /a /t/a"));
+  world_.net().partition("alice", "ss1");
+  begin("GET -r /t /back");
+  world_.run_for(1s);
+  for (const auto& [name, content] : tree_)
+    EXPECT_TRUE(world_.host("alice").disk.peek("/back" + name) == content) << name;
 }
 
 TEST_F(BehindOneMegabit, APrimaryThatLosesItsPowerIsReplacedAsSoonAsEver) {

@@ -423,7 +423,7 @@ Task<void> PutTree::put(PutEntry entry) {
     auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes, mode);
     co_await adding;
   } else {
-    auto spawning = tree_.spawn_write(local, put_large(entry), only_mode_of ? 0 : info.size_bytes);
+    auto spawning = tree_.spawn(local, put_large(entry), Tree::weight(only_mode_of ? 0 : info.size_bytes));
     co_await spawning;
   }
 }

@@ -31,8 +31,6 @@ struct Tree {
   // Each read counts alike. A long line needs many under way, and a narrow one or a slow disk few.
   static constexpr uint64_t kRead = 4096;
   static constexpr LineBudget kReads{256 * kRead, 64 * kRead, kRoom* kRead, std::chrono::milliseconds(400)};
-  // Of files that are sent whole. Their capabilities would expire in a queue of minutes.
-  static constexpr LineBudget kWrites{2 << 20, 2 << 20, 64 << 20, std::chrono::seconds(2)};
   // Of files, each perhaps with the one that it replaces. The rest of what may be open is for folders and
   // connections.
   static uint64_t open_max(Env& env) { return std::clamp<uint64_t>(folders_of(env).open_max() / 8, 1, 64); }
@@ -42,7 +40,6 @@ struct Tree {
         slots(shell->env.executor, kRoom),
         open_files(shell->env.executor, open_max(shell->env)),
         reads(shell->env, kReads),
-        writes(shell->env, kWrites),
         bar(shell->out, std::move(what), 0),
         disks(shell->env),
         tasks(shell->env.executor) {}
@@ -60,14 +57,6 @@ struct Tree {
     auto share = co_await reads.take(kRead);
     if (weight == kLarge) share->went_unused();  // Its time says how large it is.
     tasks.spawn(run(std::move(path), std::move(work), weight, std::move(share)));
-  }
-  // The same of work that sends a file of that size. The chunks of a large one have their own window.
-  Task<void> spawn_write(std::string path, Task<Status> work, uint64_t size_bytes) {
-    const uint64_t taken = weight(size_bytes);
-    co_await slots.acquire(taken);
-    std::unique_ptr<LineWindow::Share> share;
-    if (taken != kLarge) share = co_await writes.take(size_bytes);
-    tasks.spawn(run(std::move(path), std::move(work), taken, std::move(share)));
   }
   // Until what was spawned has ended.
   Task<void> finish() {
@@ -203,7 +192,7 @@ struct Tree {
   Shell* shell;
   Semaphore slots;
   Semaphore open_files;  // Local ones.
-  LineWindow reads, writes;
+  LineWindow reads;
   ProgressBar bar;
   LocalDisks disks;
   std::optional<SourceTree> source;  // On the way into the store.

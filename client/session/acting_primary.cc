@@ -3,6 +3,7 @@
 #include "client/session/calls.h"
 #include "client/session/patience.h"
 #include "common/base/content_lost.h"
+#include "common/base/location_life.h"
 #include "common/base/path.h"
 
 namespace understudy::client {
@@ -10,6 +11,8 @@ namespace understudy::client {
 using namespace std::chrono_literals;
 
 namespace {
+
+constexpr size_t kLongBody = 64 << 10;  // Longer ones take turns on the line.
 
 // A change that met damage. The server may have told no more than the place on its disk.
 Error with_advice(Error refusal, const std::string& path) {
@@ -79,6 +82,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
   uint64_t sent_to = call.sent_to;  // The file that may have the change: a repeat goes to no other.
   if (sent_to != 0) patience.was_sent_at(call.sent_at);
   if (made != 0 || sent_to != 0) call.create = wire::LocateRequest::LOOK_UP;
+  std::unique_ptr<LineWindow::Share> share;  // For the next attempt.
   for (;;) {
     bool was_known = call.create != wire::LocateRequest::EXCLUSIVE && locations_->knows(call.path);
     auto locating = call.follows != 0
@@ -106,6 +110,13 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
     Code refused = Code::kUnavailable;
     std::string reason = "no server of " + location.pair() + " takes writes now";
     if (location.epoch() != 0 && !location.primary().address().empty()) {
+      if (!share && call.body.size() > kLongBody) {
+        const Instant asked = env_.clock.now();
+        share = co_await line_to(location)->take(call.body.size());
+        const Duration waited = env_.clock.now() - asked;
+        patience.queued_for(waited);
+        if (waited > kLocationLife) continue;  // With a fresh capability.
+      }
       wire::Repeat repeat;  // Messages that stand one behind the other are read as one.
       if (call.change)
         repeat.set_sent_ms_ago(static_cast<uint64_t>(patience.sent_ago() / std::chrono::milliseconds(1)));
@@ -113,6 +124,8 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
       repeat.AppendToString(&message);
       auto outcome = co_await call_at(&call.path, &location, call.type, std::move(message), call.body);
       if (outcome.result) co_return Answer{std::move(*outcome.result), std::move(location)};
+      if (share) share->failed();
+      if (share && outcome.sent && outcome.result.error().code == Code::kUnavailable) share->gave_up();
       patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();
       if (call.asks_whether_done && error.code == Code::kConflict)
@@ -138,6 +151,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
       refused = error.code;
       reason = std::move(error.message);
     }
+    share.reset();
     locations_->doubt(call.path, refused);
     auto going_on = patience.again(std::move(reason));
     if (co_await going_on) continue;

@@ -96,6 +96,7 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
     for (size_t i = 0; i < asked; ++i) {
       if (!has_news(i)) continue;
       done[i] = true;
+      if (hedge && i == 1 && !calls.outcome(i)->result) hedge.reset();
       CallOutcome outcome = std::move(*calls.outcome(i));
       // Only the acting primary's refusal counts: what another half lacks may be
       // there, or newer there. But a version that was set aside is on one half only, and

@@ -43,7 +43,7 @@ class Links : private PeerHandler {
   // When the last answer, or part of one, came from there. Instant::min(): none has.
   Instant heard_at(const Address& address) const;
   // For big contents. More would only queue on the line, until the capabilities in the queue have expired.
-  static constexpr LineBudget kLine{2 << 20, 2 << 20, UINT64_MAX, std::chrono::seconds(1)};
+  static constexpr LineBudget kLine{3 << 20, 2 << 20, UINT64_MAX, std::chrono::seconds(1)};
   LineWindow* line_to(const std::string& server) { return &lines_to_.try_emplace(server, env_, kLine).first->second; }
   LineWindow* line_from(const std::string& server) { return &lines_from_.try_emplace(server, env_, kLine).first->second; }
   // Shown to name nodes, from the next connection on.

@@ -8,6 +8,10 @@
 
 namespace understudy {
 
+// A line over which so much has gone from one side heartbeat to the next is full. With less it is only long,
+// or carries calls one way and nothing the other.
+inline constexpr uint64_t kFullLineBytes = 8 << 10;
+
 struct LineBudget {
   uint64_t bytes;
   uint64_t bytes_min;

@@ -102,7 +102,7 @@ std::optional<Error> Peer::oversized(size_t message_size, size_t body_size) cons
                                            message_size, body_size)};
 }
 
-Future<Result<Reply>> Peer::call(uint16_t type, Bytes message, Bytes body, Duration timeout) {
+Future<Result<Reply>> Peer::call(uint16_t type, Bytes message, Bytes body, Duration timeout, Timeout kind) {
   Promise<Result<Reply>> promise(env_.executor);
   auto error = oversized(message.size(), body.size());
   // The other end would only hang up on it.
@@ -117,7 +117,7 @@ Future<Result<Reply>> Peer::call(uint16_t type, Bytes message, Bytes body, Durat
     uint64_t id = next_request_++;
     const Instant now = env_.clock.now();
     TimerId timer = env_.clock.schedule(now + timeout, [this, id] { time_is_over(id); });
-    Call& call = calls_.try_emplace(id, promise, timer, flow_.ask(now, type == wire::READ), timeout).first->second;
+    Call& call = calls_.try_emplace(id, promise, timer, flow_.ask(now, type == wire::READ), timeout, kind).first->second;
     if (Attempts* counts = options_.observer ? options_.observer->calls(type) : nullptr) call.attempt.emplace(env_, counts);
     send({FrameKind::kRequest, type, id, std::move(message), std::move(body)});
   }
@@ -143,6 +143,7 @@ void Peer::renew_calls() {
 }
 
 void Peer::renew(uint64_t id, Call* call) {
+  if (call->kind == Timeout::kFirm) return;
   env_.clock.cancel(call->timer);
   call->timer = env_.clock.schedule(env_.clock.now() + call->timeout, [this, id] { time_is_over(id); });
 }

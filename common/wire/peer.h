@@ -84,7 +84,8 @@ class Peer {
   // Sent at once. What the other side answered, an error as an error; UNAVAILABLE when
   // the connection is lost or nothing came within `timeout` (a late answer is dropped):
   // then the outcome is unknown. A timeout of ten seconds or more begins anew while a frame is slowly coming in.
-  Future<Result<Reply>> call(uint16_t type, Bytes message, Bytes body, Duration timeout);
+  enum class Timeout : uint8_t { kRenewable, kFirm };
+  Future<Result<Reply>> call(uint16_t type, Bytes message, Bytes body, Duration timeout, Timeout kind = Timeout::kRenewable);
   // The calls under way have their whole time again; with allows_for_line only long ones (answer_flow.h).
   void renew_calls();
   // No answer.
@@ -123,6 +124,7 @@ class Peer {
     TimerId timer;
     AnswerFlow::Asked asked;
     Duration timeout;
+    Timeout kind;
     std::optional<Attempt> attempt = std::nullopt;
   };
 

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/bounded_time.h"
+#include "common/base/line_budget.h"
 #include "common/base/path.h"
 #include "common/wire/peer.h"
 #include "nm/catalogue/catalogue.h"
@@ -14,7 +15,6 @@ namespace {
 
 constexpr auto kReplicatedEvery = std::chrono::milliseconds(500);
 constexpr auto kNamesSettledEvery = std::chrono::seconds(1);
-constexpr uint64_t kFullLineBytes = 16 << 10;  // From one side heartbeat to the next.
 
 }  // namespace
 
@@ -54,10 +54,14 @@ Result<wire::SideHeartbeatReply> Heartbeats::answer(const wire::SideHeartbeatReq
     return fail(Code::kUnavailable, printable(request.server()) + " is not registered here");
   const auto answer =
       monitor_->heartbeat(request.server(), request.incarnation(), Epoch{request.epoch()}, env_.clock.now());
-  // On a line that is only long every heartbeat is late.
+  const Instant now = env_.clock.now(), until = now + monitor_->settings().failure_timeout;
   const uint64_t carried = link->peer->received_bytes() + request.received_bytes();
-  if (carried >= std::exchange(link->carried_bytes, carried) + kFullLineBytes)
-    link->full_until = env_.clock.now() + monitor_->settings().failure_timeout;
+  const bool flows = carried >= std::exchange(link->carried_bytes, carried) + kFullLineBytes;
+  if (flows && now < link->late_until) link->full_until = until;
+  if (request.has_clock_us()) {
+    link->late_until = until;
+    link->clock_ahead_us = request.clock_us() - env_.clock.wall().time_since_epoch().count();
+  }
   wire::SideHeartbeatReply reply;
   reply.set_lease_epoch(number(answer.lease_epoch));
   reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));

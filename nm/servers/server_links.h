@@ -23,7 +23,8 @@ struct ServerLink {
   Instant refused_since{};                // The first of those that were refused in a row.
   bool address_unreached = false;         // address_checks.h.
   std::string partner_told{};             // It lets no other server fetch from it.
-  uint64_t carried_bytes = 0;             // In both directions, at its last side heartbeat.
+  Instant late_until{};                   // Its heartbeats count as late, because a side heartbeat came.
+  uint64_t carried_bytes = 0;             // In both directions, at the last of those.
   Instant full_until{};                   // Until then its line counts as full.
   int64_t clock_ahead_us = 0;             // Of this machine's, about, when that came:
   wire::HeartbeatRequest last_heartbeat;  // For STATUS and WAIT; its capability_key decides which key signs (capabilities.cc).

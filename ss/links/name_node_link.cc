@@ -6,6 +6,7 @@
 #include "common/base/amounts.h"
 #include "common/base/version.h"
 #include "common/base/bounded_time.h"
+#include "common/base/line_budget.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "common/wire/call.h"
@@ -324,7 +325,7 @@ Task<Status> NameNodeLink::register_here(Peer* peer) {
   if (reply.disk_told_full()) state_->store->was_told_full();
   announcer_->go_on_after(Lsn{reply.announced_lsn()});
   registered_ = true;
-  if (reply.takes_side_heartbeats() && !side_) side_.emplace(state_->env, at_, greeting(), side_heartbeat_request(kNoEpoch));
+  if (reply.takes_side_heartbeats() && !side_) side_.emplace(state_->env, at_, greeting(), side_heartbeat_request());
   second_copies_->set_name_node(peer);
   state_->sync_writes->wake();
   if (!std::exchange(ever_registered_, true) && state_->options.first_registered) state_->options.first_registered(peer->address());
@@ -477,12 +478,10 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
   }
 }
 
-wire::SideHeartbeatRequest NameNodeLink::side_heartbeat_request(Epoch epoch) const {
+wire::SideHeartbeatRequest NameNodeLink::side_heartbeat_request() const {
   wire::SideHeartbeatRequest request;
   request.set_server(state_->options.name);
   request.set_incarnation(incarnation_);
-  request.set_epoch(number(epoch));
-  request.set_received_bytes(peer_->received_bytes());
   return request;
 }
 
@@ -491,13 +490,17 @@ Task<void> NameNodeLink::side_heartbeat_if_late(Peer* peer, Instant due) {
   co_await sleep_for(state_->env, heartbeat_interval_ / 4);
   if (answered_upto_ >= due) co_return;
   const Instant sent = state_->env.clock.now();
-  const auto reply = co_await side_->beat(side_heartbeat_request(state_->fence.last_served()), failure_timeout_);
+  wire::SideHeartbeatRequest request = side_heartbeat_request();
+  request.set_epoch(number(state_->fence.last_served()));
+  request.set_received_bytes(peer->received_bytes());
+  request.set_clock_us(state_->env.clock.wall().time_since_epoch().count());
+  const auto reply = co_await side_->beat(std::move(request), failure_timeout_);
   if (!reply) co_return;
   state_->fence.grant(Epoch{reply->lease_epoch()}, sent + bounded_ms(reply->lease_ms()));
   // While bytes flow and even the one before has no answer, all calls stand in that queue. On a line that is only long
   // they keep their time.
   const uint64_t carried = reply->received_bytes() + peer->received_bytes();
-  const bool flows = std::exchange(carried_bytes_, carried) != carried;
+  const bool flows = carried >= std::exchange(carried_bytes_, carried) + kFullLineBytes;
   if (flows && heartbeats_in_flight_ > 1) peer->renew_calls();
 }
 
@@ -532,7 +535,7 @@ Task<Status> NameNodeLink::say_goodbye(bool hand_over, Duration limit) {
   request.set_server(state_->options.name);
   request.set_incarnation(incarnation_);
   request.set_hand_over(hand_over);
-  auto done = co_await call<wire::Done>(peer_.get(), wire::LEAVE, request, limit);
+  auto done = co_await peer_->call(wire::LEAVE, request.SerializeAsString(), {}, limit, Peer::Timeout::kFirm);
   if (!done) co_return std::unexpected(done.error());
   co_return Status{};
 }

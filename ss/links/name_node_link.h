@@ -71,7 +71,7 @@ class NameNodeLink : public PeerHandler {
   Task<void> keep_certificate(Peer* peer);
   Task<void> heartbeat(Peer* peer);
   Task<void> side_heartbeat_if_late(Peer* peer, Instant due);
-  wire::SideHeartbeatRequest side_heartbeat_request(Epoch epoch) const;
+  wire::SideHeartbeatRequest side_heartbeat_request() const;
   void epoch_is_over(Epoch epoch);
   Task<Status> say_goodbye(bool hand_over, Duration limit);
   wire::RegisterRequest registration();
