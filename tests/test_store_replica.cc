@@ -216,6 +216,25 @@ TEST_F(StoreReplicaTest, TagsAreReplicatedComparedAndSetAside) {
   EXPECT_EQ(two_.checkpoint(1, "lost"), "3.1");
 }
 
+// The primary could not read the version for a while, and then it could.
+TEST_F(StoreReplicaTest, ACheckpointFillsTheEmptyHeadThatItNames) {
+  const Bytes contents[] = {"small", some_bytes(1, 2 << 20)};
+  for (const uint64_t file : {1, 2}) {
+    one_.upload(file, contents[file - 1]);
+    wire::VersionRecord empty = fetch(one_, file).versions(0);
+    empty.clear_chunks();
+    empty.clear_inline_content();
+    empty.set_trimmed(true);
+    EXPECT_EQ(apply(two_, empty), "APPLIED");
+    one_.checkpoint(file, "kept");
+    replicate(one_, two_, file, from_wire(empty.version()));
+    EXPECT_TRUE(two_.get(file) == contents[file - 1]) << file;
+  }
+  EXPECT_EQ(digests(one_), digests(two_));
+  ASSERT_TRUE(two_.rebuild());
+  for (const uint64_t file : {1, 2}) EXPECT_TRUE(two_.get(file) == contents[file - 1]) << file;
+}
+
 TEST_F(StoreReplicaTest, OutOfOrderIsRefused) {
   one_.put(1, "a");
   one_.put(1, "b");

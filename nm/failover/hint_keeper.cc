@@ -352,6 +352,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   const uint64_t refusals = store_->refusals(sync);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
+  if (sync && (links_->told_of_damage(target) || links_->told_of_damage(source))) chunks.keep_puts_whole();
   const auto is_wanted = [this, target, sync] { return sync ? !is_in_sync(*catalogue_, target) : is_collected_for(target); };
   chunks.only_while(is_wanted);
   LeftChunks::Key key;

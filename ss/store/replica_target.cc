@@ -175,6 +175,26 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
   co_return outcome;
 }
 
+// A checkpoint has the content of the version that it names, and is read by way of that one. If that came
+// without its content, this is the last moment at which it is the head, and can be filled.
+Task<void> ReplicaTarget::fill_head_by(const wire::VersionRecord* checkpoint, uint64_t arriving) {
+  const FileId file{checkpoint->file_id()};
+  const auto row = core_.index().version(file, from_wire(checkpoint->parent()));
+  if (!row || !*row || !(*row)->trimmed || (*row)->size_bytes != checkpoint->size_bytes()) co_return;
+  const Head head = core_.head_of(file).value_or(Head{});
+  if (head.lsn != (*row)->lsn || head.deleted) co_return;
+  Result<StoredVersionRef> empty = head.loaded;
+  if (!head.loaded) empty = co_await contents_.load(head.lsn, 0);
+  if (!empty || core_.head_of(file).value_or(Head{}).lsn != head.lsn) co_return;
+  wire::VersionRecord whole = (*empty)->record();
+  whole.clear_trimmed();
+  *whole.mutable_chunks() = checkpoint->chunks();
+  whole.set_list_level(checkpoint->list_level());
+  whole.set_inline_content(checkpoint->inline_content());
+  // What is wrong with that content shows when the checkpoint is applied.
+  static_cast<void>(co_await apply_version(std::move(whole), arriving, Leaving::kNo, /*of_line=*/false));
+}
+
 Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) {
   std::map<uint64_t, Leaving> leaving;
   size_t purges = 0;
@@ -198,6 +218,8 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
   }
   for (auto& item : *request.mutable_items()) {
     if (item.has_version()) {
+      if (item.version().kind() == wire::CHANGE_CHECKPOINT && !item.version().trimmed())
+        co_await fill_head_by(&item.version(), request.arriving());
       const auto leaves = leaving.find(item.version().file_id());
       auto outcome =
           co_await apply_version(std::move(*item.mutable_version()), request.arriving(),

@@ -28,6 +28,8 @@ class ReplicaTarget {
   Status hold_all_under(FileId file, BytesView list, uint32_t level);
   // Which tombstone of its file comes with a version.
   enum class Leaving : uint8_t { kNo, kDeleted, kPurged };
+  // `checkpoint` outlives the call.
+  Task<void> fill_head_by(const wire::VersionRecord* checkpoint, uint64_t arriving);
   Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving,
                                                  Leaving leaving, bool of_line);
   Task<Result<std::string>> name_at(Lsn lsn);
