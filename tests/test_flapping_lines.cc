@@ -46,6 +46,31 @@ TEST_F(FlappingLines, AHalfIsRestoredFromHints) {
   get_tree();
 }
 
+// Delivery pauses to note what is done, and each file has a version in the way of its hint.
+TEST_F(FlappingLines, NoHintIsLeftOutWhereTheirDeliveryPauses) {
+  make_tree(24, 100);
+  put_tree();
+  make_tree(24, 120);
+  world_.net().partition_one_way("nm", "ss1_backup");
+  end(begin("PUT -r /tree /t"));
+  world_.kill(*world_.find_process("ss1"));
+  world_.net().cut("nm", "ss1_backup");
+  world_.net().heal_all();
+  make_tree(24, 1'200'000);
+  world_.host("sync-bob").disk.put("/file", tree_["/f0"]);
+  for (auto& [name, content] : tree_) {
+    content = tree_["/f0"];
+    end(cluster_.client("sync-bob").begin("PUT /file /t" + name));
+  }
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  world_.net().set_link("nm", "ss1", {.bytes_per_second = 3'000'000});
+  cluster_.start("ss1");
+  EXPECT_TRUE(world_.run_until([this] { return hints() == 0; }, 20s)) << "the line takes 10 s";
+  world_.run_for(1s);
+  get_tree();
+}
+
 TEST_F(FlappingLines, ABigSyncWriteGetsItsHint) {
   stop("ss1_backup");
   cluster_.ask_for_sync("alice");

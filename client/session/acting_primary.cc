@@ -5,6 +5,7 @@
 #include "common/base/content_lost.h"
 #include "common/base/location_life.h"
 #include "common/base/path.h"
+#include "common/wire/convert.h"
 
 namespace understudy::client {
 
@@ -128,6 +129,8 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
       if (share && outcome.sent && outcome.result.error().code == Code::kUnavailable) share->gave_up();
       patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();
+      if (error.message == kLostBeforeSecondCopy)
+        co_return fail(error.code, error.message + "; PUT " + printable(call.path) + " anew");
       if (call.asks_whether_done && error.code == Code::kConflict)
         co_return std::unexpected(std::move(error));
       // What was known of the path may have been the mistake, or somebody deleted the file since.

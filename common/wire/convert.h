@@ -52,6 +52,8 @@ inline constexpr size_t kNameBytesAtOnce = 1 << 20;
 
 // The text of an UNAVAILABLE that counts as progress: the writer asks again, however long it has waited.
 inline constexpr std::string_view kSecondCopyOnItsWay = "outcome unknown: no second machine holds it yet (it is on its way there)";
+// Another one, which no repeat changes.
+inline constexpr std::string_view kLostBeforeSecondCopy = "outcome unknown: its content was damaged before a second machine had it";
 // So begins an UNAVAILABLE whose change is made.
 inline constexpr std::string_view kAccessIsTaken = "the access is taken away for all that begins now";
 // How a refusal by InTree ends.

@@ -303,8 +303,16 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::
   }
   co_await side_by_side(&env_.executor, std::move(tasks));
   for (const Result<bool>& one : made_way) CO_RETURN_IF_ERROR(one);
-  if (std::ranges::none_of(made_way, [](const Result<bool>& one) { return *one; })) co_return done;
-  CO_ASSIGN_OR_RETURN(done, co_await bring(target, jobs));
+  // Only these: one that the first call did not get to has had no way made for it.
+  std::vector<Job> freed;
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    if (*made_way[i]) freed.push_back(jobs[i]);
+  }
+  if (freed.empty()) co_return done;
+  CO_ASSIGN_OR_RETURN(auto again, co_await bring(target, std::move(freed)));
+  for (size_t i = 0, next = 0; i < jobs.size(); ++i) {
+    if (*made_way[i]) done[i] = std::move(again[next++]);
+  }
   CO_RETURN_IF_ERROR(none_refused(target, done));
   co_return done;
 }

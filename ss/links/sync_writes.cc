@@ -36,7 +36,6 @@ constexpr Duration kHeldLookedAtEvery = 500ms;
 constexpr size_t kHeldRememberedMax = 1 << 16;
 
 constexpr std::string_view kOvertaken = "outcome unknown: the file was deleted before a second machine confirmed the change";
-constexpr std::string_view kLostHere = "outcome unknown: its content was damaged before a second machine had it, so PUT the file anew";
 
 bool may_pass(Code code) {
   return code == Code::kUnavailable || code == Code::kMoved || code == Code::kStaleEpoch;
@@ -170,7 +169,7 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
   CO_RETURN_IF_ERROR(fence_->check_acknowledge(epoch, env_.clock.now()));
   const auto still = files_.find(file);
   if (!done || still == files_.end()) co_return done;
-  if (sync && still->second.lost.contains(done->version)) co_return fail(Code::kUnavailable, std::string(kLostHere));
+  if (sync && still->second.lost.contains(done->version)) co_return fail(Code::kUnavailable, std::string(kLostBeforeSecondCopy));
   if (still->second.held >= done->version) {
     done->second_holder = still->second.holder;
   } else if (sync) {
