@@ -223,17 +223,23 @@ TEST_F(SmallDisks, NoSyncWriteIsAcknowledgedByAHintThatLacksAChunk) {
   EXPECT_TRUE(got == content) << got.substr(0, 200);
 }
 
-TEST_F(SmallDisks, AHintThatWasBrokenOffGivesItsSpaceBack) {
+// By whether the disk has room to spare: then the chunks wait for the next attempt.
+class BrokenOffHint : public SmallDisks, public testing::WithParamInterface<bool> {};
+
+TEST_P(BrokenOffHint, GivesItsSpaceBack) {
   start_with({"--hint-interval", "1s"});
+  if (!GetParam()) world_.host("nm").disk.leave_free(500 * kMiB);
   kill_backup();
   world_.net().set_link("ss1", "nm", {.bytes_per_second = 5'000'000});
   const uint64_t before = free_bytes("nm");
   put_file("/big", 30 * kMiB);
   ASSERT_TRUE(world_.run_until([&] { return free_bytes("nm") < before - 20 * kMiB; }, 1min));
   world_.kill(*world_.find_process("ss1"));
-  world_.run_for(1min);
+  world_.run_for(GetParam() ? 6min : 1min);
   EXPECT_GT(free_bytes("nm"), before - 10 * kMiB);
 }
+
+INSTANTIATE_TEST_SUITE_P(WithRoom, BrokenOffHint, testing::Bool());
 
 TEST_F(SmallDisks, NoMoreHintsAreCollectedForAHalfThatIsBack) {
   start_with({"--hint-interval", "1s"});
