@@ -228,7 +228,7 @@ class BrokenOffHint : public SmallDisks, public testing::WithParamInterface<bool
 
 TEST_P(BrokenOffHint, GivesItsSpaceBack) {
   start_with({"--hint-interval", "1s"});
-  if (!GetParam()) world_.host("nm").disk.leave_free(500 * kMiB);
+  if (!GetParam()) world_.host("nm").disk.leave_free((4096 + 500) * kMiB);  // Such hints leave 4 GiB.
   kill_backup();
   world_.net().set_link("ss1", "nm", {.bytes_per_second = 5'000'000});
   const uint64_t before = free_bytes("nm");
