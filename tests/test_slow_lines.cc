@@ -169,7 +169,7 @@ class OneMegabit : public SlowLines,
   OneMegabit() : SlowLines(std::get<0>(GetParam())) {}
 };
 
-TEST_P(OneMegabit, FailsNobodyAndCarriesEverythingOnce) {
+TEST_P(OneMegabit, FailsNobodyAndEndsInTime) {
   const auto& [path, server, size, sync] = GetParam();
   if (sync) cluster_.ask_for_sync("alice");
   make_tree(4'000'000 / size, size);
