@@ -1,9 +1,10 @@
 #include "common/uv/loop.h"
 
+#include <sys/timerfd.h>
 #include <time.h>
+#include <unistd.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <system_error>
 
 #include "common/base/log.h"
@@ -19,16 +20,26 @@ void start_shutdown(uv_handle_t* handle, void*) {
   if (!uv_is_closing(handle) && handle->data) static_cast<HandleOwner*>(handle->data)->shutdown();
 }
 
+void watch(uv_loop_t* loop, uv_poll_t* handle, int file, uv_poll_cb readable) {
+  CHECK(file >= 0 && uv_poll_init(loop, handle, file) == 0);
+  handle->data = nullptr;
+  CHECK(uv_poll_start(handle, UV_READABLE, readable) == 0);
+}
+
+UvLoop* loop_of(uv_poll_t* handle) { return static_cast<UvLoop*>(uv_loop_get_data(handle->loop)); }
+
 }  // namespace
 
-UvLoop::UvLoop() {
-  setenv("UV_THREADPOOL_SIZE", std::to_string(pool_threads()).c_str(), 0);
+UvLoop::UvLoop() : timer_file_(timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC)) {
   CHECK(uv_loop_init(&loop_) == 0);
   uv_loop_set_data(&loop_, this);
-  CHECK(uv_async_init(&loop_, &keep_alive_, nullptr) == 0);
-  CHECK(uv_timer_init(&loop_, &timer_) == 0);
-  keep_alive_.data = nullptr;
-  timer_.data = nullptr;
+  auto fired = [](uv_poll_t* timer, int, int) {
+    UvLoop* loop = loop_of(timer);
+    uint64_t times = 0;
+    if (read(loop->timer_file_, &times, sizeof times) > 0) loop->armed_.reset();
+  };
+  watch(&loop_, &timer_, timer_file_, fired);
+  watch(&loop_, &pool_events_, pool_.event_file(), [](uv_poll_t* events, int, int) { loop_of(events)->pool_.finish(); });
 }
 
 UvLoop::~UvLoop() { CHECK(shutting_down_); }
@@ -37,10 +48,12 @@ void UvLoop::shut_down() {
   shutting_down_ = true;
   flush();
   uv_walk(&loop_, start_shutdown, nullptr);
-  uv_close(reinterpret_cast<uv_handle_t*>(&keep_alive_), nullptr);
   uv_close(reinterpret_cast<uv_handle_t*>(&timer_), nullptr);
+  while (pool_.busy()) uv_run(&loop_, UV_RUN_ONCE);
+  uv_close(reinterpret_cast<uv_handle_t*>(&pool_events_), nullptr);
   uv_run(&loop_, UV_RUN_DEFAULT);
   CHECK(uv_loop_close(&loop_) == 0);
+  close(timer_file_);
 }
 
 void UvLoop::poll() {
@@ -87,42 +100,10 @@ void UvLoop::arm_timer() {
   // Armed for something earlier that was cancelled since: it wakes us once for nothing.
   if (armed_ && *armed_ <= next) return;
   armed_ = next;
-  // libuv counts whole milliseconds from when it last looked at its clock; waking early
-  // would cost another turn, so look afresh and round up.
-  uv_update_time(&loop_);
-  auto wait = std::chrono::ceil<std::chrono::milliseconds>(next - boot_time());
-  // libuv runs this before it polls, too, and would then poll without an end: what is next must be armed again.
-  auto fired = [](uv_timer_t* timer) {
-    auto* loop = static_cast<UvLoop*>(uv_loop_get_data(timer->loop));
-    loop->armed_.reset();
-    if (loop->timers_.next()) loop->arm_timer();
-  };
-  // Never 0: what is due already must not be armed over and over within one turn.
-  uv_timer_start(&timer_, fired, static_cast<uint64_t>(std::max<int64_t>(wait.count(), 1)), 0);
-}
-
-// The pool serves first who came first. So it is only asked for a turn, and whose turn that is shows when it begins.
-void UvLoop::submit(std::unique_ptr<PoolItem> item) {
-  struct Turn {
-    uv_work_t request;
-    UvLoop* loop;
-    std::unique_ptr<PoolItem> item;
-  };
-  waiting_.add(std::move(item));
-  ++in_pool_;
-  auto* turn = new Turn{.request = {}, .loop = this, .item = nullptr};
-  turn->request.data = turn;
-  auto work = [](uv_work_t* request) {
-    auto* begun = static_cast<Turn*>(request->data);
-    begun->item = begun->loop->waiting_.take();
-    begun->item->work();
-  };
-  auto done = [](uv_work_t* request, int) {
-    const std::unique_ptr<Turn> ended(static_cast<Turn*>(request->data));
-    --ended->loop->in_pool_;
-    ended->item->done();
-  };
-  CHECK(uv_queue_work(&loop_, &turn->request, work, done) == 0);
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(next.time_since_epoch());
+  const std::chrono::nanoseconds rest = next.time_since_epoch() - seconds;
+  const itimerspec at{.it_interval = {}, .it_value = {seconds.count(), rest.count()}};
+  CHECK(timerfd_settime(timer_file_, TFD_TIMER_ABSTIME, &at, nullptr) == 0);
 }
 
 Instant boot_time() {

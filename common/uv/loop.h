@@ -15,14 +15,14 @@
 #include <vector>
 
 #include "common/env/env.h"
-#include "common/uv/pool_queue.h"
+#include "common/uv/thread_pool.h"
 #include "common/uv/timer_heap.h"
 
 namespace understudy {
 
 // Workers run so much at once: one a processor, within limits.
 inline uint32_t workers_at_once() { return std::clamp(std::thread::hardware_concurrency(), 3u, 16u); }
-// With them disk writes, slow reads and look-ups of names share the pool's threads, of which some are always theirs.
+// With them disk writes and slow reads share the pool's threads, of which some are always theirs.
 inline uint32_t pool_threads() { return workers_at_once() + 3; }
 
 // The `data` of every handle; shutdown() closes the handle and lets its owner go.
@@ -59,23 +59,24 @@ class UvLoop final : public Executor {
   TimerHeap& timers() { return timers_; }
   // Once for each drain; `what` must live until its flush().
   void flush_later(Flushable* what) { dirty_.push_back(what); }
-  void submit(std::unique_ptr<PoolItem> item);
-  bool pool_is_busy() const { return in_pool_ > 0; }
+  void submit(std::unique_ptr<PoolItem> item) { pool_.submit(std::move(item)); }
+  bool pool_is_busy() const { return pool_.busy(); }
 
  private:
   void arm_timer();
 
   uv_loop_t loop_;
-  uv_async_t keep_alive_;  // A loop without active handles would not wait in a poll.
-  uv_timer_t timer_;
+  // The kernel's: libuv's timers count whole milliseconds, and a log waits for parts of one.
+  int timer_file_;
+  uv_poll_t timer_;
   std::optional<Instant> armed_;
   Instant turn_began_{};
   TimerHeap timers_;
   std::deque<Ref<Resumable>> ready_;
   std::vector<Flushable*> dirty_;
   bool shutting_down_ = false;
-  PoolQueue waiting_;
-  size_t in_pool_ = 0;
+  ThreadPool pool_{pool_threads()};
+  uv_poll_t pool_events_;
 };
 
 // CLOCK_BOOTTIME.

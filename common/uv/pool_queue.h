@@ -4,7 +4,6 @@
 
 #include <deque>
 #include <memory>
-#include <mutex>
 #include <optional>
 
 #include "common/env/direct_io.h"
@@ -28,15 +27,14 @@ class PoolQueue {
  public:
   void add(std::unique_ptr<PoolItem> item) {
     const std::optional<ReadFor> read = item->read_for();
-    const std::lock_guard held(lock_);
     (!read ? others_ : read == ReadFor::kCopy ? for_copies_ : for_users_).push_back(std::move(item));
   }
 
-  // Once for each add(), on any thread.
+  // Null: nothing waits.
   std::unique_ptr<PoolItem> take() {
-    const std::lock_guard held(lock_);
     Items* queue = &others_;
     if (queue->empty()) {
+      if (for_users_.empty() && for_copies_.empty()) return nullptr;
       copy_went_last_ = for_users_.empty() || (!for_copies_.empty() && !copy_went_last_);
       queue = copy_went_last_ ? &for_copies_ : &for_users_;
     }
@@ -48,7 +46,6 @@ class PoolQueue {
  private:
   using Items = std::deque<std::unique_ptr<PoolItem>>;
 
-  std::mutex lock_;
   Items others_, for_users_, for_copies_;
   bool copy_went_last_ = false;
 };

@@ -4,6 +4,7 @@
 #include <signal.h>
 
 #include "common/uv/loop.h"
+#include "common/uv/short_turns.h"
 
 namespace understudy {
 
@@ -23,6 +24,7 @@ struct UvRuntime::Parts {
 
 UvRuntime::UvRuntime() : parts_(std::make_unique<Parts>()) {
   ::signal(SIGPIPE, SIG_IGN);
+  ask_for_short_turns();
   // Buffers of a chunk's size come and go all the time. Left alone, glibc gives their
   // pages back and faults them in again, which costs more than all the copying: half of
   // the processor time of a stream of 1 MiB answers.
