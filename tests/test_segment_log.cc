@@ -26,6 +26,15 @@ class ReadyQueue : public Executor {
   std::deque<Ref<Resumable>> queue_;
 };
 
+// Syncs take no time by it, so the log never waits.
+class StoppedClock : public Clock {
+ public:
+  Instant now() const override { return {}; }
+  WallTime wall() const override { return {}; }
+  TimerId schedule(Instant, std::function<void()>) override { return {}; }
+  void cancel(TimerId) override {}
+};
+
 struct Unsynced {
   uint64_t offset;
   Bytes bytes;
@@ -174,7 +183,7 @@ class SegmentLogTest : public testing::Test {
  protected:
   // The log touches none of the other parts of an Env.
   SegmentLogTest()
-      : env_{*static_cast<Clock*>(untouched_),
+      : env_{clock_,
              *static_cast<Net*>(untouched_),
              disk_,
              *static_cast<Random*>(untouched_),
@@ -230,6 +239,7 @@ class SegmentLogTest : public testing::Test {
   }
   using Story = std::vector<std::string>;
 
+  StoppedClock clock_;
   void* untouched_ = &ready_;
   ReadyQueue ready_;
   MemoryDisk disk_{ready_};

@@ -6,6 +6,7 @@
 
 #include "common/base/checksum.h"
 #include "common/env/direct_io.h"
+#include "common/segment_log/gathering.h"
 
 namespace understudy {
 namespace {
@@ -37,11 +38,14 @@ LogWriter::LogWriter(Env& env, SegmentFiles* files, LogWriterOptions options, Ls
       end_base_(files->last()),
       prepared_(end),
       failed_(env.executor),
+      gathering_(std::make_unique<Gathering>()),
       work_(env.executor),
       progress_(env.executor),
       tasks_(env.executor) {
   tasks_.spawn(run());
 }
+
+LogWriter::~LogWriter() = default;
 
 Lsn LogWriter::append(LogEntry entry, Done done) {
   if (entry.shared_body && entry.shared_body->size() > kCopyMax) entry.body = *std::exchange(entry.shared_body, nullptr);
@@ -68,6 +72,7 @@ Lsn LogWriter::append(LogEntry entry, Done done) {
   Lsn lsn = end_;
   end_ = Lsn{number(end_) + size};
   pending_.push_back(std::move(pending));
+  gathering_->record_came(env_.clock.now());
   work_.notify_all();
   return lsn;
 }
@@ -97,6 +102,10 @@ Task<void> LogWriter::run() {
       auto work = work_.wait();
       co_await work;
     }
+    if (const Duration wait = gather_for(); wait > Duration{}) {
+      auto gathered = sleep_for(env_, wait);
+      co_await gathered;
+    }
     if (failure_) {
       refuse_all(*failure_);
       continue;
@@ -107,7 +116,9 @@ Task<void> LogWriter::run() {
       co_await work;
       continue;
     }
+    const Instant began = env_.clock.now();
     auto written = co_await write_batch();
+    gathering_->synced(env_.clock.now() - began);
     if (written && !failure_) {
       commit_batch();
       written = std::exchange(ahead_status_, {});
@@ -120,6 +131,12 @@ Task<void> LogWriter::run() {
     }
     progress_.notify_all();
   }
+}
+
+// A stream keeps the disk busy.
+Duration LogWriter::gather_for() {
+  if (!ahead_.empty() || buffered_bytes() >= options_.write_ahead_min) return {};
+  return gathering_->begin(pending_.size(), env_.clock.now());
 }
 
 void LogWriter::give_up(const Error& error) {

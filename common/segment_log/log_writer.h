@@ -1,7 +1,8 @@
 // Group commit: appends get their positions at once and wait in memory; one write
 // with one fdatasync at a time takes all that came meanwhile to the disk. Of a stream, what comes
 // next is written while the disk syncs what came before, two writes at a time so that it never waits for
-// us; it counts only behind a sync of its own. Long runs of large bodies go past the page cache.
+// us; it counts only behind a sync of its own. Long runs of large bodies go past the page cache. On a slow disk
+// a sync may wait a moment for records that are about to come (gathering.h).
 //
 // Behind small records zeros are written in the same write, and the next ones go in their place: a sync that
 // makes no file longer costs the file system no entry in its journal. They are no record, and whoever opens the
@@ -26,6 +27,8 @@
 #include "common/segment_log/segment_files.h"
 
 namespace understudy {
+
+class Gathering;
 
 struct LogEntry {
   uint32_t type = 0;
@@ -57,6 +60,7 @@ class LogWriter {
 
   // Goes on at `end` in the last of `files`, which must be synced up to there.
   LogWriter(Env& env, SegmentFiles* files, LogWriterOptions options, Lsn end);
+  ~LogWriter();
 
   Lsn append(LogEntry entry, Done done);
   // Set when all below `position` is durable, or will not be.
@@ -102,6 +106,7 @@ class LogWriter {
     Done done;
   };
   Task<void> run();
+  Duration gather_for();
   void take_batch();
   void take(std::deque<Pending>* to, uint64_t bytes_max);
   // Of these records those from `from` on.
@@ -154,6 +159,7 @@ class LogWriter {
   std::optional<Error> failure_;
   Promise<Unit> failed_;
   bool held_ = false;
+  std::unique_ptr<Gathering> gathering_;
   Notifier work_;      // Something to write, or the hold ended.
   Notifier progress_;  // A batch ended.
   TaskGroup tasks_;
