@@ -302,13 +302,18 @@ $(OUT)/fuzz/%: $(OUT)/tests/fuzz/%.o $(SIM_OBJECTS) $(OUT)/libunderstudy.a
 	@echo "  LD  $@"
 	@$(CXX) $(LDFLAGS) -fsanitize=fuzzer -o $@ $< $(SIM_OBJECTS) $(OUT)/libunderstudy.a -lgmock -lgtest $(LDLIBS)
 
+# Every command pays for loading the client's libraries, so it contains the dearest of them (docs/decisions/0001).
+CONTAINED := $(if $(filter release tuned,$(MODE)),protobuf sqlite3)
+archive_of = $(firstword $(wildcard /usr/lib/$(shell uname -m)-linux-gnu/lib$(1).a) -l$(1))
+$(BIN)/understudy: private LDLIBS := $(filter-out $(CONTAINED:%=-l%),$(LDLIBS)) $(foreach one,$(CONTAINED),$(call archive_of,$(one)))
+
 parts_of = $(filter $(OUT)/together/common-% $(OUT)/together/$(1:bench=client)-%,$(LIBRARY_OBJECTS)) $(PROTO_OBJECTS) \
   $(if $(filter bench,$(1)),$(BENCH_OBJECTS))
 define PROGRAM_RULE
 $(patsubst %-client,%,$(1:%/main.cc=$(BIN)/understudy-%)): $(OUT)/$(1:.cc=.o) $(if $(filter bench/%,$(1)),$(BENCH_OBJECTS)) $(OUT)/libunderstudy.a
 	@mkdir -p $$(@D)
 	@echo "  LD  $$@"
-	@$(CXX) $(LDFLAGS) -o $$@ $(call parts_of,$(1:%/main.cc=%)) $$< $(OUT)/libunderstudy.a $(LDLIBS) $(PROGRAM_LDLIBS)
+	@$(CXX) $(LDFLAGS) -o $$@ $(call parts_of,$(1:%/main.cc=%)) $$< $(OUT)/libunderstudy.a $$(LDLIBS) $(PROGRAM_LDLIBS)
 endef
 $(foreach main,$(MAINS),$(eval $(call PROGRAM_RULE,$(main))))
 

@@ -120,6 +120,7 @@ void ClientNet::follow(std::vector<Bytes> fingerprints) {
   if (!remember_in_ || insecure_) return;
   is_unproven_ = false;
   TlsMaterial material = credentials_.material();
+  if (!material.believe_first && material.fingerprints == fingerprints) return;
   material.believe_first = false;
   material.fingerprints = std::move(fingerprints);
   (void)credentials_.set(std::move(material));  // What it says is damaged changes nothing.

@@ -42,6 +42,8 @@ int choose_protocol(SSL*, const unsigned char** out, unsigned char* out_size, co
 }  // namespace
 
 Result<std::shared_ptr<TlsContext>> TlsContext::make(const TlsMaterial& material) {
+  // Its table of all ciphers by their old names, which TLS does not use, takes a millisecond of every command.
+  if (OPENSSL_init_ssl(OPENSSL_INIT_NO_ADD_ALL_CIPHERS, nullptr) != 1) return openssl_failed("setting up TLS");
   auto context = std::make_shared<TlsContext>();
   SSL_CTX* ssl = SSL_CTX_new_ex(nullptr, wide_aes_properties(), TLS_method());
   if (!ssl) return openssl_failed("setting up TLS");
