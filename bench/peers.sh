@@ -8,6 +8,7 @@
 # Redis and Ceph have no names in folders, nor TLS here. Packages are installed if they are missing; no service of theirs is started or changed.
 # BIN: where the programs are.  CLIENTS (default "1 8 32").  SECONDS_EACH (default 3).  ROUNDS (default 3).  SIZE (default 4096).
 # STORES (default "understudy redis rados bare").  ONE_SESSION=1: our clients share one session, as those of RADOS always share one handle.
+# Slow disks and a busy machine: conditions.sh.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 stores=${STORES:-understudy redis rados bare}
@@ -27,6 +28,7 @@ stop_peers() {
 }
 trap '[ ! -d "$cluster" ] || understudy down >&2 </dev/null; stop_peers; stop_all; rm -rf "$folder"' EXIT
 clang++-19 -std=c++23 -O2 -o "$load" bench/peers/load.cc -lhiredis -lrados -lssl -lcrypto -pthread
+. bench/conditions.sh
 
 # A port that the kernel has to spare.
 free_port() { python3 -c 'import socket; s = socket.socket(); s.bind(("127.0.0.1", 0)); print(s.getsockname()[1])'; }
