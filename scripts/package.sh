@@ -20,8 +20,6 @@ for server in nm ss; do "$bin/understudy-$server" --manual >"$work/man/understud
 "$bin/understudy" completion fish >"$work/completion/fish/understudy.fish"
 cp packaging/prometheus/understudy.rules.yml "$work/prometheus/"
 cp -r packaging/debian docs README.md CHANGELOG.md "$work/"
-# The client contains this library, whose licence asks for its notice. Minimal systems drop all of /usr/share/doc but such files.
-cp /usr/share/doc/libprotobuf-dev/copyright "$work/copyright.protobuf"
 
 # A later commit is a newer package. Without git it is the release.
 version=$("$bin/understudy" --version | cut -d' ' -f2)

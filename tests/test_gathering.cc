@@ -33,11 +33,28 @@ TEST_F(GatheringTest, WaitsUntilThoseWhoComeSoonAreThere) { EXPECT_EQ(rounds(30,
 
 TEST_F(GatheringTest, ManyDoNotWaitLongForOne) { EXPECT_EQ(rounds(30, 6, {200us, 3ms}), 250us); }
 
-TEST_F(GatheringTest, NobodyWaitsForRecordsThatComeEvenly) {
-  EXPECT_EQ(rounds(30, 8, {900us, 1900us, 2900us, 3900us, 4900us, 5900us, 6900us, 7900us}), 0ms);
+TEST_F(GatheringTest, RecordsThatComeAtRandomAreHardlyWaitedFor) {
+  constexpr int kRounds = 2000;
+  SimRandom random(1);
+  Duration waited{};
+  std::vector<Duration> times;
+  for (int i = 0; i < kRounds; ++i) {
+    const size_t waiting = std::max<size_t>(std::exchange(times, {}).size(), 1);
+    for (int writer = 0; writer < 100; ++writer) {
+      if (const Duration at = random.between(Duration{}, 25 * kSlowSync); at < kSlowSync) times.push_back(at);
+    }
+    waited += rounds(1, waiting, times);
+  }
+  EXPECT_LT(waited / kRounds, kSlowSync / 50);
 }
 
-TEST_F(GatheringTest, AQuickDiskIsNotWaitedFor) { EXPECT_EQ(rounds(30, 1, {10us, 20us}, 900us), 0ms); }
+TEST_F(GatheringTest, AfterARestNobodyIsExpected) {
+  ASSERT_GT(rounds(30, 1, {900us}), 0ms);
+  now_ += 2s;
+  EXPECT_EQ(rounds(1, 1, {}), 0ms);
+}
+
+TEST_F(GatheringTest, AQuickDiskIsNotWaitedFor) { EXPECT_EQ(rounds(30, 1, {10us, 20us}, 1900us), 0ms); }
 
 TEST_F(GatheringTest, WhoIsLeftAloneStopsWaiting) {
   ASSERT_GT(rounds(30, 1, {900us, 900us, 900us}), 0ms);
@@ -46,8 +63,8 @@ TEST_F(GatheringTest, WhoIsLeftAloneStopsWaiting) {
 
 TEST_F(GatheringTest, ADiskThatHangsMakesNoLongWait) {
   rounds(30, 1, {900us, 900us});
-  EXPECT_EQ(rounds(3, 1, {900us, 900us}, 20s), 1ms);
-  EXPECT_LT(rounds(30, 1, {900us, 1s}, 20s), Gathering::kSyncMax);
+  EXPECT_EQ(rounds(3, 1, {900us, 900us}, 800ms), 1ms);
+  EXPECT_LT(rounds(30, 1, {900us, 100ms}, 800ms), Gathering::kSyncMax);
 }
 
 void slow_down(SimHost& host) {
@@ -129,8 +146,8 @@ class SlowSyncs : public OnePair {
 
 TEST_F(SlowSyncs, OneWriterWaitsForNobody) { EXPECT_LT(syncs_for(Writes::kOneFile, 1), 1.15); }
 TEST_F(SlowSyncs, EightWritersShareOneSync) { EXPECT_LT(syncs_for(Writes::kOneFile, 8), 1.3); }
-TEST_F(SlowSyncs, AndTheSyncsOfTheirNewNames) { EXPECT_LT(syncs_for(Writes::kNewFiles, 8), 2.8); }
-TEST_F(SlowSyncs, AndThoseOfTheOtherHalf) { EXPECT_LT(syncs_for(Writes::kNewFiles, 8, "sync-"), 4.3); }
+TEST_F(SlowSyncs, TwoShareThoseOfTheirNewNames) { EXPECT_LT(syncs_for(Writes::kNewFiles, 2), 2.6); }
+TEST_F(SlowSyncs, AndThoseOfTheOtherHalf) { EXPECT_LT(syncs_for(Writes::kNewFiles, 2, "sync-"), 3.8); }
 
 }  // namespace
 }  // namespace understudy::sim

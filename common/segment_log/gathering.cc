@@ -8,18 +8,17 @@ namespace {
 
 constexpr int64_t kWholeShare = 1 << 16;
 constexpr int64_t kRoundsRemembered = 8;
-// What a record saves that comes in time: a sync here, and mostly one at the next log, which it reaches with
-// the others. From 200 on the log would wait for records that come evenly.
-constexpr int64_t kSavedPercent = 175;
+constexpr Duration kRest = std::chrono::seconds(1);  // Whoever writes after it is somebody else.
 
 }  // namespace
 
 // By the quickest: one slow sync says nothing of the next.
 Duration Gathering::step() const { return std::min(std::ranges::min(syncs_), kSyncMax) / kSteps; }
 
-// Those that come in time gain, and all of the round lose the wait.
+// Those that come in time save a sync, and all of the round lose the wait.
 Duration Gathering::begin(size_t records, Instant now) {
   began_.reset();
+  if (now > std::exchange(last_round_, now) + kRest) usual_ = {};
   if (step() * kSteps < kSyncMin) return {};
   began_ = now;
   came_ = {};
@@ -27,7 +26,7 @@ Duration Gathering::begin(size_t records, Instant now) {
   int best = 0;
   int64_t gain = 0, best_gain = 0;
   for (int steps = 1; steps < kSteps; ++steps) {
-    gain += usual_[steps - 1] * kSavedPercent / 100 - kWholeShare / kSteps;
+    gain += usual_[steps - 1] - kWholeShare / kSteps;
     if (gain <= best_gain) continue;
     best_gain = gain;
     best = steps;

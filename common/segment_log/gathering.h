@@ -15,8 +15,8 @@ namespace understudy {
 
 class Gathering {
  public:
-  // A quicker sync costs less than the timer. A slower one is a disk that hangs, or a stream.
-  static constexpr Duration kSyncMin = std::chrono::milliseconds(1);
+  // Writers are hardly back before a quicker sync is over. A slower one is a disk that hangs, or a stream.
+  static constexpr Duration kSyncMin = std::chrono::milliseconds(2);
   static constexpr Duration kSyncMax = std::chrono::milliseconds(64);
 
   // Begins a round with so many records. The wait is less than a sync takes.
@@ -30,6 +30,7 @@ class Gathering {
 
   Duration step() const;
 
+  Instant last_round_{};
   std::array<Duration, 4> syncs_{};      // The last ones.
   std::array<int64_t, kSteps> usual_{};  // The share of a round's records that comes in each step.
   std::optional<Instant> began_;         // The round under way,
