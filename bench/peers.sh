@@ -8,7 +8,7 @@
 # Redis and Ceph have no names in folders, nor TLS here. Packages are installed if they are missing; no service of theirs is started or changed.
 # BIN: where the programs are.  CLIENTS (default "1 8 32").  SECONDS_EACH (default 3).  ROUNDS (default 3).  SIZE (default 4096).
 # STORES (default "understudy redis rados bare").  ONE_SESSION=1: our clients share one session, as those of RADOS always share one handle.
-# Slow disks and a busy machine: conditions.sh.
+# Slow disks and a busy machine: conditions.sh.  Each server has a session of its own, as ours have, for an equal share of the processors.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 stores=${STORES:-understudy redis rados bare}
@@ -42,7 +42,7 @@ start_redis() {
     mkdir "$folder/$name"
     port=$redis_port
     [ $name = first ] || port=$(free_port)
-    "$server" --bind 127.0.0.1 --port "$port" --dir "$folder/$name" --save '' --appendonly yes --appendfsync always \
+    setsid "$server" --bind 127.0.0.1 --port "$port" --dir "$folder/$name" --save '' --appendonly yes --appendfsync always \
       $([ $name = first ] || echo --replicaof 127.0.0.1 "$redis_port") >"$folder/$name/log" 2>&1 </dev/null &
     pids[redis]+=${pids[redis]:+,}$!
     disown
@@ -82,7 +82,7 @@ CONF
   mkdir "$folder/mon"
   monmaptool --create --fsid "$id" --addv a "[v2:127.0.0.1:$port/0]" "$folder/monmap" >/dev/null
   ceph-mon -c "$conf" --mkfs -i a --monmap "$folder/monmap"
-  ceph-mon -c "$conf" -f -i a >"$folder/mon.out" 2>&1 </dev/null &
+  setsid ceph-mon -c "$conf" -f -i a >"$folder/mon.out" 2>&1 </dev/null &
   pids[rados]=$!
   disown
   until_true 30 ceph status
@@ -91,7 +91,7 @@ CONF
     ceph osd new "$(cat /proc/sys/kernel/random/uuid | tee "$folder/osd$number.id")" >/dev/null
     ceph-osd -c "$conf" -i $number --mkfs --osd-uuid "$(cat "$folder/osd$number.id")" >"$folder/osd$number.out" 2>&1
     ceph osd crush add $number 1 root=default >/dev/null 2>&1
-    ceph-osd -c "$conf" -f -i $number >>"$folder/osd$number.out" 2>&1 </dev/null &
+    setsid ceph-osd -c "$conf" -f -i $number >>"$folder/osd$number.out" 2>&1 </dev/null &
     pids[rados]+=,$!
     disown
   done
@@ -105,7 +105,7 @@ start_bare() {
   clang++-19 -std=c++23 -O2 -o "$folder/bare" bench/peers/bare.cc -lssl -lcrypto
   for name in second first; do
     bare_port=$(free_port)
-    "$folder/bare" "$folder/bare.$name" "$bare_port" $second >"$folder/bare.$name.out" </dev/null &
+    setsid "$folder/bare" "$folder/bare.$name" "$bare_port" $second >"$folder/bare.$name.out" </dev/null &
     pids[bare]+=${pids[bare]:+,}$!
     disown
     until_true 20 grep -q listening "$folder/bare.$name.out"

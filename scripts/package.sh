@@ -28,6 +28,14 @@ git rev-parse -q --verify HEAD >/dev/null 2>&1 && version+=+$(date -u -d "@$seco
 export SOURCE_DATE_EPOCH=$seconds
 maintainer="${DEBFULLNAME:-$(git log -1 --format=%an 2>/dev/null || id -un)} <${DEBEMAIL:-$(git log -1 --format=%ae 2>/dev/null || echo "$(id -un)@$(uname -n)")}>"
 sed -i "s|@MAINTAINER@|$maintainer|" "$work/debian/control"
+# The libraries that the client contains. SQLite is in the public domain.
+contained=$(dpkg-query -W -f '${source:Package} (= ${source:Version}), ' libprotobuf-dev libsqlite3-dev)
+sed -i "s|@CONTAINED@|${contained%, }|" "$work/debian/control"
+{
+  cat packaging/debian/copyright
+  printf '\nFiles: protobuf\nCopyright: Google Inc. and others\nLicense: BSD-3-Clause\n The client contains Protocol Buffers.\n .\n'
+  sed 's/^[[:space:]]*$/./; s/^/ /' /usr/share/doc/libprotobuf-dev/copyright
+} >"$work/debian/understudy.copyright"
 for unit in packaging/systemd/*.service; do
   sed -e '/^@COMMON@$/{r packaging/systemd/common' -e 'd}' "$unit" >"$work/systemd/${unit##*/}"
 done

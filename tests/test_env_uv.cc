@@ -341,6 +341,23 @@ TEST(UvRuntimeTest, AWriteGoesAheadOfReadsThatWaitForTheDisk) {
   EXPECT_LE(reads_before_sync, 1);
 }
 
+// Whatever else the machine does, one of many ends in time.
+Task<void> sleep_briefly(Env& env, Duration* shortest) {
+  for (int i = 0; i < 5000 && *shortest >= 900us; ++i) {
+    const Instant began = env.clock.now();
+    co_await sleep_for(env, 200us);
+    *shortest = std::min(*shortest, env.clock.now() - began);
+  }
+}
+
+TEST(UvRuntimeTest, TimersAreNotRoundedToMilliseconds) {
+  UvWorld world;
+  Duration shortest = 1h;
+  world.run(sleep_briefly(world.env(0), &shortest));
+  EXPECT_GE(shortest, 200us);
+  EXPECT_LT(shortest, 900us);
+}
+
 struct NamedItem final : PoolItem {
   explicit NamedItem(char its_name) : name(its_name) {}
   void work() override {}

@@ -5,6 +5,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstdlib>
 #include <system_error>
 
 #include "common/base/log.h"
@@ -31,6 +32,8 @@ UvLoop* loop_of(uv_poll_t* handle) { return static_cast<UvLoop*>(uv_loop_get_dat
 }  // namespace
 
 UvLoop::UvLoop() : timer_file_(timerfd_create(CLOCK_BOOTTIME, TFD_NONBLOCK | TFD_CLOEXEC)) {
+  // libuv looks names up on half of its own threads. A name that hangs is not to hold the others up.
+  setenv("UV_THREADPOOL_SIZE", std::to_string(pool_threads()).c_str(), 0);
   CHECK(uv_loop_init(&loop_) == 0);
   uv_loop_set_data(&loop_, this);
   auto fired = [](uv_poll_t* timer, int, int) {

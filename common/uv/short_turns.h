@@ -3,8 +3,9 @@
 
 namespace understudy {
 
-// The calling thread, and those that it starts from now on, get their turns sooner and shorter; their share
-// of the processor stays. Linux before 6.12 ignores it. Priority and policy stay as the operator set them.
+// The calling thread, and the threads and programs that it starts, get their turns sooner and shorter; their
+// share of the processor stays. Linux before 6.12 ignores it. Priority and policy stay as the operator set
+// them.
 void ask_for_short_turns();
 
 }  // namespace understudy
