@@ -38,7 +38,8 @@ class ChangeGuard {
           taken_index(change.taken_index),
           sent_ms_ago(change.sent_ms_ago),
           sync(change.sync),
-          deletes(change.kind == wire::CHANGE_DELETE) {}
+          deletes(change.kind == wire::CHANGE_DELETE),
+          keeps_content(change.kind == wire::CHANGE_APPEND || change.kind == wire::CHANGE_CHECKPOINT) {}
     FileId file;
     RequestId request;
     Epoch epoch;
@@ -48,6 +49,7 @@ class ChangeGuard {
     uint64_t sent_ms_ago;
     bool sync;
     bool deletes;
+    bool keeps_content;
   };
 
   // `change`: not begun yet; it is, if it may be, as a task of its own that ends whatever becomes of the

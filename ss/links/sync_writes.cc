@@ -36,6 +36,7 @@ constexpr Duration kHeldLookedAtEvery = 500ms;
 constexpr size_t kHeldRememberedMax = 1 << 16;
 
 constexpr std::string_view kOvertaken = "outcome unknown: the file was deleted before a second machine confirmed the change";
+constexpr std::string_view kDamagedAlone = "a part of it is damaged, and the other half, which may have that, is not in sync";
 
 bool may_pass(Code code) {
   return code == Code::kUnavailable || code == Code::kMoved || code == Code::kStaleEpoch;
@@ -130,6 +131,11 @@ Status SyncWrites::room_for(const Change& change, uint64_t new_bytes) const {
   return fail(Code::kStaleEpoch, room.error().message);
 }
 
+Task<Status> SyncWrites::check_base(FileId file) {
+  if (holders_->is_other_half() || !co_await store_->has_damaged_chunk(file, {})) co_return Status{};
+  co_return fail(Code::kStaleEpoch, std::string(kDamagedAlone));
+}
+
 Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change) {
   if ((sync || files_.contains(file)) && deletions_.is_open(file)) {
     auto deleted = deletions_.alone(file);
@@ -166,6 +172,10 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
   // Also a refusal tells of the newest version.
   auto held = co_await until_held(file, newest, epoch, kPatience);
   if (!held) co_return std::unexpected(held.error());
+  // The name node counts on all that the absent half has confirmed, also on a version that went there without its content.
+  const bool hinted = sync && done && files_.contains(file) && files_.at(file).hinted && !files_.at(file).lost.contains(done->version);
+  if (hinted && co_await store_->has_damaged_chunk(file, done->version))
+    co_return fail(Code::kUnavailable, "outcome unknown: " + std::string(kDamagedAlone));
   CO_RETURN_IF_ERROR(fence_->check_acknowledge(epoch, env_.clock.now()));
   const auto still = files_.find(file);
   if (!done || still == files_.end()) co_return done;
@@ -497,6 +507,7 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
     if (version <= file.held) continue;
     file.held = version;
     file.holder = answer.holder;
+    file.hinted = !answer.other_half;
     if (!checkpoint) file.readable = std::max(file.readable, version);
     if (answer.other_half) {
       if (held_by_other_.size() >= kHeldRememberedMax) held_by_other_.clear();

@@ -70,6 +70,9 @@ class SyncWrites {
   Task<Result<VersionInfo>> delete_behind(FileId file, Task<Result<VersionInfo>> deletion);
   // For what is about to be appended and adds so much. STALE_EPOCH: no second holder has room for it.
   Status room_for(const Change& change, uint64_t new_bytes) const;
+  // For a sync change that keeps a part of the newest content. Its hint has only what it adds, so the rest has to be whole
+  // here. STALE_EPOCH: it is not.
+  Task<Status> check_base(FileId file);
 
   // Nothing: readers get the newest. Else the version that they get instead; {}: none yet.
   std::optional<Version> readable(FileId file) const;
@@ -133,6 +136,7 @@ class SyncWrites {
     Instant not_before{};   // No push before.
     Duration retry = std::chrono::milliseconds(10);
     std::string holder;
+    bool hinted = false;    // That is a name node.
     Notifier changed;
   };
   class ChangeUnderWay;

@@ -7,6 +7,7 @@
 //   past_content.cc  UNDO, UNDELETE, CHECKPOINT, REVERT, SET_MODE, and what comes back from the other half
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <vector>
 
@@ -42,6 +43,9 @@ class Changes {
   Task<Result<VersionInfo>> rescue(Change change, wire::Brought brought);
   std::optional<VersionInfo> answered(FileId file, RequestId request);
 
+  // As far as is known. Only chunks at suspect places are read.
+  Task<Status> check_undamaged(StoredVersionRef version, std::function<bool(Lsn)> is_suspect = {});
+
  private:
   // The content of a change, ready to be appended without a wait: that of a version that is there (`same`),
   // or bytes in the record (`inline_content`), or chunks (`spine`, `stored`, `fresh`, in this order).
@@ -63,7 +67,6 @@ class Changes {
   Task<Result<VersionInfo>> put_in_chunks(Change change, Bytes bytes);
   Task<Result<VersionInfo>> finish(StoredVersionRef version);
   Task<Result<VersionInfo>> submit(Change change, Content content, FileGates::Hold turn = {});
-  Task<Status> check_undamaged(StoredVersionRef version);
   Task<Status> check_room_for(Change change, StoredVersionRef content);
   Task<Result<std::optional<VersionInfo>>> first_answer(FileId file, RequestId request);
 

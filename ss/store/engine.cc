@@ -138,6 +138,16 @@ Task<void> StoreEngine::scrub(ScrubOptions options) {
   co_await scrubber_.run(options);
 }
 
+Task<bool> StoreEngine::has_damaged_chunk(FileId file, Version version) {
+  if (scrubber_.status().damaged() == 0) co_return false;
+  const auto stored = co_await versions_.load_version(file, version);
+  if (!stored) co_return false;
+  auto checking = changes_.check_undamaged(*stored, std::bind_front(&Scrubber::is_suspect, &scrubber_));
+  const Status whole = co_await checking;
+  // Retention may have taken it meanwhile.
+  co_return !whole && versions_.content_version(file, (*stored)->version());
+}
+
 wire::SpaceReport StoreEngine::space() {
   const Instant now = core_.env().clock.now();
   if (now < space_report_until_) return space_report_;

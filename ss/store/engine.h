@@ -173,6 +173,7 @@ class StoreEngine final : public FileStore {
   void was_told_full() override;
   Task<void> scrub(ScrubOptions options) override;
   wire::ScrubStatus scrub_status() const override { return scrubber_.status(); }
+  Task<bool> has_damaged_chunk(FileId file, Version version) override;
   bool damaged_at_start() const override { return core_.damage_at_start().past_lost; }
   bool seeks_past() const override { return core_.damage_at_start().seeks_past(); }
 

@@ -122,13 +122,16 @@ Task<Result<VersionInfo>> Changes::undelete(Change change) {
   }
 }
 
-// As far as is known without reading it.
-Task<Status> Changes::check_undamaged(StoredVersionRef version) {
+Task<Status> Changes::check_undamaged(StoredVersionRef version, std::function<bool(Lsn)> is_suspect) {
   if (version->is_inline()) co_return Status{};
   CO_ASSIGN_OR_RETURN(const ChunkRefs chunks, co_await contents_.all_chunks(version));
   Turns turns(core_.env(), kChunksLookedUpInTurn);
   for (const ChunkRefInfo& chunk : chunks) {
-    CO_ASSIGN_OR_RETURN(const auto place, contents_.whole_place_of(version->file(), chunk.hash));
+    CO_ASSIGN_OR_RETURN(auto place, contents_.whole_place_of(version->file(), chunk.hash));
+    if (place && is_suspect && is_suspect(place->lsn)) {
+      co_await contents_.verify_stored(version->file(), chunk);
+      CO_ASSIGN_OR_RETURN(place, contents_.whole_place_of(version->file(), chunk.hash));
+    }
     if (!place)
       co_return fail(Code::kCorrupt,
                      name_of(version->file()) + ": a part of it is damaged here; send the file");

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <charconv>
 
 #include "common/base/checksum.h"
@@ -69,6 +70,11 @@ wire::ScrubStatus Scrubber::status() const {
   status.set_damaged(std::max<size_t>(repair_.damaged() + lacking(),
                                       !damaged_before_.empty() || lacked_before_ || !core_.files_there()));
   return status;
+}
+
+bool Scrubber::is_suspect(Lsn lsn) const {
+  const auto segment_of = [this](Lsn place) { return core_.log().segment_of(place); };
+  return std::ranges::any_of(damaged_before_, [&](Lsn base) { return segment_of(base) == segment_of(lsn); });
 }
 
 // Whatever it says leads to no more than a look at the disk.

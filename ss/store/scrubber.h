@@ -25,6 +25,8 @@ class Scrubber {
   // Runs until destroyed.
   Task<void> run(ScrubOptions options);
   wire::ScrubStatus status() const;
+  // Its segment had damage before this start, and is yet to be looked through.
+  bool is_suspect(Lsn lsn) const;
 
  private:
   Task<void> load_state();
