@@ -36,7 +36,7 @@ constexpr Duration kHeldLookedAtEvery = 500ms;
 constexpr size_t kHeldRememberedMax = 1 << 16;
 
 constexpr std::string_view kOvertaken = "outcome unknown: the file was deleted before a second machine confirmed the change";
-constexpr std::string_view kDamagedAlone = "a part of it is damaged, and the other half, which may have that, is not in sync";
+constexpr std::string_view kDamagedAlone = "a part of it is damaged (bring the other half back, or PUT the file anew)";
 
 bool may_pass(Code code) {
   return code == Code::kUnavailable || code == Code::kMoved || code == Code::kStaleEpoch;
@@ -131,8 +131,9 @@ Status SyncWrites::room_for(const Change& change, uint64_t new_bytes) const {
   return fail(Code::kStaleEpoch, room.error().message);
 }
 
-Task<Status> SyncWrites::check_base(FileId file) {
+Task<Status> SyncWrites::check_base(FileId file, RequestId request) {
   if (holders_->is_other_half() || !co_await store_->has_damaged_chunk(file, {})) co_return Status{};
+  if (store_->answered(file, request)) co_return Status{};  // carry() looks at the version that it made.
   co_return fail(Code::kStaleEpoch, std::string(kDamagedAlone));
 }
 

@@ -72,7 +72,7 @@ class SyncWrites {
   Status room_for(const Change& change, uint64_t new_bytes) const;
   // For a sync change that keeps a part of the newest content. Its hint has only what it adds, so the rest has to be whole
   // here. STALE_EPOCH: it is not.
-  Task<Status> check_base(FileId file);
+  Task<Status> check_base(FileId file, RequestId request);
 
   // Nothing: readers get the newest. Else the version that they get instead; {}: none yet.
   std::optional<Version> readable(FileId file) const;

@@ -271,7 +271,8 @@ class FileStore {
   // Reads and verifies everything, over and over; runs until destroyed.
   virtual Task<void> scrub(ScrubOptions options) = 0;
   virtual wire::ScrubStatus scrub_status() const = 0;
-  // Whether a chunk of that version ({}: the newest) is known to be damaged, or was before this start.
+  // Whether a chunk of that version ({}: the newest) is known to be damaged. What the file `damage` kept of an
+  // earlier start counts.
   virtual Task<bool> has_damaged_chunk(FileId file, Version version) = 0;
   // Opening met damage, and what stood there is not known.
   virtual bool damaged_at_start() const = 0;
