@@ -98,5 +98,16 @@ TEST_F(TaskTest, QueueGivesInOrderAndEnds) {
   EXPECT_EQ(story_, (std::vector<std::string>{"a", "b", "closed"}));
 }
 
+TEST_F(TaskTest, ANotifierForgetsOnlyThoseWhoGaveUp) {
+  Notifier changed(ready_);
+  std::vector<Future<Unit>> not_awaited_yet;
+  for (int i = 0; i < 100; ++i) {
+    auto waiting = changed.wait();
+    if (i % 7 == 1) not_awaited_yet.push_back(waiting);
+  }
+  changed.notify_all();
+  for (const auto& waiting : not_awaited_yet) EXPECT_TRUE(waiting.ready());
+}
+
 }  // namespace
 }  // namespace understudy

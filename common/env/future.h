@@ -29,6 +29,7 @@ class Resumable {
   void set_waiter(std::coroutine_handle<> handle) { handle_ = handle; }
   void drop_waiter() { handle_ = nullptr; }
   bool has_waiter() const { return handle_ != nullptr; }
+  bool is_shared() const { return references_ > 1; }
   // For the executor: runs the waiter, if there still is one.
   void resume() {
     if (handle_) std::exchange(handle_, nullptr).resume();
@@ -127,6 +128,8 @@ class Promise {
   bool try_set(T value) const { return state_->try_set(std::move(value)); }
   void set(T value) const { CHECK(state_->try_set(std::move(value))); }
   bool is_set() const { return state_->ready(); }
+  // No future of it is left, and no copy: nobody would see its value.
+  bool is_abandoned() const { return !state_->is_shared(); }
 
  private:
   Ref<FutureState<T>> state_;

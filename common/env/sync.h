@@ -12,16 +12,17 @@
 namespace understudy {
 
 // "Something changed, look again": notify_all() wakes everyone who waits now.
-// Waiters re-check their condition in a loop.
+// Waiters re-check their condition in a loop. Those that have given up are forgotten, also if it never speaks.
 class Notifier {
  public:
   explicit Notifier(Executor& executor) : executor_(&executor) {}
-  Future<Unit> wait() { return (first_ ? others_.emplace_back(*executor_) : first_.emplace(*executor_)).future(); }
+  Future<Unit> wait() { return first_ ? wait_beside() : first_.emplace(*executor_).future(); }
   void notify_all() {
     if (first_) wake();
   }
 
  private:
+  Future<Unit> wait_beside();
   void wake();
 
   Executor* executor_;

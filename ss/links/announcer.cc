@@ -139,7 +139,6 @@ Task<void> Announcer::run(Peer* peer, Duration call_timeout) {
     } else if (under_way.empty() && state_->env.clock.now() < sent.next && std::max(looked_through_, confirmed_) >= awaited_) {
       auto gathering = wait_until(state_->env, {&hurried_}, sent.next);
       co_await gathering;
-      hurried_.notify_all();  // It forgets who waited.
     }
   }
 }
