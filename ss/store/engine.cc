@@ -29,11 +29,12 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       moved_(core_),
       trimmer_(core_, contents_, read_pins_),
       compactor_(core_),
-      repair_(core_, contents_, compactor_),
+      damage_file_(env, core_.options().folder),
+      repair_(core_, contents_, compactor_, damage_file_),
       lost_chunks_(core_, contents_, repair_),
       past_repair_(core_, repair_, lost_chunks_),
       empty_heads_(core_, target_),
-      scrubber_(core_, repair_, empty_heads_, lost_chunks_),
+      scrubber_(core_, repair_, empty_heads_, lost_chunks_, damage_file_),
       tasks_(env.executor) {
   contents_.set_mender(&repair_);
   core_.version_fed = [this](const VersionRow& version) {

@@ -207,6 +207,7 @@ class StoreEngine final : public FileStore {
   MovedFiles moved_;
   Trimmer trimmer_;
   Compactor compactor_;
+  DamageFile damage_file_;
   Repair repair_;
   LostChunks lost_chunks_;
   PastRepair past_repair_;

@@ -246,7 +246,8 @@ void Repair::keep_as_damaged(const Attempt& repair) {
 }
 
 // Each repair in a packed segment writes all of it anew, perhaps behind a compaction. No reader waits for that,
-// nor for room on the disk, nor for a repair that somebody else has begun.
+// nor for room on the disk, nor for a repair that somebody else has begun. One that is refused waits until a restart
+// would know of the damage too.
 Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
   const Lsn end = end_of_chunk(file, hash, place);
   const bool later = core_.log().is_packed(place.lsn);
@@ -259,6 +260,7 @@ Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, Chunk
     co_return *std::move(copy);
   }
   if (later) co_await found_damage(place.lsn, end);
+  co_await damage_file_.catch_up();
   co_return std::nullopt;
 }
 
@@ -280,6 +282,7 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
     co_return decode_stored_version(*std::move(copy)).value_or(nullptr);
   }
   if (later) co_await found_damage(lsn, row.end);
+  co_await damage_file_.catch_up();
   co_return nullptr;
 }
 

@@ -16,6 +16,7 @@
 #include "ss/core/known_damage.h"
 #include "ss/store/compactor.h"
 #include "ss/store/contents.h"
+#include "ss/store/damage_file.h"
 #include "ss/store/pace.h"
 #include "ss/store/retelling.h"
 
@@ -26,11 +27,12 @@ inline bool may_come_later(Code code) { return code == Code::kUnavailable || cod
 
 class Repair final : public Mender {
  public:
-  Repair(StoreCore& core, Contents& contents, Compactor& compactor)
+  Repair(StoreCore& core, Contents& contents, Compactor& compactor, DamageFile& damage_file)
       : core_(core),
         env_(core.env()),
         contents_(contents),
         compactor_(compactor),
+        damage_file_(damage_file),
         retelling_(core, contents),
         more_suspected_(env_.executor) {}
 
@@ -121,6 +123,7 @@ class Repair final : public Mender {
   Env& env_;
   Contents& contents_;
   Compactor& compactor_;
+  DamageFile& damage_file_;
   Retelling retelling_;
   KnownDamage damaged_;
   // Each expires with its task: a reader who waits for one may be cancelled.

@@ -3,13 +3,14 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
+#include <functional>
 
 #include "common/base/checksum.h"
 #include "common/base/log.h"
 #include "common/env/aside.h"
 #include "common/env/env_util.h"
 #include "common/segment_log/log_reader.h"
+#include "ss/store/number_lines.h"
 
 namespace understudy {
 namespace {
@@ -19,20 +20,9 @@ using namespace std::chrono_literals;
 constexpr std::string_view kScrubFormat = "understudy scrub, format 1\n";
 constexpr uint64_t kSaveEvery = 64 << 20;
 constexpr Duration kTryAgain = 60s;
+constexpr Duration kTryAgainSoonest = 1s;
 constexpr Duration kFirstLook = 2s;
-constexpr Duration kSaveDamageEvery = 1s;
 constexpr uint32_t kSegmentsAtOnce = 16;
-constexpr size_t kDamageFileMax = 8192;
-constexpr std::string_view kContentsLack = "contents lack\n";
-
-bool take_number(BytesView& text, std::string_view name, uint64_t& value) {
-  if (!text.starts_with(name)) return false;
-  text.remove_prefix(name.size());
-  auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-  if (error != std::errc() || end == text.data() + text.size() || *end != '\n') return false;
-  text.remove_prefix(static_cast<size_t>(end - text.data()) + 1);
-  return true;
-}
 
 }  // namespace
 
@@ -77,16 +67,6 @@ bool Scrubber::is_suspect(Lsn lsn) const {
   return std::ranges::any_of(damaged_before_, [&](Lsn base) { return segment_of(base) == segment_of(lsn); });
 }
 
-// Whatever it says leads to no more than a look at the disk.
-Task<void> Scrubber::load_damage() {
-  auto content = co_await read_small_file(env_, core_.options().folder + "/damage", kDamageFileMax);
-  if (!content) co_return;
-  damage_saved_ = *content;
-  BytesView text = *content;
-  for (uint64_t base = 0; take_number(text, "segment ", base);) damaged_before_.insert(Lsn{base});
-  lacked_before_ = text == kContentsLack;
-}
-
 // A missing segment shows as well: the one before it seems cut short.
 Task<void> Scrubber::note_short_segments() {
   Turns turns(env_, kSegmentsAtOnce);
@@ -98,19 +78,10 @@ Task<void> Scrubber::note_short_segments() {
   }
 }
 
-// What fails is tried again by the next one.
-Task<void> Scrubber::save_damage() {
-  Bytes text;
-  std::vector<Lsn> bases;
-  for (const Lsn place : repair_.damaged_places()) {
-    if (bases.size() > 1 && place < bases[1]) continue;  // In the same segment.
-    bases = core_.log().segment_bases(place);
-    text += fmt::format("segment {}\n", number(bases.front()));
-    if (text.size() > kDamageFileMax / 2 || bases.size() == 1) break;
-  }
-  if (lacking() > 0 || lacked_before_) text += kContentsLack;
-  if (text == damage_saved_) co_return;
-  if (co_await replace_small_file(env_, core_.options().folder + "/damage", text)) damage_saved_ = text;
+DamageFile::Content Scrubber::known_damage() const {
+  DamageFile::Content known{damaged_before_, lacking() > 0 || lacked_before_};
+  for (const Lsn place : repair_.damaged_places()) known.segments.insert(core_.log().segment_of(place));
+  return known;
 }
 
 Task<void> Scrubber::bring_contents() {
@@ -123,20 +94,22 @@ Task<void> Scrubber::bring_contents() {
 
 // Beside the passes, which may take days, or never come.
 Task<void> Scrubber::keep_repairing(Duration every) {
-  for (Instant due = env_.clock.now() + every; !core_.failure();) {
-    co_await save_damage();
-    auto sleep = sleep_for(env_, kSaveDamageEvery);
+  while (true) {
+    auto sleep = sleep_for(env_, every);
     co_await sleep;
-    if (env_.clock.now() < due) continue;
+    if (core_.failure()) co_return;
     co_await repair_.mend_frames();
     co_await repair_.try_damaged_again();
     co_await bring_contents();
-    due = env_.clock.now() + every;
   }
 }
 
 Task<void> Scrubber::run(ScrubOptions options) {
-  co_await load_damage();
+  DamageFile::Content before = co_await damage_file_.load();
+  damaged_before_ = std::move(before.segments);
+  lacked_before_ = before.contents_lack;
+  TaskGroup beside(env_.executor);
+  beside.spawn(damage_file_.keep(std::bind_front(&Scrubber::known_damage, this)));
   co_await load_state();
   co_await note_short_segments();
   // The name node, and the partner behind it, are in reach a moment after the start.
@@ -151,8 +124,7 @@ Task<void> Scrubber::run(ScrubOptions options) {
   for (const Lsn was_base : damaged_before_) co_await repair_.look_through(core_.log().segment_of(was_base));
   damaged_before_.clear();
   if (lacked_before_) co_await bring_contents();
-  TaskGroup beside(env_.executor);
-  beside.spawn(keep_repairing(std::min<Duration>(options.interval, kTryAgain)));
+  beside.spawn(keep_repairing(std::clamp(options.interval, kTryAgainSoonest, kTryAgain)));
   if (options.bytes_per_second > 0) co_await keep_scrubbing(options);
   co_await beside.join();
 }

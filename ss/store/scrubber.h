@@ -6,6 +6,7 @@
 #pragma once
 
 #include "common/sqlite/page_verifier.h"
+#include "ss/store/damage_file.h"
 #include "ss/store/empty_heads.h"
 #include "ss/store/lost_chunks.h"
 #include "ss/store/repair.h"
@@ -14,12 +15,14 @@ namespace understudy {
 
 class Scrubber {
  public:
-  Scrubber(StoreCore& core, Repair& repair, EmptyHeads& empty_heads, LostChunks& lost_chunks)
+  Scrubber(StoreCore& core, Repair& repair, EmptyHeads& empty_heads, LostChunks& lost_chunks,
+           DamageFile& damage_file)
       : core_(core),
         env_(core.env()),
         repair_(repair),
         empty_heads_(empty_heads),
         lost_chunks_(lost_chunks),
+        damage_file_(damage_file),
         index_pages_(core.env(), core.options().folder + "/index.db") {}
 
   // Runs until destroyed.
@@ -31,9 +34,8 @@ class Scrubber {
  private:
   Task<void> load_state();
   Task<Status> save_state();
-  Task<void> load_damage();
   Task<void> note_short_segments();
-  Task<void> save_damage();
+  DamageFile::Content known_damage() const;
   size_t lacking() const { return empty_heads_.lacking() + lost_chunks_.lacking(); }
   Task<void> bring_contents();
   Task<void> keep_repairing(Duration every);
@@ -48,12 +50,12 @@ class Scrubber {
   Repair& repair_;
   EmptyHeads& empty_heads_;
   LostChunks& lost_chunks_;
+  DamageFile& damage_file_;
   PageVerifier index_pages_;
   wire::ScrubStatus scrub_;       // But what repair knows.
   Lsn scrub_position_ = kNoLsn;   // kNoLsn: between two passes.
   std::set<Lsn> damaged_before_;  // Segments, of before the start; until they were looked through.
   bool lacked_before_ = false;    // Contents did; until they were found and asked for.
-  Bytes damage_saved_;
 };
 
 }  // namespace understudy
