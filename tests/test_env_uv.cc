@@ -26,6 +26,7 @@ using namespace std::chrono_literals;
 
 bool no_room_to_sync = false;
 bool says_nothing_is_there = false;  // To whoever does not want to wait for the disk.
+int looks_in_vain = 0;               // So many of those come before the disk has answered.
 // What a file system makes of a write with O_DIRECT.
 enum class Direct : uint8_t { kTakes, kTakesInPart, kRefuses };
 Direct direct = Direct::kTakes;
@@ -317,6 +318,20 @@ TEST(UvRuntimeTest, AnEmptyAnswerInTheMiddleOfAFileIsNoEnd) {
   EXPECT_EQ(back, "ytes");
 }
 
+// What the disk brings within a turn is read on the loop.
+TEST(UvRuntimeTest, OnlyAReadThatOutlastsItsTurnTakesAThread) {
+  for (const int in_vain : {0, 1, 2}) {
+    UvWorld world;
+    Bytes back;
+    looks_in_vain = in_vain;
+    reads = 0;
+    world.run(read_it_back(world.env(0), world.folder() + "/file", &back));
+    if (in_vain == 0 && reads > 0) GTEST_SKIP() << "this file system cannot read without waiting";
+    EXPECT_EQ(back, "ytes");
+    EXPECT_EQ(reads > 0, in_vain == 2) << in_vain;
+  }
+}
+
 Task<void> write_behind_reads(Env& env, std::string path) {
   auto file = env.disk.open(path, OpenMode::kCreate);
   auto filling = (*file)->write(0, {"bytes"}, Sync::kNo);
@@ -324,6 +339,7 @@ Task<void> write_behind_reads(Env& env, std::string path) {
   reads = 0;
   std::vector<Future<Result<Bytes>>> reading;
   for (int i = 0; i < kHeldReads; ++i) reading.push_back((*file)->read(0, 5));
+  co_await sleep_for(env, 1ms);  // They go to the threads when the turn ends.
   auto writing = (*file)->write(5, {"more"}, Sync::kYes);
   read_permits->release();
   EXPECT_TRUE(co_await writing);
@@ -410,6 +426,11 @@ extern "C" int fdatasync(int file) {
 
 extern "C" ssize_t preadv2(int file, const iovec* pieces, int count, off_t offset, int flags) {
   if (understudy::says_nothing_is_there && (flags & RWF_NOWAIT) != 0) return 0;
+  if (understudy::looks_in_vain > 0) {
+    --understudy::looks_in_vain;
+    errno = EAGAIN;
+    return -1;
+  }
   return static_cast<ssize_t>(syscall(SYS_preadv2, file, pieces, count, offset, 0, flags));
 }
 

@@ -70,12 +70,14 @@ int read_file(sqlite3_file* file, void* to, int amount, sqlite3_int64 offset) {
   }
   const sqlite3_int64 begin = offset / size * size;
   if (offset + amount > begin + size) return read_page(file, to, amount, offset);
-  self->page->resize(static_cast<size_t>(size));
-  const int code = read_page(file, self->page->data(), static_cast<int>(size), begin);
-  std::memcpy(to, self->page->data() + (offset - begin), static_cast<size_t>(amount));
+  const bool whole = amount == size;
+  if (!whole) self->page->resize(static_cast<size_t>(size));
+  char* page = whole ? static_cast<char*>(to) : self->page->data();
+  const int code = read_page(file, page, static_cast<int>(size), begin);
+  if (!whole) std::memcpy(to, page + (offset - begin), static_cast<size_t>(amount));
   if (code != SQLITE_OK) return code;
-  if (begin == 0) look_at_header(self, self->page->data(), static_cast<int>(size), 0);
-  return page_fits(*self->page, static_cast<uint64_t>(begin)) ? SQLITE_OK : SQLITE_IOERR_DATA;
+  if (begin == 0) look_at_header(self, page, static_cast<int>(size), 0);
+  return page_fits({page, static_cast<size_t>(size)}, static_cast<uint64_t>(begin)) ? SQLITE_OK : SQLITE_IOERR_DATA;
 }
 
 int write_file(sqlite3_file* file, const void* from, int amount, sqlite3_int64 offset) {

@@ -55,67 +55,6 @@ std::unexpected<Error> sync_error(const std::string& path, int error_number) {
   return std::unexpected(system_error(Code::kInternal, path + ": syncing", error_number));
 }
 
-class ReadItem final : public PoolItem {
- public:
-  ReadItem(std::shared_ptr<Descriptor> file, uint64_t offset, uint32_t size, Promise<Result<Bytes>> promise)
-      : file_(std::move(file)), number_(file_->number), offset_(offset), size_(size), promise_(std::move(promise)) {
-    bytes_.resize_and_overwrite(size, [](char*, size_t n) { return n; });
-  }
-
-  // All that the page cache has, on the loop. True: that is the whole answer.
-  bool read_cached() {
-    while (file_->reads_without_waiting && done_ < size_) {
-      iovec where{bytes_.data() + done_, size_ - done_};
-      ssize_t count = retried([&] { return preadv2(number_, &where, 1, offset_ + done_, RWF_NOWAIT); });
-      if (count == 0) return is_file_end();
-      if (count < 0) {
-        if (errno == EOPNOTSUPP || errno == ENOSYS) file_->reads_without_waiting = false;
-        return false;
-      }
-      done_ += count;
-    }
-    return file_->reads_without_waiting;
-  }
-
-  // Linux 5.9 and 5.10 may answer nothing although there is more, which is not in the page cache.
-  bool is_file_end() const {
-    struct stat info;
-    return fstat(number_, &info) == 0 && offset_ + done_ >= static_cast<uint64_t>(info.st_size);
-  }
-
-  std::optional<ReadFor> read_for() const override { return ReadFor::kUser; }
-  void work() override {
-    while (done_ < size_) {
-      ssize_t count = retried([&] { return pread(number_, bytes_.data() + done_, size_ - done_, offset_ + done_); });
-      if (count == 0) return;
-      if (count < 0) {
-        error_ = errno;
-        return;
-      }
-      done_ += count;
-    }
-  }
-
-  void done() override {
-    if (error_ != 0) {
-      promise_.try_set(read_error(*file_, offset_, error_));
-      return;
-    }
-    bytes_.resize(done_);
-    promise_.try_set(std::move(bytes_));
-  }
-
- private:
-  std::shared_ptr<Descriptor> file_;
-  int number_;
-  uint64_t offset_;
-  size_t size_;
-  Promise<Result<Bytes>> promise_;
-  Bytes bytes_;
-  size_t done_ = 0;
-  int error_ = 0;
-};
-
 // Of a file that was opened with O_DIRECT.
 class DirectReadItem final : public PoolItem {
  public:
@@ -197,17 +136,9 @@ class UvFile final : public LocalFile, public DirectIo {
   UvFile(UvLoop& loop, Disk& disk, std::shared_ptr<Descriptor> file) : loop_(loop), disk_(disk), file_(std::move(file)) {}
 
   Future<Result<Bytes>> read(uint64_t offset, uint32_t size) override {
+    if (!file_->direct) return read_through_cache(loop_, file_, offset, size);
     Promise<Result<Bytes>> promise(loop_);
-    if (file_->direct) {
-      loop_.submit(std::make_unique<DirectReadItem>(file_, offset, size, promise));
-      return promise.future();
-    }
-    auto item = std::make_unique<ReadItem>(file_, offset, size, promise);
-    if (item->read_cached()) {
-      item->done();
-    } else {
-      loop_.submit(std::move(item));
-    }
+    loop_.submit(std::make_unique<DirectReadItem>(file_, offset, size, promise));
     return promise.future();
   }
 

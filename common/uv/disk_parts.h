@@ -23,6 +23,9 @@ FileInfo file_info(const struct stat& about);
 // For utimensat(), of a time of modification.
 std::array<timespec, 2> times_to_set(const FileTime& time);
 
+Future<Result<Bytes>> read_through_cache(UvLoop& loop, std::shared_ptr<Descriptor> file, uint64_t offset,
+                                         uint32_t size);
+
 // An open file, which is no folder.
 std::unique_ptr<LocalFile> make_uv_file(UvLoop& loop, Disk& disk, std::shared_ptr<Descriptor> file);
 
