@@ -1,12 +1,10 @@
-// Time alone takes no memory: a simulated cluster holds as many objects after twenty minutes as before.
-// Objects are counted and not bytes, because the simulated disks are memory too.
+// A simulated cluster holds no more objects after twenty minutes than before. Bytes are not counted, because
+// the simulated disks are memory too: so a string or a vector that only grows is not noticed.
 #include <cstdlib>
 
 #include "tests/one_pair_fixture.h"
 
-namespace {
-int64_t live_objects = 0;
-}  // namespace
+static int64_t live_objects = 0;
 
 void* operator new(size_t size, const std::nothrow_t&) noexcept {
   ++live_objects;
