@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "common/uv/uv_runtime.h"
+#include "tests/away_partner.h"
 #include "tests/store_fixture.h"
 
 namespace understudy {
@@ -42,22 +43,8 @@ class SpaceReserveTest : public testing::Test {
   StoreOnHost ss_{world_, "ss1"};
 };
 
-class Listener final : public Partner {
- public:
-  Task<Result<Bytes>> chunk(FileId, ChunkHash, Version) override { co_return away(); }
-  Task<Result<wire::VersionRecord>> version(FileId, Version, Version) override { co_return away(); }
-  Task<Result<wire::FetchedFile>> past(FileId, Version, Version) override { co_return away(); }
-  Task<Result<wire::NameRecord>> name(FileId) override { co_return away(); }
-  Task<Result<Kept>> kept(std::vector<FileId>) override { co_return Kept{}; }
-  void report(wire::Event event) override { told.push_back(event.kind()); }
-  std::vector<std::string> told;
-
- private:
-  static std::unexpected<Error> away() { return fail(Code::kUnavailable, "away"); }
-};
-
 TEST_F(SpaceReserveTest, OnADiskWithoutAByteDeletionsAndCompactionGoOn) {
-  Listener listener;
+  AwayPartner listener;
   fill(20);
   ss_->set_partner(&listener);
   EXPECT_EQ(held(), kReserve);
@@ -71,30 +58,30 @@ TEST_F(SpaceReserveTest, OnADiskWithoutAByteDeletionsAndCompactionGoOn) {
   // What was deleted comes back to the disk, by copies that need room themselves.
   world_.run_for(10s);
   EXPECT_LT(ss_->space().stored(), stored / 2);
-  EXPECT_EQ(listener.told, std::vector<std::string>({"disk-full", "compacted"}));
+  EXPECT_EQ(listener.kinds, std::vector<std::string>({"disk-full", "compacted"}));
   EXPECT_EQ(ss_.put(30, "content"), "NO_SPACE");
   // With room it is made again first, then content is taken.
   ss_.disk().leave_free((16 << 20) + kReserve);
   world_.run_for(2s);
   EXPECT_EQ(held(), kReserve);
   EXPECT_EQ(ss_.put(30, "content"), "3.1");
-  EXPECT_EQ(listener.told.back(), "disk-has-room");
+  EXPECT_EQ(listener.kinds.back(), "disk-has-room");
   const std::string before = ss_.dump();
   ASSERT_TRUE(ss_.rebuild());
   EXPECT_EQ(ss_.dump(), before);
 }
 
 TEST_F(SpaceReserveTest, AFullDiskIsToldThoughNothingNeededTheReserve) {
-  Listener listener;
+  AwayPartner listener;
   fill(1);
   ss_->set_partner(&listener);
   ss_.disk().leave_free(1 << 20);
   world_.run_for(5s);
   EXPECT_EQ(held(), kReserve);
-  EXPECT_EQ(listener.told, std::vector<std::string>({"disk-full"}));
+  EXPECT_EQ(listener.kinds, std::vector<std::string>({"disk-full"}));
   ss_.disk().leave_free(100 << 20);
   world_.run_for(5s);
-  EXPECT_EQ(listener.told, std::vector<std::string>({"disk-full", "disk-has-room"}));
+  EXPECT_EQ(listener.kinds, std::vector<std::string>({"disk-full", "disk-has-room"}));
 }
 
 // Whoever takes what was given back before it is used gets no more than a step at a time.

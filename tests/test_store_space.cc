@@ -1,6 +1,7 @@
 // A store's space: what retention takes, what comes back of deleted files, and what
 // compaction gives back, with the power going and calls failing at every point of it.
 #include "common/segment_log/log_format.h"
+#include "tests/away_partner.h"
 #include "tests/sim/statement_count.h"
 #include "tests/store_fixture.h"
 
@@ -137,21 +138,6 @@ TEST_F(StoreSpaceTest, AFileOfVeryManyVersionsGivesItsChunksBack) {
   EXPECT_EQ(ss_.get(1, {Epoch{3}, 400}), "x");
   EXPECT_TRUE(ss_.engine().index().chunks_of(FileId{1}, {}, 1)->empty());
 }
-
-// Nobody to ask, who keeps what he is told.
-class Listener final : public Partner {
- public:
-  Task<Result<Bytes>> chunk(FileId, ChunkHash, Version) override { co_return away(); }
-  Task<Result<wire::VersionRecord>> version(FileId, Version, Version) override { co_return away(); }
-  Task<Result<wire::FetchedFile>> past(FileId, Version, Version) override { co_return away(); }
-  Task<Result<wire::NameRecord>> name(FileId) override { co_return away(); }
-  Task<Result<Kept>> kept(std::vector<FileId>) override { co_return Kept{}; }
-  void report(wire::Event event) override { told.push_back(event.kind() + ": " + event.text()); }
-  std::vector<std::string> told;
-
- private:
-  static std::unexpected<Error> away() { return fail(Code::kUnavailable, "away"); }
-};
 
 // Each begins while the others wait for the disk, so that something of file 1 is always on its way.
 struct BusyWriters {
@@ -297,7 +283,7 @@ TEST_F(StoreSpaceTest, AFileThatComesBackWhileItIsLookedAtKeepsItsPast) {
 }
 
 TEST_F(StoreSpaceTest, EventsTellOfCompactionSeldom) {
-  Listener listener;
+  AwayPartner listener;
   open({.versions = 1});
   ss_->set_partner(&listener);
   auto overwrite = [this] {

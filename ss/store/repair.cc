@@ -246,8 +246,7 @@ void Repair::keep_as_damaged(const Attempt& repair) {
 }
 
 // Each repair in a packed segment writes all of it anew, perhaps behind a compaction. No reader waits for that,
-// nor for room on the disk, nor for a repair that somebody else has begun. One that is refused waits until a restart
-// would know of the damage too.
+// nor for room on the disk, nor for a repair that somebody else has begun.
 Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, ChunkPlace place) {
   const Lsn end = end_of_chunk(file, hash, place);
   const bool later = core_.log().is_packed(place.lsn);
@@ -260,7 +259,7 @@ Task<std::optional<Bytes>> Repair::mend_chunk(FileId file, ChunkHash hash, Chunk
     co_return *std::move(copy);
   }
   if (later) co_await found_damage(place.lsn, end);
-  co_await damage_file_.catch_up();
+  co_await before_refusal(place.lsn, end);
   co_return std::nullopt;
 }
 
@@ -282,8 +281,14 @@ Task<StoredVersionRef> Repair::mend_version(Lsn lsn) {
     co_return decode_stored_version(*std::move(copy)).value_or(nullptr);
   }
   if (later) co_await found_damage(lsn, row.end);
-  co_await damage_file_.catch_up();
+  co_await before_refusal(lsn, row.end);
   co_return nullptr;
+}
+
+// What a reader is told of is known from then on, also before somebody else's repair has failed, and after a crash.
+Task<void> Repair::before_refusal(Lsn from, Lsn to) {
+  if (is_being_repaired(from, to)) note_damage(from, to);
+  co_await damage_file_.catch_up();
 }
 
 // What has damaged one record may have damaged its neighbours.

@@ -103,6 +103,7 @@ class Repair final : public Mender {
   SegmentLog::Unreadable what_of_unreadable(Lsn in_segment) const;
   void conclude(Attempt repair);
   bool is_being_repaired(Lsn from, Lsn to) const;
+  Task<void> before_refusal(Lsn from, Lsn to);
   Task<void> mend_now(Lsn from, Lsn to);
   void mend_soon(Lsn from, Lsn to);
   void look_through_soon(Lsn in_segment);
