@@ -190,6 +190,7 @@ class IndexDb {
   // Bytes of the log in [base, end) that are known to be dead, about; forgotten once they are given back.
   Result<uint64_t> dead_bytes(Lsn base, Lsn end);
   Status clear_dead(Lsn base, Lsn end, uint64_t bytes);  // So many of them.
+  Status raise_dead(Lsn base, Lsn end, uint64_t bytes);  // They are at least so many.
 
   // ---- Repairing and checking (index_repair.cc).
   // What stands in the log from `from` up to `to`, exclusive: for repairing it.
@@ -254,6 +255,7 @@ class IndexDb {
   Status apply_trim(const TrimRow& trim);
   Status forget_name(const NameRow& name);
   Status trim_version(FileId file, const TrimRow::Trimmed& trimmed);
+  Status set_dead(Lsn base, Lsn end, uint64_t bytes);
   Status add_dead(Lsn lsn, uint64_t bytes);
   Status note_staged(FileId file, Lsn from);
   Result<bool> has_chunk(FileId file);

@@ -10,6 +10,8 @@ namespace {
 // Dead bytes are counted by the 64 KiB of the log that they stand in: a hint that outlives
 // the packing and merging of segments.
 constexpr int kDeadShift = 16;
+// Of a version's record without its content, about.
+constexpr uint64_t kBareRecordBytes = 200;
 
 }  // namespace
 
@@ -168,6 +170,7 @@ Result<bool> IndexDb::has_chunk(FileId file) {
 Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
   ASSIGN_OR_RETURN(auto row, version(file, trimmed.version));
   if (!row || row->lsn != trimmed.lsn) return {};  // It went before, and its record with it.
+  const uint64_t size = number(row->end) - number(row->lsn), bare = std::min(size, kBareRecordBytes);
   if (!row->trimmed) {
     if (!row->checkpoint()) {
       RETURN_IF_ERROR(statement("UPDATE objects SET versions = max(versions - 1, 0) WHERE id = ?1").bind(number(file)).run());
@@ -177,8 +180,8 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
                           .bind(number(row->lsn))
                           .run());
     }
-    const uint64_t size = number(row->end) - number(row->lsn);
-    if (size > row->size_bytes) RETURN_IF_ERROR(add_dead(row->lsn, row->size_bytes));
+    // The content itself, or the list of its chunks.
+    RETURN_IF_ERROR(add_dead(row->lsn, size > row->size_bytes ? row->size_bytes : size - bare));
   }
   if (!trimmed.gone) {
     return statement("UPDATE changes SET flags = flags | ?2 WHERE lsn = ?1").bind(number(row->lsn)).bind(kTrimmed).run();
@@ -193,7 +196,7 @@ Status IndexDb::trim_version(FileId file, const TrimRow::Trimmed& trimmed) {
     RETURN_IF_ERROR(put_objects({&*object}));
   }
   totals_.versions -= 1;
-  RETURN_IF_ERROR(add_dead(row->lsn, std::min<uint64_t>(number(row->end) - number(row->lsn), 200)));
+  RETURN_IF_ERROR(add_dead(row->lsn, bare));
   RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(row->lsn)).run());
   return statement("DELETE FROM changes WHERE lsn = ?1").bind(number(row->lsn)).run();
 }
@@ -214,13 +217,22 @@ Result<uint64_t> IndexDb::dead_bytes(Lsn base, Lsn end) {
 }
 
 Status IndexDb::clear_dead(Lsn base, Lsn end, uint64_t bytes) {
-  RETURN_IF_ERROR(begin_if_needed());
   ASSIGN_OR_RETURN(const uint64_t dead, dead_bytes(base, end));
+  return set_dead(base, end, dead - std::min(dead, bytes));
+}
+
+Status IndexDb::raise_dead(Lsn base, Lsn end, uint64_t bytes) {
+  ASSIGN_OR_RETURN(const uint64_t dead, dead_bytes(base, end));
+  return set_dead(base, end, std::max(dead, bytes));
+}
+
+Status IndexDb::set_dead(Lsn base, Lsn end, uint64_t bytes) {
+  RETURN_IF_ERROR(begin_if_needed());
   RETURN_IF_ERROR(statement("DELETE FROM dead WHERE bucket >= ?1 AND bucket < ?2")
                       .bind(number(base) >> kDeadShift)
                       .bind(std::max((number(base) >> kDeadShift) + 1, number(end) >> kDeadShift))
                       .run());
-  return dead > bytes ? add_dead(base, dead - bytes) : Status();
+  return bytes > 0 ? add_dead(base, bytes) : Status();
 }
 
 Status IndexDb::note_staged(FileId file, Lsn from) {

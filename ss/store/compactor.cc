@@ -28,20 +28,18 @@ constexpr uint64_t kBacklog = 512 << 20;
 constexpr uint64_t kWorthTelling = 1 << 20;
 constexpr Duration kTellEvery = 10min;
 
-// A version's record without its content. One that was written without room for that stays as it is (version_head).
-Status strip(LogRecord& record) {
+// A version's record without its content. Nothing: it has none, or was written without room for that (version_head).
+Result<std::optional<LogRecord>> strip(const LogRecord& record) {
   wire::LocalVersion local;
   if (!local.ParseFromString(record.head)) {
     return fail(Code::kCorrupt, fmt::format("the record at {} is no version", number(record.lsn)));
   }
-  if (local.version().trimmed()) return {};
+  if (local.version().trimmed()) return std::nullopt;
   strip_content(*local.mutable_version());
   local.clear_padding();
   Bytes head = local.SerializeAsString();
-  if (record_size(head.size()) > record_size(record.head.size() + record.body.size())) return {};
-  record.head = std::move(head);
-  record.body.clear();
-  return {};
+  if (record_size(head.size()) > record_size(record.head.size() + record.body.size())) return std::nullopt;
+  return LogRecord{record.lsn, record.durable_lsn, record.type, std::move(head), {}};
 }
 
 }  // namespace
@@ -184,7 +182,12 @@ Task<Status> Compactor::compact_run(SegmentRun run, uint64_t bytes_before, uint6
   options.compress = core_.compresses() || std::any_of(first, behind, [](const auto& one) { return one.second.compressed; });
   packings_.erase(first, behind);
   options.bytes_per_second = bytes_per_second;
-  options.stays = [this, run](LogRecord& record) { return stays(record, run); };
+  options.stays = [this, run](LogRecord& record) {
+    std::optional<LogRecord> stripped;
+    auto kept = stays(record, run, &stripped);
+    if (stripped) record = *std::move(stripped);
+    return kept;
+  };
   // What dies while it is packed may have been copied already.
   CO_ASSIGN_OR_RETURN(const uint64_t dead, core_.index().dead_bytes(run.base, run.end));
   CO_ASSIGN_OR_RETURN(uint64_t bytes, co_await core_.log().pack(run.base, run.end, std::move(options)));
@@ -195,6 +198,29 @@ Task<Status> Compactor::compact_run(SegmentRun run, uint64_t bytes_before, uint6
   CO_ASSIGN_OR_RETURN(const PackedHeader packing, co_await core_.log().packed_header(run.base));
   packings_[run.base] = packing;
   co_return Status{};
+}
+
+std::optional<Compactor::Recount> Compactor::begin_recount(Lsn base) const {
+  const auto packing = packings_.find(base);
+  if (packing == packings_.end()) return std::nullopt;
+  return Recount{{base, core_.log().end_of_segment(base)}, packing->second.table_at};
+}
+
+void Compactor::recount(const LogRecord& record, Recount* count) {
+  std::optional<LogRecord> stripped;
+  const bool kept = stays(record, count->segment, &stripped).value_or(true);
+  const Lsn kept_upto = !kept ? record.lsn : stripped ? stripped->end() : record.end();
+  count->dead_bytes += number(record.end()) - number(kept_upto);
+}
+
+// What died behind the reader is in the index's count only, so that is never lowered.
+Status Compactor::end_recount(const Recount& count) {
+  const auto now = begin_recount(count.segment.base);
+  const bool was_packed = !now || now->segment != count.segment || now->table_at != count.table_at;
+  if (was_packed || count.dead_bytes == 0 || core_.failure() || core_.index_full()) return {};
+  RETURN_IF_ERROR(core_.index().raise_dead(count.segment.base, count.segment.end, count.dead_bytes));
+  core_.wake_index_keeper();
+  return {};
 }
 
 // When each packed segment was packed, for stays(), which cannot wait. Each is asked once: of those that are packed
@@ -238,12 +264,13 @@ bool Compactor::all_packed_since(Lsn upto, Lsn forgotten_at, SegmentRun run) con
   return true;
 }
 
-Result<bool> Compactor::stays(LogRecord& record, SegmentRun run) {
+Result<bool> Compactor::stays(const LogRecord& record, SegmentRun run, std::optional<LogRecord>* stripped) {
   ASSIGN_OR_RETURN(IndexRecord decoded, decode_index_record(record));
   if (auto* version = std::get_if<VersionRow>(&decoded.row)) {
     ASSIGN_OR_RETURN(auto row, core_.index().version(version->file, version->version));
     if (!row || row->lsn != record.lsn) return false;
-    if (row->trimmed) RETURN_IF_ERROR(strip(record));
+    if (!row->trimmed) return true;
+    ASSIGN_OR_RETURN(*stripped, strip(record));
     return true;
   }
   if (auto* chunk = std::get_if<ChunkRow>(&decoded.row)) {

@@ -25,6 +25,18 @@ class Compactor {
   uint64_t reclaimable() const { return reclaimable_; }
   uint64_t compacted() const { return compacted_; }
 
+  // The index counts as dead only what retention takes. Whoever reads a segment anyway counts all that
+  // packing would leave out, such as names that were replaced.
+  struct Recount {
+    SegmentRun segment;
+    uint64_t table_at = 0;  // Of the packing that is read; 0: it is plain.
+    uint64_t dead_bytes = 0;
+  };
+  // Nothing: it is not closed yet, or is being packed.
+  std::optional<Recount> begin_recount(Lsn base) const;
+  void recount(const LogRecord& record, Recount* count);
+  Status end_recount(const Recount& count);
+
  private:
   Task<Result<std::vector<SegmentFacts>>> segment_facts();
   Task<Status> close_last_segment();
@@ -35,7 +47,8 @@ class Compactor {
   Task<Status> note_packings();
   bool all_packed_since(Lsn upto, Lsn forgotten_at, SegmentRun run) const;
   bool packed_since(Lsn lsn, Lsn trimmed_at, SegmentRun run) const;
-  Result<bool> stays(LogRecord& record, SegmentRun run);
+  // `stripped`: what is left of it, if that is not all.
+  Result<bool> stays(const LogRecord& record, SegmentRun run, std::optional<LogRecord>* stripped);
 
   StoreCore& core_;
   Env& env_;

@@ -34,7 +34,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       lost_chunks_(core_, contents_, repair_),
       past_repair_(core_, repair_, lost_chunks_),
       empty_heads_(core_, target_),
-      scrubber_(core_, repair_, empty_heads_, lost_chunks_, damage_file_),
+      scrubber_(core_, compactor_, repair_, empty_heads_, lost_chunks_, damage_file_),
       tasks_(env.executor) {
   contents_.set_mender(&repair_);
   core_.version_fed = [this](const VersionRow& version) {

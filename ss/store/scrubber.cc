@@ -193,6 +193,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
   if (!repair_.opens(base)) co_return Status{};
   auto whole = co_await core_.log().header_is_whole(base);
   if (whole && !*whole) co_await repair_.mend_frame(base);
+  auto count = compactor_.begin_recount(base);
   auto opened = co_await core_.log().open_segment(base, scrub_position_, upto);
   if (!opened && opened.error().code == Code::kCorrupt && core_.log().is_packed(base)) {
     co_await repair_.mend_frame(base);
@@ -230,6 +231,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
       if (version && version->trimmed) empty_heads_.note_if_head(version->file, version->version);
       if (version) (void)co_await lost_chunks_.bring(version->file, version->version, pace);
     }
+    if (count) compactor_.recount(*record, &*count);
     const bool good = co_await repair_.is_sound(*std::move(record));
     if (good) {
       repair_.no_longer_damaged(std::min(at, lsn), end);
@@ -244,6 +246,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
     }
   }
   co_await repair_.found_damage(std::move(in_pack));
+  if (count) co_return compactor_.end_recount(*count);
   co_return Status{};
 }
 

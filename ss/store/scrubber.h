@@ -1,8 +1,8 @@
 // The scrubber: reads the whole log at a gentle rate, over and over, and verifies what
 // it reads: the checksum of each record and the hash of each chunk. Where it is survives a
 // restart, in the file `scrub` (docs/disk.md); nothing else depends on that file. On its way it tells the
-// index by which names files are found, where that does not know it yet. Beside that it has repairs tried
-// again, and keeps in the file `damage` what the next start is to look for.
+// index by which names files are found, where that does not know it yet, and the compactor what is dead.
+// Beside that it has repairs tried again, and keeps in the file `damage` what the next start is to look for.
 #pragma once
 
 #include "common/sqlite/page_verifier.h"
@@ -15,10 +15,11 @@ namespace understudy {
 
 class Scrubber {
  public:
-  Scrubber(StoreCore& core, Repair& repair, EmptyHeads& empty_heads, LostChunks& lost_chunks,
-           DamageFile& damage_file)
+  Scrubber(StoreCore& core, Compactor& compactor, Repair& repair, EmptyHeads& empty_heads,
+           LostChunks& lost_chunks, DamageFile& damage_file)
       : core_(core),
         env_(core.env()),
+        compactor_(compactor),
         repair_(repair),
         empty_heads_(empty_heads),
         lost_chunks_(lost_chunks),
@@ -47,6 +48,7 @@ class Scrubber {
 
   StoreCore& core_;
   Env& env_;
+  Compactor& compactor_;
   Repair& repair_;
   EmptyHeads& empty_heads_;
   LostChunks& lost_chunks_;
