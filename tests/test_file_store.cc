@@ -589,5 +589,17 @@ TEST_P(FileStoreErrorTest, EveryDiskCallFailsOnce) {
 INSTANTIATE_TEST_SUITE_P(Codes, FileStoreErrorTest, testing::Values(Code::kInternal, Code::kNoSpace),
                          [](const auto& code) { return std::string(code_name(code.param)); });
 
+TEST(VersionCache, CountsTheRoomThatAContentTakes) {
+  VersionCache cache(100'000);
+  for (const uint64_t place : {1, 2}) {
+    auto version = std::make_shared<StoredVersion>();
+    version->lsn = Lsn{place};
+    version->inline_content.reserve(60'000);
+    cache.add(version);
+  }
+  EXPECT_FALSE(cache.find(Lsn{1}));
+  EXPECT_TRUE(cache.find(Lsn{2}));
+}
+
 }  // namespace
 }  // namespace understudy

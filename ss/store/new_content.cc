@@ -84,7 +84,11 @@ Task<Result<Changes::Content>> Changes::appended_content(StoredVersionRef before
   Content content;
   Bytes tail = std::move(bytes);
   if (before->is_inline()) {
-    tail = before->inline_content + tail;
+    // No more room than it needs: it may stay in the cache.
+    Bytes whole;
+    whole.reserve(before->inline_content.size() + tail.size());
+    whole.append(before->inline_content).append(tail);
+    tail = std::move(whole);
   } else {
     CO_ASSIGN_OR_RETURN(content.spine, co_await spine_of(before));
     content.spine_bytes = before->record().size_bytes();

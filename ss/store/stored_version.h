@@ -36,7 +36,7 @@ struct StoredVersion {
   wire::VersionRecord to_wire() const;
   // About what it takes in memory.
   uint64_t memory_bytes() const {
-    return 1024 + inline_content.size() + uint64_t{160} * record().chunks_size();
+    return 1024 + inline_content.capacity() + uint64_t{160} * record().chunks_size();
   }
 };
 
