@@ -29,8 +29,8 @@ class DeadRecords : public testing::Test {
     name->set_name(std::string(200, 'n') + std::to_string(meta_version_));
     ASSERT_TRUE(ss_.await(ss_->apply(request)));
   }
-  void scrub_once(uint64_t bytes_per_second = 8 << 20) {
-    ss_.spawn(ss_->scrub({.bytes_per_second = bytes_per_second}));
+  void scrub_once() {
+    ss_.spawn(ss_->scrub({}));
     ASSERT_TRUE(world_.run_until([&] { return ss_->scrub_status().last_end_us() != 0; }, 1h));
   }
   // When the compactor has had its turn.
@@ -86,8 +86,12 @@ TEST_F(DeadRecords, ASegmentThatIsPackedUnderTheScrubberIsNotCounted) {
   ASSERT_TRUE(world_.run_until([&] { return ss_->scrub_status().pass_bytes() > 0; }, 1min));
   retain_one_version();
   ASSERT_GT(space().compacted(), 0u);
-  ASSERT_TRUE(world_.run_until([&] { return ss_->scrub_status().pass_bytes() > kSegmentSize; }, 1h));
-  EXPECT_EQ(ss_.engine().index().dead_bytes(kNoLsn, Lsn{kSegmentSize}), 0u);
+  ASSERT_EQ(ss_->scrub_status().last_end_us(), 0);
+  const auto is_counted = [&] {
+    return ss_.engine().index().dead_bytes(kNoLsn, Lsn{kSegmentSize / 2}) != 0u;
+  };
+  EXPECT_FALSE(world_.run_until(is_counted, 2min));
+  EXPECT_NE(ss_->scrub_status().last_end_us(), 0);
 }
 
 }  // namespace

@@ -1,12 +1,11 @@
 #include "common/segment_log/log_verify.h"
 
-#include "common/env/env_util.h"
+#include "common/env/pace.h"
 #include "common/segment_log/log_reader.h"
 
 namespace understudy {
 namespace {
 
-constexpr Duration kPaceStep = std::chrono::milliseconds(50);
 constexpr uint64_t kBreatheEvery = 1 << 20;
 
 }  // namespace
@@ -14,8 +13,7 @@ constexpr uint64_t kBreatheEvery = 1 << 20;
 Task<Result<std::vector<std::pair<Lsn, Lsn>>>> verify_log(Env& env, SegmentLog* log, Lsn from, uint64_t bytes_per_second) {
   std::vector<std::pair<Lsn, Lsn>> damaged;
   const Lsn upto = log->durable_end();
-  const Instant began = env.clock.now();
-  uint64_t bytes = 0, breathed = 0;
+  Pace pace(env, bytes_per_second, kBreatheEvery);
   for (Lsn base : log->segment_bases(from)) {
     if (base >= upto) break;
     auto opened = co_await log->open_segment(base, from, upto);
@@ -32,16 +30,7 @@ Task<Result<std::vector<std::pair<Lsn, Lsn>>>> verify_log(Env& env, SegmentLog* 
         CO_RETURN_IF_ERROR(co_await reader->skip_damage());
         damaged.emplace_back(at, reader->position());
       }
-      bytes += number(reader->position()) - number(at);
-      const Duration due = bytes_per_second == 0 ? Duration::zero() : time_for(bytes, bytes_per_second);
-      if (began + due > env.clock.now() + kPaceStep) {
-        auto pause = sleep_for(env, kPaceStep);
-        co_await pause;
-      } else if (bytes / kBreatheEvery != breathed) {
-        breathed = bytes / kBreatheEvery;
-        auto turn = yield_now(env);
-        co_await turn;
-      }
+      co_await pace.used(number(reader->position()) - number(at));
     }
   }
   co_return damaged;

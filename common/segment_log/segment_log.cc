@@ -11,6 +11,7 @@
 #include "common/env/direct_read.h"
 #include "common/env/env_util.h"
 #include "common/env/aside.h"
+#include "common/env/pace.h"
 #include "common/segment_log/log_opening.h"
 #include "common/segment_log/log_reader.h"
 
@@ -19,8 +20,6 @@ namespace {
 
 // Of a body that is unpacked by a worker.
 constexpr uint32_t kOffloadSize = 64 << 10;
-// Packing waits so long at a time for its rate; shorter waits would burn the processor.
-constexpr Duration kPaceStep = std::chrono::milliseconds(5);
 // Looked at by packing before others have their turn: a millisecond, about.
 constexpr uint32_t kRecordsInTurn = 64;
 
@@ -454,9 +453,8 @@ Task<Result<LogSample>> SegmentLog::sample(Lsn base, uint32_t pieces, uint32_t p
 Task<Result<uint64_t>> SegmentLog::write_packed(Lsn base, Lsn end, PackOptions options) {
   CO_ASSIGN_OR_RETURN(auto file, files_->create_packing());
   PackedWriter writer(env_, file, {options_.store_id, base, end, durable_end(), 0, options.compress});
-  const Instant began = env_.clock.now();
   Turns turns(env_, kRecordsInTurn);
-  uint64_t bytes = 0;
+  Pace pace(env_, options.bytes_per_second, /*bytes_in_turn=*/UINT64_MAX);
   for (Lsn at = base; at < end;) {
     CO_ASSIGN_OR_RETURN(OpenSegment segment, co_await files_->open_any(at));
     const Lsn next = *files_->end_of(at);
@@ -469,7 +467,7 @@ Task<Result<uint64_t>> SegmentLog::write_packed(Lsn base, Lsn end, PackOptions o
     while (true) {
       CO_ASSIGN_OR_RETURN(auto record, co_await reader->next());
       if (!record) break;
-      bytes += record_size(record->head.size() + record->body.size());
+      const uint64_t bytes = record_size(record->head.size() + record->body.size());
       const BytesView was = reader->compressed_body();
       const uint64_t sum = was.empty() ? 0 : checksum(record->body);
       CO_ASSIGN_OR_RETURN(bool stays, options.stays(*record));
@@ -481,12 +479,7 @@ Task<Result<uint64_t>> SegmentLog::write_packed(Lsn base, Lsn end, PackOptions o
         auto turn = turns.others();
         co_await turn;
       }
-      if (options.bytes_per_second == 0) continue;
-      const Duration due = time_for(bytes, options.bytes_per_second);
-      if (began + due > env_.clock.now() + kPaceStep) {
-        auto pause = sleep_for(env_, kPaceStep);
-        co_await pause;
-      }
+      co_await pace.used(bytes);
     }
     if (!reader->at_file_end()) co_return damaged(segment.path, reader->offset(), "a damaged record");
     at = next;

@@ -12,12 +12,12 @@
 #include <string>
 #include <vector>
 
+#include "common/env/pace.h"
 #include "common/env/sync.h"
 #include "ss/core/known_damage.h"
 #include "ss/store/compactor.h"
 #include "ss/store/contents.h"
 #include "ss/store/damage_file.h"
-#include "ss/store/pace.h"
 #include "ss/store/retelling.h"
 
 namespace understudy {

@@ -8,14 +8,19 @@ namespace understudy {
 
 class Pace {
  public:
-  Pace(Env& env, uint64_t bytes_per_second)
-      : env_(env), bytes_per_second_(bytes_per_second), began_(env.clock.now()) {}
+  // A rate of 0: no limit.
+  Pace(Env& env, uint64_t bytes_per_second, uint64_t bytes_in_turn = 128 << 10)
+      : env_(env),
+        bytes_per_second_(bytes_per_second),
+        bytes_in_turn_(bytes_in_turn),
+        began_(env.clock.now()) {}
   Task<void> used(uint64_t bytes);
   uint64_t bytes() const { return bytes_; }
 
  private:
   Env& env_;
   uint64_t bytes_per_second_;
+  uint64_t bytes_in_turn_;
   Instant began_;
   uint64_t bytes_ = 0;
 };
