@@ -147,7 +147,7 @@ TEST(CompressedStore, AlsoWhatDiesWhileItIsPacked) {
   sim::SimWorld world(1);
   StoreOnHost ss(world, "ss1");
   ss.options.segment_size = 1 << 20;
-  ss.options.compaction_bytes_per_second = 1;  // A pause behind each record: ten seconds for the segment.
+  ss.options.compaction_bytes_per_second = 50 << 10;  // Twenty seconds for the segment.
   ASSERT_TRUE(ss.open());
   ss->set_retention({.versions = 1, .deleted = 0s});
   ss->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
@@ -155,7 +155,7 @@ TEST(CompressedStore, AlsoWhatDiesWhileItIsPacked) {
   for (uint64_t file = 2; file < 2'000; ++file) ss.put(file, "x");
   ss.put(9'000, Bytes(100'000, 'x'));
   ASSERT_TRUE(world.run_until([&] { return ss.disk().peek("/data/segments/packing.new").has_value(); }, 10s));
-  world.run_for(200ms);
+  world.run_for(16s);  // The text is copied by then.
   ss.remove(1);
   world.run_for(1min);
   EXPECT_GT(ss->space().compacted(), 750'000u);
