@@ -31,6 +31,9 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
   const Retention& retention = facts.retention;
   if (!before.begun) before.expired = facts.deleted && !line.empty() && is_expired(line[0].time_us, facts);
   const bool expired = before.expired;
+  const auto due_at = [&plan](int64_t time_us) { plan.due_us = std::min(plan.due_us, time_us); };
+  if (!before.begun && facts.deleted && !line.empty() && !expired && retention.deleted.count() >= 0)
+    due_at(line[0].time_us + microseconds(retention.deleted));
   for (size_t i = 0; i < line.size(); ++i) {
     const PastVersion& at = line[i];
     const bool head = !before.begun;
@@ -46,7 +49,12 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
       const bool old = facts.now_us - at.time_us >= microseconds(kRecordsKept);
       // It tells until when a checkpoint's content was the newest, and so which readers may see that.
       const bool ends_named = !expired && (i + 1 == line.size() || line[i + 1].checkpoint);
-      if (old && shared && !newest_common && !at.first && !at.carries_name && !head && !ends_named && !joins_epochs) plan.steps.push_back({i, true});
+      if (at.first || at.carries_name || head || ends_named || joins_epochs) continue;
+      if (old && shared && !newest_common) {
+        plan.steps.push_back({i, true});
+      } else {
+        due_at(at.time_us + microseconds(kRecordsKept));
+      }
       continue;
     }
     if (head) continue;
@@ -58,7 +66,9 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
       const bool many = retention.versions != 0 && before.older > retention.versions;
       const bool old = retention.age.count() > 0 && facts.now_us - before.replaced_us >= microseconds(retention.age);
       goes = (many || old) && !last_of_deleted;
+      if (retention.age.count() > 0 && !last_of_deleted) due_at(before.replaced_us + microseconds(retention.age));
     }
+    if (goes) due_at(kDueNow);
     // What the other half lacks of a file that both are to forget it need not get.
     if (goes && at.being_read) {
       plan.held.read += at.bytes;

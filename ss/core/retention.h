@@ -17,6 +17,8 @@ namespace understudy {
 // The record of a version whose content has gone stays so long, to answer a repeat of its request.
 inline constexpr std::chrono::minutes kRecordsKept{15};
 
+inline constexpr int64_t kDueNow = INT64_MIN, kNeverDue = INT64_MAX;
+
 struct PastVersion {
   Version version;
   Lsn end{};             // Of its record.
@@ -55,6 +57,8 @@ struct RetentionPlan {
   };
   std::vector<Step> steps;  // Newest first.
   HeldBytes held;           // When these are done.
+  // Before this time no further step comes of the same line, whoever reads it and whatever the other half gets.
+  int64_t due_us = kNeverDue;
 };
 
 // What choose_trims() carries from one part of a long line to the next, older one.

@@ -170,8 +170,8 @@ class IndexDb {
   Result<std::vector<VersionRow>> newer(FileId file, Version version, Version upto, size_t count_max);
   // In an order of the index's own, behind `after`.
   Result<std::vector<ChunkRow>> chunks_of(FileId file, std::optional<ChunkHash> after, size_t count_max);
-  // Files behind `after` that retention may have to do with.
-  Result<std::vector<FileId>> files_with_past(std::optional<FileId> after, size_t count_max);
+  // Files behind `after` that retention may have to do with, in the order of signed numbers.
+  Result<std::vector<FileId>> files_with_past(FileId after, size_t count_max);
   // Tombstones behind position `after`, in log order.
   struct Deletion {
     Lsn lsn{}, end{};

@@ -76,14 +76,13 @@ Result<std::vector<ChunkRow>> IndexDb::chunks_of(FileId file, std::optional<Chun
 
 // The next of each kind is looked up by an index of its own: with a million files, few have a past, and one of them
 // may have a million versions.
-Result<std::vector<FileId>> IndexDb::files_with_past(std::optional<FileId> after, size_t count_max) {
+Result<std::vector<FileId>> IndexDb::files_with_past(FileId after, size_t count_max) {
   constexpr const char* kKinds[] = {
       "SELECT id FROM objects WHERE versions > 1 AND id > ?1 ORDER BY id LIMIT 1",
       "SELECT file_id FROM changes WHERE flags & 8 AND parent_epoch <> 0 AND file_id > ?1 ORDER BY file_id LIMIT 1",
       "SELECT file_id FROM checkpoints WHERE file_id > ?1 ORDER BY file_id LIMIT 1",
       "SELECT file_id FROM aside WHERE file_id > ?1 ORDER BY file_id LIMIT 1"};
-  // SQLite takes the highest bit for a sign: so do we, and this is the least number.
-  int64_t at = after ? static_cast<int64_t>(number(*after)) : INT64_MIN;
+  auto at = static_cast<int64_t>(number(after));
   std::optional<int64_t> next[std::size(kKinds)];
   bool ended[std::size(kKinds)] = {};
   std::vector<FileId> files;

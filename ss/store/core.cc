@@ -196,9 +196,10 @@ void StoreCore::feed_index(IndexRecord record) {
     index_->cover(record.end);
   } else if (auto fed = index_->apply(record); !fed) {
     broken(fed.error());
-  } else if (auto* version = std::get_if<VersionRow>(&record.row)) {
-    if (version->deleted()) room_.count_deletion(version->time_us);
-    if (version_fed) version_fed(*version);
+  } else {
+    const auto* version = std::get_if<VersionRow>(&record.row);
+    if (version != nullptr && version->deleted()) room_.count_deletion(version->time_us);
+    if (record_fed) record_fed(record);
   }
   if (index_->uncommitted() >= kUncommittedMax && !index_full_) (void)commit_index();
   if (index_->uncommitted() % kSpaceAskedEvery == 0) spare_the_disk();

@@ -118,8 +118,8 @@ class StoreCore {
   // Set when it was fed, or something that was waited for has ended.
   Future<Unit> index_fed() { return index_fed_.wait(); }
   void wake_index_keeper() { index_fed_.notify_all(); }
-  // Called for each version that became durable, behind its row.
-  std::function<void(const VersionRow&)> version_fed;
+  // Called for each record that became durable, behind its rows.
+  std::function<void(const IndexRecord&)> record_fed;
   // Called for each list chunk that is carried here, with what it names and of which level that is.
   std::function<void(FileId, ChunkRefs, uint32_t)> list_came;
   Future<Unit> durable_changed() { return durable_changed_.wait(); }

@@ -37,9 +37,9 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       scrubber_(core_, compactor_, repair_, empty_heads_, lost_chunks_, damage_file_),
       tasks_(env.executor) {
   contents_.set_mender(&repair_);
-  core_.version_fed = [this](const VersionRow& version) {
-    trimmer_.note_version(version);
-    empty_heads_.note(version);
+  core_.record_fed = [this](const IndexRecord& record) {
+    trimmer_.note_record(record);
+    if (const auto* version = std::get_if<VersionRow>(&record.row)) empty_heads_.note(*version);
   };
   core_.list_came = std::bind_front(&Trimmer::note_list, &trimmer_);
 }

@@ -21,6 +21,7 @@ constexpr uint32_t kFilesAtOnceMin = 64, kFilesAtOnceMax = 1024;
 constexpr uint32_t kTurnsForThem = 4;  // Between which others have theirs.
 constexpr uint32_t kRowsLikeAFile = 16;
 constexpr size_t kFilesInStepMin = 256, kFilesInStepMax = 1024;
+constexpr int64_t kClockJumpUs = 1'000'000;
 constexpr size_t kVersionsAtOnce = 20'000;  // Of one file, in memory.
 constexpr size_t kVersionsInQuickLook = 1000;
 // Each takes some statements of the index, in one go, when the record is durable.
@@ -34,7 +35,10 @@ bool same(const Retention& a, const Retention& b) {
 }  // namespace
 
 void Trimmer::set_retention(Retention retention) {
-  if (!retention_ || !same(*retention_, retention)) deleted_upto_ = kNoLsn;
+  if (!retention_ || !same(*retention_, retention)) {
+    deleted_upto_ = kNoLsn;
+    spans_.make_all_due();
+  }
   retention_ = retention;
   kept_more_.clear();
   next_pass_ = {};  // It may have become shorter.
@@ -52,8 +56,18 @@ void Trimmer::set_limits(Replicated replicated, Lsn announced) {
   replicated_ = std::move(replicated);
 }
 
-void Trimmer::note_version(const VersionRow& version) {
+void Trimmer::note_record(const IndexRecord& record) {
   if (!retention_) return;
+  if (const auto* version = std::get_if<VersionRow>(&record.row)) note_version(*version);
+  if (const auto* aside = std::get_if<AsideRow>(&record.row)) spans_.make_due(aside->file);
+  if (const auto* trim = std::get_if<TrimRow>(&record.row)) spans_.make_due(trim->file);
+  const auto* name = std::get_if<NameRow>(&record.row);
+  if (name != nullptr && name->kind == wire::KIND_FILE) spans_.make_due(name->object);
+}
+
+void Trimmer::note_version(const VersionRow& version) {
+  const bool is_new_file = !version.parent && !version.aside && core_.index().last_versions() == 1;
+  if (!is_new_file) spans_.make_due(version.file);
   chunk_freer_.note_version(version);
   if (version.deleted()) ++deleted_;
   // A little late, so that a file that is overwritten all the time is not looked at each time.
@@ -111,6 +125,11 @@ bool Trimmer::is_unannounced(const VersionRow& version) const {
 // The time of a version, had the clock of now given it.
 int64_t Trimmer::by_wall_clock(int64_t time_us) {
   return time_us == kPurgedUs ? time_us : time_us + core_.ages().jumped_since_us(time_us);
+}
+
+// When this began to run, by the wall clock of now.
+int64_t Trimmer::start_us() const {
+  return core_.wall_us() - std::chrono::duration_cast<std::chrono::microseconds>(env_.clock.now() - started_).count();
 }
 
 // Removed folders and links, once nobody who knew them could bring them back to a name node that is rebuilt.
@@ -236,37 +255,54 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
   co_return staged_at_ != kNoFile;
 }
 
-// For what comes with time only, and to know what is held: all files that have a past, over and over.
+// For what comes with time only, and to know what is held: the files that have a past, as far as they are due.
 Task<Status> Trimmer::step_through_all() {
-  const Instant now = env_.clock.now();
-  if (!pass_at_) {
-    if (now < next_pass_) co_return Status{};
-    next_pass_ = now + retention_pass(*retention_);
-    pass_at_.emplace();
-    pass_ = {};
-    kept_more_.clear();  // Some have moved away.
-    rows_in_pass_ = 0;
+  if (!in_pass_ && env_.clock.now() < next_pass_) co_return Status{};
+  if (!in_pass_) begin_pass();
+  // With many files it takes larger steps, to be through in time.
+  if (env_.clock.now() > next_pass_) files_in_step_ = kFilesInStepMax;
+  for (size_t taken = 0; const auto after = spans_.next_due(core_.wall_us());) {
+    if (taken >= files_in_step_) co_return Status{};
+    CO_ASSIGN_OR_RETURN(auto files, core_.index().files_with_past(*after, PastSpans::kFilesMax));
+    files = spans_.take(std::move(files));
+    taken += std::max(files.size(), PastSpans::kFilesMax / 4);  // All of them were looked up.
+    CO_RETURN_IF_ERROR(co_await look_at_span(std::move(files)));
   }
-  CO_ASSIGN_OR_RETURN(auto files, core_.index().files_with_past(*pass_at_, files_in_step_));
+  end_pass();
+  co_return Status{};
+}
+
+void Trimmer::begin_pass() {
+  in_pass_ = true;
+  next_pass_ = env_.clock.now() + retention_pass(*retention_);
+  kept_more_.clear();  // Some have moved away.
+  rows_in_pass_ = 0;
+  if (std::abs(start_us() - spans_clock_us_) < kClockJumpUs) return;
+  spans_clock_us_ = start_us();
+  spans_.make_all_due();
+}
+
+void Trimmer::end_pass() {
+  in_pass_ = false;
+  held_ = spans_.end_pass();
+  if (env_.clock.now() <= next_pass_) files_in_step_ = std::max(files_in_step_ / 2, kFilesInStepMin);
+  next_pass_ = std::max(next_pass_, env_.clock.now() + rest_after_pass(*retention_, rows_in_pass_));
+}
+
+Task<Status> Trimmer::look_at_span(std::vector<FileId> files) {
+  Held found;
   for (FileId file : files) {
-    pass_at_->emplace(file);
-    CO_RETURN_IF_ERROR(without_damage(co_await trim_versions(file, &pass_)));
+    if (const Status looked = co_await trim_versions(file, &found); !looked) {
+      found.due_us = kDueNow;
+      (void)without_damage(looked);
+    }
     rows_in_pass_ += rows_looked_at_;
     if (!turn_is_over()) continue;
     auto turn = yield_now(env_);
     co_await turn;
   }
-  CO_RETURN_IF_ERROR(co_await trims_ended());
-  if (files.size() < files_in_step_) {
-    pass_at_.reset();
-    held_ = pass_;
-    // With many files it takes larger steps, to be through in time.
-    const bool late = env_.clock.now() > next_pass_;
-    files_in_step_ =
-        late ? std::min(2 * files_in_step_, kFilesInStepMax) : std::max(files_in_step_ / 2, kFilesInStepMin);
-    next_pass_ = std::max(next_pass_, env_.clock.now() + rest_after_pass(*retention_, rows_in_pass_));
-  }
-  co_return Status{};
+  spans_.looked_at(found);
+  co_return co_await trims_ended();
 }
 
 // Newest first, as retention sees them; `rows` without what was set aside. `named`: by the newer ones.
@@ -279,7 +315,7 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
   ASSIGN_OR_RETURN(auto object, core_.index().object(file));
   const bool pins_unknown = env_.clock.now() < started_ + kPinsRenewedWithin && object && object->head && !object->head->deleted();
   // What was there then is no younger, whatever a clock that was ahead has said.
-  const int64_t start_us = core_.wall_us() - std::chrono::duration_cast<std::chrono::microseconds>(env_.clock.now() - started_).count();
+  const int64_t youngest_us = start_us();
   for (const auto& row : rows) {
     const bool may_be_read = pins_unknown && row.end <= end_at_start_ && row.size_bytes > kChunkSizeMax;
     if (row.checkpoint() && !row.trimmed) {
@@ -289,7 +325,7 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
     line.push_back({.version = row.version,
                     // What the other half once made it has, as soon as it is told to be in sync.
                     .end = row.originated ? row.end : kFromTheOther,
-                    .time_us = std::min(by_wall_clock(row.time_us), row.end <= end_at_start_ ? start_us : INT64_MAX),
+                    .time_us = std::min(by_wall_clock(row.time_us), row.end <= end_at_start_ ? youngest_us : INT64_MAX),
                     .bytes = row.new_bytes,
                     .first = !row.parent,
                     .checkpoint = row.checkpoint(),
@@ -310,6 +346,12 @@ Result<bool> Trimmer::still_holds(FileId file, const Footing& footing) {
   return now.version.epoch == footing.head.epoch && now.version >= footing.head;
 }
 
+Status Trimmer::look_again(FileId file) {
+  later_.insert(file);
+  spans_.make_due(file);
+  return {};
+}
+
 // Part by part, so that a past of any length is looked through.
 Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten) {
   rows_looked_at_ = 1;
@@ -318,17 +360,17 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
                        .deleted = false,
                        .replicated = replicated_.of(file)};
   // What was lost may be a checkpoint of any version that is left.
-  if (core_.partner() != nullptr && !replicated_.other_is_new && core_.damage_at_start().seeks_past()) facts.retention = {.versions = 0, .age = {}, .deleted = retention_->deleted};
+  if (core_.partner() != nullptr && !replicated_.other_is_new && core_.damage_at_start().seeks_past()) {
+    facts.retention = {.versions = 0, .age = {}, .deleted = retention_->deleted};
+    spans_.make_due(file);
+  }
   RetentionPassed passed;
   std::set<Version> named;
   CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(file));
   const auto head = object ? object->head : std::nullopt;
   Footing footing{.head = head ? head->version : Version{}, .deleted = head && head->deleted()};
   // Its turn comes in a moment, and then all of it goes.
-  if (!held && footing.deleted && head->time_us == kPurgedUs && is_unannounced(*head)) {
-    later_.insert(file);
-    co_return Status{};
-  }
+  if (!held && footing.deleted && head->time_us == kPurgedUs && is_unannounced(*head)) co_return look_again(file);
   uint64_t deleted_bytes = 0;
   bool to_ask = false;
   uint64_t taken = 0;
@@ -337,10 +379,7 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     // As a rule that reaches what the last look took.
     if (!held && !footing.deleted && !below && !kept_more_.contains(file)) at_once = std::min<uint64_t>(at_once, 2 * retention_->versions + kRowsLikeAFile);
     CO_ASSIGN_OR_RETURN(const bool holds, still_holds(file, footing));
-    if (!holds) {
-      later_.insert(file);
-      co_return Status{};
-    }
+    if (!holds) co_return look_again(file);
     CO_ASSIGN_OR_RETURN(auto rows, core_.index().versions_of(file, below, at_once));
     if (rows.empty()) break;
     below = rows.back().version;
@@ -359,25 +398,26 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
       const bool unannounced = is_unannounced(rows[0]);
       const bool purged = rows[0].time_us == kPurgedUs;
       if (unannounced || purged) facts.retention.deleted = unannounced ? -1ms : 0ms;
+      if (unannounced) spans_.make_due(file);
       if (unannounced && purged) later_.insert(file);
       if (purged) read_pins_.forget(file);
       to_ask = !purged && forgotten == Forgotten::kNotKnown && is_expired(line[0].time_us, facts);
       if (to_ask) facts.retention.deleted = -1ms;
     }
     const auto is_left = [&](const VersionRow& row) { return !row.trimmed && row.version != footing.head; };
-    if (to_ask && expired_.size() < kFilesAtOnceMax && std::ranges::any_of(rows, is_left)) expired_.insert(file);
+    if (to_ask && std::ranges::any_of(rows, is_left)) {
+      if (expired_.size() < kFilesAtOnceMax) expired_.insert(file);
+      spans_.make_due(file);
+    }
     RetentionPlan plan = choose_trims(line, facts, &passed);
-    if (held) held->bytes += plan.held;
+    if (held) *held += {.bytes = plan.held, .due_us = plan.steps.empty() ? plan.due_us : kDueNow};
     deleted_bytes += plan.held.deleted;
     if (plan.held.unreplicated > 0) waiting_.insert(file);
     if (plan.held.read > 0) later_.insert(file);
     taken += static_cast<uint64_t>(std::ranges::count(plan.steps, false, &RetentionPlan::Step::gone));
     CO_ASSIGN_OR_RETURN(const bool done,
                         co_await trim_planned(file, footing, std::move(rows), std::move(plan.steps)));
-    if (!done) {
-      later_.insert(file);
-      co_return Status{};
-    }
+    if (!done) co_return look_again(file);
     if (!more) break;
     CO_RETURN_IF_ERROR(co_await trims_ended());
     auto turn = yield_now(env_);

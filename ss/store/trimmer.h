@@ -14,18 +14,12 @@
 #include <set>
 #include <vector>
 
+#include "ss/core/past_spans.h"
 #include "ss/core/retention.h"
 #include "ss/store/chunk_freer.h"
 #include "ss/store/read_pins.h"
 
 namespace understudy {
-
-// What a pass through all files found to be held.
-struct Held {
-  HeldBytes bytes;
-  uint64_t deleted_files = 0;
-  uint64_t set_aside = 0;
-};
 
 class Trimmer {
  public:
@@ -39,8 +33,8 @@ class Trimmer {
 
   // Runs until destroyed.
   Task<void> keep();
-  // A version became durable.
-  void note_version(const VersionRow& version);
+  // It became durable.
+  void note_record(const IndexRecord& record);
   void note_list(FileId file, ChunkRefs named, uint32_t level) {
     chunk_freer_.note_list(file, std::move(named), level);
   }
@@ -48,15 +42,20 @@ class Trimmer {
   ChunkFreer& chunk_freer() { return chunk_freer_; }
 
  private:
+  void note_version(const VersionRow& version);
   Task<Result<bool>> trim_due();
   Result<bool> add_expired();
   Task<Result<bool>> trim_expired();
   Task<Result<bool>> free_some_chunks();
   Task<Status> step_through_all();
+  void begin_pass();
+  void end_pass();
+  Task<Status> look_at_span(std::vector<FileId> files);
   Task<Status> forget_names();
   bool turn_is_over();
   bool is_unannounced(const VersionRow& version) const;
   int64_t by_wall_clock(int64_t time_us);
+  int64_t start_us() const;
   static Status without_damage(Status looked);
 
   Result<std::vector<PastVersion>> past_of(const std::vector<VersionRow>& rows, std::set<Version>* named);
@@ -69,6 +68,7 @@ class Trimmer {
   enum class Forgotten : bool { kNotKnown, kYes };  // By the name node.
   // `held` outlives the task.
   Task<Status> trim_versions(FileId file, Held* held, Forgotten forgotten = Forgotten::kNotKnown);
+  Status look_again(FileId file);
   Task<Result<bool>> trim_planned(FileId file, Footing footing, std::vector<VersionRow> rows,
                                   std::vector<RetentionPlan::Step> steps);
   Task<Status> trims_ended();
@@ -99,10 +99,12 @@ class Trimmer {
   uint32_t files_at_once_ = 64;  // so many were taken together,
   uint32_t taken_ = 0;           // and of these in this turn.
   Instant next_pass_{};
-  std::optional<std::optional<FileId>> pass_at_;  // A pass through all files is under way, behind that one.
-  size_t files_in_step_ = 256;                    // Of the pass.
+  bool in_pass_ = false;
+  PastSpans spans_;
+  int64_t spans_clock_us_ = 0;  // start_us(), when all of them were last due.
+  size_t files_in_step_ = 256;  // Of the pass.
   uint64_t rows_in_pass_ = 0;
-  Held pass_, held_;  // Of the pass under way, and of the last one.
+  Held held_;  // At the end of the last pass.
 };
 
 }  // namespace understudy
