@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "common/env/wait_until.h"
 #include "ss/store/number_lines.h"
@@ -44,10 +45,14 @@ Task<void> DamageFile::keep(std::function<Content()> known) {
     }
   } const ending{this};
   kept_ = true;
-  while (true) {
+  for (bool failing = false;;) {
     const uint64_t askings = askings_;
     const Bytes text = damage_text(known());
-    if (text != saved_ && co_await replace_small_file(env_, path_, text)) saved_ = text;
+    Status written;
+    if (text != saved_) written = co_await replace_small_file(env_, path_, text);
+    if (written) saved_ = text;
+    if (!written && !failing) log_warning(written.error().message + "; a restart would forget newly found damage");
+    failing = !written;
     answered_ = askings;
     tried_.notify_all();
     if (askings_ == answered_) co_await wait_until(env_, {&asked_}, env_.clock.now() + kSaveDamageEvery);
