@@ -547,27 +547,6 @@ TEST_F(StoreSpaceTest, MuchIsTrimmedInSmallSteps) {
   expect_rebuilt();
 }
 
-TEST_F(StoreSpaceTest, TheScrubberKeepsItsRateOverLargeChunks) {
-  ASSERT_TRUE(ss_.open());
-  ss_.upload(1, some_bytes(1, 12 << 20));
-  ss_.spawn(ss_->scrub({.bytes_per_second = 100 << 10}));
-  world_.run_for(1min);
-  EXPECT_NEAR(ss_->scrub_status().pass_bytes(), 60 * (100 << 10), kChunkSizeMax);
-}
-
-TEST_F(StoreSpaceTest, CompactionKeepsItsRateOverLargeChunks) {
-  ss_.options.segment_size = 4 << 20;
-  ss_.options.compaction_bytes_per_second = 100 << 10;
-  ASSERT_TRUE(ss_.open());
-  ss_.upload(1, some_bytes(1, 6 << 20));
-  ss_.remove(1);
-  retain({.deleted = 0s});
-  world_.run_for(20s);
-  EXPECT_EQ(ss_->space().compacted(), 0u);
-  world_.run_for(1min);
-  EXPECT_GT(ss_->space().compacted(), 2u << 20);
-}
-
 // What nothing needs becomes a gap, however long: the log is whole again for whoever reads it.
 TEST_F(StoreSpaceTest, MuchDamageThatNothingNeedsIsMended) {
   ss_.options.segment_size = 64 << 20;

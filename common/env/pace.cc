@@ -7,6 +7,8 @@ namespace {
 
 // Shorter waits would burn the processor.
 constexpr Duration kPaceStep = std::chrono::milliseconds(50);
+// Of the time that the reader has stood still, so much is made up for.
+constexpr Duration kPaceCredit = std::chrono::seconds(1);
 
 }  // namespace
 
@@ -15,6 +17,7 @@ Task<void> Pace::used(uint64_t bytes) {
   bytes_ += bytes;
   const Duration due = bytes_per_second_ == 0 ? Duration{} : time_for(bytes_, bytes_per_second_);
   const Duration ahead = began_ + due - env_.clock.now();
+  if (ahead < -kPaceCredit) began_ += -ahead - kPaceCredit;
   if (ahead > kPaceStep) {
     auto pause = sleep_for(env_, ahead);
     co_await pause;

@@ -15,7 +15,6 @@ class Pace {
         bytes_in_turn_(bytes_in_turn),
         began_(env.clock.now()) {}
   Task<void> used(uint64_t bytes);
-  uint64_t bytes() const { return bytes_; }
 
  private:
   Env& env_;

@@ -30,9 +30,12 @@ LogReader::LogReader(std::shared_ptr<File> file, std::string path, std::shared_p
       from_(from) {}
 
 Task<Status> LogReader::fill(uint64_t offset, uint64_t size) {
-  uint64_t wanted = std::min(std::max(size, kWindowSize), file_size_ - offset);
-  auto read = file_->read(offset, static_cast<uint32_t>(wanted));
+  // The beginning of a record that the window ends in is not read twice.
+  const uint64_t kept = unreadable_.empty() && holds(offset, 1) ? window_at_ + window_.size() - offset : 0;
+  const uint64_t wanted = std::min(std::max(size, kept + kWindowSize), file_size_ - offset);
+  auto read = file_->read(offset + kept, static_cast<uint32_t>(wanted - kept));
   auto bytes = co_await read;
+  if (bytes && kept > 0) bytes->insert(0, view(offset, kept));
   if (!bytes && bytes.error().code == Code::kCorrupt) bytes = co_await read_around(offset, wanted);
   if (!bytes) co_return fail(bytes.error().code, path_ + ": " + bytes.error().message);
   compressed_ = {};

@@ -337,6 +337,10 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
 // What stands in a packed segment has no places of its own; and where the disk could not read, nothing is
 // written any more: it may fail at that too, and only when it is synced.
 Task<Status> SegmentLog::mend_elsewhere(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable) {
+  struct Counted {
+    uint32_t& count;
+    ~Counted() { --count; }
+  } const counted{++mendings_};
   co_await packing_.acquire(1);
   SemaphoreTurn turn(&packing_);
   if (files_->containing(base) != base) {
@@ -479,7 +483,7 @@ Task<Result<uint64_t>> SegmentLog::write_packed(Lsn base, Lsn end, PackOptions o
         auto turn = turns.others();
         co_await turn;
       }
-      co_await pace.used(bytes);
+      if (mendings_ == 0) co_await pace.used(bytes);
     }
     if (!reader->at_file_end()) co_return damaged(segment.path, reader->offset(), "a damaged record");
     at = next;

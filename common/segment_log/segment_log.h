@@ -170,6 +170,7 @@ class SegmentLog {
   std::optional<Lsn> unreadable_at_start_;
   LogWriter writer_;
   Semaphore packing_;  // One packing or trimming at a time, by whomever.
+  uint32_t mendings_ = 0;  // That have or want it. A packing keeps no rate in front of them.
 };
 
 // One line of text for each record of a segment file, for `understudy inspect`.

@@ -51,7 +51,8 @@ Task<void> DamageFile::keep(std::function<Content()> known) {
     Status written;
     if (text != saved_) written = co_await replace_small_file(env_, path_, text);
     if (written) saved_ = text;
-    if (!written && !failing) log_warning(written.error().message + "; a restart would forget newly found damage");
+    if (!written && !failing)
+      log_warning(written.error().message + "; a restart would forget newly found damage");
     failing = !written;
     answered_ = askings;
     tried_.notify_all();

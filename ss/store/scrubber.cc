@@ -18,7 +18,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr std::string_view kScrubFormat = "understudy scrub, format 1\n";
-constexpr uint64_t kSaveEvery = 64 << 20;
+constexpr Duration kSaveEvery = 5s;  // At most, and between two segments.
 constexpr Duration kTryAgain = 60s;
 constexpr Duration kTryAgainSoonest = 1s;
 constexpr Duration kFirstLook = 2s;
@@ -38,7 +38,8 @@ Task<void> Scrubber::load_state() {
                take_number(text, "last_bytes ", bytes) && take_number(text, "pass_bytes ", pass) &&
                take_number(text, "repaired ", repaired) && take_number(text, "checksum ", sum);
   if (!whole || sum != checksum(BytesView(*content).substr(0, sum_at))) co_return;
-  scrub_position_ = Lsn{position};
+  // The log may have been packed or cut since, and only a whole segment can be counted.
+  if (position != 0) scrub_position_ = core_.log().segment_of(Lsn{position});
   scrub_.set_last_end_us(static_cast<int64_t>(ended));
   scrub_.set_last_bytes(bytes);
   scrub_.set_pass_bytes(pass);
@@ -153,9 +154,16 @@ Task<Status> Scrubber::scrub_pass(ScrubOptions options) {
   scrub_.set_pass_total(number(core_.log().durable_end()) - number(core_.log().begin()));
   Pace pace(env_, options.bytes_per_second);
   const Lsn upto = core_.log().durable_end();
+  Instant save_at = env_.clock.now() + kSaveEvery;
   // What was found before is looked at again as the pass comes to it.
   for (Lsn base : core_.log().segment_bases(scrub_position_)) {
     if (base >= upto) break;
+    scrub_position_ = std::max(scrub_position_, base);
+    if (env_.clock.now() >= save_at) {
+      co_await damage_file_.catch_up();  // The next start does not come by what was found so far.
+      (void)co_await save_state();       // A full disk is verified too.
+      save_at = env_.clock.now() + kSaveEvery;
+    }
     CO_RETURN_IF_ERROR(co_await scrub_segment(base, upto, &pace));
   }
   const std::string index_path = core_.options().folder + "/index.db";
@@ -203,7 +211,6 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
   if (!opened && opened.error().code == Code::kNotFound) co_return Status{};
   if (!opened) co_return std::unexpected(opened.error());
   std::unique_ptr<LogReader> reader = *std::move(opened);
-  uint64_t saved = pace->bytes();
   SegmentLog::Stretches in_pack;  // It is written anew for a repair, so all its damage is taken at once.
   while (true) {
     const Lsn at =
@@ -240,10 +247,6 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
     }
     co_await breathe(pace, number(end) - number(lsn));
     scrub_position_ = end;
-    if (pace->bytes() - saved >= kSaveEvery) {
-      saved = pace->bytes();
-      CO_RETURN_IF_ERROR(co_await save_state());
-    }
   }
   co_await repair_.found_damage(std::move(in_pack));
   if (count) co_return compactor_.end_recount(*count);
