@@ -41,18 +41,19 @@ class ResyncRate : public testing::TestWithParam<std::string> {
     return last;
   }
   // From its return until it has everything, with a write of somebody else's meanwhile.
-  std::chrono::microseconds resync(std::string rate) {
-    cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam(), "--resync-rate", rate});
+  std::chrono::microseconds resync(std::string rate, bool hints = false, uint64_t files = kFiles) {
+    cluster_.start("nm", {"--hints", hints ? "on" : "off", "--replication-path", GetParam(), "--resync-rate", rate});
     cluster_.start("ss1");
     SimProcess& backup = cluster_.start("ss1_backup");
     EXPECT_TRUE(until_in_sync(true, 30s));
     world_.kill(backup);
     EXPECT_TRUE(until_in_sync(false, 30s));
-    for (uint64_t n = 0; n < kFiles; ++n) EXPECT_TRUE(put(n, kFileBytes));
+    for (uint64_t n = 0; n < files; ++n) EXPECT_TRUE(put(n, kFiles * kFileBytes / files));
+    if (hints) world_.run_for(40s);  // --hint-interval
     cluster_.start("ss1_backup");
     world_.run_for(500ms);
     const Instant began = world_.now();
-    EXPECT_TRUE(put(kFiles, 10));
+    EXPECT_TRUE(put(files, 10));
     EXPECT_LT(world_.now() - began, 500ms);
     EXPECT_TRUE(until_in_sync(true, 60s));
     return at("in-sync") - at("registered");
@@ -68,6 +69,10 @@ TEST_P(ResyncRate, IsKept) {
   EXPECT_GE(took, 7500ms);
   EXPECT_LE(took, 12s);
 }
+
+TEST_P(ResyncRate, IsKeptByHintsInChunks) { EXPECT_NEAR(resync("1000000", /*hints=*/true) / 1ms, 9000, 2000); }
+
+TEST_P(ResyncRate, IsKeptByHintsOfSmallFiles) { EXPECT_NEAR(resync("1000000", /*hints=*/true, 400) / 1ms, 8000, 3000); }
 
 TEST_P(ResyncRate, WithoutOneItIsAsFastAsItCan) { EXPECT_LT(resync("0"), 3s); }
 

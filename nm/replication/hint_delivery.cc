@@ -27,6 +27,14 @@ constexpr size_t kHintsInCall = 2048;
 constexpr uint64_t kHintBytesInCall = 32 << 20;
 constexpr Duration kCallLasts = std::chrono::seconds(2);  // A line that breaks takes what the call has done with it.
 
+struct ThrottledChunks final : ServerChunks {
+  using ServerChunks::ServerChunks;
+  Task<void> ready_for(uint64_t bytes) override {
+    if (throttle) co_await throttle(bytes);
+  }
+  HintDelivery::Throttle throttle;
+};
+
 bool taken(const wire::ApplyOutcome& outcome) {
   return outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY;
 }
@@ -93,7 +101,8 @@ std::vector<Hint> HintDelivery::chain_by(ServerId target, const Job& job, size_t
   }
 }
 
-Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string target, std::vector<Job> jobs, ServerId kept_for) {
+Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string target, std::vector<Job> jobs, ServerId kept_for,
+                                                                  Throttle throttle) {
   const auto [server, pair, partner, acting] = catalogue_->half(target);
   if (pair == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   std::vector<Done> done(jobs.size());
@@ -125,7 +134,7 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
       break;
     }
     std::vector<Read> read = co_await read_some(&left, &done, line);
-    CO_RETURN_IF_ERROR(co_await apply(target, request, std::move(read), &done));
+    CO_RETURN_IF_ERROR(co_await apply(target, request, std::move(read), &done, throttle));
   }
   for (Done& one : done) one.goes_on = one.goes_on && !one.diverged;
   co_return done;
@@ -163,13 +172,16 @@ Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wa
   co_return read;
 }
 
-Task<Status> HintDelivery::carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, wire::VersionRecord version) {
-  ServerChunks to(links_, target, version);
+Task<Status> HintDelivery::carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, Throttle throttle,
+                                      wire::VersionRecord version) {
+  ThrottledChunks to(links_, target, version);
+  to.throttle = std::move(throttle);
   const ChunksAtOnce at_once{.lists = 1, .line = &lines_.at(target).chunks};
   co_return co_await carry_chunks(&env_.executor, &files->at(version.file_id()), &to, version, at_once);
 }
 
-Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done) {
+Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done,
+                                 Throttle throttle) {
   std::map<uint64_t, HintedChunks> files;
   std::vector<const wire::VersionRecord*> versions;
   std::optional<size_t> cut_short;  // A job.
@@ -184,7 +196,7 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     files[record->version().file_id()].add(keeper, one.hint.sync, *record);
     versions.push_back(&record->version());
   }
-  const NotCarried failed = co_await carry_files(&env_.executor, versions, std::bind_front(&HintDelivery::carry_hint, this, target, &files));
+  const NotCarried failed = co_await carry_files(&env_.executor, versions, std::bind_front(&HintDelivery::carry_hint, this, target, &files, throttle));
   std::vector<Wanted> sent;
   cut_short.reset();
   for (auto& [one, record] : read) {
@@ -200,10 +212,11 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     sent.push_back(one);
   }
   if (sent.empty()) co_return Status{};
+  const uint64_t in_call = request.ByteSizeLong();
+  if (throttle) co_await throttle(in_call);
   const Server* server = catalogue_->server(target);
   const uint64_t incarnation = server == nullptr ? 0 : server->incarnation;
   const Instant left = env_.clock.now();
-  const uint64_t in_call = request.ByteSizeLong();
   auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, request);
   LineBudget& budget = lines_.at(target).apply;
   budget.carried(in_call, env_.clock.now() - left, applied && in_call >= budget.bytes);

@@ -9,6 +9,7 @@
 // much as they make.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <span>
 #include <string>
@@ -51,9 +52,11 @@ class HintDelivery {
   };
   // A copy of the target's folder whose log ends before this is an old one. 0: not known of the disk that it has now.
   uint64_t confirmed_lsn(const std::string& target, const std::vector<Done>& done) const;
+  // Ends when so many more bytes may go. Without one they go at once, as when a pair waits for them to act.
+  using Throttle = std::function<Task<void>(uint64_t bytes)>;
   // A call brings some thousand hints at most, for some seconds: one command ends them, and what follows is not begun anew after a failure.
   // As many as jobs. UNAVAILABLE: the target does not answer. `kept_for`: whose hints, if not its own.
-  Task<Result<std::vector<Done>>> bring(std::string target, std::vector<Job> jobs, ServerId kept_for = kNoServer);
+  Task<Result<std::vector<Done>>> bring(std::string target, std::vector<Job> jobs, ServerId kept_for = kNoServer, Throttle throttle = {});
 
   // What was brought since it was last asked, for EVENTS.
   struct Delivered {
@@ -99,8 +102,8 @@ class HintDelivery {
   Task<void> read_hint(Read* hint);
   // From the first on, for one APPLY. Those of jobs that have diverged are passed over.
   Task<std::vector<Read>> read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done, Line* line);
-  Task<Status> carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, wire::VersionRecord version);
-  Task<Status> apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done);
+  Task<Status> carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, Throttle throttle, wire::VersionRecord version);
+  Task<Status> apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done, Throttle throttle);
   std::vector<Hint> chain(ServerId target, const Job& job, size_t limit);
   std::vector<Hint> chain_by(ServerId target, const Job& job, size_t limit, Version promised);
   Status check_keepers(ServerId kept_for, const std::vector<Job>& jobs);

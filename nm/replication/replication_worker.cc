@@ -392,7 +392,7 @@ Task<Status> ReplicationWorker::remove_at_primary(Job job) {
 Task<Result<std::vector<Job>>> ReplicationWorker::carry_hinted(std::vector<Job> jobs) {
   const Server* server = catalogue_->server(target_);
   if (server == nullptr || catalogue_->hint_totals(server->id).hints == 0) co_return jobs;
-  auto brought = co_await delivery_->bring(target_, jobs);
+  auto brought = co_await delivery_->bring(target_, jobs, kNoServer, std::bind_front(&ReplicationWorker::pace, this));
   if (!brought) co_return std::unexpected(brought.error());
   if (const uint64_t lsn = delivery_->confirmed_lsn(target_, *brought); lsn != 0) confirm(lsn);
   std::vector<Job> rest;
