@@ -63,6 +63,22 @@ TEST_F(SlowLines, FilesDoNotTimeOutOneAfterTheOther) {
   EXPECT_EQ(put.status(), 3) << put.output();
 }
 
+TEST_F(SlowLines, FilesDoNotTryToConnectOneAfterTheOther) {
+  make_tree(48, 500'000);
+  world_.net().partition("alice", "ss1");
+  const CommandRun& put = begin("PUT -r /tree /t");
+  ASSERT_TRUE(world_.run_until([&] { return put.ended(); }, 70s));
+  EXPECT_EQ(put.status(), 3) << put.output();
+}
+
+TEST_F(SlowLines, NoSmallFilesLeaveBehindOnesThatTimedOut) {
+  make_tree(600, 40'000);
+  world_.net().partition("alice", "ss1");
+  const CommandRun& put = begin("PUT -r /tree /t");
+  ASSERT_TRUE(world_.run_until([&] { return put.ended(); }, 45s));
+  EXPECT_EQ(put.status(), 3) << put.output();
+}
+
 TEST_F(SlowLines, DownloadsDoNotTimeOutOneAfterTheOther) {
   make_tree(8, 8'000'000);
   put_tree();

@@ -77,6 +77,7 @@ Task<void> SmallFiles::put_alone(Gathered file) {
 
 // Each tells of itself what went wrong.
 Task<Status> SmallFiles::put(std::vector<Gathered> files) {
+  if (tree_->stopped) co_return Status{};  // While they waited for their turn.
   {
     TaskGroup reading(shell_->env.executor);
     for (Gathered& file : files) reading.spawn(read(&file));

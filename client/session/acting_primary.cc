@@ -13,7 +13,8 @@ using namespace std::chrono_literals;
 
 namespace {
 
-constexpr size_t kLongBody = 64 << 10;  // Longer ones take turns on the line.
+constexpr size_t kLongBody = 64 << 10;                                // Longer ones take turns on the line.
+constexpr Duration kNoQuickRefusal = std::chrono::milliseconds(500);  // Of a connection.
 
 // A change that met damage. The server may have told no more than the place on its disk.
 Error with_advice(Error refusal, const std::string& path) {
@@ -123,10 +124,12 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
         repeat.set_sent_ms_ago(static_cast<uint64_t>(patience.sent_ago() / std::chrono::milliseconds(1)));
       Bytes message = call.message(location);
       repeat.AppendToString(&message);
+      const Instant began = env_.clock.now();
       auto outcome = co_await call_at(&call.path, &location, call.type, std::move(message), call.body);
       if (outcome.result) co_return Answer{std::move(*outcome.result), std::move(location)};
       if (share) share->failed();
-      if (share && outcome.sent && outcome.result.error().code == Code::kUnavailable) share->gave_up();
+      const bool is_silent = outcome.sent || env_.clock.now() - began > kNoQuickRefusal;
+      if (share && is_silent && outcome.result.error().code == Code::kUnavailable) share->gave_up();
       patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();
       if (error.message == kLostBeforeSecondCopy)
