@@ -38,9 +38,12 @@ start nm nm1 --listen 127.0.0.1:0
 for server in nm2 nm3; do start nm $server --listen 127.0.0.1:0 --join "$(address_of nm1)"; done
 check 'all have new addresses' until_true 30 all_are_listed
 
-start ss ss1 --name ss1 --nm "$(address_of nm1)"
-start ss ss1_backup --name ss1_backup --nm "$(address_of nm1)" --advertise 127.0.0.1:0
+start ss ss1 --name ss1 --nm "$(address_of nm1)" --advertise 127.0.0.1
+start ss ss1_backup --name ss1_backup --nm "$(address_of nm1)" --advertise 127.0.0.2
 check 'the file is there' until_true 30 client READ /file
+for program in nm 'ss --name ss2'; do
+  check "$program refuses to advertise what is no address" bash -c "timeout 10 '$bin'/understudy-$program --data '$folder/none' --advertise a:70000 2>&1 | grep 'advertise a:70000: not an address'"
+done
 check 'STATUS tells of an address that leads nowhere' until_true 30 status_says 'ss1_backup .*UNREACHABLE'
 check 'and so does an event' until_true 30 bash -c "'$bin/understudy' --data '$cluster' --nm $(address_of nm1) EVENTS | grep 'unreachable: ss1_backup'"
 

@@ -13,6 +13,7 @@
 #include <google/protobuf/stubs/logging.h>
 
 #include "common/base/amounts.h"
+#include "common/base/host_port.h"
 #include "common/base/version.h"
 #include "common/cli/allocator.h"
 #include "common/cli/amount_options.h"
@@ -77,7 +78,7 @@ Result<std::chrono::milliseconds> retention_time(const std::string& option, cons
   if (text == "all") return std::chrono::milliseconds(all);
   auto time = parse_time(text);
   if (!time || (*time == Duration::zero() && all == 0)) return fail(Code::kInvalid, option + " " + text + ": is neither a time such as 30s, 12h or 720h, nor all");
-  return std::chrono::duration_cast<std::chrono::milliseconds>(*time);
+  return std::chrono::ceil<std::chrono::milliseconds>(*time);
 }
 
 Status check(const Flags& flags, NameNodeOptions& options) {
@@ -138,7 +139,7 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   options.folder = flags.data;
   options.clients_max = share_descriptors().clients;
   options.listen = flags.listen;
-  options.advertise = flags.advertise;
+  ASSIGN_OR_RETURN(options.advertise, parse_advertise(flags.advertise));
   options.join = names_of(flags.join);
   options.join_token_file = flags.join_token;
   options.alone = flags.alone;
@@ -268,7 +269,7 @@ int run(int argc, char** argv) {
   app.add_option("--listen", flags.listen, "Address to listen on; port 0 lets the kernel choose");
   app.add_option("--join", flags.join, "HOST:PORT[,HOST:PORT...] of name nodes that are there: this one joins them, or looks for them there");
   app.add_option("--join-token", flags.join_token, "A file with what lets it join: a copy of name-node-token in a name node's data folder");
-  app.add_option("--advertise", flags.advertise, "HOST:PORT at which the others reach this name node, where that is not --listen");
+  app.add_option("--advertise", flags.advertise, "HOST[:PORT] at which the others reach this name node, where that is not --listen");
   app.add_flag("--alone", flags.alone, "All other name nodes are lost for good: go on without them; what only they had is lost with them");
   app.add_option("--id", flags.id, "")->transform(as_count())->group("");  // Of before: there was one name node only.
   app.add_option("--peers", flags.peers, "")->group("");

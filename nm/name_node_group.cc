@@ -5,6 +5,7 @@
 // to lead, from what the log says, and gone when it ends.
 #include <algorithm>
 
+#include "common/base/host_port.h"
 #include "common/base/log.h"
 #include "common/base/log_once.h"
 #include "common/env/attempt.h"
@@ -152,7 +153,7 @@ Status NameNode::listen() {
   return {};
 }
 
-Address NameNode::shown_address() const { return options_.advertise.empty() ? address_ : options_.advertise; }
+Address NameNode::shown_address() const { return advertised_address(options_.advertise, address_); }
 
 Address NameNode::logged_address() const {
   const raft::Member* self = raft_ ? raft::find(raft_->raft().membership(), me_.id) : nullptr;

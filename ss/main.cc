@@ -9,6 +9,7 @@
 #include <string>
 
 #include "common/base/amounts.h"
+#include "common/base/host_port.h"
 #include "common/base/log.h"
 #include "common/base/sha256_lanes.h"
 #include "common/base/version.h"
@@ -144,6 +145,20 @@ Task<void> rebuild_index(UvRuntime* runtime, std::string folder, Status* ended) 
   if (*ended && damaged) *ended = fail(Code::kCorrupt, folder + ": the log is damaged; --check says where");
 }
 
+// Of the options that were read as texts.
+Status take_values(Arguments* arguments) {
+  auto& server = arguments->server;
+  const auto rate = parse_size(arguments->scrub_rate);
+  if (!rate) return fail(Code::kInvalid, "--scrub-rate: " + rate.error().message);
+  ASSIGN_OR_RETURN(const Duration interval, parse_time("--scrub-interval", arguments->scrub_interval));
+  if (interval < std::chrono::seconds(1)) return fail(Code::kInvalid, "--scrub-interval is at least 1s");
+  server.scrub = {std::min(*rate, uint64_t{1} << 40), interval};
+  ASSIGN_OR_RETURN(server.stop_limit, parse_stop_timeout(arguments->flags));
+  ASSIGN_OR_RETURN(server.disk_limit, parse_time("--disk-timeout", arguments->disk_timeout));
+  ASSIGN_OR_RETURN(server.advertise, parse_advertise(server.advertise));
+  return {};
+}
+
 int run_main(int argc, char** argv) {
   umask(077);  // What users store is nobody else's on this machine.
   Arguments arguments;
@@ -161,10 +176,10 @@ int run_main(int argc, char** argv) {
   app.add_option("--nm", name_nodes, "Name nodes: HOST:PORT[,HOST:PORT...]");
   app.add_option("--listen", server.listen, "Where clients connect; port 0: the kernel chooses")
       ->capture_default_str();
-  app.add_option("--advertise", server.advertise, "HOST:PORT under which clients reach this server");
+  app.add_option("--advertise", server.advertise, "HOST[:PORT] under which clients reach this server");
   app.add_option("--backup-of", server.backup_of, "The server that this one is the backup of");
   app.add_option("--compaction-rate", server.compaction_mib_per_second,
-                 "MiB a second that compaction reads at the most; 0: no limit")
+                 "MiB a second that compaction reads, more when much waits or the disk runs full; 0: no limit")
       ->transform(as_count())
       ->capture_default_str();
   app.add_option("--compress", compress,
@@ -223,22 +238,10 @@ int run_main(int argc, char** argv) {
     std::fprintf(stderr, "error: INVALID: --name is required; see understudy-ss --help\n");
     return kExitUsage;
   }
-  auto rate = parse_size(arguments.scrub_rate);
-  if (!rate) rate = fail(Code::kInvalid, "--scrub-rate: " + rate.error().message);
-  auto interval = parse_time("--scrub-interval", arguments.scrub_interval);
-  if (interval && *interval < std::chrono::seconds(1)) interval = fail(Code::kInvalid, "--scrub-interval is at least 1s");
-  auto stop_limit = parse_stop_timeout(flags);
-  if (interval && !stop_limit) interval = std::unexpected(stop_limit.error());
-  const auto disk_limit = parse_time("--disk-timeout", arguments.disk_timeout);
-  if (interval && !disk_limit) interval = std::unexpected(disk_limit.error());
-  for (auto failed : {rate ? Status() : Status(std::unexpected(rate.error())), interval ? Status() : Status(std::unexpected(interval.error()))}) {
-    if (failed) continue;
-    std::fprintf(stderr, "error: %s\n", failed.error().to_string().c_str());
+  if (const Status taken = take_values(&arguments); !taken) {
+    std::fprintf(stderr, "error: %s\n", taken.error().to_string().c_str());
     return kExitUsage;
   }
-  server.scrub = {std::min(*rate, uint64_t{1} << 40), *interval};
-  server.stop_limit = *stop_limit;
-  server.disk_limit = *disk_limit;
   for (size_t at = 0; at <= name_nodes.size();) {
     size_t comma = std::min(name_nodes.find(',', at), name_nodes.size());
     if (comma > at) server.name_nodes.push_back(name_nodes.substr(at, comma - at));

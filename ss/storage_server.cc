@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include "common/base/host_port.h"
 #include "common/base/log.h"
 #include "common/base/log_once.h"
 #include "common/env/env_util.h"
@@ -25,7 +26,7 @@ using namespace std::chrono_literals;
 
 constexpr Duration kFilesLookedForEvery = 1s;
 constexpr Duration kSpareLookedAtEvery = 100ms;
-constexpr Duration kEditsLookedAtEvery = 10s;
+constexpr Duration kEditsLookedAtEvery = 1s;
 constexpr Duration kUploadsLookedAtEvery = 1s;  // One that did not fit keeps all other writes out.
 constexpr Duration kLookForToken = std::chrono::seconds(2);
 // Without a name node there is nobody to announce to: do not wait long for one.
@@ -110,7 +111,7 @@ Task<Status> StorageServer::serve() {
     if (stopping_) co_return Status{};
   }
   CO_ASSIGN_OR_RETURN(listener_, env_.net.listen(options_.listen));
-  address_ = options_.advertise.empty() ? listener_->local() : options_.advertise;
+  address_ = advertised_address(options_.advertise, listener_->local());
   // For people and scripts: on a full disk it serves without.
   auto noted = co_await replace_small_file(env_, options_.folder + "/pid", std::to_string(env_.processes.self().pid) + "\n");
   if (noted) noted = co_await replace_small_file(env_, options_.folder + "/address", address_ + "\n");

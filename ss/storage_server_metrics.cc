@@ -8,6 +8,7 @@ namespace understudy {
 Status StorageServer::ready() const {
   if (stopping_) return fail(Code::kUnavailable, "it is stopping");
   if (!link_) return fail(Code::kUnavailable, "it is still starting");
+  if (link_->disk_hangs()) return fail(Code::kUnavailable, "its disk hangs");
   if (!link_->registered()) return fail(Code::kUnavailable, "no name node knows of it yet");
   return {};
 }

@@ -11,6 +11,7 @@
 #include <list>
 #include <optional>
 
+#include "common/base/host_port.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
 #include "common/uv/loop.h"
@@ -31,32 +32,6 @@ constexpr int kProbeSeconds = 3;
 constexpr int kProbes = 4;
 constexpr int kSilentSeconds = kIdleSeconds + kProbes * kProbeSeconds;
 constexpr auto kLookEvery = std::chrono::seconds(5);
-
-struct HostPort {
-  std::string host;
-  std::string port;
-};
-
-std::optional<HostPort> split_address(const Address& address) {
-  HostPort result;
-  auto colon = address.rfind(':');
-  if (colon == std::string::npos) return std::nullopt;
-  result.host = address.substr(0, colon);
-  result.port = address.substr(colon + 1);
-  if (result.host.size() >= 2 && result.host.front() == '[' && result.host.back() == ']') {
-    result.host = result.host.substr(1, result.host.size() - 2);
-  } else if (result.host.find(':') != std::string::npos) {
-    return std::nullopt;
-  }
-  bool digits = !result.port.empty() && result.port.size() <= 5 &&
-                std::all_of(result.port.begin(), result.port.end(), [](char c) { return c >= '0' && c <= '9'; });
-  if (result.host.empty() || !digits || std::stoi(result.port) > 65535) return std::nullopt;
-  return result;
-}
-
-Error not_an_address(const Address& address) {
-  return Error{Code::kInvalid, address + ": not an address: want host:port or [v6-address]:port"};
-}
 
 // A numeric host, without asking any resolver.
 bool numeric(const HostPort& where, sockaddr_storage& to) {
