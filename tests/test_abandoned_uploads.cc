@@ -53,6 +53,19 @@ TEST_F(AbandonedUploads, SoDoesOneWhoseNameWasTakenBack) {
   EXPECT_LT(log_bytes(), before + (5 << 20));
 }
 
+TEST_F(AbandonedUploads, AndOneOfBeforeAStartOnceTheDiskRunsFull) {
+  disk().set_quota({});
+  const uint64_t before = log_bytes();
+  begin_pipe();
+  world_.kill(cluster_.client("bob").process());
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1", {"--segment-size", "2097152"});
+  world_.run_for(1min);
+  EXPECT_GT(log_bytes(), before + (7 << 20));
+  disk().leave_free(15 << 20);
+  EXPECT_TRUE(world_.run_until([&] { return log_bytes() < before + (5 << 20); }, 15s));
+}
+
 TEST_F(AbandonedUploads, AndOneWhoseFileWasDeleted) {
   put("/piped", "short");
   const uint64_t before = log_bytes();

@@ -60,4 +60,7 @@ uint64_t reclaimable_bytes(const std::vector<SegmentFacts>& segments);
 // Smaller on a small disk, where a copy of a segment must find room when nearly all is taken.
 uint64_t segment_size_for(uint64_t disk_bytes);
 
+// Then space is given back without delay.
+inline bool runs_full(uint64_t free_bytes, uint64_t total_bytes) { return free_bytes < total_bytes / 8; }
+
 }  // namespace understudy

@@ -4,6 +4,7 @@
 #include <functional>
 
 #include "common/env/aside.h"
+#include "ss/core/compaction.h"
 
 namespace understudy {
 namespace {
@@ -27,6 +28,19 @@ constexpr size_t kReadWhileHeld = 256;  // Versions.
 
 }  // namespace
 
+void ChunkFreer::spare_those_of_before() {
+  for (const auto& [file, from] : core_.index().staged()) spared_.insert(file);
+}
+
+void ChunkFreer::end_sparing_if_due() {
+  if (spared_.empty()) return;
+  const Instant now = env_.clock.now();
+  if (!spared_until_ && core_.in_step()) spared_until_ = now + ChunkPins::kKeptFor;
+  const auto space = env_.disk.space(core_.options().folder);
+  const bool room_is_wanted = !core_.has_room() || (space && runs_full(space->free_bytes, space->total_bytes));
+  if (room_is_wanted || (spared_until_ && now >= *spared_until_ && core_.in_step())) spared_.clear();
+}
+
 void ChunkFreer::note_version(const VersionRow& version) {
   if (version.file == walk_.file && version.size_bytes > 0) walk_.fresh.push_back(version.lsn);
 }
@@ -36,6 +50,7 @@ void ChunkFreer::note_list(FileId file, ChunkRefs named, uint32_t level) {
 }
 
 void ChunkFreer::note_trim(FileId file) {
+  spared_.erase(file);
   if (unreadable_.contains(file)) not_before_.erase(file);
   if (core_.pins().holds(file)) trimmed_while_pinned_.insert(file);
 }
@@ -79,6 +94,11 @@ Task<Result<bool>> ChunkFreer::quiet_moment(FileId file) {
 }
 
 Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* under_way) {
+  if (spared_.contains(file)) {
+    CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
+    if (!head || !head->deleted()) co_return Status{};
+    spared_.erase(file);
+  }
   if (auto at = not_before_.find(file); at != not_before_.end()) {
     if (env_.clock.now() < at->second) co_return Status{};
     not_before_.erase(at);

@@ -150,7 +150,7 @@ Task<Status> Compactor::compact_one() {
     }
     // The more there is to give back, the faster: so it ends growing, whatever is written and deleted.
     hurry = std::max(hurry, 1 + reclaimable_ / kBacklog);
-    const uint64_t rate = space.free_bytes < space.total_bytes / 8 ? 0 : hurry * core_.options().compaction_bytes_per_second;
+    const uint64_t rate = runs_full(space.free_bytes, space.total_bytes) ? 0 : hurry * core_.options().compaction_bytes_per_second;
     uint64_t bytes = 0;
     std::vector<SegmentFacts> parts;
     auto in_run = [&](const SegmentFacts& segment) { return segment.base >= run->base && segment.end <= run->end; };

@@ -85,6 +85,7 @@ Task<void> Trimmer::keep() {
   Instant next_step{};
   started_ = env_.clock.now();
   end_at_start_ = core_.log().durable_end();
+  chunk_freer_.spare_those_of_before();
   while (!core_.failure()) {
     if (!behind) {
       auto sleep = sleep_for(env_, kTrimEvery);
@@ -234,6 +235,7 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
   if (staged_at_ == kNoFile) {
     if (now < next_round_) co_return false;
     next_round_ = now + kTrimEvery;
+    chunk_freer_.end_sparing_if_due();
     core_.pins().forget_idle(now);
     core_.pins().forget_stragglers(now, core_.log().durable_end());
   }
@@ -257,6 +259,10 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
 
 // For what comes with time only, and to know what is held: the files that have a past, as far as they are due.
 Task<Status> Trimmer::step_through_all() {
+  if (std::abs(start_us() - spans_clock_us_) >= kClockJumpUs) {
+    spans_clock_us_ = start_us();
+    spans_.make_all_due();
+  }
   if (!in_pass_ && env_.clock.now() < next_pass_) co_return Status{};
   if (!in_pass_) begin_pass();
   // With many files it takes larger steps, to be through in time.
@@ -277,9 +283,6 @@ void Trimmer::begin_pass() {
   next_pass_ = env_.clock.now() + retention_pass(*retention_);
   kept_more_.clear();  // Some have moved away.
   rows_in_pass_ = 0;
-  if (std::abs(start_us() - spans_clock_us_) < kClockJumpUs) return;
-  spans_clock_us_ = start_us();
-  spans_.make_all_due();
 }
 
 void Trimmer::end_pass() {
