@@ -1,8 +1,9 @@
 // What a half that was away lacks comes no faster than --resync-rate says, whichever way it takes,
 // and nobody else waits for it.
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
-#include "tests/sim/cluster.h"
+#include "tests/one_pair_fixture.h"
+#include "tests/sim/some_bytes.h"
 
 namespace understudy::sim {
 namespace {
@@ -77,6 +78,51 @@ TEST_P(ResyncRate, IsKeptByHintsOfSmallFiles) { EXPECT_NEAR(resync("1000000", /*
 TEST_P(ResyncRate, WithoutOneItIsAsFastAsItCan) { EXPECT_LT(resync("0"), 3s); }
 
 INSTANTIATE_TEST_SUITE_P(Paths, ResyncRate, testing::Values("relay", "direct"), [](const auto& info) { return info.param; });
+
+// Its 20 MB take 40 s.
+class SlowCopy : public OnePair {
+ protected:
+  void begin(std::vector<std::string> options) {
+    options.insert(options.end(), {"--resync-rate", "500000"});
+    start({}, options);
+    kill("ss1_backup");
+    world_.run_for(5s);
+    world_.host("alice").disk.put("/big", some_bytes(1, 20'000'000));
+    perform("PUT /big /big");
+    world_.run_for(40s);  // --hint-interval
+    cluster_.start("ss1_backup");
+  }
+  void kill(const std::string& server) { world_.kill(*world_.find_process(server)); }
+  Duration time_of(const std::string& command) {
+    const Instant began = world_.now();
+    perform(command);
+    return world_.now() - began;
+  }
+};
+
+TEST_F(SlowCopy, OfAHintShowsItsProgressAndHoldsUpNoFailover) {
+  begin({});
+  world_.run_for(10s);
+  EXPECT_THAT(perform("STATUS"), testing::HasSubstr("MB of 20 MB"));
+  kill("ss1");
+  EXPECT_LT(time_of("CREATE /new"), 8s);
+}
+
+TEST_F(SlowCopy, IsNotMadeOfAPromisedHint) {
+  begin({"--durability", "sync"});
+  EXPECT_LT(time_of("WAIT"), 5s);
+}
+
+TEST_F(SlowCopy, GoesOnThoughItsReceiverStartsLongBeforeItsSource) {
+  begin({"--hints", "off"});
+  world_.run_for(30s);
+  for (const char* server : {"ss1", "ss1_backup"}) world_.power_cut(world_.host(server));
+  for (const char* server : {"ss1", "ss1_backup"}) world_.power_on(world_.host(server));
+  cluster_.start("ss1_backup");
+  world_.run_for(20min);
+  cluster_.start("ss1");
+  EXPECT_LT(time_of("WAIT"), 25s);
+}
 
 }  // namespace
 }  // namespace understudy::sim

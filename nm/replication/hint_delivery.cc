@@ -27,12 +27,17 @@ constexpr size_t kHintsInCall = 2048;
 constexpr uint64_t kHintBytesInCall = 32 << 20;
 constexpr Duration kCallLasts = std::chrono::seconds(2);  // A line that breaks takes what the call has done with it.
 
-struct ThrottledChunks final : ServerChunks {
-  using ServerChunks::ServerChunks;
+class ThrottledChunks final : public ServerChunks {
+ public:
+  ThrottledChunks(ServerLinks* links, std::string server, const wire::VersionRecord& version, HintDelivery::Throttle throttle)
+      : ServerChunks(links, std::move(server), version), file_{version.file_id()}, throttle_(std::move(throttle)) {}
   Task<void> ready_for(uint64_t bytes) override {
-    if (throttle) co_await throttle(bytes);
+    if (throttle_) co_await throttle_(file_, bytes);
   }
-  HintDelivery::Throttle throttle;
+
+ private:
+  FileId file_;
+  HintDelivery::Throttle throttle_;
 };
 
 bool taken(const wire::ApplyOutcome& outcome) {
@@ -174,8 +179,7 @@ Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wa
 
 Task<Status> HintDelivery::carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, Throttle throttle,
                                       wire::VersionRecord version) {
-  ThrottledChunks to(links_, target, version);
-  to.throttle = std::move(throttle);
+  ThrottledChunks to(links_, target, version, std::move(throttle));
   const ChunksAtOnce at_once{.lists = 1, .line = &lines_.at(target).chunks};
   co_return co_await carry_chunks(&env_.executor, &files->at(version.file_id()), &to, version, at_once);
 }
@@ -195,6 +199,7 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     }
     files[record->version().file_id()].add(keeper, one.hint.sync, *record);
     versions.push_back(&record->version());
+    if (one.hint.sync) throttle = {};
   }
   const NotCarried failed = co_await carry_files(&env_.executor, versions, std::bind_front(&HintDelivery::carry_hint, this, target, &files, throttle));
   std::vector<Wanted> sent;
@@ -213,7 +218,7 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
   }
   if (sent.empty()) co_return Status{};
   const uint64_t in_call = request.ByteSizeLong();
-  if (throttle) co_await throttle(in_call);
+  if (throttle) co_await throttle(kNoFile, in_call);
   const Server* server = catalogue_->server(target);
   const uint64_t incarnation = server == nullptr ? 0 : server->incarnation;
   const Instant left = env_.clock.now();

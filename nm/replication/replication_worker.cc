@@ -328,6 +328,12 @@ Task<void> ReplicationWorker::pace(uint64_t bytes) {
   if (server != nullptr && !server->in_sync) co_await resync_rate_.take(bytes);
 }
 
+// A hint goes on when the acting primary fails, and whoever is to make the target act then waits for its end.
+Task<void> ReplicationWorker::pace_hint(FileId file, uint64_t bytes) {
+  if (paused_ == 0 && links_->peer(acting_half())) co_await pace(bytes);
+  if (auto carried = under_way_.find(file); carried != under_way_.end()) carried->second += bytes;
+}
+
 Task<Status> ReplicationWorker::carry_names(std::vector<Job> jobs) {
   for (auto job = jobs.begin(); job != jobs.end();) {
     const auto [server, pair, partner, acting] = catalogue_->half(target_);
@@ -392,7 +398,7 @@ Task<Status> ReplicationWorker::remove_at_primary(Job job) {
 Task<Result<std::vector<Job>>> ReplicationWorker::carry_hinted(std::vector<Job> jobs) {
   const Server* server = catalogue_->server(target_);
   if (server == nullptr || catalogue_->hint_totals(server->id).hints == 0) co_return jobs;
-  auto brought = co_await delivery_->bring(target_, jobs, kNoServer, std::bind_front(&ReplicationWorker::pace, this));
+  auto brought = co_await delivery_->bring(target_, jobs, kNoServer, std::bind_front(&ReplicationWorker::pace_hint, this));
   if (!brought) co_return std::unexpected(brought.error());
   if (const uint64_t lsn = delivery_->confirmed_lsn(target_, *brought); lsn != 0) confirm(lsn);
   std::vector<Job> rest;

@@ -123,6 +123,7 @@ class ReplicationWorker {
   Task<void> commit_done();
   // Waits until `bytes` more may go to a target that is not in sync.
   Task<void> pace(uint64_t bytes);
+  Task<void> pace_hint(FileId file, uint64_t bytes);
 
   Env& env_;
   std::string target_;
