@@ -496,6 +496,7 @@ Task<Status> NameNode::open_authority() {
 }
 
 Task<Status> NameNode::lead() {
+  const int64_t led_until_us = std::max(led_us_, catalogue_->time_us());
   CO_RETURN_IF_ERROR(co_await found_cluster());
   CO_RETURN_IF_ERROR(co_await note_start());
   CO_RETURN_IF_ERROR(co_await follow_tree());
@@ -548,7 +549,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(marks_->run());
   tasks_.spawn(moves_->run());
   tasks_.spawn(balancer_->run());
-  begin_to_watch_events();
+  begin_to_watch_events(led_until_us);
   tasks_.spawn(keep_house());
   tasks_.spawn(trash_->run());
   tasks_.spawn(group_->run());

@@ -241,7 +241,7 @@ class NameNode : public Proposer {
   Task<Result<wire::Done>> leave(wire::LeaveRequest request, Session* session);
   Task<void> keep_house();
   Task<void> tell_reserve(bool drawn);
-  void begin_to_watch_events();
+  void begin_to_watch_events(int64_t led_until_us);
   void watch_events();
   Task<void> watch_for_leader();
   Task<void> answer_the_last();
@@ -335,6 +335,7 @@ class NameNode : public Proposer {
   RequestObserver* observer_ = nullptr;
   std::map<std::string, uint64_t> events_;  // By kind, as far as they were seen.
   std::optional<uint64_t> last_event_;      // Seen.
+  int64_t led_us_ = 0;                      // When this one last knew of a leader.
   int64_t told_before_us_ = 0;              // Of earlier ones another name node has told.
   bool told_no_leader_ = false;
   Attempts fetches_;                        // Of the whole catalogue.

@@ -84,12 +84,12 @@ void NameNode::set_event_watcher(std::optional<uint64_t> after,
   event_watcher_ = std::move(watcher);
 }
 
-// New is what comes from here on. One that begins to lead tells the last seconds once more: the leader before
-// it may not have come to it.
-void NameNode::begin_to_watch_events() {
+// New is what comes from here on. One that begins to lead tells the last seconds of the leader before it once
+// more: that one may not have come to it.
+void NameNode::begin_to_watch_events(int64_t led_until_us) {
   const uint64_t last = catalogue_->last_event();
   if (has_others()) {
-    told_before_us_ = catalogue_->now_us() - std::chrono::microseconds(kToldOnceMore).count();
+    told_before_us_ = led_until_us - std::chrono::microseconds(kToldOnceMore).count();
     last_event_ = std::max(last_event_.value_or(0), last - std::min<uint64_t>(last, kEventsAtOnce));
   }
   watch_events();
@@ -118,6 +118,7 @@ Task<void> NameNode::watch_for_leader() {
     co_await sleep_for(env_, std::chrono::seconds(1));
     const bool led = leading_ || !leadership().leader().empty() || !has_others();
     if (led) led_at = env_.clock.now();
+    if (led) led_us_ = catalogue_->now_us();
     const bool lacks = env_.clock.now() >= led_at + kNoLeaderToldAfter;
     if (told_no_leader_ ? !led : !lacks) continue;
     told_no_leader_ = !led;

@@ -174,6 +174,21 @@ TEST_F(GroupWatchers, TheLastNameNodeSaysThatNobodyLeads) {
   EXPECT_THAT(heard_["nm2"], HasSubstr("leader-back nm2;"));
 }
 
+TEST_F(GroupWatchers, TheLastEventsAreToldHoweverLongNobodyLed) {
+  kill("ss1_backup");
+  world_.run_for(5s);
+  kill("nm");
+  kill("nm3");
+  world_.run_for(5min);
+  cluster_.start("nm3");
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.name_nodes().contains("nm3"); }, 1s));
+  cluster_.name_nodes().at("nm3")->set_event_watcher(
+      {}, [this](const auto& event) { heard_["nm3"] += event.kind() + " " + event.server() + ";"; });
+  const auto is_told = [&] { return (heard_["nm2"] + heard_["nm3"]).contains("failed ss1_backup;"); };
+  EXPECT_FALSE(is_told());
+  EXPECT_TRUE(world_.run_until(is_told, 1min));
+}
+
 TEST_F(GroupWatchers, ANewLeaderTellsWhoIsBackAndCountsNoOldEvent) {
   kill("nm3");
   world_.run_for(30s);
