@@ -28,7 +28,8 @@ Error not_an_address(const std::string& address) {
 
 Result<std::string> parse_advertise(const std::string& text) {
   if (text.empty() || split_address(text)) return text;
-  if (split_address(text + ":0")) return text + ":0";
+  const bool is_port = text.find_first_not_of("0123456789") == std::string::npos;
+  if (!is_port && split_address(text + ":0")) return text + ":0";
   return fail(Code::kInvalid, "--advertise " + not_an_address(text).message);
 }
 
