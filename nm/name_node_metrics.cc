@@ -30,7 +30,11 @@ struct MemberGauge {
 };
 constexpr MemberGauge kMemberGauges[] = {
     {"member_up", "1: it is connected, and its heartbeats come.",
-     [](auto& m) -> uint64_t { return m.state() == wire::MemberStatus::ALIVE; }},
+     [](auto& m) -> uint64_t {
+       return m.state() == wire::MemberStatus::ALIVE || m.state() == wire::MemberStatus::RETURNING;
+     }},
+    {"member_unreachable", "1: the name node cannot connect to the address that clients are given for it.",
+     [](auto& m) -> uint64_t { return m.address_unreached(); }},
     {"member_in_sync", "1: it has everything that was announced.",
      [](auto& m) -> uint64_t { return m.in_sync(); }},
     {"member_acting", "1: it acts as primary of its pair.",

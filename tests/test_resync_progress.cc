@@ -18,9 +18,14 @@ TEST(ResyncProgress, TheEstimateIsTheSlowerOfFilesAndBytes) {
   progress.bytes_left = 900;
   EXPECT_EQ(progress.time_left(began + 10s), Duration(90s));
   progress.bytes_left = 10;
-  EXPECT_EQ(progress.time_left(began + 10s), Duration(10s));
+  EXPECT_NEAR(*progress.time_left(began + 10s) / 1ms, 10'000, 100);
   progress.files_left = progress.bytes_left = 0;
   EXPECT_EQ(progress.time_left(began + 10s), Duration(0));
+}
+
+TEST(ResyncProgress, AFewLargeFilesGoByTheirBytes) {
+  const ResyncProgress progress{.files_total = 3, .files_left = 2, .bytes_total = 200 << 20, .bytes_left = 40 << 20};
+  EXPECT_NEAR(*progress.time_left(Instant(40s)) / 1ms, 10'000, 100);
 }
 
 }  // namespace

@@ -2,6 +2,7 @@
 // and nobody else waits for it.
 #include <gmock/gmock.h>
 
+#include "nm/name_node.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -106,6 +107,15 @@ TEST_F(SlowCopy, OfAHintShowsItsProgressAndHoldsUpNoFailover) {
   EXPECT_THAT(perform("STATUS"), testing::HasSubstr("MB of 20 MB"));
   kill("ss1");
   EXPECT_LT(time_of("CREATE /new"), 8s);
+}
+
+TEST_F(SlowCopy, GoesToAHalfThatIsUpAndNotInSync) {
+  begin({});
+  world_.run_for(10s);
+  MetricsPage page;
+  cluster_.name_nodes().at("nm")->write_metrics(&page);
+  EXPECT_THAT(page.text(), testing::HasSubstr(R"(member_up{pair="ss1",server="ss1_backup"} 1)"));
+  EXPECT_THAT(page.text(), testing::HasSubstr(R"(member_in_sync{pair="ss1",server="ss1_backup"} 0)"));
 }
 
 TEST_F(SlowCopy, IsNotMadeOfAPromisedHint) {

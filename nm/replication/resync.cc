@@ -463,7 +463,11 @@ std::optional<Duration> ResyncProgress::time_left(Instant now) const {
   };
   const bool moved = files_left < files_total || bytes_left < bytes_total;
   if (files_left > 0 && !moved) return std::nullopt;
-  return Duration(static_cast<int64_t>(std::max(at_pace(files_total, files_left), at_pace(bytes_total, bytes_left))));
+  // By their number alone, a few large files would seem to take ever longer.
+  constexpr uint64_t kBytesLikeAFile = 16 << 10;
+  const double with_files = at_pace(bytes_total + files_total * kBytesLikeAFile, bytes_left + files_left * kBytesLikeAFile);
+  const double by_files = std::min(at_pace(files_total, files_left), with_files);
+  return Duration(static_cast<int64_t>(std::max(by_files, at_pace(bytes_total, bytes_left))));
 }
 
 Status Resync::check_goes_on() {

@@ -139,3 +139,13 @@ tests:
       - eval_time: 6m
         alertname: UnderstudyNameNodeAway
         exp_alerts: [{exp_labels: {severity: warning, name_node: nm3}, exp_annotations: {summary: 'nm3 does not follow the leader; EVENTS says why.'}}]
+
+  - name: a server's address leads nowhere
+    interval: 15s
+    input_series:
+      - {series: 'understudy_member_unreachable{server="ss1"}', values: '1x30'}
+      - {series: 'understudy_member_unreachable{server="ss1_backup"}', values: '0x30'}
+    alert_rule_test:
+      - eval_time: 6m
+        alertname: UnderstudyUnreachable
+        exp_alerts: [{exp_labels: {severity: warning, server: ss1}, exp_annotations: {summary: 'ss1 runs, but does not answer at the address that clients are given.'}}]

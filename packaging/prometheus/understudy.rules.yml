@@ -13,6 +13,12 @@ groups:
         labels: {severity: warning}
         annotations:
           summary: "{{ $labels.server }} is down."
+      - alert: UnderstudyUnreachable
+        expr: understudy_member_unreachable == 1
+        for: 5m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.server }} runs, but does not answer at the address that clients are given."
       - alert: UnderstudyNoBackup
         expr: count by (pair) (count by (pair, server) (understudy_member_up)) == 1
         for: 5m
