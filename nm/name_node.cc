@@ -496,7 +496,7 @@ Task<Status> NameNode::open_authority() {
 }
 
 Task<Status> NameNode::lead() {
-  const int64_t led_until_us = std::max(led_us_, catalogue_->time_us());
+  const int64_t led_until_us = event_watcher_ ? std::max(led_us_, catalogue_->time_us()) : catalogue_->now_us();
   CO_RETURN_IF_ERROR(co_await found_cluster());
   CO_RETURN_IF_ERROR(co_await note_start());
   CO_RETURN_IF_ERROR(co_await follow_tree());

@@ -66,6 +66,19 @@ TEST_F(AbandonedUploads, AndOneOfBeforeAStartOnceTheDiskRunsFull) {
   EXPECT_TRUE(world_.run_until([&] { return log_bytes() < before + (5 << 20); }, 15s));
 }
 
+TEST_F(AbandonedUploads, OrAfterTenMinutesThoughTheOtherHalfIsAway) {
+  disk().set_quota({});
+  world_.kill(*world_.find_process("ss1_backup"));
+  const uint64_t before = log_bytes();
+  begin_pipe();
+  world_.kill(cluster_.client("bob").process());
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1", {"--segment-size", "2097152"});
+  const auto is_gone = [&] { return log_bytes() < before + (5 << 20); };
+  EXPECT_FALSE(world_.run_until(is_gone, 9min));
+  EXPECT_TRUE(world_.run_until(is_gone, 2min));
+}
+
 TEST_F(AbandonedUploads, AndOneWhoseFileWasDeleted) {
   put("/piped", "short");
   const uint64_t before = log_bytes();

@@ -118,6 +118,15 @@ TEST_F(SlowCopy, GoesToAHalfThatIsUpAndNotInSync) {
   EXPECT_THAT(page.text(), testing::HasSubstr(R"(member_in_sync{pair="ss1",server="ss1_backup"} 0)"));
 }
 
+TEST_F(SlowCopy, HurriesInFrontOfAPromisedHint) {
+  begin({});
+  world_.run_for(5s);
+  perform("SETDURABILITY / sync");
+  world_.run_for(2s);
+  put("/big", "promised");
+  EXPECT_LT(time_of("WAIT"), 5s);
+}
+
 TEST_F(SlowCopy, IsNotMadeOfAPromisedHint) {
   begin({"--durability", "sync"});
   EXPECT_LT(time_of("WAIT"), 5s);

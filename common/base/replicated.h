@@ -15,6 +15,7 @@ struct Replicated {
   std::map<FileId, Lsn> behind{};  // and of those.
   bool other_is_new = false;       // It lost what it had.
   bool is_filling = false;         // This one is yet to get some of what the other has.
+  bool acts = false;               // This one is the acting primary.
 
   Lsn of(FileId file) const {
     const auto named = behind.find(file);

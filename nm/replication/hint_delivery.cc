@@ -199,7 +199,6 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     }
     files[record->version().file_id()].add(keeper, one.hint.sync, *record);
     versions.push_back(&record->version());
-    if (one.hint.sync) throttle = {};
   }
   const NotCarried failed = co_await carry_files(&env_.executor, versions, std::bind_front(&HintDelivery::carry_hint, this, target, &files, throttle));
   std::vector<Wanted> sent;

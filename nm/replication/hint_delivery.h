@@ -52,8 +52,7 @@ class HintDelivery {
   };
   // A copy of the target's folder whose log ends before this is an old one. 0: not known of the disk that it has now.
   uint64_t confirmed_lsn(const std::string& target, const std::vector<Done>& done) const;
-  // Ends when so many more bytes may go, of one big file or (kNoFile) of records. Promised hints, and those that travel with
-  // them, do not ask: sync writers add to them until the last one is brought.
+  // Ends when so many more bytes may go, of one big file or (kNoFile) of records.
   using Throttle = std::function<Task<void>(FileId file, uint64_t bytes)>;
   // A call brings some thousand hints at most, for some seconds: one command ends them, and what follows is not begun anew after a failure.
   // As many as jobs. UNAVAILABLE: the target does not answer. `kept_for`: whose hints, if not its own.

@@ -328,9 +328,16 @@ Task<void> ReplicationWorker::pace(uint64_t bytes) {
   if (server != nullptr && !server->in_sync) co_await resync_rate_.take(bytes);
 }
 
-// A hint goes on when the acting primary fails, and whoever is to make the target act then waits for its end.
+// A hint goes on when the acting primary fails, and whoever is to make the target act then waits for its end. Promised
+// hints stand behind it, and sync writers add to them until they are refused.
+bool ReplicationWorker::hints_are_urgent() const {
+  const Server* server = catalogue_->server(target_);
+  return paused_ > 0 || !links_->peer(acting_half()) || server == nullptr || catalogue_->hint_totals(server->id).sync_hints > 0;
+}
+
 Task<void> ReplicationWorker::pace_hint(FileId file, uint64_t bytes) {
-  if (paused_ == 0 && links_->peer(acting_half())) co_await pace(bytes);
+  constexpr uint64_t kStep = 64 << 10;  // No wait is long.
+  for (uint64_t at = 0; at < bytes && resync_rate_.limited() && !hints_are_urgent(); at += kStep) co_await pace(std::min(kStep, bytes - at));
   if (auto carried = under_way_.find(file); carried != under_way_.end()) carried->second += bytes;
 }
 
@@ -641,7 +648,12 @@ class ReplicationWorker::Receiving final : public ServerChunks {
   Receiving(ReplicationWorker* worker, const wire::VersionRecord& version)
       : ServerChunks(worker->links_, worker->target_, version), worker_(worker), file_{version.file_id()} {}
 
-  Task<void> ready_for(uint64_t bytes) override { return worker_->pace(bytes); }
+  // A promised hint may have taken the place of one that was on its way, whose rest is fetched now.
+  Task<void> ready_for(uint64_t bytes) override {
+    const Server* server = worker_->catalogue_->server(worker_->target_);
+    if (server == nullptr || server->in_sync || !worker_->resync_rate_.limited()) co_return;
+    if (!worker_->catalogue_->last_promised(server->id, file_)) co_await worker_->pace(bytes);
+  }
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
     const uint64_t size = bytes.size();
     auto storing = ServerChunks::store(ref, level, std::move(bytes));

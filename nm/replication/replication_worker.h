@@ -123,6 +123,7 @@ class ReplicationWorker {
   Task<void> commit_done();
   // Waits until `bytes` more may go to a target that is not in sync.
   Task<void> pace(uint64_t bytes);
+  bool hints_are_urgent() const;
   Task<void> pace_hint(FileId file, uint64_t bytes);
 
   Env& env_;

@@ -454,6 +454,7 @@ Task<void> NameNodeLink::heartbeat(Peer* peer) {
   Replicated replicated;
   if (reply->lease_epoch() != 0) {
     replicated = {.all = Lsn{reply->replicated_lsn()}, .others = Lsn{reply->others_replicated_lsn()}, .other_is_new = reply->other_is_new()};
+    replicated.acts = true;
     for (const auto& file : reply->files_behind()) replicated.behind[FileId{file.file_id()}] = Lsn{file.replicated_lsn()};
   } else if (reply->may_trim()) {
     replicated = {.all = Lsn{UINT64_MAX}, .is_filling = reply->is_filling()};

@@ -5,6 +5,7 @@
 
 #include "common/env/aside.h"
 #include "ss/core/compaction.h"
+#include "ss/core/purge.h"
 
 namespace understudy {
 namespace {
@@ -32,13 +33,13 @@ void ChunkFreer::spare_those_of_before() {
   for (const auto& [file, from] : core_.index().staged()) spared_.insert(file);
 }
 
-void ChunkFreer::end_sparing_if_due() {
+void ChunkFreer::end_sparing_if_due(bool is_behind) {
   if (spared_.empty()) return;
   const Instant now = env_.clock.now();
-  if (!spared_until_ && core_.in_step()) spared_until_ = now + ChunkPins::kKeptFor;
+  if (is_behind || spared_until_ == Instant{}) spared_until_ = now + ChunkPins::kKeptFor;
   const auto space = env_.disk.space(core_.options().folder);
   const bool room_is_wanted = !core_.has_room() || (space && runs_full(space->free_bytes, space->total_bytes));
-  if (room_is_wanted || (spared_until_ && now >= *spared_until_ && core_.in_step())) spared_.clear();
+  if (room_is_wanted || now >= spared_until_) spared_.clear();
 }
 
 void ChunkFreer::note_version(const VersionRow& version) {
@@ -96,7 +97,7 @@ Task<Result<bool>> ChunkFreer::quiet_moment(FileId file) {
 Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* under_way) {
   if (spared_.contains(file)) {
     CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
-    if (!head || !head->deleted()) co_return Status{};
+    if (!head || !head->deleted() || head->time_us != kPurgedUs) co_return Status{};
     spared_.erase(file);
   }
   if (auto at = not_before_.find(file); at != not_before_.end()) {

@@ -235,7 +235,7 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
   if (staged_at_ == kNoFile) {
     if (now < next_round_) co_return false;
     next_round_ = now + kTrimEvery;
-    chunk_freer_.end_sparing_if_due();
+    chunk_freer_.end_sparing_if_due(/*is_behind=*/!replicated_.acts && !core_.in_step());
     core_.pins().forget_idle(now);
     core_.pins().forget_stragglers(now, core_.log().durable_end());
   }
