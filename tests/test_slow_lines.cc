@@ -71,7 +71,7 @@ TEST_F(SlowLines, FilesDoNotTryToConnectOneAfterTheOther) {
   EXPECT_EQ(put.status(), 3) << put.output();
 }
 
-TEST_F(SlowLines, NoSmallFilesLeaveBehindOnesThatTimedOut) {
+TEST_F(SlowLines, NoMoreSmallFilesAreSentOnceSomeHaveTimedOut) {
   make_tree(600, 40'000);
   world_.net().partition("alice", "ss1");
   const CommandRun& put = begin("PUT -r /tree /t");

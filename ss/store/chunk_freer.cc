@@ -29,17 +29,17 @@ constexpr size_t kReadWhileHeld = 256;  // Versions.
 
 }  // namespace
 
-void ChunkFreer::spare_those_of_before() {
-  for (const auto& [file, from] : core_.index().staged()) spared_.insert(file);
+void ChunkFreer::keep_unfinished() {
+  for (const auto& [file, from] : core_.index().staged()) unfinished_.insert(file);
 }
 
-void ChunkFreer::end_sparing_if_due(bool is_behind) {
-  if (spared_.empty()) return;
+void ChunkFreer::give_up_unfinished_if_due(bool awaits_partner) {
+  if (unfinished_.empty()) return;
   const Instant now = env_.clock.now();
-  if (is_behind || spared_until_ == Instant{}) spared_until_ = now + ChunkPins::kKeptFor;
+  if (awaits_partner || unfinished_until_ == Instant{}) unfinished_until_ = now + ChunkPins::kKeptFor;
   const auto space = env_.disk.space(core_.options().folder);
   const bool room_is_wanted = !core_.has_room() || (space && runs_full(space->free_bytes, space->total_bytes));
-  if (room_is_wanted || now >= spared_until_) spared_.clear();
+  if (room_is_wanted || now >= unfinished_until_) unfinished_.clear();
 }
 
 void ChunkFreer::note_version(const VersionRow& version) {
@@ -51,7 +51,7 @@ void ChunkFreer::note_list(FileId file, ChunkRefs named, uint32_t level) {
 }
 
 void ChunkFreer::note_trim(FileId file) {
-  spared_.erase(file);
+  unfinished_.erase(file);
   if (unreadable_.contains(file)) not_before_.erase(file);
   if (core_.pins().holds(file)) trimmed_while_pinned_.insert(file);
 }
@@ -95,10 +95,10 @@ Task<Result<bool>> ChunkFreer::quiet_moment(FileId file) {
 }
 
 Task<Status> ChunkFreer::free_chunks(FileId file, std::vector<Future<Status>>* under_way) {
-  if (spared_.contains(file)) {
+  if (unfinished_.contains(file)) {
     CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
     if (!head || !head->deleted() || head->time_us != kPurgedUs) co_return Status{};
-    spared_.erase(file);
+    unfinished_.erase(file);
   }
   if (auto at = not_before_.find(file); at != not_before_.end()) {
     if (env_.clock.now() < at->second) co_return Status{};

@@ -19,10 +19,10 @@ class ChunkFreer {
   ChunkFreer(StoreCore& core, Contents& contents)
       : core_(core), env_(core.env()), contents_(contents), let_in_(env_.executor) {}
 
-  // A copy or an upload of before the start may go on, though its pins are gone. Its chunks are spared while
-  // this half is behind its partner, and then as long as pins would last; unless their room is wanted.
-  void spare_those_of_before();
-  void end_sparing_if_due(bool is_behind);
+  // A copy or an upload of before the start may go on, though its pins are gone. Its chunks are kept while
+  // this half awaits its partner, and then as long as pins would last; unless their room is wanted.
+  void keep_unfinished();
+  void give_up_unfinished_if_due(bool awaits_partner);
   // Now, or at a later call if it is no good moment. One file at a time; its last record may still be on the
   // way.
   Task<Status> free_chunks(FileId file, std::vector<Future<Status>>* under_way);
@@ -67,8 +67,8 @@ class ChunkFreer {
   Contents& contents_;
   Walk walk_;
   std::set<FileId> trimmed_while_pinned_;  // And not looked through since.
-  std::set<FileId> spared_;
-  Instant spared_until_{};
+  std::set<FileId> unfinished_;
+  Instant unfinished_until_{};
   FileId held_back_ = kNoFile;
   Notifier let_in_;
   Turns turns_{env_, 4096};  // Of chunks: more than writers add in a turn of theirs.

@@ -85,7 +85,7 @@ Task<void> Trimmer::keep() {
   Instant next_step{};
   started_ = env_.clock.now();
   end_at_start_ = core_.log().durable_end();
-  chunk_freer_.spare_those_of_before();
+  chunk_freer_.keep_unfinished();
   while (!core_.failure()) {
     if (!behind) {
       auto sleep = sleep_for(env_, kTrimEvery);
@@ -235,7 +235,7 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
   if (staged_at_ == kNoFile) {
     if (now < next_round_) co_return false;
     next_round_ = now + kTrimEvery;
-    chunk_freer_.end_sparing_if_due(/*is_behind=*/!replicated_.acts && !core_.in_step());
+    chunk_freer_.give_up_unfinished_if_due(/*awaits_partner=*/!replicated_.acts && !core_.in_step());
     core_.pins().forget_idle(now);
     core_.pins().forget_stragglers(now, core_.log().durable_end());
   }
