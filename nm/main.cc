@@ -46,7 +46,7 @@ struct Flags : ServerFlags {
   std::string edit_idle_limit = "10m";
   std::string scrub_interval = "24h";
   uint64_t scrub_rate = DiskScrubOptions().bytes_per_second;
-  std::string rebuild_from, rebuild_without, compare_interval = "10m";
+  std::string rebuild_from, rebuild_without, compare_interval = "10m", stopped_alarm = "15m";
   uint64_t retain_versions = Retention().versions;
   std::string retain_age = "all", retain_deleted = "168h";
   uint64_t resync_rate = 0;
@@ -95,6 +95,7 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   if (options.edit_idle_limit < std::chrono::seconds(1) || options.edit_idle_limit > std::chrono::hours(24 * 7)) {
     return fail(Code::kInvalid, "--edit-idle-limit is 1s to 168h");
   }
+  ASSIGN_OR_RETURN(options.stopped_alarm, parse_time("--stopped-alarm", flags.stopped_alarm));
   ASSIGN_OR_RETURN(options.compare_interval, parse_time("--compare-interval", flags.compare_interval));
   ASSIGN_OR_RETURN(options.scrub.interval, parse_time("--scrub-interval", flags.scrub_interval));
   if (options.scrub.interval < std::chrono::seconds(1)) return fail(Code::kInvalid, "--scrub-interval is 1s or more");
@@ -276,6 +277,7 @@ int run(int argc, char** argv) {
   app.add_option("--heartbeat-interval", flags.heartbeat_interval, "Time between heartbeats");
   app.add_option("--heartbeat-misses", flags.heartbeat_misses, "Missed heartbeats that make a server failed")->transform(as_count());
   app.add_option("--edit-idle-limit", flags.edit_idle_limit, "An open sentence is dropped when its writer was idle for longer");
+  app.add_option("--stopped-alarm", flags.stopped_alarm, "How long a storage server may be stopped before an event tells of it; 0s: never");
   app.add_option("--compare-interval", flags.compare_interval, "Between two comparisons of the halves of a pair by digest; 0s: never");
   app.add_option("--scrub-rate", flags.scrub_rate, "Bytes a second at which its own disk is verified; 0: never")
       ->transform(as_size());

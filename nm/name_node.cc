@@ -40,6 +40,7 @@
 #include "nm/raft/raft_node.h"
 #include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
+#include "nm/servers/stopped_servers.h"
 #include "nm/servers/told_troubles.h"
 #include "nm/servers/mark_teller.h"
 #include "nm/rebuild/rebuild.h"
@@ -255,6 +256,7 @@ Task<void> NameNode::answer_the_last() {
 // Those first that use others.
 void NameNode::close_parts() {
   drop_connections();
+  stopped_servers_.reset();
   address_checks_.reset();
   group_.reset();
   trust_.reset();
@@ -542,10 +544,12 @@ Task<Status> NameNode::lead() {
   group_ = std::make_unique<GroupCalls>(env_, GroupFacts{me_, shown_address(), options_.folder}, catalogue_.get(), raft_.get(), this, trust_.get(), troubles_.get(),
                                         members_.get());
   address_checks_ = std::make_unique<AddressChecks>(env_, catalogue_.get(), this, &links_);
+  stopped_servers_ = std::make_unique<StoppedServers>(env_, catalogue_.get(), this, troubles_.get());
   failover_->begin();
   tasks_.spawn(failover_->run());
   if (trust_) tasks_.spawn(trust_->run());
   tasks_.spawn(halves_->run());
+  tasks_.spawn(stopped_servers_->run(options_.stopped_alarm));
   tasks_.spawn(marks_->run());
   tasks_.spawn(moves_->run());
   tasks_.spawn(balancer_->run());

@@ -89,6 +89,7 @@ class SyncCalls;
 class FailoverDriver;
 class ForcedPromotion;
 class AddressChecks;
+class StoppedServers;
 class GroupCalls;
 class ToldTroubles;
 class HalvesKeeper;
@@ -129,6 +130,7 @@ struct NameNodeOptions {
   uint64_t resync_bytes_per_s = 0;  // To a half that is not in sync; 0: no limit.
   uint64_t move_bytes_per_s = 0;    // From pair to pair; 0: no limit.
   Duration edit_idle_limit = std::chrono::minutes(10);  // Of an open sentence's writer; travels with registration.
+  Duration stopped_alarm = std::chrono::minutes(15);  // Until the event `still-stopped`; 0: never.
   Duration compare_interval = std::chrono::minutes(10);  // Of the halves of each pair, by digest; 0: never.
   // Not empty: the folder has no catalogue, and it is rebuilt from what these servers know
   // (nm/rebuild/rebuild.h). Those of `rebuild_without` may come later.
@@ -382,6 +384,7 @@ class NameNode : public Proposer {
   std::unique_ptr<TrustCalls> trust_;  // nullptr: without certificates.
   std::unique_ptr<GroupCalls> group_;
   std::unique_ptr<AddressChecks> address_checks_;
+  std::unique_ptr<StoppedServers> stopped_servers_;
   std::unique_ptr<Listener> listener_;
   Promise<Status> ended_;
   Promise<Unit> started_;

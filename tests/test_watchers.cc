@@ -141,6 +141,57 @@ TEST_F(Watchers, ARestoreIsToldThoughItsEventsHaveOldNumbers) {
   world_.kill(*world_.find_process("nm"));
 }
 
+class Stopped : public OnePair {
+ protected:
+  void SetUp() override {
+    start();
+    stop_backup();
+  }
+  void stop_backup() {
+    ASSERT_TRUE(cluster_.stop("ss1_backup"));
+    ASSERT_TRUE(world_.run_until([&] { return cluster_.server("ss1_backup") == nullptr; }, 1min));
+  }
+  void restart_name_node(Duration off) {
+    world_.kill(*world_.find_process("nm"));
+    world_.run_for(off);
+    cluster_.start("nm");
+  }
+  int64_t alarms_after(Duration time) {
+    world_.run_for(time);
+    return std::ranges::count_if(cluster_.events(), [](const wire::Event& event) {
+      return event.kind() == "still-stopped" && NoticePlan::matters(event.kind());
+    });
+  }
+};
+
+TEST_F(Stopped, AServerThatDoesNotComeBackIsToldOnce) {
+  EXPECT_EQ(alarms_after(14min), 0);
+  EXPECT_EQ(alarms_after(3min), 1);
+  restart_name_node(1s);
+  EXPECT_EQ(alarms_after(20min), 1);
+}
+
+TEST_F(Stopped, EachStopHasItsOwnTime) {
+  EXPECT_EQ(alarms_after(10min), 0);
+  cluster_.start("ss1_backup");
+  perform("WAIT");
+  stop_backup();
+  EXPECT_EQ(alarms_after(10min), 0);
+  cluster_.start("ss1_backup");
+  EXPECT_EQ(alarms_after(20min), 0);
+}
+
+TEST_F(Stopped, TheTimeWithoutANameNodeDoesNotCount) {
+  restart_name_node(20min);
+  EXPECT_EQ(alarms_after(14min), 0);
+  EXPECT_EQ(alarms_after(3min), 1);
+}
+
+TEST_F(Stopped, AServerThatWasGivenUpIsNotMissed) {
+  perform("REPLACE ss1_backup");
+  EXPECT_EQ(alarms_after(20min), 0);
+}
+
 class GroupWatchers : public OnePair {
  protected:
   void SetUp() override {

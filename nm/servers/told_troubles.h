@@ -2,6 +2,7 @@
 // that starts or begins to lead does not remember what was said, and would never take it back.
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 
@@ -22,6 +23,11 @@ class ToldTroubles {
     read();
     return away_.contains(name_node);
   }
+  // Storage servers whose last word is `left`, with the id of that event.
+  const std::map<std::string, uint64_t>& stopped() {
+    read();
+    return stopped_;
+  }
 
  private:
   static constexpr uint32_t kReadAtOnce = 1000;
@@ -41,11 +47,14 @@ class ToldTroubles {
     if (event.kind() == "disk-has-room") full_.erase(event.server());
     if (event.kind() == "name-node-away") away_.insert(event.server());
     if (event.kind() == "name-node-back") away_.erase(event.server());
+    if (event.kind() == "left") stopped_[event.server()] = row.id;
+    if (event.kind() == "registered" || event.kind() == "still-stopped") stopped_.erase(event.server());
   }
 
   Catalogue* catalogue_;
   uint64_t read_upto_ = 0;
   std::set<std::string> full_, away_;
+  std::map<std::string, uint64_t> stopped_;
 };
 
 }  // namespace understudy
