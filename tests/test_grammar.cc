@@ -97,6 +97,9 @@ TEST(Grammar, options_of_the_program_stand_behind_the_command_too) {
   EXPECT_EQ(put->arguments, (Strings{"a", "/b"}));
   EXPECT_EQ(put->program, (Strings{"--durability", "sync", "--json"}));
   EXPECT_EQ(parse("APPEND f text --json")->arguments, (Strings{"f", "text", "--json"})) << "text as ever";
+  EXPECT_EQ(parse("APPEND f - --durability sync -q")->arguments, (Strings{"f", "-"}));
+  EXPECT_EQ(parse("APPEND f - -q is quiet")->arguments, (Strings{"f", "-", "-q", "is", "quiet"}));
+  EXPECT_EQ(parse("SEARCH x --json").value_or(Command()).program, Strings{"--json"});
   EXPECT_EQ(parse("DELETE -- --json")->arguments, Strings{"--json"});
   EXPECT_EQ(parse("PUT --help")->spec->id, CommandId::kHelp);
 }

@@ -68,6 +68,15 @@ std::string_view kind_name(wire::NodeKind kind) {
   }
 }
 
+Task<Status> check_folder_if_meant(Shell* shell, std::string typed) {
+  if (!typed.ends_with('/')) co_return Status{};
+  CO_ASSIGN_OR_RETURN(const std::string path, shell->path(typed));
+  const auto there = co_await shell->session.look_up(path, true);
+  if (!there && there.error().code == Code::kUnavailable) co_return std::unexpected(there.error());
+  if (there || there.error().code != Code::kNotFound) co_return Status{};
+  co_return fail(Code::kNotFound, printable(path) + ": no such folder; CREATEFOLDER it, or leave the last slash out to name a file");
+}
+
 Task<Status> run_create(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
   auto creating = shell->session.create(path);
@@ -104,6 +113,7 @@ Task<Status> run_put(Shell* shell, Command command) {
     co_return co_await putting;
   }
   if (command.has("--checksum")) co_return fail(Code::kInvalid, "--checksum compares trees; use it with -r");
+  CO_RETURN_IF_ERROR(co_await check_folder_if_meant(shell, command.arguments[1]));
   ProgressBar bar(shell->out, "PUT " + printable(path), 0);
   UploadOptions options;
   options.progress = [&bar, shell](uint64_t done) { bar.show(done, shell->env.clock.now()); };

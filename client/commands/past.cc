@@ -92,7 +92,7 @@ Task<Status> run_purge(Shell* shell, Command command) {
   }
   for (const std::string& pair : waits_for) {
     if (left == 0) break;  // They are named for the awaited servers alone.
-    shell->out.note("note: pair " + printable(pair) + " cannot purge now, so its deleted files are still kept; see STATUS, and PURGE again");
+    shell->out.urgent_note("note: pair " + printable(pair) + " cannot purge now, so its deleted files are still kept; see STATUS, and PURGE again");
   }
   for (const std::string& server : awaited) {
     shell->out.note("note: what was deleted before the name node's restore is kept until " + printable(server) +

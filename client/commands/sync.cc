@@ -108,11 +108,17 @@ Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path,
   auto read = co_await reading;
   if (sink.differs()) co_return false;
   if (!read) co_return std::unexpected(std::move(read).error());
-  if (read->file == listed.file && lacks_listed(*read, listed.version)) ++tree->outdated;
   CO_ASSIGN_OR_RETURN(const auto* source, co_await sink.source());
   const auto& mode = read->attributes.mode;
   if (mode && ((*mode ^ source->info().mode) & mode_bits) != 0) co_return false;
-  co_return read->size_bytes == source->info().size_bytes;
+  if (read->size_bytes != source->info().size_bytes) co_return false;
+  if (read->file == listed.file && lacks_listed(*read, listed.version)) {
+    ++tree->outdated;
+    if (!read->newer_away) read->newer_away = listed.version;
+    tree->shell->out.urgent_note("note: " + printable_whole(path) + ": " + missing_words(*read) +
+                                 "; the local file equals version " + read->version.to_string());
+  }
+  co_return true;
 }
 
 Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, DiskTraits traits, std::string path,

@@ -368,7 +368,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
     auto listing = list_folders(&shell->session, std::move(wanted));
     CO_RETURN_IF_ERROR(co_await listing);
     auto here = target->list();
-    if (there.empty() && here && !here->empty()) {
+    if (std::ranges::all_of(there, &StoredEntry::pending) && here && !here->empty()) {
       co_return fail(Code::kNotEmpty, printable_whole(path) + " is empty in the store, and " +
                                           printable_whole(local) + " is not; nothing was deleted");
     }

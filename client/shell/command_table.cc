@@ -70,7 +70,7 @@ const std::vector<CommandSpec>& table() {
        {{"-a", "", "everybody's files"},
         {"-l", "", "with words, characters, last access, owner"},
         {"--deleted", "", "removed files and folders that UNDELETE brings back, newest first"}}},
-      {kSearch, "SEARCH", "SEARCH text|pattern", "names that contain the text, in any letter case, or fit a pattern as '*.txt'", 1, 1, {kText}, {}, true},
+      {kSearch, "SEARCH", "SEARCH text|pattern", "names that contain the text, in any letter case, or fit a pattern as '*.txt'", 1, 1, {kText}},
       {kCd, "CD", "CD [d]", "changes the shell's folder; / if none is given", 0, 1, {kFolder}, {}},
       {kPwd, "PWD", "PWD", "the shell's folder", 0, 0, {}, {}},
       // People

@@ -209,6 +209,18 @@ const OptionSpec* find_program_option(std::string_view name) {
   return nullptr;
 }
 
+// `APPEND f - -q` reads standard input, while `APPEND f - milk` adds an item to a list.
+bool is_input_with_options(const std::vector<Word>& words, size_t at) {
+  if (at >= words.size() || words[at].text != "-") return false;
+  while (++at < words.size()) {
+    const size_t equals = words[at].text.find('=');
+    const OptionSpec* option = find_program_option(words[at].text.substr(0, equals));
+    if (option == nullptr || words[at].quoted) return false;
+    if (!option->value.empty() && equals == std::string::npos) ++at;
+  }
+  return true;
+}
+
 std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
   Command command;
   command.spec = find_command(words.front().text);
@@ -217,9 +229,9 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
   bool options_ended = false;
   for (size_t i = 1; i < words.size(); ++i) {
     const Word& word = words[i];
-    bool may_be_option = !options_ended && !word.quoted && word.text.size() > 1 && word.text[0] == '-' &&
-                         !(spec.text_last && !command.arguments.empty());
+    bool may_be_option = !options_ended && !word.quoted && word.text.size() > 1 && word.text[0] == '-';
     if (!may_be_option) {
+      if (spec.text_last && command.arguments.empty() && !is_input_with_options(words, i + 1)) options_ended = true;
       command.arguments.push_back(word.text);
       continue;
     }
