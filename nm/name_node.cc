@@ -370,6 +370,7 @@ Task<Status> NameNode::list_servers(RebuildOptions wanted) {
   rebuild_ = &rebuild;
   if (stopped_) rebuild.stop();
   CO_RETURN_IF_ERROR(co_await rebuild.run());
+  CO_ASSIGN_OR_RETURN(me_, co_await read_member_file(env_, options_.folder));
   // Those who came to be listed find it where it was.
   options_.listen = rebuild.address();
   co_return Status{};

@@ -274,7 +274,8 @@ Status NameNode::greet_member(const wire::HelloRequest& request, Session* sessio
   if (!session->peer->identity().may_be(PeerIdentity::Role::kNameNode)) {
     return fail(Code::kDenied, printable(request.name()) + " is no name node, by its certificate");
   }
-  if (other.to() == me_.id && is_later_group(me_.group, other.group())) return fail(Code::kStaleEpoch, me_.name() + " went on without it");
+  if (has_given_up(me_.group, other.group(), other.to() == me_.id))
+    return fail(Code::kStaleEpoch, (request.name() == me_.name() ? "a new " : "") + me_.name() + " went on without it");
   if (other.group() != me_.group) {
     return fail(Code::kConflict, printable(request.name()) + " belongs to another group of name nodes, which was given up; start it with an "
                                                              "empty --data and --join");

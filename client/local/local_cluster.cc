@@ -307,6 +307,9 @@ Result<UpOptions> parse_up(const std::vector<std::string>& arguments, std::strin
       options.insecure = name;
       continue;
     }
+    if (name == "--alone" || name == "--set-password") {
+      return fail(Code::kInvalid, name + " is for one name node: understudy-nm --data DIR/nm1 " + name + ", or with the folder of another");
+    }
     if (!name.starts_with("--") || i + 1 == arguments.size()) {
       return fail(Code::kInvalid, use_of("up"));
     }
@@ -460,7 +463,8 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
       const auto started = fs::file_time_type::clock::now();
       cluster.name_nodes = {known->front()};
       RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, *known, Further::kMembers, &cluster));
-      if (!cluster.started.empty() && options.insecure.empty()) wait_for_token(data, started);
+      const bool token_due = !cluster.started.empty() || (cluster.name_nodes.size() > 1 && !fs::exists(newest_token(data, "name-node-token"), error));
+      if (token_due && options.insecure.empty()) wait_for_token(data, started);
       if (removed) {
         fs::rename(name_node / "admin-credentials", data / "admin-credentials", error);  // No other name node has it.
         fs::remove_all(name_node, error);

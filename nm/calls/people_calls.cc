@@ -47,6 +47,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::add_user(wire::AddUserRequest reque
   auto* added = command.mutable_add_user();
   added->set_name(request.name());
   added->set_administrator(request.administrator());
+  added->set_same_person(proposer_->all_know(kLevelOfSamePersons));
   *added->mutable_password() = *std::move(hash);
   auto outcome = co_await change(std::move(command), request.request(), user);
   co_return change_reply(outcome, "");

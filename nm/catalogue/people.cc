@@ -19,11 +19,12 @@ void Catalogue::add_user(const wire::AddUser& command, Change& change) {
   if (before && !before->removed && !before->password.empty()) {
     return change.refuse(Code::kExists, command.name() + ": there is such a user already");
   }
+  const bool same_person = command.same_person() && before && !before->removed;
   // Sessions of the one who had the name before are over for good.
   store_->people().put_user({.name = command.name(),
                              .administrator = command.administrator() || command.name() == kFirstUser,
                              .generation = before ? before->generation + 1 : 1,
-                             .created_us = change.now_us,
+                             .created_us = same_person ? before->created_us : change.now_us,
                              .password = command.password().SerializeAsString(),
                              .taken_index = change.index});
   people_changes_ = change.index;

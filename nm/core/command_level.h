@@ -26,6 +26,7 @@ inline constexpr uint32_t kLevelOfToldJoins =
 inline constexpr uint32_t kLevelOfDeleters = 11;       // also_deleter.
 inline constexpr uint32_t kLevelOfClosedDeleted = 12;  // FollowTree.with_deleted.
 inline constexpr uint32_t kLevelOfAgreedClocks = 13;   // Command.clock_us.
-inline constexpr uint32_t kCommandLevel = kLevelOfAgreedClocks;
+inline constexpr uint32_t kLevelOfSamePersons = 14;    // AddUser.same_person.
+inline constexpr uint32_t kCommandLevel = kLevelOfSamePersons;
 
 }  // namespace understudy

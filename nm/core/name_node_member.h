@@ -53,6 +53,15 @@ inline uint64_t free_number(const std::vector<NameNodeMember>& members) {
 inline uint64_t group_after(uint64_t group, uint64_t random) { return group + 1 + (random & UINT32_MAX); }
 // Earlier programs took any number, and nothing is known of two such groups.
 inline bool is_later_group(uint64_t group, uint64_t than) { return group - than - 1 < uint64_t{1} << 40; }
+// One that begins from a BACKUP or from nothing knows neither its group nor which member it was. It founds a
+// group far beyond those of group_after(), and beyond that of a restore before.
+inline constexpr uint64_t kRestoredGroups = uint64_t{1} << 39;
+inline uint64_t restored_group(uint64_t wall_s) { return kRestoredGroups + wall_s % kRestoredGroups; }
+// Whether a member of `group` may end one of `other`, which is looking for it or for another member.
+inline bool has_given_up(uint64_t group, uint64_t other, bool is_looked_for) {
+  return is_later_group(group, other) &&
+         (is_looked_for || (other < kRestoredGroups && group >= kRestoredGroups));
+}
 
 // For logs, events and refusals.
 inline std::string words_of_fork(const std::string& member, const std::string& others) {

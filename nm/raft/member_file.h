@@ -1,4 +1,5 @@
-// DATA/member: which name node of its group this folder is. The first name node of a cluster has none.
+// DATA/member: which name node of its group this folder is. The first name node of a cluster has none,
+// until it founds another group.
 #pragma once
 
 #include <string>

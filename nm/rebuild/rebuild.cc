@@ -9,6 +9,7 @@
 #include "common/env/env_util.h"
 #include "common/wire/call.h"
 #include "nm/access/authority.h"
+#include "nm/core/name_node_member.h"
 #include "nm/raft/member_file.h"
 #include "nm/raft/raft_node.h"
 #include "nm/servers/server_calls.h"
@@ -65,7 +66,7 @@ class Rebuild::Session : public PeerHandler {
 
  private:
   // Another name node looks for a member here: its group goes on, and this one would found a second one beside it. A folder
-  // that says which member it is has left that group on purpose (--alone).
+  // that says which member it is has left that group, by --alone or by found_group().
   Status give_way() {
     if (!peer->identity().may_be(PeerIdentity::Role::kNameNode)) return {};
     if (rebuild_->env_.disk.info(rebuild_->options_.folder + "/" + kMemberFile)) return {};
@@ -170,6 +171,7 @@ Task<Status> Rebuild::run() {
     co_await changed;
   }
   CO_RETURN_IF_ERROR(failure_);
+  CO_RETURN_IF_ERROR(co_await found_group());
   if (options_.onto) CO_RETURN_IF_ERROR(catalogue_->keep_only(listed_));
   CO_ASSIGN_OR_RETURN(auto summary, co_await catalogue_->finish(env_.clock.wall().time_since_epoch().count()));
   if (!options_.onto) {
@@ -187,6 +189,14 @@ Task<Status> Rebuild::run() {
   if (!options_.onto) CO_RETURN_IF_ERROR(put_in_place());
   log_info((options_.onto ? "" : "the catalogue is rebuilt: ") + summary.to_string());
   co_return Status{};
+}
+
+// Name nodes that were thought lost may return, and are not to go on beside this one. It comes before the catalogue is
+// finished, because a start after that does not come here again.
+Task<Status> Rebuild::found_group() {
+  if (env_.disk.info(options_.folder + "/" + kMemberFile)) co_return Status{};
+  const auto now = std::chrono::floor<std::chrono::seconds>(env_.clock.wall().time_since_epoch());
+  co_return co_await write_member_file(env_, options_.folder, {.group = restored_group(static_cast<uint64_t>(now.count()))});
 }
 
 Status Rebuild::put_in_place() {

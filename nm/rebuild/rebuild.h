@@ -63,6 +63,7 @@ class Rebuild {
   class Session;
 
   Task<Status> clear_folder();
+  Task<Status> found_group();
   Status put_in_place();
   void remove_scratch();
   bool complete() const;
