@@ -42,6 +42,12 @@ class Lines final : public LineSink {
 class Server final : public PeerHandler {
  public:
   Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes message, Bytes body) override {
+    if (type == wire::LOGIN && message.contains("guessed")) {
+      wire::LoginReply later;
+      later.set_retry_after_ms(5000);
+      later.set_why("too many");
+      co_return make_reply(later);
+    }
     if (type == wire::LOGIN) peer->set_caller("ann lee");
     if (type == wire::HELLO || type == wire::LOGIN || type == wire::HEARTBEAT) co_return Reply{};
     if (type == wire::PUT_FILES) {
@@ -84,6 +90,8 @@ Task<void> ask(Env* env, Lines* lines, bool json) {
   hello.set_token("hunter2");
   (void)co_await at_client.call(wire::HELLO, hello.SerializeAsString(), {}, 5s);
   wire::LoginRequest login;
+  login.set_user("guessed");
+  (void)co_await at_client.call(wire::LOGIN, login.SerializeAsString(), {}, 5s);
   login.set_user("ann");
   login.set_password("hunter2");
   login.set_token("hunter2");
@@ -177,6 +185,7 @@ std::string trail(bool json) {
 TEST(Audit, tells_who_asked_for_what_and_what_came_of_it) {
   std::string text = trail(false);
   EXPECT_THAT(text, ContainsRegex("^20..-..-..T..:..:..\\.......Z 127.0.0.1:[0-9]+ user=- HELLO: done in [0-9]+ us\n"));
+  EXPECT_THAT(text, HasSubstr(" LOGIN user=guessed: UNAVAILABLE \"too many\" in "));
   EXPECT_THAT(text, HasSubstr(" LOGIN user=ann: done in "));
   EXPECT_THAT(text, HasSubstr(" user=\"ann lee\" PUT file_id=77 request=abc.4"));
   EXPECT_THAT(text, ContainsRegex(" name=report.txt bytes=11: done version=12.3 in [0-9]+ us\n"));
@@ -191,7 +200,7 @@ TEST(Audit, tells_who_asked_for_what_and_what_came_of_it) {
   EXPECT_THAT(text, HasSubstr(" LOCATE path=\"/a b\" create=IF_MISSING: DENIED "));
   EXPECT_THAT(text, HasSubstr(" LOCATE: done file_id=77 in "));
   EXPECT_THAT(text, HasSubstr(" SET_GROUP group=staff add=2 added=ann added=ben: DENIED "));
-  EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 12);
+  EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 13);
 }
 
 TEST(Audit, json_has_one_object_a_line) {

@@ -76,7 +76,7 @@ const std::vector<CommandSpec>& table() {
       // People
       {kAddAccess, "ADDACCESS", "ADDACCESS -R|-W f user|@group", "lets a user or group read, or write and read; of a folder: all that is in it",
        2, 2, {kPath, kText}, {{"-R", "", "to read"}, {"-W", "", "to write, and read"}}},
-      {kRemAccess, "REMACCESS", "REMACCESS f user|@group", "takes access away, at once; of a folder: to all that is in it", 2, 2, {kPath, kText}, {}},
+      {kRemAccess, "REMACCESS", "REMACCESS f user|@group", "takes access away, at once; what the user owns in a folder stays theirs", 2, 2, {kPath, kText}, {}},
       {kGive, "GIVE", "GIVE [-r] f user", "makes a file or folder another user's", 2, 2, {kPath, kText},
        {{"-r", "", "with all in the folder that belongs to its owner"}}},
       {kRequestAccess, "REQUESTACCESS", "REQUESTACCESS -R|-W f", "asks the owner for access", 1, 1, {kPath},

@@ -239,6 +239,11 @@ void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, s
     const BytesView location = field_of(result->message, wire::LocateReply::kLocationFieldNumber).bytes;
     show_file(outcome.answer, field_of(location, wire::Location::kFileIdFieldNumber).value);
   }
+  if (result && type == wire::REQUEST_ACCESS)
+    append_number(outcome.answer.assign("id="), field_of(result->message, wire::ChangeReply::kCountFieldNumber).value);
+  // Who has to wait for a turn is answered without an error, and is not logged in.
+  if (result && type == wire::LOGIN && field_of(result->message, wire::LoginReply::kRetryAfterMsFieldNumber).value != 0)
+    outcome.refusal = Error{Code::kUnavailable, std::string(field_of(result->message, wire::LoginReply::kWhyFieldNumber).bytes)};
   line(peer, request_name(type), std::string_view(asked_).substr(asked_.empty() ? 0 : 1), outcome.refusal, outcome.answer, took);
 }
 

@@ -16,10 +16,10 @@ namespace {
 using google::protobuf::FieldDescriptor;
 
 // Texts that say what is asked for. Any other is left out, whatever is added to the messages.
-constexpr std::array<std::string_view, 17> kShownTexts = {
-    "path",     "from",       "to",      "pair",           "server",     "tag",
-    "user",     "name",       "text",    "second_holder",  "durability", "owner",
-    "store_id", "cluster_id", "address", "acting_primary", "group"};
+constexpr std::array<std::string_view, 19> kShownTexts = {
+    "path",  "from",          "to",         "pair",  "server",   "tag",        "user",    "name",
+    "text",  "second_holder", "durability", "owner", "store_id", "cluster_id", "address", "acting_primary",
+    "group", "give_to",       "folder"};
 // What is noise: how much is asked for at once, how long to wait.
 constexpr std::array<std::string_view, 6> kHidden = {"protocol_version", "limit", "wait_ms",
                                                      "may_wait",         "after", "mode"};

@@ -187,10 +187,25 @@ std::string PeopleCalls::what_else_gives(FileId object, const wire::SetAccessReq
                        grant.owner ? "owning " + folder : "the list of " + folder);
   }
   // Groups stand in lists by their own names.
-  if (request.user().starts_with('@') || catalogue_->right_of(*node, request.user()) <= static_cast<Right>(request.right())) return {};
+  if (request.user().starts_with('@')) return {};
+  if (catalogue_->right_of(*node, request.user()) <= static_cast<Right>(request.right()))
+    return request.right() == wire::RIGHT_NONE && node->kind == NodeKind::kFolder ? what_stays_open(object, request.user()) : "";
   const char* why = object == kRootFolder ? "as everybody may make names at the top" : "by a group";
   return fmt::format("{} has access all the same, {}", request.user(),
                      catalogue_->is_administrator(request.user()) ? "as an administrator" : why);
+}
+
+// What somebody has made in a shared folder stays theirs. Nobody is to wait for a walk through a large tree.
+std::string PeopleCalls::what_stays_open(FileId folder, const std::string& user) {
+  constexpr uint32_t kLookedAt = 1000;
+  TreePieces tree(catalogue_, folder);
+  for (const auto& [node, path_size] : tree.next(kLookedAt)) {
+    if (node.kind == NodeKind::kLink || catalogue_->right_of(node, user) == Right::kNone) continue;
+    const std::string path = printable(catalogue_->path_of(node.id).value_or(""));
+    if (node.owner == user) return fmt::format("{} still owns {}, and perhaps more in there; GIVE changes that", user, path);
+    return fmt::format("{} still has access to {}, and perhaps to more in there; INFO says why", user, path);
+  }
+  return tree.more() ? fmt::format("what {} owns in there, or was given access to separately, stays open", user) : "";
 }
 
 Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest request, std::string user, Progress progress) {
