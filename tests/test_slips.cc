@@ -29,6 +29,34 @@ TEST_F(Slips, AFolderWithOnlyAnUnfinishedUploadIsAnEmptySource) {
   EXPECT_TRUE(disk().info("/in/a"));
 }
 
+TEST_F(Slips, WritersHearThatTheirFolderWasRemoved) {
+  does("PUT -r /in /t");
+  CommandRun& edit = cluster_.client("bob").begin("WRITE /t/a 0");
+  edit.type("0 precious\n");
+  CommandRun& upload = cluster_.client("carl").begin("PUT - /t/b");
+  upload.type(some_bytes(1, 10 << 20));
+  ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 1min));
+  does("DELETEFOLDER -r /t");
+  does("PUT -r /in /t");
+  world_.run_for(2s);  // Locations are kept for a second.
+  edit.type("ETIRW\n");
+  upload.end_input();
+  ASSERT_TRUE(world_.run_until([&] { return edit.ended() && upload.ended(); }, 1min));
+  EXPECT_EQ(edit.status(), 1);
+  EXPECT_THAT(edit.output(), HasSubstr("0 precious"));
+  EXPECT_THAT(upload.output(), HasSubstr("or its folder was deleted meanwhile"));
+}
+
+TEST_F(Slips, SkippedFilesOfASyncTreeAreNotTakenForSafe) {
+  cluster_.client("sync-bob");
+  does("PUT -r /in /t");
+  run("GET -r /t /in", "sync-bob");
+  EXPECT_THAT(run("PUT -r /in /t", "sync-bob").output(), testing::Not(HasSubstr("note")));
+  world_.kill(*world_.find_process("ss1_backup"));
+  does("PUT -r /in /u");
+  EXPECT_THAT(run("PUT -r /in /u", "sync-bob").output(), HasSubstr("may be on one machine only"));
+}
+
 TEST_F(Slips, UndeleteInAFolderMadeAnewNamesTheRemovedOne) {
   for (const char* line :
        {"PUT -r /in /t", "DELETE /t/sub/c", "DELETEFOLDER -r /t", "CREATEFOLDER -p /t/sub"})

@@ -613,6 +613,18 @@ Task<void> PutTree::finish_all() {
   co_await tree_.finish();
 }
 
+// What is skipped is not written, so nobody has asked for its second copy.
+Task<void> note_if_on_one_half(Shell* shell, std::string path) {
+  constexpr std::chrono::milliseconds kWithin{1000};
+  wire::WaitRequest request;
+  request.set_path(std::move(path));
+  request.set_wait_ms(kWithin.count());
+  auto asking = shell->session.ask<wire::WaitReply>(wire::WAIT, request.SerializeAsString(), kWithin);
+  if (const auto reply = co_await asking; !reply || !reply->done())
+    shell->out.urgent_note(
+        "note: unchanged files were not written again, and may be on one machine only; see WAIT");
+}
+
 Task<Status> PutTree::run(PutFolder top) {
   const std::string path = top.remote, local = top.local;
   in_tree_.set_id(top.id);
@@ -656,6 +668,8 @@ Task<Status> PutTree::run(PutFolder top) {
   }
   co_await finish_all();
   tree_.stop_if_full();
+  if (shell_->session.options().sync && tree_.unchanged > 0 && !tree_.stopped && !options_.dry_run)
+    co_await note_if_on_one_half(shell_, path);
   co_return tree_.report(options_.replace ? "synced" : "put", path);
 }
 

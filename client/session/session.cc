@@ -592,7 +592,8 @@ Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
   const std::string opened_as = edit.path;
   auto locating = locations_.follow(&edit.path, edit.location.file_id(), wire::RIGHT_WRITE);
   auto located = co_await locating;
-  if (!located && located.error().code == Code::kDenied)
+  // Its server does not hear of the removal of its folder.
+  if (!located && (located.error().code == Code::kDenied || located.error().code == Code::kNotFound))
     co_return CallOutcome{std::unexpected(located.error()), false};
   const bool same = located && located->epoch() == edit.location.epoch();
   Bytes message = primary_.filled(request)(same ? *located : edit.location);
