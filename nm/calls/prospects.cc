@@ -38,6 +38,9 @@ std::vector<std::string> prospects(const wire::ExplainReply& reply, bool serving
   if (!other->in_sync()) {
     lines.push_back(fmt::format("{}writes wait until it is back; {} answers reads with {}, which may be old", if_acting_dies, other->server(),
                                 version_words(*other)));
+  } else if (!acting->has_file() && !other->has_file()) {
+    lines.emplace_back("neither half has a version of it");
+    return lines;
   } else if (same_version(*acting, *other)) {
     lines.push_back(fmt::format("{}{} takes over with {}; nothing of it is lost", if_acting_dies, other->server(), version_words(*other)));
   } else {

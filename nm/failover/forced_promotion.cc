@@ -120,6 +120,8 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::force(std::string pair_name) {
     const Status back = co_await delivery_->bring_what_it_lost(name);
     if (!back) co_return hints_wait(name, back.error());
   }
+  if (const Status saved = co_await delivery_->salvage(name); !saved)
+    co_return hints_wait(name, saved.error());
   uint64_t maybe_lost = catalogue_->lag(id).files;
   const bool looked = damaged || !catalogue_->contents_known(id);
   if (looked) {

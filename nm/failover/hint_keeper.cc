@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/catalogue/given_up.h"
 #include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/hint_store.h"
@@ -359,6 +360,11 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   if (const auto big = std::ranges::find_if(versions, is_big); big != versions.end()) key = {FileId{big->file_id()}, from_wire(big->version())};
   chunks.go_on_with(left_[sync].take(key, refusals));
   std::vector<FileId> read_whole;
+  const Server* half = catalogue_->server(target);
+  const bool without_disk = sync && half != nullptr && is_given_up(*half);
+  const ServerId id = without_disk ? half->id : kNoServer;
+  if (sync && !without_disk) kept_whole_.erase(target);
+  std::set<FileId> begun;
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];
     wire::HintRecord record;
@@ -375,6 +381,10 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     put_attributes(*item, attributes_of(version));
     uint64_t bytes = hint_record_bytes(version);
     if (is_big(version)) {
+      const FileId file{version.file_id()};
+      const bool stands = kept_whole_[target].contains(file) && catalogue_->has_hints(id, file);
+      if (without_disk && !stands && version.kind() != wire::CHANGE_CHECKPOINT && !version.trimmed() && begun.insert(file).second)
+        chunks.keep_next_whole();
       const uint64_t before = chunks.bytes();
       auto places = co_await chunks.keep(version);
       if (chunks.unreadable()) {
@@ -405,6 +415,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   if (outcome || outcome.error().code == Code::kUnavailable) undecided_ = !outcome;
   if (!outcome) co_return std::unexpected(outcome.error());
   for (const FileId file : read_whole) unreadable_.erase(file);
+  kept_whole_[target].merge(begun);
   co_return outcome->count();
 }
 

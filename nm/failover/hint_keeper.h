@@ -106,6 +106,8 @@ class HintKeeper {
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
   UnfitHints unfit_;
   std::map<FileId, ChunkHash> unreadable_;  // At which the last hint of each file failed.
+  // By target whose disk is given up: big files with a hint that needs nothing of that disk, if there was room.
+  std::map<std::string, std::set<FileId>> kept_whole_;
   std::map<FileId, std::weak_ptr<Unit>> being_promised_;  // For as long as that attempt lives.
   std::map<std::string, RefusedJobs> without_room_;  // Halves, for a restore from hints.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.

@@ -80,6 +80,9 @@ class HintDelivery {
   // For a damaged half that is to act without its partner: what it lacks, from that partner's hints, which stay.
   // It fails as the above does, but only for promised hints that go onto what the target has. It queues no job.
   Task<Status> bring_what_it_lost(std::string target);
+  // For a half that is not filled and is to act by force: of files that its partner has lost too, what the hints for either of
+  // them have whole. It fails while the target has no room, or a name node is away that keeps a promised one.
+  Task<Status> salvage(std::string target);
 
  private:
   struct Wanted {
@@ -119,6 +122,9 @@ class HintDelivery {
   Task<Result<bool>> partner_has_lost(std::string target, ServerId id, Job job);
   Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Passing passing);
   Task<Status> try_what_partner_lost(std::string target);
+  // `other`: the partner; empty if its disk is given up.
+  Task<Status> salvage_file(std::string target, std::string other, Job job);
+  Task<Result<Done>> bring_first_whole(std::string target, Job job);
   Task<Status> end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done);
 
   Env& env_;

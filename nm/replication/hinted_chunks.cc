@@ -54,7 +54,8 @@ Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
 
 Task<Result<wire::VersionRecord>> HintWriter::record_before(wire::VersionRecord version) {
   const bool leaves_room = version.size_bytes() <= (budget_ - std::min(budget_, bytes_)) / 2;
-  if (puts_whole_ && version.kind() == wire::CHANGE_PUT && leaves_room) co_return wire::VersionRecord();
+  const bool whole = std::exchange(next_whole_, false) || (puts_whole_ && version.kind() == wire::CHANGE_PUT);
+  if (whole && leaves_room) co_return wire::VersionRecord();
   CO_ASSIGN_OR_RETURN(wire::VersionRecord parent, co_await parent_of(std::move(version)));
   // A half keeps the last content of a deleted file for as long as that can come back. But if it has deleted the
   // file by itself, that may be another content: a promise does not count on it.

@@ -56,6 +56,8 @@ class HintWriter final : private ChunkTarget {
   // A half knows of damage, which a PUT of the same bytes is to mend: a PUT then shares nothing with the version before,
   // unless that would take more than half of what is left of the budget.
   void keep_puts_whole() { puts_whole_ = true; }
+  // The same for the next version, whatever its kind.
+  void keep_next_whole() { next_whole_ = true; }
   // These stand in the store already, and count as stored when a version names them. take_contents() gives them
   // back, with all that was stored since.
   void go_on_with(StoredChunks contents) { contents_ = std::move(contents); }
@@ -99,6 +101,7 @@ class HintWriter final : private ChunkTarget {
   uint64_t bytes_ = 0;
   bool over_budget_ = false;
   bool weighing_ = false;
+  bool next_whole_ = false;
   bool puts_whole_ = false;
   std::vector<ChunkHash> weighed_;  // For the last version.
   std::optional<ChunkHash> suspect_, unreadable_;
