@@ -358,6 +358,9 @@ Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest requ
     *reply.add_copies() = std::move(copy);
   }
   for (std::string& line : prospects(reply, failover_->monitor().serving(reply.location().pair()))) reply.add_lines(std::move(line));
+  for (const wire::CopyStatus& copy : reply.copies()) {
+    if (links_->told_of_damage(copy.server())) reply.add_lines(copy.server() + " has damage that is not repaired; EVENTS says in which files");
+  }
   co_return reply;
 }
 

@@ -187,6 +187,8 @@ bool lost_on_both(const wire::MemberStatReply& here, const wire::MemberStatReply
 }
 
 Task<Status> tell_damaged(Catalogue* catalogue, Proposer* proposer, std::string source, Job job, wire::MemberStatReply left) {
+  const auto told = catalogue->lost().find(job.object);
+  if (told != catalogue->lost().end() && told->second.version == job.to) co_return Status{};
   wire::Command command;
   // No job of the acting primary's own ends by it.
   auto* done = command.mutable_jobs_done();
