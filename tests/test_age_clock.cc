@@ -62,6 +62,16 @@ TEST_F(AgeClockTest, WhatIsOf1970KeepsItsAgeWhenTheClockIsSetRight) {
   EXPECT_EQ(hours_since(before), 3);
 }
 
+TEST_F(AgeClockTest, AJumpIsNotedAsSoonAsItIsSeen) {
+  boot();
+  host_.clock.jump_wall(72h);
+  const int64_t after = wall_us();
+  EXPECT_EQ(hours_since(after), 0);
+  world_.run_for(1s);
+  boot(240h);
+  EXPECT_EQ(hours_since(after), 0);
+}
+
 TEST_F(AgeClockTest, NightsCountAndSoDoWeeksInTheEnd) {
   const int64_t before = wall_us();
   for (int night = 0; night < 3; ++night) boot(15h);

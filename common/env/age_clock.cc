@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "common/env/env_util.h"
+#include "common/env/wait_until.h"
 
 namespace understudy {
 namespace {
@@ -21,7 +22,11 @@ constexpr Duration kClockNotedEvery = std::chrono::hours(1);
 }  // namespace
 
 AgeClock::AgeClock(Env& env, const std::string& folder, const std::string& database, Stamps stamps)
-    : env_(env), path_(folder + "/clocks"), stamps_(std::move(stamps)), seen_at_(env.clock.now()) {
+    : env_(env),
+      path_(folder + "/clocks"),
+      stamps_(std::move(stamps)),
+      seen_at_(env.clock.now()),
+      jumped_(env.executor) {
   for (const char* ending : {"", "-wal"}) {
     if (auto info = env.disk.info(folder + "/" + database + ending))
       seen_us_ = std::max<int64_t>(seen_us_, info->modified.time_since_epoch().count());
@@ -41,8 +46,7 @@ Task<void> AgeClock::keep() {
   for (;;) {
     look();
     if (seen_at_ >= note_due_) co_await write_note();
-    auto rest = sleep_for(env_, kClockWatchedEvery);
-    co_await rest;
+    co_await wait_until(env_, {&jumped_}, env_.clock.now() + kClockWatchedEvery);
   }
 }
 
@@ -71,6 +75,7 @@ void AgeClock::look() {
   formers_.push_back({.last_us = expected_us});
   for (Former& former : formers_) former.behind_us += jump_us;
   note_due_ = now;
+  jumped_.notify_all();
 }
 
 // One that cannot be read is as none.

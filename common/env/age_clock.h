@@ -15,6 +15,7 @@
 #include <vector>
 
 #include "common/env/env.h"
+#include "common/env/sync.h"
 #include "common/env/task.h"
 
 namespace understudy {
@@ -56,6 +57,7 @@ class AgeClock {
   Instant seen_at_;      // at that moment.
   Instant note_due_{};
   std::vector<Former> formers_;  // The oldest first.
+  Notifier jumped_;
 };
 
 }  // namespace understudy

@@ -276,7 +276,8 @@ Result<wire::ListDeletedReply> NamespaceCalls::list_deleted(const wire::ListDele
     deleted->set_size_bytes(file.size_bytes);
     deleted->set_kind(static_cast<wire::NodeKind>(file.kind));
     deleted->set_files(file.files);
-    if (retention_.deleted.count() >= 0) deleted->set_until_us(file.deleted_us + retention_.deleted.count() * 1000);
+    if (retention_.deleted.count() >= 0)
+      deleted->set_until_us(file.deleted_us + catalogue_->jumped_since_us(file.deleted_us) + retention_.deleted.count() * 1000);
   }
   reply.set_more(found.size() == limit);
   return reply;

@@ -300,6 +300,7 @@ class Catalogue {
     const int64_t wall_us = env_.clock.wall().time_since_epoch().count();
     return oldest_us > wall_us ? aged_us : std::min(aged_us, wall_us);
   }
+  int64_t jumped_since_us(int64_t time_us) const { return ages_ == nullptr ? 0 : ages_->jumped_since_us(time_us); }
   // It watches now_us().
   void set_ages(AgeClock* ages) { ages_ = ages; }
   // What was applied last came from another name node, just now.

@@ -17,11 +17,21 @@ constexpr uint64_t kLeavesFree = 16 << 20;  // The name node itself needs some.
 constexpr uint32_t kSmallFileMax = 1 << 20;
 constexpr uint32_t kFolderMode = 0700, kFileMode = 0600;
 // Whichever there are. The join token is made anew.
-constexpr const char* kSmallFiles[] = {"authority.pem", "ca.pem", "admin-credentials"};
-constexpr const char* kAllFiles[] = {
-    "catalogue.db",      "catalogue.db-wal",      "catalogue.db-shm", "catalogue.db-journal",
-    "authority.pem",     "authority.pem.new",     "ca.pem",           "ca.pem.new",
-    "admin-credentials", "admin-credentials.new", "made-for",         "made-for.new"};
+constexpr const char* kSmallFiles[] = {"authority.pem", "ca.pem", "admin-credentials", "clocks"};
+constexpr const char* kAllFiles[] = {"catalogue.db",
+                                     "catalogue.db-wal",
+                                     "catalogue.db-shm",
+                                     "catalogue.db-journal",
+                                     "authority.pem",
+                                     "authority.pem.new",
+                                     "ca.pem",
+                                     "ca.pem.new",
+                                     "admin-credentials",
+                                     "admin-credentials.new",
+                                     "made-for",
+                                     "made-for.new",
+                                     "clocks",
+                                     "clocks.new"};
 
 void remove_part(Env& env, const std::string& part) {
   for (const char* name : kAllFiles) (void)env.disk.remove(part + "/" + name);

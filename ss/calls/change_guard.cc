@@ -80,7 +80,7 @@ Task<Status> ChangeGuard::check_late_repeat(Asked asked) {
   const int64_t now_us = (state_->env.clock.wall() - kClocksDiffer).time_since_epoch().count();
   const auto ago_ms = static_cast<int64_t>(std::min(asked.sent_ms_ago, static_cast<uint64_t>(now_us / 1000)));
   CO_ASSIGN_OR_RETURN(const LineSince line,
-                      co_await state_->store->line_since(asked.file, now_us - ago_ms * 1000));
+                      co_await state_->store->line_since(asked.file, now_us - ago_ms * 1000, INT64_MAX));
   if (line.whole) co_return Status{};
   co_return fail(Code::kConflict, "it was sent too long ago to tell whether it was done; look at the file");
 }

@@ -100,19 +100,14 @@ Status Enrollment::use(Bytes private_key, std::vector<Bytes> certificates) {
   material.certificates = std::move(certificates);
   RETURN_IF_ERROR(tls_->credentials()->set(std::move(material)));
   private_key_ = std::move(private_key);
-  // Of a clock that is wrong now only this comes, that it is renewed early.
-  const Duration life = own.validity.to - own.validity.from;
-  const Duration left = std::clamp<Duration>(own.validity.to - env_.clock.wall(), 0s, life);
-  renew_after(left, std::max<Duration>(left, life - kCertificateBackdated));
+  const auto [from, to] = own.validity;
+  renewal_.loaded(std::min<WallTime>(from + kCertificateBackdated, to), to, env_.clock.wall(), env_.clock.now());
+  pace_tries(std::min(to - env_.clock.wall(), to - from));
   generation_ = load_fixed<uint64_t>(sha256(all).data()) | 1;
   return {};
 }
 
-// When two thirds of its life are over, however often the server was started since.
-void Enrollment::renew_after(Duration left, Duration life) {
-  renew_at_ = env_.clock.now() + left - life / 3;
-  try_again_after_ = std::clamp<Duration>(left / 10, 200ms, kAgainAfter);
-}
+void Enrollment::pace_tries(Duration life_left) { try_again_after_ = std::clamp<Duration>(life_left / 10, 200ms, kAgainAfter); }
 
 Task<Result<std::optional<JoinToken>>> Enrollment::read_token() {
   if (options_.token_file.empty()) co_return std::nullopt;
@@ -222,7 +217,10 @@ Task<Status> Enrollment::ask(Peer* name_node, Bytes private_key, std::optional<J
   CO_RETURN_IF_ERROR(co_await replace_small_file(env_, options_.folder + kFile, std::move(text), kSecretMode));
   CO_RETURN_IF_ERROR(use(std::move(private_key), std::move(certificates)));
   const std::chrono::milliseconds life(std::min<int64_t>(reply->lifetime_ms(), 1ll << 40));
-  if (life > 0ms) renew_after(life, life);
+  if (life > 0ms) {
+    renewal_.issued(life);
+    pace_tries(life);
+  }
   log_info("has a certificate as " + options_.name);
   co_return Status();
 }
@@ -230,7 +228,7 @@ Task<Status> Enrollment::ask(Peer* name_node, Bytes private_key, std::optional<J
 bool Enrollment::due() const {
   bool changed = generation_heard_ != 0 && generation_heard_ != generation_;
   const Instant now = env_.clock.now();
-  return (changed || now >= renew_at_) && now >= try_again_at_;
+  return (changed || renewal_.is_due(env_.clock.wall(), now)) && now >= try_again_at_;
 }
 
 void Enrollment::close_outdated() { tls_->close_outdated(); }

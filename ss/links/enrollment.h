@@ -14,6 +14,7 @@
 #include "common/tls/join_token.h"
 #include "common/tls/tls_credentials.h"
 #include "common/wire/peer.h"
+#include "ss/core/renewal.h"
 
 namespace understudy {
 
@@ -68,14 +69,14 @@ class Enrollment {
   Task<Status> ask(Peer* name_node, Bytes private_key, std::optional<JoinToken> token);
   Task<Status> renew(Peer* name_node);
   Status use(Bytes private_key, std::vector<Bytes> certificates);
-  void renew_after(Duration left, Duration life);
+  void pace_tries(Duration life_left);
 
   Env& env_;
   EnrollmentOptions options_;
   TlsNet* tls_;
   Bytes private_key_;
   Bytes next_key_;  // Of a renewal that has not reached the disk.
-  Instant renew_at_{};
+  Renewal renewal_;
   Duration try_again_after_{};
   uint64_t generation_ = 0;
   uint64_t generation_heard_ = 0;

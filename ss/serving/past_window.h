@@ -4,6 +4,7 @@
 #include <map>
 #include <utility>
 
+#include "common/env/env.h"
 #include "common/env/task.h"
 #include "ss/store/file_store.h"
 
@@ -11,7 +12,7 @@ namespace understudy {
 
 class PastWindow {
  public:
-  explicit PastWindow(FileStore* store) : store_(store) {}
+  PastWindow(Env& env, FileStore* store) : env_(env), store_(store) {}
 
   class Seen {
    public:
@@ -42,7 +43,9 @@ class PastWindow {
     if (auto known = known_.find(key); known != known_.end())
       co_return Seen(store_, file, since_us, known->second);
     CO_RETURN_IF_ERROR(store_->info(file, {}));
-    CO_ASSIGN_OR_RETURN(const LineSince line, co_await store_->line_since(file, since_us));
+    // What a clock has stamped that was far ahead may be of any age.
+    const int64_t latest_us = (env_.clock.wall() + std::chrono::hours(24)).time_since_epoch().count();
+    CO_ASSIGN_OR_RETURN(const LineSince line, co_await store_->line_since(file, since_us, latest_us));
     if (known_.size() >= kKnownMax) known_.clear();
     // Until it has a newer one, a half may be behind.
     if (line.any) known_[key] = line.first;
@@ -51,6 +54,7 @@ class PastWindow {
 
  private:
   static constexpr size_t kKnownMax = 10'000;
+  Env& env_;
   FileStore* store_;
   std::map<std::pair<FileId, int64_t>, Version> known_;
 };

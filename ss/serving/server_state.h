@@ -74,7 +74,7 @@ struct ServerState {
         partitions(environment.executor),
         gates(environment.executor),
         under_way(environment.executor),
-        past(file_store),
+        past(env, file_store),
         uploads(environment, file_store, options.upload_idle_limit),
         text_index(environment, file_store),
         edits(environment, file_store, &gates, &fence, &text_index, options.edit_idle_limit),

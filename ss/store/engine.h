@@ -105,8 +105,8 @@ class StoreEngine final : public FileStore {
     return versions_.checkpoints(file, std::move(tag));
   }
   Task<Result<int64_t>> made_us(FileId file, Version version) override { return versions_.made_us(file, version); }
-  Task<Result<LineSince>> line_since(FileId file, int64_t since_us) override {
-    return versions_.line_since(file, since_us);
+  Task<Result<LineSince>> line_since(FileId file, int64_t since_us, int64_t latest_us) override {
+    return versions_.line_since(file, since_us, latest_us);
   }
   Task<Result<wire::HistoryReply>> history(wire::HistoryRequest request) override {
     return versions_.history(std::move(request));

@@ -201,8 +201,8 @@ class FileStore {
   // Oldest first. With a tag only that one, NOT_FOUND if there is none.
   virtual Task<Result<std::vector<wire::Checkpoint>>> checkpoints(FileId file, std::string tag) = 0;
   virtual Task<Result<wire::HistoryReply>> history(wire::HistoryRequest request) = 0;
-  // Of the line of the newest durable version, with or without their contents.
-  virtual Task<Result<LineSince>> line_since(FileId file, int64_t since_us) = 0;
+  // Of the line of the newest durable version, with or without their contents. A time beyond `latest_us` counts as one before `since_us`.
+  virtual Task<Result<LineSince>> line_since(FileId file, int64_t since_us, int64_t latest_us) = 0;
   // When it was made: here, or, if it came back and was never the newest here, on the other half.
   virtual Task<Result<int64_t>> made_us(FileId file, Version version) = 0;
 

@@ -130,17 +130,22 @@ Task<void> Scrubber::run(ScrubOptions options) {
   co_await beside.join();
 }
 
+// The clock may be corrected meanwhile. If it stays behind the last pass, nobody knows how long ago that was.
+Task<void> Scrubber::until_due(Duration interval) {
+  constexpr Duration kClockReadEvery = std::chrono::minutes(10);
+  const Instant latest = env_.clock.now() + interval;
+  for (bool first = true;; first = false) {
+    const Duration ago = std::chrono::microseconds(core_.wall_us() - scrub_.last_end_us());
+    const Duration left = std::min(interval - std::max(ago, Duration::zero()), latest - env_.clock.now());
+    if (left <= Duration::zero() || (!first && ago < -interval)) co_return;
+    co_await sleep_for(env_, std::min(left, kClockReadEvery));
+  }
+}
+
 Task<void> Scrubber::keep_scrubbing(ScrubOptions options) {
   while (!core_.failure()) {
-    const int64_t now_us = core_.wall_us();
-    const auto interval_us = std::chrono::duration_cast<std::chrono::microseconds>(options.interval).count();
     // A pass that was begun goes on at once.
-    int64_t wait_us = scrub_position_ == kNoLsn ? scrub_.last_end_us() + interval_us - now_us : 0;
-    wait_us = std::clamp<int64_t>(wait_us, 0, interval_us);
-    if (wait_us > 0) {
-      auto sleep = sleep_for(env_, std::chrono::microseconds(wait_us));
-      co_await sleep;
-    }
+    if (scrub_position_ == kNoLsn) co_await until_due(options.interval);
     auto passed = co_await scrub_pass(options);
     if (!passed) {
       log_warning("the scrubber was stopped: " + passed.error().to_string());

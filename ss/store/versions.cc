@@ -246,12 +246,12 @@ Task<Result<int64_t>> Versions::made_us(FileId file, Version version) {
   co_return stored->record().made_us() != 0 ? stored->record().made_us() : row.time_us;
 }
 
-Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us) {
+Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us, int64_t latest_us) {
   LineSince line;
   Turns turns(env_, kLookedUpAtOnce);
   CO_ASSIGN_OR_RETURN(std::optional<VersionRow> row, core_.index().head(file));
   Version next = row ? row->version : Version{};
-  while (row && row->time_us >= since_us) {
+  while (row && row->time_us >= since_us && row->time_us <= latest_us) {
     line.whole = line.whole && row->version == next;
     line.any = true;
     CO_ASSIGN_OR_RETURN(next, co_await true_parent(*row));
