@@ -142,7 +142,7 @@ Task<void> NameNode::end_as_member(std::string why, std::string more) {
 // Nothing is noted: that one may have been started so by mistake.
 void NameNode::end_as_given_up(const std::string& why) {
   fatal({Code::kConflict, me_.name() + " is given up: " + why +
-                              "; start it with an empty --data and --join, or, if that --alone was a "
+                              "; start it with an empty --data and --join, or, if that was a "
                               "mistake, stop that one and start this one with --alone"});
 }
 
@@ -177,7 +177,7 @@ Task<Status> NameNode::go_on_alone() {
               " goes on without the other name nodes; what only they had comes from the storage servers, as "
               "far as those have it. Passwords and events of their last moments may be lost, and so is what "
               "they kept for a storage server that is away");
-  me_.group = group_after(me_.group, env_.random.next());
+  me_.group = group_after(me_.group, me_.number, env_.clock.wall());
   CO_RETURN_IF_ERROR(co_await write_member_file(env_, options_.folder, me_));
   CO_RETURN_IF_ERROR(catalogue_->keep_hints_of(me_.id));
   CO_RETURN_IF_ERROR(catalogue_->set_copy(true, true));

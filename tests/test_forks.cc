@@ -63,12 +63,24 @@ TEST_F(ForksTest, OnlyADeposedLeaderMayHaveOtherTerms) {
   EXPECT_FALSE(forks_.hear(append_behind(80, 4, 5), raft_));
 }
 
+constexpr WallTime kToday{std::chrono::seconds(1'800'000'000)};
+
+TEST(Groups, TheLastDecisionCounts) {
+  const uint64_t restored = restored_group(kToday);
+  const uint64_t alone = group_after(0, 2, kToday + std::chrono::seconds(1));
+  EXPECT_TRUE(has_given_up(restored, 0, /*is_looked_for=*/false));
+  EXPECT_FALSE(has_given_up(restored, alone, /*is_looked_for=*/true));
+  EXPECT_FALSE(has_given_up(alone, 0, /*is_looked_for=*/false));
+  EXPECT_TRUE(has_given_up(restored_group(kToday + std::chrono::seconds(2)), alone, /*is_looked_for=*/false));
+}
+
 TEST(Groups, OnlyTheOneThatWentOnIsLater) {
   for (const uint64_t group : {uint64_t{0}, UINT64_MAX - 5}) {
-    for (const uint64_t random : {uint64_t{0}, UINT64_MAX}) {
-      const uint64_t next = group_after(group, random);
+    for (const WallTime now : {WallTime(), kToday}) {
+      const uint64_t next = group_after(group, 2, now);
       EXPECT_TRUE(is_later_group(next, group));
-      EXPECT_TRUE(is_later_group(group_after(next, random), group));
+      EXPECT_TRUE(is_later_group(group_after(next, 1, WallTime()), next));
+      EXPECT_NE(group_after(group, 3, now), next);
       EXPECT_FALSE(is_later_group(group, next));
     }
     EXPECT_FALSE(is_later_group(group, group));

@@ -48,19 +48,23 @@ inline uint64_t free_number(const std::vector<NameNodeMember>& members) {
   return number;
 }
 
-// The number of the group that a member founds when it goes on alone: a little greater, and not that of
-// another member that does the same.
-inline uint64_t group_after(uint64_t group, uint64_t random) { return group + 1 + (random & UINT32_MAX); }
-// Earlier programs took any number, and nothing is known of two such groups.
+// Groups are numbered by the time at which they were founded, because one that begins from a BACKUP or from
+// nothing does not know the group before. The rest of a division tells founders apart; 0 is such a one.
+inline constexpr uint64_t kFounders = 64;
+inline constexpr uint64_t kTimedGroups = uint64_t{1} << 39;  // Earlier programs counted up from 0.
+inline uint64_t restored_group(WallTime now) {
+  const auto seconds = std::chrono::floor<std::chrono::seconds>(now.time_since_epoch()).count();
+  return kTimedGroups + static_cast<uint64_t>(seconds) * kFounders % kTimedGroups;
+}
+// Of the member of that number, which goes on alone.
+inline uint64_t group_after(uint64_t group, uint64_t number, WallTime now) {
+  return std::max((group / kFounders + 1) * kFounders, restored_group(now)) + 1 + number % (kFounders - 1);
+}
+// Still earlier programs took any number, and nothing is known of two such groups.
 inline bool is_later_group(uint64_t group, uint64_t than) { return group - than - 1 < uint64_t{1} << 40; }
-// One that begins from a BACKUP or from nothing knows neither its group nor which member it was. It founds a
-// group far beyond those of group_after(), and beyond that of a restore before.
-inline constexpr uint64_t kRestoredGroups = uint64_t{1} << 39;
-inline uint64_t restored_group(uint64_t wall_s) { return kRestoredGroups + wall_s % kRestoredGroups; }
-// Whether a member of `group` may end one of `other`, which is looking for it or for another member.
+// Whether a member of `group` may end one of `other`. A restored one does not know which member it was.
 inline bool has_given_up(uint64_t group, uint64_t other, bool is_looked_for) {
-  return is_later_group(group, other) &&
-         (is_looked_for || (other < kRestoredGroups && group >= kRestoredGroups));
+  return is_later_group(group, other) && (is_looked_for || (group >= kTimedGroups && group % kFounders == 0));
 }
 
 // For logs, events and refusals.

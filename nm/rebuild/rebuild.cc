@@ -195,8 +195,7 @@ Task<Status> Rebuild::run() {
 // finished, because a start after that does not come here again.
 Task<Status> Rebuild::found_group() {
   if (env_.disk.info(options_.folder + "/" + kMemberFile)) co_return Status{};
-  const auto now = std::chrono::floor<std::chrono::seconds>(env_.clock.wall().time_since_epoch());
-  co_return co_await write_member_file(env_, options_.folder, {.group = restored_group(static_cast<uint64_t>(now.count()))});
+  co_return co_await write_member_file(env_, options_.folder, {.group = restored_group(env_.clock.wall())});
 }
 
 Status Rebuild::put_in_place() {
