@@ -304,6 +304,16 @@ Task<Status> HintKeeper::check_readable(std::string source, const wire::VersionR
   co_return co_await scales.weigh(*version, known->second);
 }
 
+// A hint cannot build on a disk that is given up. Half of the room stays for what is written anew.
+bool HintKeeper::is_to_be_whole(const std::string& target, const wire::VersionRecord& version, uint64_t bytes_under_way) {
+  const Server* half = catalogue_->server(target);
+  if (half == nullptr || !is_given_up(*half)) return false;
+  if (version.kind() == wire::CHANGE_CHECKPOINT || version.trimmed()) return false;
+  const uint64_t taken = catalogue_->all_hints().sync_bytes;
+  return !tried_whole_[half->incarnation].contains(FileId{version.file_id()}) &&
+         taken + bytes_under_way + version.size_bytes() <= (taken + room_bytes(target)) / 2;
+}
+
 Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, Epoch epoch, bool sync,
                                         std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns) {
   struct Keeping {
@@ -360,11 +370,9 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   if (const auto big = std::ranges::find_if(versions, is_big); big != versions.end()) key = {FileId{big->file_id()}, from_wire(big->version())};
   chunks.go_on_with(left_[sync].take(key, refusals));
   std::vector<FileId> read_whole;
-  const Server* half = catalogue_->server(target);
-  const bool without_disk = sync && half != nullptr && is_given_up(*half);
-  const ServerId id = without_disk ? half->id : kNoServer;
-  if (sync && !without_disk) kept_whole_.erase(target);
   std::set<FileId> begun;
+  const Server* half = catalogue_->server(target);
+  const Incarnation last_start = half == nullptr ? 0 : half->incarnation;
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];
     wire::HintRecord record;
@@ -382,11 +390,14 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     uint64_t bytes = hint_record_bytes(version);
     if (is_big(version)) {
       const FileId file{version.file_id()};
-      const bool stands = kept_whole_[target].contains(file) && catalogue_->has_hints(id, file);
-      if (without_disk && !stands && version.kind() != wire::CHANGE_CHECKPOINT && !version.trimmed() && begun.insert(file).second)
-        chunks.keep_next_whole();
+      const bool whole = sync && is_to_be_whole(target, version, chunks.bytes()) && begun.insert(file).second;
+      if (whole) chunks.keep_next_whole();
       const uint64_t before = chunks.bytes();
       auto places = co_await chunks.keep(version);
+      if (whole && !places && places.error().code != Code::kUnavailable) {
+        tried_whole_[last_start].insert(file);  // The next attempt keeps what has changed.
+        co_return fail(Code::kUnavailable, places.error().message);
+      }
       if (chunks.unreadable()) {
         if (unreadable_.size() >= kUnreadableMax) unreadable_.clear();
         unreadable_[FileId{version.file_id()}] = *chunks.unreadable();
@@ -415,7 +426,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   if (outcome || outcome.error().code == Code::kUnavailable) undecided_ = !outcome;
   if (!outcome) co_return std::unexpected(outcome.error());
   for (const FileId file : read_whole) unreadable_.erase(file);
-  kept_whole_[target].merge(begun);
+  if (!begun.empty()) tried_whole_[last_start].merge(begun);
   co_return outcome->count();
 }
 

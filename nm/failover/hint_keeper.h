@@ -80,6 +80,7 @@ class HintKeeper {
   Task<uint64_t> drop_before(std::string target, int64_t before_us);
   Task<void> tell_expired(std::string target, uint64_t hints, std::string how);
   const Server* waiting_partner_of(const std::string& target) const;
+  bool is_to_be_whole(const std::string& target, const wire::VersionRecord& version, uint64_t bytes_under_way);
   Task<void> restore(std::string target, Incarnation incarnation);
   Task<void> restore_in_time(std::string target, Incarnation incarnation);
   Task<void> restore_either(PairId pair);
@@ -106,8 +107,8 @@ class HintKeeper {
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
   UnfitHints unfit_;
   std::map<FileId, ChunkHash> unreadable_;  // At which the last hint of each file failed.
-  // By target whose disk is given up: big files with a hint that needs nothing of that disk, if there was room.
-  std::map<std::string, std::set<FileId>> kept_whole_;
+  // Big files that need no further whole hint, by the last start of the half whose disk is given up.
+  std::map<Incarnation, std::set<FileId>> tried_whole_;
   std::map<FileId, std::weak_ptr<Unit>> being_promised_;  // For as long as that attempt lives.
   std::map<std::string, RefusedJobs> without_room_;  // Halves, for a restore from hints.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.

@@ -173,12 +173,32 @@ Task<Status> ReturningHalves::note_in_sync(std::string name, Incarnation incarna
   co_return Status{};
 }
 
+// A version that neither half has, and whose hint goes onto nothing, is told as lost. Its job is then
+// replaced by one for what is left, and that one ends without the hint.
+Task<void> ReturningHalves::end_hints_without_job(ServerId target) {
+  constexpr uint32_t kAtOnce = 1000;
+  wire::Command command;
+  for (const Hint& hint : catalogue_->newest_promised(target, kAtOnce)) {
+    if (catalogue_->job(target, hint.object)) continue;
+    wire::JobDone* done = command.mutable_add_jobs()->add_done();
+    done->set_object_id(number(hint.object));
+    *done->mutable_to() = to_wire(hint.version);
+  }
+  const Server* server = catalogue_->server(target);
+  if (!command.has_add_jobs() || server == nullptr) co_return;
+  command.mutable_add_jobs()->set_target(server->name);
+  (void)co_await proposer_->propose(std::move(command));
+}
+
 // In sync is who has everything that was acknowledged with hints, too: what came with them during
 // the comparison is behind its end in the queue.
 Task<Status> ReturningHalves::until_hints_are_gone(ServerId target) {
   const Instant end = env_.clock.now() + patience_;
   while (catalogue_->hint_totals(target).sync_hints > 0) {
-    if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, "its hints are not handed off");
+    if (env_.clock.now() >= end) {
+      co_await end_hints_without_job(target);
+      co_return fail(Code::kUnavailable, "its hints are not handed off");
+    }
     co_await wait_until(env_, {&catalogue_->applied()}, end);
   }
   co_return Status{};

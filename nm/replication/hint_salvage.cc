@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <array>
 
+#include "common/base/path.h"
 #include "common/env/side_by_side.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue/given_up.h"
@@ -57,11 +58,11 @@ Task<Status> HintDelivery::salvage(std::string target) {
 
 // One that was interrupted goes on from what the target has.
 Task<Status> HintDelivery::salvage_file(std::string target, std::string other, Job job) {
+  CO_ASSIGN_OR_RETURN(job.from, co_await head_at(links_, target, job.object));
   if (!other.empty()) {
     CO_ASSIGN_OR_RETURN(const Version there, co_await head_at(links_, other, job.object));
-    if (there) co_return Status{};
+    if (there > job.from) co_return Status{};
   }
-  CO_ASSIGN_OR_RETURN(job.from, co_await head_at(links_, target, job.object));
   Done done;
   if (job.from < job.to && chain(job.target, job, 1).empty()) {
     CO_ASSIGN_OR_RETURN(done, co_await bring_first_whole(target, job));
@@ -72,7 +73,9 @@ Task<Status> HintDelivery::salvage_file(std::string target, std::string other, J
     CO_ASSIGN_OR_RETURN(const auto brought, co_await bring(target, std::move(jobs), job.target));
     done = brought[0];
   }
-  if (!done.refused.empty()) co_return fail(Code::kNoSpace, target + ": " + done.refused);
+  if (!done.refused.empty() && done.promised)
+    co_return fail(Code::kNoSpace,
+                   target + ", for " + printable(catalogue_->last_path(job.object)) + ": " + done.refused);
   CO_RETURN_IF_ERROR(done.keeper);
   if (!done.upto) done.upto = job.from;
   if (done.upto != job.to) co_return Status{};
