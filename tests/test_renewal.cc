@@ -21,6 +21,7 @@ TEST(Renewal, IsDueAfterTwoThirds) {
   const Renewal renewal = started_at(kIssued + 15 * kDay);
   EXPECT_FALSE(renewal.is_due(kIssued + 19 * kDay, kStart + 4 * kDay));
   EXPECT_TRUE(renewal.is_due(kIssued + 20 * kDay, kStart + 5 * kDay));
+  EXPECT_TRUE(renewal.is_due(kIssued + 2 * kDay, kStart + 5 * kDay)) << "the clock was set back";
 }
 
 TEST(Renewal, GoesByAClockThatIsCorrectedAfterTheStart) {

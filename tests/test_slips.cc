@@ -61,8 +61,8 @@ TEST_F(Slips, UndeleteInAFolderMadeAnewNamesTheRemovedOne) {
   for (const char* line :
        {"PUT -r /in /t", "DELETE /t/sub/c", "DELETEFOLDER -r /t", "CREATEFOLDER -p /t/sub"})
     does(line);
-  EXPECT_THAT(does("UNDELETE -r /t/sub"), HasSubstr("what went with /t stays deleted"));
-  EXPECT_THAT(fails("UNDELETE -r /t/sub"), HasSubstr("/t was removed with all that was in it"));
+  EXPECT_THAT(does("UNDELETE -r /t/sub"), HasSubstr("what went with an earlier /t stays deleted"));
+  EXPECT_THAT(fails("UNDELETE -r /t/sub"), HasSubstr("an earlier /t"));
 }
 
 }  // namespace

@@ -95,7 +95,7 @@ Task<Status> run_purge(Shell* shell, Command command) {
     shell->out.urgent_note("note: pair " + printable(pair) + " cannot purge now, so its deleted files are still kept; see STATUS, and PURGE again");
   }
   for (const std::string& server : awaited) {
-    shell->out.note("note: what was deleted before the name node's restore is kept until " + printable(server) +
+    shell->out.urgent_note("note: what was deleted before the name node's restore is kept until " + printable(server) +
                     " has come or is replaced: it may know of an UNDELETE");
   }
   if (waits_for.empty() && left > 0) shell->out.note("note: some of it is in use, and goes behind that");

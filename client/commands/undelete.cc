@@ -241,20 +241,20 @@ Task<Status> TreeReturn::run(std::string top, int64_t since_us) {
   CO_RETURN_IF_ERROR(co_await list(since_us));
   const auto there = co_await shell_->session.look_up(top_, false);
   if (!there && there.error().code != Code::kNotFound) co_return std::unexpected(there.error());
-  if (!removed_above_.empty() && (!there || last_.empty())) {
+  if (!there && !removed_above_.empty()) {
     co_return fail(Code::kNotFound,
                    fmt::format("{}: {} was removed with all that was in it; UNDELETE -r that folder",
                                printable(top_), printable(removed_above_)));
+  }
+  if (!removed_above_.empty()) {
+    shell_->out.urgent_note("note: what went with an earlier " + printable_whole(removed_above_) +
+                            " stays deleted; MOVE the new one away, and UNDELETE -r that folder");
   }
   if (last_.empty()) {
     co_return fail(
         Code::kNotFound,
         fmt::format("{}: nothing that was deleted under that path{} is kept; VIEW -a --deleted lists what is",
                     printable(top_), since_us > 0 ? " in that time" : ""));
-  }
-  if (!removed_above_.empty()) {
-    shell_->out.urgent_note("note: what went with " + printable_whole(removed_above_) +
-                            " stays deleted; UNDELETE -r that folder");
   }
   // Level by level: what was deleted before its folder needs that folder.
   std::map<ptrdiff_t, std::vector<Deleted>> by_depth;

@@ -210,12 +210,14 @@ const OptionSpec* find_program_option(std::string_view name) {
 }
 
 // `APPEND f - -q` reads standard input, while `APPEND f - milk` adds an item to a list.
-bool is_input_with_options(const std::vector<Word>& words, size_t at) {
+bool is_input_with_options(const CommandSpec& spec, const std::vector<Word>& words, size_t at) {
   if (at >= words.size() || words[at].text != "-") return false;
   while (++at < words.size()) {
+    if (words[at].quoted || words[at].text.size() < 2 || words[at].text[0] != '-') return false;
     const size_t equals = words[at].text.find('=');
-    const OptionSpec* option = find_program_option(words[at].text.substr(0, equals));
-    if (option == nullptr || words[at].quoted) return false;
+    const OptionWord own = match_option(spec, words[at].text);
+    const OptionSpec* option = !own.options.empty() ? own.options.front() : find_program_option(words[at].text.substr(0, equals));
+    if (option == nullptr) return false;
     if (!option->value.empty() && equals == std::string::npos) ++at;
   }
   return true;
@@ -231,7 +233,7 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
     const Word& word = words[i];
     bool may_be_option = !options_ended && !word.quoted && word.text.size() > 1 && word.text[0] == '-';
     if (!may_be_option) {
-      if (spec.text_last && command.arguments.empty() && !is_input_with_options(words, i + 1)) options_ended = true;
+      if (spec.text_last && command.arguments.empty() && !is_input_with_options(spec, words, i + 1)) options_ended = true;
       command.arguments.push_back(word.text);
       continue;
     }

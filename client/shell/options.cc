@@ -28,7 +28,7 @@ constexpr OptionSpec kOptions[] = {
     {"--read-from", "primary|any|backup", "who answers reads"},
     {"--durability", "async|sync", "sync: written means on two machines; async never lowers what a folder says"},
     {"--timeout", "TIME", "how long without progress; default 30s"},
-    {"-q", "", "no progress, and notes only of what is outdated or undone"},
+    {"-q", "", "no progress, and notes only of what is outdated or left out"},
     {"--help", "", "this"},
     {"--version", "", "the program's version"},
 };

@@ -17,13 +17,19 @@ class Renewal {
     due_wall_ = to - (to - from) / 3;
     seen_wall_ = wall;
     seen_at_ = now;
-    due_at_ = now + (wall < from - kClocksDiffer ? kCorrectedWithin : due_wall_ - std::max(wall, from));
+    due_at_ = now + (due_wall_ - std::max(wall, from));
+    from_the_future_ = wall < from - kClocksDiffer;
   }
   // Behind loaded(), of one that is new whatever the clock says.
-  void issued(Duration life) { due_at_ = seen_at_ + life / 3 * 2; }
+  void issued(Duration life) {
+    due_at_ = seen_at_ + life / 3 * 2;
+    from_the_future_ = false;
+  }
   bool is_due(WallTime wall, Instant now) const {
     const bool jumped = std::chrono::abs(wall - seen_wall_ - (now - seen_at_)) > kClocksDiffer;
-    return jumped ? wall < from_ - kClocksDiffer || wall >= due_wall_ : now >= due_at_;
+    if (now >= due_at_) return true;
+    if (jumped) return wall < from_ - kClocksDiffer || wall >= due_wall_;
+    return from_the_future_ && now >= seen_at_ + kCorrectedWithin;
   }
 
  private:
@@ -33,6 +39,7 @@ class Renewal {
 
   WallTime from_, due_wall_, seen_wall_;
   Instant seen_at_, due_at_;
+  bool from_the_future_ = false;
 };
 
 }  // namespace understudy

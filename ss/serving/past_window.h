@@ -47,8 +47,8 @@ class PastWindow {
     const int64_t latest_us = (env_.clock.wall() + std::chrono::hours(24)).time_since_epoch().count();
     CO_ASSIGN_OR_RETURN(const LineSince line, co_await store_->line_since(file, since_us, latest_us));
     if (known_.size() >= kKnownMax) known_.clear();
-    // Until it has a newer one, a half may be behind.
-    if (line.any) known_[key] = line.first;
+    // Until it has a newer one, a half may be behind. So may its clock.
+    if (line.any && !line.met_future) known_[key] = line.first;
     co_return Seen(store_, file, since_us, line.first);
   }
 

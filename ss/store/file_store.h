@@ -63,6 +63,7 @@ struct LineSince {
   Version first;
   bool any = false;   // One was made since.
   bool whole = true;  // Each one that was made since has its record here.
+  bool met_future = false;  // It ends at a version whose time is yet to come.
 };
 
 struct FileStoreOptions {

@@ -132,12 +132,13 @@ Task<void> Scrubber::run(ScrubOptions options) {
 
 // The clock may be corrected meanwhile. If it stays behind the last pass, nobody knows how long ago that was.
 Task<void> Scrubber::until_due(Duration interval) {
-  constexpr Duration kClockReadEvery = std::chrono::minutes(10);
-  const Instant latest = env_.clock.now() + interval;
-  for (bool first = true;; first = false) {
+  constexpr Duration kClockReadEvery = std::chrono::minutes(1), kCorrectedWithin = std::chrono::minutes(10);
+  const Instant began = env_.clock.now();
+  while (true) {
+    const Duration waited = env_.clock.now() - began;
     const Duration ago = std::chrono::microseconds(core_.wall_us() - scrub_.last_end_us());
-    const Duration left = std::min(interval - std::max(ago, Duration::zero()), latest - env_.clock.now());
-    if (left <= Duration::zero() || (!first && ago < -interval)) co_return;
+    const Duration left = interval - std::max(ago, waited);
+    if (left <= Duration::zero() || (waited >= kCorrectedWithin && ago < -interval)) co_return;
     co_await sleep_for(env_, std::min(left, kClockReadEvery));
   }
 }

@@ -264,6 +264,7 @@ Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us, int6
   const bool follows = (row ? row->version : Version{}) == next;
   line.whole = line.whole && follows;
   if (!row) co_return line;
+  line.met_future = row->time_us > latest_us;
   line.first = {row->version.epoch, row->version.counter + 1};
   if (!follows) co_return line;
   CO_ASSIGN_OR_RETURN(const auto named, core_.index().named(*row));
