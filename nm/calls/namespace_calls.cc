@@ -124,7 +124,7 @@ void NamespaceCalls::put_halves(PairId id, wire::Location* location) {
     if (server == nullptr || server->address.empty()) continue;
     bool is_primary = server == acting;
     // The half that failed is no place to read from, unless there is nothing else.
-    if (!is_primary && server->failed && serving) continue;
+    if (!is_primary && server->failed && (serving || location->has_other())) continue;
     *(is_primary ? location->mutable_primary() : location->mutable_other()) = catalogue_->endpoint(*server);
   }
   location->set_epoch(serving ? number(pair->epoch) : 0);

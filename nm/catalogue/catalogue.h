@@ -470,7 +470,8 @@ class Catalogue {
   // Of the hints of a file for that target; none: no hint is promised.
   Version last_promised(ServerId target, FileId object);
   // Which version of a file the target has with the hints for it (promised: with those alone).
-  Version held_with_hints(ServerId target, FileId object, bool promised);
+  // compared: its jobs tell what it lacks, even if it is not filled.
+  Version held_with_hints(ServerId target, FileId object, bool promised, bool compared = false);
 
   // Events behind `after`: serialized wire::Event, with their ids.
   std::vector<EventRow> events(uint64_t after, uint32_t limit);

@@ -68,9 +68,9 @@ Version Catalogue::last_promised(ServerId target, FileId object) {
   return last ? last->version : Version{};
 }
 
-Version Catalogue::held_with_hints(ServerId target, FileId object, bool promised) {
+Version Catalogue::held_with_hints(ServerId target, FileId object, bool promised, bool compared) {
   if (const auto last = store_->last_hint(target, object, promised)) return last->version;
-  if (!contents_known(target)) return {};
+  if (!contents_known(target) && !compared) return {};
   auto job = store_->job(target, object);
   if (job && job->to) return job->from;
   auto node = store_->node(object);
@@ -101,7 +101,8 @@ bool Catalogue::add_hint(const Server& source, const Server& target, const wire:
   FileId object{item.object_id()};
   Version version = from_wire(item.version());
   const auto added = last->find(object);
-  const Version behind = added != last->end() ? added->second : held_with_hints(target.id, object, command.sync());
+  const bool compared = command.compared() != 0 && command.compared() == target.incarnation;
+  const Version behind = added != last->end() ? added->second : held_with_hints(target.id, object, command.sync(), compared);
   auto old = store_->node(object);
   if (!old || old->kind != NodeKind::kFile || old->pair != source.pair) return true;  // Removed by now, or moved away.
   if (version <= behind) return true;

@@ -23,10 +23,11 @@ inline constexpr uint32_t kLevelOfMissedVersions = 10;   // RemovedFile.stands_o
 inline constexpr uint32_t kLevelOfOwnTombstones = 10;    // JobDone.apart_since.
 inline constexpr uint32_t kLevelOfToldJoins =
     10;  // From this one on, a name node tells its level when it joins.
-inline constexpr uint32_t kLevelOfDeleters = 11;       // also_deleter.
-inline constexpr uint32_t kLevelOfClosedDeleted = 12;  // FollowTree.with_deleted.
-inline constexpr uint32_t kLevelOfAgreedClocks = 13;   // Command.clock_us.
-inline constexpr uint32_t kLevelOfSamePersons = 14;    // AddUser.same_person.
+inline constexpr uint32_t kLevelOfDeleters = 11;         // also_deleter.
+inline constexpr uint32_t kLevelOfClosedDeleted = 12;    // FollowTree.with_deleted.
+inline constexpr uint32_t kLevelOfAgreedClocks = 13;     // Command.clock_us.
+inline constexpr uint32_t kLevelOfSamePersons = 14;      // AddUser.same_person.
+inline constexpr uint32_t kLevelOfComparedTargets = 14;  // AddHints.compared.
 inline constexpr uint32_t kCommandLevel = kLevelOfSamePersons;
 
 }  // namespace understudy

@@ -304,6 +304,14 @@ Task<Status> HintKeeper::check_readable(std::string source, const wire::VersionR
   co_return co_await scales.weigh(*version, known->second);
 }
 
+bool HintKeeper::is_compared(const Server& target) {
+  return !target.failed && failover_->worker(target.name)->is_compared() && proposer_->all_know(kLevelOfComparedTargets);
+}
+
+Version HintKeeper::held_by_promise(const Server& target, FileId file) {
+  return catalogue_->held_with_hints(target.id, file, /*promised=*/true, is_compared(target));
+}
+
 // A hint cannot build on a disk that is given up. Half of the room stays for what is written anew.
 bool HintKeeper::is_to_be_whole(const std::string& target, const wire::VersionRecord& version, uint64_t bytes_under_way) {
   const Server* half = catalogue_->server(target);
@@ -373,6 +381,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   std::set<FileId> begun;
   const Server* half = catalogue_->server(target);
   const Incarnation last_start = half == nullptr ? 0 : half->incarnation;
+  if (sync && half != nullptr && is_compared(*half)) hints->set_compared(last_start);
   for (size_t i = 0; i < versions.size(); ++i) {
     wire::VersionRecord& version = versions[i];
     wire::HintRecord record;

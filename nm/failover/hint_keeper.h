@@ -47,6 +47,8 @@ class HintKeeper {
   // UNAVAILABLE: nothing is promised.
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, bool sync,
                               std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns);
+  // What the next promised hint of that file has to go onto.
+  Version held_by_promise(const Server& target, FileId file);
   // OK: promised hints are kept; else why not.
   Status possible(const std::string& target) const;
   // So many more bytes of promised hints may be kept. Other hints give way to them.
@@ -80,6 +82,7 @@ class HintKeeper {
   Task<uint64_t> drop_before(std::string target, int64_t before_us);
   Task<void> tell_expired(std::string target, uint64_t hints, std::string how);
   const Server* waiting_partner_of(const std::string& target) const;
+  bool is_compared(const Server& target);
   bool is_to_be_whole(const std::string& target, const wire::VersionRecord& version, uint64_t bytes_under_way);
   Task<void> restore(std::string target, Incarnation incarnation);
   Task<void> restore_in_time(std::string target, Incarnation incarnation);

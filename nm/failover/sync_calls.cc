@@ -82,6 +82,8 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
       // It came to be in sync meanwhile.
       if (!reply && reply.error().code == Code::kConflict) reply = fail(Code::kUnavailable, reply.error().message);
       if (reply) reply->set_room_bytes(hints_->room_bytes(target));
+      if (const Server* half = catalogue_->server(target); reply && half != nullptr && request.asks_of() != 0)
+        *reply->mutable_held() = to_wire(hints_->held_by_promise(*half, FileId{request.asks_of()}));
     }
     if (reply || reply.error().code != Code::kUnavailable || env_.clock.now() >= end) co_return reply;
     co_await wait_until(env_, {&catalogue_->applied(), &failover_->changed()}, std::min<Instant>(end, env_.clock.now() + kHeldYet));
@@ -147,7 +149,6 @@ Task<Result<wire::ReplicateReply>> SyncCalls::hint(std::string source, std::stri
                                                    std::vector<wire::VersionRecord> versions) {
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
-  const ServerId id = server->id;
   wire::ReplicateReply reply;
   reply.set_holder(holder_);
   reply.set_hinted(true);
@@ -156,7 +157,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::hint(std::string source, std::stri
   for (auto& version : versions) {
     auto* outcome = reply.add_outcomes();
     auto [at, fresh] = held.try_emplace(version.file_id());
-    if (fresh) at->second = catalogue_->held_with_hints(id, FileId{version.file_id()}, /*promised=*/true);
+    if (fresh) at->second = hints_->held_by_promise(*server, FileId{version.file_id()});
     Version& behind = at->second;
     *outcome->mutable_head() = to_wire(behind);
     if (from_wire(version.version()) <= behind) {

@@ -35,6 +35,7 @@ constexpr int kPagesInTurn = 4;
 constexpr auto kRestBehindPages = std::chrono::milliseconds(10);
 constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
+constexpr auto kPromisedEvery = std::chrono::seconds(1);
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
 bool is_big_batch(const std::vector<Job>& jobs) { return ReplicationWorker::is_big_job(jobs.front()); }
@@ -73,7 +74,7 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
 bool ReplicationWorker::is_big_job(const Job& job) { return job.bytes > kJobBytes.bytes_max; }
 
 void ReplicationWorker::wake() {
-  in_order_.woken = true;
+  in_order_.woken = promised_.woken = true;
   for (Intake& intake : passing_) intake.woken = true;
   changed_.notify_all();
 }
@@ -91,7 +92,7 @@ void ReplicationWorker::hold_back(std::set<FileId> files) {
 }
 
 Task<void> ReplicationWorker::idle() {
-  while (in_order_.batches > 0 || std::ranges::any_of(passing_, [](const Intake& intake) { return intake.batches > 0; })) {
+  while (in_order_.batches + promised_.batches > 0 || std::ranges::any_of(passing_, [](const Intake& intake) { return intake.batches > 0; })) {
     auto finished = finished_.wait();
     co_await finished;
   }
@@ -101,6 +102,7 @@ Task<void> ReplicationWorker::idle() {
 ReplicationWorker::Intake* ReplicationWorker::intake_to_fill() {
   if (paused_ > 0 || !links_->peer(target_)) return nullptr;
   if (in_order_.batches < kBatchesAtOnce) return in_order_.may_find_more() ? &in_order_ : nullptr;
+  if (compared_ && promised_.batches == 0 && promised_.woken && env_.clock.now() >= promised_again_at_) return &promised_;
   if (big_batches_.size() < kBatchesAtOnce) return nullptr;
   Intake* best = nullptr;
   for (Intake& intake : passing_) {
@@ -123,7 +125,7 @@ Task<void> ReplicationWorker::run() {
       intake->woken = false;
       intake->upto = catalogue_->last_job_sequence();
     }
-    std::vector<Job> batch = take_batch(intake);
+    std::vector<Job> batch = intake == &promised_ ? take_promised() : take_batch(intake);
     if (intake->after >= intake->upto) intake->after = 0;
     if (batch.empty()) {
       if (intake->after != 0) co_await sleep_for(env_, kRestBehindPages);
@@ -182,6 +184,25 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
     }
   }
   intake->after = after;
+  return batch;
+}
+
+// Jobs that promised hints have all of, the newest first.
+std::vector<Job> ReplicationWorker::take_promised() {
+  std::vector<Job> batch;
+  const Server* server = catalogue_->server(target_);
+  const uint64_t hints = server == nullptr ? 0 : catalogue_->hint_totals(server->id).sync_hints;
+  if (hints == 0 || acting_half() == target_) return batch;
+  uint64_t bytes = 0;
+  for (const Hint& hint : catalogue_->newest_promised(server->id, static_cast<uint32_t>(std::min<uint64_t>(hints, kJobsInBatch)))) {
+    const auto job = catalogue_->job(server->id, hint.object);
+    if (!job || job->to != hint.version || under_way_.contains(job->object) || refused_.has(job->object) || held_back_.contains(job->object)) continue;
+    if (!batch.empty() && bytes + job->bytes > job_bytes_.bytes) return batch;
+    bytes += job->bytes;
+    batch.push_back(*job);
+  }
+  // To find them may lead past many other hints.
+  if (batch.size() < kJobsInBatch / 2) promised_again_at_ = env_.clock.now() + kPromisedEvery;
   return batch;
 }
 

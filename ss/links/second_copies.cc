@@ -17,6 +17,8 @@ using namespace std::chrono_literals;
 
 // The name node answers sooner: it waits for the other half, or for its failure, no longer.
 constexpr Duration kHoldTimeout = 30s;
+// A change waits for it, and goes ahead without.
+constexpr Duration kQuestionTimeout = 2s;
 // A silent other half is soon failed; the name node then keeps a hint.
 constexpr Duration kDirectTimeout = 2s;
 // Of one chunk, when many are on their way at once over a slow line; the link itself notices a silence.
@@ -46,8 +48,7 @@ Task<void> SecondCopies::ask_for_room() {
 }
 
 Status SecondCopies::room_for(uint64_t new_bytes) const {
-  constexpr uint64_t kRecordBytes = 256;  // As hints count it.
-  if (route_.in_sync() || !hint_room_ || new_bytes + kRecordBytes <= *hint_room_) return {};
+  if (route_.in_sync() || !hint_room_ || new_bytes + kHintRecordBytes <= *hint_room_) return {};
   return fail(Code::kUnavailable, "durability sync cannot be had: " + route_.other().server() +
                                       " is not in sync, and the hints would take more than --hint-bytes or the name node's disk");
 }
@@ -102,16 +103,29 @@ Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, std::vec
   co_return answer;
 }
 
-Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, std::vector<wire::VersionRecord> versions) {
+Task<Result<wire::ReplicateReply>> SecondCopies::replicate(Epoch epoch, wire::ReplicateRequest request, Duration timeout) {
   if (name_node_ == nullptr) co_return fail(Code::kUnavailable, "no name node answers");
-  wire::ReplicateRequest request;
   request.set_server(state_->options.name);
   request.set_incarnation(incarnation_);
   request.set_epoch(number(epoch));
+  auto reply = co_await call<wire::ReplicateReply>(name_node_, wire::REPLICATE, request, timeout);
+  if (reply && reply->has_room_bytes()) hint_room_ = reply->room_bytes();
+  co_return reply;
+}
+
+Task<std::optional<Version>> SecondCopies::held(FileId file) {
+  wire::ReplicateRequest request;
+  request.set_asks_of(number(file));
+  const auto reply = co_await replicate(state_->fence.serving(), std::move(request), kQuestionTimeout);
+  if (!reply || !reply->has_held()) co_return std::nullopt;
+  co_return from_wire(reply->held());
+}
+
+Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, std::vector<wire::VersionRecord> versions) {
+  wire::ReplicateRequest request;
   for (auto& version : versions) *request.add_versions() = std::move(version);
-  auto reply = co_await call<wire::ReplicateReply>(name_node_, wire::REPLICATE, request, kHoldTimeout);
+  auto reply = co_await replicate(epoch, std::move(request), kHoldTimeout);
   if (!reply) co_return std::unexpected(reply.error());
-  if (reply->has_room_bytes()) hint_room_ = reply->room_bytes();
   Answer answer;
   answer.outcomes.assign(reply->outcomes().begin(), reply->outcomes().end());
   answer.holder = reply->holder();

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "common/wire/durability.pb.h"
 #include "ss/core/ahead_window.h"
 #include "ss/serving/server_state.h"
 #include "ss/links/sync_writes.h"
@@ -33,6 +34,7 @@ class SecondCopies : public SecondHolders {
   Status possible() const override;
   bool is_other_half() const override { return route_.in_sync(); }
   Status room_for(uint64_t new_bytes) const override;
+  Task<std::optional<Version>> held(FileId file) override;
   Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) override;
   // A new chunk, with its index in its upload.
   void staged(FileId file, uint64_t index, const ChunkHash& hash, BytesView bytes);
@@ -42,6 +44,7 @@ class SecondCopies : public SecondHolders {
   Task<Status> push_chunks(wire::Endpoint other, wire::VersionRecord version);
   Task<Result<Answer>> directly(Epoch epoch, std::vector<wire::VersionRecord> versions);
   Task<Result<Answer>> by_name_node(Epoch epoch, std::vector<wire::VersionRecord> versions);
+  Task<Result<wire::ReplicateReply>> replicate(Epoch epoch, wire::ReplicateRequest request, Duration timeout);
   Task<void> ask_for_room();
   Task<void> send_ahead(FileId file, ChunkHash hash, Bytes bytes);
 

@@ -137,6 +137,20 @@ Task<Status> SyncWrites::check_base(FileId file, RequestId request) {
   co_return fail(Code::kStaleEpoch, std::string(kDamagedAlone));
 }
 
+Task<Status> SyncWrites::check_past_fits(FileId file, RequestId request) {
+  constexpr uint64_t kShortPast = 16;  // To add so many up costs less than to ask.
+  if (holders_->is_other_half()) co_return Status{};
+  auto room_for = [this](const LineSize& size) { return holders_->room_for(size.bytes + size.versions * kHintRecordBytes); };
+  CO_ASSIGN_OR_RETURN(LineSize size, co_await store_->line_size(file, {}, kShortPast));
+  if (size.versions == 0 || (size.versions < kShortPast && room_for(size))) co_return Status{};
+  const std::optional<Version> held = co_await holders_->held(file);
+  if (!held) co_return Status{};
+  CO_ASSIGN_OR_RETURN(size, co_await store_->line_size(file, *held, UINT64_MAX));
+  const Status room = room_for(size);
+  if (room || size.versions == 0 || store_->answered(file, request)) co_return Status{};
+  co_return fail(Code::kStaleEpoch, room.error().message + ", with the earlier versions that it lacks");
+}
+
 Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change) {
   if ((sync || files_.contains(file)) && deletions_.is_open(file)) {
     auto deleted = deletions_.alone(file);

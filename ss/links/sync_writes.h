@@ -32,6 +32,8 @@
 
 namespace understudy {
 
+inline constexpr uint64_t kHintRecordBytes = 256;  // What a hint counts beside its content.
+
 class EpochFence;
 class PartitionFence;
 class Peer;
@@ -52,6 +54,8 @@ class SecondHolders {
   virtual bool is_other_half() const { return false; }
   // Whether there is room for a version that adds so much to the one before it, as far as is known.
   virtual Status room_for(uint64_t) const { return {}; }
+  // Up to which version a file needs no hints. Nothing: not known.
+  virtual Task<std::optional<Version>> held(FileId) { co_return std::nullopt; }
   // Parents first. UNAVAILABLE, or a refusal of all of it.
   virtual Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) = 0;
 };
@@ -73,6 +77,8 @@ class SyncWrites {
   // For a sync change that keeps a part of the newest content. Its hint has only what it adds, so the rest has to be whole
   // here. STALE_EPOCH: it is not.
   Task<Status> check_base(FileId file, RequestId request);
+  // For any sync change: all versions before it that the other half lacks become hints first. STALE_EPOCH: they do not fit.
+  Task<Status> check_past_fits(FileId file, RequestId request);
 
   // Nothing: readers get the newest. Else the version that they get instead; {}: none yet.
   std::optional<Version> readable(FileId file) const;

@@ -272,6 +272,27 @@ Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us, int6
   co_return line;
 }
 
+Task<Result<LineSize>> Versions::line_size(FileId file, Version after, uint64_t versions_max) {
+  LineSize size;
+  uint64_t inherited = 0;  // By the oldest content so far, from its parent.
+  Version parent = after;
+  Turns turns(env_, kLookedUpAtOnce);
+  CO_ASSIGN_OR_RETURN(std::optional<VersionRow> row, core_.index().head(file));
+  for (; row && row->version > after && size.versions < versions_max; ++size.versions) {
+    if (!row->trimmed && !row->checkpoint() && !row->deleted()) {
+      const bool whole = row->size_bytes <= kInlineSizeMax;
+      const uint64_t own = whole ? row->size_bytes : std::min(row->new_bytes, row->size_bytes);
+      size.bytes += own;
+      inherited = row->size_bytes - own;
+    }
+    if (!row->trimmed) parent = row->parent;
+    if (turns.is_over()) co_await turns.others();
+    CO_ASSIGN_OR_RETURN(row, core_.index().older(file, row->version));
+  }
+  if (parent > after) size.bytes += inherited;  // Retention has taken that parent.
+  co_return size;
+}
+
 Task<Result<std::vector<TextStep>>> Versions::text_steps(FileId file, Version since) {
   std::vector<TextStep> steps;
   Turns turns(env_, kLookedUpAtOnce);
