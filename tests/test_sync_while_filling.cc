@@ -34,7 +34,7 @@ TEST_F(Filling, AWriteWhosePastDoesNotFitIsRefusedAndItsFileStaysReadable) {
   put("/on-both", some_bytes(1, 900'000));
   perform("WAIT");
   kill("ss1_backup");
-  put("/big", some_bytes(2, 900'000));
+  for (int n = 0; n < 2; ++n) put("/big", some_bytes(2, 900'000));
   for (int n = 0; n < 20; ++n) put("/often", some_bytes(n, 50'000));
   EXPECT_EQ(append("/on-both"), "on nm1");
   EXPECT_THAT(append("/big"), HasSubstr("nothing was changed"));
@@ -42,6 +42,17 @@ TEST_F(Filling, AWriteWhosePastDoesNotFitIsRefusedAndItsFileStaysReadable) {
   kill("ss1");
   cluster_.start("ss1");
   EXPECT_EQ(read("carl", "/big").size(), 900'000u);
+}
+
+TEST_F(Filling, ThePastCountsAsItsHintsWould) {
+  put("/undone", some_bytes(1, 900'000));
+  put("/undone", "short");
+  perform("WAIT");
+  kill("ss1_backup");
+  perform("UNDO /undone");
+  EXPECT_THAT(append("/undone"), HasSubstr("nothing was changed"));
+  for (int n = 0; n < 6; ++n) put("/to-and-fro", some_bytes(n % 2, 150'000));
+  EXPECT_EQ(append("/to-and-fro"), "on nm1");
 }
 
 TEST_F(Filling, AFileThatHasArrivedNeedsAHintOfItsChangeOnly) {

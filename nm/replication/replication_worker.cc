@@ -102,7 +102,7 @@ Task<void> ReplicationWorker::idle() {
 ReplicationWorker::Intake* ReplicationWorker::intake_to_fill() {
   if (paused_ > 0 || !links_->peer(target_)) return nullptr;
   if (in_order_.batches < kBatchesAtOnce) return in_order_.may_find_more() ? &in_order_ : nullptr;
-  if (compared_ && promised_.batches == 0 && promised_.woken && env_.clock.now() >= promised_again_at_) return &promised_;
+  if (compared_ && promised_.batches == 0 && promised_.woken && !promised_rest_) return &promised_;
   if (big_batches_.size() < kBatchesAtOnce) return nullptr;
   Intake* best = nullptr;
   for (Intake& intake : passing_) {
@@ -202,8 +202,15 @@ std::vector<Job> ReplicationWorker::take_promised() {
     batch.push_back(*job);
   }
   // To find them may lead past many other hints.
-  if (batch.size() < kJobsInBatch / 2) promised_again_at_ = env_.clock.now() + kPromisedEvery;
+  if (batch.size() < kJobsInBatch / 2) tasks_.spawn(rest_from_promised());
   return batch;
+}
+
+Task<void> ReplicationWorker::rest_from_promised() {
+  promised_rest_ = true;
+  co_await sleep_for(env_, kPromisedEvery);
+  promised_rest_ = false;
+  changed_.notify_all();
 }
 
 std::vector<Job> ReplicationWorker::waiting_for_room() const {

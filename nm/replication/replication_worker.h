@@ -100,6 +100,7 @@ class ReplicationWorker {
   Intake* intake_to_fill();
   std::vector<Job> take_batch(Intake* intake);
   std::vector<Job> take_promised();
+  Task<void> rest_from_promised();
   std::string acting_half() const;
   std::vector<Job> without_hopeless(std::vector<Job> jobs);
   Task<void> carry(Intake* intake, std::vector<Job> jobs);
@@ -143,7 +144,7 @@ class ReplicationWorker {
   Intake in_order_;
   std::array<Intake, 3> passing_;
   Intake promised_{0, UINT64_MAX};  // Sync writers need the room of these hints before a long filling ends.
-  Instant promised_again_at_{};
+  bool promised_rest_ = false;
   uint64_t looks_ = 0;
   // The sizes of those in order that consist of one job with more bytes than a batch ever has.
   std::multiset<uint64_t> big_batches_;

@@ -113,12 +113,12 @@ Task<Result<wire::ReplicateReply>> SecondCopies::replicate(Epoch epoch, wire::Re
   co_return reply;
 }
 
-Task<std::optional<Version>> SecondCopies::held(FileId file) {
+Task<std::optional<SecondHolders::Holding>> SecondCopies::held(FileId file) {
   wire::ReplicateRequest request;
   request.set_asks_of(number(file));
   const auto reply = co_await replicate(state_->fence.serving(), std::move(request), kQuestionTimeout);
   if (!reply || !reply->has_held()) co_return std::nullopt;
-  co_return from_wire(reply->held());
+  co_return Holding{from_wire(reply->held()), reply->room_bytes()};
 }
 
 Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, std::vector<wire::VersionRecord> versions) {

@@ -34,7 +34,7 @@ class SecondCopies : public SecondHolders {
   Status possible() const override;
   bool is_other_half() const override { return route_.in_sync(); }
   Status room_for(uint64_t new_bytes) const override;
-  Task<std::optional<Version>> held(FileId file) override;
+  Task<std::optional<Holding>> held(FileId file) override;
   Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) override;
   // A new chunk, with its index in its upload.
   void staged(FileId file, uint64_t index, const ChunkHash& hash, BytesView bytes);

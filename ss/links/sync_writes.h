@@ -54,8 +54,12 @@ class SecondHolders {
   virtual bool is_other_half() const { return false; }
   // Whether there is room for a version that adds so much to the one before it, as far as is known.
   virtual Status room_for(uint64_t) const { return {}; }
-  // Up to which version a file needs no hints. Nothing: not known.
-  virtual Task<std::optional<Version>> held(FileId) { co_return std::nullopt; }
+  struct Holding {
+    Version upto;  // The file needs no hints up to here.
+    uint64_t room_bytes = 0;
+  };
+  // Nothing: not known.
+  virtual Task<std::optional<Holding>> held(FileId) { co_return std::nullopt; }
   // Parents first. UNAVAILABLE, or a refusal of all of it.
   virtual Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) = 0;
 };
@@ -77,8 +81,10 @@ class SyncWrites {
   // For a sync change that keeps a part of the newest content. Its hint has only what it adds, so the rest has to be whole
   // here. STALE_EPOCH: it is not.
   Task<Status> check_base(FileId file, RequestId request);
-  // For any sync change: all versions before it that the other half lacks become hints first. STALE_EPOCH: they do not fit.
-  Task<Status> check_past_fits(FileId file, RequestId request);
+  // For a sync change of a live file: all versions before it that the other half lacks become hints first. STALE_EPOCH: they do not fit.
+  Task<Status> check_past_fits(FileId file, RequestId request, uint64_t new_bytes = 0);
+  // That, and room_for().
+  Task<Status> room_with_past(Change change, uint64_t new_bytes);
 
   // Nothing: readers get the newest. Else the version that they get instead; {}: none yet.
   std::optional<Version> readable(FileId file) const;

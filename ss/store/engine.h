@@ -105,8 +105,8 @@ class StoreEngine final : public FileStore {
     return versions_.checkpoints(file, std::move(tag));
   }
   Task<Result<int64_t>> made_us(FileId file, Version version) override { return versions_.made_us(file, version); }
-  Task<Result<LineSize>> line_size(FileId file, Version after, uint64_t versions_max) override {
-    return versions_.line_size(file, after, versions_max);
+  Task<Result<LineSize>> line_size(FileId file, LineSizing how) override {
+    return versions_.line_size(file, how);
   }
   Task<Result<LineSince>> line_since(FileId file, int64_t since_us, int64_t latest_us) override {
     return versions_.line_since(file, since_us, latest_us);

@@ -66,6 +66,13 @@ struct LineSince {
   bool met_future = false;  // It ends at a version whose time is yet to come.
 };
 
+// Of the line of the newest durable version, from there backwards.
+struct LineSizing {
+  Version after{};
+  uint64_t versions_max = UINT64_MAX;
+  uint64_t exact_below = 0;  // Once so many bytes are counted, versions count by their full sizes, which costs no reads.
+};
+
 struct LineSize {
   uint64_t versions = 0;
   uint64_t bytes = 0;  // About what a copy of their contents takes.
@@ -209,8 +216,7 @@ class FileStore {
   virtual Task<Result<wire::HistoryReply>> history(wire::HistoryRequest request) = 0;
   // Of the line of the newest durable version, with or without their contents. A time beyond `latest_us` counts as one before `since_us`.
   virtual Task<Result<LineSince>> line_since(FileId file, int64_t since_us, int64_t latest_us) = 0;
-  // Of that line behind `after`, but of its newest `versions_max` only.
-  virtual Task<Result<LineSize>> line_size(FileId file, Version after, uint64_t versions_max) = 0;
+  virtual Task<Result<LineSize>> line_size(FileId file, LineSizing how) = 0;
   // When it was made: here, or, if it came back and was never the newest here, on the other half.
   virtual Task<Result<int64_t>> made_us(FileId file, Version version) = 0;
 

@@ -1,6 +1,7 @@
 // What there is of each file, as its users count it: durable versions, by their numbers and tags.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -22,7 +23,7 @@ class Versions {
   Task<Result<std::vector<wire::Checkpoint>>> checkpoints(FileId file, std::string tag);
   Task<Result<wire::HistoryReply>> history(wire::HistoryRequest request);
   Task<Result<int64_t>> made_us(FileId file, Version version);
-  Task<Result<LineSize>> line_size(FileId file, Version after, uint64_t versions_max);
+  Task<Result<LineSize>> line_size(FileId file, LineSizing how);
   Task<Result<LineSince>> line_since(FileId file, int64_t since_us, int64_t latest_us);
   Result<Version> content_version(FileId file, Version version);
 
@@ -38,6 +39,7 @@ class Versions {
   Error content_gone(const VersionRow& row) const;
 
  private:
+  Task<uint64_t> bytes_beyond_parent(VersionRow row, std::map<uint64_t, uint64_t>* counted);
   Task<Result<Version>> true_parent(VersionRow row);
   // The records of checkpoints, oldest first; with a tag only that one.
   Task<Result<std::vector<VersionRow>>> tagged(FileId file, std::string tag);
