@@ -29,11 +29,11 @@ TEST_F(Slips, AFolderWithOnlyAnUnfinishedUploadIsAnEmptySource) {
   EXPECT_TRUE(disk().info("/in/a"));
 }
 
-TEST_F(Slips, WritersHearThatTheirFolderWasRemoved) {
+TEST_F(Slips, NothingIsWrittenIntoARemovedFolder) {
   does("PUT -r /in /t");
   CommandRun& edit = cluster_.client("bob").begin("WRITE /t/a 0");
   edit.type("0 precious\n");
-  CommandRun& upload = cluster_.client("carl").begin("PUT - /t/b");
+  CommandRun& upload = cluster_.client("carl").begin("PUT - /t/new");
   upload.type(some_bytes(1, 10 << 20));
   ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 1min));
   does("DELETEFOLDER -r /t");
@@ -44,7 +44,18 @@ TEST_F(Slips, WritersHearThatTheirFolderWasRemoved) {
   ASSERT_TRUE(world_.run_until([&] { return edit.ended() && upload.ended(); }, 1min));
   EXPECT_EQ(edit.status(), 1);
   EXPECT_THAT(edit.output(), HasSubstr("0 precious"));
-  EXPECT_THAT(upload.output(), HasSubstr("or its folder was deleted meanwhile"));
+  EXPECT_EQ(versions("/t/new"), 1) << upload.output();
+}
+
+TEST_F(Slips, ANewDurabilityCountsForAnUploadUnderWay) {
+  CommandRun& upload = cluster_.client("bob").begin("PUT - /big");
+  upload.type(some_bytes(1, 10 << 20));
+  ASSERT_TRUE(world_.run_until([&] { return staged_ > 0; }, 1min));
+  does("SETDURABILITY / sync");
+  world_.run_for(2s);
+  upload.end_input();
+  ASSERT_TRUE(world_.run_until([&] { return upload.ended(); }, 1min));
+  EXPECT_THAT(upload.output(), HasSubstr("also on ss1_backup"));
 }
 
 TEST_F(Slips, SkippedFilesOfASyncTreeAreNotTakenForSafe) {

@@ -219,8 +219,6 @@ Task<void> Locations::note_if_moved(std::string path, uint64_t file_id) {
   if (knows_now(path) && known_[path].location().file_id() == file_id) co_return;
   const Bytes question = by_id(path, file_id, wire::RIGHT_NONE).SerializeAsString();
   const auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question, kAnswerWithin);
-  if (!outcome.result && outcome.result.error().code == Code::kNotFound)
-    note_("note: " + printable(path) + " or its folder was deleted meanwhile; see VIEW --deleted");
   wire::LocateReply reply;
   if (!outcome.result || !reply.ParseFromString(outcome.result->message) || reply.path().empty()) co_return;
   note_(fmt::format("note: the file that was {} at the start is {} now", printable(path),

@@ -326,6 +326,17 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
         commit.set_chunk_count(staging.chunks);
         commit.set_size_bytes(staging.size_bytes);
         patience.progressed();
+        // Its server hears neither of the removal of its folder, nor of a new durability.
+        const auto now = co_await locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
+        if (now) location.set_durability(now->durability());
+        if (!now && now.error().code == Code::kNotFound) {
+          staged_at.reset();
+          ++restarts;
+          reason = "its file was deleted";
+          if (!options_.append && !patience.sent()) create = wire::LocateRequest::IF_MISSING;
+          create_request = numbers_->next();
+          continue;
+        }
       } else if (!may_pass(staged.error().code)) {
         if (made_ != 0 && !patience.sent()) co_await primary_->remove_unborn(made_);
         auto wording = locations_->refusal(std::move(staged).error(), path, location);
