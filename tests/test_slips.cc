@@ -58,6 +58,16 @@ TEST_F(Slips, ANewDurabilityCountsForAnUploadUnderWay) {
   EXPECT_THAT(upload.output(), HasSubstr("also on ss1_backup"));
 }
 
+TEST_F(Slips, AnUploadEndsThoughTheNameNodeHasJustDied) {
+  CommandRun& upload = cluster_.client("bob").begin("PUT - /big");
+  upload.type(some_bytes(1, 10 << 20));
+  world_.run_for(18s);  // Its location is too old to be used without asking.
+  world_.kill(*world_.find_process("nm"));
+  upload.end_input();
+  ASSERT_TRUE(world_.run_until([&] { return upload.ended(); }, 5min));
+  EXPECT_EQ(upload.status(), 0) << upload.output();
+}
+
 TEST_F(Slips, SkippedFilesOfASyncTreeAreNotTakenForSafe) {
   cluster_.client("sync-bob");
   does("PUT -r /in /t");

@@ -215,6 +215,19 @@ Task<Result<wire::Location>> Locations::follow(std::string* path, uint64_t file_
   co_return std::move(*reply.mutable_location());
 }
 
+Task<Result<wire::Location>> Locations::glance(std::string path, uint64_t file_id) {
+  if (knows_now(path) && known_[path].location().file_id() == file_id) co_return known_[path].location();
+  const Bytes question = by_id(path, file_id, wire::RIGHT_WRITE).SerializeAsString();
+  const Instant asked = env_.clock.now();
+  auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question, kAnswerWithin);
+  CO_ASSIGN_OR_RETURN(Reply answer, std::move(outcome.result));
+  wire::LocateReply reply;
+  if (!reply.ParseFromString(answer.message) || reply.location().file_id() != file_id)
+    co_return std::unexpected(garbled());
+  if (reply.path().empty()) keep(path, std::move(answer.message), good_until(reply, asked));
+  co_return std::move(*reply.mutable_location());
+}
+
 Task<void> Locations::note_if_moved(std::string path, uint64_t file_id) {
   if (knows_now(path) && known_[path].location().file_id() == file_id) co_return;
   const Bytes question = by_id(path, file_id, wire::RIGHT_NONE).SerializeAsString();

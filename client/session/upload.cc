@@ -327,12 +327,13 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
         commit.set_size_bytes(staging.size_bytes);
         patience.progressed();
         // Its server hears neither of the removal of its folder, nor of a new durability.
-        const auto now = co_await locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
+        const auto now = co_await locations_->glance(path, location.file_id());
         if (now) location.set_durability(now->durability());
         if (!now && now.error().code == Code::kNotFound) {
           staged_at.reset();
           ++restarts;
           reason = "its file was deleted";
+          locations_->doubt(path, Code::kNotFound);
           if (!options_.append && !patience.sent()) create = wire::LocateRequest::IF_MISSING;
           create_request = numbers_->next();
           continue;
