@@ -452,10 +452,16 @@ Task<Result<VersionInfo>> ClientCalls::commit_upload(Change change, wire::Commit
       co_return std::unexpected(std::move(allowed).error());
     }
   }
-  if (!co_await state_->sync_writes->room_with_past(change, request.size_bytes())) {
+  if (!state_->sync_writes->room_for(change, request.size_bytes())) {
     auto newest = co_await state_->store->chunks(file, {});
     const uint64_t new_bytes = co_await bytes_added(state_->env, upload.chunks(), std::move(newest).value_or(ChunkRefs()));
-    if (Status room = co_await state_->sync_writes->room_with_past(change, new_bytes); !room) {
+    if (Status room = state_->sync_writes->room_for(change, new_bytes); !room) {
+      upload.put_back();
+      co_return std::unexpected(std::move(room).error());
+    }
+  }
+  if (change.sync) {
+    if (Status room = co_await state_->sync_writes->check_past_fits(file, change.request, &upload.chunks()); !room) {
       upload.put_back();
       co_return std::unexpected(std::move(room).error());
     }

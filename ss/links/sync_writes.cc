@@ -137,15 +137,15 @@ Task<Status> SyncWrites::check_base(FileId file, RequestId request) {
   co_return fail(Code::kStaleEpoch, std::string(kDamagedAlone));
 }
 
-Task<Status> SyncWrites::check_past_fits(FileId file, RequestId request, uint64_t new_bytes) {
+Task<Status> SyncWrites::check_past_fits(FileId file, RequestId request, const ChunkRefs* upload_outliving) {
   constexpr uint64_t kShortPast = 16;  // To add so many up costs less than to ask.
   if (holders_->is_other_half() || is_deleted(file)) co_return Status{};
-  auto room_for = [this, new_bytes](const LineSize& size) { return holders_->room_for(new_bytes + size.bytes + size.versions * kHintRecordBytes); };
-  CO_ASSIGN_OR_RETURN(LineSize size, co_await store_->line_size(file, {.versions_max = kShortPast}));
+  auto room_for = [this](const LineSize& size) { return holders_->room_for(size.bytes + size.versions * kHintRecordBytes); };
+  CO_ASSIGN_OR_RETURN(LineSize size, co_await store_->line_size(file, {.versions_max = kShortPast, .next = upload_outliving}));
   if (size.versions < kShortPast && room_for(size)) co_return Status{};
   const auto held = co_await holders_->held(file);
   if (!held) co_return Status{};
-  LineSizing lacking{.after = held->upto};
+  LineSizing lacking{.after = held->upto, .next = upload_outliving};
   CO_ASSIGN_OR_RETURN(size, co_await store_->line_size(file, lacking));
   if (size.versions == 0 || room_for(size)) co_return Status{};
   lacking.exact_below = held->room_bytes;
@@ -153,12 +153,6 @@ Task<Status> SyncWrites::check_past_fits(FileId file, RequestId request, uint64_
   const Status room = room_for(size);
   if (room || store_->answered(file, request)) co_return Status{};
   co_return fail(Code::kStaleEpoch, room.error().message + ", with the earlier versions that it lacks");
-}
-
-Task<Status> SyncWrites::room_with_past(Change change, uint64_t new_bytes) {
-  if (!change.sync) co_return Status{};
-  CO_RETURN_IF_ERROR(room_for(change, new_bytes));
-  co_return co_await check_past_fits(change.file, change.request, new_bytes);
 }
 
 Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change) {

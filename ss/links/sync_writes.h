@@ -82,9 +82,7 @@ class SyncWrites {
   // here. STALE_EPOCH: it is not.
   Task<Status> check_base(FileId file, RequestId request);
   // For a sync change of a live file: all versions before it that the other half lacks become hints first. STALE_EPOCH: they do not fit.
-  Task<Status> check_past_fits(FileId file, RequestId request, uint64_t new_bytes = 0);
-  // That, and room_for().
-  Task<Status> room_with_past(Change change, uint64_t new_bytes);
+  Task<Status> check_past_fits(FileId file, RequestId request, const ChunkRefs* upload_outliving = nullptr);
 
   // Nothing: readers get the newest. Else the version that they get instead; {}: none yet.
   std::optional<Version> readable(FileId file) const;

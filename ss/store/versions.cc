@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "common/base/checksum.h"
 #include "common/base/content_lost.h"
 #include "common/base/path.h"
 #include "common/base/recovered.h"
@@ -271,43 +270,6 @@ Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us, int6
   CO_ASSIGN_OR_RETURN(const auto named, core_.index().named(*row));
   line.first = named ? named->version : row->version;
   co_return line;
-}
-
-// `counted`: the bytes that were counted for each content; one that recurs counts once. What cannot be read
-// counts as nothing.
-Task<uint64_t> Versions::bytes_beyond_parent(VersionRow row, std::map<uint64_t, uint64_t>* counted) {
-  const auto parent = durable_row(row.file, row.parent);
-  const bool shares = row.parent && parent && !parent->trimmed && !parent->deleted();
-  // A long log is not listed for each of its lines.
-  const bool in_place = row.kind == wire::CHANGE_APPEND || row.kind == wire::CHANGE_EDIT;
-  if (shares && in_place && row.size_bytes <= parent->size_bytes + kChunkSizeMax) co_return row.new_bytes;
-  auto listed = co_await chunks(row.file, row.version);
-  ChunkRefs own = std::move(listed).value_or(ChunkRefs());
-  uint64_t content = 0;
-  for (const ChunkRefInfo& chunk : own) content = checksum(chunk.hash.view(), content);
-  Result<ChunkRefs> before;
-  if (shares) before = co_await chunks(row.file, row.parent);
-  if (!before) co_return 0;
-  const uint64_t added = co_await bytes_added(env_, std::move(own), *std::move(before));
-  const uint64_t more = added - std::min(added, (*counted)[content]);
-  (*counted)[content] += more;
-  co_return more;
-}
-
-Task<Result<LineSize>> Versions::line_size(FileId file, LineSizing how) {
-  LineSize size;
-  std::map<uint64_t, uint64_t> counted;
-  Turns turns(env_, kLookedUpAtOnce);
-  CO_ASSIGN_OR_RETURN(std::optional<VersionRow> row, core_.index().head(file));
-  for (; row && row->version > how.after && size.versions < how.versions_max; ++size.versions) {
-    uint64_t bytes = row->trimmed || row->checkpoint() || row->deleted() ? 0 : row->size_bytes;
-    if (bytes > kInlineSizeMax && size.bytes < how.exact_below)
-      bytes = co_await bytes_beyond_parent(*row, &counted);
-    size.bytes += bytes;
-    if (turns.is_over()) co_await turns.others();
-    CO_ASSIGN_OR_RETURN(row, core_.index().older(file, row->version));
-  }
-  co_return size;
 }
 
 Task<Result<std::vector<TextStep>>> Versions::text_steps(FileId file, Version since) {

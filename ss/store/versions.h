@@ -1,7 +1,6 @@
 // What there is of each file, as its users count it: durable versions, by their numbers and tags.
 #pragma once
 
-#include <map>
 #include <string>
 #include <vector>
 
@@ -39,7 +38,6 @@ class Versions {
   Error content_gone(const VersionRow& row) const;
 
  private:
-  Task<uint64_t> bytes_beyond_parent(VersionRow row, std::map<uint64_t, uint64_t>* counted);
   Task<Result<Version>> true_parent(VersionRow row);
   // The records of checkpoints, oldest first; with a tag only that one.
   Task<Result<std::vector<VersionRow>>> tagged(FileId file, std::string tag);
