@@ -49,7 +49,7 @@ inline uint64_t free_number(const std::vector<NameNodeMember>& members) {
 }
 
 // Groups are numbered by the time at which they were founded, because one that begins from a BACKUP or from
-// nothing does not know the group before. The rest of a division tells founders apart; 0 is such a one.
+// nothing does not know the group before. The remainder by kFounders is 0 then; else it tells the founder.
 inline constexpr uint64_t kFounders = 64;
 inline constexpr uint64_t kTimedGroups = uint64_t{1} << 39;  // Earlier programs counted up from 0.
 inline uint64_t restored_group(WallTime now) {
