@@ -67,12 +67,8 @@ Task<Status> StorageServer::open() {
       return fail(Code::kUnavailable, there.error().message + "; see EVENTS");
     return state_->fence.check_change(epoch, env_.clock.now());
   };
-  store.has_room = [this](const Change& change, uint64_t new_bytes) {
-    Status room = sync_writes_->room_for(change, new_bytes);
-    // An UNDELETE is the name node's to end: it is to know that nothing will come of it now.
-    if (!room && change.kind == wire::CHANGE_UNDELETE) room = fail(Code::kNoSpace, room.error().message);
-    return room;
-  };
+  store.has_room = [this](const Change& change, uint64_t new_bytes) { return sync_writes_->room_for(change, new_bytes); };
+  store.has_room_again = [this](Change change, Version content) { return sync_writes_->check_fits_again(std::move(change), content); };
   CO_ASSIGN_OR_RETURN(store_, co_await FileStore::open(env_, std::move(store)));
   std::string owner = store_->server_name();
   if (!owner.empty() && owner != options_.name) {

@@ -55,6 +55,71 @@ TEST_F(Filling, ThePastCountsAsItsHintsWould) {
   EXPECT_EQ(append("/to-and-fro"), "on nm1");
 }
 
+struct Tight {
+  const char* before;  // An async command.
+  const char* change;
+  uint64_t past_bytes;  // They fit alone, and so does the change.
+};
+
+class TightRoom : public Filling, public testing::WithParamInterface<Tight> {};
+
+TEST_P(TightRoom, AChangeThatDoesNotFitWithItsPastIsRefused) {
+  put("/f", some_bytes(1, 300'000));
+  perform("CHECKPOINT /f first");
+  perform("WAIT");
+  kill("ss1_backup");
+  put("/f", some_bytes(2, GetParam().past_bytes));
+  perform(GetParam().before);
+  SimClient& bob = cluster_.client("sync-bob");
+  world_.host("sync-bob").disk.put("/small", some_bytes(3, 60'000));
+  CommandRun& run = bob.begin(GetParam().change);
+  run.type(some_bytes(4, 300'000));
+  run.end_input();
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 5min));
+  EXPECT_THAT(run.output(), HasSubstr("with the earlier versions that it lacks"));
+  put("/f", "it takes writes");
+}
+
+INSTANTIATE_TEST_SUITE_P(Kinds, TightRoom,
+                         testing::Values(Tight{"INFO /f", "PUT /small /f", 470'000},
+                                         Tight{"INFO /f", "PUT - /f", 300'000},
+                                         Tight{"INFO /f", "APPEND /f -", 300'000},
+                                         Tight{"INFO /f", "UNDO /f", 300'000},
+                                         Tight{"INFO /f", "REVERT /f first", 300'000}));
+
+TEST_F(Filling, AnUndeleteIsWeighedWithItsPast) {
+  for (const char* path : {"/on-both", "/changed"}) {
+    for (int n = 0; n < 3; ++n) put(path, some_bytes(n, 200'000));
+  }
+  perform("WAIT");
+  perform("DELETE /on-both");
+  perform("WAIT");
+  kill("ss1_backup");
+  for (int n = 3; n < 6; ++n) put("/changed", some_bytes(n, 200'000));
+  perform("DELETE /changed");
+  perform("SETDURABILITY / sync");
+  CommandRun& run = cluster_.client("alice").begin("UNDELETE /changed");
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 5min));
+  EXPECT_THAT(run.output(), HasSubstr("with the earlier versions that it lacks"));
+  EXPECT_THAT(perform("UNDELETE /on-both"), HasSubstr("also on nm1"));
+}
+
+TEST_F(Filling, AContentOfThePastThatComesBackCountsOnce) {
+  kill("ss1_backup");
+  for (int n = 0; n < 2; ++n) put("/f", some_bytes(n, 200'000));
+  perform("SETDURABILITY / sync");
+  EXPECT_THAT(perform("UNDO /f"), HasSubstr("also on nm1"));
+}
+
+TEST_F(OnePair, TheZerosOfASyncUploadTakeRoomOnce) {
+  start({}, {"--hint-bytes", "4000000", "--durability", "sync"});
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  cluster_.client("alice");
+  world_.host("alice").disk.put("/image", Bytes(16 << 20, '\0'));
+  EXPECT_THAT(perform("PUT /image /image"), HasSubstr("also on nm1"));
+}
+
 TEST_F(Filling, AFileThatHasArrivedNeedsAHintOfItsChangeOnly) {
   kill("ss1_backup");
   put("/big", some_bytes(99, 900'000));

@@ -90,8 +90,7 @@ Task<Result<VersionInfo>> ChangeGuard::in_turn(Asked asked, Writers writers,
   if (asked.sent_ms_ago > kRepeatKnownMs) CO_RETURN_IF_ERROR(co_await check_late_repeat(asked));
   if (asked.sync && (asked.keeps_content || writers == Writers::kAlone))
     CO_RETURN_IF_ERROR(co_await state_->sync_writes->check_base(asked.file, asked.request));
-  if (asked.sync && !asked.deletes)
-    CO_RETURN_IF_ERROR(co_await state_->sync_writes->check_past_fits(asked.file, asked.request));
+  if (asked.sync && !asked.deletes) CO_RETURN_IF_ERROR(co_await state_->sync_writes->weigh_past(asked.file));
   FileGates::Hold hold;
   if (writers == Writers::kAlone) {
     hold = co_await state_->gates.alone(asked.file);

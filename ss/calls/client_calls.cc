@@ -452,20 +452,11 @@ Task<Result<VersionInfo>> ClientCalls::commit_upload(Change change, wire::Commit
       co_return std::unexpected(std::move(allowed).error());
     }
   }
-  if (!state_->sync_writes->room_for(change, request.size_bytes())) {
-    auto newest = co_await state_->store->chunks(file, {});
-    const uint64_t new_bytes = co_await bytes_added(state_->env, upload.chunks(), std::move(newest).value_or(ChunkRefs()));
-    if (Status room = state_->sync_writes->room_for(change, new_bytes); !room) {
-      upload.put_back();
-      co_return std::unexpected(std::move(room).error());
-    }
+  if (Status room = co_await state_->sync_writes->check_fits(change, &upload.chunks()); !room) {
+    upload.put_back();
+    co_return std::unexpected(std::move(room).error());
   }
-  if (change.sync) {
-    if (Status room = co_await state_->sync_writes->check_past_fits(file, change.request, &upload.chunks()); !room) {
-      upload.put_back();
-      co_return std::unexpected(std::move(room).error());
-    }
-  }
+  change.weighed = true;
   auto done = co_await state_->store->commit(std::move(change), upload.chunks(), request.append());
   if (!done) {
     upload.put_back();

@@ -123,36 +123,10 @@ void SyncWrites::close_if_settled(FileId file) {
   files_.erase(at);
 }
 
-Status SyncWrites::room_for(const Change& change, uint64_t new_bytes) const {
-  if (!change.sync) return {};
-  Status room = holders_->room_for(new_bytes);
-  // A repeat gets its answer.
-  if (room || store_->answered(change.file, change.request)) return {};
-  return fail(Code::kStaleEpoch, room.error().message);
-}
-
 Task<Status> SyncWrites::check_base(FileId file, RequestId request) {
   if (holders_->is_other_half() || !co_await store_->has_damaged_chunk(file, {})) co_return Status{};
   if (store_->answered(file, request)) co_return Status{};  // carry() looks at the version that it made.
   co_return fail(Code::kStaleEpoch, std::string(kDamagedAlone));
-}
-
-Task<Status> SyncWrites::check_past_fits(FileId file, RequestId request, const ChunkRefs* upload_outliving) {
-  constexpr uint64_t kShortPast = 16;  // To add so many up costs less than to ask.
-  if (holders_->is_other_half() || is_deleted(file)) co_return Status{};
-  auto room_for = [this](const LineSize& size) { return holders_->room_for(size.bytes + size.versions * kHintRecordBytes); };
-  CO_ASSIGN_OR_RETURN(LineSize size, co_await store_->line_size(file, {.versions_max = kShortPast, .next = upload_outliving}));
-  if (size.versions < kShortPast && room_for(size)) co_return Status{};
-  const auto held = co_await holders_->held(file);
-  if (!held) co_return Status{};
-  LineSizing lacking{.after = held->upto, .next = upload_outliving};
-  CO_ASSIGN_OR_RETURN(size, co_await store_->line_size(file, lacking));
-  if (size.versions == 0 || room_for(size)) co_return Status{};
-  lacking.exact_below = held->room_bytes;
-  CO_ASSIGN_OR_RETURN(size, co_await store_->line_size(file, lacking));
-  const Status room = room_for(size);
-  if (room || store_->answered(file, request)) co_return Status{};
-  co_return fail(Code::kStaleEpoch, room.error().message + ", with the earlier versions that it lacks");
 }
 
 Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change) {

@@ -76,13 +76,16 @@ class SyncWrites {
   // Runs `deletion` once what was written before it is held twice, or after a moment; sync changes that come later wait for it.
   // Of one that it overtakes the outcome is unknown. The tombstone itself is the name node's to bring to the other half.
   Task<Result<VersionInfo>> delete_behind(FileId file, Task<Result<VersionInfo>> deletion);
-  // For what is about to be appended and adds so much. STALE_EPOCH: no second holder has room for it.
+  // Before a sync change: all versions of the file that the other half lacks become hints first, and room_for() counts them.
+  Task<Status> weigh_past(FileId file);
+  // For what is about to be appended and adds so much. STALE_EPOCH (NO_SPACE for an UNDELETE): no second holder has room for it.
   Status room_for(const Change& change, uint64_t new_bytes) const;
+  // The same for a content in chunks, which earlier versions may share: that of an upload, or of an older version.
+  Task<Status> check_fits(Change change, const ChunkRefs* outliving);
+  Task<Status> check_fits_again(Change change, Version content);
   // For a sync change that keeps a part of the newest content. Its hint has only what it adds, so the rest has to be whole
   // here. STALE_EPOCH: it is not.
   Task<Status> check_base(FileId file, RequestId request);
-  // For a sync change of a live file: all versions before it that the other half lacks become hints first. STALE_EPOCH: they do not fit.
-  Task<Status> check_past_fits(FileId file, RequestId request, const ChunkRefs* upload_outliving = nullptr);
 
   // Nothing: readers get the newest. Else the version that they get instead; {}: none yet.
   std::optional<Version> readable(FileId file) const;
@@ -135,6 +138,7 @@ class SyncWrites {
     std::set<Version> lost;  // Damaged here, so they go without their contents.
     Lsn wanted_at = kNoLsn;   // Since this place of the log it waits for a push.
     uint64_t size_bytes = 0;  // Of `wanted`.
+    uint64_t past_bytes = 0;  // What weigh_past() found last.
     uint64_t bytes_to_send = 0;  // So many more in chunks count as progress,
     Instant sent_at = Instant::min();  // and then the last did.
     uint32_t changes = 0;   // Under way.
@@ -158,6 +162,8 @@ class SyncWrites {
   };
 
   File& open(FileId file);
+  Task<Result<uint64_t>> past_bytes(FileId file, const ChunkRefs* next_outliving);
+  Status check_room(const Change& change, uint64_t own_bytes, uint64_t bytes_with_past) const;
   Result<std::optional<Version>> kept_content(FileId file, Version version) const;
   void note_if_lost(FileId file, Version version);
   void want(FileId file);

@@ -2,7 +2,6 @@
 
 #include <fmt/format.h>
 
-#include "common/env/aside.h"
 #include "ss/core/purge.h"
 #include "ss/core/version.h"
 
@@ -122,20 +121,11 @@ std::optional<VersionInfo> Changes::answered(FileId file, RequestId request) {
   return versions_.info_of(**row);
 }
 
-// Before a change that makes `content` the newest again: another machine lacks those of its chunks that the
-// newest version does not have.
+// Before a change that makes `content` the newest again.
 Task<Status> Changes::check_room_for(Change change, StoredVersionRef content) {
-  if (!core_.options().has_room || !change.sync || content->is_inline())
+  if (!core_.options().has_room_again || !change.sync || content->is_inline())
     co_return Status{};  // submit() sees what is inline.
-  if (core_.options().has_room(change, content->record().size_bytes())) co_return Status{};
-  ChunkRefs there;
-  CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await contents_.load_head(change.file));
-  if (head) {
-    CO_ASSIGN_OR_RETURN(there, co_await contents_.all_chunks(head));
-  }
-  CO_ASSIGN_OR_RETURN(ChunkRefs chunks, co_await contents_.all_chunks(content));
-  const uint64_t new_bytes = co_await bytes_added(env_, std::move(chunks), std::move(there));
-  co_return core_.options().has_room(change, new_bytes);
+  co_return co_await core_.options().has_room_again(std::move(change), content->version());
 }
 
 Task<Result<VersionInfo>> Changes::submit(Change change, Content content, FileGates::Hold turn) {
@@ -145,8 +135,8 @@ Task<Result<VersionInfo>> Changes::submit(Change change, Content content, FileGa
   }
   CO_ASSIGN_OR_RETURN(Head head, core_.head_of(change.file));
   CO_RETURN_IF_ERROR(check_change(change, head));
-  if (core_.options().has_room && !content.same) {
-    uint64_t new_bytes = content.inline_content.size() + content.new_bytes;
+  if (core_.options().has_room) {
+    uint64_t new_bytes = content.inline_content.size() + (content.same ? 0 : content.new_bytes);
     for (const auto& chunk : content.fresh) new_bytes += chunk.bytes.size();
     CO_RETURN_IF_ERROR(core_.options().has_room(change, new_bytes));
   }

@@ -51,6 +51,7 @@ struct Change {
   std::string tag;         // Of a CHECKPOINT or REVERT.
   Version undo_target;     // The engine fills it in.
   bool sync = false;       // Its writer is promised two machines.
+  bool weighed = false;    // The second machine is known to have room for it.
   uint64_t sent_ms_ago = 0;  // Of a repeat: when it was first sent.
   bool more_follow = false;  // Of what comes back from the other half, a newer one is yet to follow.
   int64_t made_us = 0;       // Of what comes back: when it was made there.
@@ -86,6 +87,8 @@ struct FileStoreOptions {
   std::function<Status(Epoch)> may_append;
   // The same for a change that adds so many bytes to what another machine has: it may have no room for them.
   std::function<Status(const Change&, uint64_t new_bytes)> has_room;
+  // The same, some time before, for a sync change that makes a big content of the file the newest again.
+  std::function<Task<Status>(Change, Version content)> has_room_again;
   // Read by compaction, at the most; 0: as fast as it can.
   uint64_t compaction_bytes_per_second = 32 << 20;
   // Contents are compressed when their segment is packed. Not set: unless the folder has format 1, which older

@@ -149,7 +149,6 @@ Task<Result<VersionInfo>> Changes::put_same(Change change) {
     CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await load_durable_head(change.file));
     CO_RETURN_IF_ERROR(has_content(head));
     CO_RETURN_IF_ERROR(co_await check_undamaged(head));
-    CO_RETURN_IF_ERROR(co_await check_room_for(change, head));
     CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));
     if (now.version != head->version()) continue;
     change.attributes.modified = attributes_of(head->record()).modified;
