@@ -13,6 +13,14 @@ namespace {
 
 constexpr auto kWaitMax = std::chrono::seconds(10);
 
+// One that has just begun to hang still counts as alive.
+Task<bool> answers_now(ServerLinks* links, std::string server) {
+  wire::MemberStatRequest request;
+  request.set_file_id(number(kRootFolder));
+  const auto reply = co_await call_server<wire::MemberStatReply>(links, server, wire::MEMBER_STAT, request, kWaitMax);
+  co_return reply.has_value();
+}
+
 }  // namespace
 
 Result<ClusterCalls::PlannedMove> ClusterCalls::planned_move(const wire::MovePrimaryRequest& request) const {
@@ -86,11 +94,15 @@ Task<Result<wire::MovePrimaryReply>> ClusterCalls::move_primary(wire::MovePrimar
     if (const Server* acting = catalogue_->server(pair->acting)) reply.set_acting_primary(acting->name);
     if (pair->acting == target->id && failover_->monitor().serving(pair->name)) {
       // Whoever drains a server stops it next: nothing may stand on it alone.
-      if (request.to() != wire::MovePrimaryRequest::AWAY || catalogue_->lag(target->id).jobs == 0) {
+      const bool drains = request.to() == wire::MovePrimaryRequest::AWAY;
+      if (drains && catalogue_->lag(target->id).jobs > 0) {
+        reply.set_why("some versions are only on " + request.server());
+      } else if (drains && !co_await answers_now(links_, move.target)) {
+        reply.set_why(move.target + " does not answer");
+      } else {
         reply.set_done(true);
         co_return reply;
       }
-      reply.set_why("some versions are only on " + request.server());
     } else if (!links_->peer(target->name)) {
       reply.set_why(target->name + " is not running");
     } else {
