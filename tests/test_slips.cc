@@ -76,6 +76,21 @@ TEST_F(Slips, SkippedFilesOfASyncTreeAreNotTakenForSafe) {
   world_.kill(*world_.find_process("ss1_backup"));
   does("PUT -r /in /u");
   EXPECT_THAT(run("PUT -r /in /u", "sync-bob").output(), HasSubstr("may be on one machine only"));
+  EXPECT_THAT(does("PUT -r /in /u"), testing::Not(HasSubstr("note")));
+  does("SETDURABILITY /u sync");
+  EXPECT_THAT(does("PUT -r /in /u"), HasSubstr("may be on one machine only"));
+}
+
+TEST_F(Slips, AFileThatIsTakenForAFolderIsNotWrittenOver) {
+  does("PUT /in/a /notes");
+  EXPECT_THAT(fails("PUT /in/b /notes/"), HasSubstr("NOT_FOLDER"));
+  EXPECT_EQ(does("READ /notes"), "/in/a");
+}
+
+TEST_F(Slips, AnAppendSaysThatAMistypedOptionIsText) {
+  does("CREATE /log");
+  EXPECT_THAT(does("APPEND /log - --durabilty sync"), HasSubstr("standard input is not read"));
+  EXPECT_THAT(does("APPEND /log - milk"), testing::Not(HasSubstr("note")));
 }
 
 TEST_F(Slips, UndeleteInAFolderMadeAnewNamesTheRemovedOne) {

@@ -73,6 +73,8 @@ Task<Status> check_folder_if_meant(Shell* shell, std::string typed) {
   CO_ASSIGN_OR_RETURN(const std::string path, shell->path(typed));
   const auto there = co_await shell->session.look_up(path, true);
   if (!there && there.error().code == Code::kUnavailable) co_return std::unexpected(there.error());
+  if (there && there->kind() != wire::KIND_FOLDER)
+    co_return fail(Code::kNotFolder, printable(path) + " is no folder; leave the last slash out to name that file");
   if (there || there.error().code != Code::kNotFound) co_return Status{};
   co_return fail(Code::kNotFound, printable(path) + ": no such folder; CREATEFOLDER it, or leave the last slash out to name a file");
 }
@@ -225,6 +227,8 @@ Task<Status> run_append(Shell* shell, Command command) {
     Bytes text;
     for (size_t i = 1; i < command.arguments.size(); ++i) text += (i > 1 ? " " : "") + command.arguments[i];
     if (text.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than 1 MiB of text; use APPEND f -");
+    if (command.arguments[1] == "-" && text.starts_with("- --"))
+      shell->out.urgent_note("note: standard input is not read: what follows the - is not all options, so it is appended as text");
     auto appending = shell->session.append_text(path, std::move(text), command.value("--encoding").value_or(""));
     reply = co_await appending;
   }

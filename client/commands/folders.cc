@@ -195,7 +195,7 @@ Task<Status> run_delete_folder(Shell* shell, Command command) {
 Task<Status> run_move(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string from, shell->path(command.arguments[0]));
   CO_ASSIGN_OR_RETURN(std::string to, shell->path(command.arguments[1]));
-  if (const Status meant = co_await check_folder_if_meant(shell, command.arguments[1]); !meant) {
+  if (const Status meant = co_await check_folder_if_meant(shell, command.arguments[1]); !meant && meant.error().code != Code::kNotFolder) {
     if (meant.error().code != Code::kNotFound) co_return meant;
     // A folder's new name may end in a slash.
     CO_ASSIGN_OR_RETURN(const wire::Location moved, co_await shell->session.look_up(from, false));

@@ -94,7 +94,8 @@ class PutTree {
     tree_.goes_on_when_full = options.remove;
   }
 
-  Task<Status> run(PutFolder top);
+  // `sync`: what is written there has that durability.
+  Task<Status> run(PutFolder top, bool sync);
 
  private:
   std::unique_ptr<Portion> begin_next();
@@ -625,7 +626,7 @@ Task<void> note_if_on_one_half(Shell* shell, std::string path) {
         "note: unchanged files were not written again, and may be on one machine only; see WAIT");
 }
 
-Task<Status> PutTree::run(PutFolder top) {
+Task<Status> PutTree::run(PutFolder top, bool sync) {
   const std::string path = top.remote, local = top.local;
   in_tree_.set_id(top.id);
   tree_.source.emplace(shell_->env, local);
@@ -668,7 +669,7 @@ Task<Status> PutTree::run(PutFolder top) {
   }
   co_await finish_all();
   tree_.stop_if_full();
-  if (shell_->session.options().sync && tree_.unchanged > 0 && !tree_.stopped && !options_.dry_run)
+  if (sync && tree_.unchanged > 0 && !tree_.stopped && !options_.dry_run)
     co_await note_if_on_one_half(shell_, path);
   co_return tree_.report(options_.replace ? "synced" : "put", path);
 }
@@ -710,7 +711,9 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
     top.attributes = LocalDisks(shell->env).traits_of(local).completed(info, top.there).attributes();
   }
   PutTree putting(shell, path, options, std::move(settled.but));
-  auto running = putting.run(std::move(top));
+  const bool sync =
+      shell->session.options().sync || (location && location->durability() == wire::DURABILITY_SYNC);
+  auto running = putting.run(std::move(top), sync);
   co_return co_await running;
 }
 
