@@ -48,7 +48,8 @@ completed() (
 )
 offers() { [ "$(completed "${@:2}")" = "$1" ] || { completed "${@:2}"; return 1; }; }
 
-check "the first machine is set up" set_up
+check "the first machine is set up" eval '(umask 077 && set_up)'
+check "for all of its users" test "$(cd "$folder/one/etc" && stat -c %a understudy understudy/cluster.json | xargs)" = '755 644'
 check "the second one joins" join
 check "both are in sync" until_true 30 in_sync ss1 ss1_backup
 check "a file is stored" understudy PUT README.md /readme
@@ -83,9 +84,15 @@ check "another cluster is set up" other_cluster
 read -ra other < <(line_of "$folder/said.other")
 token=$(cat "$folder/two/etc/understudy/ss1_backup.token")
 check "whose line the second machine refuses" refused 'belongs to the cluster at' "$bin/understudy" "${other[@]}" --root "$folder/two" --port 0
+check "also if it had the first one's address" refused 'under another authority' \
+  "$bin/understudy" join "$(cat "$cluster/nm1/address")" "${other[2]}" --root "$folder/two" --port 0
+check "it begins no cluster of its own" refused 'has joined the cluster' "$bin/understudy" setup --root "$folder/two" --address 127.0.0.1 --port 0
 check "and keeps its token" test "$(cat "$folder/two/etc/understudy/ss1_backup.token")" = "$token"
 check "a machine is given a wrong address" mistyped "${other[2]}"
 check "and joins with the right one" timeout 30 "$bin/understudy" "${other[@]}" --root "$folder/five" --port 0
+check "a machine with a cluster of its own says where its clients stay" \
+  grep -q 'clients stay with' <("$bin/understudy" "${other[@]}" --root "$folder/one" --port 0 --name ss2 2>&1)
+check "a later address is not passed over in silence" grep -q 'keeps the address' <("$bin/understudy" setup --root "$folder/one" --address 127.0.0.2 --port 0 2>&1)
 check "a token that is none is refused" refused 'join token' "$bin/understudy" join 127.0.0.1:1 nonsense --root "$folder/three"
 check "and nothing was begun" test ! -e "$folder/three"
 # A port that somebody has: one line, and no settings that the next try would meet. The port for metrics, ten above, may be somebody's too.

@@ -252,6 +252,14 @@ std::string ca_word(const std::string& token) {
   return parsed ? fingerprint_text(parsed->authority) : "";
 }
 
+Status check_not_joined(const Machine& machine) {
+  const auto joined = read_name_nodes(machine.config().string());
+  if (!joined || fs::exists(machine.data() / "nm1")) return {};
+  return fail(Code::kConflict, "this machine has joined the cluster at " + printable(joined->front()) +
+                                   "; to begin another one here, remove " +
+                                   (machine.config() / "cluster.json").string());
+}
+
 Result<MachineSetUp> set_up(const Wanted& wanted) {
   Machine machine(wanted.root);
   RETURN_IF_ERROR(machine.prepare());
@@ -262,6 +270,7 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   const uint64_t port = wanted.port.value_or(kPort);
   const fs::path name_node_file = machine.config() / "nm.conf";
   const bool is_new = !fs::exists(name_node_file);
+  if (is_new) RETURN_IF_ERROR(check_not_joined(machine));
   auto name_node_text = [&](const Address& listen) {
     return std::string(kHeading) + "listen=" + listen + "\n" + metrics_line(port) +
            "# Written means on one machine (async) or on two (sync), where no folder says "
@@ -280,7 +289,7 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
     return fail(Code::kUnavailable, token_file.string() + " is not there; see the name node's log beside it");
 
   const fs::path server_file = machine.config() / (wanted.name + ".conf");
-  const std::string server_port = port == 0 ? "0" : port_after(name_node, 1);
+  const std::string server_port = port == 0 ? "0" : port_after(wanted.port ? listen : name_node, 1);
   const std::string settings = std::string(kHeading) + "nm=" + name_node +
                                "\njoin-token=" + token_file.string() + "\nlisten=" + host + ":" +
                                server_port + "\n" + metrics_line(port == 0 ? 0 : port + 1);
@@ -295,8 +304,14 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   done.text = "nm1 and " + wanted.name + " run, and begin with this machine" +
               (machine.has_systemd() ? "" : " once systemd runs here") + "; settings are in " +
               machine.config().string() + "\n";
+  const bool other_host = !wanted.address.empty() && !text_of(name_node_file).contains(host + ":");
+  const bool other_port = wanted.port && port != 0 && port_after(name_node, 0) != std::to_string(port);
+  if (!is_new && (other_host || other_port))
+    done.text +=
+        "nm1 keeps the address " + name_node + " of the earlier set-up; change it in those settings\n";
   if (alone)
-    done.text += "this machine has no address but its own: give --address HOST when others are to join\n";
+    done.text +=
+        "this machine has no address but its own: change that in those settings when others are to join\n";
   done.text += "the password of admin is in " + (machine.data() / "nm1" / "admin-credentials").string() +
                "\non the second machine, within a day (the token is secret):";
   return done;
@@ -349,11 +364,27 @@ Result<std::string> describe_joined(Machine& machine, const Wanted& wanted) {
   }
   std::string description = text_of(file);
   const std::string before = ca_in(description);
-  if (before.empty() || before == ca || !description.contains('"' + wanted.name_node + '"')) return "";
+  if (before.empty() || before == ca) return "";
+  if (!description.contains('"' + wanted.name_node + '"'))
+    return "\nthis machine's clients stay with the cluster that " + file.string() +
+           " names; for this one they need --nm and --ca";
   if (ca != ca_of_server(machine.data() / wanted.name))
     return "\nthis machine's clients keep their authority: " + wanted.name + " does not have the token's";
   RETURN_IF_ERROR(machine.write(file, description.replace(description.find(before), before.size(), ca)));
   return "\nthis machine's clients believe the authority " + ca + " from now on";
+}
+
+// A server that runs reads no token, so it would not tell that this one is of no use.
+Status check_running_server(const Machine& machine, const Wanted& wanted, const fs::path& token_file) {
+  const fs::path folder = machine.data() / wanted.name;
+  const std::string own = ca_of_server(folder), ca = ca_word(wanted.token);
+  if (own.empty() || own == ca || ca == ca_word(first_line_of(token_file))) return {};
+  if (!address_of_running(folder.string(), wanted.name)) return {};
+  return fail(
+      Code::kConflict,
+      wanted.name +
+          " runs under another authority than the token's, and this machine's clients keep their authority; "
+          "unless the line is an old one, stop that server and try again");
 }
 
 Result<MachineSetUp> join(const Wanted& wanted) {
@@ -363,6 +394,7 @@ Result<MachineSetUp> join(const Wanted& wanted) {
   const fs::path server_file = machine.config() / (wanted.name + ".conf");
   const std::string unit = "understudy-ss@" + wanted.name + ".service";
   RETURN_IF_ERROR(meet_earlier_join(machine, wanted, server_file, token_file, unit));
+  RETURN_IF_ERROR(check_running_server(machine, wanted, token_file));
   RETURN_IF_ERROR(machine.write_secret(token_file, wanted.token + "\n"));
   const uint64_t port = wanted.port.value_or(kPort + 1);
   // On all addresses: the name node sees by which one others reach it.
@@ -390,6 +422,7 @@ Result<MachineSetUp> join(const Wanted& wanted) {
 std::expected<MachineSetUp, Refusal> set_up_machine(const std::vector<std::string>& words) {
   auto wanted = parse(words);
   if (!wanted) return std::unexpected(wanted.error());
+  umask(022);  // Every user is to find the cluster.
   auto done = wanted->join ? join(*wanted) : set_up(*wanted);
   if (!done) return refused(done.error());
   return *std::move(done);
