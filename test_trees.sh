@@ -82,6 +82,29 @@ if [ ${#ordinary[@]} != 0 ]; then
   check 'without a change' [ "$(ls home/.ssh; cat home/.ssh/*)" = $'authorized_keys\nkey' ]
 fi
 
+# ---- What was never compared stays, and what is equal needs no right to change it.
+by_user mkdir -p blank/lost+found
+check 'a disk that was just formatted deletes nothing' grep -q NOT_EMPTY <(understudy SYNC --delete blank /tree 2>&1)
+check 'but is synced again and again' eval 'understudy SYNC --delete blank /blank && understudy SYNC --delete blank /blank'
+check 'nor does its copy delete' grep -q NOT_EMPTY <(understudy SYNC --back --delete /blank out 2>&1)
+if [ ${#ordinary[@]} != 0 ]; then
+  by_user bash -c 'mkdir -p none closed mixed && touch closed/mine && chmod 600 closed'
+  understudy -q SYNC none /none
+  check 'an empty source spares a folder that cannot be read' eval '! understudy SYNC --back --delete /none closed && [ -e closed/mine ]'
+  mkdir -m 755 mixed/roots && ln -s target mixed/roots/link
+  understudy -q SYNC mixed /mixed
+  install -m 600 /dev/null mixed/secret
+  check "another user's folder that is equal is no failure" understudy SYNC --back --delete /mixed mixed
+  check 'a file that cannot be read stays' [ -e mixed/secret ]
+  remote=("$bin/understudy" --nm "$(cat "$cluster/nm1/address")" --ca "$cluster/nm1/ca.pem" --user admin WHOAMI)
+  UNDERSTUDY_NEW_PASSWORD=set-by-root check "root sets a password in another user's folder" \
+    "$bin/understudy-nm" --data "$cluster/nm1" --set-password admin
+  export UNDERSTUDY_PASSWORD=set-by-root
+  XDG_CONFIG_HOME=/dev/null check 'user and password need no home' by_user "${remote[@]}"
+  (umask 0 && XDG_CONFIG_HOME=$folder/config by_user "${remote[@]}" >/dev/null)
+  check "what a client keeps is its user's alone" [ "$(stat -c %a config/understudy)" = 700 ]
+fi
+
 # ---- One bad entry.
 by_user chmod 000 in/sub/deep/file
 by_user touch "in/$(printf 'carriage\r')" "in/$(printf 'latin\xe9')"

@@ -64,8 +64,10 @@ Task<Result<SessionOptions>> log_in(Env& env, ClientOptions options, Credentials
   session.name_nodes = options.name_nodes;
   session.keeper = credentials;
   session.hash_lanes = hash_lanes_here();
-  CO_ASSIGN_OR_RETURN(Login login, credentials->find(options.user));
   const char* given = std::getenv("UNDERSTUDY_PASSWORD");
+  auto kept = credentials->find(options.user);
+  if (!kept && !options.user.empty() && given && *given) kept = Login{.user = options.user, .token = {}, .password = {}};
+  CO_ASSIGN_OR_RETURN(Login login, std::move(kept));
   session.user = login.user;
   session.token = login.token;
   session.password = given && *given ? given : login.password;

@@ -251,8 +251,16 @@ Result<std::string> ask_for_password(const std::string& user) {
   return password;
 }
 
+// The name node could not read what root leaves in its folder.
+Status act_as_owner(const std::string& folder) {
+  struct stat owner{};
+  if (geteuid() != 0 || stat((folder + "/catalogue.db").c_str(), &owner) != 0 || seteuid(owner.st_uid) == 0) return {};
+  return fail(Code::kDenied, folder + ": is another user's; run this as that user");
+}
+
 Task<void> set_password(UvRuntime* runtime, Flags flags, Result<std::string>* said) {
   *said = ask_for_password(flags.set_password);
+  if (const Status owner = act_as_owner(flags.data); !owner) *said = std::unexpected(owner.error());
   if (!*said) co_return;
   auto leaving = leave_password(runtime->env(), flags.data, flags.set_password, **said);
   *said = co_await leaving;

@@ -10,6 +10,11 @@
 namespace understudy::client {
 namespace {
 
+bool is_here(Folder& folder, const std::string& name, const TreeEntry& wanted) {
+  const auto here = folder.info(name);
+  return here && difference(wanted, entry_of(*here)) == Difference::kNone;
+}
+
 struct OpenPlaces {
   size_t count = 0;
   Notifier closed;
@@ -49,6 +54,7 @@ struct Place {
     --open->count;
     open->closed.notify_all();
     auto set = folder->set_attributes(attributes);
+    if (!set && is_here(*folder, ".", {.kind = FileInfo::Kind::kFolder, .attributes = attributes})) set = {};
     // Of a folder that was there for all, a disk's own say, the time is not the user's to set.
     if (depth > 0 || set || set.error().code != Code::kDenied) tree->check_harmless(local, set);
     // One by one: a tree may be deeper than destructors can call each other.
@@ -247,6 +253,10 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
 }
 
 Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
+  if (is_here(folder, entry.name(), {FileInfo::Kind::kLink, 0, attributes_of(entry), entry.link_target()})) {
+    ++tree->links;
+    return {};
+  }
   RETURN_IF_ERROR(clear_the_way(folder, entry.name()));
   const std::string temporary = temporary_name(tree->shell->env);
   Status done = folder.make_link(entry.link_target(), temporary);

@@ -44,6 +44,13 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
                           " is nothing that the store could have; it stays");
     return false;
   }
+  if (info->kind == FileInfo::Kind::kFile) {
+    if (const auto file = folder.open_file(name); !file && file.error().code == Code::kDenied) {
+      tree->shell->out.note("note: " + printable_whole(local) +
+                            " cannot be read, so it may never have been stored; it stays");
+      return false;
+    }
+  }
   const size_t before = gone->size();
   if (is_folder) {
     const auto inner = folder.open_folder(name);

@@ -484,7 +484,8 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     tree_.check(folder.local, folder.top ? listed : tree_.unless_vanished_here(folder.local, listed));
     co_return;
   }
-  if (folder.top && options_.remove && names->empty() && !there.empty()) {
+  if (folder.top && options_.remove && is_blank(*names) &&
+      !std::ranges::includes(*names, names_in(there), std::less<>())) {
     tree_.stopped = {Code::kNotEmpty,
                      printable_whole(folder.local) + " is empty, and " + printable_whole(folder.remote) +
                          " is not: a disk that is not mounted looks like that; nothing was deleted"};

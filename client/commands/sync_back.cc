@@ -367,10 +367,13 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
     std::vector<ListedFolder> wanted = {{location.file_id(), path, &there}};
     auto listing = list_folders(&shell->session, std::move(wanted));
     CO_RETURN_IF_ERROR(co_await listing);
-    auto here = target->list();
-    if (std::ranges::all_of(there, &StoredEntry::pending) && here && !here->empty()) {
+    std::erase_if(there, [](const StoredEntry& entry) { return entry.pending; });
+    const auto here = target->list();
+    if (is_blank(names_in(there)) &&
+        (!here || !std::ranges::includes(names_in(there), *here, std::less<>()))) {
       co_return fail(Code::kNotEmpty, printable_whole(path) + " is empty in the store, and " +
-                                          printable_whole(local) + " is not; nothing was deleted");
+                                          printable_whole(local) + (here ? " is not" : " cannot be read") +
+                                          "; nothing was deleted");
     }
   }
   Tree tree(shell, "SYNC --back " + printable(path));

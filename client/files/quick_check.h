@@ -35,4 +35,10 @@ bool same_time(const FileTime& one, const FileTime& other);
 // Equal for all times that are the same.
 int64_t second_of(const FileTime& time);
 
+// Of a folder's names: it is empty, or the top of a disk that has just been formatted.
+template <class Names>
+bool is_blank(const Names& names) {
+  return names.empty() || (names.size() == 1 && names.front() == "lost+found");
+}
+
 }  // namespace understudy::client

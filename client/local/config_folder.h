@@ -2,6 +2,7 @@
 #pragma once
 
 #include <pwd.h>
+#include <sys/stat.h>
 #include <unistd.h>
 
 #include <cstdlib>
@@ -19,6 +20,14 @@ inline std::string config_path(const std::string& name) {
     home = account == nullptr ? nullptr : account->pw_dir;
   }
   return home == nullptr ? std::string() : home + ("/.config/understudy/" + name);
+}
+
+// The folders above such a file that are missing, for the user alone, whatever the umask says.
+inline void make_folders_above(const std::string& file) {
+  for (size_t end = file.find('/', 1); end != std::string::npos; end = file.find('/', end + 1)) {
+    const std::string folder = file.substr(0, end);
+    if (mkdir(folder.c_str(), 0700) == 0) chmod(folder.c_str(), 0700);
+  }
 }
 
 }  // namespace understudy::client

@@ -106,7 +106,7 @@ Result<Login> Credentials::find(const std::string& user) {
 void Credentials::rewrite(const std::function<void(std::vector<Entry>&)>& change) {
   if (file_.empty()) return;
   std::error_code error;
-  if (data_.empty()) fs::create_directories(fs::path(file_).parent_path(), error);
+  if (data_.empty()) make_folders_above(file_);
   int lock = open((file_ + ".lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (lock < 0) return;
   flock(lock, LOCK_EX);

@@ -58,7 +58,7 @@ void KnownNameNodes::heard(std::vector<Address> name_nodes) {
   if (!now.empty() && now != first_) lines.push_back(given_ + " " + join_addresses(now));
   if (lines.size() > kKnownClustersMax) lines.erase(lines.begin());
   std::error_code error;
-  std::filesystem::create_directories(std::filesystem::path(file_).parent_path(), error);
+  make_folders_above(file_);
   const std::string written = file_ + "." + std::to_string(getpid());
   std::ofstream out(written, std::ios::trunc);
   for (const std::string& line : lines) out << line << "\n";

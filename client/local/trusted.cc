@@ -138,7 +138,7 @@ Result<std::string> ClientNet::remember_whom_it_met() {
     shown += (shown.empty() ? "" : " and ") + fingerprint_text(fingerprint);
   }
   std::error_code error;
-  fs::create_directories(fs::path(file).parent_path(), error);
+  make_folders_above(file);
   // Whole or not at all: a half of it would shut the user out.
   std::string written = file + ".new";
   std::ofstream out(written, std::ios::trunc);
