@@ -28,6 +28,13 @@ step info 'INFO /letter'
 step delete 'DELETE /letter'
 step 'photo in' 'PUT photo /photo' "photo $there/"
 step 'photo out' 'GET /photo our-photo' "$there/photo their-photo"
+mkdir image && head -c 256M /dev/urandom >image/disk
+step 'big file in' 'PUT -r image /image' "-r image $there/"
+understudy -q WAIT
+step 'big file, by contents' 'SYNC --checksum image /image' "-r --checksum image $there/"
+printf changed | dd of=image/disk bs=1M seek=100 conv=notrunc status=none
+step 'big file, a little changed' 'SYNC image /image' "-r --inplace image $there/"
+understudy -q DELETEFOLDER -r /image
 step 'tree in' 'PUT -r tree /tree' "-r tree $there/"
 step 'tree in, unchanged' 'SYNC --delete tree /tree' "-r --delete tree $there/"
 step 'tree in, by contents' 'SYNC --checksum tree /tree' "-r --checksum tree $there/"
@@ -35,6 +42,9 @@ step 'tree out' 'GET -r /tree our-tree' "-r $there/tree/ their-tree"
 diff -r --no-dereference tree our-tree
 step 'tree out, unchanged' 'SYNC --back --delete /tree our-tree' "-r --delete $there/tree/ their-tree"
 step 'tree out, by contents' 'SYNC --back --checksum /tree our-tree' "-r --checksum $there/tree/ their-tree"
+step 'tree out, by contents, dry run' 'SYNC --back --checksum --dry-run /tree our-tree' "-rn --checksum $there/tree/ their-tree"
+find our-tree their-tree -type d -printf '%p/extra\0' | xargs -0 touch
+step 'a file too many in each folder, dry run' 'SYNC --back --delete --dry-run /tree our-tree' "-rn --delete $there/tree/ their-tree"
 step 'all names' VIEW "-r $there/"
 step 'all names, with words' 'VIEW -l'
 step search 'SEARCH f'
@@ -44,3 +54,7 @@ step 'those files listed' 'UNDELETE -r --dry-run /tree'
 step 'those files undeleted' 'UNDELETE -r /tree'
 step 'tree deleted' 'DELETEFOLDER -r /tree'
 step 'tree undeleted' 'UNDELETE /tree'
+printf 'folders/%s\n' {1..120}/{1..100} | xargs mkdir -p
+printf 'folders/%s/file\n' {1..120}/{1..100} | xargs touch
+step '12,000 folders in' 'PUT -r folders /folders' "-r folders $there/"
+step '12,000 folders, unchanged' 'SYNC --delete folders /folders' "-r --delete folders $there/"

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "nm/catalogue/catalogue.h"
+#include "tests/sim/some_bytes.h"
 #include "tests/slow_lines.h"
 
 namespace understudy::sim {
@@ -50,6 +51,40 @@ TEST_F(FarClient, AFileInEachOfManyFoldersGoesAndComesBackInFewRoundTrips) {
               HasSubstr("undelete /t/d98/goes\nundelete /t/d99/goes\nwould bring back in /t: 300 files"));
   EXPECT_LT(end(begin("UNDELETE -r /t")) / kTrip, 30);
   EXPECT_THAT(run("SYNC --delete --dry-run /tree /t"), HasSubstr(" 300 changes"));
+}
+
+TEST_F(FarClient, ADryRunOfTheWayBackTakesFewRoundTripsAndKeepsItsOrder) {
+  for (int i = 100; i < 300; ++i) disk().put(fmt::format("/tree/d{}/f", i), "one");
+  run("PUT -r /tree /t");
+  std::string lines;
+  for (int i = 299; i >= 100; --i) {
+    if (i % 2 == 0) disk().put(fmt::format("/tree/d{}/f", i), "two");
+    if (i % 2 == 0) lines += fmt::format("get /tree/d{}/f\n", i);
+    disk().put(fmt::format("/tree/d{}/extra", i), "x");
+    lines += fmt::format("delete /tree/d{}/extra\n", i);
+  }
+  const CommandRun& dry = begin("SYNC --back --delete --checksum --dry-run /t /tree");
+  EXPECT_LT(end(dry) / kTrip, 14);
+  EXPECT_EQ(dry.output(), lines + "synced /t: 300 changes to make, nothing is changed\n");
+}
+
+TEST_F(FarClient, SmallFoldersAreListedManyAtOnce) {
+  for (int i = 0; i < 4000; ++i) disk().put(fmt::format("/tree/d{}/f", i), "x");
+  EXPECT_LT(end(begin("PUT -r /tree /t")) / kTrip, 24);
+  EXPECT_LT(end(begin("SYNC --delete --renames /tree /t")) / kTrip, 28);
+}
+
+TEST_F(FarClient, WhatOnlyHashesTravelForDoesNotWaitForTheLine) {
+  Bytes image = some_bytes(1, 96 << 20);
+  disk().put("/tree/image", image);
+  run("PUT -r /tree /t");
+  world_.run_for(10s);  // The line's window is small again.
+  EXPECT_LT(end(begin("SYNC --checksum /tree /t")) / kTrip, 16);
+  image.insert(50 << 20, "changed");
+  disk().put("/tree/image", image);
+  EXPECT_LT(end(begin("SYNC /tree /t")) / kTrip, 16);
+  run("GET -r /t /back");
+  EXPECT_TRUE(disk().peek("/back/image") == image);
 }
 
 TEST_F(FarClient, AnImageWithLongRunsOfZerosTravelsInFewRoundTrips) {

@@ -76,6 +76,14 @@ Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<P
   co_return pages;
 }
 
+size_t folders_listed_next(const std::vector<StoredFolder>& last) {
+  constexpr size_t kEntriesInAnswer = 8000;
+  size_t entries = 1;
+  for (const StoredFolder& folder : last) entries += folder.size();
+  return std::clamp<size_t>(std::min(2 * last.size(), kEntriesInAnswer * last.size() / entries),
+                            kFoldersListedAtOnce, kListedAtOnce);
+}
+
 std::vector<std::string_view> names_in(const StoredFolder& folder) {
   std::vector<std::string_view> names;
   for (const StoredEntry& entry : folder) names.emplace_back(entry.name);

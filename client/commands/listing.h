@@ -40,6 +40,8 @@ void append_page(FolderPage page, StoredFolder* into);
 
 // How many folders are worth one list_folders().
 constexpr size_t kFoldersListedAtOnce = 128;
+// Behind `last`: more while they are small.
+size_t folders_listed_next(const std::vector<StoredFolder>& last);
 
 // `into` outlives the call. A folder that is gone stays empty.
 struct ListedFolder {

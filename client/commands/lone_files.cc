@@ -93,9 +93,9 @@ void LoneFinder::compare(const Visit& folder, const StoredFolder& there) {
 }
 
 Task<Status> LoneFinder::walk() {
-  while (!waiting_.empty()) {
-    const size_t count = std::min(waiting_.size(), kFoldersListedAtOnce);
-    std::vector<StoredFolder> there(count);
+  for (std::vector<StoredFolder> there; !waiting_.empty();) {
+    const size_t count = std::min(waiting_.size(), folders_listed_next(there));
+    there = std::vector<StoredFolder>(count);
     std::vector<ListedFolder> wanted;
     for (size_t i = 0; i < count; ++i) {
       const Visit& folder = waiting_[i];

@@ -20,6 +20,8 @@ namespace understudy::client {
 namespace {
 
 constexpr size_t kNamesBehindALook = 1024;
+// Of the request that makes the new folders of a portion, about: for each beside its path, and in all.
+constexpr size_t kMadeFolderBytes = 100, kMadeBytesMax = 64 << 10;
 // A file that has grown keeps all chunks but its last; a smaller one has hardly any others.
 constexpr uint64_t kSharesChunksFrom = 512 << 10;
 
@@ -98,7 +100,7 @@ class PutTree {
   Task<Status> run(PutFolder top, bool sync);
 
  private:
-  std::unique_ptr<Portion> begin_next();
+  std::unique_ptr<Portion> begin_next(size_t folders_max);
   Task<void> list(Portion* portion);
   Task<Status> list_settled(std::vector<ListedFolder> folders);
   Task<void> make_folders(Portion* portion);
@@ -144,10 +146,12 @@ class PutTree {
   Tree tree_;  // Last: its tasks use the rest.
 };
 
-std::unique_ptr<Portion> PutTree::begin_next() {
+std::unique_ptr<Portion> PutTree::begin_next(size_t folders_max) {
   if (waiting_.empty()) return nullptr;
   auto portion = std::make_unique<Portion>(shell_->env.executor);
-  while (!waiting_.empty() && portion->folders.size() < kFoldersListedAtOnce) {
+  for (size_t made_bytes = 0; !waiting_.empty() && portion->folders.size() < folders_max;) {
+    if (waiting_.front().id == 0) made_bytes += waiting_.front().remote.size() + kMadeFolderBytes;
+    if (made_bytes > kMadeBytesMax) folders_max = kFoldersListedAtOnce;
     portion->folders.push_back(std::move(waiting_.front()));
     waiting_.pop_front();
   }
@@ -645,11 +649,11 @@ Task<Status> PutTree::run(PutFolder top, bool sync) {
   waiting_.push_back(std::move(top));
   std::unique_ptr<Portion> next;
   while (!tree_.stopped) {
-    std::unique_ptr<Portion> portion = next ? std::move(next) : begin_next();
+    std::unique_ptr<Portion> portion = next ? std::move(next) : begin_next(kFoldersListedAtOnce);
     if (!portion) break;
     auto prepared = portion->preparing.join();
     co_await prepared;
-    next = begin_next();
+    next = begin_next(folders_listed_next(portion->there));
     for (size_t i = 0; i < portion->folders.size() && !tree_.stopped; ++i) {
       if (portion->folders[i].local.empty()) continue;
       // What is asked for meanwhile leaves, and what has come is taken.

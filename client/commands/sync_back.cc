@@ -35,6 +35,7 @@ class SyncBack {
     uint64_t id = 0;
     bool spared = false;  // Nothing in it is deleted.
     std::string way{};    // From the top: names, each with a slash.
+    bool gone = false;    // In the store, while it was listed.
   };
   Task<void> compare(std::shared_ptr<Folder> folder, Deeper at, StoredFolder there);
   void take_spellings(Folder& folder, const StoredFolder& there,
@@ -43,6 +44,11 @@ class SyncBack {
   Task<bool> differs(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
                      std::string remote);
   Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string remote);
+  Task<void> ask_for_missing_versions();
+  Task<bool> would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
+                         std::string remote);
+  Task<Status> foresee(StoredEntry stored, FileInfo here, DiskTraits traits, Foreseen::Line* line,
+                       std::string remote);
   void met(const StoredEntry& stored, const Error& error) {
     if (nobody_answered(error) && unsettled_.contains(stored.pair)) tree_->away.give_up(stored.pair);
   }
@@ -68,6 +74,10 @@ bool may_lack_versions(const wire::PairStatus& pair) {
   return !pair.serving() || std::ranges::any_of(pair.members(), lacks);
 }
 
+Status went_away() {
+  return fail(Code::kConflict, "its folder in the store went away meanwhile; nothing in it was deleted");
+}
+
 Task<Status> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at,
                                     std::vector<std::string> names) {
   // What the store has got since it was listed is no extra.
@@ -83,8 +93,7 @@ Task<Status> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at,
   if (!now && Tree::ends_all(now.error())) {
     tree_->check(at.remote, std::unexpected(std::move(now).error()));
   } else if (!now || now->file_id() != at.id) {
-    tree_->check(at.local, fail(Code::kConflict,
-                                "its folder in the store went away meanwhile; nothing in it was deleted"));
+    tree_->check(at.local, went_away());
   } else {
     for (const std::string& name : names) remove_local(tree_, *folder, name, join_local(at.local, name));
   }
@@ -109,19 +118,37 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, DiskTrait
   co_return !same || !*same;
 }
 
+Task<void> SyncBack::ask_for_missing_versions() {
+  if (versions_missing_) co_return;
+  auto asking = shell_->session.ask<wire::StatusReply>(wire::STATUS, {});
+  const auto status = co_await asking;
+  versions_missing_ = !status || std::ranges::any_of(status->pairs(), may_lack_versions);
+}
+
 // As GET -r would find it. Where all is well, no server is asked for each file.
 Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string remote) {
   if (stored->kind != wire::KIND_FILE || tree_->away.is_given_up(stored->pair)) co_return false;
-  if (!versions_missing_) {
-    auto asking = shell_->session.ask<wire::StatusReply>(wire::STATUS, {});
-    const auto status = co_await asking;
-    versions_missing_ = !status || std::ranges::any_of(status->pairs(), may_lack_versions);
-  }
-  if (!*versions_missing_) co_return false;
+  co_await ask_for_missing_versions();
+  if (versions_missing_ == false) co_return false;
   auto reading = shell_->session.read(std::move(remote), {.length = 1});
   const auto answer = co_await reading;
   if (!answer) met(*stored, answer.error());
   co_return answer&& lacks_listed(*answer, stored->version) && may_be_newer(here, *answer, stored->info);
+}
+
+Task<bool> SyncBack::would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits,
+                                 std::string local, std::string remote) {
+  bool brings = !tree_->away.is_given_up(stored->pair);
+  if (brings) brings = co_await differs(stored, here, traits, std::move(local), remote);
+  if (brings) brings = !co_await stays(stored, std::move(here), std::move(remote));
+  co_return !tree_->away.leaves_out(stored->pair) && brings;
+}
+
+Task<Status> SyncBack::foresee(StoredEntry stored, FileInfo here, DiskTraits traits, Foreseen::Line* line,
+                               std::string remote) {
+  tree_->would_if(co_await would_bring(&stored, std::move(here), traits, line->path, std::move(remote)),
+                  line);
+  co_return Status{};
 }
 
 // An old spelling that stayed here would replace the new one in the store, on the way back.
@@ -195,13 +222,15 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
       tree_->check(local, no_links());
       continue;
     }
-    bool brings = !info;
-    if (info && !tree_->away.is_given_up(stored.pair)) {
-      auto comparing = differs(&stored, *info, traits, local, remote);
-      brings = co_await comparing;
-      if (brings) brings = !co_await stays(&stored, *info, remote);
+    const bool files = info && info->kind == FileInfo::Kind::kFile && stored.kind == wire::KIND_FILE;
+    if (files && (options_.checksum || stored.unsure || versions_missing_ == true)) {
+      co_await ask_for_missing_versions();
+      auto asking = foresee(stored, *info, traits, tree_->foreseen.add("get", local), remote);
+      co_await tree_->spawn_read(local, std::move(asking), options_.checksum ? info->size_bytes : 0);
+      continue;
     }
-    if (tree_->away.leaves_out(stored.pair) || !brings) continue;
+    if (!info && tree_->away.leaves_out(stored.pair)) continue;
+    if (info && !co_await would_bring(&stored, *info, traits, local, remote)) continue;
     // As GET -r would find it.
     bool in_the_way = info && info->kind == FileInfo::Kind::kFolder;
     if (in_the_way && options_.remove) in_the_way = !remove_local(tree_, *folder, stored.name, local);
@@ -224,8 +253,8 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     extras_.emplace_back(std::move(at), std::move(extra));
     co_return;
   }
-  // It tells in the order of the walk.
-  tree_->check(at.remote, co_await remove_extra(std::move(folder), at, std::move(extra)));
+  if (at.gone) co_return tree_->check(at.local, went_away());
+  for (const std::string& name : extra) remove_local(tree_, *folder, name, join_local(at.local, name));
 }
 
 void SyncBack::cannot_read(const Deeper& at, Error error) {
@@ -344,6 +373,7 @@ Task<void> SyncBack::run(std::string path, uint64_t id, std::string local, std::
         co_return;
       }
       more = page->more();
+      at.gone = page->gone();
       append_page(*std::move(page), &there);
     }
     auto comparing = compare(std::move(folder), std::move(at), std::move(there));
@@ -388,6 +418,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   SyncBack back(shell, options, &tree, settled.but);
   if (options.dry_run || options.remove) co_await back.run(path, location.file_id(), local, target);
   if (options.dry_run) {
+    co_await tree.finish();
     tree.stop_for_away_pairs();
   } else if (options.remove) {
     co_await back.fetch_and_delete(top, target);

@@ -7,6 +7,7 @@
 
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
+#include "client/commands/foreseen.h"
 #include "client/files/disk_traits.h"
 #include "client/files/source_tree.h"
 #include "client/session/half_away.h"
@@ -133,14 +134,11 @@ struct Tree {
     return {};
   }
   // In place of doing it.
-  void would(std::string_view what, const std::string& path) {
-    if (would_be_renamed.contains(path)) return;
-    if (shell->out.json()) {
-      shell->out.object(Json().text("path", path).text("would", what));
-    } else {
-      shell->out.line(std::string(what) + " " + printable_whole(path));
-    }
-    ++would_do;
+  void would(std::string_view what, const std::string& path) { would_if(true, foreseen.add(what, path)); }
+  void would_if(bool needed, Foreseen::Line* line) {
+    const bool shown = needed && !would_be_renamed.contains(line->path);
+    would_do += shown;
+    foreseen.decide(line, shown);
   }
   // In place of the deletion, and of the copy if nothing else differs.
   void would_rename(const std::string& from, const std::string& to, bool is_all) {
@@ -195,6 +193,7 @@ struct Tree {
   LineWindow reads;
   ProgressBar bar;
   LocalDisks disks;
+  Foreseen foreseen{&shell->out};
   std::optional<SourceTree> source;  // On the way into the store.
   AwayPairs away;
   std::vector<Error> failures;     // Of single entries.

@@ -63,6 +63,9 @@ class ActingPrimary {
   void written(uint64_t file_id) { unwritten_.erase(file_id); }
   Task<void> remove_unwritten();
 
+  LineWindow* hashed_at(const wire::Location& location) {
+    return links_->hashed_at(location.primary().server());
+  }
   LineWindow* line_to(const wire::Location& location) { return links_->line_to(location.primary().server()); }
 
   // A writer may ask for more than the folder says, never for less.

@@ -45,7 +45,8 @@ class Window {
   uint64_t at() const { return next_.offset; }
   // The next range, from the server unless its bytes are given. It waits for room.
   Task<Status> add(uint32_t size, std::optional<Bytes> bytes = std::nullopt) {
-    CO_RETURN_IF_ERROR(co_await write_until(kWindowChunks * kChunkSizeMax - size));
+    CO_RETURN_IF_ERROR(
+        co_await write_until((next_.hashed ? kHashedBytesMax : kWindowChunks * kChunkSizeMax) - size));
     Range& range = ranges_.emplace_back(size, at() + size);
     next_.length = size;
     if (bytes) {
@@ -84,8 +85,7 @@ class Window {
     const auto share = co_await line_->take(want.length);
     auto answer = co_await session_->read(path_, want);
     if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
-    if (answer && (answer->hashed || answer->keyed || answer->counted || answer->hole > 0))
-      share->went_unused();
+    if (answer && (answer->counted || answer->hole > 0)) share->went_unused();
     if (answer && answer->hole > 0) {
       hole_end_ = std::max(hole_end_, want.offset + answer->hole);
       answer->hole = std::min<uint64_t>(answer->hole, want.length);
@@ -214,12 +214,12 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
       if (options.progress) options.progress(got);
     }
     if (status && got < to - from) {
-      Window window(
-          this, links_.line_from(start->server), path,
-          {from + got, 0, start->version, start->file, sink->takes_hashes(), false, sink->hash_key(), true},
-          sink, [&](uint64_t written) {
-            if (options.progress) options.progress(written - from);
-          });
+      const bool hashed = start->hashed || start->keyed;  // An older server sends the bytes.
+      Window window(this, hashed ? links_.hashed_at(start->server) : links_.line_from(start->server), path,
+                    {from + got, 0, start->version, start->file, hashed, false, sink->hash_key(), true}, sink,
+                    [&](uint64_t written) {
+                      if (options.progress) options.progress(written - from);
+                    });
       status = co_await fetch_rest(&env_, &hasher_, &window, std::exchange(start->chunks, {}), to, sink);
     }
     start->bytes.clear();

@@ -8,6 +8,7 @@
 #include <string>
 #include <vector>
 
+#include "client/session/transfer.h"
 #include "common/env/env.h"
 #include "common/env/line_window.h"
 #include "common/env/sync.h"
@@ -46,6 +47,9 @@ class Links : private PeerHandler {
   static constexpr LineBudget kLine{3 << 20, 2 << 20, UINT64_MAX, std::chrono::seconds(1)};
   LineWindow* line_to(const std::string& server) { return &lines_to_.try_emplace(server, env_, kLine).first->second; }
   LineWindow* line_from(const std::string& server) { return &lines_from_.try_emplace(server, env_, kLine).first->second; }
+  // For contents that a server reads and of which only hashes travel. Its disk and memory are the limit, not the line.
+  static constexpr LineBudget kHashed{8 << 20, 2 << 20, kHashedBytesMax, std::chrono::milliseconds(400)};
+  LineWindow* hashed_at(const std::string& server) { return &hashed_at_.try_emplace(server, env_, kHashed).first->second; }
   // Shown to name nodes, from the next connection on.
   void set_token(Bytes token) { token_ = std::move(token); }
   // A name node said for how long that token holds yet.
@@ -90,7 +94,7 @@ class Links : private PeerHandler {
   std::function<void(const Address&, const wire::Leadership&)> on_leadership_;
   std::map<Address, std::shared_ptr<Link>> links_;
   std::map<uint64_t, std::string> ended_;  // Not of a link: it counts at other servers too.
-  std::map<std::string, LineWindow> lines_to_, lines_from_;
+  std::map<std::string, LineWindow> lines_to_, lines_from_, hashed_at_;
   TaskGroup tasks_;
 };
 

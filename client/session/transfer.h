@@ -20,6 +20,7 @@ namespace understudy::client {
 
 inline constexpr uint32_t kWindowChunks = 8;    // Of a download, of kChunkSizeMax each.
 inline constexpr uint32_t kStagedAtOnce = 24;  // Of an upload, of any size up to that.
+inline constexpr uint64_t kHashedBytesMax = 32 << 20;  // In place of both, while only hashes travel.
 inline constexpr uint32_t kUnchunkedMax = 64 << 10;  // A smaller file is stored, and travels, in one piece.
 // A transfer asks for its file so often, also while it pauses: well before a capability or a log-in expires.
 inline constexpr std::chrono::seconds kSignOfLifeEvery{20};

@@ -23,6 +23,7 @@ constexpr int kRestartsMax = 5;
 constexpr uint64_t kChunksInLineTurn = 24;
 constexpr uint64_t kNameOfChunkBytes = 512;  // On the line, about.
 constexpr uint64_t kNamesAsOneChunk = 16;    // Among those that are under way.
+constexpr uint64_t kNamesAsKnownChunk = 4;   // One that is likely not to travel.
 
 // In this file an empty chunk stands for the zero chunk.
 uint64_t size_of(const Bytes& chunk) { return chunk.empty() ? kChunkSizeMax : chunk.size(); }
@@ -55,12 +56,14 @@ struct Upload::Staging {
   uint64_t size_bytes = 0;
   uint64_t staged_bytes = 0;
   bool known_first = false;  // The file may have some of the chunks: those need not travel.
-  bool has_zeros = false;    // The zero chunk is staged.
-  bool takes_known = true;   // An older server does not know STAGE_KNOWN.
-  bool takes_runs = false;   // Of zero chunks, in one STAGE_KNOWN.
+  bool last_was_known = false;
+  bool has_zeros = false;   // The zero chunk is staged.
+  bool takes_known = true;  // An older server does not know STAGE_KNOWN.
+  bool takes_runs = false;  // Of zero chunks, in one STAGE_KNOWN.
   uint64_t staged_chunks = 0;
   uint64_t turn = 0;  // On the line.
-  Bytes first;        // Chunk.
+  uint64_t hashed_turn = 0;
+  Bytes first;  // Chunk.
   // A long upload outlives the capability that it began with, and the epoch too while the same server acts.
   wire::Location location;
   Instant capability_until{};
@@ -102,11 +105,13 @@ Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, co
 
 Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
                                uint32_t count, uint64_t weight, std::unique_ptr<LineWindow::Share> share,
-                               Staging* staging) {
+                               bool of_line, Staging* staging) {
   wire::StageRequest request;
   request.set_file_id(location.file_id());
   request.set_upload_id(upload_id_);
   const bool zeros = chunk.empty();
+  const uint64_t turn = staging->turn;
+  bool just_missed = false;
   Patience patience(awake_, session_->timeout, printable(path), false);
   for (uint32_t done = 0; done < count && !staging->failed;) {
     request.set_index(index + done);
@@ -138,13 +143,23 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     location = staging->location;
     request.set_epoch(location.epoch());
     request.set_capability(location.capability());
-    if (staging->takes_known && (zeros ? staging->has_zeros : staging->known_first)) {
-      if (const uint32_t staged =
-              co_await stage_known(path, location, &request, &chunk, count - done, staging)) {
-        share->went_unused();
+    if (!std::exchange(just_missed, false) && staging->takes_known &&
+        (zeros ? staging->has_zeros : staging->known_first)) {
+      const uint32_t staged = co_await stage_known(path, location, &request, &chunk, count - done, staging);
+      if (!zeros) staging->last_was_known = staged > 0;
+      if (staged > 0) {
+        if (of_line) share->went_unused();
         done += staged;
         continue;
       }
+    }
+    if (!std::exchange(of_line, true)) {
+      // The first share is held meanwhile: it bounds what waits in memory.
+      const Instant began = awake_->now();
+      share = co_await primary_->line_to(location)->take(chunk.size(), turn);
+      patience.queued_for(awake_->now() - began);
+      just_missed = true;
+      continue;  // Its capability may be old by now.
     }
     const uint64_t staged_before = staging->staged_chunks;
     auto outcome =
@@ -191,6 +206,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
         if (co_await going_on) continue;
         error = patience.error();
         share->gave_up();
+        primary_->hashed_at(location)->let_all_in();
       }
     }
     if (!staging->failed) staging->failed = std::move(error);
@@ -221,20 +237,28 @@ Task<void> Upload::keep_alive(std::string path, wire::Location location, const S
 Task<void> Upload::stage_next(std::string path, wire::Location location, Bytes chunk, uint32_t count,
                               Staging* staging) {
   const bool by_name = chunk.empty() && staging->has_zeros && staging->takes_known;
-  const uint64_t weight = by_name && count == 1 ? 1 : kNamesAsOneChunk;
+  const bool asks_first = !chunk.empty() && staging->known_first && staging->takes_known;
+  const uint64_t weight = by_name && count == 1                   ? 1
+                          : asks_first && staging->last_was_known ? kNamesAsKnownChunk
+                                                                  : kNamesAsOneChunk;
   auto room = staging->window.acquire(weight);
   co_await room;
   LineWindow* line = primary_->line_to(location);
-  if (staging->chunks == 0 || staging->chunks % kChunksInLineTurn == kChunksInLineTurn - 1)
+  LineWindow* hashed = primary_->hashed_at(location);
+  if (staging->chunks == 0 || staging->chunks % kChunksInLineTurn == kChunksInLineTurn - 1) {
     staging->turn = line->next_turn();
-  auto share = co_await line->take(by_name ? kNameOfChunkBytes : size_of(chunk), staging->turn);
+    staging->hashed_turn = hashed->next_turn();
+  }
+  auto taking = asks_first ? hashed->take(chunk.size(), staging->hashed_turn)
+                           : line->take(by_name ? kNameOfChunkBytes : size_of(chunk), staging->turn);
+  auto share = co_await taking;
   if (staging->failed) co_return;
   if (staging->chunks == 0) staging->first = bytes_of(chunk);
   staging->size_bytes += count * size_of(chunk);
   const uint64_t index = std::exchange(staging->chunks, staging->chunks + count);
   const bool first_zeros = chunk.empty() && !staging->has_zeros;
-  auto sending =
-      stage_chunk(path, location, index, std::move(chunk), count, weight, std::move(share), staging);
+  auto sending = stage_chunk(path, location, index, std::move(chunk), count, weight, std::move(share),
+                             /*of_line=*/!asks_first, staging);
   if (first_zeros) {
     co_await sending;  // The next ones can go by name only once this one is there.
   } else {

@@ -30,9 +30,10 @@ class Upload {
   Task<Status> stage_all(std::string path, wire::Location location, Staging* staging);
   Task<void> stage_next(std::string path, wire::Location location, Bytes chunk, uint32_t count,
                         Staging* staging);
+  // `share`: of the line, or else of what the server reads to see whether it has the chunk.
   Task<void> stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
                          uint32_t count, uint64_t weight, std::unique_ptr<LineWindow::Share> share,
-                         Staging* staging);
+                         bool of_line, Staging* staging);
   Task<uint32_t> stage_known(std::string path, wire::Location location, const wire::StageRequest* stage,
                              const Bytes* chunk, uint32_t count, Staging* staging);
 

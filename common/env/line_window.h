@@ -25,7 +25,7 @@ class LineWindow {
     // A quick refusal is no reason to send more.
     void failed() { failed_ = true; }
     // Nobody answers there. All who wait find that out at once, and not one after the other.
-    void gave_up() { window_->let_in(UINT64_MAX); }
+    void gave_up() { window_->let_all_in(); }
 
    private:
     friend class LineWindow;
@@ -43,6 +43,7 @@ class LineWindow {
   // Several can be taken in one turn: they go before those of later turns.
   uint64_t next_turn() { return ++turns_; }
   Task<std::unique_ptr<Share>> take(uint64_t bytes, uint64_t turn);
+  void let_all_in() { let_in(UINT64_MAX); }
 
  private:
   void carried(uint64_t bytes, Duration took, bool failed);
