@@ -50,6 +50,23 @@ Status check_in_sync(const Catalogue& catalogue, PairId id) {
   return {};
 }
 
+// What comes to a pair that retires has to leave again, and that pair may go on with one disk.
+Status check_stays(const Catalogue& catalogue, PairId id) {
+  const Pair* pair = catalogue.pair(id);
+  return pair->retiring ? fail(Code::kUnavailable, pair->name + " retires") : Status();
+}
+
+// As letting go will ask for. Also of a pair that retires: two copies do not make way for one.
+Status check_two_have_it(const Catalogue& catalogue, PairId id) {
+  const Pair* pair = catalogue.pair(id);
+  for (ServerId half : {pair->home, pair->backup}) {
+    if (const Server* server = catalogue.server(half); server != nullptr && is_given_up(*server))
+      return fail(Code::kUnavailable,
+                  server->name + " is needed for this: start it anywhere with an empty folder");
+  }
+  return check_in_sync(catalogue, id);
+}
+
 // Another epoch at the target sets back what leaves it, which asks for another one in turn: the older move
 // goes first.
 Status check_none_leaves_first(const Catalogue& catalogue, const PartitionMove& move) {
@@ -87,6 +104,8 @@ Task<void> PartitionMover::run() {
 }
 
 Task<Status> PartitionMover::step(PartitionMove move) {
+  const bool may_be_undone = move.state == MoveState::kWaiting || move.state == MoveState::kCopying;
+  if (may_be_undone && !check_stays(*catalogue_, move.to)) return note(wire::MoveStep::CANCEL, "");
   switch (move.state) {
     case MoveState::kWaiting: return begin(move);
     case MoveState::kCopying: return copy_and_switch(move);
@@ -241,6 +260,7 @@ Task<Status> PartitionMover::switch_over(PartitionMove move, std::string source,
   step->set_to_epoch(number(catalogue_->pair(move.to)->epoch));
   Status switched = co_await hold(move, source, Epoch{step->from_epoch()}, /*go_on=*/false);
   if (switched) switched = co_await copy_rest(began + kUsersWaitMax);
+  if (switched) switched = check_stays(*catalogue_, move.to);
   if (switched) {
     auto outcome = co_await proposer_->propose(std::move(command));
     // Those who wait go on only when it is known where.
@@ -320,6 +340,7 @@ Task<Status> PartitionMover::settle(PartitionMove move) {
   CO_RETURN_IF_ERROR(co_await order(move.to, /*also_absent=*/true));
   CO_RETURN_IF_ERROR(source_told);
   if (move.state != MoveState::kSwitched) co_return co_await note(wire::MoveStep::END, "");
+  CO_RETURN_IF_ERROR(check_two_have_it(*catalogue_, move.to));
   CO_RETURN_IF_ERROR(co_await confirm_arrived(move.to));
   // What got there after it has let go would stay.
   for (const std::string& half : halves_of(*catalogue_, move.from)) {
