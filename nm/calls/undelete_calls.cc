@@ -67,7 +67,7 @@ std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
 
 // Intent, the acting primary's version, end; what is cut short goes on with housekeeping.
 Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest request, std::string user, Progress progress) {
-  while (co_await keep_deleted() && has_expired(path_of_deleted(catalogue_, request.path()))) progress.made(env_);
+  while ((co_await forget_expired()).value_or(false) && has_expired(path_of_deleted(catalogue_, request.path()))) progress.made(env_);
   request.set_path(path_of_deleted(catalogue_, request.path()));
   co_await make_way(request.path(), user);
   auto removed = catalogue_->removed_at(request.path());
