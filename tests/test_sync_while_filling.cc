@@ -111,6 +111,16 @@ TEST_F(Filling, AContentOfThePastThatComesBackCountsOnce) {
   EXPECT_THAT(perform("UNDO /f"), HasSubstr("also on nm1"));
 }
 
+TEST_F(Filling, ALogThatComesBackCountsOnce) {
+  kill("ss1_backup");
+  put("/log", "");
+  SimClient& alice = cluster_.client("alice");
+  for (int n = 0; n < 2; ++n) alice.await(alice.session().append("/log", some_bytes(n, 150'000)), 60s);
+  perform("DELETE /log");
+  perform("SETDURABILITY / sync");
+  EXPECT_THAT(perform("UNDELETE /log"), HasSubstr("also on nm1"));
+}
+
 TEST_F(OnePair, TheZerosOfASyncUploadTakeRoomOnce) {
   start({}, {"--hint-bytes", "4000000", "--durability", "sync"});
   world_.kill(*world_.find_process("ss1_backup"));

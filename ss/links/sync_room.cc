@@ -1,5 +1,7 @@
 // Whether the hints have room for a sync change, and for the earlier versions that the other half lacks. A
 // version that is appended without that room holds up its file.
+#include <algorithm>
+
 #include "common/env/aside.h"
 #include "ss/links/sync_writes.h"
 
@@ -11,6 +13,14 @@ constexpr uint64_t kShortPast = 16;  // To add so many versions up costs less th
 constexpr uint64_t kSmallChangeBytesMax = uint64_t{4} * kChunkSizeMax;
 
 uint64_t hint_bytes(const LineSize& size) { return size.bytes + size.versions * kHintRecordBytes; }
+
+ChunkRefs also_among(ChunkRefs chunks, ChunkRefs others) {
+  std::ranges::sort(others, {}, &ChunkRefInfo::hash);
+  std::erase_if(chunks, [&](const ChunkRefInfo& one) {
+    return !std::ranges::binary_search(others, one.hash, {}, &ChunkRefInfo::hash);
+  });
+  return chunks;
+}
 
 }  // namespace
 
@@ -25,7 +35,7 @@ Status SyncWrites::check_room(const Change& change, uint64_t own_bytes, uint64_t
 }
 
 // With `next`, if there is one. 0 if the other half lacks none, or as soon as it is plain that they fit.
-Task<Result<uint64_t>> SyncWrites::past_bytes(FileId file, const ChunkRefs* next_outliving) {
+Task<Result<uint64_t>> SyncWrites::past_bytes(FileId file, const ChunkRefs* next_outliving, Version next_of) {
   const uint64_t spare = next_outliving == nullptr ? kSmallChangeBytesMax : 0;
   auto fits = [this, spare](const LineSize& size) { return holders_->room_for(hint_bytes(size) + spare); };
   const LineSizing newest{.versions_max = kShortPast, .next = next_outliving};
@@ -36,6 +46,14 @@ Task<Result<uint64_t>> SyncWrites::past_bytes(FileId file, const ChunkRefs* next
   LineSizing lacking{.after = held->upto, .next = next_outliving};
   CO_ASSIGN_OR_RETURN(size, co_await store_->line_size(file, lacking));
   if (size.versions == 0 || fits(size)) co_return 0;
+  ChunkRefs of_held;
+  if (next_of > held->upto) {
+    // Its other chunks come with the versions up to it.
+    if (held->upto)
+      of_held =
+          also_among(*next_outliving, (co_await store_->chunks(file, held->upto)).value_or(ChunkRefs()));
+    lacking.next = &of_held;
+  }
   lacking.exact_below = held->room_bytes;
   CO_ASSIGN_OR_RETURN(size, co_await store_->line_size(file, lacking));
   co_return hint_bytes(size);
@@ -43,7 +61,7 @@ Task<Result<uint64_t>> SyncWrites::past_bytes(FileId file, const ChunkRefs* next
 
 Task<Status> SyncWrites::weigh_past(FileId file) {
   if (holders_->is_other_half()) co_return Status{};
-  CO_ASSIGN_OR_RETURN(const uint64_t bytes, co_await past_bytes(file, nullptr));
+  CO_ASSIGN_OR_RETURN(const uint64_t bytes, co_await past_bytes(file, nullptr, {}));
   if (const auto at = files_.find(file); at != files_.end()) at->second.past_bytes = bytes;
   co_return Status{};
 }
@@ -54,7 +72,7 @@ Status SyncWrites::room_for(const Change& change, uint64_t new_bytes) const {
   return check_room(change, new_bytes, new_bytes + (at == files_.end() ? 0 : at->second.past_bytes));
 }
 
-Task<Status> SyncWrites::check_fits(Change change, const ChunkRefs* outliving) {
+Task<Status> SyncWrites::check_fits(Change change, const ChunkRefs* outliving, Version of) {
   if (!change.sync || holders_->is_other_half()) co_return Status{};
   uint64_t own_bytes = 0;
   for (const ChunkRefInfo& chunk : *outliving) own_bytes += chunk.size;
@@ -62,14 +80,14 @@ Task<Status> SyncWrites::check_fits(Change change, const ChunkRefs* outliving) {
     auto newest = co_await store_->chunks(change.file, {});
     own_bytes = co_await bytes_added(env_, *outliving, std::move(newest).value_or(ChunkRefs()));
   }
-  CO_ASSIGN_OR_RETURN(const uint64_t with_past, co_await past_bytes(change.file, outliving));
+  CO_ASSIGN_OR_RETURN(const uint64_t with_past, co_await past_bytes(change.file, outliving, of));
   co_return check_room(change, own_bytes, with_past);
 }
 
 Task<Status> SyncWrites::check_fits_again(Change change, Version content) {
   if (holders_->is_other_half()) co_return Status{};
   CO_ASSIGN_OR_RETURN(const ChunkRefs chunks, co_await store_->chunks(change.file, content));
-  co_return co_await check_fits(std::move(change), &chunks);
+  co_return co_await check_fits(std::move(change), &chunks, content);
 }
 
 }  // namespace understudy

@@ -81,7 +81,7 @@ class SyncWrites {
   // For what is about to be appended and adds so much. STALE_EPOCH (NO_SPACE for an UNDELETE): no second holder has room for it.
   Status room_for(const Change& change, uint64_t new_bytes) const;
   // The same for a content in chunks, which earlier versions may share: that of an upload, or of an older version.
-  Task<Status> check_fits(Change change, const ChunkRefs* outliving);
+  Task<Status> check_fits(Change change, const ChunkRefs* outliving, Version of = {});
   Task<Status> check_fits_again(Change change, Version content);
   // For a sync change that keeps a part of the newest content. Its hint has only what it adds, so the rest has to be whole
   // here. STALE_EPOCH: it is not.
@@ -162,7 +162,7 @@ class SyncWrites {
   };
 
   File& open(FileId file);
-  Task<Result<uint64_t>> past_bytes(FileId file, const ChunkRefs* next_outliving);
+  Task<Result<uint64_t>> past_bytes(FileId file, const ChunkRefs* next_outliving, Version next_of);
   Status check_room(const Change& change, uint64_t own_bytes, uint64_t bytes_with_past) const;
   Result<std::optional<Version>> kept_content(FileId file, Version version) const;
   void note_if_lost(FileId file, Version version);
