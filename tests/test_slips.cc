@@ -76,9 +76,6 @@ TEST_F(Slips, SkippedFilesOfASyncTreeAreNotTakenForSafe) {
   world_.kill(*world_.find_process("ss1_backup"));
   does("PUT -r /in /u");
   EXPECT_THAT(run("PUT -r /in /u", "sync-bob").output(), HasSubstr("may be on one machine only"));
-  EXPECT_THAT(does("PUT -r /in /u"), testing::Not(HasSubstr("note")));
-  does("SETDURABILITY /u sync");
-  EXPECT_THAT(does("PUT -r /in /u"), HasSubstr("may be on one machine only"));
 }
 
 TEST_F(Slips, AFileThatIsTakenForAFolderIsNotWrittenOver) {

@@ -96,8 +96,7 @@ class PutTree {
     tree_.goes_on_when_full = options.remove;
   }
 
-  // `sync`: what is written there has that durability.
-  Task<Status> run(PutFolder top, bool sync);
+  Task<Status> run(PutFolder top);
 
  private:
   std::unique_ptr<Portion> begin_next(size_t folders_max);
@@ -631,7 +630,7 @@ Task<void> note_if_on_one_half(Shell* shell, std::string path) {
         "note: unchanged files were not written again, and may be on one machine only; see WAIT");
 }
 
-Task<Status> PutTree::run(PutFolder top, bool sync) {
+Task<Status> PutTree::run(PutFolder top) {
   const std::string path = top.remote, local = top.local;
   in_tree_.set_id(top.id);
   tree_.source.emplace(shell_->env, local);
@@ -674,7 +673,7 @@ Task<Status> PutTree::run(PutFolder top, bool sync) {
   }
   co_await finish_all();
   tree_.stop_if_full();
-  if (sync && tree_.unchanged > 0 && !tree_.stopped && !options_.dry_run)
+  if (shell_->session.options().sync && tree_.unchanged > 0 && !tree_.stopped && !options_.dry_run)
     co_await note_if_on_one_half(shell_, path);
   co_return tree_.report(options_.replace ? "synced" : "put", path);
 }
@@ -716,9 +715,7 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
     top.attributes = LocalDisks(shell->env).traits_of(local).completed(info, top.there).attributes();
   }
   PutTree putting(shell, path, options, std::move(settled.but));
-  const bool sync =
-      shell->session.options().sync || (location && location->durability() == wire::DURABILITY_SYNC);
-  auto running = putting.run(std::move(top), sync);
+  auto running = putting.run(std::move(top));
   co_return co_await running;
 }
 

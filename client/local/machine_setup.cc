@@ -9,6 +9,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <chrono>
 #include <cstring>
 #include <filesystem>
@@ -254,7 +255,9 @@ std::string ca_word(const std::string& token) {
 
 Status check_not_joined(const Machine& machine) {
   const auto joined = read_name_nodes(machine.config().string());
-  if (!joined || fs::exists(machine.data() / "nm1")) return {};
+  std::error_code error;
+  const auto is_token = [](const fs::directory_entry& entry) { return entry.path().extension() == ".token"; };
+  if (!joined || std::ranges::none_of(fs::directory_iterator(machine.config(), error), is_token)) return {};
   return fail(Code::kConflict, "this machine has joined the cluster at " + printable(joined->front()) +
                                    "; to begin another one here, remove " +
                                    (machine.config() / "cluster.json").string());
@@ -308,7 +311,7 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   const bool other_port = wanted.port && port != 0 && port_after(name_node, 0) != std::to_string(port);
   if (!is_new && (other_host || other_port))
     done.text +=
-        "nm1 keeps the address " + name_node + " of the earlier set-up; change it in those settings\n";
+        "nm1 keeps the address " + name_node + " of the earlier set-up; only its settings change that\n";
   if (alone)
     done.text +=
         "this machine has no address but its own: change that in those settings when others are to join\n";
