@@ -48,7 +48,7 @@ bool is_doubled(const Catalogue& catalogue) {
   return std::ranges::any_of(catalogue.pairs(), [](const auto& one) { return has_both(one.second); });
 }
 
-// Whether it may have come under an earlier leader, and still be due its share. A pair gets new files from
+// Whether it may have come under an earlier leader, and still be due its share. A pair can get new files from
 // its first server on, but its share only with the second.
 bool may_be_joining(const Catalogue& catalogue, const Pair& pair) {
   return pair.files == 0 || (!has_both(pair) && is_doubled(catalogue));
@@ -327,8 +327,10 @@ Task<void> Balancer::finish(BalancePlan plan) {
     const std::string half = pair.retiring ? waits_for_half(pair) : "";
     if (!half.empty()) halves += (halves.empty() ? "" : "; ") + half;
   }
+  const bool taker_away = std::ranges::any_of(
+      look_at_pairs(""), [](const BalancePair& one) { return one.away && !one.retiring; });
   waits_for_ = !halves.empty() ? halves
-               : plan.no_room_bytes > 0
+               : plan.no_room_bytes > 0 && !taker_away
                    ? "room for " + format_size(plan.no_room_bytes) + " on the pairs that stay"
                : absent.empty() ? ""
                                 : "both servers of " + absent + " to be there, in sync, and of this release";
@@ -522,6 +524,8 @@ Task<Status> Balancer::stop_moving(std::string from) {
 
 // What only a half that is away may have is not left behind: its disk comes back, or somebody gives it up.
 std::string Balancer::waits_for_half(const Pair& pair) const {
+  if (pair.epoch == kNoEpoch && pair.home == kNoServer)
+    return pair.name + ", which has never run: start it anywhere with an empty folder";
   for (ServerId half : {pair.home, pair.backup}) {
     const Server* server = catalogue_->server(half);
     if (server == nullptr || is_given_up(*server) || (server->in_sync && !server->failed)) continue;

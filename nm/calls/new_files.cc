@@ -24,7 +24,7 @@ std::vector<PairRoom> rooms_of_pairs(const Catalogue& catalogue, ServerLinks* li
         .pair = number(id), .serving = failover.monitor().serving(pair.name), .retiring = pair.retiring};
     for (ServerId half : {pair.home, pair.backup}) {
       const Server* server = catalogue.server(half);
-      room.half_away = room.half_away || (server != nullptr && server->failed);
+      room.half_away = room.half_away || server == nullptr || server->failed;
       const ServerLink* link = server == nullptr ? nullptr : links->find(server->name);
       if (link == nullptr || link->last_heartbeat.server().empty()) continue;
       const uint64_t free_bytes = link->last_heartbeat.disk_free_bytes();
