@@ -87,6 +87,15 @@ done
 check "with them it does" understudy up
 check "all three vote" until_true 30 voting 3
 
+# ---- One that keeps a promised hint is not locked out.
+check "nm3 leads again" understudy NAMENODES --lead nm3
+end_by TERM ss1_backup
+check "it keeps a sync write" eval 'understudy --durability sync CREATE /hinted 2>&1 | grep "also on nm3"'
+end_by TERM nm3
+check "a new authority while it is away" understudy ROTATEAUTHORITY
+check "the old one stays for it" eval 'grep "nm3 is away, and keeps" <(understudy ROTATEAUTHORITY --finish 2>&1)'
+check "until it is back" eval 'understudy up && until_true 30 voting 3 && until_true 20 understudy ROTATEAUTHORITY --finish'
+
 # ---- The first one is taken out, and all are stopped: it has to wait for the others.
 check "nm2 is to lead" understudy NAMENODES --lead nm2
 pid=$(pid_of nm1)

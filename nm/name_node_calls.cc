@@ -52,10 +52,6 @@ std::string not_who_it_says(const PeerIdentity& identity, const std::string& ser
   return "a server whose certificate says " + printable(identity.name) + " cannot register as " + printable(server);
 }
 
-std::unexpected<Error> without_certificates() {
-  return fail(Code::kInvalid, "this cluster runs with --insecure: it has no certificates and no tokens");
-}
-
 // Handlers hold no peer: it holds them.
 LoginFrom login_from(std::weak_ptr<Peer> peer) {
   return {host_of(peer.lock()->address()), [peer] {
@@ -229,7 +225,7 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::ISSUE_TOKEN, Asker::kAdministrator, by<&TrustCalls::issue_token>},
     {wire::LIST_TOKENS, Asker::kAdministrator, by<&TrustCalls::list_tokens>},
     {wire::REVOKE_TOKEN, Asker::kAdministrator, by<&TrustCalls::revoke_token>},
-    {wire::ROTATE_AUTHORITY, Asker::kAdministrator, by<&TrustCalls::rotate>},
+    {wire::ROTATE_AUTHORITY, Asker::kAdministrator, by<&GroupCalls::rotate_authority>},
     // The name nodes. JOIN_NAME_NODES comes with a token of its own, STILL_MEMBER with a name node's certificate.
     {wire::JOIN_NAME_NODES, Asker::kAnybody, by<&GroupCalls::join>},
     {wire::STILL_MEMBER, Asker::kAnybody, by<&GroupCalls::still_member>},

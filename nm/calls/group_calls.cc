@@ -13,6 +13,7 @@
 #include "common/wire/peer.h"
 #include "nm/calls/trust_calls.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/catalogue/given_up.h"
 #include "nm/core/command_level.h"
 #include "nm/core/reachable_address.h"
 #include "nm/raft/member_links.h"
@@ -36,13 +37,19 @@ int64_t whole_ms(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
 
-// It keeps promised hints, and some are for a half whose partner is away too.
+// It keeps hints, and some are for a half whose partner's disk is gone; or promised ones, and that partner is
+// away.
 bool may_keep_only_copies(Catalogue& catalogue, raft::MemberId member) {
-  return catalogue.promised_hints(member) > 0 &&
-         std::ranges::any_of(catalogue.servers(), [&](const auto& one) {
-           const Server* partner = catalogue.half(one.second.name).partner;
-           return catalogue.hint_totals(one.first).sync_hints > 0 && (partner == nullptr || partner->failed);
-         });
+  if (std::ranges::count(catalogue.hint_keepers(), member) == 0) return false;
+  const bool promised = catalogue.promised_hints(member) > 0;
+  return std::ranges::any_of(catalogue.servers(), [&](const auto& one) {
+    const HintTotals totals = catalogue.hint_totals(one.first);
+    const Server* partner = catalogue.half(one.second.name).partner;
+    if (partner == nullptr || is_given_up(*partner) ||
+        (!partner->in_sync && !catalogue.contents_known(partner->id)))
+      return totals.hints > 0;
+    return promised && totals.sync_hints > 0 && partner->failed;
+  });
 }
 
 }  // namespace
@@ -407,6 +414,11 @@ Task<Status> GroupCalls::take_out(NameNodeMember member, bool force) {
                                                 "add --force and lose them if its partner is lost too",
                                                 member.name(), promised));
   }
+  if (!force && may_keep_only_copies(*catalogue_, member.id)) {
+    co_return fail(Code::kConflict, member.name() +
+                                        " may have the only copy of versions whose disk was given up: start "
+                                        "the other half of that pair first, or add --force and lose them");
+  }
   const Instant end = env_.clock.now() + kChangeWithin;
   while (true) {
     auto removing = raft_->remove(member.id);
@@ -424,6 +436,24 @@ Task<Status> GroupCalls::take_out(NameNodeMember member, bool force) {
       co_await tell("name-node", member.name(), member.name() + " is no name node any more" + hints);
     co_return removed;
   }
+}
+
+// A name node that has missed a new authority comes back only with an empty folder.
+Task<Result<wire::RotateAuthorityReply>> GroupCalls::rotate_authority(wire::RotateAuthorityRequest request,
+                                                                      std::string user) {
+  if (trust_ == nullptr) co_return without_certificates();
+  const bool repeated = catalogue_->first_answer(from_wire(request.request()), user).has_value();
+  if (request.finish() && !request.force() && !repeated) {
+    for (const NameNodeMember& member : members()) {
+      if (catalogue_->promised_hints(member.id) == 0 && !may_keep_only_copies(*catalogue_, member.id))
+        continue;
+      if (member.id == facts_.self.id || (co_await call_roll()).contains(member.id)) continue;
+      co_return fail(Code::kConflict, member.name() +
+                                          " is away, and keeps acknowledged versions for a storage server; "
+                                          "start it, or give --force and do without them");
+    }
+  }
+  co_return co_await trust_->rotate(std::move(request), std::move(user));
 }
 
 Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNodesRequest request,

@@ -12,6 +12,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/name_nodes.pb.h"
+#include "common/wire/trust.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/core/name_node_member.h"
@@ -48,6 +49,8 @@ class GroupCalls {
   Result<wire::Done> still_member(const wire::StillMemberRequest& request, const PeerIdentity& asker);
   wire::ListNameNodesReply list(const wire::ListNameNodesRequest& request);
   Task<Result<wire::ChangeNameNodesReply>> change(wire::ChangeNameNodesRequest request, std::string user);
+  Task<Result<wire::RotateAuthorityReply>> rotate_authority(wire::RotateAuthorityRequest request,
+                                                            std::string user);
   // What if the one that leads dies now, for EXPLAIN.
   std::string what_if() const;
   // For STATUS.

@@ -29,6 +29,10 @@ struct TrustOptions {
   Duration token_lifetime = std::chrono::hours(24);
 };
 
+inline std::unexpected<Error> without_certificates() {
+  return fail(Code::kInvalid, "this cluster runs with --insecure: it has no certificates and no tokens");
+}
+
 class TrustCalls {
  public:
   // All pointers outlive it.
