@@ -241,6 +241,25 @@ TEST_F(RaftTest, ALeaderWhoseDiskHangsHandsOver) {
   EXPECT_NE(group_.leader(), 1u);
 }
 
+TEST_F(RaftTest, ALeaderWhoseDiskIsAlwaysALittleBehindStays) {
+  Begin(3);
+  for (int i = 0; i < 200; ++i) {
+    while (group_.end_disk_step(1)) {
+    }
+    ASSERT_TRUE(group_.submit(1)) << i;
+    while (!group_.network.empty()) {
+      group_.deliver(0);
+      while (group_.end_disk_step(2) || group_.end_disk_step(3)) {
+      }
+    }
+    group_.now += milliseconds(10);
+    for (MemberId id : {1, 2, 3}) {
+      if (At(id).deadline() <= group_.now) group_.timer(id);
+    }
+  }
+  EXPECT_EQ(group_.leader(), 1u);
+}
+
 // ---- Full disks -----------------------------------------------------------------------------
 
 TEST_F(RaftTest, TheLeaderRefusesWhileMostDisksAreFull) {

@@ -349,7 +349,10 @@ void Raft::beat(Instant now) {
   if (now >= transfer_until_) transfer_to_ = kNobody;
   transfer_told_ = false;
   // A leader whose disk is full or hangs cannot apply, and answers nobody.
-  if (durable_ >= commit_) disk_kept_up_at_ = now;
+  if (durable_ >= due_on_disk_) {
+    disk_kept_up_at_ = now;
+    due_on_disk_ = commit_;
+  }
   if (transfer_to_ == kNobody && (room_ != Room::kEnough || disk_kept_up_at_ + settings_.election < now)) {
     transfer_to_ = heir();
     transfer_until_ = now + silence_max();

@@ -345,6 +345,7 @@ class Raft {
   Instant transfer_until_{};
   bool transfer_told_ = false;
   Instant disk_kept_up_at_{};
+  uint64_t due_on_disk_ = 0;  // What was committed then. A busy disk is always a little behind.
 
   Leadership told_leadership_;
   Membership told_membership_;
