@@ -14,6 +14,7 @@
 #include "nm/catalogue/given_up.h"
 #include "nm/core/command_level.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/moves/partition_moves.h"
 
 namespace understudy {
 namespace {
@@ -21,7 +22,8 @@ namespace {
 using std::chrono::milliseconds;
 using std::chrono::seconds;
 
-constexpr auto kLookEvery = seconds(1);
+constexpr Duration kLookEvery = seconds(1);
+constexpr Duration kQueueLookedAtEvery = milliseconds(50);
 constexpr auto kPlanAgainBehind = seconds(60);
 constexpr size_t kQueued = 64;               // Moves that wait at once; the plan has the others.
 constexpr uint64_t kBytesOfAFile = 512;      // Beside its content, so that files without any count too.
@@ -80,13 +82,14 @@ uint64_t bytes_beyond_room(const Catalogue& catalogue, ServerLinks* links, const
 }  // namespace
 
 Balancer::Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                   FailoverDriver* failover)
+                   FailoverDriver* failover, PartitionMoves* moves)
     : env_(env),
       by_itself_(by_itself),
       catalogue_(catalogue),
       proposer_(proposer),
       links_(links),
       failover_(failover),
+      moves_(moves),
       wake_(env.executor) {
   for (const auto& [id, pair] : catalogue->pairs()) {
     if (!may_be_joining(*catalogue, pair)) seen_.insert(id);
@@ -214,7 +217,9 @@ bool Balancer::is_wanted() const {
 
 Task<void> Balancer::run() {
   while (true) {
-    co_await wait_until(env_, {&wake_}, env_.clock.now() + kLookEvery);
+    const Instant now = env_.clock.now();
+    const bool goes_fast = !left_.empty() && now < queued_at_ + kLookEvery;
+    co_await wait_until(env_, {&wake_}, now + (goes_fast ? kQueueLookedAtEvery : kLookEvery));
     if (!proposer_->all_know(kLevelOfMoves)) continue;
     co_await notice_joined();
     co_await step();
@@ -315,7 +320,12 @@ Task<void> Balancer::queue_moves(size_t count) {
   }
   if (!std::exchange(anew_, false) && wanted->moves().empty()) co_return;
   auto outcome = co_await proposer_->propose(std::move(command));
-  if (!outcome) planned_ = false;
+  if (!outcome) {
+    planned_ = false;
+    co_return;
+  }
+  queued_at_ = env_.clock.now();
+  moves_->wake();
 }
 
 // Nothing is left to move, or can be moved now.

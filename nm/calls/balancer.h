@@ -25,12 +25,13 @@ namespace understudy {
 
 class Catalogue;
 class FailoverDriver;
+class PartitionMoves;
 
 class Balancer {
  public:
   // by_itself: a pair that joins gets its share without being asked for. All pointers outlive it.
   Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-           FailoverDriver* failover);
+           FailoverDriver* failover, PartitionMoves* moves);
 
   // Until destroyed.
   Task<void> run();
@@ -79,6 +80,8 @@ class Balancer {
   Proposer* proposer_;
   ServerLinks* links_;
   FailoverDriver* failover_;
+  PartitionMoves* moves_;
+  Instant queued_at_{};
   std::set<PairId> seen_;  // Pairs that did not join just now.
 
   // The plan that is being carried out.

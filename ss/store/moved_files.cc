@@ -80,7 +80,8 @@ Task<Status> MovedFiles::end_arrivals(wire::PartitionOrders orders) {
     changed = true;
     if (std::ranges::find(orders.arrived(), move) != orders.arrived().end()) continue;
     log_info("what came with move " + std::to_string(move) + " of a partition goes: it was given up");
-    CO_RETURN_IF_ERROR(co_await drop_files(core_.index().arriving_partition(move), move));
+    auto dropping = drop_files({core_.index().arriving_partition(move)}, move);
+    CO_RETURN_IF_ERROR(co_await dropping);
   }
   if (!changed) co_return Status{};
   co_return co_await core_.set_state(std::string(IndexDb::kArriving), still);
@@ -89,16 +90,18 @@ Task<Status> MovedFiles::end_arrivals(wire::PartitionOrders orders) {
 Task<Status> MovedFiles::let_go(wire::PartitionOrders orders) {
   CO_ASSIGN_OR_RETURN(const Bytes known, core_.index().state(kLetGo));
   auto followed = read_followed(known);
+  std::vector<uint32_t> due;
   for (const auto& left : orders.left()) {
     if (left.let_go() <= followed[left.partition()]) continue;
-    // What the other half sent before the switch may be on its way to the disk, and not in the index yet.
-    auto durable = core_.log().flush();
-    CO_RETURN_IF_ERROR(co_await durable);
-    CO_RETURN_IF_ERROR(co_await drop_files(left.partition(), 0));
+    due.push_back(left.partition());
     followed[left.partition()] = left.let_go();
-    CO_RETURN_IF_ERROR(co_await core_.set_state(std::string(kLetGo), write_followed(followed)));
   }
-  co_return Status{};
+  if (due.empty()) co_return Status{};
+  // What the other half sent before the switch may be on its way to the disk, and not in the index yet.
+  auto durable = core_.log().flush();
+  CO_RETURN_IF_ERROR(co_await durable);
+  CO_RETURN_IF_ERROR(co_await drop_files(std::move(due), 0));
+  co_return co_await core_.set_state(std::string(kLetGo), write_followed(followed));
 }
 
 Task<Status> MovedFiles::drop_copies(uint64_t move, std::vector<FileId> files) {
@@ -116,21 +119,25 @@ Status MovedFiles::check_no_old_copy(FileId file) {
   return fail(Code::kUnavailable, name_of(file) + ": an old copy is here, and is yet to go");
 }
 
-// All files of a partition that came with that move; 0: that were the pair's.
-Task<Status> MovedFiles::drop_files(uint32_t partition, uint64_t arriving) {
-  for (FileId after = kNoFile;;) {
+// All files of these partitions that came with that move; 0: that were the pair's.
+Task<Status> MovedFiles::drop_files(std::vector<uint32_t> partitions, uint64_t arriving) {
+  std::vector<Future<Status>> under_way;
+  for (FileId after = kNoFile; !partitions.empty();) {
     CO_ASSIGN_OR_RETURN(auto files,
-                        core_.index().files_of_partition(partition, arriving, after, kMovedAtOnce));
-    std::vector<Future<Status>> under_way;
+                        core_.index().files_of_partition(partitions.back(), arriving, after, kMovedAtOnce));
     for (FileId file : files) {
       after = file;
       CO_RETURN_IF_ERROR(co_await drop_file(file, &under_way));
     }
-    CO_RETURN_IF_ERROR(co_await all_of(std::move(under_way)));
-    if (files.size() < kMovedAtOnce) co_return Status{};
+    if (files.size() < kMovedAtOnce) {
+      partitions.pop_back();
+      after = kNoFile;
+    }
+    if (under_way.size() >= kMovedAtOnce) CO_RETURN_IF_ERROR(co_await all_of(std::exchange(under_way, {})));
     auto turn = yield_now(env_);
     co_await turn;
   }
+  co_return co_await all_of(std::move(under_way));
 }
 
 // Its oldest versions first: until the last record it is still found. Chunks that no version names go by

@@ -30,7 +30,7 @@ class MovedFiles {
   bool is_over(uint64_t move) const;
   Task<Status> end_arrivals(wire::PartitionOrders orders);
   Task<Status> let_go(wire::PartitionOrders orders);
-  Task<Status> drop_files(uint32_t partition, uint64_t arriving);
+  Task<Status> drop_files(std::vector<uint32_t> partitions, uint64_t arriving);
   Task<Status> drop_file(FileId file, std::vector<Future<Status>>* under_way);
 
   StoreCore& core_;
