@@ -377,6 +377,44 @@ TEST_P(FarUnderstudy, AHintThatTakesLongIsFetchedOnce) {
   get_tree();
 }
 
+TEST_P(FarPair, SyncWritesBecomeHintsInFewRoundTrips) {
+  cluster_.ask_for_sync("alice");
+  make_tree(200, 70'000);
+  world_.host("alice").disk.put("/big", tree_["/big"] = some_bytes(1000, 20'000'000));
+  kill("ss1_backup");
+  world_.net().set_link("ss1", "nm", kLong);
+  EXPECT_LT(end(begin("PUT -r /tree /t")) / kTrip, 45);
+  EXPECT_LT(end(begin("PUT /big /t/big")) / kTrip, 55);
+  end(begin("CREATE /log"));
+  Duration took{};
+  for (int n = 0; n < 60; ++n) took += end(begin("APPEND /log line"));
+  EXPECT_LT(took / kTrip, 75);
+  kill("ss1");
+  cluster_.start("ss1_backup");
+  world_.run_for(20s);
+  get_tree();
+}
+
+TEST_P(FarUnderstudy, GetsManySmallChangesOfAFileAtOnce) {
+  make_tree(1, 70'000);
+  put_tree();
+  kill("ss1_backup");
+  for (int n = 0; n < 40; ++n) {
+    world_.host("alice").disk.put("/tree/f0", tree_["/f0"] += "line");
+    end(begin("PUT /tree/f0 /t/f0"));
+    end(begin(fmt::format("CHECKPOINT /t/f0 c{}", n)));
+  }
+  set_line(kLong);
+  EXPECT_LT(bring_back("ss1_backup") / kTrip, 28);
+  expect_whole_on_backup();
+}
+
+TEST_P(FarPair, EmptyPartitionsWaitForNoTimer) {
+  make_tree(1, 10);
+  retire({});
+  EXPECT_TRUE(world_.run_until([&] { return cluster_.catalogue()->pair("ss1") == nullptr; }, 8s));
+}
+
 TEST_P(FarPair, AFileWithALongPastIsHintedInPartsAndHoldsUpNoOther) {
   make_tree(1, 10);
   kill("ss1_backup");

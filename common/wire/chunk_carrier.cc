@@ -141,16 +141,15 @@ class Carrier {
 
 using Versions = std::span<const wire::VersionRecord*>;
 
-// How many from the first on can go together.
-size_t row_in(Versions versions) {
-  if (versions.front()->kind() != wire::CHANGE_APPEND) return 1;
+// How many from the first on can go together, once `carried` (may be null) has gone.
+size_t row_in(Versions versions, const wire::VersionRecord* carried) {
+  const wire::VersionRecord& first = *versions.front();
   size_t count = 1;
-  for (uint64_t bytes = 0; count < versions.size(); ++count) {
+  for (uint64_t bytes = first.kind() == wire::CHANGE_APPEND ? 0 : bytes_to_carry(first, carried);
+       count < versions.size(); ++count) {
     const wire::VersionRecord &before = *versions[count - 1], &next = *versions[count];
     bytes += bytes_to_carry(next, &before);
-    if (next.kind() != wire::CHANGE_APPEND || next.list_level() != before.list_level() ||
-        bytes > kBytesTogether)
-      break;
+    if (next.list_level() != before.list_level() || bytes > kBytesTogether) break;
   }
   return count;
 }
@@ -173,13 +172,15 @@ struct CarriedFiles {
   static constexpr uint64_t kBytesAtOnce = 16 << 20, kFileBytesMin = 256 << 10;
 
   Task<void> file(Versions versions, uint64_t weight) {
+    const wire::VersionRecord* last = nullptr;
     for (bool together = true; !versions.empty();) {
-      const size_t count = together ? row_in(versions) : 1;
+      const size_t count = together ? row_in(versions, last) : 1;
       const wire::VersionRecord all = count > 1 ? as_one(versions.first(count)) : wire::VersionRecord();
       const wire::VersionRecord* next = count > 1 ? &all : versions.front();
       Status carried = reached;
       if (carried) carried = co_await carry(*next);
       if (carried) {
+        last = versions[count - 1];
         versions = versions.subspan(count);
       } else if (count > 1 && carried.error().code != Code::kUnavailable) {
         together = false;
@@ -201,9 +202,17 @@ struct CarriedFiles {
 }  // namespace
 
 uint64_t bytes_to_carry(const wire::VersionRecord& version, const wire::VersionRecord* before) {
-  const bool adds = before != nullptr && before->file_id() == version.file_id() && is_big(*before) &&
-                    version.kind() == wire::CHANGE_APPEND && version.size_bytes() >= before->size_bytes();
-  return adds ? version.size_bytes() - before->size_bytes() + kTailBytes : version.size_bytes();
+  if (before == nullptr || before->file_id() != version.file_id() || !is_big(*before))
+    return version.size_bytes();
+  if (version.kind() == wire::CHANGE_APPEND && version.size_bytes() >= before->size_bytes())
+    return version.size_bytes() - before->size_bytes() + kTailBytes;
+  std::set<BytesView> known;
+  for (const auto& chunk : before->chunks()) known.insert(chunk.hash());
+  uint64_t bytes = 0;
+  for (const auto& chunk : version.chunks()) {
+    if (!known.contains(chunk.hash())) bytes += std::max<uint64_t>(chunk.size(), chunk.span());
+  }
+  return std::max(bytes, kTailBytes);
 }
 
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,

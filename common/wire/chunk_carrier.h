@@ -78,7 +78,7 @@ using NotCarried = std::map<const wire::VersionRecord*, Error>;  // Never iterat
 // versions of one in their order, up to the first that fails. An UNAVAILABLE is also that of all not yet
 // begun.
 //
-// Appends in a row add little each, and would take several round trips each. So `carry` is first
+// Versions in a row that add little, as appends do, would take several round trips each. So `carry` is first
 // given one record with the chunks of them all. Only if that fails do they go one by one, to tell which.
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
                              CarryVersion carry);

@@ -21,6 +21,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr size_t kUnreadableMax = 4096;  // A bound on memory.
+constexpr uint64_t kFetchedBytesMax = 16 << 20;
 constexpr Duration kHintsLookedAtEvery = 100ms;
 
 // While it lives, no job is carried to the target: its versions are being restored.
@@ -370,6 +371,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   }
   const uint64_t refusals = store_->refusals(sync);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
+  if (sync) chunks.fetch_over(&lines_.try_emplace(source, env_, LineBudget::among_servers(kFetchedBytesMax)).first->second);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
   if (sync && (links_->told_of_damage(target) || links_->told_of_damage(source))) chunks.keep_puts_whole();
   const auto is_wanted = [this, target, sync] { return sync ? !is_in_sync(*catalogue_, target) : is_collected_for(target); };

@@ -13,6 +13,7 @@
 
 #include "common/base/chunk_hash.h"
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/task.h"
 #include "common/wire/durability.pb.h"
 #include "nm/catalogue/types.h"
@@ -119,6 +120,7 @@ class HintKeeper {
   LeftChunks left_[2];        // Likewise.
   HintCollector collector_;
   HintTurns turns_;
+  std::map<std::string, LineWindow> lines_;  // From each source, for the hints that writers wait for.
 };
 
 }  // namespace understudy

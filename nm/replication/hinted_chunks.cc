@@ -81,15 +81,15 @@ Task<Result<wire::VersionRecord>> HintWriter::parent_of(wire::VersionRecord vers
 Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   file_id_ = version.file_id();
   before_ = {};
+  over_budget_ = false;
   last_lists_ = std::exchange(lists_, {});
   CO_ASSIGN_OR_RETURN(before_.record, co_await record_before(version));
   before_.level = before_.record.list_level();
   CO_ASSIGN_OR_RETURN(const ChunkRefs top_before, chunks_of(before_.record));
   for (const ChunkRefInfo& ref : top_before) before_.chunks[before_.level].emplace(ref.hash, ref);
-  // One after the other: what is in memory here is nobody's budget.
   ServerChunks from(links_, source_, version);
   Watched watched(&from, &unreadable_);
-  CO_RETURN_IF_ERROR(co_await carry_chunks(executor_, &watched, this, version, {.chunks = 1, .lists = 1}));
+  CO_RETURN_IF_ERROR(co_await carry_chunks(executor_, &watched, this, version, at_once_));
   CO_ASSIGN_OR_RETURN(const ChunkRefs top, chunks_of(version));
   std::vector<Lsn> places;
   places.reserve(top.size());
@@ -183,7 +183,7 @@ Task<Status> HintWriter::room_on_disk(uint64_t bytes) {
 }
 
 Status HintWriter::count(const ChunkRefInfo& ref, uint64_t bytes) {
-  over_budget_ = bytes_ + bytes > budget_;
+  over_budget_ |= bytes_ + bytes > budget_;
   if (over_budget_) return fail(Code::kNoSpace, "the hints would take more than --hint-bytes or the name node's disk");
   bytes_ += bytes;
   if (weighing_ && stored_.emplace(ref.hash, kNoLsn).second) weighed_.push_back(ref.hash);
@@ -192,6 +192,8 @@ Status HintWriter::count(const ChunkRefInfo& ref, uint64_t bytes) {
 
 // A list goes behind all that it names.
 Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
+  co_await storing_.acquire(1);
+  const SemaphoreTurn turn(&storing_);
   if (wanted_ && !wanted_()) co_return fail(Code::kUnavailable, "they are not needed any more");
   CO_RETURN_IF_ERROR(count(ref, bytes.size()));
   if (weighing_) co_return Status{};

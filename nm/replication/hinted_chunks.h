@@ -46,8 +46,10 @@ class HintWriter final : private ChunkTarget {
  public:
   // All pointers outlive it. `source` has the versions; at most `budget` bytes are stored.
   HintWriter(Executor* executor, HintStore* store, ServerLinks* links, std::string source, bool sync, uint64_t budget)
-      : executor_(executor), store_(store), links_(links), source_(std::move(source)), sync_(sync), budget_(budget) {}
+      : executor_(executor), store_(store), links_(links), source_(std::move(source)), sync_(sync), budget_(budget), storing_(*executor, 1) {}
 
+  // Chunks then come several at once, as far as this lets them. It outlives the writer.
+  void fetch_over(LineWindow* line) { at_once_ = {.lists = 1, .line = line}; }
   // Awaited before a chunk is refused for it.
   void when_disk_is_short(std::function<Task<void>()> make_room) { make_room_ = std::move(make_room); }
   // Asked before each chunk is stored; UNAVAILABLE once it says no.
@@ -96,6 +98,8 @@ class HintWriter final : private ChunkTarget {
   std::string source_;
   bool sync_;
   uint64_t budget_;
+  Semaphore storing_;
+  ChunksAtOnce at_once_{.chunks = 1, .lists = 1};
   std::function<Task<void>()> make_room_;
   std::function<bool()> wanted_;
   uint64_t bytes_ = 0;

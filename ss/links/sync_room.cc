@@ -11,6 +11,9 @@ namespace {
 constexpr uint64_t kShortPast = 16;  // To add so many versions up costs less than to ask.
 // A body or a sentence, and the chunks around it that are written again.
 constexpr uint64_t kSmallChangeBytesMax = uint64_t{4} * kChunkSizeMax;
+// Not longer: a half can be replaced, and then lacks all again.
+constexpr Duration kHintedBelievedFor = std::chrono::milliseconds(500);
+constexpr size_t kHintedRememberedMax = 4096;
 
 uint64_t hint_bytes(const LineSize& size) { return size.bytes + size.versions * kHintRecordBytes; }
 
@@ -34,11 +37,22 @@ Status SyncWrites::check_room(const Change& change, uint64_t own_bytes, uint64_t
                   (holders_->room_for(own_bytes) ? ", with the earlier versions that it lacks" : ""));
 }
 
+void SyncWrites::note_hinted(FileId file, Version version) {
+  if (hinted_.size() >= kHintedRememberedMax) hinted_.clear();
+  hinted_[file] = {version, env_.clock.now()};
+}
+
+Version SyncWrites::hinted_lately(FileId file) const {
+  const auto at = hinted_.find(file);
+  return at != hinted_.end() && env_.clock.now() < at->second.second + kHintedBelievedFor ? at->second.first
+                                                                                          : Version{};
+}
+
 // With `next`, if there is one. 0 if the other half lacks none, or as soon as it is plain that they fit.
 Task<Result<uint64_t>> SyncWrites::past_bytes(FileId file, const ChunkRefs* next_outliving, Version next_of) {
   const uint64_t spare = next_outliving == nullptr ? kSmallChangeBytesMax : 0;
   auto fits = [this, spare](const LineSize& size) { return holders_->room_for(hint_bytes(size) + spare); };
-  const LineSizing newest{.versions_max = kShortPast, .next = next_outliving};
+  const LineSizing newest{.after = hinted_lately(file), .versions_max = kShortPast, .next = next_outliving};
   CO_ASSIGN_OR_RETURN(LineSize size, co_await store_->line_size(file, newest));
   if (size.versions == 0 || (size.versions < kShortPast && fits(size))) co_return 0;
   const auto held = co_await holders_->held(file);

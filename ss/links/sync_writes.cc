@@ -328,7 +328,9 @@ std::vector<FileId> SyncWrites::take_small(bool rest) {
 }
 
 std::optional<FileId> SyncWrites::take_big() {
-  const bool full = big_pushes_.size() >= kBigPushesAtOnce && (big_bytes_ >= big_budget_.bytes || !holders_->is_other_half());
+  // Hints that are under way together are not weighed together.
+  const uint64_t budget = holders_->is_other_half() ? big_budget_.bytes : std::min(big_budget_.bytes, kPushBytes);
+  const bool full = big_pushes_.size() >= kBigPushesAtOnce && big_bytes_ >= budget;
   const uint64_t bytes_max = full ? *big_pushes_.begin() / kPassingPart : UINT64_MAX;
   if (bytes_max < kInlineSizeMax) return std::nullopt;
   Instant now = env_.clock.now();
@@ -507,6 +509,7 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
       held_by_other_[pushed.file] = {version, answer.holder_lsn};
     } else {
       held_by_other_.erase(pushed.file);
+      note_hinted(pushed.file, version);
     }
   }
   file.retry = kRetryMin;

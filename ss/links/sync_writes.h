@@ -163,6 +163,8 @@ class SyncWrites {
 
   File& open(FileId file);
   Task<Result<uint64_t>> past_bytes(FileId file, const ChunkRefs* next_outliving, Version next_of);
+  void note_hinted(FileId file, Version version);
+  Version hinted_lately(FileId file) const;
   Status check_room(const Change& change, uint64_t own_bytes, uint64_t bytes_with_past) const;
   Result<std::optional<Version>> kept_content(FileId file, Version version) const;
   void note_if_lost(FileId file, Version version);
@@ -200,6 +202,7 @@ class SyncWrites {
   LineBudget budget_;         // Of all of them.
   std::multiset<uint64_t> big_pushes_;  // Their sizes.
   uint64_t big_bytes_ = 0;
+  std::map<FileId, std::pair<Version, Instant>> hinted_;  // Up to where, and when that was confirmed.
   LineBudget big_budget_ = LineBudget::among_servers(16 << 20);
   Instant sent_at_ = Instant::min();  // Of any file.
   Lsn remembered_ = kNoLsn;   // Up to here the store says that all is held twice.
