@@ -1,6 +1,7 @@
 // Sync writes while the other half lacks more than hints have room for.
 #include <gmock/gmock.h>
 
+#include "nm/catalogue/catalogue.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -119,6 +120,24 @@ TEST_F(Filling, ALogThatComesBackCountsOnce) {
   perform("DELETE /log");
   perform("SETDURABILITY / sync");
   EXPECT_THAT(perform("UNDELETE /log"), HasSubstr("also on nm1"));
+}
+
+TEST_F(Filling, WholeHintsThatComeTogetherLeaveHalfOfTheRoom) {
+  for (int n = 0; n < 8; ++n) put(fmt::format("/f{}", n), some_bytes(n, 200'000));
+  perform("WAIT");
+  kill("ss1_backup");
+  perform("REPLACE ss1_backup");
+  world_.net().set_link("ss1", "nm", {.latency_min = 100ms, .latency_max = 100ms});
+  std::vector<CommandRun*> runs;
+  for (int n = 0; n < 8; ++n)
+    runs.push_back(&cluster_.client("sync-bob").begin(fmt::format("APPEND /f{} -", n)));
+  for (CommandRun* run : runs) {
+    run->type("x");
+    run->end_input();
+  }
+  ASSERT_TRUE(world_.run_until([&] { return std::ranges::all_of(runs, &CommandRun::ended); }, 5min));
+  for (const CommandRun* run : runs) EXPECT_THAT(run->output(), HasSubstr("also on nm1"));
+  EXPECT_LT(cluster_.catalogue()->all_hints().bytes, 260'000u);
 }
 
 TEST_F(OnePair, TheZerosOfASyncUploadTakeRoomOnce) {

@@ -37,18 +37,13 @@ int64_t whole_ms(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
 
-// It keeps hints, and some are for a half whose partner's disk is gone; or promised ones, and that partner is
-// away.
+// It keeps hints for a half whose partner's disk is gone, or promised ones for a half whose partner is away.
 bool may_keep_only_copies(Catalogue& catalogue, raft::MemberId member) {
-  if (std::ranges::count(catalogue.hint_keepers(), member) == 0) return false;
-  const bool promised = catalogue.promised_hints(member) > 0;
   return std::ranges::any_of(catalogue.servers(), [&](const auto& one) {
-    const HintTotals totals = catalogue.hint_totals(one.first);
     const Server* partner = catalogue.half(one.second.name).partner;
-    if (partner == nullptr || is_given_up(*partner) ||
-        (!partner->in_sync && !catalogue.contents_known(partner->id)))
-      return totals.hints > 0;
-    return promised && totals.sync_hints > 0 && partner->failed;
+    const bool gone = partner == nullptr || is_given_up(*partner) ||
+                      (!partner->in_sync && !catalogue.contents_known(partner->id));
+    return (gone || partner->failed) && catalogue.keeps_hints_for(member, one.first, /*promised=*/!gone);
   });
 }
 
@@ -450,7 +445,7 @@ Task<Result<wire::RotateAuthorityReply>> GroupCalls::rotate_authority(wire::Rota
       if (member.id == facts_.self.id || (co_await call_roll()).contains(member.id)) continue;
       co_return fail(Code::kConflict, member.name() +
                                           " is away, and keeps acknowledged versions for a storage server; "
-                                          "start it, or give --force and do without them");
+                                          "start it, or give --force at the risk of locking it out");
     }
   }
   co_return co_await trust_->rotate(std::move(request), std::move(user));

@@ -462,6 +462,9 @@ class Catalogue {
   uint64_t hints_outside(bool sync, uint64_t name_node, Lsn begin, Lsn end) { return answered(store_->hints_outside(sync, name_node, begin, end)); }
   // Acknowledged versions that only that name node keeps for a server that is away; counted up to 100,000.
   uint64_t promised_hints(uint64_t name_node) { return answered(store_->promised_hints(name_node)); }
+  bool keeps_hints_for(uint64_t name_node, ServerId target, bool promised) {
+    return answered(store_->keeps_hints_for(name_node, target, promised));
+  }
   std::vector<uint64_t> hint_keepers() { return answered(store_->hint_keepers()); }
   // Beside the log: those of all others are lost. Durable with set_copy().
   Status keep_hints_of(uint64_t name_node);

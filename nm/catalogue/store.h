@@ -259,6 +259,7 @@ class CatalogueStore {
   std::vector<Hint> hints_kept_by(uint64_t name_node, uint32_t limit);
   // The name nodes that keep any.
   std::vector<uint64_t> hint_keepers();
+  bool keeps_hints_for(uint64_t name_node, ServerId target, bool promised);
   void put_hint(const Hint& hint);
   void erase_hint(const Hint& hint);
 

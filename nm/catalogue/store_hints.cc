@@ -118,6 +118,12 @@ std::vector<uint64_t> CatalogueStore::hint_keepers() {
   return found;
 }
 
+bool CatalogueStore::keeps_hints_for(uint64_t name_node, ServerId target, bool promised) {
+  auto find = db_->statement("SELECT 1 FROM hints WHERE target = ?1 AND name_node = ?2 AND sync >= ?3 LIMIT 1");
+  find.bind(number(target)).bind(name_node).bind(uint64_t{promised});
+  return step(find);
+}
+
 int64_t CatalogueStore::oldest_hint_us(ServerId target) {
   auto find = db_->statement("SELECT min(created_us) FROM hints WHERE target = ?1");
   find.bind(number(target));

@@ -21,7 +21,8 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr size_t kUnreadableMax = 4096;  // A bound on memory.
-constexpr uint64_t kFetchedBytesMax = 16 << 20;
+// Of a hint that a writer waits for. On a narrow line that is one chunk: heartbeats and small writes stand behind it.
+constexpr LineBudget kFetched{1, 1, 8 << 20, 100ms};
 constexpr Duration kHintsLookedAtEvery = 100ms;
 
 // While it lives, no job is carried to the target: its versions are being restored.
@@ -31,6 +32,19 @@ struct Paused {
   Paused(const Paused&) = delete;
   Paused& operator=(const Paused&) = delete;
   ~Paused() { worker->pause(false); }
+};
+
+// Its part of a sum, while it lives.
+struct Counted {
+  uint64_t* sum;
+  uint64_t own = 0;
+  explicit Counted(uint64_t* s) : sum(s) {}
+  Counted(const Counted&) = delete;
+  ~Counted() { *sum -= own; }
+  void add(uint64_t more) {
+    own += more;
+    *sum += more;
+  }
 };
 
 bool is_in_sync(const Catalogue& catalogue, const std::string& name) {
@@ -325,13 +339,6 @@ bool HintKeeper::is_to_be_whole(const std::string& target, const wire::VersionRe
 
 Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, Epoch epoch, bool sync,
                                         std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns) {
-  struct Keeping {
-    uint32_t* count;
-    explicit Keeping(uint32_t* c) : count(c) { ++*count; }
-    Keeping(const Keeping&) = delete;
-    Keeping& operator=(const Keeping&) = delete;
-    ~Keeping() { --*count; }
-  };
   // A storage server asks again while a long hint is being stored. A second attempt would only take the line from the first.
   std::erase_if(being_promised_, [](const auto& one) { return one.second.expired(); });
   const auto this_attempt = std::make_shared<Unit>();
@@ -352,7 +359,8 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     co_await waiting;
   }
   if (sync && inline_bytes > store_->room_bytes(sync)) co_await free_the_disk();
-  Keeping keeping(&keeping_[sync]);
+  Counted keeping(&keeping_[sync]), wholly(&whole_bytes_coming_);
+  keeping.add(1);
   wire::Command command;
   auto* hints = command.mutable_add_hints();
   hints->set_target(target);
@@ -370,8 +378,9 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     if (sync) CO_RETURN_IF_ERROR(co_await check_readable(source, &version));
   }
   const uint64_t refusals = store_->refusals(sync);
+  LineWindow line(env_, kFetched);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
-  if (sync) chunks.fetch_over(&lines_.try_emplace(source, env_, LineBudget::among_servers(kFetchedBytesMax)).first->second);
+  if (sync) chunks.fetch_over(&line);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
   if (sync && (links_->told_of_damage(target) || links_->told_of_damage(source))) chunks.keep_puts_whole();
   const auto is_wanted = [this, target, sync] { return sync ? !is_in_sync(*catalogue_, target) : is_collected_for(target); };
@@ -401,8 +410,9 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
     uint64_t bytes = hint_record_bytes(version);
     if (is_big(version)) {
       const FileId file{version.file_id()};
-      const bool whole = sync && is_to_be_whole(target, version, chunks.bytes()) && begun.insert(file).second;
+      const bool whole = sync && is_to_be_whole(target, version, chunks.bytes() + whole_bytes_coming_ - wholly.own) && begun.insert(file).second;
       if (whole) chunks.keep_next_whole();
+      if (whole) wholly.add(version.size_bytes());
       const uint64_t before = chunks.bytes();
       auto places = co_await chunks.keep(version);
       if (whole && !places && places.error().code != Code::kUnavailable) {

@@ -13,7 +13,6 @@
 
 #include "common/base/chunk_hash.h"
 #include "common/env/env.h"
-#include "common/env/line_window.h"
 #include "common/env/task.h"
 #include "common/wire/durability.pb.h"
 #include "nm/catalogue/types.h"
@@ -116,11 +115,11 @@ class HintKeeper {
   std::map<FileId, std::weak_ptr<Unit>> being_promised_;  // For as long as that attempt lives.
   std::map<std::string, RefusedJobs> without_room_;  // Halves, for a restore from hints.
   bool undecided_ = false;  // The last ones that were proposed may yet be listed, by another leader.
-  uint32_t keeping_[2] = {};  // Under way between the store and the log: those that expire, and promised ones.
+  uint64_t keeping_[2] = {};  // Under way between the store and the log: those that expire, and promised ones.
   LeftChunks left_[2];        // Likewise.
   HintCollector collector_;
   HintTurns turns_;
-  std::map<std::string, LineWindow> lines_;  // From each source, for the hints that writers wait for.
+  uint64_t whole_bytes_coming_ = 0;
 };
 
 }  // namespace understudy
