@@ -12,6 +12,7 @@
 #include "common/wire/shown_fields.h"
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
+#include "ss/calls/replica_calls.h"
 #include "ss/links/direct_link.h"
 #include "ss/links/known_names.h"
 #include "ss/links/second_copies.h"
@@ -233,6 +234,7 @@ Task<Result<Reply>> ClientCalls::handle(Peer* peer, uint16_t type, const Bytes& 
     case wire::STORE_CHUNK:
     case wire::APPLY:
       if (!client(peer).partner) return refuse(Code::kDenied, "only the other half of the pair may ask for this");
+      if (type == wire::APPLY) return replica_calls_->apply_pushed(message);
       return replica_calls_->handle(peer, type, message, std::move(body));
     case wire::FETCH_LENT: return replica_calls_->handle(peer, type, message, std::move(body));
     default: return refuse(Code::kInvalid, "a storage server does not take this call from a client");

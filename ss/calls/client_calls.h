@@ -19,6 +19,8 @@
 
 namespace understudy {
 
+class ReplicaCalls;
+
 namespace wire {
 class PutFilesRequest;
 class StageKnownRequest;
@@ -36,7 +38,7 @@ class ClientCalls : public PeerHandler {
   // After its last handler ended.
   void forget(Peer* peer);
   // Where the calls go that only the other half of the pair may make.
-  void set_replica_calls(PeerHandler* calls) { replica_calls_ = calls; }
+  void set_replica_calls(ReplicaCalls* calls) { replica_calls_ = calls; }
   // Until cancelled: asks those who hold sentences open whether they are still there. A cable that was
   // pulled, a machine without power or a stopped process says nothing, and frees its sentences so.
   Task<void> watch_writers();
@@ -139,7 +141,7 @@ class ClientCalls : public PeerHandler {
   using Writers = ChangeGuard::Writers;
   ServerState* state_;
   ChangeGuard changes_;
-  PeerHandler* replica_calls_ = nullptr;
+  ReplicaCalls* replica_calls_ = nullptr;
   std::unordered_map<Peer*, Client> clients_;  // Never iterated.
   uint64_t next_connection_ = 1;
   std::map<ConnectionId, Writer> writers_;

@@ -258,6 +258,17 @@ Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request) {
   co_return make_reply(reply);
 }
 
+// Its sender may have given up and gone by way of the name node, and a file's partition may have left since.
+Task<Result<Reply>> ReplicaCalls::apply_pushed(const Bytes& message) {
+  wire::ApplyRequest request;
+  if (!request.ParseFromString(message)) return refuse_damaged();
+  for (const auto& item : request.items()) {
+    const Status here = state_->partitions.fence().check_here(FileId{item.version().file_id()});
+    if (item.has_version() && !here) return refuse(here.error());
+  }
+  return apply(std::move(request));
+}
+
 Task<Result<Reply>> ReplicaCalls::pull(wire::PullRequest request) {
   CO_RETURN_IF_ERROR(make_way(Epoch{request.epoch()}));
   Applying applying(state_);

@@ -30,6 +30,8 @@ class ReplicaCalls : public PeerHandler {
 
   // Stops acknowledging, lets what is under way end, announces all, gives the lease back.
   Task<Status> drain(Epoch epoch);
+  // An APPLY of the other half.
+  Task<Result<Reply>> apply_pushed(const Bytes& message);
 
  private:
   Task<Result<Reply>> keep_mark(wire::KeepMarkRequest request);
