@@ -299,6 +299,26 @@ TEST_F(NamespaceCallsTest, ANameThatNobodyWillWriteKeepsNoFolder) {
   EXPECT_EQ(state("/d/a"), NodeState::kDeleted);
 }
 
+TEST_F(NamespaceCallsTest, ManyNamesWithoutContentsGoTogetherWithTheirFolder) {
+  start({"ss1", "ss1_backup"});
+  run("CREATEFOLDER /d");
+  SimClient& ann = cluster_.client("ann");
+  wire::LocateRequest request;
+  request.set_create(wire::LocateRequest::IF_MISSING);
+  request.mutable_request()->set_client(77);
+  for (int n = 1; n <= 200; ++n) {
+    request.set_path("/d/" + std::to_string(n));
+    request.mutable_request()->set_sequence(n);
+    ASSERT_TRUE(*ann.await(ann.session().ask<wire::LocateReply>(wire::LOCATE, request.SerializeAsString()), kLimit));
+  }
+  world_.kill(ann.process());
+  world_.run_for(1s);
+  world_.net().set_link("nm", "ss1", {.latency_min = 20ms, .latency_max = 20ms});
+  const Instant began = world_.now();
+  EXPECT_EQ(run("DELETEFOLDER /d"), "deleted folder /d\n");
+  EXPECT_LT(world_.now() - began, 2s);
+}
+
 TEST_F(NamespaceCallsTest, ALongListingAsksAStorageServerOnce) {
   std::map<uint16_t, int> answers;
   cluster_.watch_answers([&](const std::string&, uint16_t type, const Reply&) { ++answers[type]; });

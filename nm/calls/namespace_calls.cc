@@ -296,7 +296,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest reque
       removal->set_folders(tree.size.folders);
       removal->set_bytes(tree.size.bytes);
     } else if (is_folder && catalogue_->right_of(*found, user) == Right::kOwn) {
-      co_await forget_unborn_in(found->id, user, peer);
+      co_await forget_unborn_in(found->id, user, peer, progress);
     }
     co_return co_await change(std::move(command), request.request(), user);
   }

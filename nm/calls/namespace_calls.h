@@ -147,7 +147,7 @@ class NamespaceCalls {
   Task<void> make_way(wire::CreateFolderRequest creation, std::string user);
   Task<void> make_way(wire::MoveRequest move, std::string user);
   bool is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker, Duration within) const;
-  Task<void> forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker);
+  Task<void> forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker, Progress progress);
   // Until everything that acting primaries have acknowledged by now is announced. `reply` is told which cannot be asked.
   Task<void> settle(wire::ListFoldersReply* reply);
   Task<void> flush(std::string server, std::string pair, std::vector<std::string>* unsettled);

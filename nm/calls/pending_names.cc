@@ -2,6 +2,7 @@
 #include <algorithm>
 
 #include "common/base/path.h"
+#include "common/env/side_by_side.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
@@ -38,7 +39,8 @@ bool NamespaceCalls::is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker, 
 }
 
 // Names that never got a version, and that nobody else wants to write, keep no folder from being removed.
-Task<void> NamespaceCalls::forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker) {
+Task<void> NamespaceCalls::forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker,
+                                            Progress progress) {
   while (true) {
     auto names = catalogue_->children(folder, "", kUnbornAtOnce);
     const bool unborn = std::ranges::all_of(names, [&](const Node& node) {
@@ -46,10 +48,14 @@ Task<void> NamespaceCalls::forget_unborn_in(FileId folder, std::string user, std
              !is_wanted(number(node.id), asker, kWantedFor);
     });
     if (names.empty() || !unborn) co_return;
-    for (const Node& node : names) {
-      auto forgetting = forget_unborn(number(node.id), user, env_.clock.now() + kForgetPatience);
-      if (!co_await forgetting) co_return;
-    }
+    std::vector<Result<wire::ChangeReply>> gone(names.size());
+    TaskGroup forgetting(env_.executor);
+    for (size_t i = 0; i < names.size(); ++i)
+      forgetting.spawn(result_into(
+          forget_unborn(number(names[i].id), user, env_.clock.now() + kForgetPatience), &gone[i]));
+    co_await forgetting.join();
+    if (std::ranges::any_of(gone, std::logical_not())) co_return;
+    progress.made(env_);
   }
 }
 
