@@ -98,6 +98,25 @@ TEST_F(DamagedSegments, DamageInCompressedSegmentsIsRepaired) {
   for (int n = 0; n < 9; ++n) EXPECT_TRUE(read("alice", path_of(n)) == long_text(n)) << n;
 }
 
+TEST_F(DamagedSegments, AFarPartnerIsAskedForManyRecordsAtOnce) {
+  start({"--compress", "off"});
+  put_texts();
+  world_.net().set_link("nm", "ss1_backup", {.latency_min = 30ms, .latency_max = 30ms});
+  stop("ss1");
+  SimDisk& disk = world_.host("ss1").disk;
+  const Bytes segment = *disk.peek(first_segment("ss1"));
+  for (size_t at = segment.find(text(10)), end = segment.find(text(160)); at < end; at += 8)
+    disk.flip_bit(first_segment("ss1"), at);
+  ASSERT_TRUE(disk.remove("/data/scrub"));
+  answers_.clear();
+  cluster_.start("ss1");
+  ASSERT_TRUE(world_.run_until([&] { return answers_[wire::FETCH] > 1; }, 2min));
+  world_.run_for(3s);
+  EXPECT_GE(events("repaired"), 150) << "one by one they take 9 s";
+  world_.run_for(10s);
+  expect_all_without_the_backup();
+}
+
 // As a file system leaves a file that lost its last blocks, or all. Perhaps the index is gone too.
 class SegmentCutShort : public DamagedSegments,
                         public testing::WithParamInterface<std::tuple<std::string, uint64_t, bool>> {};

@@ -10,6 +10,7 @@
 #include "common/env/env_util.h"
 #include "common/segment_log/log_format.h"
 #include "common/segment_log/log_reader.h"
+#include "ss/store/fetches.h"
 
 namespace understudy {
 namespace {
@@ -424,10 +425,18 @@ Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
 Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks, const std::map<Lsn, FileId>* names) {
   repair->unknown = overlaps(core_.damage_at_start().unknown, repair->from, repair->to);
   CO_ASSIGN_OR_RETURN(auto versions, core_.index().versions_in(repair->from, repair->to));
-  for (const auto& row : versions) CO_RETURN_IF_ERROR(co_await bring_version(row, repair, &repair->pieces));
-  for (const auto& row : chunks) CO_RETURN_IF_ERROR(co_await bring_chunk(row, repair, &repair->pieces));
+  // What is learned from small records says little of large ones.
+  Fetches of_versions(env_), of_chunks(env_), of_names(env_);
+  for (const auto& row : versions)
+    CO_RETURN_IF_ERROR(co_await of_versions.add(number(row.end) - number(row.lsn), bring_version(row, repair, &repair->pieces)));
+  CO_RETURN_IF_ERROR(co_await of_versions.finish());
+  for (const auto& row : chunks) CO_RETURN_IF_ERROR(co_await of_chunks.add(row.size, bring_chunk(row, repair, &repair->pieces)));
+  CO_RETURN_IF_ERROR(co_await of_chunks.finish());
   for (auto at = names->lower_bound(repair->from); at != names->end() && at->first < repair->to; ++at)
-    CO_RETURN_IF_ERROR(co_await bring_name(at->second, repair));
+    CO_RETURN_IF_ERROR(co_await of_names.add(0, bring_name(at->second, repair)));
+  CO_RETURN_IF_ERROR(co_await of_names.finish());
+  // By the first it is known whether all this was told before.
+  std::ranges::sort(repair->left, std::greater(), &Left::why);
   co_return Status{};
 }
 
