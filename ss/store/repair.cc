@@ -386,6 +386,8 @@ Task<Status> Repair::mend(std::vector<Attempt>* repairs) {
     const auto from = std::ranges::lower_bound(chunks, repair.from, {}, &ChunkRow::lsn);
     const auto to = std::ranges::lower_bound(chunks, repair.to, {}, &ChunkRow::lsn);
     const Status gathered = co_await gather(&repair, std::span(from, to), &names);
+    // By the first it is known whether all this was told before.
+    std::ranges::sort(repair.left, std::greater(), &Left::why);
     if (!gathered) repair.left.push_back({gathered.error().message});
     repair.rest = holes(repair.from, repair.to, repair.pieces);
     if (repair.unknown && !repair.rest.empty() && repair.left.empty()) {
@@ -435,8 +437,6 @@ Task<Status> Repair::gather(Attempt* repair, std::span<const ChunkRow> chunks, c
   for (auto at = names->lower_bound(repair->from); at != names->end() && at->first < repair->to; ++at)
     CO_RETURN_IF_ERROR(co_await of_names.add(0, bring_name(at->second, repair)));
   CO_RETURN_IF_ERROR(co_await of_names.finish());
-  // By the first it is known whether all this was told before.
-  std::ranges::sort(repair->left, std::greater(), &Left::why);
   co_return Status{};
 }
 
