@@ -90,7 +90,7 @@ check 'nor does its copy delete' grep -q NOT_EMPTY <(understudy SYNC --back --de
 if [ ${#ordinary[@]} != 0 ]; then
   by_user bash -c 'mkdir -p none closed mixed && touch closed/mine && chmod 600 closed'
   understudy -q SYNC none /none
-  check 'an empty source spares a folder that cannot be read' eval '! understudy SYNC --back --delete /none closed && [ -e closed/mine ]'
+  check 'an empty source spares a folder that cannot be read' eval 'grep NOT_EMPTY <(understudy SYNC --back --delete /none closed 2>&1) && [ -e closed/mine ]'
   mkdir -m 755 mixed/roots && ln -s target mixed/roots/link
   understudy -q SYNC mixed /mixed
   install -m 600 /dev/null mixed/secret

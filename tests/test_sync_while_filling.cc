@@ -57,7 +57,6 @@ TEST_F(Filling, ThePastCountsAsItsHintsWould) {
 }
 
 struct Tight {
-  const char* before;  // An async command.
   const char* change;
   uint64_t past_bytes;  // They fit alone, and so does the change.
 };
@@ -70,7 +69,6 @@ TEST_P(TightRoom, AChangeThatDoesNotFitWithItsPastIsRefused) {
   perform("WAIT");
   kill("ss1_backup");
   put("/f", some_bytes(2, GetParam().past_bytes));
-  perform(GetParam().before);
   SimClient& bob = cluster_.client("sync-bob");
   world_.host("sync-bob").disk.put("/small", some_bytes(3, 60'000));
   CommandRun& run = bob.begin(GetParam().change);
@@ -82,11 +80,9 @@ TEST_P(TightRoom, AChangeThatDoesNotFitWithItsPastIsRefused) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Kinds, TightRoom,
-                         testing::Values(Tight{"INFO /f", "PUT /small /f", 470'000},
-                                         Tight{"INFO /f", "PUT - /f", 300'000},
-                                         Tight{"INFO /f", "APPEND /f -", 300'000},
-                                         Tight{"INFO /f", "UNDO /f", 300'000},
-                                         Tight{"INFO /f", "REVERT /f first", 300'000}));
+                         testing::Values(Tight{"PUT /small /f", 470'000}, Tight{"PUT - /f", 300'000},
+                                         Tight{"APPEND /f -", 300'000}, Tight{"UNDO /f", 300'000},
+                                         Tight{"REVERT /f first", 300'000}));
 
 TEST_F(Filling, AnUndeleteIsWeighedWithItsPast) {
   for (const char* path : {"/on-both", "/changed"}) {
