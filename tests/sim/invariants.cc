@@ -37,7 +37,7 @@ struct Told {
       FileVersion version{FileId{event.file_id()}, {Epoch{event.version().epoch()}, event.version().counter()}};
       if (event.kind() == "divergent" || event.kind() == "rescued") aside.insert(version);
       if (event.kind() == "rescued") rescued.insert(version);
-      if (event.text().contains("it moves without its content")) moved_empty.insert(version);
+      if (event.text().contains("it moves without its content") || event.text().contains("in sync without the content")) emptied.insert(version);
       if (event.kind() == "lost") lost.insert(version.first);
       if (event.text().find("versions of the past may be missing here") != std::string::npos) gaps.insert(event.server());
     }
@@ -46,7 +46,7 @@ struct Told {
   // Servers that were promoted, and failed before the halves were compared, or changed places. What their partner alone had is the newest again, without a rescue.
   std::set<std::string> acted_between;
   std::set<FileVersion> aside, rescued;
-  std::set<FileVersion> moved_empty;  // Set aside, and damaged on both halves of the pair that they left.
+  std::set<FileVersion> emptied;  // Told to go on without their contents, to whichever pair they move.
   std::set<FileId> lost;
 };
 
@@ -382,7 +382,7 @@ class StateCheck {
     OneContent contents(violations_);
     for (const auto& half : state_.halves) {
       for (const auto& [at, kept] : half.versions) {
-        const bool explained = may_be_damaged(half, at) || (!history_.losses.empty() && told_.moved_empty.contains(at));
+        const bool explained = may_be_damaged(half, at) || (!history_.losses.empty() && told_.emptied.contains(at));
         if (!kept.unreadable.empty() && !explained) violations_->add("lost", kept.unreadable);
         if (kept.trimmed) continue;
         std::string where = half.server + " " + name_of(at.first, at.second);
@@ -604,11 +604,15 @@ class StateCheck {
 }  // namespace
 
 bool may_be_rotten(const History& history, const Op& refused) {
+  std::set<std::string> paths{refused.path};
+  for (const Op& op : history.ops()) {
+    if (op.kind == Op::Kind::kLink && op.path == refused.path && op.begun <= refused.ended) paths.insert(op.to);
+  }
   return std::ranges::any_of(history.losses, [&](const Loss& loss) {
     return loss.one_bit && loss.at <= refused.ended && std::ranges::any_of(history.ops(), [&](const Op& op) {
       // One whose outcome is unknown may have made a version too.
       const bool wrote = op.version || (op.outcome == Op::Outcome::kUnknown && makes_version(op.kind));
-      return op.path == refused.path && wrote && op.begun <= loss.at &&
+      return paths.contains(op.path) && wrote && op.begun <= loss.at &&
              std::ranges::find(loss.survived, FileVersion{op.file, op.version}) == loss.survived.end();
     });
   });
