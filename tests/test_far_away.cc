@@ -320,7 +320,27 @@ class FarUnderstudy : public SlowLines, public testing::WithParamInterface<std::
 };
 
 // By the relay only.
-class FarPair : public FarUnderstudy {};
+class FarPair : public FarUnderstudy {
+ protected:
+  // From the first hint to the last. They alone bring the tree to the backup.
+  Duration hint_tree(LinkOptions line, const std::string& durability) {
+    end(begin("SETDURABILITY / " + durability));
+    kill("ss1_backup");
+    world_.net().set_link("ss1", "nm", line);
+    end(begin("PUT -r /tree /t"));
+    auto hints = [&] { return cluster_.catalogue()->all_hints().hints; };
+    EXPECT_TRUE(world_.run_until([&] { return hints() > 0; }, 1min));
+    const Instant began = world_.now();
+    EXPECT_TRUE(world_.run_until([&] { return hints() == tree_.size(); }, 2min));
+    const Duration took = world_.now() - began;
+    EXPECT_EQ(std::ranges::count(cluster_.events(), "failed", &wire::Event::kind), 1);
+    kill("ss1");
+    cluster_.start("ss1_backup");
+    world_.run_for(20s);
+    get_tree();
+    return took;
+  }
+};
 
 TEST_P(FarUnderstudy, GetsDocumentsManyAtOnce) {
   make_tree(200, 100'000);
@@ -393,6 +413,22 @@ TEST_P(FarPair, SyncWritesBecomeHintsInFewRoundTrips) {
   cluster_.start("ss1_backup");
   world_.run_for(20s);
   get_tree();
+}
+
+TEST_P(FarPair, AsyncWritesBecomeHintsInFewRoundTrips) {
+  make_tree(200, 70'000);
+  world_.host("alice").disk.put("/tree/big", tree_["/big"] = some_bytes(1000, 20'000'000));
+  EXPECT_LT(hint_tree(kLong, "async") / kTrip, 90);
+}
+
+TEST_P(FarPair, AsyncHintsLeaveRoomForHeartbeats) {
+  make_tree(100, 100'000);
+  hint_tree({.bytes_per_second = 300'000}, "async");
+}
+
+TEST_P(FarPair, ASyncHintLeavesRoomForHeartbeats) {
+  make_tree(1, 12'000'000);
+  hint_tree(kNarrow, "sync");
 }
 
 TEST_P(FarUnderstudy, GetsManySmallChangesOfAFileAtOnce) {

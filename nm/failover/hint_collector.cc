@@ -3,10 +3,12 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 
 #include "common/base/line_budget.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "common/env/side_by_side.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/failover/hint_keeper.h"
@@ -18,6 +20,7 @@ namespace {
 
 constexpr uint32_t kJobsInHintPage = 256;
 constexpr uint64_t kFetchBytes = 4 << 20;
+constexpr size_t kPartsAtOnce = 64;
 constexpr uint64_t kSmallHintBytes = 64 << 10;  // Where such a one does not fit, the room counts as used up.
 constexpr Duration kRoundsLookedAtEvery = std::chrono::milliseconds(100);
 
@@ -116,6 +119,48 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
   return batch;
 }
 
+// A file with chunks takes round trips, so it is a part of its own; the others are one. Each part counts on
+// all of `room`, so they stay together unless that is ample.
+std::vector<HintCollector::Chosen> HintCollector::in_parts(Chosen all, uint64_t room) {
+  uint64_t bytes = 0;
+  std::map<uint64_t, size_t> part_of;
+  const wire::VersionRecord* before = nullptr;
+  for (const auto& version : all.versions) {
+    bytes += hint_record_bytes(version) + (is_big(version) ? bytes_to_carry(version, before) : 0);
+    if (is_big(version)) part_of.try_emplace(version.file_id(), part_of.size() + 1);
+    before = &version;
+  }
+  if (bytes > room / 2) part_of.clear();
+  std::vector<Chosen> parts(part_of.size() + 1);
+  for (size_t i = 0; i < all.versions.size(); ++i) {
+    Chosen& part = parts[part_of[all.versions[i].file_id()]];
+    part.versions.push_back(std::move(all.versions[i]));
+    part.lsns.push_back(all.lsns[i]);
+  }
+  std::erase_if(parts, [](const Chosen& part) { return part.versions.empty(); });
+  return parts;
+}
+
+// How many hints are new, or the first error.
+Task<Result<uint64_t>> HintCollector::keep(std::string target, std::string source, Epoch epoch, Chosen chosen,
+                                           LineWindow* line_outliving) {
+  std::vector<Chosen> parts = in_parts(std::move(chosen), keeper_->room_for_expiring());
+  std::vector<Result<uint64_t>> kept(parts.size());
+  std::vector<Task<void>> keeping;
+  for (size_t i = 0; i < parts.size(); ++i) {
+    auto one = keeper_->keep(target, source, epoch, /*sync=*/false, std::move(parts[i].versions),
+                             std::move(parts[i].lsns), line_outliving);
+    keeping.push_back(result_into(std::move(one), &kept[i]));
+  }
+  co_await side_by_side(&env_.executor, std::move(keeping), kPartsAtOnce);
+  uint64_t count = 0;
+  for (const auto& one : kept) {
+    if (!one) co_return one;
+    count += *one;
+  }
+  co_return count;
+}
+
 // Contents of the jobs that no hint has yet, in their order, until the budget is used up. True: there are big
 // ones, and there is room left.
 Task<bool> HintCollector::collect(std::string target, std::string source, Epoch epoch, Sizes sizes) {
@@ -127,6 +172,7 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
   const uint64_t upto = catalogue_->last_job_sequence();  // While others write, there may always be more.
   uint64_t after = 0;
   LineBudget line = LineBudget::among_servers(kFetchBytes);
+  LineWindow chunks(env_, HintKeeper::kFetched);
   bool has_big = false;
   for (bool ends = false; !ends;) {
     auto turn = yield_now(env_);
@@ -150,8 +196,7 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
     auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, batch.fetch);
     if (!fetched || fetched->files_size() != batch.fetch.items_size()) co_return false;
     line.carried(fetched->ByteSizeLong(), env_.clock.now() - asked, fetched->ByteSizeLong() >= line.bytes);
-    std::vector<wire::VersionRecord> versions;
-    std::vector<Lsn> lsns;
+    Chosen chosen;
     bool in_part = false;
     // A job counts only bytes that are new to its file, while a hint has all that the version before lacks.
     // What is stored in vain would take the room of other hints.
@@ -174,16 +219,17 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
           break;
         if (!all_fit && is_big(version) && !co_await scales.weigh(version)) break;
         for_records -= hint_record_bytes(version);
-        versions.push_back(std::move(version));
-        lsns.push_back(job.newest_lsn);
+        chosen.versions.push_back(std::move(version));
+        chosen.lsns.push_back(job.newest_lsn);
       }
     }
-    if (versions.empty()) {
+    if (chosen.versions.empty()) {
       ends |= for_records < kSmallHintBytes;
       continue;
     }
-    auto kept =
-        co_await keeper_->keep(target, source, epoch, /*sync=*/false, std::move(versions), std::move(lsns));
+    const bool has_chunks = std::ranges::any_of(chosen.versions, is_big);
+    auto kept = co_await keep(target, source, epoch, std::move(chosen), &chunks);
+    if (has_chunks) line.carried(batch.bytes, env_.clock.now() - asked, batch.bytes >= line.bytes);
     if (!kept) {
       log_info("hints for " + target + " are not kept now: " + kept.error().to_string());
       co_return has_big;

@@ -7,6 +7,7 @@
 #include <vector>
 
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
@@ -44,6 +45,13 @@ class HintCollector {
     bool has_unfit = false;
     bool is_last = false;  // Not even a small file fits behind it.
   };
+  struct Chosen {
+    std::vector<wire::VersionRecord> versions;  // File by file, parents first.
+    std::vector<Lsn> lsns;                      // Of their jobs.
+  };
+  static std::vector<Chosen> in_parts(Chosen all, uint64_t room);
+  Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, Chosen chosen,
+                              LineWindow* line_outliving);
   Batch choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes);
   Task<bool> collect_for_pair(PairId pair, Sizes sizes);
   Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);

@@ -21,8 +21,6 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr size_t kUnreadableMax = 4096;  // A bound on memory.
-// Of a hint that a writer waits for. On a narrow line that is one chunk: heartbeats and small writes stand behind it.
-constexpr LineBudget kFetched{1, 1, 8 << 20, 100ms};
 constexpr Duration kHintsLookedAtEvery = 100ms;
 
 // While it lives, no job is carried to the target: its versions are being restored.
@@ -338,7 +336,7 @@ bool HintKeeper::is_to_be_whole(const std::string& target, const wire::VersionRe
 }
 
 Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, Epoch epoch, bool sync,
-                                        std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns) {
+                                        std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns, LineWindow* shared_line) {
   // A storage server asks again while a long hint is being stored. A second attempt would only take the line from the first.
   std::erase_if(being_promised_, [](const auto& one) { return one.second.expired(); });
   const auto this_attempt = std::make_shared<Unit>();
@@ -380,7 +378,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   const uint64_t refusals = store_->refusals(sync);
   LineWindow line(env_, kFetched);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
-  if (sync) chunks.fetch_over(&line);
+  chunks.fetch_over(shared_line != nullptr ? shared_line : &line);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
   if (sync && (links_->told_of_damage(target) || links_->told_of_damage(source))) chunks.keep_puts_whole();
   const auto is_wanted = [this, target, sync] { return sync ? !is_in_sync(*catalogue_, target) : is_collected_for(target); };

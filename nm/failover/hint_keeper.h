@@ -13,6 +13,7 @@
 
 #include "common/base/chunk_hash.h"
 #include "common/env/env.h"
+#include "common/env/line_window.h"
 #include "common/env/task.h"
 #include "common/wire/durability.pb.h"
 #include "nm/catalogue/types.h"
@@ -44,9 +45,12 @@ class HintKeeper {
 
   // Stores versions for a target and has them listed under the epoch of `source`, parents first;
   // their chunks come from there. CONFLICT: the target is in sync. NO_SPACE or
-  // UNAVAILABLE: nothing is promised.
+  // UNAVAILABLE: nothing is promised. `shared_line`: with other calls, which it outlives.
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, bool sync,
-                              std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns);
+                              std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns,
+                              LineWindow* shared_line = nullptr);
+  // On a narrow line that is one chunk: heartbeats and small writes stand behind it.
+  static constexpr LineBudget kFetched{1, 1, 8 << 20, std::chrono::milliseconds(100)};
   // What the next promised hint of that file has to go onto.
   Version held_by_promise(const Server& target, FileId file);
   // OK: promised hints are kept; else why not.
