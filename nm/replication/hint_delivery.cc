@@ -9,6 +9,7 @@
 #include "nm/replication/hinted_chunks.h"
 #include "nm/replication/job_pages.h"
 #include "nm/replication/missing_versions.h"
+#include "nm/replication/purge_jobs.h"
 #include "nm/replication/queue_jobs.h"
 #include "nm/replication/remote_hints.h"
 #include "nm/replication/version_pages.h"
@@ -339,6 +340,13 @@ Task<Status> HintDelivery::restore(std::string target, bool by_force) {
   Semaphore* one = &lines_.try_emplace(target, env_).first->second.restoring;
   co_await one->acquire(1);
   const SemaphoreTurn turn(one);
+  const Status restored = co_await try_to_restore(target, by_force);
+  // Their room is there for a later attempt.
+  if (!restored && restored.error().code == Code::kNoSpace) (void)co_await drop_purged(env_, catalogue_, links_, target);
+  co_return restored;
+}
+
+Task<Status> HintDelivery::try_to_restore(std::string target, bool by_force) {
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   const ServerId id = server->id;

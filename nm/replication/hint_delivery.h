@@ -121,6 +121,7 @@ class HintDelivery {
   Task<Result<bool>> make_way(std::string target, ServerId id, Job job, Version head, Passing passing);
   Task<Result<bool>> partner_has_lost(std::string target, ServerId id, Job job);
   Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Passing passing);
+  Task<Status> try_to_restore(std::string target, bool by_force);
   Task<Status> try_what_partner_lost(std::string target);
   // `other`: the partner; empty if its disk is given up.
   Task<Status> salvage_file(std::string target, std::string other, Job job);

@@ -13,6 +13,7 @@
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/old_copies.h"
+#include "nm/replication/purge_jobs.h"
 #include "nm/replication/queue_jobs.h"
 #include "nm/replication/rescue.h"
 #include "nm/servers/server_calls.h"
@@ -151,7 +152,7 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
   bool names_only = !server->in_sync && !compared_ && !rest_compared_;
   // It is not compared before it has room for its hints. Of a file that cannot be undeleted nothing is to be rescued.
   const bool purges_too = names_only && !target_acts && !delivery_->waits_for(target_).empty();
-  auto is_purge = [&](const Job& job) { return purges_too && job.kind == JobKind::kDelete && !catalogue_->deleted_node(job.object); };
+  auto makes_room = [&](const Job& job) { return purges_too && job.kind == JobKind::kDelete && !catalogue_->deleted_node(job.object); };
   const RefusedJobs::Attempt now = attempt();
   uint64_t bytes = 0;
   for (int pages = 0; pages < kPagesInTurn; ++pages) {
@@ -169,7 +170,7 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
       holds_versions_back_ |= is_held;
       if ((is_held || is_refused) && (job.kind == JobKind::kDelete || is_old_copy(job))) continue;
       const bool takes_none = names_only || (target_acts && job.kind != JobKind::kDelete);
-      if (job.to && (is_held || is_refused || (takes_none && !is_purge(job)))) {
+      if (job.to && (is_held || is_refused || (takes_none && !makes_room(job)))) {
         // The row stays; the name that goes with it can be brought.
         if (job.meta_version == 0) continue;
         job.to = Version{};
@@ -413,6 +414,7 @@ Task<Status> ReplicationWorker::remove_at_primary(Job job) {
   request.set_file_id(number(job.object));
   request.set_epoch(number(pair->epoch));
   request.set_deleted_at_index(catalogue_->applied_index());
+  request.set_purge(is_purge(*catalogue_, job));
   std::string other_name = other == nullptr ? "" : other->name;
   auto reply = co_await call_server<wire::VersionReply>(links_, target_, wire::DELETE_FILE, request);
   if (!reply) co_return reply.error().code == Code::kNotFound ? Status{} : std::unexpected(reply.error());
@@ -742,6 +744,13 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   if (!there) co_return;
   auto here = co_await call_server<wire::MemberStatReply>(links_, source, wire::MEMBER_STAT, ask);
   if (!here) co_return;
+  // No purge goes onto a tombstone of the target's own.
+  if (is_purge(*catalogue_, job) && apart_since(half_view(*here), half_view(*there)) && there->divergent().empty()) {
+    auto dropping = drop_old_copies(catalogue_, links_, target_, {job.object});
+    if (!co_await dropping) co_return;
+    there = co_await call_server<wire::MemberStatReply>(links_, target_, wire::MEMBER_STAT, ask);
+    if (!there) co_return;
+  }
   HalvesPlan plan = compare_halves(half_view(*here), half_view(*there));
   if (plan.set_aside) {
     if (!co_await set_aside(source, job.object, plan.keep, from_wire(there->head()))) co_return;
