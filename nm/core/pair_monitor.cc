@@ -236,7 +236,8 @@ void PairMonitor::evaluate(Pair& pair, Instant now, Effects& effects) {
   if (pair.serve != Serve::kServing || partner == nullptr || !partner->alive) return;
   // One that serves is out of sync if it registered anew with a shorter log than was known. Only as a backup is it compared.
   const bool refused = partner->refused_at && now < *partner->refused_at + kSparedFor;
-  const bool spared = !pair.move_asked_for && (refused || partner->refuses_versions || (partner->short_of_space && !acting->short_of_space));
+  const bool is_fuller = (partner->full && !acting->full) || (partner->short_of_space && !acting->short_of_space);
+  const bool spared = !pair.move_asked_for && (refused || partner->refuses_versions || is_fuller);
   const bool should_change = (partner->server == pair.preferred && !spared) || acting->stopping || !acting->in_sync;
   if (!partner->in_sync) {
     if (!partner->resyncing && now >= partner->resync_at) {
@@ -322,6 +323,10 @@ Effects PairMonitor::refused_for_space(const std::string& server, Epoch epoch, I
 void PairMonitor::short_of_space(const std::string& server, bool is_short) {
   Member* m = member(server);
   if (m != nullptr && std::exchange(m->short_of_space, is_short) && !is_short) m->refused_at.reset();
+}
+
+void PairMonitor::full(const std::string& server, bool is_full) {
+  if (Member* m = member(server)) m->full = is_full;
 }
 
 void PairMonitor::refuses_versions(const std::string& server, bool refuses) {

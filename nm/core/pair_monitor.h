@@ -119,6 +119,8 @@ class PairMonitor {
 
   // With each heartbeat: whether its disk is so full that it may not be able to begin an epoch.
   void short_of_space(const std::string& server, bool is_short);
+  // With each heartbeat: whether it refuses new content for lack of space.
+  void full(const std::string& server, bool is_full);
   // With each heartbeat: whether it has refused versions. A hand-back would wait for them in vain.
   void refuses_versions(const std::string& server, bool refuses);
 
@@ -151,6 +153,7 @@ class PairMonitor {
     std::optional<Instant> uploading_since;
     Instant resync_at{};    // No resync is tried before this.
     bool short_of_space = false;
+    bool full = false;
     bool refuses_versions = false;
     std::optional<Instant> refused_at;  // It had no room for an epoch: for a while nothing is handed back to it.
   };

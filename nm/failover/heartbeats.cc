@@ -30,6 +30,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request,
   std::optional<Instant> uploading_since;
   if (request.has_long_upload_ms()) uploading_since = env_.clock.now() - bounded_ms(request.long_upload_ms());
   monitor_->uploading(request.server(), uploading_since);
+  monitor_->full(request.server(), refuses_content(request));
   monitor_->short_of_space(request.server(), is_nearly_out_of_space(request));
   if (answer.lease_epoch != kNoEpoch) {
     reply.set_lease_ms(monitor_->settings().lease() / std::chrono::milliseconds(1));
