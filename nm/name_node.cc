@@ -96,6 +96,8 @@ Reserve reserve_for(const wire::Command& command) {
     case wire::Command::kNoteStart:
     // Whoever was told "refused" must not see the file go after all.
     case wire::Command::kRemoveCancel: return Reserve::kAll;
+    // Its version is stored already, and holds up its file without it.
+    case wire::Command::kAddHints: return command.add_hints().sync() ? Reserve::kHalf : Reserve::kNone;
     case wire::Command::kTogether: {
       auto frees = [](const wire::Command& one) { return reserve_for(one) != Reserve::kNone; };
       return std::ranges::all_of(command.together().commands(), frees) ? Reserve::kHalf : Reserve::kNone;

@@ -115,6 +115,27 @@ TEST_F(FullNameNodes, SoDoesOneThatIsNeededBecauseTheOtherIsAway) {
   expect_failover();
 }
 
+TEST_F(FullNameNodes, AFullFollowerThatIsNeededHoldsUpNoSyncWrite) {
+  begin({"nm2", "nm3"}, 2, 1);
+  perform("SETDURABILITY /t sync");
+  for (const char* name : {"nm2", "ss1_backup"}) world_.kill(*world_.find_process(name));
+  fill({"nm3"});
+  EXPECT_THAT(says("CREATE /new"), HasSubstr("NO_SPACE"));
+  EXPECT_THAT(says("APPEND /t/0 more"), HasSubstr("also on"));
+}
+
+TEST_F(FullNameNodes, ANewOneVotesOnlyWhenItHasRoom) {
+  begin({}, 2, 1);
+  cluster_.start("nm2", {"--reserve", "2097152"});
+  world_.host("nm2").disk.leave_free(6 << 20);
+  world_.run_for(10s);
+  perform("CREATE /new");
+  EXPECT_THAT(says("STATUS"), HasSubstr("DISK FULL"));
+  world_.host("nm2").disk.set_quota(std::nullopt);
+  world_.run_for(10s);
+  EXPECT_THAT(says("EVENTS"), HasSubstr("nm2 has everything, and votes"));
+}
+
 TEST_F(FullNameNodes, ALeaderOverItsQuotaPassesTheLeadOn) {
   begin({"nm2", "nm3"}, 0, 1);
   const std::string leader = cluster_.leader();

@@ -665,6 +665,7 @@ Result<Place> Raft::change(Member member) {
                         peer->second.next > log_.base_index() &&
                         peer->second.match + settings_.message_entries >= log_.last_index();
     if (!filled) return fail(Code::kUnavailable, "it has not got everything yet; try again");
+    if (peer->second.room < room_) return fail(Code::kNoSpace, "its disk is full");
   }
   Membership membership = log_.membership();
   auto at = std::ranges::find(membership, member.id, &Member::id);
