@@ -64,14 +64,15 @@ uint64_t stored_by(const Catalogue& catalogue, ServerLinks* links, PairId pair) 
 }
 
 // What does not fit on the other pairs' disks of all that a pair stores: the catalogue, by which moves are
-// planned, knows the sizes of the newest versions only.
+// planned, knows the sizes of the newest versions only. `to_the_brim`: also where copies stop by themselves.
 uint64_t bytes_beyond_room(const Catalogue& catalogue, ServerLinks* links, const FailoverDriver& failover,
-                           const std::string& retires) {
+                           const std::string& retires, bool to_the_brim) {
   uint64_t stored = 0, free_bytes = 0;
   for (const PairRoom& room : rooms_of_pairs(catalogue, links, failover)) {
     const Pair* pair = catalogue.pair(PairId{room.pair});
     if (!pair->retiring && pair->name != retires) {
-      free_bytes += room.free_bytes;
+      free_bytes +=
+          room.free_bytes - std::min(room.free_bytes, to_the_brim ? 0 : nearly_full_bytes(room.size_bytes));
     } else {
       stored += stored_by(catalogue, links, pair->id);
     }
@@ -461,8 +462,9 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
     const Planned planned = co_await planning;
     const bool others =
         std::ranges::any_of(planned.pairs, [](const BalancePair& one) { return !one.retiring; });
-    const uint64_t no_room_bytes = std::max(
-        planned.plan.no_room_bytes, bytes_beyond_room(*catalogue_, links_, *failover_, request.pair()));
+    const uint64_t no_room_bytes =
+        std::max(planned.plan.no_room_bytes,
+                 bytes_beyond_room(*catalogue_, links_, *failover_, request.pair(), /*to_the_brim=*/true));
     if (others && no_room_bytes > 0) {
       for (const BalancePair& one : planned.pairs) {
         if (one.retiring || !one.away) continue;
@@ -485,6 +487,9 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
         fmt::format("{} is being emptied: {} to move to the other pairs", request.pair(), format_size(bytes));
     const std::string half = now == nullptr ? "" : waits_for_half(*now);
     if (!half.empty()) text = request.pair() + " is to be emptied, and waits for " + half;
+    if (bytes > 0 &&
+        bytes_beyond_room(*catalogue_, links_, *failover_, request.pair(), /*to_the_brim=*/false) > 0)
+      text += "; the other pairs will be nearly full before that is done, and it then waits for room";
     if (catalogue_->moves_paused()) text += kPausedWords;
   }
   wire::Command command;

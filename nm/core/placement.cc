@@ -22,8 +22,10 @@ int goodness(const PairRoom& room) {
 
 }  // namespace
 
+uint64_t nearly_full_bytes(uint64_t size_bytes) { return std::max(kFullBytes, size_bytes / kFullShare); }
+
 bool is_nearly_full(uint64_t free_bytes, uint64_t size_bytes) {
-  return free_bytes < std::max(kFullBytes, size_bytes / kFullShare);
+  return free_bytes < nearly_full_bytes(size_bytes);
 }
 
 void Placement::know(const std::vector<PairRoom>& pairs) {

@@ -21,6 +21,7 @@ struct PairRoom {
 };
 
 // What is left of such a disk is for changes of the files that it has: it gets no others.
+uint64_t nearly_full_bytes(uint64_t size_bytes);
 bool is_nearly_full(uint64_t free_bytes, uint64_t size_bytes);
 
 // What a folder has already.
