@@ -99,6 +99,7 @@ check "and nothing was begun" test ! -e "$folder/three"
 taken=$(cat "$cluster/nm1/address")
 check "a port in use is named" refused "cannot listen on ${taken%:*}:" "$bin/understudy" setup --root "$folder/four" --address 127.0.0.1 --port "${taken##*:}"
 check "and no settings stay" test ! -e "$folder/four/etc/understudy/nm.conf"
+check "a backup's set-up asks for its partner" grep -q -e '--name ss2$' <("$bin/understudy" setup --root "$folder/four" --address 127.0.0.1 --port 0 --name ss2_backup 2>&1)
 check "half a command is refused" refused 'use: understudy join' "$bin/understudy" join 127.0.0.1:1
 if command -v systemd-analyze >/dev/null; then
   check "the units are made" units

@@ -263,6 +263,15 @@ Status check_not_joined(const Machine& machine) {
                                    (machine.config() / "cluster.json").string());
 }
 
+// For the partner of `server`.
+std::string join_line(Address name_node, const std::string& token, const std::string& server) {
+  if (const std::string own = own_address(); name_node.starts_with("0.0.0.0:") && !own.empty())
+    name_node = own + ":" + port_after(name_node, 0);
+  const std::string partner =
+      server.ends_with("_backup") ? server.substr(0, server.rfind('_')) : server + "_backup";
+  return "sudo understudy join " + name_node + " " + token + (server == "ss1" ? "" : " --name " + partner);
+}
+
 Result<MachineSetUp> set_up(const Wanted& wanted) {
   Machine machine(wanted.root);
   RETURN_IF_ERROR(machine.prepare());
@@ -302,8 +311,7 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   RETURN_IF_ERROR(write_description(machine.config().string(), {name_node}, {wanted.name}, ca_word(token)));
 
   MachineSetUp done{.started = {"nm1", wanted.name}, .name_node = name_node};
-  done.join = "sudo understudy join " + name_node + " " + token +
-              (wanted.name == "ss1" ? "" : " --name " + wanted.name + "_backup");
+  done.join = join_line(name_node, token, wanted.name);
   done.text = "nm1 and " + wanted.name + " run, and begin with this machine" +
               (machine.has_systemd() ? "" : " once systemd runs here") + "; settings are in " +
               machine.config().string() + "\n";
