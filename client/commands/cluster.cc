@@ -422,7 +422,7 @@ Task<Status> run_wait(Shell* shell, Command command) {
   Instant begun = shell->env.clock.now();
   Instant progressed = begun;
   uint64_t left = UINT64_MAX, taken_lsn = 0;
-  std::string damage;
+  wire::WaitReply reply;
   for (;;) {
     Instant now = shell->env.clock.now();
     // Without a time it waits as long as something still moves.
@@ -430,9 +430,8 @@ Task<Status> run_wait(Shell* shell, Command command) {
     Duration patience = std::clamp<Duration>(until - now, 0ms, 1s);
     request.set_wait_ms(milliseconds(patience));
     auto asking = shell->session.ask<wire::WaitReply>(wire::WAIT, request.SerializeAsString(), patience);
-    CO_ASSIGN_OR_RETURN(wire::WaitReply reply, co_await asking);
+    CO_ASSIGN_OR_RETURN(reply, co_await asking);
     request.set_token(reply.token());
-    if (reply.done()) damage = reply.why();
     if (reply.done()) break;
     now = shell->env.clock.now();
     if (reply.bytes_left() + reply.files_left() < left) progressed = now;
@@ -450,10 +449,11 @@ Task<Status> run_wait(Shell* shell, Command command) {
     }
   }
   int64_t waited = milliseconds(shell->env.clock.now() - begun);
-  if (!damage.empty()) shell->out.note("note: " + damage);
+  if (!reply.why().empty()) shell->out.note("note: " + reply.why());
+  if (reply.lost()) shell->out.urgent_note("note: the newest version of at least one file was lost with a disk; EVENTS and INFO tell which");
   Json object;
-  object.truth("done", true).number("waited_ms", waited).text("damage", damage);
-  shell->out.done("both halves hold it all, after " + format_age(waited), object);
+  object.truth("done", true).number("waited_ms", waited).text("damage", reply.why()).truth("lost", reply.lost());
+  shell->out.done(fmt::format("both halves hold {}, after {}", reply.lost() ? "all that is left" : "it all", format_age(waited)), object);
   co_return Status{};
 }
 

@@ -123,6 +123,7 @@ class ClusterCalls {
   // All but those that lack a half, and are known by `end` to have nothing of the folder.
   Task<std::vector<PairId>> pairs_for_folder(FileId folder, Instant end, Goals* goals);
   Task<bool> has_nothing_of(PairId pair, Instant end, Goals* goals);
+  Task<bool> has_lost_file(FileId folder);
   wire::WaitReply wait_reply(const std::string& acting, const Server& other, Lag at_primary, Lag left);
   Task<void> ask_to_flush(std::string acting, Flushing* flushing);
   // Whether the goal is set by `end`: the acting primary has announced all that it had committed.

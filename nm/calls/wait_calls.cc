@@ -22,6 +22,7 @@ constexpr auto kSliceMax = std::chrono::seconds(10);
 // Whoever finds its goals forgotten gets new ones, and waits for more.
 constexpr auto kGoalsKeptFor = std::chrono::minutes(1);
 constexpr size_t kWaitersMax = 4096;
+constexpr size_t kLostInOneTurn = 256;
 
 bool is_full(const ServerLink* link) {
   if (link == nullptr) return false;
@@ -94,6 +95,17 @@ Task<std::vector<PairId>> ClusterCalls::pairs_for_folder(FileId folder, Instant 
   co_return pairs;
 }
 
+Task<bool> ClusterCalls::has_lost_file(FileId folder) {
+  FileId file = kNoFile;
+  for (size_t looked_at = 1;; ++looked_at) {
+    const auto next = catalogue_->lost().upper_bound(file);
+    if (next == catalogue_->lost().end()) co_return false;
+    file = next->first;
+    if (catalogue_->is_under(file, folder)) co_return true;
+    if (looked_at % kLostInOneTurn == 0) co_await yield_now(env_);
+  }
+}
+
 Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kSliceMax);
   Instant end = env_.clock.now() + patience;
@@ -126,7 +138,11 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
     if (!one->done()) all.set_taken_lsn(all.taken_lsn() + one->taken_lsn());
     if (all.why().empty() && all.done() == one->done()) all.set_why(one->why());
   }
-  if (all.done()) co_return all;
+  if (all.done()) {
+    all.set_lost(kind == NodeKind::kFolder ? co_await has_lost_file(scope)
+                                           : catalogue_->lost().contains(scope));
+    co_return all;
+  }
   for (const auto& [id, goal] : goals.at)
     all.set_taken_lsn(all.taken_lsn() + goal.at_primary.first_pages + goal.at_other.first_pages);
   for (const auto& [half, walk] : goals.for_deletions) all.set_taken_lsn(all.taken_lsn() + walk.first_pages);
