@@ -431,6 +431,19 @@ TEST_P(FarPair, ASyncHintLeavesRoomForHeartbeats) {
   hint_tree(kNarrow, "sync");
 }
 
+TEST_P(FarUnderstudy, IsSentNoChunksOfAFileThatDidNotFit) {
+  world_.host("ss1_backup").disk.leave_free(20 << 20);
+  set_line({.bytes_per_second = 10'000'000});
+  make_tree(1, 20'000'000);
+  end(begin("PUT -r /tree /t"));
+  world_.run_for(3min);
+  answers_.clear();
+  world_.run_for(5min);
+  EXPECT_EQ(answers_[wire::FETCH_CHUNK], 0u);
+  world_.host("ss1_backup").disk.set_quota(std::nullopt);
+  end(begin("WAIT"));
+}
+
 TEST_P(FarUnderstudy, GetsManySmallChangesOfAFileAtOnce) {
   make_tree(1, 70'000);
   put_tree();

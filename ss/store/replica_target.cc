@@ -32,6 +32,8 @@ Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::Missi
     else
       reply.add_missing(static_cast<uint32_t>(i));
   }
+  // Before they travel.
+  if (!reply.missing().empty()) CO_RETURN_IF_ERROR(may_begin_again(file));
   co_return reply;
 }
 
