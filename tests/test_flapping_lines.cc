@@ -34,6 +34,20 @@ class FlappingLines : public SlowLines {
   }
 };
 
+TEST_F(FlappingLines, AHalfThatIsCutOffForLongKeepsItsPartOfAFile) {
+  make_tree(1, 16'000'000);
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 1'000'000});
+  end(begin("PUT -r /tree /t"));
+  world_.run_for(13s);
+  world_.net().partition("nm", "ss1_backup");
+  world_.run_for(25min);
+  world_.net().heal_all();
+  const uint64_t before = world_.net().bytes_delivered();
+  end(begin("WAIT 60s"));
+  EXPECT_LT(world_.net().bytes_delivered() - before, 8'000'000u);
+  expect_whole_on_backup();
+}
+
 TEST_F(FlappingLines, AHalfIsRestoredFromHints) {
   stop("ss1_backup");
   cluster_.ask_for_sync("alice");

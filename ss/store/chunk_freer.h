@@ -22,6 +22,8 @@ class ChunkFreer {
   // A copy or an upload of before the start may go on, though its pins are gone. Its chunks are kept while
   // this half awaits its partner, and then as long as pins would last; unless their room is wanted.
   void keep_unfinished();
+  // The same for copies whose line is down.
+  void keep_unfinished(std::set<FileId> files) { unfinished_.merge(files); }
   void give_up_unfinished_if_due(bool awaits_partner);
   // Now, or at a later call if it is no good moment. One file at a time; its last record may still be on the
   // way.

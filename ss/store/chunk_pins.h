@@ -59,17 +59,21 @@ class ChunkPins {
     auto found = pins_.find({file, hash});
     if (found != pins_.end() && found->second.place.lsn == lsn) erase(found);
   }
-  void forget_idle(Instant now) {
+  // Tells of which files.
+  std::set<FileId> forget_idle(Instant now) {
+    std::set<FileId> files;
     while (!kept_.empty() && kept_.front().first < now) {
       auto found = pins_.find(kept_.front().second);
       // Kept again later, it stands further behind in the queue once more.
       if (found != pins_.end() && found->second.until == kept_.front().first) {
         set_until(found->first.first, found->second, {});
         outlived_.insert(found->first.first);
+        files.insert(found->first.first);
         drop_if_free(found);
       }
       kept_.pop_front();
     }
+    return files;
   }
   // The copy of a file cannot go on. What is kept of it is not any more: now, and once more for what was on
   // its way. What is not durable stays, because only so does the freeing of chunks know of it.

@@ -13,6 +13,7 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr Duration kCutOffAfter = 1min;  // Without an answer to a heartbeat.
 constexpr Duration kTrimEvery = 1s;
 constexpr Duration kPinsRenewedWithin = 45s;  // Twice as long as clients take.
 constexpr size_t kNamesAtOnce = 1000;
@@ -54,6 +55,7 @@ void Trimmer::set_limits(Replicated replicated, Lsn announced) {
   }
   core_.set_limits(/*in_step=*/replicated.all != kNoLsn && !replicated.is_filling, announced);
   replicated_ = std::move(replicated);
+  told_at_ = env_.clock.now();
 }
 
 void Trimmer::note_record(const IndexRecord& record) {
@@ -235,8 +237,10 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
   if (staged_at_ == kNoFile) {
     if (now < next_round_) co_return false;
     next_round_ = now + kTrimEvery;
-    chunk_freer_.give_up_unfinished_if_due(/*awaits_partner=*/!replicated_.acts && !core_.in_step());
-    core_.pins().forget_idle(now);
+    const bool cut_off = !replicated_.acts && told_at_ && now > *told_at_ + kCutOffAfter;
+    std::set<FileId> stalled = core_.pins().forget_idle(now);
+    if (cut_off) chunk_freer_.keep_unfinished(std::move(stalled));
+    chunk_freer_.give_up_unfinished_if_due(/*awaits_partner=*/cut_off || (!replicated_.acts && !core_.in_step()));
     core_.pins().forget_stragglers(now, core_.log().durable_end());
   }
   rows_looked_at_ = 0;

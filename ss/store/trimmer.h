@@ -101,8 +101,9 @@ class Trimmer {
   Instant next_pass_{};
   bool in_pass_ = false;
   PastSpans spans_;
-  int64_t spans_clock_us_ = 0;  // start_us(), when all of them were last due.
-  size_t files_in_step_ = 256;  // Of the pass.
+  int64_t spans_clock_us_ = 0;      // start_us(), when all of them were last due.
+  std::optional<Instant> told_at_;  // Its limits.
+  size_t files_in_step_ = 256;      // Of the pass.
   uint64_t rows_in_pass_ = 0;
   Held held_;  // At the end of the last pass.
 };
