@@ -14,9 +14,10 @@ constexpr size_t kCompressedPartMin = 1 << 10;
 // Else a few bytes from a stranger could keep a server busy for seconds.
 constexpr size_t kGrowthMax = 16;
 
-// Small files go from server to server inside their versions.
-bool has_contents_in_message(uint16_t type) {
-  return type == wire::FETCH || type == wire::APPLY || type == wire::REPLICATE || type == wire::FETCH_LENT;
+// Small files go from server to server inside their versions. Orders name every partition that has left.
+bool has_long_message(uint16_t type) {
+  return type == wire::FETCH || type == wire::APPLY || type == wire::REPLICATE || type == wire::FETCH_LENT ||
+         type == wire::ORDER_PARTITIONS;
 }
 
 bool compress_part(Bytes& part) {
@@ -48,8 +49,7 @@ bool offers_compression(BytesView hello) {
 }
 
 void compress_frame(Frame& frame) {
-  if (has_contents_in_message(frame.type) && compress_part(frame.message))
-    frame.compressed |= kMessageCompressed;
+  if (has_long_message(frame.type) && compress_part(frame.message)) frame.compressed |= kMessageCompressed;
   if (compress_part(frame.body)) frame.compressed |= kBodyCompressed;
 }
 
