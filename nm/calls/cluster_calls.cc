@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <ranges>
 #include <utility>
 
@@ -350,9 +351,10 @@ Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest requ
       copy.set_has_file(stat->has_file());
       *copy.mutable_head() = stat->head();
       copy.set_size_bytes(stat->size_bytes());
+      std::set<Version> came_back;
+      for (const auto& version : stat->came_back()) came_back.insert(from_wire(version));
       for (const auto& version : stat->divergent()) {
-        const bool came_back = std::ranges::any_of(stat->came_back(), [&](const auto& one) { return from_wire(one) == from_wire(version); });
-        if (!came_back) *copy.add_divergent() = version;
+        if (!came_back.contains(from_wire(version))) *copy.add_divergent() = version;
       }
     }
     *reply.add_copies() = std::move(copy);
