@@ -14,6 +14,7 @@ constexpr uint64_t kSmallChangeBytesMax = uint64_t{4} * kChunkSizeMax;
 // Not longer: a half can be replaced, and then lacks all again.
 constexpr Duration kHintedBelievedFor = std::chrono::milliseconds(500);
 constexpr size_t kHintedRememberedMax = 4096;
+constexpr uint64_t kNeverFits = UINT64_MAX / 2;
 
 uint64_t hint_bytes(const LineSize& size) { return size.bytes + size.versions * kHintRecordBytes; }
 
@@ -57,9 +58,14 @@ Task<Result<uint64_t>> SyncWrites::past_bytes(FileId file, const ChunkRefs* next
   if (size.versions == 0 || (size.versions < kShortPast && fits(size))) co_return 0;
   const auto held = co_await holders_->held(file);
   if (!held) co_return 0;
-  LineSizing lacking{.after = held->upto, .next = next_outliving};
+  // With more versions it does not fit, whatever they hold.
+  LineSizing lacking{.after = held->upto,
+                     .versions_max = held->room_bytes / kHintRecordBytes + 1,
+                     .bytes_max = held->room_bytes,
+                     .next = next_outliving};
   CO_ASSIGN_OR_RETURN(size, co_await store_->line_size(file, lacking));
-  if (size.versions == 0 || fits(size)) co_return 0;
+  const auto is_cut_short = [&] { return hint_bytes(size) > held->room_bytes; };
+  if (size.versions == 0 || (!is_cut_short() && fits(size))) co_return 0;
   ChunkRefs of_held;
   if (next_of > held->upto) {
     // Its other chunks come with the versions up to it.
@@ -70,7 +76,7 @@ Task<Result<uint64_t>> SyncWrites::past_bytes(FileId file, const ChunkRefs* next
   }
   lacking.exact_below = held->room_bytes;
   CO_ASSIGN_OR_RETURN(size, co_await store_->line_size(file, lacking));
-  co_return hint_bytes(size);
+  co_return is_cut_short() ? kNeverFits : hint_bytes(size);
 }
 
 Task<Status> SyncWrites::weigh_past(FileId file) {

@@ -71,6 +71,7 @@ struct LineSince {
 struct LineSizing {
   Version after{};
   uint64_t versions_max = UINT64_MAX;
+  uint64_t bytes_max = UINT64_MAX;  // No further version is counted beyond it.
   uint64_t exact_below = 0;  // Once so many bytes are counted, versions count by their full sizes, which costs no reads.
   const ChunkRefs* next = nullptr;  // Of a version that is yet to be made, whose bytes count too. It outlives the call.
 };

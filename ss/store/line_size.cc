@@ -66,6 +66,7 @@ Task<Result<LineSize>> Versions::line_size(FileId file, LineSizing how) {
     for (const ChunkRefInfo& chunk : *how.next) size.bytes += chunk.size;
   }
   for (; row && row->version > how.after && size.versions < how.versions_max; ++size.versions) {
+    if (size.versions > 0 && size.bytes > how.bytes_max) break;
     uint64_t bytes = row->trimmed || row->checkpoint() || row->deleted() ? 0 : row->size_bytes;
     if (bytes > kInlineSizeMax && size.bytes < how.exact_below) bytes = co_await counted.add(*row);
     size.bytes += bytes;
