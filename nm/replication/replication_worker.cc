@@ -659,6 +659,7 @@ void ReplicationWorker::refuse(const Job& job, const std::string& why, RefusedJo
 
 Task<void> ReplicationWorker::offer_again(wire::Command told) {
   (void)co_await proposer_->propose(std::move(told));
+  uint64_t free_before = 0;
   for (FileId after = kNoFile; refused_.size() > 0;) {
     auto pause = sleep_for(env_, kRetryAfter);
     co_await pause;
@@ -668,7 +669,9 @@ Task<void> ReplicationWorker::offer_again(wire::Command told) {
     for (FileId object : some) {
       if (server == nullptr || !catalogue_->job(server->id, object)) refused_.taken(object);  // Deleted meanwhile.
     }
-    wake();
+    // Then the whole queue is read.
+    const uint64_t free_bytes = attempt().free_bytes;
+    if (std::exchange(free_before, free_bytes) < free_bytes || after == kNoFile) wake();
   }
 }
 
