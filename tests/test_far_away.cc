@@ -603,6 +603,32 @@ TEST_P(FarUnderstudy, MovingBigFilesLeavesRoomForHeartbeats) {
   retire_over_narrow_lines();
 }
 
+TEST_P(FarPair, SetAsideVersionsAreCopiedAndMovedManyAtOnce) {
+  end(begin("CREATE /log"));
+  end(begin("WAIT"));
+  kill("ss1_backup");
+  for (int n = 0; n < 200; ++n) end(begin("APPEND /log line"));
+  kill("ss1");
+  cluster_.start("ss1_backup");
+  world_.run_for(10s);
+  end(begin("PROMOTE ss1 --force"));
+  world_.host("alice").disk.put("/other", "other");
+  end(begin("PUT /other /log"));
+  bring_back("ss1");
+  world_.run_for(10s);
+  answers_.clear();
+  kill("ss1_backup");
+  end(begin("REPLACE ss1_backup"));
+  cluster_.start("ss1_backup", {"--data", "/anew"});
+  make_tree(1, 10);
+  retire({});
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->pair("ss1") == nullptr; }, 1min));
+  world_.run_for(2s);
+  const auto status = cluster_.status();
+  for (const auto& half : status->pairs(0).members()) EXPECT_EQ(half.divergent(), 200u);
+  EXPECT_LT(answers_[wire::KEEP_ASIDE], 20u);
+}
+
 TEST_P(FarPair, ManySmallPartitionsMoveAtOnce) {
   make_tree(300, 10'000);
   EXPECT_LT(retire(kLong) / kTrip, 150);

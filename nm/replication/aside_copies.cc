@@ -64,22 +64,28 @@ Task<void> AsideCopies::copy_file(std::string from, std::string to, FileId file,
   Rescue rescue(&env_.executor, from, catalogue_, links_, worker_of_);
   const auto [oldest, newest] = std::ranges::minmax(versions);
   Status went = co_await make_newest(&rescue, from, to, file, oldest, newest);
-  for (size_t i = 0; went && i < versions.size(); ++i) {
-    auto whole = co_await fetch_version(links_, from, file, versions[i]);
+  bool together = true;  // Until one fails.
+  for (std::span left(versions); went && !left.empty();) {
+    auto whole = co_await fetch_versions(links_, from, file, together ? left : left.first(1));
+    const bool several = whole && whole->size() > 1;
     Result<size_t> copied = 0;
     if (whole) {
-      copied = co_await rescue.keep_beside(from, to, VersionRecords(1, *whole));
+      copied = co_await rescue.keep_beside(from, to, *std::move(whole));
     } else {
       copied = std::unexpected(whole.error());
     }
-    if (copied) continue;
-    if (copied.error().code == Code::kUnavailable) {
+    if (copied) {
+      left = left.subspan(*copied);
+    } else if (copied.error().code == Code::kUnavailable) {
       went = std::unexpected(copied.error());
+    } else if (several) {
+      together = false;
     } else {
       // It is readable where it is; a later comparison tries again.
       share->failed();
-      log_warning("kept on " + from + " only: version " + versions[i].to_string() + ": " +
+      log_warning("kept on " + from + " only: version " + left.front().to_string() + ": " +
                   copied.error().to_string());
+      left = left.subspan(1);
     }
   }
   if (went) co_return;

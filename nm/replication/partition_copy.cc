@@ -10,6 +10,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/placement.h"
 #include "nm/replication/several_targets.h"
+#include "nm/replication/version_pages.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
 
@@ -409,11 +410,35 @@ Task<Status> PartitionCopy::bring_aside() {
     for (const auto& file : page.files()) {
       request.set_after_file_id(file.file_id());
       if (partition_of(FileId{file.file_id()}) != move_.partition) continue;
-      for (const auto& version : file.versions())
-        CO_RETURN_IF_ERROR(co_await keep_aside_of_either(file.file_id(), version));
+      std::vector<Version> versions;
+      for (const auto& version : file.versions()) versions.push_back(from_wire(version));
+      CO_RETURN_IF_ERROR(co_await keep_all_aside(FileId{file.file_id()}, std::move(versions)));
     }
     if (!page.more() || page.files_size() == 0) co_return Status{};
   }
+}
+
+// Small ones go many at once. Where that fails they go one by one, which tells what is wrong with which.
+Task<Status> PartitionCopy::keep_all_aside(FileId file, std::vector<Version> versions) {
+  std::span left(versions);
+  while (left.size() > 1) {
+    auto some = co_await fetch_versions(links_, source_, file, left);
+    if (!some && some.error().code == Code::kUnavailable) co_return std::unexpected(some.error());
+    if (!some) break;
+    // Chunks are not kept for long without their version.
+    if (const auto big = std::ranges::find_if(*some, is_big); big != some->end())
+      some->erase(std::next(big), some->end());
+    wire::KeepAsideRequest keep;
+    keep.mutable_versions()->Assign(some->begin(), some->end());
+    const Status kept = co_await keep_at_targets(source_, std::move(keep));
+    if (is_unreadable(kept)) break;
+    CO_RETURN_IF_ERROR(kept);
+    left = left.subspan(some->size());
+    if (is_big(some->back())) break;
+  }
+  for (const Version version : left)
+    CO_RETURN_IF_ERROR(co_await keep_aside_of_either(number(file), to_wire(version)));
+  co_return Status{};
 }
 
 // Its content is given up only when the source's other half cannot give it either.
@@ -427,7 +452,6 @@ Task<Status> PartitionCopy::keep_aside_of_either(uint64_t file, wire::VersionNum
   co_return co_await keep_aside(source_, file, number, Asked::kWhatIsLeft);
 }
 
-// One at a time: among several, one that cannot be read would be passed over.
 Task<Status> PartitionCopy::keep_aside(std::string source, uint64_t file, wire::VersionNumber number,
                                        Asked asked) {
   wire::FetchRequest fetch;
@@ -442,8 +466,12 @@ Task<Status> PartitionCopy::keep_aside(std::string source, uint64_t file, wire::
   if (asked == Asked::kWhole && fetched.files(0).versions().empty())
     co_return fail(Code::kNotFound, source + " does not have it");
   wire::KeepAsideRequest keep;
-  keep.set_arriving(move_.begun);
   keep.mutable_versions()->Swap(fetched.mutable_files(0)->mutable_versions());
+  co_return co_await keep_at_targets(std::move(source), std::move(keep));
+}
+
+Task<Status> PartitionCopy::keep_at_targets(std::string source, wire::KeepAsideRequest keep) {
+  keep.set_arriving(move_.begun);
   for (const auto& version : keep.versions()) {
     if (is_big(version)) CO_RETURN_IF_ERROR(co_await carry_chunks_from(source, version));
   }

@@ -90,6 +90,8 @@ class PartitionCopy {
   // A version that is gone by now is an error for kWhole alone. kWhatIsLeft: in the end, without its content.
   enum class Asked : uint8_t { kWhole, kIfThere, kWhatIsLeft };
   Task<Status> keep_aside(std::string source, uint64_t file, wire::VersionNumber number, Asked asked);
+  Task<Status> keep_all_aside(FileId file, std::vector<Version> versions);
+  Task<Status> keep_at_targets(std::string source, wire::KeepAsideRequest keep);
   Task<Status> keep_aside_of_either(uint64_t file, wire::VersionNumber number);
   void add_name(FileId file, uint64_t known, wire::ApplyRequest* request);
 

@@ -74,14 +74,22 @@ Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string 
 
 Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server,
                                             std::span<const wire::VersionRecord* const> headers) {
-  const FileId file{headers.front()->file_id()};
-  wire::FetchRequest fetch;
+  std::vector<Version> versions;
   uint64_t bytes = 0;
   for (const wire::VersionRecord* header : headers) {
-    if (bytes >= kWholePageBytes || fetch.items_size() == kWholeInPage) break;
+    if (bytes >= kWholePageBytes || versions.size() == kWholeInPage) break;
     bytes += header->ByteSizeLong() + (is_big(*header) ? 0 : header->size_bytes());
-    ask_for_version(&fetch, file, from_wire(header->version()));
+    versions.push_back(from_wire(header->version()));
   }
+  co_return co_await fetch_versions(links, std::move(server), FileId{headers.front()->file_id()}, versions);
+}
+
+Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server, FileId file,
+                                            std::span<const Version> versions) {
+  wire::FetchRequest fetch;
+  fetch.set_bytes_max(kWholePageBytes);
+  for (const Version version : versions.first(std::min<size_t>(versions.size(), kWholeInPage)))
+    ask_for_version(&fetch, file, version);
   VersionRecords some;
   if (fetch.items_size() > 1) {
     auto fetched = co_await call_server<wire::FetchReply>(links, server, wire::FETCH, fetch);
@@ -93,8 +101,7 @@ Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string serv
   }
   if (!some.empty()) co_return some;
   // Asked for alone, it is told what is wrong with it.
-  CO_ASSIGN_OR_RETURN(some.emplace_back(),
-                      co_await fetch_version(links, server, file, from_wire(headers.front()->version())));
+  CO_ASSIGN_OR_RETURN(some.emplace_back(), co_await fetch_version(links, server, file, versions.front()));
   co_return some;
 }
 

@@ -42,5 +42,7 @@ Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string 
 // The same of some from the first on, and at least of that one. `headers` outlive it.
 Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server,
                                             std::span<const wire::VersionRecord* const> headers);
+Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server, FileId file,
+                                            std::span<const Version> versions);
 
 }  // namespace understudy
