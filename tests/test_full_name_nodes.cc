@@ -130,7 +130,8 @@ TEST_F(FullNameNodes, ANewOneVotesOnlyWhenItHasRoom) {
   world_.host("nm2").disk.leave_free(6 << 20);
   world_.run_for(10s);
   perform("CREATE /new");
-  EXPECT_THAT(says("STATUS"), HasSubstr("DISK FULL"));
+  EXPECT_THAT(says("STATUS"), HasSubstr("DISK FULL, make room; does not vote yet"));
+  EXPECT_THAT(says("STATUS"), HasSubstr("a single point of failure"));
   world_.host("nm2").disk.set_quota(std::nullopt);
   world_.run_for(10s);
   EXPECT_THAT(says("EVENTS"), HasSubstr("nm2 has everything, and votes"));

@@ -287,6 +287,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     return;
   }
   shell->out.line(summary(status));
+  const auto voters = std::ranges::count_if(status.name_nodes(), [](const auto& node) { return node.leader() || node.votes(); });
   for (const auto& node : status.name_nodes()) {
     std::string line = fmt::format("name node {} {}{}", node.id(), node.address(), node.leader() ? ", leader" : "");
     // Of one that has not answered since this one leads nothing is known.
@@ -295,8 +296,9 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     const std::string reserve = reserve_words(node.reserve_bytes(), node.reserve_wanted_bytes(), node.disk_free_bytes());
     line += reserve;
     if (node.disk_low() && (!node.leader() || reserve.empty())) line += "; DISK FULL, make room";
-    if (status.name_nodes_size() == 1) line += "; alone: a single point of failure";
-    if (status.name_nodes_size() == 2 && node.leader()) line += "; of two, each is a point of failure: add a third";
+    if (!node.leader() && !node.votes()) line += "; does not vote yet";
+    if (voters == 1 && node.leader()) line += "; alone: a single point of failure";
+    if (voters == 2 && node.leader()) line += "; of two, each is a point of failure: add a third";
     shell->out.line(line);
   }
   shell->out.line(fmt::format("{}, {}; durability {}; heartbeats every {}, failed after {}",
