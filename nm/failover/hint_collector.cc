@@ -124,10 +124,13 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
 std::vector<HintCollector::Chosen> HintCollector::in_parts(Chosen all, uint64_t room) {
   uint64_t bytes = 0;
   std::map<uint64_t, size_t> part_of;
+  std::map<Bytes, size_t> alike;  // By their first chunks: a part stores no chunk twice.
   const wire::VersionRecord* before = nullptr;
   for (const auto& version : all.versions) {
     bytes += hint_record_bytes(version) + (is_big(version) ? bytes_to_carry(version, before) : 0);
-    if (is_big(version)) part_of.try_emplace(version.file_id(), part_of.size() + 1);
+    if (is_big(version) && !part_of.contains(version.file_id()))
+      part_of[version.file_id()] =
+          alike.try_emplace(version.chunks(0).hash(), alike.size() + 1).first->second;
     before = &version;
   }
   if (bytes > room / 2) part_of.clear();
