@@ -52,7 +52,7 @@ Task<void> AsideCopies::copy(std::string from, std::string to, Files has, Files 
     std::ranges::sort(there);
     std::erase_if(versions, [&](Version version) { return std::ranges::binary_search(there, version); });
     if (versions.empty()) continue;
-    auto share = co_await line_->take(Rescue::kBytesGuess);
+    auto share = co_await line_->take(std::min(versions.size() * Rescue::kBytesGuess, kWholePageBytes));
     if (!reached_) break;
     copying.spawn(copy_file(from, to, FileId{file}, std::move(versions), std::move(share)));
   }
@@ -64,9 +64,13 @@ Task<void> AsideCopies::copy_file(std::string from, std::string to, FileId file,
   Rescue rescue(&env_.executor, from, catalogue_, links_, worker_of_);
   const auto [oldest, newest] = std::ranges::minmax(versions);
   Status went = co_await make_newest(&rescue, from, to, file, oldest, newest);
-  bool together = true;  // Until one fails.
+  bool together = true;  // Until one is big, or fails.
   for (std::span left(versions); went && !left.empty();) {
     auto whole = co_await fetch_versions(links_, from, file, together ? left : left.first(1));
+    if (whole && std::ranges::any_of(*whole, is_big)) {
+      together = false;
+      whole->resize(1);
+    }
     const bool several = whole && whole->size() > 1;
     Result<size_t> copied = 0;
     if (whole) {

@@ -418,23 +418,23 @@ Task<Status> PartitionCopy::bring_aside() {
   }
 }
 
-// Small ones go many at once. Where that fails they go one by one, which tells what is wrong with which.
+// Small ones go many at once. From the first on that is big or cannot be read, they go one by one.
 Task<Status> PartitionCopy::keep_all_aside(FileId file, std::vector<Version> versions) {
   std::span left(versions);
+  // Many moves share a line that may be narrow.
+  LineBudget page{1, 1, kWholePageBytes, std::chrono::milliseconds(300)};
   while (left.size() > 1) {
-    auto some = co_await fetch_versions(links_, source_, file, left);
+    const Instant asked = env_.clock.now();
+    auto some = co_await fetch_versions(links_, source_, file, left, page.bytes);
     if (!some && some.error().code == Code::kUnavailable) co_return std::unexpected(some.error());
-    if (!some) break;
-    // Chunks are not kept for long without their version.
-    if (const auto big = std::ranges::find_if(*some, is_big); big != some->end())
-      some->erase(std::next(big), some->end());
+    if (!some || is_big(some->front())) break;
     wire::KeepAsideRequest keep;
-    keep.mutable_versions()->Assign(some->begin(), some->end());
-    const Status kept = co_await keep_at_targets(source_, std::move(keep));
-    if (is_unreadable(kept)) break;
-    CO_RETURN_IF_ERROR(kept);
-    left = left.subspan(some->size());
-    if (is_big(some->back())) break;
+    keep.mutable_versions()->Assign(some->begin(), std::ranges::find_if(*some, is_big));
+    left = left.subspan(static_cast<size_t>(keep.versions_size()));
+    const uint64_t bytes = keep.ByteSizeLong();
+    CO_RETURN_IF_ERROR(co_await keep_at_targets(source_, std::move(keep)));
+    page.carried(bytes, env_.clock.now() - asked, /*more_waited=*/true);
+    if (!hurry_) co_await pace_->take(targets_.size() * bytes, move_.from, move_.to);
   }
   for (const Version version : left)
     CO_RETURN_IF_ERROR(co_await keep_aside_of_either(number(file), to_wire(version)));

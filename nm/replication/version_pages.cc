@@ -10,8 +10,6 @@ namespace understudy {
 namespace {
 
 constexpr uint64_t kHeaderPageBytes = 4 << 20;
-// Several files are read at once, over a line that may be slow.
-constexpr uint64_t kWholePageBytes = 256 << 10;
 constexpr int kWholeInPage = 256;
 
 void ask_for_version(wire::FetchRequest* fetch, FileId file, Version version) {
@@ -85,9 +83,9 @@ Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string serv
 }
 
 Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server, FileId file,
-                                            std::span<const Version> versions) {
+                                            std::span<const Version> versions, uint64_t bytes_max) {
   wire::FetchRequest fetch;
-  fetch.set_bytes_max(kWholePageBytes);
+  fetch.set_bytes_max(bytes_max);
   for (const Version version : versions.first(std::min<size_t>(versions.size(), kWholeInPage)))
     ask_for_version(&fetch, file, version);
   VersionRecords some;

@@ -39,10 +39,13 @@ Task<Result<Version>> newest_content(HeaderPages line);
 // With its inline content, wherever it stands. NOT_FOUND: it is not there any more.
 Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string server, FileId file,
                                                 Version version);
-// The same of some from the first on, and at least of that one. `headers` outlive it.
+// Several files are read at once, over a line that may be slow.
+inline constexpr uint64_t kWholePageBytes = 256 << 10;
+// As fetch_version(), of some from the first on, and at least of that one. `headers` outlive it.
 Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server,
                                             std::span<const wire::VersionRecord* const> headers);
 Task<Result<VersionRecords>> fetch_versions(ServerLinks* links, std::string server, FileId file,
-                                            std::span<const Version> versions);
+                                            std::span<const Version> versions,
+                                            uint64_t bytes_max = kWholePageBytes);
 
 }  // namespace understudy
