@@ -491,6 +491,7 @@ TEST_F(StoreSpaceTest, ChunksOfUploadsThatCameToNothingGo) {
   EXPECT_GT(stored(), 6'000'000u);  // Somebody may yet commit it.
   ASSERT_TRUE(ss_.reopen());        // Not any more.
   retain({});
+  ss_->set_trim_limits({.all = kAll, .acts = true}, kAll);
   world_.run_for(1h);
   EXPECT_LT(stored(), 2'800'000u);
   EXPECT_EQ(ss_.get(1), big);
