@@ -748,7 +748,7 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   auto here = co_await call_server<wire::MemberStatReply>(links_, source, wire::MEMBER_STAT, ask);
   if (!here) co_return;
   // No purge goes onto a tombstone of the target's own.
-  if (is_purge(*catalogue_, job) && apart_since(half_view(*here), half_view(*there)) && there->divergent().empty()) {
+  if (is_purge(*catalogue_, job) && apart_since(half_view(*here), half_view(*there)) && there->divergent_size() == there->came_back_size()) {
     auto dropping = drop_old_copies(catalogue_, links_, target_, {job.object});
     if (!co_await dropping) co_return;
     there = co_await call_server<wire::MemberStatReply>(links_, target_, wire::MEMBER_STAT, ask);

@@ -378,6 +378,8 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
   Footing footing{.head = head ? head->version : Version{}, .deleted = head && head->deleted()};
   // Its turn comes in a moment, and then all of it goes.
   if (!held && footing.deleted && head->time_us == kPurgedUs && is_unannounced(*head)) co_return look_again(file);
+  if (footing.deleted && head->time_us == kPurgedUs) read_pins_.forget(file);
+  bool is_over = false;  // The file cannot come back.
   uint64_t deleted_bytes = 0;
   bool to_ask = false;
   uint64_t taken = 0;
@@ -394,8 +396,10 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     // to the pass through all files.
     const bool more = rows.size() == at_once && (held || footing.deleted || std::ranges::none_of(rows, &VersionRow::trimmed));
     rows_looked_at_ += static_cast<uint32_t>(rows.size());
+    std::vector<VersionRow> rescued;  // Their copies stand in the line, and they go with those of a deleted file.
     for (const auto& row : rows) {
-      if (held && row.aside) held->set_aside += row.new_bytes;
+      if (held && row.aside && !row.trimmed) held->set_aside += row.new_bytes;
+      if (row.aside && row.rescued && !row.trimmed && !row.deleted()) rescued.push_back(row);
     }
     std::erase_if(rows, [](const VersionRow& row) { return row.aside; });
     CO_ASSIGN_OR_RETURN(auto line, past_of(rows, &named));
@@ -407,16 +411,20 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
       if (unannounced || purged) facts.retention.deleted = unannounced ? -1ms : 0ms;
       if (unannounced) spans_.make_due(file);
       if (unannounced && purged) later_.insert(file);
-      if (purged) read_pins_.forget(file);
       to_ask = !purged && forgotten == Forgotten::kNotKnown && is_expired(line[0].time_us, facts);
       if (to_ask) facts.retention.deleted = -1ms;
+      is_over = is_expired(line[0].time_us, facts);
     }
     const auto is_left = [&](const VersionRow& row) { return !row.trimmed && row.version != footing.head; };
-    if (to_ask && std::ranges::any_of(rows, is_left)) {
+    if (to_ask && (!rescued.empty() || std::ranges::any_of(rows, is_left))) {
       if (expired_.size() < kFilesAtOnceMax) expired_.insert(file);
       spans_.make_due(file);
     }
     RetentionPlan plan = choose_trims(line, facts, &passed);
+    for (size_t i = 0; is_over && i < rescued.size(); ++i) {
+      plan.steps.push_back({.index = rows.size()});
+      rows.push_back(std::move(rescued[i]));
+    }
     if (held) *held += {.bytes = plan.held, .due_us = plan.steps.empty() ? plan.due_us : kDueNow};
     deleted_bytes += plan.held.deleted;
     if (plan.held.unreplicated > 0) waiting_.insert(file);
