@@ -113,14 +113,22 @@ bool HintKeeper::is_unable(const Pair& pair, const Server& acting) const {
 }
 
 Task<void> HintKeeper::run() {
-  TaskGroup collecting(env_.executor);
-  collecting.spawn(collector_.run());
-  collecting.spawn(keep_trimming());
+  TaskGroup tasks(env_.executor);
+  tasks.spawn(collector_.run());
+  tasks.spawn(keep_trimming());
   while (true) {
     auto pause = sleep_for(env_, kHintsLookedAtEvery);
     co_await pause;
-    for (const PairId pair : catalogue_->pair_ids()) co_await look_after_pair(pair);
+    for (const PairId pair : catalogue_->pair_ids()) {
+      if (looked_after_.insert(pair).second) tasks.spawn(look_after_beside_others(pair));
+    }
   }
+}
+
+// A restore can take long, and another pair may need one to act at all.
+Task<void> HintKeeper::look_after_beside_others(PairId pair) {
+  co_await look_after_pair(pair);
+  looked_after_.erase(pair);
 }
 
 Task<void> HintKeeper::keep_trimming() {

@@ -93,6 +93,7 @@ class HintKeeper {
   Task<void> restore_either(PairId pair);
   bool is_to_be_compared(const Pair& pair, const Server& acting, const Server& other);
   Task<void> have_compared(std::string target, Incarnation incarnation, Epoch epoch);
+  Task<void> look_after_beside_others(PairId pair);
   Task<void> look_after_pair(PairId pair);
   Task<void> tell(std::string target);
   Task<void> tell_damaged(std::string target);
@@ -109,6 +110,7 @@ class HintKeeper {
   std::map<std::string, Instant> restore_at_;  // No restore from hints is tried before this.
   // The starts of each server, and of a partner that waits for it, for which one was tried last.
   std::map<std::string, std::pair<Incarnation, Incarnation>> restored_;
+  std::set<PairId> looked_after_;     // Now.
   std::set<std::string> uncompared_;  // In sync by a restore, and yet to act.
   std::map<std::string, Epoch> compared_in_;  // The last epoch in which have_compared() was called.
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.

@@ -316,6 +316,8 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring_past_own(std::
   std::vector<Result<bool>> made_way(jobs.size(), false);
   std::vector<Task<void>> tasks;
   for (size_t i = 0; i < jobs.size(); ++i) {
+    // Way is made in the next call, which begins behind what it had already.
+    done[i].goes_on |= done[i].diverged && done[i].upto && done[i].head;
     if (!done[i].diverged || done[i].upto || !catalogue_->has_hints(id, jobs[i].object)) continue;
     tasks.push_back(result_into(make_way(target, id, jobs[i], done[i].head, passing), &made_way[i]));
   }
