@@ -27,6 +27,7 @@ std::vector<PairRoom> rooms_of_pairs(const Catalogue& catalogue, ServerLinks* li
       room.half_away = room.half_away || server == nullptr || server->failed;
       const ServerLink* link = server == nullptr ? nullptr : links->find(server->name);
       if (link == nullptr || link->last_heartbeat.server().empty()) continue;
+      if (half == pair.acting && link->last_heartbeat.disk_waits()) room.serving = false;
       const uint64_t free_bytes = link->last_heartbeat.disk_free_bytes();
       if (room.size_bytes != 0 && free_bytes >= room.free_bytes) continue;
       const auto& beat = link->last_heartbeat;
