@@ -276,6 +276,67 @@ TEST_F(GivenUp, TheScrubberFindsThemToo) {
   expect_all_on_both();
 }
 
+// Whether the half that lacks the contents acts.
+class GivenUpAndMoved : public GivenUp, public testing::WithParamInterface<bool> {
+ protected:
+  void retire() {
+    if (GetParam()) perform("PROMOTE ss1");
+    for (const char* half : {"ss2", "ss2_backup"}) cluster_.start(half, kServer);
+    run_for(5s);
+    perform("RETIRE ss1");
+  }
+  bool retires_within(Duration time) {
+    return world_.run_until([&] { return cluster_.catalogue()->pair("ss1") == nullptr; }, time);
+  }
+};
+
+TEST_P(GivenUpAndMoved, TheMoveWaitsForTheDisk) {
+  retire();
+  EXPECT_FALSE(retires_within(3min));
+  read_again("ss1");
+  EXPECT_TRUE(retires_within(3min));
+  for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
+}
+
+TEST_P(GivenUpAndMoved, ButNotForEver) {
+  retire();
+  EXPECT_TRUE(retires_within(70min));
+}
+
+INSTANTIATE_TEST_SUITE_P(Both, GivenUpAndMoved, testing::Bool());
+
+TEST_F(PassingFaults, ANewDiskWaitsForCheckpointsAndDeletedFiles) {
+  put_files("a");
+  put_files("b");
+  for (const char* line : {"CHECKPOINT /a900000 keep", "DELETE /b900000"}) perform(line);
+  put("/a900000", "newer");
+  perform("WAIT");
+  end("ss1_backup");
+  perform("REPLACE ss1_backup");
+  fail_reads("ss1");
+  cluster_.start("ss1_backup", {"--data", "/anew"});
+  run_for(2min);
+  read_again("ss1");
+  run_for(3min);
+  end("ss1");
+  for (const char* line : {"REVERT /a900000 keep", "UNDELETE /b900000"}) perform(line);
+  for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
+}
+
+TEST_F(PassingFaults, WhatCouldNotBeRescuedComesWhenTheDiskReads) {
+  write_alone_and_end(1s);
+  cluster_.start("ss1_backup", kServer);
+  run_for(5s);
+  perform("PROMOTE ss1 --force");
+  fail_reads("ss1");
+  cluster_.start("ss1", kServer);
+  run_for(2min);
+  read_again("ss1");
+  run_for(3min);
+  end("ss1");
+  for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
+}
+
 // At the n-th write or sync after the first of them has reached the backup's log.
 class GivenUpPower : public GivenUp, public testing::WithParamInterface<int> {};
 

@@ -7,5 +7,7 @@
 namespace understudy {
 
 inline constexpr std::string_view kHasNoPartner = " has no partner";
+// And one whose partner is away.
+inline constexpr std::string_view kIsNotConnected = " is not connected";
 
 }  // namespace understudy

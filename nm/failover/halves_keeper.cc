@@ -48,7 +48,7 @@ Task<Result<Reply>> HalvesKeeper::partner_fetch(wire::PartnerFetchRequest reques
   const std::string partner = partner_of(request.server());
   if (partner.empty()) co_return fail(Code::kUnavailable, request.server() + std::string(kHasNoPartner));
   std::shared_ptr<Peer> peer = links_->peer(partner);
-  if (!peer) co_return fail(Code::kUnavailable, partner + " is not connected");
+  if (!peer) co_return fail(Code::kUnavailable, partner + std::string(kIsNotConnected));
   if (request.has_chunk()) {
     request.mutable_chunk()->set_for_repair(true);
     auto asking = peer->call(wire::FETCH_CHUNK, request.chunk().SerializeAsString(), {}, kServerCallTimeout);
@@ -165,19 +165,44 @@ Task<void> HalvesKeeper::compare(std::string name) {
   }
 }
 
+// Versions that a returning half could not read were set aside on it alone. Only another return brings them.
+Task<void> HalvesKeeper::compare_aside(std::string name, bool due) {
+  const auto [pair, acting, other] = catalogue_->halves(name);
+  if (acting == nullptr || other == nullptr) co_return;
+  const std::string acting_name = acting->name, half = other->name;
+  const bool damaged = links_->told_of_damage(acting_name) || links_->told_of_damage(half);
+  if (damaged) aside_[name].was_damaged = true;
+  const bool repaired = aside_[name].was_damaged && !damaged;
+  if (!repaired && !(due && catalogue_->moves().empty())) co_return;
+  if (!acting->in_sync || !other->in_sync || !failover_->monitor().serving(name)) co_return;
+  const Incarnation incarnation = other->incarnation;
+  const Epoch epoch = pair->epoch;
+  const auto here = co_await call_server<wire::DigestReply>(links_, acting_name, wire::DIGEST, wire::DigestRequest());
+  const auto there = co_await call_server<wire::DigestReply>(links_, half, wire::DIGEST, wire::DigestRequest());
+  const Pair* now = catalogue_->pair(name);
+  if (!here || !there || now == nullptr || now->epoch != epoch) co_return;
+  const uint64_t difference = here->aside() ^ there->aside();
+  if (difference != 0 && (repaired || difference != aside_[name].tried)) {
+    log_info("the halves of " + name + " differ in what is set aside; " + half + " is compared anew");
+    if (!co_await failover_->compare_anew(half, incarnation, {})) co_return;
+  }
+  aside_[name] = {.was_damaged = damaged, .tried = difference};
+}
+
 Task<void> HalvesKeeper::run() {
-  if (interval_ == Duration::zero()) co_return;
+  const bool compares = interval_ != Duration::zero();
   Instant next = env_.clock.now() + interval_;
   while (true) {
-    auto pause = sleep_for(env_, std::min<Duration>(interval_, kLookEvery));
+    auto pause = sleep_for(env_, compares ? std::min<Duration>(interval_, kLookEvery) : kLookEvery);
     co_await pause;
-    const bool due = env_.clock.now() >= next;
+    const bool due = compares && env_.clock.now() >= next;
     std::vector<std::string> pairs;
-    for (const auto& [id, pair] : catalogue_->pairs()) {
-      if (due || compared_[pair.name].differ) pairs.push_back(pair.name);
-    }
+    for (const auto& [id, pair] : catalogue_->pairs()) pairs.push_back(pair.name);
     if (due) next = env_.clock.now() + interval_;
-    for (std::string& pair : pairs) co_await compare(std::move(pair));
+    for (const std::string& pair : pairs) {
+      if (due || compared_[pair].differ) co_await compare(pair);
+      co_await compare_aside(pair, due);
+    }
   }
 }
 

@@ -42,6 +42,7 @@ class HalvesKeeper {
   // Nothing: it moved, or a half is not here.
   Task<std::optional<bool>> equal(std::string pair);
   Task<void> compare(std::string pair);
+  Task<void> compare_aside(std::string pair, bool due);
 
   Env& env_;
   Duration interval_;
@@ -50,6 +51,11 @@ class HalvesKeeper {
   ServerLinks* links_;
   FailoverDriver* failover_;
   std::map<std::string, Compared> compared_;
+  struct Aside {
+    bool was_damaged = false;  // A half, since they were last compared.
+    uint64_t tried = 0;        // The difference of the digests for which the halves were compared anew.
+  };
+  std::map<std::string, Aside> aside_;
 };
 
 }  // namespace understudy

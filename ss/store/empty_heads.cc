@@ -8,6 +8,7 @@ namespace understudy {
 namespace {
 
 constexpr size_t kObjectsAtOnce = 1024;
+constexpr Duration kStepLasts = std::chrono::seconds(1);  // As on the way to a purged file's tombstone.
 
 bool is_empty(const VersionRow& head) { return head.trimmed && !head.deleted(); }
 
@@ -50,7 +51,22 @@ void EmptyHeads::note(const VersionRow& version) {
   }
 }
 
+void EmptyHeads::came(const VersionRow& version) {
+  note(version);
+  const FileId file = version.file;
+  if (files_.contains(file) && !lacking_.contains(file) && core_.in_step() &&
+      core_.index().arriving(file) == 0)
+    unasked_[file] = core_.env().clock.now();
+}
+
+size_t EmptyHeads::lacking() const {
+  size_t count = lacking_.size();
+  for (const auto& [file, came_at] : unasked_) count += core_.env().clock.now() > came_at + kStepLasts;
+  return count;
+}
+
 void EmptyHeads::forget(FileId file) {
+  unasked_.erase(file);
   files_.erase(file);
   lacking_.erase(file);
 }
@@ -86,9 +102,16 @@ Task<void> EmptyHeads::fill_all() {
     // Where the partner has forgotten the content too, it is not asked before the scrubber comes by again.
     const Status filled = co_await fill(**head);
     if (filled) continue;
+    unasked_.erase(file);
     if (filled.error().code == Code::kConflict) forget(file);
     if (files_.contains(file) && core_.index().arriving(file) == 0) lacking_.insert(file);
   }
+}
+
+Task<Status> EmptyHeads::fill_if_empty(FileId file) {
+  CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
+  if (!head || !is_empty(*head) || core_.index().arriving(file) != 0) co_return Status{};
+  co_return co_await fill(*head);
 }
 
 Task<Status> EmptyHeads::fill(VersionRow head) {

@@ -2,6 +2,7 @@
 // may read again: the version is then appended once more, whole, and takes the place of the empty one.
 #pragma once
 
+#include <map>
 #include <set>
 
 #include "ss/store/replica_target.h"
@@ -13,24 +14,29 @@ class EmptyHeads {
   EmptyHeads(StoreCore& core, ReplicaTarget& target) : core_(core), target_(target) {}
 
   // Of each version that comes, in their order.
-  void note(const VersionRow& version);
+  void came(const VersionRow& version);
   // Of one that stands in the log.
   void note_if_head(FileId file, Version version);
   // Goes through the whole index: for a start before which some were lacking.
   Task<Status> find_all();
   // Asks the partner for each.
   Task<void> fill_all();
-  // Those that were asked for in vain. Others may be no more than a step on the way to a newer version.
-  size_t lacking() const { return lacking_.size(); }
+  // For this one, now. OK also if it is not empty.
+  Task<Status> fill_if_empty(FileId file);
+  // Those that were asked for in vain, or came while this half was in sync. Others may be no more than a step
+  // on the way to a newer version.
+  size_t lacking() const;
 
  private:
+  void note(const VersionRow& version);
   void forget(FileId file);
   Task<Status> fill(VersionRow head);
 
   StoreCore& core_;
   ReplicaTarget& target_;
   std::set<FileId> files_;
-  std::set<FileId> lacking_;  // Of those.
+  std::set<FileId> lacking_;           // Of those.
+  std::map<FileId, Instant> unasked_;  // Others of those, and when they came to a half in sync.
 };
 
 }  // namespace understudy

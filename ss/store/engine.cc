@@ -23,7 +23,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       read_pins_(env),
       reader_(core_, contents_, versions_, read_pins_),
       changes_(core_, contents_, versions_),
-      source_(core_, contents_, read_pins_),
+      source_(core_, contents_, read_pins_, &empty_heads_),
       target_(core_, contents_),
       inventory_(core_, versions_),
       moved_(core_),
@@ -39,7 +39,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
   contents_.set_mender(&repair_);
   core_.record_fed = [this](const IndexRecord& record) {
     trimmer_.note_record(record);
-    if (const auto* version = std::get_if<VersionRow>(&record.row)) empty_heads_.note(*version);
+    if (const auto* version = std::get_if<VersionRow>(&record.row)) empty_heads_.came(*version);
   };
   core_.list_came = std::bind_front(&Trimmer::note_list, &trimmer_);
 }

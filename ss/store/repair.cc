@@ -11,16 +11,13 @@
 #include "common/segment_log/log_format.h"
 #include "common/segment_log/log_reader.h"
 #include "ss/store/fetches.h"
+#include "ss/core/read_fault.h"
 
 namespace understudy {
 namespace {
 
 constexpr uint32_t kRecordsAtOnce = 16;
 constexpr size_t kChunksAtOnce = 4096;
-
-// So long the only copy of something is left where the disk cannot read it, although the rest of its segment
-// cannot be repaired meanwhile: a cable or a controller may come back.
-constexpr Duration kSpareUnreadable = std::chrono::hours(1);
 
 constexpr int kSyncTriesMax = 20;
 constexpr Duration kSyncAgainAfter = std::chrono::milliseconds(100);

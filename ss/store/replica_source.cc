@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "common/base/no_partner.h"
+
 namespace understudy {
 namespace {
 
@@ -37,13 +39,15 @@ StoredVersionRef without_content(const VersionRow& row) {
 
 }  // namespace
 
-void ReplicaSource::note_unreadable(FileId file, Version version, std::optional<ChunkHash> chunk) {
+void ReplicaSource::note_unreadable(FileId file, Version version, std::optional<ChunkHash> chunk,
+                                    const Error& why) {
   if (!version) return;  // It was asked for several, and is asked for each again.
   const Instant now = env_.clock.now();
   Unreadable& one = unreadable_[{file, version}];
   if (one.first == Instant{} || now - one.last > kAskedAgainWithin) one.first = now;
   one.last = now;
   one.chunk = chunk;
+  one.may_pass = read_fault_.may_pass(why, now);
   // Each append names the chunks of the version before: they do not wait for the same one in turn.
   const auto at = unreadable_.find({file, version});
   if (!chunk || at == unreadable_.begin()) return;
@@ -52,11 +56,14 @@ void ReplicaSource::note_unreadable(FileId file, Version version, std::optional<
     one.first = std::min(one.first, before.first);
 }
 
-bool ReplicaSource::is_given_up(const VersionRow& row) {
+bool ReplicaSource::is_given_up(const VersionRow& row, bool moves) {
   auto at = unreadable_.find({row.file, row.version});
   const Instant now = env_.clock.now();
   if (at == unreadable_.end() || now - at->second.last > kAskedAgainWithin ||
       now - at->second.first < kGiveUpAfter)
+    return false;
+  // Nobody would ask for these again.
+  if (at->second.may_pass && (moves || row.checkpoint() || core_.head_of(row.file).value_or(Head{}).deleted))
     return false;
   if (std::exchange(at->second.told, true)) return true;
   wire::Event event;
@@ -71,6 +78,19 @@ bool ReplicaSource::is_given_up(const VersionRow& row) {
   return true;
 }
 
+// A newest version that is empty here may be whole at the partner, which will let go of it too.
+Task<Status> ReplicaSource::fill_for_move(FileId file) {
+  const Status filled = co_await empty_heads_->fill_if_empty(file);
+  if (filled) co_return filled;
+  const Error& why = filled.error();
+  // A move goes on without the partner only if that is given up.
+  const bool alone = why.message.ends_with(kHasNoPartner) || why.message.ends_with(kIsNotConnected);
+  const Instant now = env_.clock.now();
+  const bool waits =
+      may_come_later(why.code) ? !alone && read_fault_.is_waited_for(now) : read_fault_.may_pass(why, now);
+  co_return waits ? filled : Status{};
+}
+
 // Versions (from, to] of one file, parents first, until `bytes_max` is reached; at least one, so that
 // whoever asks again comes to an end.
 Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, Fetching* fetching) {
@@ -78,6 +98,7 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
   const Version from = from_wire(item.from());
   wire::FetchedFile fetched;
   fetched.set_file_id(item.file_id());
+  if (fetching->moves) CO_RETURN_IF_ERROR(co_await fill_for_move(file));
   CO_ASSIGN_OR_RETURN(auto head, core_.index().head(file));
   if (head) *fetched.mutable_head() = to_wire(head->version);
   const Version to = from_wire(item.to());
@@ -227,8 +248,8 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   }
   const bool for_copy = !fetching->for_repair && !fetching->headers_only && !fetching->alone;
   if (for_copy && !loaded && loaded.error().code == Code::kCorrupt)
-    note_unreadable(row.file, row.version, {});
-  const bool given_up = for_copy && !row.trimmed && is_given_up(row);
+    note_unreadable(row.file, row.version, {}, loaded.error());
+  const bool given_up = for_copy && !row.trimmed && is_given_up(row, fetching->moves);
   // One that cannot be read does not hide those around it from a partner that looks for its past.
   const bool is_listed =
       fetching->for_repair && fetching->headers_only && !loaded && loaded.error().code == Code::kCorrupt;
@@ -274,6 +295,7 @@ Task<Result<wire::FetchReply>> ReplicaSource::fetch(wire::FetchRequest request) 
     const Instant before = env_.clock.now();
     if (for_copy && before >= began + kFetchTimeMax) fetching.bytes_max = 0;
     fetching.alone = item.alone() && !item.for_copy();
+    fetching.moves = for_copy && (item.for_copy() || !from_wire(item.to()));
     auto file = co_await fetch_file(item, &fetching);
     const Instant now = env_.clock.now();
     const bool goes_on = now < began + kFetchTimeMax && fetching.bytes_used < fetching.bytes_max;
@@ -313,8 +335,9 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
     }
   }
   if (!place) {
-    if (!request.for_repair()) note_unreadable(file, version, hash);
-    co_return fail(Code::kNotFound, fmt::format("{}: no chunk {}", name_of(file), hash.to_hex()));
+    const Error lacks{Code::kNotFound, fmt::format("{}: no chunk {}", name_of(file), hash.to_hex())};
+    if (!request.for_repair()) note_unreadable(file, version, hash, lacks);
+    co_return std::unexpected(lacks);
   }
   const ChunkRefInfo ref{hash, place->size};
   // Whoever asks has it from then on.
@@ -322,7 +345,7 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
                                       : contents_.read_chunk(file, ref, Through::kForCopy);
   auto bytes = co_await reading;
   if (request.for_repair()) co_return bytes;
-  if (!bytes && bytes.error().code == Code::kCorrupt) note_unreadable(file, version, hash);
+  if (!bytes && bytes.error().code == Code::kCorrupt) note_unreadable(file, version, hash, bytes.error());
   // Whichever version it was asked for in vain.
   for (auto at = unreadable_.lower_bound({file, {}});
        bytes && at != unreadable_.end() && at->first.first == file;)

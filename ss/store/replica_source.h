@@ -6,15 +6,17 @@
 #include <utility>
 #include <vector>
 
+#include "ss/core/read_fault.h"
 #include "ss/store/contents.h"
+#include "ss/store/empty_heads.h"
 #include "ss/store/read_pins.h"
 
 namespace understudy {
 
 class ReplicaSource {
  public:
-  ReplicaSource(StoreCore& core, Contents& contents, ReadPins& pins)
-      : core_(core), env_(core.env()), contents_(contents), pins_(pins) {}
+  ReplicaSource(StoreCore& core, Contents& contents, ReadPins& pins, EmptyHeads* empty_heads)
+      : core_(core), env_(core.env()), contents_(contents), pins_(pins), empty_heads_(empty_heads) {}
 
   // As FileStore has them.
   Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request);
@@ -26,6 +28,7 @@ class ReplicaSource {
     bool for_repair = false;
     bool headers_only = false;
     bool alone = false;  // And for no copy.
+    bool moves = false;  // To another pair; then it goes here.
     uint64_t bytes_max = 0;
     uint64_t bytes_used = 0;
     std::map<Lsn, StoredVersionRef> ahead{};  // Read before their turn.
@@ -45,16 +48,20 @@ class ReplicaSource {
   struct Unreadable {
     Instant first{}, last{};
     std::optional<ChunkHash> chunk;  // That it was; none: the record.
+    bool may_pass = false;
     bool told = false;
   };
-  void note_unreadable(FileId file, Version version, std::optional<ChunkHash> chunk);
+  void note_unreadable(FileId file, Version version, std::optional<ChunkHash> chunk, const Error& why);
   // Long enough that the other half goes without its content, and is in sync.
-  bool is_given_up(const VersionRow& row);
+  bool is_given_up(const VersionRow& row, bool moves);
+  Task<Status> fill_for_move(FileId file);
 
   StoreCore& core_;
   Env& env_;
   Contents& contents_;
   ReadPins& pins_;
+  EmptyHeads* empty_heads_;
+  ReadFault read_fault_;
   std::map<std::pair<FileId, Version>, Unreadable> unreadable_;  // What another half asked for in vain.
 };
 
