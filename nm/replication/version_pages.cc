@@ -10,7 +10,7 @@ namespace understudy {
 namespace {
 
 constexpr uint64_t kHeaderPageBytes = 4 << 20;
-constexpr int kWholeInPage = 256;
+constexpr int kWholeInPage = 64;  // An older server gives them all, whatever their sizes.
 
 void ask_for_version(wire::FetchRequest* fetch, FileId file, Version version) {
   auto* item = fetch->add_items();

@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/no_partner.h"
+#include "ss/store/repair.h"
 
 namespace understudy {
 namespace {
@@ -109,6 +110,8 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
   fetched.set_set_aside(row && row->aside);
   if (!row) {
     fetched.set_outcome(wire::FetchedFile::GONE);
+  } else if (item.alone() && fetching->bytes_used >= fetching->bytes_max && !fetching->headers_only) {
+    fetched.set_outcome(wire::FetchedFile::NOT_YET);
   } else if (item.alone()) {
     CO_RETURN_IF_ERROR(co_await add_fetched(*row, {}, &fetched, fetching));
   } else if (row->version != from) {
