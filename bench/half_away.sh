@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # What it costs that a half is away, with a name node that is far from both. One JSON line each, with the ratio to its baseline:
 #   documents, big, lines: sync writes of 300 files of 100 KiB, of one of 100 MiB, and of 80 lines; the same with both halves.
+#   async: from the first hint to the last, of async writes of the 300 files; their sync writes.
 #   edits, checkpoints: the return after 80 of them to a text of 200 KB; the return after as many APPENDs.
 # bench/lines/machines.sh has more settings.
 set -euo pipefail
@@ -27,6 +28,15 @@ sync_writes() {
   understudy -q CREATE "$1/log"
   seq -f "APPEND $1/log %g" 80 | milliseconds understudy -q --durability sync
 }
+hints() { understudy --json STATUS | grep -o '"hints":[0-9]*' | awk -F: '{ all += $2 } END { print all }'; }
+has_hints() { (($(hints) >= $1)); }
+async_hints() {
+  local before
+  before=$(hints)
+  understudy -q PUT -r documents /async
+  until_true 60 has_hints $((before + 1))
+  milliseconds until_true 60 has_hints $((before + 300))
+}
 # return_after FILE COMMAND
 return_after() {
   understudy -q PUT text "$1"
@@ -39,6 +49,7 @@ sync_writes /both >both
 leave
 sync_writes /away >away
 printf '%s\n' documents big lines | paste - away both | while read -r what ours baseline; do tell "$what" "$ours" "$baseline"; done
+tell async "$(async_hints)" "$(head -1 away)"
 come_back
 return_after /a 'APPEND /a %g' >appends
 return_after /e "WRITE /e %g --edit '1 word'" >edits

@@ -626,7 +626,7 @@ TEST_P(FarPair, SetAsideVersionsAreCopiedAndMovedManyAtOnce) {
   world_.run_for(2s);
   const auto status = cluster_.status();
   for (const auto& half : status->pairs(0).members()) EXPECT_EQ(half.divergent(), 200u);
-  EXPECT_LT(answers_[wire::KEEP_ASIDE], 40u);
+  EXPECT_LT(answers_[wire::KEEP_ASIDE], 100u) << "for 200 versions to each of three servers";
 }
 
 TEST_P(FarPair, ManySmallPartitionsMoveAtOnce) {

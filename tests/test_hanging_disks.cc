@@ -1,4 +1,5 @@
 // A storage server whose disk finishes no write leaves the work to its partner, and comes back by itself.
+#include "nm/catalogue/catalogue.h"
 #include "tests/one_pair_fixture.h"
 
 namespace understudy::sim {
@@ -40,6 +41,44 @@ TEST_F(HangingDisks, APrimaryIsFailedOverWhileItsWriterWaits) {
   EXPECT_EQ(told("failed"), 1);
   EXPECT_EQ(told("handed-back"), 1);
   EXPECT_EQ(read("alice", "/f"), "ab");
+}
+
+class HangingPair : public HangingDisks {
+ protected:
+  void SetUp() override {
+    HangingDisks::SetUp();
+    perform("BALANCE pause");
+    for (const char* half : {"ss2", "ss2_backup"}) cluster_.start(half);
+    world_.run_for(5s);
+  }
+  void kill(const std::vector<std::string>& halves) {
+    for (const std::string& half : halves) world_.kill(*world_.find_process(half));
+    world_.run_for(5s);
+  }
+};
+
+TEST_F(HangingPair, GetsNoNewFiles) {
+  for (const char* half : {"ss1", "ss1_backup"}) syncs_take(half, 10min);
+  perform("CREATEFOLDER /d");
+  world_.run_for(10s);
+  perform("CREATE /beside_f");
+}
+
+TEST_F(HangingPair, HoldsUpNoOtherPairsRestoreFromHints) {
+  for (const char* line :
+       {"SETDURABILITY / sync", "CREATEFOLDER /d", "SETPLACE /d ss2", "CREATE /d/f", "WAIT"})
+    perform(line);
+  kill({"ss1_backup", "ss2_backup"});
+  for (const char* line : {"APPEND /f b", "APPEND /d/f b"}) perform(line);
+  kill({"ss1", "ss2"});
+  cluster_.start("ss1_backup");
+  ASSERT_TRUE(world_.run_until([&] { return !cluster_.catalogue()->server("ss1_backup")->failed; }, 5s));
+  syncs_take("ss1_backup", 10min);
+  world_.run_for(1s);
+  cluster_.start("ss2_backup");
+  world_.run_for(5s);
+  EXPECT_FALSE(cluster_.status()->pairs(0).serving());
+  EXPECT_TRUE(cluster_.status()->pairs(1).serving());
 }
 
 TEST_F(HangingDisks, HintsStandInForABackup) {

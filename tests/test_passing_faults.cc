@@ -323,6 +323,18 @@ TEST_F(PassingFaults, ANewDiskWaitsForCheckpointsAndDeletedFiles) {
   for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
 }
 
+TEST_F(PassingFaults, TheOnlyWholeCopyIsNotReplacedUnasked) {
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 1'000'000});
+  disk("alice").put("/f", some_bytes(1, 4'000'000));
+  perform("PUT /f /f");
+  fail_reads("ss1");
+  perform("WAIT 30s");
+  end("ss1");
+  const CommandRun& replace = cluster_.client("alice").begin("REPLACE ss1");
+  run_for(1s);
+  EXPECT_TRUE(replace.output().contains("may have the only whole copy")) << replace.output();
+}
+
 TEST_F(PassingFaults, WhatCouldNotBeRescuedComesWhenTheDiskReads) {
   write_alone_and_end(1s);
   cluster_.start("ss1_backup", kServer);

@@ -92,6 +92,20 @@ class StoreReplicaTest : public testing::Test {
 Task<void> put_aside(StoreOnHost* store) { (void)co_await (*store)->put(store->change(1), "late"); }
 
 // As of a former primary whose disk is slow: the half would count as compared, and then have more.
+TEST_F(StoreReplicaTest, VersionsThatAreAskedForAloneKeepToTheSizeOfTheAnswer) {
+  wire::FetchRequest request;
+  request.set_bytes_max(1000);
+  for (const uint64_t file : {1, 2}) {
+    one_.put(file, Bytes(2000, 'x'));
+    auto* item = request.add_items();
+    item->set_file_id(file);
+    item->set_alone(true);
+  }
+  const auto reply = one_.await(one_->fetch(request)).value();
+  EXPECT_EQ(reply.files(0).versions_size(), 1);
+  EXPECT_EQ(reply.files(1).outcome(), wire::FetchedFile::NOT_YET);
+}
+
 TEST_F(StoreReplicaTest, ADigestWaitsForWhatIsBeingWritten) {
   using std::chrono::seconds;
   one_.disk().set_latency({}, {seconds(5), seconds(5)}, {});
