@@ -41,6 +41,14 @@ class PassingFaults : public OnePair {
     run_for(after);
     end("ss1");
   }
+  void begin_to_retire() {
+    for (const char* half : {"ss2", "ss2_backup"}) cluster_.start(half, kServer);
+    run_for(5s);
+    perform("RETIRE ss1");
+  }
+  bool retires_within(Duration time) {
+    return world_.run_until([&] { return cluster_.catalogue()->pair("ss1") == nullptr; }, time);
+  }
   void forget_index() {
     for (const char* part : {"", "-wal", "-shm"})
       (void)disk("ss1").remove("/data/index.db" + std::string(part));
@@ -281,12 +289,7 @@ class GivenUpAndMoved : public GivenUp, public testing::WithParamInterface<bool>
  protected:
   void retire() {
     if (GetParam()) perform("PROMOTE ss1");
-    for (const char* half : {"ss2", "ss2_backup"}) cluster_.start(half, kServer);
-    run_for(5s);
-    perform("RETIRE ss1");
-  }
-  bool retires_within(Duration time) {
-    return world_.run_until([&] { return cluster_.catalogue()->pair("ss1") == nullptr; }, time);
+    begin_to_retire();
   }
 };
 
@@ -321,6 +324,34 @@ TEST_F(PassingFaults, ANewDiskWaitsForCheckpointsAndDeletedFiles) {
   end("ss1");
   for (const char* line : {"REVERT /a900000 keep", "UNDELETE /b900000"}) perform(line);
   for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
+}
+
+class OneBadPlace : public PassingFaults {
+ protected:
+  void SetUp() override {
+    PassingFaults::SetUp();
+    put_files("a");
+    perform("CHECKPOINT /a900000 keep");
+    perform("WAIT");
+    ASSERT_TRUE(disk("ss1").spoil("/data/segments/0000000000000000.log", 500'000, 500'001));
+  }
+};
+
+TEST_F(OneBadPlace, IsNotWaitedFor) {
+  end("ss1_backup");
+  perform("REPLACE ss1_backup");
+  cluster_.start("ss1_backup", {"--data", "/anew"});
+  perform("WAIT 50s");
+}
+
+TEST_F(OneBadPlace, AMoveWaitsForThePartnersDisk) {
+  // All but its end, which is written to.
+  ASSERT_TRUE(disk("ss1_backup").spoil("/data/segments/0000000000000000.log", 0, 900'000));
+  begin_to_retire();
+  EXPECT_FALSE(retires_within(3min));
+  read_again("ss1_backup");
+  EXPECT_TRUE(retires_within(3min));
+  EXPECT_TRUE(read("alice", "/a900000") == files_["/a900000"]);
 }
 
 TEST_F(PassingFaults, TheOnlyWholeCopyIsNotReplacedUnasked) {

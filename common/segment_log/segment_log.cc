@@ -235,6 +235,28 @@ Task<Result<bool>> SegmentLog::is_readable(std::shared_ptr<File> file, uint64_t 
   co_return true;
 }
 
+Task<bool> SegmentLog::fails_widely(Lsn lsn) {
+  constexpr uint64_t kSamples = 8;
+  if (lsn < begin()) co_return false;
+  const Lsn base = files_->containing(lsn);
+  auto opened = env_.disk.open(files_->path(base), OpenMode::kRead);
+  if (!opened) co_return opened.error().code != Code::kNotFound;
+  const std::unique_ptr<File> file = *std::move(opened);
+  const uint64_t size = std::min(file->size().value_or(0), number(end_of_segment(base)) - number(base));
+  uint64_t failed = 0;
+  for (uint64_t i = 0; i < kSamples && failed < kSamples / 2; ++i) {
+    const uint64_t at = size * i / kSamples / kDiskBlockSize * kDiskBlockSize;
+    if (auto* direct = dynamic_cast<DirectIo*>(file.get())) {
+      auto read = direct->read_direct(at, kDiskBlockSize, ReadFor::kCopy, [](BytesView) {});
+      failed += !co_await read;
+    } else {
+      auto read = file->read(at, kDiskBlockSize);
+      failed += !co_await read;
+    }
+  }
+  co_return failed == kSamples / 2;
+}
+
 Task<Status> SegmentLog::write_and_sync(std::shared_ptr<File> file, std::vector<std::pair<uint64_t, Bytes>> writes) {
   for (auto& [offset, bytes] : writes) {
     std::vector<Bytes> pieces;

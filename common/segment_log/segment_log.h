@@ -137,6 +137,8 @@ class SegmentLog {
   const std::set<Lsn>& damaged_frames() const { return files_->recovered(); }
   // The last one then, if the disk could not read all of it.
   std::optional<Lsn> unreadable_at_start() const { return unreadable_at_start_; }
+  // Whether the disk fails all over the segment of that position, and not only at some bad blocks.
+  Task<bool> fails_widely(Lsn lsn);
   // Puts whole records (encode_record) into the place of damaged ones, durably. All lie in the segment of `in_segment`.
   // A packed one forgets what else stands in `unneeded`. Where the disk could not read, the segment is written anew
   // elsewhere. UNAVAILABLE: it is the last one; the next append begins another.

@@ -23,6 +23,16 @@ constexpr Duration kLookEvery = 1s;
 // What storage servers may tell of themselves.
 constexpr std::string_view kReported[] = {"repaired", "damaged", "compacted", "disk-full", "disk-has-room", "disk-hangs"};
 
+wire::Command halves_differ(const std::string& pair, const std::string& half, const std::string& how) {
+  wire::Command command;
+  auto* event = command.add_events();
+  event->set_kind("halves-differ");
+  event->set_pair(pair);
+  event->set_server(half);
+  event->set_text("the halves of " + pair + " differ " + how + "; " + half + " is compared file by file and filled");
+  return command;
+}
+
 }  // namespace
 
 HalvesKeeper::HalvesKeeper(Env& env, Duration interval, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
@@ -151,13 +161,7 @@ Task<void> HalvesKeeper::compare(std::string name) {
       std::string half = other->name;
       compared_[name].differ = true;
       // What it lacks nobody knows: until it was compared and filled it must not be promoted.
-      wire::Command command;
-      auto* event = command.add_events();
-      event->set_kind("halves-differ");
-      event->set_pair(name);
-      event->set_server(half);
-      event->set_text("the halves of " + name + " differ although nothing waits; " + half + " is compared file by file and filled");
-      (void)co_await failover_->compare_anew(half, other->incarnation, std::move(command));
+      (void)co_await failover_->compare_anew(half, other->incarnation, halves_differ(name, half, "although nothing waits"));
       co_return;
     }
     auto pause = sleep_for(env_, kAttemptAfter);
@@ -171,8 +175,9 @@ Task<void> HalvesKeeper::compare_aside(std::string name, bool due) {
   if (acting == nullptr || other == nullptr) co_return;
   const std::string acting_name = acting->name, half = other->name;
   const bool damaged = links_->told_of_damage(acting_name) || links_->told_of_damage(half);
-  if (damaged) aside_[name].was_damaged = true;
-  const bool repaired = aside_[name].was_damaged && !damaged;
+  aside_[name].was_damaged |= damaged;
+  if (damaged) co_return;
+  const bool repaired = aside_[name].was_damaged;
   if (!repaired && !(due && catalogue_->moves().empty())) co_return;
   if (!acting->in_sync || !other->in_sync || !failover_->monitor().serving(name)) co_return;
   const Incarnation incarnation = other->incarnation;
@@ -183,10 +188,9 @@ Task<void> HalvesKeeper::compare_aside(std::string name, bool due) {
   if (!here || !there || now == nullptr || now->epoch != epoch) co_return;
   const uint64_t difference = here->aside() ^ there->aside();
   if (difference != 0 && (repaired || difference != aside_[name].tried)) {
-    log_info("the halves of " + name + " differ in what is set aside; " + half + " is compared anew");
-    if (!co_await failover_->compare_anew(half, incarnation, {})) co_return;
+    if (!co_await failover_->compare_anew(half, incarnation, halves_differ(name, half, "in what is set aside"))) co_return;
   }
-  aside_[name] = {.was_damaged = damaged, .tried = difference};
+  aside_[name] = {.tried = difference};
 }
 
 Task<void> HalvesKeeper::run() {

@@ -17,6 +17,7 @@
 namespace understudy {
 namespace {
 
+constexpr Duration kLongPull = std::chrono::seconds(1);
 constexpr uint32_t kFilesInListing = 2000;
 constexpr size_t kFilesCopiedAtOnce = 256;
 constexpr int kAttemptsToCopy = 8;  // Of files that change all the time.
@@ -208,6 +209,7 @@ Task<Status> PartitionCopy::pull(std::vector<Wanted>* wanted) {
   std::vector<PartitionPull::Item> items;
   for (const Wanted& file : *wanted)
     items.push_back({.file = file.file, .from = file.from, .anew = file.anew});
+  const Instant asked = env_.clock.now();
   CO_ASSIGN_OR_RETURN(const auto pulled, co_await pull_.pull(std::move(items)));
   wire::ApplyRequest names;
   names.set_arriving(move_.begun);
@@ -225,7 +227,8 @@ Task<Status> PartitionCopy::pull(std::vector<Wanted>* wanted) {
     if (got.upto || !in_part) file.anew = false;
     have_[number(file.file)] = file.from;
     if (in_part) {
-      comes_in_parts_ = true;
+      // Chunks alone may take all the time of a call. What cannot be read is left out at once.
+      comes_in_parts_ |= got.upto || env_.clock.now() - asked > kLongPull;
       left.push_back(file);
       continue;
     }

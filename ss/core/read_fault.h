@@ -1,8 +1,9 @@
-// A disk that cannot read (EIO) may do so again, unlike one that gives wrong bytes: a cable or a controller
-// may come back. Tells for how long that is waited for. Pure.
+// A disk that cannot read at all may do so again, unlike one with bad blocks or wrong bytes: a cable or a
+// controller may come back. Tells for how long that is waited for. Pure.
 #pragma once
 
 #include <optional>
+#include <string_view>
 
 #include "common/base/result.h"
 #include "common/base/types.h"
@@ -12,11 +13,14 @@ namespace understudy {
 // So long the only copy of something is left where the disk cannot read it.
 inline constexpr Duration kSpareUnreadable = std::chrono::hours(1);
 
+// How a server's error ends then, also for its partner.
+inline constexpr std::string_view kDiskCannotRead = "; its disk cannot read now, check the cable";
+
 class ReadFault {
  public:
   // Of a read here or at the partner, which has failed. All that fail together share their hour.
   bool may_pass(const Error& error, Instant now) {
-    return error.code == Code::kCorrupt && error.message.contains("Input/output error") && is_waited_for(now);
+    return error.message.contains(kDiskCannotRead) && is_waited_for(now);
   }
   bool is_waited_for(Instant now) {
     if (!last_ || now > *last_ + kOverAfter) first_ = now;

@@ -54,14 +54,14 @@ void EmptyHeads::note(const VersionRow& version) {
 void EmptyHeads::came(const VersionRow& version) {
   note(version);
   const FileId file = version.file;
-  if (files_.contains(file) && !lacking_.contains(file) && core_.in_step() &&
-      core_.index().arriving(file) == 0)
-    unasked_[file] = core_.env().clock.now();
+  if (files_.contains(file) && !lacking_.contains(file) && core_.index().arriving(file) == 0)
+    unasked_[file] = {core_.env().clock.now(), core_.in_step()};
 }
 
 size_t EmptyHeads::lacking() const {
   size_t count = lacking_.size();
-  for (const auto& [file, came_at] : unasked_) count += core_.env().clock.now() > came_at + kStepLasts;
+  for (const auto& [file, one] : unasked_)
+    count += (one.in_step || core_.in_step()) && core_.env().clock.now() > one.at + kStepLasts;
   return count;
 }
 

@@ -23,7 +23,7 @@ class EmptyHeads {
   Task<void> fill_all();
   // For this one, now. OK also if it is not empty.
   Task<Status> fill_if_empty(FileId file);
-  // Those that were asked for in vain, or came while this half was in sync. Others may be no more than a step
+  // Those that were asked for in vain, or with which this half is in sync. Others may be no more than a step
   // on the way to a newer version.
   size_t lacking() const;
 
@@ -35,8 +35,12 @@ class EmptyHeads {
   StoreCore& core_;
   ReplicaTarget& target_;
   std::set<FileId> files_;
-  std::set<FileId> lacking_;           // Of those.
-  std::map<FileId, Instant> unasked_;  // Others of those, and when they came to a half in sync.
+  std::set<FileId> lacking_;  // Of those.
+  struct Came {
+    Instant at{};
+    bool in_step = false;
+  };
+  std::map<FileId, Came> unasked_;  // Others of those.
 };
 
 }  // namespace understudy

@@ -28,6 +28,7 @@ constexpr size_t kLinksAtOnce = 256;  // Of a file's history, looked up in a row
 // is given up.
 constexpr Duration kGiveUpAfter = 20s;
 constexpr Duration kAskedAgainWithin = 10s;
+constexpr Duration kProbedEvery = 1s;
 
 // Of a version whose record is damaged.
 StoredVersionRef without_content(const VersionRow& row) {
@@ -48,7 +49,7 @@ void ReplicaSource::note_unreadable(FileId file, Version version, std::optional<
   if (one.first == Instant{} || now - one.last > kAskedAgainWithin) one.first = now;
   one.last = now;
   one.chunk = chunk;
-  one.may_pass = read_fault_.may_pass(why, now);
+  if (read_fault_.may_pass(why, now)) one.spared_until = now + kGiveUpAfter;
   // Each append names the chunks of the version before: they do not wait for the same one in turn.
   const auto at = unreadable_.find({file, version});
   if (!chunk || at == unreadable_.begin()) return;
@@ -64,7 +65,8 @@ bool ReplicaSource::is_given_up(const VersionRow& row, bool moves) {
       now - at->second.first < kGiveUpAfter)
     return false;
   // Nobody would ask for these again.
-  if (at->second.may_pass && (moves || row.checkpoint() || core_.head_of(row.file).value_or(Head{}).deleted))
+  if (now < at->second.spared_until &&
+      (moves || row.checkpoint() || core_.head_of(row.file).value_or(Head{}).deleted))
     return false;
   if (std::exchange(at->second.told, true)) return true;
   wire::Event event;
@@ -79,17 +81,44 @@ bool ReplicaSource::is_given_up(const VersionRow& row, bool moves) {
   return true;
 }
 
-// A newest version that is empty here may be whole at the partner, which will let go of it too.
-Task<Status> ReplicaSource::fill_for_move(FileId file) {
-  const Status filled = co_await empty_heads_->fill_if_empty(file);
-  if (filled) co_return filled;
-  const Error& why = filled.error();
+Task<void> ReplicaSource::tell_if_disk_fails(Lsn at, Error* outliving) {
+  if (outliving->code != Code::kCorrupt) co_return;
+  const Lsn segment = core_.log().segment_of(at);
+  if (segment != probed_.segment || env_.clock.now() >= probed_.until) {
+    const bool fails = co_await core_.log().fails_widely(at);
+    probed_ = {segment, env_.clock.now() + kProbedEvery, fails};
+  }
+  if (probed_.fails) outliving->message += kDiskCannotRead;
+}
+
+bool ReplicaSource::may_come_from_partner(const Error& why) {
   // A move goes on without the partner only if that is given up.
   const bool alone = why.message.ends_with(kHasNoPartner) || why.message.ends_with(kIsNotConnected);
   const Instant now = env_.clock.now();
-  const bool waits =
-      may_come_later(why.code) ? !alone && read_fault_.is_waited_for(now) : read_fault_.may_pass(why, now);
-  co_return waits ? filled : Status{};
+  return may_come_later(why.code) ? !alone && read_fault_.is_waited_for(now) : read_fault_.may_pass(why, now);
+}
+
+// What is damaged here may be whole at the partner, which will let go of it too.
+Task<void> ReplicaSource::spare_for_partner(VersionRow row) {
+  const auto at = unreadable_.find({row.file, row.version});
+  if (at == unreadable_.end() || env_.clock.now() - at->second.last > kAskedAgainWithin || !core_.partner())
+    co_return;
+  bool may_come = false;
+  if (const std::optional<ChunkHash> chunk = at->second.chunk) {
+    const auto got = co_await core_.partner()->chunk(row.file, *chunk, {});
+    may_come = !got && may_come_from_partner(got.error());
+  } else {
+    const auto got = co_await core_.partner()->version(row.file, row.parent, row.version);
+    may_come = !got && may_come_from_partner(got.error());
+  }
+  const auto still = unreadable_.find({row.file, row.version});
+  if (may_come && still != unreadable_.end()) still->second.spared_until = env_.clock.now() + kGiveUpAfter;
+}
+
+// So may a newest version that is empty here.
+Task<Status> ReplicaSource::fill_for_move(FileId file) {
+  const Status filled = co_await empty_heads_->fill_if_empty(file);
+  co_return filled || may_come_from_partner(filled.error()) ? filled : Status{};
 }
 
 // Versions (from, to] of one file, parents first, until `bytes_max` is reached; at least one, so that
@@ -249,9 +278,11 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
                                         : contents_.load(row.lsn, row.size_bytes);
     loaded = co_await loading;
   }
+  if (!loaded) co_await tell_if_disk_fails(row.lsn, &loaded.error());
   const bool for_copy = !fetching->for_repair && !fetching->headers_only && !fetching->alone;
   if (for_copy && !loaded && loaded.error().code == Code::kCorrupt)
     note_unreadable(row.file, row.version, {}, loaded.error());
+  if (fetching->moves && !unreadable_.empty()) co_await spare_for_partner(row);
   const bool given_up = for_copy && !row.trimmed && is_given_up(row, fetching->moves);
   // One that cannot be read does not hide those around it from a partner that looks for its past.
   const bool is_listed =
@@ -347,6 +378,7 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
   auto reading = request.for_repair() ? contents_.read_chunk_here(file, ref, Through::kForCopy)
                                       : contents_.read_chunk(file, ref, Through::kForCopy);
   auto bytes = co_await reading;
+  if (!bytes) co_await tell_if_disk_fails(place->lsn, &bytes.error());
   if (request.for_repair()) co_return bytes;
   if (!bytes && bytes.error().code == Code::kCorrupt) note_unreadable(file, version, hash, bytes.error());
   // Whichever version it was asked for in vain.

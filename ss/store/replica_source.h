@@ -48,12 +48,15 @@ class ReplicaSource {
   struct Unreadable {
     Instant first{}, last{};
     std::optional<ChunkHash> chunk;  // That it was; none: the record.
-    bool may_pass = false;
+    Instant spared_until{};          // Its disk may read again, or has just begun to.
     bool told = false;
   };
   void note_unreadable(FileId file, Version version, std::optional<ChunkHash> chunk, const Error& why);
   // Long enough that the other half goes without its content, and is in sync.
   bool is_given_up(const VersionRow& row, bool moves);
+  Task<void> tell_if_disk_fails(Lsn at, Error* outliving);
+  bool may_come_from_partner(const Error& why);
+  Task<void> spare_for_partner(VersionRow row);
   Task<Status> fill_for_move(FileId file);
 
   StoreCore& core_;
@@ -62,6 +65,11 @@ class ReplicaSource {
   ReadPins& pins_;
   EmptyHeads* empty_heads_;
   ReadFault read_fault_;
+  struct Probed {
+    Lsn segment{};
+    Instant until{};
+    bool fails = false;
+  } probed_;                                                     // Last.
   std::map<std::pair<FileId, Version>, Unreadable> unreadable_;  // What another half asked for in vain.
 };
 
