@@ -57,8 +57,29 @@ class Survey {
       if ((i + (i == 0 ? 0 : newer) >= retained_ || was_older) && trimmed_.contains({id, file.line[i]})) continue;
       co_await look_at_content(id, file.line[i]);
     }
-    for (size_t i = 0; with_contents && i < file.aside.size(); ++i) co_await look_at_content(id, file.aside[i]);
+    if (with_contents) co_await look_at_aside(id, file.aside);
     half_.files[id] = std::move(file);
+  }
+
+  // Before a deletion, retention does not wait for the other half.
+  Task<void> look_at_aside(FileId id, std::vector<Version> aside) {
+    bool before_deletion = false;
+    for (size_t newer = 0; newer < aside.size(); ++newer) {
+      const Version version = aside[aside.size() - 1 - newer];
+      wire::FetchRequest request;
+      auto* item = request.add_items();
+      item->set_file_id(number(id));
+      *item->mutable_to() = to_wire(version);
+      item->set_alone(true);
+      const auto fetched = co_await store_->fetch(request);
+      const auto* record = fetched && fetched->files(0).versions_size() == 1 ? &fetched->files(0).versions(0) : nullptr;
+      before_deletion |= record != nullptr && record->kind() == wire::CHANGE_DELETE;
+      if (before_deletion && newer > retained_ && record != nullptr && record->trimmed()) {
+        half_.versions[{id, version}].trimmed = true;
+      } else {
+        co_await look_at_content(id, version);
+      }
+    }
   }
 
   // The whole line with its records, newest first; nothing if the store has it no more.
