@@ -1,12 +1,14 @@
 #include "nm/failover/halves_keeper.h"
 
 #include <algorithm>
+#include <iterator>
 #include <set>
 
 #include "common/base/log.h"
 #include "common/base/no_partner.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/replication/aside_copies.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
@@ -170,27 +172,27 @@ Task<void> HalvesKeeper::compare(std::string name) {
 }
 
 // Versions that a returning half could not read were set aside on it alone. Only another return brings them.
-Task<void> HalvesKeeper::compare_aside(std::string name, bool due) {
+Task<void> HalvesKeeper::compare_aside(std::string name) {
   const auto [pair, acting, other] = catalogue_->halves(name);
   if (acting == nullptr || other == nullptr) co_return;
   const std::string acting_name = acting->name, half = other->name;
   const bool damaged = links_->told_of_damage(acting_name) || links_->told_of_damage(half);
-  aside_[name].was_damaged |= damaged;
-  if (damaged) co_return;
-  const bool repaired = aside_[name].was_damaged;
-  if (!repaired && !(due && catalogue_->moves().empty())) co_return;
+  if (damaged) were_damaged_.insert(name);
+  if (damaged || !were_damaged_.contains(name)) co_return;
   if (!acting->in_sync || !other->in_sync || !failover_->monitor().serving(name)) co_return;
   const Incarnation incarnation = other->incarnation;
   const Epoch epoch = pair->epoch;
-  const auto here = co_await call_server<wire::DigestReply>(links_, acting_name, wire::DIGEST, wire::DigestRequest());
-  const auto there = co_await call_server<wire::DigestReply>(links_, half, wire::DIGEST, wire::DigestRequest());
+  auto here = co_await list_aside(links_, acting_name);
+  auto there = co_await list_aside(links_, half);
   const Pair* now = catalogue_->pair(name);
   if (!here || !there || now == nullptr || now->epoch != epoch) co_return;
-  const uint64_t difference = here->aside() ^ there->aside();
-  if (difference != 0 && (repaired || difference != aside_[name].tried)) {
+  // Of a deleted file, one half may have in its line what the other has beside its own.
+  AsideFiles differing;
+  std::ranges::set_symmetric_difference(*here, *there, std::inserter(differing, differing.end()));
+  if (std::ranges::any_of(differing, [this](const auto& one) { return catalogue_->node(FileId{one.first}).has_value(); })) {
     if (!co_await failover_->compare_anew(half, incarnation, halves_differ(name, half, "in what is set aside"))) co_return;
   }
-  aside_[name] = {.tried = difference};
+  were_damaged_.erase(name);
 }
 
 Task<void> HalvesKeeper::run() {
@@ -205,7 +207,7 @@ Task<void> HalvesKeeper::run() {
     if (due) next = env_.clock.now() + interval_;
     for (const std::string& pair : pairs) {
       if (due || compared_[pair].differ) co_await compare(pair);
-      co_await compare_aside(pair, due);
+      co_await compare_aside(pair);
     }
   }
 }

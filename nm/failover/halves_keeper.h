@@ -7,6 +7,7 @@
 #pragma once
 
 #include <map>
+#include <set>
 #include <string>
 
 #include "common/env/env.h"
@@ -42,7 +43,7 @@ class HalvesKeeper {
   // Nothing: it moved, or a half is not here.
   Task<std::optional<bool>> equal(std::string pair);
   Task<void> compare(std::string pair);
-  Task<void> compare_aside(std::string pair, bool due);
+  Task<void> compare_aside(std::string pair);
 
   Env& env_;
   Duration interval_;
@@ -51,11 +52,7 @@ class HalvesKeeper {
   ServerLinks* links_;
   FailoverDriver* failover_;
   std::map<std::string, Compared> compared_;
-  struct Aside {
-    bool was_damaged = false;  // A half, since they were last compared.
-    uint64_t tried = 0;        // The difference of the digests for which the halves were compared anew.
-  };
-  std::map<std::string, Aside> aside_;
+  std::set<std::string> were_damaged_;  // Pairs, since what they have set aside was last compared.
 };
 
 }  // namespace understudy

@@ -22,20 +22,20 @@ Task<Status> AsideCopies::even_out(std::string acting, std::string other) {
   CO_ASSIGN_OR_RETURN(const auto there,
                       co_await call_server<wire::DigestReply>(links_, other, wire::DIGEST, ask));
   if (here.aside() == there.aside()) co_return Status{};
-  CO_ASSIGN_OR_RETURN(Files at_acting, co_await list(acting));
-  CO_ASSIGN_OR_RETURN(Files at_other, co_await list(other));
+  CO_ASSIGN_OR_RETURN(AsideFiles at_acting, co_await list_aside(links_, acting));
+  CO_ASSIGN_OR_RETURN(AsideFiles at_other, co_await list_aside(links_, other));
   co_await copy(acting, other, at_acting, at_other);
   if (reached_) co_await copy(other, acting, std::move(at_other), std::move(at_acting));
   co_return reached_;
 }
 
-Task<Result<AsideCopies::Files>> AsideCopies::list(std::string server) {
-  Files files;
+Task<Result<AsideFiles>> list_aside(ServerLinks* links, std::string server) {
+  AsideFiles files;
   wire::ListAsideRequest request;
   request.set_limit(kAsideFilesInPage);
   while (true) {
-    CO_ASSIGN_OR_RETURN(
-        auto page, co_await call_server<wire::ListAsideReply>(links_, server, wire::LIST_ASIDE, request));
+    CO_ASSIGN_OR_RETURN(auto page,
+                        co_await call_server<wire::ListAsideReply>(links, server, wire::LIST_ASIDE, request));
     for (const auto& file : page.files()) {
       request.set_after_file_id(file.file_id());
       for (const auto& version : file.versions()) files[file.file_id()].push_back(from_wire(version));
@@ -45,7 +45,7 @@ Task<Result<AsideCopies::Files>> AsideCopies::list(std::string server) {
 }
 
 // Several files at once: each takes some round trips and a sync.
-Task<void> AsideCopies::copy(std::string from, std::string to, Files has, Files known) {
+Task<void> AsideCopies::copy(std::string from, std::string to, AsideFiles has, AsideFiles known) {
   TaskGroup copying(env_.executor);
   for (auto& [file, versions] : has) {
     std::vector<Version>& there = known[file];

@@ -17,6 +17,10 @@
 
 namespace understudy {
 
+using AsideFiles = std::map<uint64_t, std::vector<Version>>;
+// Without the originals of rescued versions. `links` outlives it.
+Task<Result<AsideFiles>> list_aside(ServerLinks* links, std::string server);
+
 class AsideCopies {
  public:
   // All pointers outlive it.
@@ -35,10 +39,7 @@ class AsideCopies {
   FileId no_room() const { return no_room_; }
 
  private:
-  using Files = std::map<uint64_t, std::vector<Version>>;
-
-  Task<Result<Files>> list(std::string server);
-  Task<void> copy(std::string from, std::string to, Files has, Files known);
+  Task<void> copy(std::string from, std::string to, AsideFiles has, AsideFiles known);
   Task<void> copy_file(std::string from, std::string to, FileId file, std::vector<Version> versions,
                        std::unique_ptr<LineWindow::Share> share);
   Task<Status> make_newest(Rescue* rescue, std::string from, std::string to, FileId file, Version oldest,
