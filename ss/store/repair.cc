@@ -10,8 +10,8 @@
 #include "common/env/env_util.h"
 #include "common/segment_log/log_format.h"
 #include "common/segment_log/log_reader.h"
-#include "ss/store/fetches.h"
 #include "ss/core/read_fault.h"
+#include "ss/store/fetches.h"
 
 namespace understudy {
 namespace {

@@ -139,7 +139,7 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
   fetched.set_set_aside(row && row->aside);
   if (!row) {
     fetched.set_outcome(wire::FetchedFile::GONE);
-  } else if (item.alone() && fetching->bytes_used >= fetching->bytes_max && !fetching->headers_only) {
+  } else if (item.alone() && fetching->bytes_used > fetching->bytes_max && !fetching->headers_only) {
     fetched.set_outcome(wire::FetchedFile::NOT_YET);
   } else if (item.alone()) {
     CO_RETURN_IF_ERROR(co_await add_fetched(*row, {}, &fetched, fetching));

@@ -28,7 +28,7 @@ class ReplicaSource {
     bool for_repair = false;
     bool headers_only = false;
     bool alone = false;  // And for no copy.
-    bool moves = false;  // To another pair; then it goes here.
+    bool moves = false;  // To another pair, and is then dropped here.
     uint64_t bytes_max = 0;
     uint64_t bytes_used = 0;
     std::map<Lsn, StoredVersionRef> ahead{};  // Read before their turn.
