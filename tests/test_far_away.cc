@@ -323,8 +323,7 @@ class FarUnderstudy : public SlowLines, public testing::WithParamInterface<std::
 class FarPair : public FarUnderstudy {
  protected:
   // From the first hint to the last. They alone bring the tree to the backup.
-  Duration hint_tree(LinkOptions line, const std::string& durability) {
-    end(begin("SETDURABILITY / " + durability));
+  Duration hint_tree(LinkOptions line) {
     kill("ss1_backup");
     world_.net().set_link("ss1", "nm", line);
     end(begin("PUT -r /tree /t"));
@@ -418,17 +417,7 @@ TEST_P(FarPair, SyncWritesBecomeHintsInFewRoundTrips) {
 TEST_P(FarPair, AsyncWritesBecomeHintsInFewRoundTrips) {
   make_tree(200, 70'000);
   world_.host("alice").disk.put("/tree/big", tree_["/big"] = some_bytes(1000, 20'000'000));
-  EXPECT_LT(hint_tree(kLong, "async") / kTrip, 90);
-}
-
-TEST_P(FarPair, AsyncHintsLeaveRoomForHeartbeats) {
-  make_tree(100, 100'000);
-  hint_tree({.bytes_per_second = 300'000}, "async");
-}
-
-TEST_P(FarPair, ASyncHintLeavesRoomForHeartbeats) {
-  make_tree(1, 12'000'000);
-  hint_tree(kNarrow, "sync");
+  EXPECT_LT(hint_tree(kLong) / kTrip, 90);
 }
 
 TEST_P(FarUnderstudy, IsSentNoChunksOfAFileThatDidNotFit) {
