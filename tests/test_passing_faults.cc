@@ -59,6 +59,14 @@ class PassingFaults : public OnePair {
     for (const auto& half : status->pairs(0).members()) all += half.scrub().damaged();
     return all;
   }
+  void end_and_check(const std::string& host) {
+    end(host);
+    SimProcess& process = world_.start(world_.host(host), "check");
+    std::string said;
+    const auto checked = world_.await(
+        process, check_store(process.env(), "/data", [&](std::string line) { said += line + "\n"; }));
+    EXPECT_EQ(checked.value().damages, 0u) << said;
+  }
   void expect_all_on_both() {
     perform("WAIT");
     EXPECT_EQ(damaged(), 0u);
@@ -132,12 +140,7 @@ TEST_P(TooLate, WhatAStartWentOnWithoutDoesNotComeBackWithAnIndex) {
   cluster_.start("ss1_backup", kServer);
   run_for(130s);
   EXPECT_EQ(damaged(), 0u);
-  end("ss1");
-  SimProcess& process = world_.start(world_.host("ss1"), "check");
-  std::string said;
-  const auto checked = world_.await(
-      process, check_store(process.env(), "/data", [&](std::string line) { said += line + "\n"; }));
-  EXPECT_EQ(checked.value().damages, 0u) << said;
+  end_and_check("ss1");
   size_t copies = 0;
   for (const auto& [file, kept] : disk("ss1").find("/data/segments")->entries)
     copies += kept->content.contains(files_["/new40000"]);
@@ -283,6 +286,95 @@ TEST_F(GivenUp, TheScrubberFindsThemToo) {
   run_for(130s);
   expect_all_on_both();
 }
+
+class GivenUpAndPast : public GivenUp {
+ protected:
+  void SetUp() override {
+    GivenUp::SetUp();
+    perform("PROMOTE ss1");
+    put("/new900", "newer");
+    put("/new40000", "newer");
+    perform("DELETE /new900000");
+  }
+  void expect_the_past() {
+    for (const char* line : {"UNDO /new900", "UNDO /new40000", "UNDELETE /new900000"}) perform(line);
+    for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
+  }
+};
+
+TEST_F(GivenUpAndPast, AMoveWaitsForThem) {
+  perform("DRAIN ss1");
+  begin_to_retire();
+  EXPECT_FALSE(retires_within(3min));
+  read_again("ss1");
+  EXPECT_TRUE(retires_within(3min));
+  expect_the_past();
+}
+
+TEST_F(GivenUpAndPast, APurgedFileDoesNotComeBack) {
+  perform("PURGE");
+  run_for(5s);
+  const FileStore* store = cluster_.server("ss1_backup")->state()->store;
+  const uint64_t before = number(store->durable_lsn());
+  read_again("ss1");
+  run_for(130s);
+  EXPECT_NEAR(static_cast<double>(number(store->durable_lsn()) - before), 45'000, 5'000);
+}
+
+// The power goes at the n-th write or sync after the first of them has reached the log; 0: before.
+class GivenUpAndPastPower : public GivenUpAndPast, public testing::WithParamInterface<int> {};
+
+TEST_P(GivenUpAndPastPower, TheyComeAllTheSame) {
+  run_for(70s);
+  const FileStore* store = cluster_.server("ss1_backup")->state()->store;
+  const Lsn before = store->durable_lsn();
+  read_again("ss1");
+  if (GetParam() == 0) {
+    world_.power_cut(world_.host("ss1_backup"));
+  } else {
+    ASSERT_TRUE(world_.run_until([&] { return store->durable_lsn() > before; }, 130s));
+    disk("ss1_backup").cut_power_at(GetParam());
+    ASSERT_TRUE(world_.run_until([&] { return !world_.host("ss1_backup").powered; }, 1s));
+  }
+  cluster_.start("ss1_backup", kServer);
+  run_for(130s);
+  EXPECT_EQ(Bytes(disk("ss1_backup").find("/data/damage")->content), "");
+  end("ss1");
+  expect_the_past();
+  end_and_check("ss1_backup");
+}
+
+INSTANTIATE_TEST_SUITE_P(Places, GivenUpAndPastPower, testing::Range(0, 7));
+
+// Each half has deleted the file by itself, and the one that does not act alone has its newest version.
+class DeletedApart : public PassingFaults {
+ protected:
+  void SetUp() override {
+    start(kServer, {"--hint-bytes", "0"});
+    put("/a", "one");
+    perform("WAIT");
+    end("ss1");
+    put("/a", files_["/a"] = some_bytes(1, 900'000));
+    perform("DELETE /a");
+    end("ss1_backup");
+    for (const char* half : {"ss1", "ss1_backup"}) {
+      cluster_.start(half, kServer);
+      run_for(20s);
+    }
+    ASSERT_TRUE(disk("ss1_backup").spoil("/data/segments/0000000000000000.log", 0, 890'000));
+    begin_to_retire();
+  }
+};
+
+TEST_F(DeletedApart, AMoveWaitsForTheOtherHalfsDisk) {
+  EXPECT_FALSE(retires_within(3min));
+  read_again("ss1_backup");
+  EXPECT_TRUE(retires_within(3min));
+  perform("UNDELETE /a");
+  EXPECT_TRUE(read("alice", "/a") == files_["/a"]);
+}
+
+TEST_F(DeletedApart, ButNotForEver) { EXPECT_TRUE(retires_within(70min)); }
 
 // Whether the half that lacks the contents acts.
 class GivenUpAndMoved : public GivenUp, public testing::WithParamInterface<bool> {

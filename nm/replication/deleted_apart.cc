@@ -1,5 +1,6 @@
 #include "nm/replication/deleted_apart.h"
 
+#include "common/base/disk_cannot_read.h"
 #include "common/base/log.h"
 #include "common/base/recovered.h"
 #include "nm/catalogue/catalogue.h"
@@ -20,7 +21,8 @@ Task<Result<VersionRecords>> deleted_apart(Catalogue* catalogue, ServerLinks* li
     if (!plan.set_aside || !catalogue->deleted_node(FileId{id})) continue;
     HeaderPages line(links, other, FileId{id}, plan.keep, own.head);
     auto headers = co_await line.all();
-    if (!headers && headers.error().code == Code::kUnavailable) co_return std::unexpected(headers.error());
+    if (!headers && (headers.error().code == Code::kUnavailable || disk_cannot_read(headers.error())))
+      co_return std::unexpected(headers.error());
     if (!headers) {
       log_warning("what only " + other +
                   " has of a deleted file cannot be read: " + headers.error().to_string());

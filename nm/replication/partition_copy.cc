@@ -6,6 +6,7 @@
 #include <ranges>
 #include <utility>
 
+#include "common/base/disk_cannot_read.h"
 #include "common/base/log.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/placement.h"
@@ -397,7 +398,7 @@ Task<Status> PartitionCopy::bring_aside() {
   aside_due_ = false;
   for (auto at = apart_.begin(); at != apart_.end();) {
     const Status kept = co_await keep_aside(other_, at->file_id(), at->version(), Asked::kWhole);
-    const bool damaged = is_unreadable(kept);  // Nobody could repair it.
+    const bool damaged = is_unreadable(kept) && !disk_cannot_read(kept.error());  // Nobody could repair it.
     if (!kept && !damaged) co_return kept;
     if (damaged)
       log_warning("a version of a deleted file that only " + other_ +

@@ -3,8 +3,8 @@
 #pragma once
 
 #include <optional>
-#include <string_view>
 
+#include "common/base/disk_cannot_read.h"
 #include "common/base/result.h"
 #include "common/base/types.h"
 
@@ -13,15 +13,10 @@ namespace understudy {
 // So long the only copy of something is left where the disk cannot read it.
 inline constexpr Duration kSpareUnreadable = std::chrono::hours(1);
 
-// How a server's error ends then, also for its partner.
-inline constexpr std::string_view kDiskCannotRead = "; its disk cannot read now, check the cable";
-
 class ReadFault {
  public:
   // Of a read here or at the partner, which has failed. All that fail together share their hour.
-  bool may_pass(const Error& error, Instant now) {
-    return error.message.contains(kDiskCannotRead) && is_waited_for(now);
-  }
+  bool may_pass(const Error& error, Instant now) { return disk_cannot_read(error) && is_waited_for(now); }
   bool is_waited_for(Instant now) {
     if (!last_ || now > *last_ + kOverAfter) first_ = now;
     last_ = now;

@@ -201,10 +201,11 @@ Status IndexDb::apply_version(const VersionRow& row) {
       RETURN_IF_ERROR(forget_aside(row.file, row.version));
     }
   }
-  if (!row.aside && object.head && object.head->version == row.version) {
-    // It had come without its content.
-    totals_.versions -= 1;
-    RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(object.head->lsn)).run());
+  if (!row.aside && object.head && row.version <= object.head->version) {
+    // It may have come without its content before (ss/store/empty_versions.h).
+    ASSIGN_OR_RETURN(const auto empty, version(row.file, row.version));
+    totals_.versions -= empty.has_value();
+    if (empty) RETURN_IF_ERROR(statement("DELETE FROM targets WHERE lsn = ?1").bind(number(empty->lsn)).run());
   }
   // Another one's number may be in the tables already.
   const bool waits = !row.aside && (!object.head || object.head->version < row.version);

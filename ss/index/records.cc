@@ -76,6 +76,7 @@ VersionRow version_row(const wire::LocalVersion& local) {
   row.aside = local.aside();
   row.sync = version.durability() == wire::DURABILITY_SYNC;
   row.trimmed = version.trimmed();
+  row.given_up = version.given_up();
   row.more_follow = version.more_follow();
   row.size_bytes = version.size_bytes();
   row.new_bytes = local.new_bytes();
@@ -142,6 +143,7 @@ void strip_content(wire::VersionRecord& version) {
   version.clear_inline_content();
   version.clear_edit_record();
   version.clear_list_level();
+  version.clear_given_up();
   version.set_trimmed(true);
 }
 

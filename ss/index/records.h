@@ -68,6 +68,7 @@ struct VersionRow {
   std::string tag;  // of a checkpoint or REVERT,
   Version target;   // where UNDO or REVERT went back to,
   FolderName place;  // and the name that came along.
+  bool given_up = false;  // Only its record tells: it is trimmed because its sender could not read it.
 
   bool deleted() const { return kind == wire::CHANGE_DELETE; }
   // The content is the parent's, which is named.

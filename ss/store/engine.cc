@@ -23,7 +23,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       read_pins_(env),
       reader_(core_, contents_, versions_, read_pins_),
       changes_(core_, contents_, versions_),
-      source_(core_, contents_, read_pins_, &empty_heads_),
+      source_(core_, contents_, read_pins_, &empty_versions_),
       target_(core_, contents_),
       inventory_(core_, versions_),
       moved_(core_),
@@ -33,13 +33,13 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       repair_(core_, contents_, compactor_, damage_file_),
       lost_chunks_(core_, contents_, repair_),
       past_repair_(core_, repair_, lost_chunks_),
-      empty_heads_(core_, target_),
-      scrubber_(core_, compactor_, repair_, empty_heads_, lost_chunks_, damage_file_),
+      empty_versions_(core_, contents_, target_),
+      scrubber_(core_, compactor_, repair_, empty_versions_, lost_chunks_, damage_file_),
       tasks_(env.executor) {
   contents_.set_mender(&repair_);
   core_.record_fed = [this](const IndexRecord& record) {
     trimmer_.note_record(record);
-    if (const auto* version = std::get_if<VersionRow>(&record.row)) empty_heads_.came(*version);
+    if (const auto* version = std::get_if<VersionRow>(&record.row)) empty_versions_.came(*version);
   };
   core_.list_came = std::bind_front(&Trimmer::note_list, &trimmer_);
 }

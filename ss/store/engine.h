@@ -214,7 +214,7 @@ class StoreEngine final : public FileStore {
   Repair repair_;
   LostChunks lost_chunks_;
   PastRepair past_repair_;
-  EmptyHeads empty_heads_;
+  EmptyVersions empty_versions_;
   Scrubber scrubber_;
   std::string cluster_id_;
   std::string server_name_;

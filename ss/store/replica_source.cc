@@ -4,7 +4,6 @@
 
 #include <algorithm>
 
-#include "common/base/no_partner.h"
 #include "ss/store/repair.h"
 
 namespace understudy {
@@ -24,11 +23,6 @@ constexpr uint64_t kFetchBytesMax = 4 << 20;
 // only while retention takes the older ones.
 constexpr uint64_t kPartBytes = 16 << 20;
 constexpr size_t kLinksAtOnce = 256;  // Of a file's history, looked up in a row.
-// So long a version that its only half cannot read is asked for in vain, at least every so often, before it
-// is given up.
-constexpr Duration kGiveUpAfter = 20s;
-constexpr Duration kAskedAgainWithin = 10s;
-constexpr Duration kProbedEvery = 1s;
 
 // Of a version whose record is damaged.
 StoredVersionRef without_content(const VersionRow& row) {
@@ -41,84 +35,14 @@ StoredVersionRef without_content(const VersionRow& row) {
 
 }  // namespace
 
-void ReplicaSource::note_unreadable(FileId file, Version version, std::optional<ChunkHash> chunk,
-                                    const Error& why) {
-  if (!version) return;  // It was asked for several, and is asked for each again.
-  const Instant now = env_.clock.now();
-  Unreadable& one = unreadable_[{file, version}];
-  if (one.first == Instant{} || now - one.last > kAskedAgainWithin) one.first = now;
-  one.last = now;
-  one.chunk = chunk;
-  if (read_fault_.may_pass(why, now)) one.spared_until = now + kGiveUpAfter;
-  // Each append names the chunks of the version before: they do not wait for the same one in turn.
-  const auto at = unreadable_.find({file, version});
-  if (!chunk || at == unreadable_.begin()) return;
-  const auto& [key, before] = *std::prev(at);
-  if (key.first == file && before.chunk == chunk && now - before.last <= kAskedAgainWithin)
-    one.first = std::min(one.first, before.first);
-}
-
-bool ReplicaSource::is_given_up(const VersionRow& row, bool moves) {
-  auto at = unreadable_.find({row.file, row.version});
-  const Instant now = env_.clock.now();
-  if (at == unreadable_.end() || now - at->second.last > kAskedAgainWithin ||
-      now - at->second.first < kGiveUpAfter)
-    return false;
-  // Nobody would ask for these again.
-  if (now < at->second.spared_until &&
-      (moves || row.checkpoint() || core_.head_of(row.file).value_or(Head{}).deleted))
-    return false;
-  if (std::exchange(at->second.told, true)) return true;
-  wire::Event event;
-  event.set_kind("damaged");
-  event.set_file_id(number(row.file));
-  *event.mutable_version() = to_wire(row.version);
-  const char* what = row.aside ? "was set aside, and neither half has it whole; it moves without its content"
-                               : "was damaged here before the other half had it; it is in sync without the "
-                                 "content of that one";
-  event.set_text(fmt::format("version {} {}, which is lost", row.version.to_string(), what));
-  core_.report(std::move(event));
-  return true;
-}
-
-Task<void> ReplicaSource::tell_if_disk_fails(Lsn at, Error* outliving) {
-  if (outliving->code != Code::kCorrupt) co_return;
-  const Lsn segment = core_.log().segment_of(at);
-  if (segment != probed_.segment || env_.clock.now() >= probed_.until) {
-    const bool fails = co_await core_.log().fails_widely(at);
-    probed_ = {segment, env_.clock.now() + kProbedEvery, fails};
-  }
-  if (probed_.fails) outliving->message += kDiskCannotRead;
-}
-
-bool ReplicaSource::may_come_from_partner(const Error& why) {
-  // A move goes on without the partner only if that is given up.
-  const bool alone = why.message.ends_with(kHasNoPartner) || why.message.ends_with(kIsNotConnected);
-  const Instant now = env_.clock.now();
-  return may_come_later(why.code) ? !alone && read_fault_.is_waited_for(now) : read_fault_.may_pass(why, now);
-}
-
-// What is damaged here may be whole at the partner, which will let go of it too.
-Task<void> ReplicaSource::spare_for_partner(VersionRow row) {
-  const auto at = unreadable_.find({row.file, row.version});
-  if (at == unreadable_.end() || env_.clock.now() - at->second.last > kAskedAgainWithin || !core_.partner())
-    co_return;
-  bool may_come = false;
-  if (const std::optional<ChunkHash> chunk = at->second.chunk) {
-    const auto got = co_await core_.partner()->chunk(row.file, *chunk, {});
-    may_come = !got && may_come_from_partner(got.error());
-  } else {
-    const auto got = co_await core_.partner()->version(row.file, row.parent, row.version);
-    may_come = !got && may_come_from_partner(got.error());
-  }
-  const auto still = unreadable_.find({row.file, row.version});
-  if (may_come && still != unreadable_.end()) still->second.spared_until = env_.clock.now() + kGiveUpAfter;
-}
-
-// So may a newest version that is empty here.
-Task<Status> ReplicaSource::fill_for_move(FileId file) {
-  const Status filled = co_await empty_heads_->fill_if_empty(file);
-  co_return filled || may_come_from_partner(filled.error()) ? filled : Status{};
+// A version that is empty here may be whole at the partner, which will let go of it too.
+Task<Status> ReplicaSource::fill_for_move(VersionRow* outliving) {
+  if (!co_await empty_versions_->is_owed(*outliving)) co_return Status{};
+  const Status filled = co_await empty_versions_->fill(*outliving);
+  if (!filled) co_return unreadable_.may_come_from_partner(filled.error()) ? filled : Status{};
+  CO_ASSIGN_OR_RETURN(auto whole, core_.index().version(outliving->file, outliving->version));
+  if (whole) *outliving = *std::move(whole);
+  co_return Status{};
 }
 
 // Versions (from, to] of one file, parents first, until `bytes_max` is reached; at least one, so that
@@ -128,7 +52,6 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
   const Version from = from_wire(item.from());
   wire::FetchedFile fetched;
   fetched.set_file_id(item.file_id());
-  if (fetching->moves) CO_RETURN_IF_ERROR(co_await fill_for_move(file));
   CO_ASSIGN_OR_RETURN(auto head, core_.index().head(file));
   if (head) *fetched.mutable_head() = to_wire(head->version);
   const Version to = from_wire(item.to());
@@ -270,6 +193,7 @@ Task<Result<wire::FetchedFile::Outcome>> ReplicaSource::fetch_back(Version from,
 // `onto`: in the place of its parent, which is gone.
 Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> onto,
                                         wire::FetchedFile* fetched, Fetching* fetching) {
+  if (fetching->moves && row.trimmed) CO_RETURN_IF_ERROR(co_await fill_for_move(&row));
   Result<StoredVersionRef> loaded;
   if (const auto ahead = fetching->ahead.find(row.lsn); ahead != fetching->ahead.end()) {
     loaded = ahead->second;
@@ -278,12 +202,12 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
                                         : contents_.load(row.lsn, row.size_bytes);
     loaded = co_await loading;
   }
-  if (!loaded) co_await tell_if_disk_fails(row.lsn, &loaded.error());
+  if (!loaded) co_await unreadable_.tell_if_disk_fails(row.lsn, fetching->for_repair, &loaded.error());
   const bool for_copy = !fetching->for_repair && !fetching->headers_only && !fetching->alone;
   if (for_copy && !loaded && loaded.error().code == Code::kCorrupt)
-    note_unreadable(row.file, row.version, {}, loaded.error());
-  if (fetching->moves && !unreadable_.empty()) co_await spare_for_partner(row);
-  const bool given_up = for_copy && !row.trimmed && is_given_up(row, fetching->moves);
+    unreadable_.note(row.file, row.version, {}, loaded.error());
+  if (fetching->moves && !unreadable_.empty()) co_await unreadable_.spare_for_partner(row);
+  const bool given_up = for_copy && !row.trimmed && unreadable_.is_given_up(row, fetching->moves);
   // One that cannot be read does not hide those around it from a partner that looks for its past.
   const bool is_listed =
       fetching->for_repair && fetching->headers_only && !loaded && loaded.error().code == Code::kCorrupt;
@@ -300,6 +224,7 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   *record = fetching->headers_only ? version->record() : version->to_wire();
   if (row.trimmed) {
     strip_content(*record);
+    record->set_given_up(given_up);
     record->set_edit_record(version->record().edit_record());  // An open sentence is found again by it.
   }
   if (is_lost(record->name())) record->clear_name();
@@ -370,7 +295,7 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
   }
   if (!place) {
     const Error lacks{Code::kNotFound, fmt::format("{}: no chunk {}", name_of(file), hash.to_hex())};
-    if (!request.for_repair()) note_unreadable(file, version, hash, lacks);
+    if (!request.for_repair()) unreadable_.note(file, version, hash, lacks);
     co_return std::unexpected(lacks);
   }
   const ChunkRefInfo ref{hash, place->size};
@@ -378,13 +303,10 @@ Task<Result<Bytes>> ReplicaSource::fetch_chunk(wire::FetchChunkRequest request) 
   auto reading = request.for_repair() ? contents_.read_chunk_here(file, ref, Through::kForCopy)
                                       : contents_.read_chunk(file, ref, Through::kForCopy);
   auto bytes = co_await reading;
-  if (!bytes) co_await tell_if_disk_fails(place->lsn, &bytes.error());
+  if (!bytes) co_await unreadable_.tell_if_disk_fails(place->lsn, request.for_repair(), &bytes.error());
   if (request.for_repair()) co_return bytes;
-  if (!bytes && bytes.error().code == Code::kCorrupt) note_unreadable(file, version, hash, bytes.error());
-  // Whichever version it was asked for in vain.
-  for (auto at = unreadable_.lower_bound({file, {}});
-       bytes && at != unreadable_.end() && at->first.first == file;)
-    at = at->second.chunk == hash ? unreadable_.erase(at) : std::next(at);
+  if (!bytes && bytes.error().code == Code::kCorrupt) unreadable_.note(file, version, hash, bytes.error());
+  if (bytes) unreadable_.chunk_was_read(file, hash);
   co_return bytes;
 }
 

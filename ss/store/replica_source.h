@@ -3,20 +3,19 @@
 
 #include <map>
 #include <optional>
-#include <utility>
 #include <vector>
 
-#include "ss/core/read_fault.h"
 #include "ss/store/contents.h"
-#include "ss/store/empty_heads.h"
+#include "ss/store/empty_versions.h"
 #include "ss/store/read_pins.h"
+#include "ss/store/unreadable_versions.h"
 
 namespace understudy {
 
 class ReplicaSource {
  public:
-  ReplicaSource(StoreCore& core, Contents& contents, ReadPins& pins, EmptyHeads* empty_heads)
-      : core_(core), env_(core.env()), contents_(contents), pins_(pins), empty_heads_(empty_heads) {}
+  ReplicaSource(StoreCore& core, Contents& contents, ReadPins& pins, EmptyVersions* empty_versions)
+      : core_(core), env_(core.env()), contents_(contents), pins_(pins), empty_versions_(empty_versions) {}
 
   // As FileStore has them.
   Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request);
@@ -44,33 +43,14 @@ class ReplicaSource {
   Task<Status> add_fetched(VersionRow row, std::optional<Version> onto, wire::FetchedFile* fetched,
                            Fetching* fetching);
 
-  // What cannot be read here, and nobody else has: since when, and when that was seen last.
-  struct Unreadable {
-    Instant first{}, last{};
-    std::optional<ChunkHash> chunk;  // That it was; none: the record.
-    Instant spared_until{};          // Its disk may read again, or has just begun to.
-    bool told = false;
-  };
-  void note_unreadable(FileId file, Version version, std::optional<ChunkHash> chunk, const Error& why);
-  // Long enough that the other half goes without its content, and is in sync.
-  bool is_given_up(const VersionRow& row, bool moves);
-  Task<void> tell_if_disk_fails(Lsn at, Error* outliving);
-  bool may_come_from_partner(const Error& why);
-  Task<void> spare_for_partner(VersionRow row);
-  Task<Status> fill_for_move(FileId file);
+  Task<Status> fill_for_move(VersionRow* outliving);
 
   StoreCore& core_;
   Env& env_;
   Contents& contents_;
   ReadPins& pins_;
-  EmptyHeads* empty_heads_;
-  ReadFault read_fault_;
-  struct Probed {
-    Lsn segment{};
-    Instant until{};
-    bool fails = false;
-  } probed_;                                                     // Last.
-  std::map<std::pair<FileId, Version>, Unreadable> unreadable_;  // What another half asked for in vain.
+  EmptyVersions* empty_versions_;
+  UnreadableVersions unreadable_{core_};
 };
 
 }  // namespace understudy

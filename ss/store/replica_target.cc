@@ -98,7 +98,7 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
 
 // Appends the version if it fits; does not wait for it to be durable.
 Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecord record, uint64_t arriving,
-                                                              Leaving leaving, bool of_line) {
+                                                              Leaving leaving, Place place) {
   const FileId file{record.file_id()};
   const Version wanted = from_wire(record.version());
   Version parent = from_wire(record.parent());
@@ -117,8 +117,10 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     CO_RETURN_IF_ERROR(core_.has_room_to_delete(head, record.time_us()));
   *outcome.mutable_head() = to_wire(head.version);
   CO_ASSIGN_OR_RETURN(auto known, core_.index().version(file, wanted));
-  // The head came without its content, and this is the whole of it (empty_heads.h).
-  const bool fills = known && known->lsn == head.lsn && known->trimmed && !head.deleted && !record.trimmed();
+  // It came without its content, and this is the whole of it (empty_versions.h).
+  const bool is_past = known && known->lsn != head.lsn;
+  const bool fills = known && known->trimmed && !known->deleted() && !record.trimmed() &&
+                     (!is_past || place == Place::kOfEmpty);
   if (!fills && (head.version == wanted || (known && !known->aside))) {
     outcome.set_outcome(wire::ApplyOutcome::ALREADY);
     co_return outcome;
@@ -130,7 +132,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     *record.mutable_parent() = to_wire(parent);
   }
   // What both halves had and was set aside all the same (set_aside_file) comes again.
-  if (!fills && ((known && !known->rescued && !of_line) || head.version != parent)) {
+  if (!fills && ((known && !known->rescued && place != Place::kOfLine) || head.version != parent)) {
     outcome.set_outcome(wire::ApplyOutcome::NOT_ON_HEAD);
     outcome.set_text(fmt::format("{}: {} goes onto {}, but the head is {}{}", name_of(file),
                                  wanted.to_string(), parent.to_string(), head.version.to_string(),
@@ -143,14 +145,14 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     ChunkRefInfo ref;
     if (!chunk_ref_from_wire(chunk, record.list_level(), ref))
       co_return fail(Code::kInvalid, "no chunk of a list");
-    CO_ASSIGN_OR_RETURN(auto place, contents_.whole_place_of(file, ref.hash));
-    if (!place || place->size != ref.size) {
+    CO_ASSIGN_OR_RETURN(auto here, contents_.whole_place_of(file, ref.hash));
+    if (!here || here->size != ref.size) {
       outcome.set_outcome(wire::ApplyOutcome::CHUNK_MISSING);
       outcome.set_text(name_of(file) + ": chunk " + ref.hash.to_hex() + " is not here");
       co_return outcome;
     }
     size += ref.file_bytes();
-    if (place->lsn > head.lsn) new_bytes += ref.size;
+    if (here->lsn > head.lsn) new_bytes += ref.size;
   }
   if ((size != record.size_bytes() && !(size == 0 && record.trimmed())) ||
       record.chunks_size() > kRecordChunksMax) {
@@ -160,7 +162,11 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
   stored->local.set_new_bytes(head.version ? new_bytes : size);
   stored->local.set_arriving(arriving);
   *stored->local.mutable_version() = std::move(record);
-  core_.append_version(stored);
+  if (fills && is_past) {
+    (void)core_.append_beside(stored);
+  } else {
+    core_.append_version(stored);
+  }
   if (fills) {
     // Else an index that is made anew would find the empty one, once this one has gone.
     wire::TrimRecord trim;
@@ -178,7 +184,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
 }
 
 // A checkpoint has the content of the version that it names, and is read by way of that one. If that came
-// without its content, this is the last moment at which it is the head, and can be filled.
+// without its content, it is filled now.
 Task<void> ReplicaTarget::fill_head_by(const wire::VersionRecord* checkpoint, uint64_t arriving) {
   const FileId file{checkpoint->file_id()};
   const auto row = core_.index().version(file, from_wire(checkpoint->parent()));
@@ -190,11 +196,26 @@ Task<void> ReplicaTarget::fill_head_by(const wire::VersionRecord* checkpoint, ui
   if (!empty || core_.head_of(file).value_or(Head{}).lsn != head.lsn) co_return;
   wire::VersionRecord whole = (*empty)->record();
   whole.clear_trimmed();
+  whole.clear_given_up();
   *whole.mutable_chunks() = checkpoint->chunks();
   whole.set_list_level(checkpoint->list_level());
   whole.set_inline_content(checkpoint->inline_content());
   // What is wrong with that content shows when the checkpoint is applied.
-  static_cast<void>(co_await apply_version(std::move(whole), arriving, Leaving::kNo, /*of_line=*/false));
+  static_cast<void>(co_await apply_version(std::move(whole), arriving, Leaving::kNo, Place::kOnHead));
+}
+
+Task<Status> ReplicaTarget::fill(VersionRow empty, wire::VersionRecord whole) {
+  // What is on its way may set it aside, or take its file away.
+  if (core_.is_open(empty.file) || core_.is_trimming(empty.file))
+    co_return fail(Code::kUnavailable, name_of(empty.file) + " is being changed");
+  CO_ASSIGN_OR_RETURN(const auto now, core_.index().version(empty.file, empty.version));
+  if (!now || now->lsn != empty.lsn || now->aside)
+    co_return fail(Code::kConflict, "it is no empty version of the line any more");
+  CO_ASSIGN_OR_RETURN(const auto outcome,
+                      co_await apply_version(std::move(whole), 0, Leaving::kNo, Place::kOfEmpty));
+  if (outcome.outcome() != wire::ApplyOutcome::APPLIED) co_return fail(Code::kUnavailable, outcome.text());
+  auto durable = core_.log().flush();
+  co_return co_await durable;
 }
 
 Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) {
@@ -223,9 +244,9 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
       if (item.version().kind() == wire::CHANGE_CHECKPOINT && !item.version().trimmed())
         co_await fill_head_by(&item.version(), request.arriving());
       const auto leaves = leaving.find(item.version().file_id());
-      auto outcome =
-          co_await apply_version(std::move(*item.mutable_version()), request.arriving(),
-                                 leaves == leaving.end() ? Leaving::kNo : leaves->second, request.of_line());
+      auto outcome = co_await apply_version(std::move(*item.mutable_version()), request.arriving(),
+                                            leaves == leaving.end() ? Leaving::kNo : leaves->second,
+                                            request.of_line() ? Place::kOfLine : Place::kOnHead);
       if (outcome) {
         *reply.add_outcomes() = *std::move(outcome);
       } else {

@@ -20,6 +20,8 @@ class ReplicaTarget {
   Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request);
   Task<Result<wire::SetAsideReply>> set_aside(wire::SetAsideRequest request);
   Task<Result<wire::KeepAsideReply>> keep_aside(wire::KeepAsideRequest request);
+  // Durably, in the place of a version that came without its content. Its chunks were brought before.
+  Task<Status> fill(VersionRow empty, wire::VersionRecord whole);
 
  private:
   void did_not_fit(FileId file);
@@ -28,10 +30,12 @@ class ReplicaTarget {
   Status hold_all_under(FileId file, BytesView list, uint32_t level);
   // Which tombstone of its file comes with a version.
   enum class Leaving : uint8_t { kNo, kDeleted, kPurged };
+  // Where a version may go: onto the head; there although it was set aside; into the place of an empty one.
+  enum class Place : uint8_t { kOnHead, kOfLine, kOfEmpty };
   // `checkpoint` outlives the call.
   Task<void> fill_head_by(const wire::VersionRecord* checkpoint, uint64_t arriving);
   Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving,
-                                                 Leaving leaving, bool of_line);
+                                                 Leaving leaving, Place place);
   Task<Result<std::string>> name_at(Lsn lsn);
   Result<std::vector<Version>> newer_than(FileId file, Version keep);
   Task<Result<wire::SetAsideDone>> set_aside_file(wire::SetAsideItem item);

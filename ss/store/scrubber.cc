@@ -80,14 +80,15 @@ Task<void> Scrubber::note_short_segments() {
 }
 
 DamageFile::Content Scrubber::known_damage() const {
-  DamageFile::Content known{damaged_before_, lacking() > 0 || lacked_before_};
+  DamageFile::Content known{damaged_before_,
+                            lacking() > 0 || empty_versions_.any_given_up() || lacked_before_};
   for (const Lsn place : repair_.damaged_places()) known.segments.insert(core_.log().segment_of(place));
   return known;
 }
 
 Task<void> Scrubber::bring_contents() {
-  if (lacked_before_ && !co_await empty_heads_.find_all()) co_return;
-  co_await empty_heads_.fill_all();
+  if (lacked_before_ && !co_await empty_versions_.find_all()) co_return;
+  co_await empty_versions_.fill_all();
   if (!lacked_before_) co_return co_await lost_chunks_.try_again();
   if (!co_await lost_chunks_.bring_all()) co_return;
   lacked_before_ = false;
@@ -241,7 +242,7 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
       auto* name = row ? std::get_if<NameRow>(&row->row) : nullptr;
       if (version) CO_RETURN_IF_ERROR(learn_name(version->file, version->meta_version, version->place));
       if (name) CO_RETURN_IF_ERROR(learn_name(name->object, name->meta_version, name->place));
-      if (version && version->trimmed) empty_heads_.note_if_head(version->file, version->version);
+      if (version && version->trimmed) empty_versions_.found(*version);
       if (version) (void)co_await lost_chunks_.bring(version->file, version->version, pace);
     }
     if (count) compactor_.recount(*record, &*count);

@@ -7,7 +7,7 @@
 
 #include "common/sqlite/page_verifier.h"
 #include "ss/store/damage_file.h"
-#include "ss/store/empty_heads.h"
+#include "ss/store/empty_versions.h"
 #include "ss/store/lost_chunks.h"
 #include "ss/store/repair.h"
 
@@ -15,13 +15,13 @@ namespace understudy {
 
 class Scrubber {
  public:
-  Scrubber(StoreCore& core, Compactor& compactor, Repair& repair, EmptyHeads& empty_heads,
+  Scrubber(StoreCore& core, Compactor& compactor, Repair& repair, EmptyVersions& empty_versions,
            LostChunks& lost_chunks, DamageFile& damage_file)
       : core_(core),
         env_(core.env()),
         compactor_(compactor),
         repair_(repair),
-        empty_heads_(empty_heads),
+        empty_versions_(empty_versions),
         lost_chunks_(lost_chunks),
         damage_file_(damage_file),
         index_pages_(core.env(), core.options().folder + "/index.db") {}
@@ -37,7 +37,7 @@ class Scrubber {
   Task<Status> save_state();
   Task<void> note_short_segments();
   DamageFile::Content known_damage() const;
-  size_t lacking() const { return empty_heads_.lacking() + lost_chunks_.lacking(); }
+  size_t lacking() const { return empty_versions_.lacking() + lost_chunks_.lacking(); }
   Task<void> bring_contents();
   Task<void> keep_repairing(Duration every);
   Task<void> until_due(Duration interval);
@@ -51,7 +51,7 @@ class Scrubber {
   Env& env_;
   Compactor& compactor_;
   Repair& repair_;
-  EmptyHeads& empty_heads_;
+  EmptyVersions& empty_versions_;
   LostChunks& lost_chunks_;
   DamageFile& damage_file_;
   PageVerifier index_pages_;

@@ -1,4 +1,4 @@
-#include "ss/store/empty_heads.h"
+#include "ss/store/empty_versions.h"
 
 #include "common/env/env_util.h"
 #include "common/wire/chunk_carrier.h"
@@ -10,7 +10,7 @@ namespace {
 constexpr size_t kObjectsAtOnce = 1024;
 constexpr Duration kStepLasts = std::chrono::seconds(1);  // As on the way to a purged file's tombstone.
 
-bool is_empty(const VersionRow& head) { return head.trimmed && !head.deleted(); }
+bool is_empty(const VersionRow& row) { return row.trimmed && !row.deleted(); }
 
 std::unexpected<Error> no_partner() { return fail(Code::kUnavailable, "no partner is in reach"); }
 
@@ -42,7 +42,12 @@ class Way final : public ChunkSource, public ChunkTarget {
 
 }  // namespace
 
-void EmptyHeads::note(const VersionRow& version) {
+bool EmptyVersions::is_head(const VersionRow& version) {
+  const auto head = core_.index().head(version.file);
+  return head && *head && (*head)->version == version.version;
+}
+
+void EmptyVersions::note(const VersionRow& version) {
   if (version.aside) return;
   if (is_empty(version)) {
     files_.insert(version.file);
@@ -51,27 +56,30 @@ void EmptyHeads::note(const VersionRow& version) {
   }
 }
 
-void EmptyHeads::came(const VersionRow& version) {
-  note(version);
+void EmptyVersions::came(const VersionRow& version) {
   const FileId file = version.file;
+  if (version.given_up) given_up_.emplace(file, version.version);
+  if (!version.trimmed) given_up_.erase({file, version.version});
+  if (files_.contains(file) && !is_head(version)) return;
+  note(version);
   if (files_.contains(file) && !lacking_.contains(file) && core_.index().arriving(file) == 0)
     unasked_[file] = {core_.env().clock.now(), core_.in_step()};
 }
 
-size_t EmptyHeads::lacking() const {
+size_t EmptyVersions::lacking() const {
   size_t count = lacking_.size();
   for (const auto& [file, one] : unasked_)
     count += (one.in_step || core_.in_step()) && core_.env().clock.now() > one.at + kStepLasts;
   return count;
 }
 
-void EmptyHeads::forget(FileId file) {
+void EmptyVersions::forget(FileId file) {
   unasked_.erase(file);
   files_.erase(file);
   lacking_.erase(file);
 }
 
-Task<Status> EmptyHeads::find_all() {
+Task<Status> EmptyVersions::find_all() {
   for (std::optional<FileId> after;;) {
     CO_ASSIGN_OR_RETURN(const auto objects,
                         core_.index().objects(!after, after.value_or(kNoFile), kObjectsAtOnce));
@@ -80,17 +88,64 @@ Task<Status> EmptyHeads::find_all() {
     for (const ObjectRow& object : objects) {
       if (object.head) note(*object.head);
     }
+    for (const ObjectRow& object : objects) {
+      if (object.head && (object.head->parent || object.head->trimmed))
+        CO_RETURN_IF_ERROR(co_await find_in_past(object.id));
+    }
     auto turn = yield_now(core_.env());
     co_await turn;
   }
 }
 
-void EmptyHeads::note_if_head(FileId file, Version version) {
-  const auto head = core_.index().head(file);
-  if (head && *head && (*head)->version == version) note(**head);
+Task<Status> EmptyVersions::find_in_past(FileId file) {
+  for (Version below;;) {
+    CO_ASSIGN_OR_RETURN(const auto rows, core_.index().versions_of(file, below, kObjectsAtOnce));
+    for (const VersionRow& row : rows) {
+      if (row.trimmed && co_await is_owed(row)) given_up_.emplace(file, row.version);
+    }
+    if (rows.size() < kObjectsAtOnce) co_return Status{};
+    below = rows.back().version;
+    auto turn = yield_now(core_.env());
+    co_await turn;
+  }
 }
 
-Task<void> EmptyHeads::fill_all() {
+void EmptyVersions::found(const VersionRow& version) {
+  const auto row = core_.index().version(version.file, version.version);
+  if (!row || !*row || !is_empty(**row)) return;
+  if (version.given_up) given_up_.emplace(version.file, version.version);
+  if (is_head(version)) note(**row);
+}
+
+Task<bool> EmptyVersions::is_owed(VersionRow row) {
+  if (!is_empty(row) || row.aside || core_.index().arriving(row.file) != 0) co_return false;
+  if (is_head(row) || given_up_.contains({row.file, row.version})) co_return true;
+  if (row.originated || row.new_bytes != 0) co_return false;  // It had a content here.
+  const auto loaded = co_await contents_.load_here(row.lsn, 0);
+  co_return loaded && (*loaded)->record().given_up();
+}
+
+Task<void> EmptyVersions::fill_all() {
+  co_await fill_heads();
+  co_await fill_past();
+}
+
+Task<void> EmptyVersions::fill_past() {
+  const auto versions = given_up_;
+  for (const auto& [file, version] : versions) {
+    const auto row = core_.index().version(file, version);
+    if (!row) co_return;
+    if (*row && is_head(**row) && files_.contains(file)) continue;
+    if (*row && co_await is_owed(**row)) {
+      const Status filled = co_await fill(**row);
+      if (!filled && filled.error().code != Code::kConflict && filled.error().code != Code::kNotFound)
+        continue;
+    }
+    given_up_.erase({file, version});
+  }
+}
+
+Task<void> EmptyVersions::fill_heads() {
   const std::set<FileId> files = files_;
   for (const FileId file : files) {
     const auto head = core_.index().head(file);
@@ -108,33 +163,20 @@ Task<void> EmptyHeads::fill_all() {
   }
 }
 
-Task<Status> EmptyHeads::fill_if_empty(FileId file) {
-  CO_ASSIGN_OR_RETURN(const auto head, core_.index().head(file));
-  if (!head || !is_empty(*head) || core_.index().arriving(file) != 0) co_return Status{};
-  co_return co_await fill(*head);
-}
-
-Task<Status> EmptyHeads::fill(VersionRow head) {
+Task<Status> EmptyVersions::fill(VersionRow row) {
   if (!core_.partner()) co_return no_partner();
-  CO_ASSIGN_OR_RETURN(auto whole, co_await core_.partner()->version(head.file, head.parent, head.version));
-  if (whole.trimmed() || FileId{whole.file_id()} != head.file)
+  CO_ASSIGN_OR_RETURN(auto whole, co_await core_.partner()->version(row.file, row.parent, row.version));
+  if (whole.trimmed() || FileId{whole.file_id()} != row.file)
     co_return fail(Code::kConflict, "the partner lacks its content too");
-  Way way(&core_, &target_, head.file);
+  Way way(&core_, &target_, row.file);
   if (is_big(whole)) CO_RETURN_IF_ERROR(co_await carry_chunks(&core_.env().executor, &way, &way, whole));
-  if (head.meta_version != 0 && !whole.has_name()) *whole.mutable_name() = lost_name(head);
-  wire::ApplyRequest request;
-  *request.add_items()->mutable_version() = std::move(whole);
-  // Its file may have gone meanwhile, and a first version would bring it back.
-  CO_ASSIGN_OR_RETURN(const Head now, core_.head_of(head.file));
-  if (now.lsn != head.lsn) co_return Status{};
-  CO_ASSIGN_OR_RETURN(const auto reply, co_await target_.apply(std::move(request)));
-  if (reply.outcomes(0).outcome() != wire::ApplyOutcome::APPLIED)
-    co_return fail(Code::kUnavailable, reply.outcomes(0).text());
+  if (row.meta_version != 0 && !whole.has_name()) *whole.mutable_name() = lost_name(row);
+  CO_RETURN_IF_ERROR(co_await target_.fill(row, std::move(whole)));
   wire::Event event;
   event.set_kind("repaired");
-  event.set_file_id(number(head.file));
-  *event.mutable_version() = to_wire(head.version);
-  event.set_text("the content of version " + head.version.to_string() +
+  event.set_file_id(number(row.file));
+  *event.mutable_version() = to_wire(row.version);
+  event.set_text("the content of version " + row.version.to_string() +
                  " was not lost after all, and came from its partner");
   core_.report(std::move(event));
   co_return Status{};
