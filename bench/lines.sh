@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A big file, as many bytes in photos and in documents, and a tree of small files over lines of limited speed, by turns with one copy
 # by rsync's daemon over the same lines. One JSON line a step, with the ratio of the median times. The last step fetches all but the
-# tree once more, over copies that have changed a little.
+# tree once more, over copies that have changed a little. The tree goes in a second time, unchanged.
 # BIG_MIB (default 256).  FILES (default 5700).  ROUNDS (default 3).  WHAT: some of the four.
 # bench/lines/machines.sh has the settings of the lines.
 set -euo pipefail
@@ -30,6 +30,7 @@ for what in ${WHAT:-big photos documents tree}; do
   for ((n = 0; n < ${ROUNDS:-3}; n++)); do
     timed theirs-in theirs_in
     timed on-both ours_in
+    [ $what != tree ] || { timed theirs-again theirs_in && timed unchanged understudy -q PUT -r "$folder/$what" "/$what$n"; }
     timed sync understudy -q --durability sync PUT -r "$folder/$what" "/sync$what$n"
     understudy -q WAIT
     timed theirs-out theirs_out
@@ -41,7 +42,7 @@ for what in ${WHAT:-big photos documents tree}; do
     timed over-changed ours_out
     diff -r "$folder/$what" "$folder/back$what$n"
   done
-  for step in acknowledged:in on-both:in sync:in out:out over-changed:over; do
+  for step in acknowledged:in on-both:in unchanged:again sync:in out:out over-changed:over; do
     [ -e "$folder/$what-${step%:*}.ms" ] || continue
     awk -v what=$what -v step=${step%:*} -v ours="$(median <"$folder/$what-${step%:*}.ms")" -v theirs="$(median <"$folder/$what-theirs-${step#*:}.ms")" 'BEGIN {
       printf "{\"op\":\"lines\",\"what\":\"%s\",\"step\":\"%s\",\"ours_ms\":%d,\"rsync_ms\":%d,\"ratio\":%.2f}\n", what, step, ours, theirs, ours / theirs }'

@@ -54,7 +54,7 @@ struct Flags : ServerFlags {
   std::string balance = "auto";
   std::string join, join_token, advertise;
   bool alone = false;
-  std::string peers, durability = "async", replication_path = "relay", hints = "on";
+  std::string peers, durability = "async", replication_path = "relay", hints = "on", compress = "on";
   std::string notify;
   std::string hint_interval = "30s", hint_ttl = "24h";
   uint64_t hint_bytes = uint64_t{1} << 30;
@@ -134,6 +134,7 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   if (flags.resync_rate > 1 << 20) return fail(Code::kInvalid, "--resync-rate is 0 to 1048576, in MiB a second");
   options.resync_bytes_per_s = flags.resync_rate << 20;
   if (flags.move_rate > 1 << 20) return fail(Code::kInvalid, "--move-rate is 0 to 1048576, in MiB a second");
+  options.compress = flags.compress != "off";
   options.move_bytes_per_s = flags.move_rate << 20;
   options.balances_by_itself = flags.balance == "auto";
   ASSIGN_OR_RETURN(options.stop_limit, parse_stop_timeout(flags));
@@ -302,6 +303,8 @@ int run(int argc, char** argv) {
   app.add_option("--move-rate", flags.move_rate, "MiB a second from pair to pair, where partitions move; 0: no limit")->transform(as_count());
   app.add_option("--balance", flags.balance, "auto: a pair that joins gets its share of the files by itself; manual: when somebody says BALANCE")
       ->transform(CLI::IsMember({"auto", "manual"}, CLI::ignore_case));
+  app.add_option("--compress", flags.compress, "on: contents and long listings are compressed on the network")
+      ->transform(CLI::IsMember({"on", "off", "auto"}, CLI::ignore_case));
   app.add_option("--session-life", flags.session_life, "How long a log-in holds without being used: 1m to a year");
   app.add_option("--capability-life", flags.capability_life, "How long a look-up lets a client work with a file: 5s to 5m");
   app.add_option("--key-life", flags.key_life, "How old keys get: 10m to a year; that of sessions at least --session-life");

@@ -711,7 +711,7 @@ Task<void> NameNode::accept() {
 
 Task<void> NameNode::serve(std::unique_ptr<Connection> connection) {
   Session session(this);
-  session.peer = std::make_shared<Peer>(env_, std::move(connection), &session, PeerOptions{.limits = kMemberFrameLimits, .crowd = &crowd_, .observer = observer_, .compresses = true});
+  session.peer = std::make_shared<Peer>(env_, std::move(connection), &session, PeerOptions{.limits = kMemberFrameLimits, .crowd = &crowd_, .observer = observer_, .compresses = options_.compress});
   std::shared_ptr<Peer> peer = session.peer;
   co_await peer->run();
   if (!session.server.empty()) failover_->connection_lost(session.server, peer.get());

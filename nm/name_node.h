@@ -128,6 +128,7 @@ struct NameNodeOptions {
   Duration certificate_lifetime = std::chrono::hours(30 * 24);  // Of servers.
   bool balances_by_itself = true;   // A pair that joins gets its share of the files without being asked for.
   uint64_t resync_bytes_per_s = 0;  // To a half that is not in sync; 0: no limit.
+  bool compress = true;             // On the network.
   uint64_t move_bytes_per_s = 0;    // From pair to pair; 0: no limit.
   Duration edit_idle_limit = std::chrono::minutes(10);  // Of an open sentence's writer; travels with registration.
   Duration stopped_alarm = std::chrono::minutes(15);  // Until the event `still-stopped`; 0: never.

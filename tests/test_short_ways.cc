@@ -47,6 +47,13 @@ class ShortWays : public OnePair {
       put(file(top, n), file(top, n));
     }
   }
+  uint64_t bytes_to_compare_a_tree() {
+    for (int n = 0; n < 1000; ++n) world_.host("alice").disk.put(fmt::format("/tree/photo-{}.jpg", n), "x");
+    for (const char* line : {"SYNC /tree /tree", "WAIT"}) perform(line);
+    const uint64_t before = world_.net().bytes_delivered();
+    perform("SYNC /tree /tree");
+    return world_.net().bytes_delivered() - before;
+  }
   // A megabyte of text to both halves, and back.
   uint64_t bytes_for_text() {
     const uint64_t before = world_.net().bytes_delivered();
@@ -85,6 +92,16 @@ TEST_F(ShortWays, TextTravelsCompressed) {
 TEST_F(ShortWays, NotToWhoDoesNotTakeIt) {
   start({"--compress", "off"});
   EXPECT_GT(bytes_for_text(), 4'000'000u);
+}
+
+TEST_F(ShortWays, ListingsTravelCompressed) {
+  start();
+  EXPECT_LT(bytes_to_compare_a_tree(), 20'000u);
+}
+
+TEST_F(ShortWays, UnlessTheNameNodeIsToldNotTo) {
+  start({}, {"--compress", "off"});
+  EXPECT_GT(bytes_to_compare_a_tree(), 50'000u);
 }
 
 TEST_F(ShortWays, AStreamOfWritesSharesItsWayToTheOtherHalf) {

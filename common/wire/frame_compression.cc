@@ -4,6 +4,7 @@
 
 #include "common/base/compression.h"
 #include "common/wire/moves.pb.h"
+#include "common/wire/trees.pb.h"
 #include "common/wire/understudy.pb.h"
 
 namespace understudy {
@@ -14,10 +15,23 @@ constexpr size_t kCompressedPartMin = 1 << 10;
 // Else a few bytes from a stranger could keep a server busy for seconds.
 constexpr size_t kGrowthMax = 16;
 
-// Small files go from server to server inside their versions. Orders name every partition that has left.
+// None of these holds a capability or a token.
 bool has_long_message(uint16_t type) {
-  return type == wire::FETCH || type == wire::APPLY || type == wire::REPLICATE || type == wire::FETCH_LENT ||
-         type == wire::ORDER_PARTITIONS;
+  switch (type) {
+    // Small files go from server to server inside their versions.
+    case wire::FETCH:
+    case wire::FETCH_LENT:
+    case wire::APPLY:
+    case wire::REPLICATE:
+    // Lists.
+    case wire::ANNOUNCE:
+    case wire::ORDER_PARTITIONS:
+    case wire::LIST_PARTITION:
+    case wire::LIST_FOLDERS:
+    case wire::LIST_DELETED:
+    case wire::SEARCH: return true;
+    default: return false;
+  }
 }
 
 bool compress_part(Bytes& part) {

@@ -59,7 +59,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
                                             "--retain-versions",
                                             "--retain-age", "--retain-deleted", "--durability", "--replication-path",
                                             "--hints", "--hint-interval", "--hint-ttl", "--hint-bytes", "--session-life",
-                                            "--capability-life", "--key-life", "--log-segment-size", "--snapshot-entries", "--scrub-interval", "--resync-rate", "--move-rate", "--reserve", "--join", "--alone"}));
+                                            "--capability-life", "--key-life", "--log-segment-size", "--snapshot-entries", "--scrub-interval", "--resync-rate", "--move-rate", "--compress", "--reserve", "--join", "--alone"}));
   NameNodeOptions options;
   options.folder = arguments.text("--data", "/data");
   options.listen = name + kNameNodePort;
@@ -82,6 +82,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
   options.retention.deleted = std::chrono::duration_cast<std::chrono::milliseconds>(deleted);
   // Of bytes a second here; the program takes MiB.
   options.resync_bytes_per_s = std::strtoull(arguments.text("--resync-rate", "0").c_str(), nullptr, 10);
+  options.compress = arguments.text("--compress", "on") != "off";
   options.move_bytes_per_s = std::strtoull(arguments.text("--move-rate", "0").c_str(), nullptr, 10);
   auto& durability = options.durability;
   durability.sync = arguments.text("--durability", "async") == "sync";
