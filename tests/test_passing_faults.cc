@@ -388,6 +388,8 @@ class GivenUpAndMoved : public GivenUp, public testing::WithParamInterface<bool>
 TEST_P(GivenUpAndMoved, TheMoveWaitsForTheDisk) {
   retire();
   EXPECT_FALSE(retires_within(3min));
+  const std::string status = perform("STATUS");
+  EXPECT_TRUE(status.contains("check the cable")) << status;
   read_again("ss1");
   EXPECT_TRUE(retires_within(3min));
   for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;

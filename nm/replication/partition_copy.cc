@@ -166,13 +166,18 @@ Task<Status> PartitionCopy::bring_all(std::vector<Wanted> wanted) {
       progress_.advanced |= attempts == 0;
       progress_.files_left -= std::min<uint64_t>(progress_.files_left, left - some.size());
       left = some.size();
-      if (attempts == kAttemptsToCopy) {
-        co_return fail(Code::kUnavailable, fmt::format("file {:016x} cannot be copied to {}",
-                                                       number(some.front().file), targets_.front()));
-      }
+      if (attempts == kAttemptsToCopy) co_return co_await why_stuck(some.front());
     }
   }
   co_return Status{};
+}
+
+// Among others a file that cannot be read is only left out. Alone it is refused with the reason.
+Task<Status> PartitionCopy::why_stuck(Wanted file) {
+  std::vector<Wanted> alone{file};
+  CO_RETURN_IF_ERROR(co_await relay(&alone));
+  co_return fail(Code::kUnavailable,
+                 fmt::format("file {:016x} cannot be copied to {}", number(file.file), targets_.front()));
 }
 
 Status PartitionCopy::may_go_on() const {
