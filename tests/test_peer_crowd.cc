@@ -3,6 +3,8 @@
 
 #include <gtest/gtest.h>
 
+#include "common/env/env_util.h"
+#include "common/wire/answer_room.h"
 #include "common/wire/frame.h"
 #include "common/wire/peer.h"
 #include "tests/sim/sim_world.h"
@@ -16,9 +18,20 @@ using sim::SimWorld;
 
 class Echo : public PeerHandler {
  public:
-  Task<Result<Reply>> handle(Peer*, uint16_t, Bytes message, Bytes body) override {
+  explicit Echo(Env& env) : env_(env) {}
+  Task<Result<Reply>> handle(Peer* peer, uint16_t, Bytes message, Bytes body) override {
+    AnswerRoom room(peer, 1 << 20);
+    if (message == "long") {
+      if (!room.try_take()) CO_RETURN_IF_ERROR(co_await room.take());
+      auto reading = sleep_for(env_, 1ms);
+      co_await reading;
+      body.resize(1 << 20);
+    }
     co_return Reply{std::move(message), std::move(body)};
   }
+
+ private:
+  Env& env_;
 };
 
 struct Server {
@@ -30,7 +43,7 @@ struct Server {
     co_await peer.join_handlers();
   }
   static Task<void> run(Env& env, Server* server) {
-    Echo echo;
+    Echo echo(env);
     PeerCrowd crowd(env, 100);
     server->crowd = &crowd;
     auto listener = *env.net.listen("server:7000");
@@ -82,6 +95,16 @@ class PeerCrowdTest : public testing::Test {
     if (!greeted) co_return greeted;
     co_return co_await peer.call(100, "x", std::move(body), 60s);
   }
+  // How many bytes have come when a short request behind a hundred for long answers is answered.
+  static Task<uint64_t> bytes_before_short_answer(Env& env) {
+    Peer peer(env, *co_await dial(env), nullptr);
+    TaskGroup reading(env.executor);
+    reading.spawn(peer.run());
+    EXPECT_TRUE(co_await peer.call(Peer::kHelloType, "hello", {}, 10s));
+    for (int i = 0; i < 100; ++i) (void)peer.call(100, "long", {}, 60s);
+    EXPECT_TRUE(co_await peer.call(100, "short", {}, 60s));
+    co_return peer.received_bytes();
+  }
 
   SimWorld world_{1};
   SimProcess& client_ = world_.start(world_.host("client"), "client");
@@ -123,6 +146,14 @@ TEST_F(PeerCrowdTest, ALongFrameOverASlowLinkComesThrough) {
   auto reply = world_.await(client_, ask(client_.env(), Bytes(300 << 10, 'y')));
   ASSERT_TRUE(reply) << reply.error().to_string();
   EXPECT_EQ(reply->body.size(), size_t{300} << 10);
+}
+
+TEST_F(PeerCrowdTest, NoAnswerOvertakesThoseThatWaitForRoom) {
+  const uint64_t share = server_.crowd->share_of_answers();
+  world_.net().set_link("client", "server", {.bytes_per_second = 10 << 20});
+  EXPECT_GT(world_.await(client_, bytes_before_short_answer(client_.env())), 95u << 20);
+  world_.run_for(1s);
+  EXPECT_EQ(server_.crowd->share_of_answers(), share) << "all room is given back";
 }
 
 TEST_F(PeerCrowdTest, WhoSaysNothingIsClosed) {

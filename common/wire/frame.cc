@@ -59,7 +59,16 @@ void FrameWriter::add_part(Bytes part) {
   joining_ = false;
 }
 
-std::vector<Bytes> FrameWriter::take() {
+std::vector<Bytes> FrameWriter::take(uint64_t enough) {
+  uint64_t bytes = 0;
+  auto end = pieces_.begin();
+  while (end != pieces_.end() && bytes < enough) bytes += (end++)->size();
+  if (bytes < size_bytes_) {
+    std::vector<Bytes> first(std::make_move_iterator(pieces_.begin()), std::make_move_iterator(end));
+    pieces_.erase(pieces_.begin(), end);
+    size_bytes_ -= bytes;
+    return first;
+  }
   joining_ = false;
   size_bytes_ = 0;
   return std::exchange(pieces_, {});

@@ -55,7 +55,8 @@ class FrameWriter {
   void add(Frame frame);
   bool empty() const { return pieces_.empty(); }
   uint64_t size_bytes() const { return size_bytes_; }
-  std::vector<Bytes> take();
+  // Whole pieces, until they are `enough`.
+  std::vector<Bytes> take(uint64_t enough = UINT64_MAX);
 
  private:
   void join(BytesView part);

@@ -13,6 +13,8 @@ namespace {
 
 // Shorter frames come in one or two reads.
 constexpr uint64_t kLongFrame = 256 << 10;
+// About. A crowd sees by each such part that its reader gets on.
+constexpr uint64_t kWrittenAtOnce = 512 << 10;
 // A frame that has begun is to be whole by then: 1 MiB at 9 KiB/s is.
 constexpr Duration kFrameWithin = std::chrono::minutes(2);
 constexpr Duration kSlowFrame = std::chrono::milliseconds(500);
@@ -34,6 +36,8 @@ Peer::Peer(Env& env, std::unique_ptr<Connection> connection, PeerHandler* handle
       to_write_(env.executor),
       written_(env.executor),
       handled_(env.executor),
+      room_given_(env.executor),
+      room_turn_(env.executor, 1),
       handlers_(env.executor),
       writer_(env.executor) {
   if (is_loopback(address_)) options_.compresses = false;
@@ -55,6 +59,7 @@ Peer::~Peer() {
 void Peer::leave_crowd() {
   if (!options_.crowd) return;
   options_.crowd->release(held_bytes());
+  options_.crowd->release_answers(all_answer_bytes());
   options_.crowd->left(this);
   options_.crowd = nullptr;
 }
@@ -71,6 +76,11 @@ void Peer::uncount(uint64_t& held, uint64_t bytes) {
   moved_at_ = env_.clock.now();
 }
 
+void Peer::uncount_answers(uint64_t& held) {
+  if (options_.crowd) options_.crowd->release_answers(held);
+  uncount(held, held);
+}
+
 void Peer::close() {
   if (closed_) return;
   closed_ = true;
@@ -80,7 +90,8 @@ void Peer::close() {
   if (!lost_) lost_ = Error{Code::kUnavailable, "connection lost: " + address_};
   fail_calls(*lost_);
   outgoing_.take();
-  uncount(answer_bytes_, answer_bytes_);
+  uncount_answers(answer_bytes_);
+  uncount_answers(answer_bytes_writing_);
   uncount(expected_bytes_, expected_bytes_);
   to_write_.notify_all();
   written_.notify_all();
@@ -170,10 +181,14 @@ Task<void> Peer::write_loop() {
       continue;
     }
     writing_ = true;
-    answer_bytes_writing_ = std::exchange(answer_bytes_, 0);
-    auto status = co_await connection_->write(outgoing_.take());
+    const uint64_t before = outgoing_.size_bytes();
+    auto pieces = outgoing_.take(options_.crowd ? kWrittenAtOnce : UINT64_MAX);
+    // They were counted before they were compressed.
+    answer_bytes_writing_ = answer_bytes_ - answer_bytes_ * outgoing_.size_bytes() / before;
+    answer_bytes_ -= answer_bytes_writing_;
+    auto status = co_await connection_->write(std::move(pieces));
     writing_ = false;
-    uncount(answer_bytes_writing_, answer_bytes_writing_);
+    uncount_answers(answer_bytes_writing_);
     if (!status) break;
     written_.notify_all();
     handled_.notify_all();
@@ -368,12 +383,23 @@ Task<void> Peer::serve(Frame frame) {
   uint64_t size = frame.message.size() + frame.body.size();
   count(handled_bytes_, size);
   ++handled_requests_;
+  const uint64_t nth = ++taken_requests_;
   auto handled = handle(frame.type, std::move(frame.message), std::move(frame.body));
   Result<Reply> reply = co_await handled;
+  if (!without_room_.empty()) co_await keep_order(nth, reply ? reply->message.size() + reply->body.size() : 0);
   uncount(handled_bytes_, size);
   --handled_requests_;
   if (frame.kind == FrameKind::kRequest) send_answer(frame.type, frame.request_id, std::move(reply));
   handled_.notify_all();
+}
+
+Task<void> Peer::keep_order(uint64_t nth_request, uint64_t answer_bytes) {
+  count(handled_bytes_, answer_bytes);
+  while (!without_room_.empty() && without_room_.front() < nth_request) {
+    auto given = room_given_.wait();
+    co_await given;
+  }
+  uncount(handled_bytes_, answer_bytes);
 }
 
 void Peer::send_answer(uint16_t type, uint64_t request_id, Result<Reply> reply) {
@@ -381,7 +407,9 @@ void Peer::send_answer(uint16_t type, uint64_t request_id, Result<Reply> reply) 
     if (auto error = oversized(reply->message.size(), reply->body.size())) reply = std::unexpected(*std::move(error));
   }
   if (reply) {
-    if (!closed_) count(answer_bytes_, reply->message.size() + reply->body.size());
+    const uint64_t bytes = closed_ ? 0 : reply->message.size() + reply->body.size();
+    count(answer_bytes_, bytes);
+    if (options_.crowd) options_.crowd->hold_answers(bytes);
     send({FrameKind::kResponse, type, request_id, std::move(reply->message), std::move(reply->body)});
   } else {
     send({FrameKind::kError, type, request_id, encode_error(reply.error()), {}});

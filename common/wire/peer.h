@@ -11,6 +11,7 @@
 #pragma once
 
 #include <cstdint>
+#include <list>
 #include <map>
 #include <memory>
 #include <string>
@@ -119,6 +120,8 @@ class Peer {
   bool answers_wait() const { return answer_bytes_ + answer_bytes_writing_ > 0; }
 
  private:
+  friend class AnswerRoom;
+
   struct Call {
     Promise<Result<Reply>> promise;
     TimerId timer;
@@ -134,6 +137,7 @@ class Peer {
   Task<Status> greet(Frame frame);
   Task<Result<Reply>> handle(uint16_t type, Bytes message, Bytes body);
   Task<void> serve(Frame frame);
+  Task<void> keep_order(uint64_t nth_request, uint64_t answer_bytes);
   void answered(Frame frame);
   void send(Frame frame);
   void send_answer(uint16_t type, uint64_t request_id, Result<Reply> reply);
@@ -143,6 +147,8 @@ class Peer {
   void renew(uint64_t id, Call* call);
   void count(uint64_t& held, uint64_t bytes);
   void uncount(uint64_t& held, uint64_t bytes);
+  void uncount_answers(uint64_t& held);
+  uint64_t all_answer_bytes() const { return promised_bytes_ + answer_bytes_ + answer_bytes_writing_; }
   bool full() const;
   std::optional<Error> oversized(size_t message_size, size_t body_size) const;
 
@@ -164,6 +170,9 @@ class Peer {
   uint64_t handled_bytes_ = 0;  // Of requests, until they are answered.
   uint64_t answer_bytes_ = 0;   // In outgoing_.
   uint64_t answer_bytes_writing_ = 0;
+  uint64_t promised_bytes_ = 0;  // Of answers that have room, and are being made.
+  uint64_t taken_requests_ = 0;
+  std::list<uint64_t> without_room_;  // Of each answer that waits for room: taken_requests_ when it began to.
   uint32_t handled_requests_ = 0;
   uint64_t expected_bytes_ = 0;  // Of a long frame that is coming.
   uint64_t received_bytes_ = 0;
@@ -175,6 +184,8 @@ class Peer {
   Notifier to_write_;
   Notifier written_;
   Notifier handled_;
+  Notifier room_given_;
+  Semaphore room_turn_;
   TaskGroup handlers_;  // These two last: their tasks use what is above.
   TaskGroup writer_;
 };

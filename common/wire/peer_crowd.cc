@@ -10,10 +10,13 @@ namespace understudy {
 namespace {
 
 constexpr Duration kLookEvery = std::chrono::milliseconds(500);
+// What is beyond it is kept for one answer of each further connection.
+constexpr uint64_t kAnswersShared = PeerCrowd::kAnswersMax / 2;
+constexpr uint64_t kShareMin = 1 << 20;
 
 }  // namespace
 
-PeerCrowd::PeerCrowd(Env& env, size_t peers_max) : env_(env), peers_max_(peers_max), released_(env.executor) {}
+PeerCrowd::PeerCrowd(Env& env, size_t peers_max) : env_(env), peers_max_(peers_max), released_(env.executor), answers_released_(env.executor) {}
 
 PeerCrowd::~PeerCrowd() {
   if (timer_) env_.clock.cancel(*timer_);
@@ -42,6 +45,17 @@ void PeerCrowd::release(uint64_t bytes) {
   if (takes_no_more_ || (was_full && !full())) released_.notify_all();
 }
 
+void PeerCrowd::release_answers(uint64_t bytes) {
+  CHECK(bytes <= answer_bytes_);
+  const bool took = takes_answers();
+  answer_bytes_ -= bytes;
+  if (!took && takes_answers()) answers_released_.notify_all();
+}
+
+uint64_t PeerCrowd::share_of_answers() const {
+  return std::max(kShareMin, kAnswersShared - std::min(kAnswersShared, answer_bytes_));
+}
+
 Task<void> PeerCrowd::room(Peer* peer) {
   while (full() && !peer->closed()) {
     if (!timer_) timer_ = env_.clock.schedule(env_.clock.now() + kLookEvery, [this] { close_stuck(); });
@@ -53,10 +67,17 @@ Task<void> PeerCrowd::room(Peer* peer) {
 void PeerCrowd::close_stuck() {
   timer_.reset();
   if (!full()) return;
+  close_longest_stuck(/*only_readers=*/false);
+  // Everybody who waits looks again, and sets the timer again.
+  released_.notify_all();
+}
+
+bool PeerCrowd::close_longest_stuck(bool only_readers) {
   Instant now = env_.clock.now();
   Peer* longest = nullptr;
   for (Peer* peer : peers_) {
     if (peer->closed() || peer->held_bytes() == 0 || now - peer->moved_at() < kStuckFor) continue;
+    if (only_readers && !peer->answers_wait()) continue;
     bool before = !longest || peer->moved_at() < longest->moved_at() ||
                   (peer->moved_at() == longest->moved_at() && peer->address() < longest->address());
     if (before) longest = peer;
@@ -66,8 +87,7 @@ void PeerCrowd::close_stuck() {
                 " KiB while memory is short; connection closed");
     longest->close();
   }
-  // Everybody who waits looks again, and sets the timer again.
-  released_.notify_all();
+  return longest != nullptr;
 }
 
 }  // namespace understudy

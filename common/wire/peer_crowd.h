@@ -2,6 +2,7 @@
 // handled, answers not yet sent, long frames that are still coming. While that is too
 // much nothing more is taken up; a connection that is stuck then (half a frame sent,
 // answers not read) for some seconds is closed, whoever has been so for longest first.
+// Answers that ask for room first (answer_room.h) leave a part of it to requests.
 // One thread; outlives its peers.
 #pragma once
 
@@ -18,6 +19,8 @@ class Peer;
 class PeerCrowd {
  public:
   static constexpr uint64_t kBytesMax = 80 << 20;
+  static constexpr uint64_t kAnswersMax = 64 << 20;
+  static constexpr uint64_t kShortAnswers = 64 << 10;  // So much of one connection's needs no room.
   static constexpr Duration kStuckFor = std::chrono::seconds(3);
   static constexpr Duration kHelloWithin = std::chrono::seconds(10);
 
@@ -50,15 +53,28 @@ class PeerCrowd {
   // Until there is room, or the peer was closed for being stuck itself.
   Task<void> room(Peer* peer);
 
+  // For AnswerRoom. Answers count here from when they have room until they are sent.
+  void hold_answers(uint64_t bytes) { answer_bytes_ += bytes; }
+  void release_answers(uint64_t bytes);
+  bool takes_answers() const { return answer_bytes_ < kAnswersMax; }
+  Notifier& answers_released() { return answers_released_; }
+  // How much one connection may have. The more all of them have, the less.
+  uint64_t share_of_answers() const;
+  // False: there is none.
+  bool close_stuck_reader() { return close_longest_stuck(/*only_readers=*/true); }
+
  private:
+  bool close_longest_stuck(bool only_readers);
   void close_stuck();
 
   Env& env_;
   size_t peers_max_;
   std::set<Peer*> peers_;  // Which is closed first does not depend on the order.
   uint64_t bytes_ = 0;
+  uint64_t answer_bytes_ = 0;
   bool takes_no_more_ = false;
   Notifier released_;
+  Notifier answers_released_;
   std::optional<TimerId> timer_;
 };
 

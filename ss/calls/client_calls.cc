@@ -8,6 +8,7 @@
 #include "common/base/zeros.h"
 #include "common/crypto/keyed_hash.h"
 #include "common/env/aside.h"
+#include "common/wire/answer_room.h"
 #include "common/wire/moves.pb.h"
 #include "common/wire/shown_fields.h"
 #include "common/wire/trees.pb.h"
@@ -553,7 +554,15 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
       listed->set_size(chunk.size);
     }
   }
+  AnswerRoom room(asker.peer, size);
   if (size > 0 && message.chunks().empty()) {
+    if (!room.try_take()) {
+      // The version stays the same: its reader decides how long this takes, and may lose its access meanwhile.
+      CO_RETURN_IF_ERROR(co_await room.take());
+      CO_RETURN_IF_ERROR(state_->partitions.fence().check_here(file));
+      if (!asked && !state_->store->info(file, version.version))
+        co_return fail(Code::kUnavailable, "the file has changed while its reader was busy; try again");
+    }
     CO_ASSIGN_OR_RETURN(reply.body, co_await state_->store->read(file, version.version, request.offset(),
                                                                  static_cast<uint32_t>(size)));
   }
