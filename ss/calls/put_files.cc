@@ -23,6 +23,7 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
   if (request.files_size() > kPutAtOnceMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} files are put at once", kPutAtOnceMax));
   co_await state_->announcer->keeps_up();
+  co_await state_->store->takes_more();
   std::vector<std::optional<Result<VersionInfo>>> done(static_cast<size_t>(request.files_size()));
   std::vector<Epoch> epochs;
   TaskGroup putting(state_->env.executor);
@@ -34,6 +35,7 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
     epochs.push_back(Epoch{file->put().epoch()});
     putting.spawn(put_one(file->mutable_put(), asker, std::move(content), &done[static_cast<size_t>(i)]));
   }
+  Bytes().swap(body);
   auto ended = putting.join();
   co_await ended;
   wire::PutFilesReply reply;

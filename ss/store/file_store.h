@@ -259,6 +259,8 @@ class FileStore {
   virtual Future<Unit> durable_changed() = 0;
   // Set when all that was appended so far is durable, or refused.
   virtual Future<Status> flush() = 0;
+  // Until little waits in memory to be written: for who is about to add much.
+  virtual Task<void> takes_more() = 0;
 
   // ---- The name node's calls; messages as the wire has them.
   virtual Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request) = 0;
