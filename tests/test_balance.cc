@@ -93,6 +93,24 @@ TEST_F(BalanceTest, ARetiringPairWithoutPlaceElsewhereIsToldOf) {
   EXPECT_EQ(plan.no_room_bytes, held()[2]);
 }
 
+TEST_F(BalanceTest, APairGetsNoMoreThanFitsAndHoldsUpNoOther) {
+  add(1, 900 * kGiB);
+  add(2, 0);
+  add(3, 0);
+  pair(2).room_bytes = 10 * kGiB;
+  EXPECT_TRUE(balance().lacks_room);
+  EXPECT_EQ(held()[2] / kGiB, 9u);
+  EXPECT_GT(held()[3], 290 * kGiB);
+}
+
+TEST_F(BalanceTest, MoreFitsOfCompressedFiles) {
+  add(1, 900 * kGiB);
+  add(2, 0);
+  pair(1).stored_bytes = 90 * kGiB;
+  pair(2).room_bytes = 50 * kGiB;
+  EXPECT_FALSE(balance().uneven);
+}
+
 TEST_F(BalanceTest, SparseAndCompressedFilesNeedTheRoomThatTheyTake) {
   add(1, 2000 * kGiB), add(2, 3000 * kGiB);
   pair(1).stored_bytes = pair(2).stored_bytes = 400 * kGiB;

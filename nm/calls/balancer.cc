@@ -41,6 +41,7 @@ std::string partitions(uint64_t count) { return counted(count, "partition"); }
 constexpr const char* kPausedWords = "; paused, until BALANCE resume";
 
 std::string nothing_to_move(const BalancePlan& plan) {
+  if (plan.uneven && plan.lacks_room) return "the pairs are as even as their room allows";
   return plan.uneven ? "the pairs are as even as large files and SETPLACE allow" : "each pair has its share";
 }
 
@@ -61,6 +62,14 @@ uint64_t stored_by(const Catalogue& catalogue, ServerLinks* links, PairId pair) 
   const Server* acting = catalogue.halves(pair).acting;
   const ServerLink* link = acting == nullptr ? nullptr : links->find(acting->name);
   return link == nullptr ? 0 : link->last_heartbeat.space().live();
+}
+
+// Copies under way count in full, although a part of them is on the disk already.
+uint64_t room_for_moves(const Catalogue& catalogue, const PairRoom& room) {
+  uint64_t taken = nearly_full_bytes(room.size_bytes);
+  for (const auto& [id, move] : catalogue.moves())
+    taken += move.state == MoveState::kCopying && number(move.to) == room.pair ? move.bytes : 0;
+  return room.free_bytes - std::min(room.free_bytes, taken);
 }
 
 // What does not fit on the other pairs' disks of all that a pair stores: the catalogue, by which moves are
@@ -117,7 +126,8 @@ std::vector<BalancePair> Balancer::look_at_pairs(const std::string& retires) con
                      .size_bytes = room.size_bytes,
                      .retiring = retiring,
                      .away = !whole,
-                     .stored_bytes = stored_by(*catalogue_, links_, pair.id)});
+                     .stored_bytes = stored_by(*catalogue_, links_, pair.id),
+                     .room_bytes = room_for_moves(*catalogue_, room)});
   }
   return pairs;
 }
@@ -191,6 +201,7 @@ Task<Balancer::Planned> Balancer::make_plan(std::string retires, Aim aim) {
   for (BalancePair& pair : planned.pairs)
     pair.named = aim != Aim::kAsked || catalogue_->is_wanted_place(PairId{pair.pair});
   for (const BalanceUnit& unit : units) planned.bytes[unit.pair] += unit.bytes;
+  for (const auto& [id, move] : catalogue_->moves()) planned.under_way += move.state == MoveState::kCopying;
   BalanceOptions options;
   if (aim == Aim::kOnlyRetiring) options.tolerance = 1e9;
   planned.plan = plan_balance(planned.pairs, units, options);
@@ -412,6 +423,11 @@ wire::BalanceReply Balancer::reply_for(const Planned& planned) const {
                                             : fmt::format("{} with {} to move, of {} that are stored",
                                                           partitions(reply.partitions()),
                                                           format_size(reply.bytes()), format_size(all)));
+  if (planned.plan.lacks_room && planned.plan.uneven && !planned.plan.moves.empty())
+    reply.set_text(reply.text() + "; for more there is no room");
+  if (planned.under_way > 0)
+    reply.set_text(fmt::format("{}; this counts on {} that STATUS shows on the way", reply.text(),
+                               partitions(planned.under_way)));
   if (catalogue_->moves_paused()) reply.set_text(reply.text() + kPausedWords);
   if (!absent.empty())
     reply.set_text(reply.text() +
@@ -468,11 +484,10 @@ Task<Result<wire::ChangeReply>> Balancer::retire(wire::RetireRequest request, st
     if (others && no_room_bytes > 0) {
       for (const BalancePair& one : planned.pairs) {
         if (one.retiring || !one.away) continue;
-        co_return fail(
-            Code::kConflict,
-            fmt::format(
-                "{}: its files have no place until both servers of {} are there and in sync; see STATUS",
-                request.pair(), catalogue_->pair(PairId{one.pair})->name));
+        co_return fail(Code::kConflict,
+                       fmt::format("{}: its files have no place until both servers of {} are there, in sync "
+                                   "and of this release; see STATUS",
+                                   request.pair(), catalogue_->pair(PairId{one.pair})->name));
       }
       co_return fail(
           Code::kNoSpace,

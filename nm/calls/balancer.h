@@ -46,6 +46,7 @@ class Balancer {
     std::vector<BalancePair> pairs;
     std::map<uint64_t, uint64_t> bytes;  // By pair, now.
     BalancePlan plan;
+    uint64_t under_way = 0;  // Partitions that count as arrived.
   };
   // Unasked, it moves nothing that a SETPLACE may have kept: a rebuild forgets those.
   enum class Aim : uint8_t { kOnlyRetiring, kByItself, kAsked };

@@ -26,6 +26,10 @@ struct Holder {
 
   double had = 0;  // Before the plan.
   double on_disk() const { return pair->stored_bytes > 0 ? static_cast<double>(pair->stored_bytes) : had; }
+  double got = 0;  // By the plan, on its disk.
+  double room() const { return static_cast<double>(pair->room_bytes) - got; }
+  // What a byte of its files takes, on average and without their past.
+  double density() const { return had > 0 ? std::min(1.0, on_disk() / had) : 1; }
   double excess() const { return bytes - share; }
   double filled() const { return bytes / static_cast<double>(pair->size_bytes); }
 };
@@ -151,19 +155,36 @@ class Planner {
       });
       givers.push({first(holder, 1), number});
     }
-    while (!givers.empty() && left > 0) {
+    while (!givers.empty() && !takers_.empty() && left > 0) {
       const uint64_t giver = givers.top().second;
       Holder* from = &holders_[giver];
       givers.pop();
       // Half of it at least has to be too much here, missing there, and needed: else nothing is gained.
       const double most = 2 * std::min({from->excess(), -holders_[takers_.top().second].excess(), left});
-      while (from->next < from->units.size() && !helps(*from, *from->units[from->next], most)) ++from->next;
-      if (from->next == from->units.size()) continue;
+      const auto end = from->units.end();
+      const auto helpful = first_helpful(from, most);
+      if (helpful == end) continue;
+      const auto fitting =
+          first_helpful(from, std::min(most, holders_[takers_.top().second].room() / from->density()));
+      if (fitting == end) {
+        plan_.lacks_room = true;
+        takers_.pop();
+        givers.push({first(*from, 1), giver});
+        continue;
+      }
+      // The other one may fit elsewhere.
+      std::iter_swap(helpful, fitting);
+      from->next = static_cast<size_t>(helpful - from->units.begin());
       const BalanceUnit& unit = *from->units[from->next++];
       left -= static_cast<double>(unit.bytes);
       move(unit, from);
       givers.push({first(*from, 1), giver});
     }
+  }
+
+  std::vector<const BalanceUnit*>::iterator first_helpful(Holder* from, double most) const {
+    return std::find_if(from->units.begin() + static_cast<long>(from->next), from->units.end(),
+                        [&](const BalanceUnit* unit) { return helps(*from, *unit, most); });
   }
 
   bool helps(const Holder& from, const BalanceUnit& unit, double most) const {
@@ -182,6 +203,7 @@ class Planner {
     --(stays_in_place(unit.partition) ? from->in_place : from->others);
     from->bytes -= static_cast<double>(unit.bytes);
     to->bytes += static_cast<double>(unit.bytes);
+    to->got += static_cast<double>(unit.bytes) * from->density();
     takers_.pop();
     takers_.push({first(*to, -1), to->pair->pair});
   }

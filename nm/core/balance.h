@@ -30,6 +30,7 @@ struct BalancePair {
   // What its files take on a disk. Sparse and compressed ones need less room than their sizes say. 0: not
   // known.
   uint64_t stored_bytes = 0;
+  uint64_t room_bytes = UINT64_MAX;  // It gets no more than that for the sake of its share.
 };
 
 struct BalanceMove {
@@ -50,6 +51,7 @@ struct BalancePlan {
   uint64_t bytes = 0;              // Of all of them.
   uint64_t no_room_bytes = 0;      // Of pairs that retire, and fit nowhere.
   bool uneven = false;             // Behind the moves a pair still has more or less than is tolerated.
+  bool lacks_room = false;         // Something stays because it does not fit where it is missing.
 };
 
 BalancePlan plan_balance(const std::vector<BalancePair>& pairs, const std::vector<BalanceUnit>& units,
