@@ -159,7 +159,7 @@ Task<void> TlsConnection::run() {
       // Clients dial several name nodes, and keep the one that answers first.
       close();
     } else if (!engine_->established()) {
-      status = fail(Code::kUnavailable, "it hung up in the TLS handshake; does it run with --insecure?");
+      status = fail(Code::kUnavailable, "it hung up in the TLS handshake; does it run with --insecure, or is it out of open files?");
     } else if (!arrived) {
       break_with(arrived.error());
     } else {
