@@ -311,6 +311,40 @@ TEST_F(GivenUpAndPast, AMoveWaitsForThem) {
   expect_the_past();
 }
 
+TEST_F(GivenUpAndPast, AnUndeleteThatComesTooEarlyLosesNothing) {
+  perform("DRAIN ss1");
+  const CommandRun& early = cluster_.client("alice").begin("UNDELETE /new900000");
+  ASSERT_TRUE(world_.run_until([&] { return early.ended(); }, 60s));
+  EXPECT_TRUE(early.output().contains("UNDELETE it again")) << early.output();
+  read_again("ss1");
+  run_for(130s);
+  expect_the_past();
+}
+
+TEST_F(GivenUpAndPast, NoMoveWaitsForAPurgedFile) {
+  for (const char* line : {"DRAIN ss1", "DELETE /new900", "DELETE /new40000", "PURGE"}) perform(line);
+  begin_to_retire();
+  EXPECT_TRUE(retires_within(1min));
+}
+
+TEST_F(PassingFaults, RetentionKeepsTheRecordOfAContentThatMayYetCome) {
+  for (const int version : {1, 2, 3}) put("/a", some_bytes(version, 300'000));
+  perform("WAIT");
+  end("ss1_backup");
+  perform("REPLACE ss1_backup");
+  fail_reads("ss1");
+  cluster_.start("ss1_backup", {"--data", "/anew"});
+  run_for(30min);
+  end("ss1_backup");
+  cluster_.start("ss1_backup", {"--data", "/anew"});
+  run_for(1min);
+  read_again("ss1");
+  run_for(130s);
+  end("ss1");
+  perform("UNDO /a");
+  EXPECT_TRUE(read("alice", "/a") == some_bytes(2, 300'000));
+}
+
 TEST_F(GivenUpAndPast, APurgedFileDoesNotComeBack) {
   perform("PURGE");
   run_for(5s);

@@ -71,8 +71,8 @@ class PartitionCopy {
   };
   class Receiving;
   LineWindow* line() { return pace_->line(move_.from, move_.to, hurry_); }
-  // UNAVAILABLE: the move was given up.
   Task<Status> why_stuck(Wanted file);
+  // UNAVAILABLE: the move was given up.
   Status may_go_on() const;
   // NO_SPACE: a half of the target needs what room it has for its own files.
   Status check_room() const;

@@ -50,7 +50,7 @@ RetentionPlan choose_trims(const std::vector<PastVersion>& line, const Retention
       // It tells until when a checkpoint's content was the newest, and so which readers may see that.
       const bool ends_named = !expired && (i + 1 == line.size() || line[i + 1].checkpoint);
       if (at.first || at.carries_name || head || ends_named || joins_epochs) continue;
-      if (old && shared && !newest_common) {
+      if (old && shared && !newest_common && !at.owed) {
         plan.steps.push_back({i, true});
       } else {
         due_at(at.time_us + microseconds(kRecordsKept));

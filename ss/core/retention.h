@@ -28,6 +28,7 @@ struct PastVersion {
   bool checkpoint = false;
   bool named = false;    // By a checkpoint, or is one.
   bool trimmed = false;  // Its content went before.
+  bool owed = false;     // Or has yet to come from the other half.
   bool being_read = false;
   bool carries_name = false;  // The file's name is read from its record.
 };

@@ -120,6 +120,8 @@ class StoreCore {
   void wake_index_keeper() { index_fed_.notify_all(); }
   // Called for each record that became durable, behind its rows.
   std::function<void(const IndexRecord&)> record_fed;
+  // Of a trimmed version: whether its content may yet come (empty_versions.h).
+  std::function<bool(const VersionRow&)> may_be_owed;
   // Called for each list chunk that is carried here, with what it names and of which level that is.
   std::function<void(FileId, ChunkRefs, uint32_t)> list_came;
   Future<Unit> durable_changed() { return durable_changed_.wait(); }

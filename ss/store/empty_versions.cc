@@ -2,6 +2,7 @@
 
 #include "common/env/env_util.h"
 #include "common/wire/chunk_carrier.h"
+#include "ss/core/purge.h"
 #include "ss/store/repair.h"
 
 namespace understudy {
@@ -11,6 +12,8 @@ constexpr size_t kObjectsAtOnce = 1024;
 constexpr Duration kStepLasts = std::chrono::seconds(1);  // As on the way to a purged file's tombstone.
 
 bool is_empty(const VersionRow& row) { return row.trimmed && !row.deleted(); }
+
+bool had_content_here(const VersionRow& row) { return row.originated || row.new_bytes != 0; }
 
 std::unexpected<Error> no_partner() { return fail(Code::kUnavailable, "no partner is in reach"); }
 
@@ -83,6 +86,7 @@ Task<Status> EmptyVersions::find_all() {
   for (std::optional<FileId> after;;) {
     CO_ASSIGN_OR_RETURN(const auto objects,
                         core_.index().objects(!after, after.value_or(kNoFile), kObjectsAtOnce));
+    all_known_ |= objects.empty();
     if (objects.empty()) co_return Status{};
     after = objects.back().id;
     for (const ObjectRow& object : objects) {
@@ -119,10 +123,16 @@ void EmptyVersions::found(const VersionRow& version) {
 
 Task<bool> EmptyVersions::is_owed(VersionRow row) {
   if (!is_empty(row) || row.aside || core_.index().arriving(row.file) != 0) co_return false;
-  if (is_head(row) || given_up_.contains({row.file, row.version})) co_return true;
-  if (row.originated || row.new_bytes != 0) co_return false;  // It had a content here.
+  const auto head = core_.index().head(row.file);
+  if (!head || !*head || ((*head)->deleted() && (*head)->time_us == kPurgedUs)) co_return false;
+  if ((*head)->version == row.version || given_up_.contains({row.file, row.version})) co_return true;
+  if (had_content_here(row)) co_return false;
   const auto loaded = co_await contents_.load_here(row.lsn, 0);
   co_return loaded && (*loaded)->record().given_up();
+}
+
+bool EmptyVersions::may_be_owed(const VersionRow& row) const {
+  return given_up_.contains({row.file, row.version}) || (!all_known_ && !had_content_here(row));
 }
 
 Task<void> EmptyVersions::fill_all() {

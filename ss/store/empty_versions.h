@@ -19,12 +19,15 @@ class EmptyVersions {
   void came(const VersionRow& version);
   // Of a record that stands in the log.
   void found(const VersionRow& version);
-  // Goes through the whole index: for a start before which some were lacking.
+  // For a start before which some were lacking. Until find_all() has gone through the index, any may be.
+  void doubt_all() { all_known_ = false; }
   Task<Status> find_all();
   // Asks the partner for each.
   Task<void> fill_all();
   // Whether the partner may have what this one lacks.
   Task<bool> is_owed(VersionRow row);
+  // The same at once, from what is known.
+  bool may_be_owed(const VersionRow& row) const;
   // Asks the partner now. CONFLICT: nothing will come of asking again.
   Task<Status> fill(VersionRow row);
   // Whether a restart has to look for some.
@@ -47,6 +50,7 @@ class EmptyVersions {
   std::set<std::pair<FileId, Version>> given_up_;  // As their records say.
   std::set<FileId> files_;                         // Whose newest version is empty.
   std::set<FileId> lacking_;                       // Of those.
+  bool all_known_ = true;
   struct Came {
     Instant at{};
     bool in_step = false;

@@ -41,6 +41,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
     trimmer_.note_record(record);
     if (const auto* version = std::get_if<VersionRow>(&record.row)) empty_versions_.came(*version);
   };
+  core_.may_be_owed = std::bind_front(&EmptyVersions::may_be_owed, &empty_versions_);
   core_.list_came = std::bind_front(&Trimmer::note_list, &trimmer_);
 }
 

@@ -60,6 +60,11 @@ Task<Result<VersionInfo>> Changes::undo(Change change) {
     if (stands) {
       CO_ASSIGN_OR_RETURN(parent, core_.index().version(change.file, stands->parent));
     }
+    if (parent && parent->trimmed && core_.may_be_owed(*parent)) {
+      co_return fail(Code::kConflict,
+                     fmt::format("{}: only the other half has version {}, and could not read it; see EVENTS",
+                                 name_of(change.file), parent->version.to_string()));
+    }
     if (!parent || parent->trimmed) {
       co_return fail(Code::kConflict,
                      fmt::format("{}: nothing is left to undo, what came before version {} is kept no more",
@@ -110,6 +115,8 @@ Task<Result<VersionInfo>> Changes::undelete(Change change) {
     CO_ASSIGN_OR_RETURN(const auto row, core_.index().version(change.file, content));
     if (!row && core_.damage_at_start().past_lost)
       co_return fail(Code::kCorrupt, name_of(change.file) + ": the log lost version " + content.to_string());
+    if (row && row->trimmed && core_.may_be_owed(*row))
+      co_return fail(Code::kCorrupt, name_of(change.file) + ": its content has yet to come");
     CO_ASSIGN_OR_RETURN(StoredVersionRef before, co_await versions_.load_version(change.file, content));
     CO_RETURN_IF_ERROR(co_await check_room_for(change, before));
     CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));

@@ -39,6 +39,7 @@ StoredVersionRef without_content(const VersionRow& row) {
 Task<Status> ReplicaSource::fill_for_move(VersionRow* outliving) {
   if (!co_await empty_versions_->is_owed(*outliving)) co_return Status{};
   const Status filled = co_await empty_versions_->fill(*outliving);
+  if (!filled && filled.error().code == Code::kNoSpace) co_return filled;
   if (!filled) co_return unreadable_.may_come_from_partner(filled.error()) ? filled : Status{};
   CO_ASSIGN_OR_RETURN(auto whole, core_.index().version(outliving->file, outliving->version));
   if (whole) *outliving = *std::move(whole);

@@ -110,6 +110,7 @@ Task<void> Scrubber::run(ScrubOptions options) {
   DamageFile::Content before = co_await damage_file_.load();
   damaged_before_ = std::move(before.segments);
   lacked_before_ = before.contents_lack;
+  if (lacked_before_) empty_versions_.doubt_all();
   TaskGroup beside(env_.executor);
   beside.spawn(damage_file_.keep(std::bind_front(&Scrubber::known_damage, this)));
   co_await load_state();

@@ -338,6 +338,7 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
                     .checkpoint = row.checkpoint(),
                     .named = named->contains(row.version),
                     .trimmed = row.trimmed,
+                    .owed = row.trimmed && core_.may_be_owed(row),
                     .being_read = may_be_read || read_pins_.is_read(file, row.version),
                     .carries_name = object && object->name_lsn == row.lsn});
   }
