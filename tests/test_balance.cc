@@ -103,6 +103,16 @@ TEST_F(BalanceTest, APairGetsNoMoreThanFitsAndHoldsUpNoOther) {
   EXPECT_GT(held()[3], 290 * kGiB);
 }
 
+TEST_F(BalanceTest, WhatDoesNotFitOfOnePairLeavesTheRoomToAnother) {
+  add(1, 0);
+  for (size_t unit = 0; unit < 18; ++unit) units_[unit].bytes = 50 * kGiB;
+  add(2, 800 * kGiB);
+  add(3, 0);
+  pair(3).room_bytes = 40 * kGiB;
+  balance();
+  EXPECT_EQ(held()[3] / kGiB, 39u);
+}
+
 TEST_F(BalanceTest, MoreFitsOfCompressedFiles) {
   add(1, 900 * kGiB);
   add(2, 0);

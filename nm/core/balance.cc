@@ -156,30 +156,40 @@ class Planner {
       givers.push({first(holder, 1), number});
     }
     while (!givers.empty() && !takers_.empty() && left > 0) {
+      const size_t moves = plan_.moves.size();
+      givers = give(std::move(givers), &left);
+      plan_.lacks_room |= !givers.empty();
+      if (plan_.moves.size() == moves) takers_.pop();
+    }
+  }
+
+  // Returns the givers of which nothing fitted at the first of the takers.
+  std::priority_queue<Ranked> give(std::priority_queue<Ranked> givers, double* left) {
+    std::priority_queue<Ranked> unfit;
+    while (!givers.empty() && *left > 0) {
       const uint64_t giver = givers.top().second;
       Holder* from = &holders_[giver];
       givers.pop();
       // Half of it at least has to be too much here, missing there, and needed: else nothing is gained.
-      const double most = 2 * std::min({from->excess(), -holders_[takers_.top().second].excess(), left});
+      const double most = 2 * std::min({from->excess(), -holders_[takers_.top().second].excess(), *left});
       const auto end = from->units.end();
       const auto helpful = first_helpful(from, most);
       if (helpful == end) continue;
       const auto fitting =
           first_helpful(from, std::min(most, holders_[takers_.top().second].room() / from->density()));
       if (fitting == end) {
-        plan_.lacks_room = true;
-        takers_.pop();
-        givers.push({first(*from, 1), giver});
+        unfit.push({first(*from, 1), giver});
         continue;
       }
       // The other one may fit elsewhere.
       std::iter_swap(helpful, fitting);
       from->next = static_cast<size_t>(helpful - from->units.begin());
       const BalanceUnit& unit = *from->units[from->next++];
-      left -= static_cast<double>(unit.bytes);
+      *left -= static_cast<double>(unit.bytes);
       move(unit, from);
       givers.push({first(*from, 1), giver});
     }
+    return unfit;
   }
 
   std::vector<const BalanceUnit*>::iterator first_helpful(Holder* from, double most) const {
