@@ -274,7 +274,8 @@ Task<Status> Peer::take_frames() {
         auto changed = handled_.wait();
         co_await changed;
       }
-      if (options_.crowd && options_.crowd->full()) co_await options_.crowd->room(this);
+      if (options_.crowd && options_.crowd->full())
+        co_await options_.crowd->room(this, /*is_short=*/frame->message.size() + frame->body.size() <= kLongFrame);
       if (options_.crowd && options_.crowd->takes_no_more()) continue;
       // Only now: while it waited for room it took no more than was sent.
       CO_RETURN_IF_ERROR(decompress_frame(*frame, options_.limits));
@@ -298,7 +299,7 @@ void Peer::look_at_half_frame() {
 
 // Its header is here, most of it is not: it has its place before it comes.
 Task<void> Peer::expect_long_frame() {
-  co_await options_.crowd->room(this);
+  co_await options_.crowd->room(this, /*is_short=*/false);
   if (!closed_) count(expected_bytes_, decoder_.expected_bytes());
   moved_at_ = env_.clock.now();
 }

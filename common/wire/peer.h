@@ -117,6 +117,7 @@ class Peer {
   uint64_t held_bytes() const { return handled_bytes_ + answer_bytes_ + answer_bytes_writing_ + expected_bytes_; }
   Instant moved_at() const { return moved_at_; }
   size_t handled_requests() const { return handled_requests_; }
+  bool owes_a_frame() const { return expected_bytes_ > 0; }
   bool answers_wait() const { return answer_bytes_ + answer_bytes_writing_ > 0; }
 
  private:

@@ -13,6 +13,7 @@ constexpr Duration kLookEvery = std::chrono::milliseconds(500);
 // What is beyond it is kept for one answer of each further connection.
 constexpr uint64_t kAnswersShared = PeerCrowd::kAnswersMax / 2;
 constexpr uint64_t kShareMin = 1 << 20;
+constexpr uint64_t kForShortRequests = 16 << 20;
 
 }  // namespace
 
@@ -56,8 +57,9 @@ uint64_t PeerCrowd::share_of_answers() const {
   return std::max(kShareMin, kAnswersShared - std::min(kAnswersShared, answer_bytes_));
 }
 
-Task<void> PeerCrowd::room(Peer* peer) {
+Task<void> PeerCrowd::room(Peer* peer, bool is_short) {
   while (full() && !peer->closed()) {
+    if (is_short && peer->held_bytes() == 0 && bytes_ < kBytesMax + kForShortRequests) break;
     if (!timer_) timer_ = env_.clock.schedule(env_.clock.now() + kLookEvery, [this] { close_stuck(); });
     auto released = released_.wait();
     co_await released;
@@ -76,8 +78,9 @@ bool PeerCrowd::close_longest_stuck(bool only_readers) {
   Instant now = env_.clock.now();
   Peer* longest = nullptr;
   for (Peer* peer : peers_) {
-    if (peer->closed() || peer->held_bytes() == 0 || now - peer->moved_at() < kStuckFor) continue;
-    if (only_readers && !peer->answers_wait()) continue;
+    if (peer->closed() || now - peer->moved_at() < kStuckFor) continue;
+    // Requests that are being handled go on without their connection, and would be sent again.
+    if (!peer->answers_wait() && (only_readers || !peer->owes_a_frame())) continue;
     bool before = !longest || peer->moved_at() < longest->moved_at() ||
                   (peer->moved_at() == longest->moved_at() && peer->address() < longest->address());
     if (before) longest = peer;

@@ -51,7 +51,8 @@ class PeerCrowd {
   void hold(uint64_t bytes) { bytes_ += bytes; }
   void release(uint64_t bytes);
   // Until there is room, or the peer was closed for being stuck itself.
-  Task<void> room(Peer* peer);
+  // `is_short`: the request is here already, and passes if its peer holds nothing else.
+  Task<void> room(Peer* peer, bool is_short);
 
   // For AnswerRoom. Answers count here from when they have room until they are sent.
   void hold_answers(uint64_t bytes) { answer_bytes_ += bytes; }
