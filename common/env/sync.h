@@ -99,15 +99,16 @@ class Semaphore {
   uint64_t free_;
 };
 
-// Gives back one acquired unit wherever the coroutine that has it ends.
+// Gives back acquired units wherever the coroutine that has them ends.
 class SemaphoreTurn {
  public:
-  explicit SemaphoreTurn(Semaphore* semaphore) : semaphore_(semaphore) {}
+  explicit SemaphoreTurn(Semaphore* semaphore, uint64_t units = 1) : semaphore_(semaphore), units_(units) {}
   SemaphoreTurn(const SemaphoreTurn&) = delete;
-  ~SemaphoreTurn() { semaphore_->release(1); }
+  ~SemaphoreTurn() { semaphore_->release(units_); }
 
  private:
   Semaphore* semaphore_;
+  uint64_t units_;
 };
 
 }  // namespace understudy

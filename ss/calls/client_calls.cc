@@ -30,19 +30,6 @@ Status check_body(const Bytes& body) {
   return {};
 }
 
-// Room taken in the staging memory until destroyed.
-class StagingRoom {
- public:
-  StagingRoom(Semaphore* staging, uint64_t units) : staging_(staging), units_(units) {}
-  StagingRoom(const StagingRoom&) = delete;
-  StagingRoom& operator=(const StagingRoom&) = delete;
-  ~StagingRoom() { staging_->release(units_); }
-
- private:
-  Semaphore* staging_;
-  uint64_t units_;
-};
-
 }  // namespace
 
 // A repeat gets the first answer, if the first was the same user's.
@@ -389,7 +376,7 @@ Task<Result<Reply>> ClientCalls::stage(wire::StageRequest request, Asker asker, 
   CO_RETURN_IF_ERROR(state_->uploads.check(file, request.upload_id(), request.index()));
   uint64_t size = body.size();
   co_await state_->staging.acquire(size);
-  StagingRoom room(&state_->staging, size);
+  const SemaphoreTurn room(&state_->staging, size);
   auto staging = state_->store->stage(file, std::move(body), std::bind_front(&SecondCopies::staged, state_->second_copies, file, request.index()));
   co_return staged(file, request.upload_id(), request.index(), co_await staging);
 }
@@ -414,7 +401,7 @@ Task<Result<Reply>> ClientCalls::stage_known(wire::StageKnownRequest request, As
     co_return fail(Code::kInvalid, "only the zero chunk is staged in runs, of " + std::to_string(kZeroChunksInRun) + " at most");
   const uint64_t size = std::min<uint64_t>(request.size(), kChunkSizeMax);
   co_await state_->staging.acquire(size);
-  StagingRoom room(&state_->staging, size);
+  const SemaphoreTurn room(&state_->staging, size);
   const ChunkRefInfo chunk{hash, request.size()};
   for (uint64_t index = request.index();; ++index) {
     CO_RETURN_IF_ERROR(state_->uploads.check(file, request.upload_id(), index));

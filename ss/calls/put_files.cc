@@ -2,6 +2,8 @@
 // together they wait for the disk, and for a second holder.
 #include <fmt/format.h>
 
+#include <algorithm>
+
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
 #include "ss/calls/client_calls.h"
@@ -23,6 +25,11 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
   if (request.files_size() > kPutAtOnceMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} files are put at once", kPutAtOnceMax));
   co_await state_->announcer->keeps_up();
+  // Those that wait for a second holder would keep all others out.
+  const auto is_sync = [](const auto& file) { return file.put().durability() == wire::DURABILITY_SYNC; };
+  const uint64_t counted = std::ranges::any_of(request.files(), is_sync) ? 0 : request.files().size();
+  if (counted > 0) co_await state_->small_files.acquire(counted);
+  const SemaphoreTurn turn(&state_->small_files, counted);
   co_await state_->store->takes_more();
   std::vector<std::optional<Result<VersionInfo>>> done(static_cast<size_t>(request.files_size()));
   std::vector<Epoch> epochs;
@@ -34,6 +41,7 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
     at += file->size();
     epochs.push_back(Epoch{file->put().epoch()});
     putting.spawn(put_one(file->mutable_put(), asker, std::move(content), &done[static_cast<size_t>(i)]));
+    if (!done[static_cast<size_t>(i)]) state_->sync_writes->is_one_of_many(FileId{file->put().file_id()});
   }
   Bytes().swap(body);
   auto ended = putting.join();

@@ -23,6 +23,7 @@ using namespace std::chrono_literals;
 constexpr size_t kFilesInPush = 256;
 constexpr uint64_t kPushBytes = 4 << 20;
 constexpr uint64_t kFullPushBytes = 512 << 10;
+constexpr ptrdiff_t kSinglesFirst = 4;  // In each push, ahead of trees: half of it at most.
 constexpr size_t kBigPushesAtOnce = 4;  // Whatever their sizes.
 constexpr uint64_t kPassingPart = 8;    // Beyond those, one goes that is at most such a part of the smallest.
 constexpr Duration kRetryMin = 10ms;
@@ -279,6 +280,10 @@ void SyncWrites::epoch_ended() {
   held_by_other_.clear();
 }
 
+void SyncWrites::is_one_of_many(FileId file) {
+  if (const auto at = files_.find(file); at != files_.end()) at->second.of_many = true;
+}
+
 void SyncWrites::wake() { work_.notify_all(); }
 
 Task<void> SyncWrites::run() {
@@ -313,6 +318,10 @@ std::vector<FileId> SyncWrites::take_small(bool rest) {
     if (!file.big && file.is_due(now)) due.emplace_back(file.wanted_at, id, &file);
   }
   std::ranges::sort(due);
+  auto front = due.begin();
+  for (auto at = front; at != due.end() && front - due.begin() < kSinglesFirst; ++at) {
+    if (!std::get<File*>(*at)->of_many) std::rotate(front++, at, at + 1);
+  }
   size_t count = 0;
   uint64_t bytes = 0;
   auto is_full = [&] { return count == kFilesInPush || bytes >= kFullPushBytes; };
@@ -497,7 +506,8 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
       return put_off(pushed.file, outcome.text());
     }
     const auto& [version, checkpoint] = pushed.versions[i];
-    if (outcome.outcome() == wire::ApplyOutcome::APPLIED) sent_at_ = file.sent_at = env_.clock.now();
+    // A job may have brought it first.
+    if (outcome.outcome() == wire::ApplyOutcome::APPLIED || version > file.held) sent_at_ = file.sent_at = env_.clock.now();
     file.from = version;
     if (version <= file.held) continue;
     file.held = version;

@@ -106,6 +106,8 @@ class SyncWrites {
   void epoch_ended();
   // It is served now.
   void wake();
+  // The change of that file that is under way is one of a tree: single ones go first.
+  void is_one_of_many(FileId file);
   Task<void> run();
 
   // For ANNOUNCE. kByOtherHalf: the other half has it or a newer one, so no job is needed. kNotYet: on its way to a second
@@ -144,6 +146,7 @@ class SyncWrites {
     uint32_t changes = 0;   // Under way.
     Lsn settled = kNoLsn;   // What is sync and below is held twice,
     Version settled_with;   // as was seen when this was held.
+    bool of_many = false;
     bool pushing = false;
     bool big = false;       // Its versions do not travel with others,
     uint64_t push_bytes = 0;  // and are about so much.
