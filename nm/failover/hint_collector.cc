@@ -22,6 +22,7 @@ constexpr uint32_t kJobsInHintPage = 256;
 constexpr uint64_t kFetchBytes = 4 << 20;
 constexpr size_t kPartsAtOnce = 64;
 constexpr uint64_t kSmallHintBytes = 64 << 10;  // Where such a one does not fit, the room counts as used up.
+constexpr Duration kTurnMax = std::chrono::seconds(10);  // And the batch that is under way then.
 constexpr Duration kRoundsLookedAtEvery = std::chrono::milliseconds(100);
 
 // With the version before it.
@@ -172,11 +173,12 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return false;
   const ServerId id = server->id;
-  const uint64_t upto = catalogue_->last_job_sequence();  // While others write, there may always be more.
-  uint64_t after = 0;
+  const auto resumed = interrupted_.extract({target, sizes});
+  auto [after, upto] = resumed ? resumed.mapped() : Round{.upto = catalogue_->last_job_sequence()};
+  const Instant makes_way_at = env_.clock.now() + kTurnMax;
   LineBudget line = LineBudget::among_servers(kFetchBytes);
   LineWindow chunks(env_, HintKeeper::kFetched);
-  bool has_big = false;
+  bool has_big = !resumed.empty();  // Perhaps among those before.
   for (bool ends = false; !ends;) {
     auto turn = yield_now(env_);
     co_await turn;
@@ -238,6 +240,10 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
       co_return has_big;
     }
     left_a_rest_ |= in_part && *kept > 0;
+    if (ends || sizes == Sizes::kAll || env_.clock.now() < makes_way_at) continue;
+    interrupted_[{target, sizes}] = {after, upto};
+    left_a_rest_ = true;
+    break;
   }
   co_return false;
 }

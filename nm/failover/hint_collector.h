@@ -2,6 +2,7 @@
 // A round can take minutes, so it is a task of its own: another pair may need its hints to act at all.
 #pragma once
 
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -32,7 +33,10 @@ class HintCollector {
   Task<void> run();
   // One round for that half, now.
   Task<void> collect_all(std::string target, std::string source, Epoch epoch);
-  void is_back(const std::string& target) { budget_told_.erase(target); }
+  void is_back(const std::string& target) {
+    budget_told_.erase(target);
+    for (const Sizes sizes : {Sizes::kSmall, Sizes::kBig}) interrupted_.erase({target, sizes});
+  }
 
  private:
   enum class Sizes : uint8_t { kSmall, kBig, kAll };  // Of jobs. Small ones get their hints first.
@@ -49,6 +53,10 @@ class HintCollector {
     std::vector<wire::VersionRecord> versions;  // File by file, parents first.
     std::vector<Lsn> lsns;                      // Of their jobs.
   };
+  struct Round {
+    uint64_t after = 0;  // The last job that was looked at.
+    uint64_t upto = 0;   // While others write, there may always be more.
+  };
   static std::vector<Chosen> in_parts(Chosen all, uint64_t room);
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, Chosen chosen,
                               LineWindow* line_outliving);
@@ -64,8 +72,10 @@ class HintCollector {
   HintStore* store_;
   HintKeeper* keeper_;
   std::set<std::string> budget_told_;  // Once for each absence.
-  bool left_a_rest_ = false;           // Of a file with many new versions: the next round begins at once.
-  Semaphore collecting_;               // One at a time: each counts on all the room that is left.
+  // Rounds that have made way for other pairs, and for small files, by their targets.
+  std::map<std::pair<std::string, Sizes>, Round> interrupted_;
+  bool left_a_rest_ = false;  // Of those, or of a file with many new versions: the next round begins at once.
+  Semaphore collecting_;      // One at a time: each counts on all the room that is left.
 };
 
 }  // namespace understudy
