@@ -8,7 +8,7 @@ namespace understudy::client {
 using namespace std::chrono_literals;
 
 // A call not answered for so long: is that server still the acting primary?
-static constexpr Duration kLookAgain = 200ms;
+static constexpr Duration kLookAgain = SharedLooks::kEvery;
 
 void Calls::begin(size_t slot, const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body) {
   servers_[slot] = &server;
@@ -43,15 +43,20 @@ Task<void> Calls::deliver(size_t slot, Task<CallOutcome> call) {
 
 Task<void> Calls::look_again(std::string path, wire::Location location, Locations::Asked asked) {
   co_await yield_now(env_);  // Out of the timer's callback.
-  while (true) {
+  const std::string& server = location.primary().server();
+  for (Instant looked = began_;;) {
     while (env_.clock.now() < overdue_at(kLookAgain))
       co_await sleep_for(env_, overdue_at(kLookAgain) - env_.clock.now());
-    auto looking = locations_->has_moved(path, location, asked);
-    moved_ = co_await looking;
+    if (locations_->looks()->is_to_look(server, looked, env_.clock.now())) {
+      looked = env_.clock.now();
+      auto looking = locations_->has_moved(path, location, asked);
+      moved_ = co_await looking;
+    }
     if (moved_) break;
     const Instant next = env_.clock.now() + kLookAgain;
     while (env_.clock.now() < next) co_await wait_until(next);
   }
+  locations_->looks()->found_moved(server, env_.clock.now());
   changed_.notify_all();
 }
 

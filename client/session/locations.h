@@ -15,6 +15,7 @@
 #include "client/session/account.h"
 #include "client/session/known_folders.h"
 #include "client/session/name_nodes.h"
+#include "client/session/shared_looks.h"
 #include "common/wire/understudy.pb.h"
 
 namespace understudy::client {
@@ -57,6 +58,7 @@ class Locations {
   // question.
   enum class Asked : uint8_t { kPrimary, kBoth, kOther };
   Task<bool> has_moved(std::string path, wire::Location known, Asked asked = Asked::kPrimary);
+  SharedLooks* looks() { return &looks_; }
 
   // How the halves of its pair stand with a file; nothing if no name node says it quickly.
   Task<std::optional<wire::ExplainReply>> explain(std::string path, uint64_t file_id);
@@ -108,6 +110,7 @@ class Locations {
   std::unordered_map<std::string, Known> known_;
   std::unordered_map<uint64_t, std::string> moved_;  // Where follow() found a file last.
   KnownFolders folders_;
+  SharedLooks looks_;
   Instant alone_since_{};  // When the last question was given up.
   TaskGroup tasks_;        // Last: its tasks use the rest.
 };

@@ -12,6 +12,17 @@ constexpr std::string_view kTryAgain = "; try again";
 
 }  // namespace
 
+Error given_up_alike(const Error& error, const std::string& other, const std::string& what, bool sent) {
+  std::string_view reason = error.message;
+  if (reason.starts_with(kUnknown)) reason.remove_prefix(kUnknown.size());
+  if (reason.starts_with(other + ": ")) reason.remove_prefix(other.size() + 2);
+  for (const std::string_view end : {kMayYetHappen, kNothingWasChanged, kTryAgain}) {
+    if (reason.ends_with(end)) reason.remove_suffix(end.size());
+  }
+  std::string text = std::string(sent ? kUnknown : "") + what + ": ";
+  return {Code::kUnavailable, text.append(reason).append(sent ? kMayYetHappen : kNothingWasChanged)};
+}
+
 Task<bool> Patience::again(std::string reason) {
   reason_ = std::move(reason);
   if (reason_ == kSecondCopyOnItsWay) {

@@ -24,6 +24,9 @@ inline bool may_pass(Code code) {
          code == Code::kUnauthenticated;
 }
 
+// The error of a change of `what` that is not tried again, because that of `other` was given up with `error`.
+Error given_up_alike(const Error& error, const std::string& other, const std::string& what, bool sent);
+
 // How long to wait before each further attempt: 5, 10, 20, 40, 80, then 100 ms.
 class Backoff {
  public:

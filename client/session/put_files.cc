@@ -59,6 +59,7 @@ Task<void> PutFiles::put_all() {
       continue;
     }
     if (found->place() >= of_places.size()) continue;
+    file.pair = located.places(static_cast<int>(found->place())).pair();
     if (found->created()) {
       file.made = found->file_id();
       primary_->name_made(file.made);

@@ -29,6 +29,7 @@ class PutFiles {
     Bytes content;
     wire::PutRequest request;
     std::optional<Result<wire::VersionReply>> done;  // Nothing: it goes on by itself.
+    std::string pair;                                // Empty: not known.
     // As in ActingPrimary::Call.
     uint64_t made = 0;
     uint64_t sent_to = 0;

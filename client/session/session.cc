@@ -1,7 +1,10 @@
 #include "client/session/session.h"
 
 #include <algorithm>
+#include <map>
+#include <span>
 
+#include "client/session/half_away.h"
 #include "client/session/patience.h"
 #include "client/session/upload.h"
 #include "common/base/chunk_hash.h"
@@ -287,7 +290,7 @@ Task<Result<wire::VersionReply>> Session::put(std::string path, Bytes content, A
 }
 
 Task<void> Session::go_on(PutFiles::File* file) {
-  ActingPrimary::Call call{std::move(file->path),    wire::LocateRequest::IF_MISSING,
+  ActingPrimary::Call call{file->path,               wire::LocateRequest::IF_MISSING,
                            wire::PUT,                primary_.filled(std::move(file->request)),
                            std::move(file->content), true};
   call.made = file->made;
@@ -297,19 +300,44 @@ Task<void> Session::go_on(PutFiles::File* file) {
   file->done = co_await putting;
 }
 
+Task<void> Session::give_up(PutFiles::File* file, const PutFiles::File* like) {
+  if (file->made != 0 && file->sent_to == 0) co_await primary_.remove_unborn(file->made);
+  file->done = std::unexpected(
+      given_up_alike(like->done->error(), printable(like->path), printable(file->path), file->sent_to != 0));
+}
+
+// One goes ahead, and finds out when their pair takes writes again. If each asked the name node ten times a
+// second, a few trees would keep heartbeats out.
+Task<void> Session::go_on_in_turns(std::vector<PutFiles::File*> files) {
+  constexpr size_t kPutAgainAtOnce = 32;
+  const PutFiles::File* unanswered = nullptr;
+  size_t at_once = puts_files_ ? 1 : files.size();
+  for (std::span left(files); !left.empty(); at_once = unanswered ? left.size() : kPutAgainAtOnce) {
+    const auto some = left.first(std::min(at_once, left.size()));
+    left = left.subspan(some.size());
+    TaskGroup putting(env_.executor);
+    for (PutFiles::File* file : some) putting.spawn(unanswered ? give_up(file, unanswered) : go_on(file));
+    co_await putting.join();
+    const auto is_unanswered = [](const auto* file) { return !*file->done && nobody_answered(file->done->error()); };
+    if (std::ranges::all_of(some, is_unanswered)) unanswered = some.front();
+  }
+}
+
 Task<std::vector<Result<wire::VersionReply>>> Session::put_files(std::vector<SmallFile> files) {
   PutFiles together(env_, &account_, &locations_, &primary_, &numbers_, &puts_files_);
   auto putting = together.run(std::move(files));
   std::vector<PutFiles::File> begun = co_await putting;
-  TaskGroup alone(env_.executor);
+  std::map<std::string, std::vector<PutFiles::File*>> left;  // By their pairs.
   for (PutFiles::File& file : begun) {
     if (!file.done) {
-      alone.spawn(go_on(&file));
+      left[file.pair].push_back(&file);
     } else if (*file.done) {
       auto comparing = changed(file.path, **file.done);
       co_await comparing;
     }
   }
+  TaskGroup alone(env_.executor);
+  for (auto& [pair, of_pair] : left) alone.spawn(go_on_in_turns(std::move(of_pair)));
   auto ended = alone.join();
   co_await ended;
   std::vector<Result<wire::VersionReply>> outcomes;

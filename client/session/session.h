@@ -244,6 +244,8 @@ class Session {
   template <class ReplyMessage, class Request>
   Task<Result<ReplyMessage>> look_at(std::string path, wire::MessageType type, Request request, FileId* file);
   Task<void> go_on(PutFiles::File* file);
+  Task<void> give_up(PutFiles::File* file, const PutFiles::File* like);
+  Task<void> go_on_in_turns(std::vector<PutFiles::File*> files);
   Task<void> stay_logged_in(std::string path);
   template <class Request>
   Task<void> change_one(wire::MessageType type, Request request, std::optional<Result<wire::ChangeReply>>* done);
