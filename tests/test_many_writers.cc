@@ -77,8 +77,8 @@ TEST_F(ManyWriters, AllAreGivenUpWithTheFirst) {
 
 TEST_F(ManyWriters, SyncWritersWaitWhileJobsBringTheirVersions) {
   end(begin("CREATE /note"));
-  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 300'000});
-  begin_sync_trees(3, 200, 30'000);
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 1'200'000});
+  begin_sync_trees(6, 500, 30'000);
   for (int second = 0; second < 100; ++second) {
     end(begin("APPEND /note x"));
     world_.run_for(1s);

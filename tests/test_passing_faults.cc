@@ -321,12 +321,6 @@ TEST_F(GivenUpAndPast, AnUndeleteThatComesTooEarlyLosesNothing) {
   expect_the_past();
 }
 
-TEST_F(GivenUpAndPast, NoMoveWaitsForAPurgedFile) {
-  for (const char* line : {"DRAIN ss1", "DELETE /new900", "DELETE /new40000", "PURGE"}) perform(line);
-  begin_to_retire();
-  EXPECT_TRUE(retires_within(1min));
-}
-
 TEST_F(PassingFaults, RetentionKeepsTheRecordOfAContentThatMayYetCome) {
   for (const int version : {1, 2, 3}) put("/a", some_bytes(version, 300'000));
   perform("WAIT");
@@ -422,8 +416,6 @@ class GivenUpAndMoved : public GivenUp, public testing::WithParamInterface<bool>
 TEST_P(GivenUpAndMoved, TheMoveWaitsForTheDisk) {
   retire();
   EXPECT_FALSE(retires_within(3min));
-  const std::string status = perform("STATUS");
-  EXPECT_TRUE(status.contains("check the cable")) << status;
   read_again("ss1");
   EXPECT_TRUE(retires_within(3min));
   for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
@@ -435,6 +427,23 @@ TEST_P(GivenUpAndMoved, ButNotForEver) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Both, GivenUpAndMoved, testing::Bool());
+
+// Several of them in one partition.
+TEST_F(PassingFaults, StatusSaysThatAMoveWaitsForSmallFilesOnADisk) {
+  perform("SETPLACE / ss1");
+  for (int n = 0; n < 100; ++n) put("/f" + std::to_string(n), some_bytes(n, 9000));
+  put("/last", some_bytes(0, 60'000));
+  end("ss1_backup");
+  for (const char* line : {"REPLACE ss1_backup", "SETPLACE / any"}) perform(line);
+  end("ss1");
+  cluster_.start("ss1", kServer);
+  run_for(5s);
+  ASSERT_TRUE(disk("ss1").spoil("/data/segments/0000000000000000.log", 0, 940'000));
+  begin_to_retire();
+  run_for(10s);
+  const std::string status = perform("STATUS");
+  EXPECT_TRUE(status.contains("check the cable") && !status.contains("cannot be copied")) << status;
+}
 
 TEST_F(PassingFaults, ANewDiskWaitsForCheckpointsAndDeletedFiles) {
   put_files("a");

@@ -2,8 +2,6 @@
 // together they wait for the disk, and for a second holder.
 #include <fmt/format.h>
 
-#include <algorithm>
-
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
 #include "ss/calls/client_calls.h"
@@ -25,12 +23,9 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
   if (request.files_size() > kPutAtOnceMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} files are put at once", kPutAtOnceMax));
   co_await state_->announcer->keeps_up();
-  // Those that wait for a second holder would keep all others out.
-  const auto is_sync = [](const auto& file) { return file.put().durability() == wire::DURABILITY_SYNC; };
-  const uint64_t counted = std::ranges::any_of(request.files(), is_sync) ? 0 : request.files().size();
-  if (counted > 0) co_await state_->small_files.acquire(counted);
-  const SemaphoreTurn turn(&state_->small_files, counted);
   co_await state_->store->takes_more();
+  // Its user has broken it off, and may have put something else since.
+  if (asker.peer && asker.peer->closed()) co_return fail(Code::kUnavailable, "the connection is gone");
   std::vector<std::optional<Result<VersionInfo>>> done(static_cast<size_t>(request.files_size()));
   std::vector<Epoch> epochs;
   TaskGroup putting(state_->env.executor);

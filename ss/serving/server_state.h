@@ -63,7 +63,6 @@ struct ServerState {
   // Bodies of STAGE that are being stored, of all clients together; and what one
   // connection may have under way before no more of it is read.
   static constexpr uint64_t kStagingBytesMax = 48 << 20;
-  static constexpr uint64_t kSmallFilesMax = 4096;  // Each takes some KiB while it is being put, however small it is.
   static constexpr uint64_t kClientBytesMax = 12 << 20;
   static constexpr uint64_t kNameNodeBytesMax = 32 << 20;
 
@@ -80,7 +79,6 @@ struct ServerState {
         text_index(environment, file_store),
         edits(environment, file_store, &gates, &fence, &text_index, options.edit_idle_limit),
         staging(environment.executor, kStagingBytesMax),
-        small_files(environment.executor, kSmallFilesMax),
         applies_ended(environment.executor),
         serving_changed(environment.executor),
         changes(environment.executor) {}
@@ -111,7 +109,6 @@ struct ServerState {
   TextIndex text_index;
   EditSessions edits;
   Semaphore staging;
-  Semaphore small_files;
 
   bool stopping = false;  // No new epoch is taken.
   RequestObserver* observer = nullptr;

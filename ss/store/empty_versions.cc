@@ -124,7 +124,8 @@ void EmptyVersions::found(const VersionRow& version) {
 Task<bool> EmptyVersions::is_owed(VersionRow row) {
   if (!is_empty(row) || row.aside || core_.index().arriving(row.file) != 0) co_return false;
   const auto head = core_.index().head(row.file);
-  if (!head || !*head || ((*head)->deleted() && (*head)->time_us == kPurgedUs)) co_return false;
+  if (!head) co_return true;
+  if (!*head || ((*head)->deleted() && (*head)->time_us == kPurgedUs)) co_return false;
   if ((*head)->version == row.version || given_up_.contains({row.file, row.version})) co_return true;
   if (had_content_here(row)) co_return false;
   const auto loaded = co_await contents_.load_here(row.lsn, 0);
