@@ -1,6 +1,6 @@
 // All connections that a server accepted, and what they hold in memory together: requests being
 // handled, answers not yet sent, long frames that are still coming. While that is too
-// much nothing more is taken up; a connection that is stuck then (half a frame sent,
+// much only short requests are taken up; a connection that is stuck then (half a frame sent,
 // answers not read) for some seconds is closed, whoever has been so for longest first.
 // Answers that ask for room first (answer_room.h) leave a part of it to requests.
 // One thread; outlives its peers.
