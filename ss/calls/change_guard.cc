@@ -22,6 +22,7 @@ bool is_passing(Code code) {
 }  // namespace
 
 Task<Result<VersionInfo>> ChangeGuard::run(Asked asked, Writers writers, Task<Result<VersionInfo>> change) {
+  state_->put_off.begin(asked.file);
   CO_RETURN_IF_ERROR(state_->fence.check_change(asked.epoch, state_->env.clock.now()));
   CO_RETURN_IF_ERROR(state_->partitions.fence().check_here(asked.file));
   while (state_->partitions.fence().is_held(asked.file)) {

@@ -1,5 +1,6 @@
 // The one way in which an acting primary changes a file, whoever asks for it:
 //
+//     what came earlier goes first                    PutOffChanges
 //     may this server change anything now?            EpochFence::check_change
 //     is the file's partition about to leave?         PartitionGate
 //     a request and its repeats are carried out once  ChangeTable

@@ -22,29 +22,33 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
     co_return fail(Code::kInvalid, fmt::format("contents of {} bytes in a body of {}", bytes, body.size()));
   if (request.files_size() > kPutAtOnceMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} files are put at once", kPutAtOnceMax));
+  std::vector<std::optional<Result<VersionInfo>>> done(static_cast<size_t>(request.files_size()));
+  std::vector<size_t> offsets{0};
+  TaskGroup putting(state_->env.executor);
+  PutOffChanges::Batch batch(&state_->put_off, [&](size_t i) {
+    if (asker.peer && asker.peer->closed()) {
+      done[i] = fail(Code::kUnavailable, "the connection is gone");
+      return;
+    }
+    auto* file = request.mutable_files(static_cast<int>(i));
+    putting.spawn(put_one(file->mutable_put(), asker, body.substr(offsets[i], file->size()), &done[i]));
+    if (!done[i]) state_->sync_writes->is_one_of_many(FileId{file->put().file_id()});
+  });
+  for (const auto& file : request.files()) {
+    offsets.push_back(offsets.back() + file.size());
+    batch.add(FileId{file.put().file_id()});
+  }
   co_await state_->announcer->keeps_up();
   co_await state_->store->takes_more();
-  // Its user has broken it off, and may have put something else since.
-  if (asker.peer && asker.peer->closed()) co_return fail(Code::kUnavailable, "the connection is gone");
-  std::vector<std::optional<Result<VersionInfo>>> done(static_cast<size_t>(request.files_size()));
-  std::vector<Epoch> epochs;
-  TaskGroup putting(state_->env.executor);
-  size_t at = 0;
-  for (int i = 0; i < request.files_size(); ++i) {
-    auto* file = request.mutable_files(i);
-    Bytes content = body.substr(at, file->size());
-    at += file->size();
-    epochs.push_back(Epoch{file->put().epoch()});
-    putting.spawn(put_one(file->mutable_put(), asker, std::move(content), &done[static_cast<size_t>(i)]));
-    if (!done[static_cast<size_t>(i)]) state_->sync_writes->is_one_of_many(FileId{file->put().file_id()});
-  }
+  batch.begin_rest();
   Bytes().swap(body);
   auto ended = putting.join();
   co_await ended;
   wire::PutFilesReply reply;
   for (size_t i = 0; i < done.size(); ++i) {
     // The others may have taken longer than the lease.
-    const auto told = changes_.told(epochs[i], *std::move(done[i]));
+    const Epoch epoch{request.files(static_cast<int>(i)).put().epoch()};
+    const auto told = changes_.told(epoch, *std::move(done[i]));
     auto* file = reply.add_files();
     if (told) {
       *file->mutable_version() = version_message(*state_, *told);

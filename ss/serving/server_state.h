@@ -20,6 +20,7 @@
 #include "ss/store/file_store.h"
 #include "ss/serving/partition_gate.h"
 #include "ss/serving/past_window.h"
+#include "ss/serving/put_off_changes.h"
 #include "ss/serving/under_way.h"
 #include "ss/serving/uploads.h"
 
@@ -103,6 +104,7 @@ struct ServerState {
   CapabilityGuard guard;
   PartitionGate partitions;
   FileGates gates;
+  PutOffChanges put_off;
   UnderWay under_way;
   PastWindow past;
   Uploads uploads;
