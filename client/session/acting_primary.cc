@@ -159,6 +159,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
     }
     share.reset();
     locations_->doubt(call.path, refused);
+    share_attempts(&patience, location);
     auto going_on = patience.again(std::move(reason));
     if (co_await going_on) continue;
     if (made != 0 && !patience.sent()) co_await remove_unborn(made);

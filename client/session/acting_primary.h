@@ -63,6 +63,9 @@ class ActingPrimary {
   void written(uint64_t file_id) { unwritten_.erase(file_id); }
   Task<void> remove_unwritten();
 
+  void share_attempts(Patience* patience, const wire::Location& location) {
+    patience->shares(links_->attempts(), "writes at " + location.pair());
+  }
   LineWindow* hashed_at(const wire::Location& location) {
     return links_->hashed_at(location.primary().server());
   }

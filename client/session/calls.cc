@@ -7,9 +7,6 @@ namespace understudy::client {
 
 using namespace std::chrono_literals;
 
-// A call not answered for so long: is that server still the acting primary?
-static constexpr Duration kLookAgain = SharedLooks::kEvery;
-
 void Calls::begin(size_t slot, const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body) {
   servers_[slot] = &server;
   if (slot == 0) began_ = env_.clock.now();
@@ -56,7 +53,7 @@ Task<void> Calls::look_again(std::string path, wire::Location location, Location
     const Instant next = env_.clock.now() + kLookAgain;
     while (env_.clock.now() < next) co_await wait_until(next);
   }
-  locations_->looks()->found_moved(server, env_.clock.now());
+  locations_->looks()->changed(server, env_.clock.now());
   changed_.notify_all();
 }
 

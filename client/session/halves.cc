@@ -205,6 +205,7 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
     }
     if (stale_path) looked_afresh = true;
     locations_->doubt(path, error.code);
+    patience.shares(links_->attempts(), "reads at " + answer.location.pair());
     auto going_on = patience.again(std::move(error.message));
     if (!co_await going_on) co_return std::unexpected(patience.error());
   }

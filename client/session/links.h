@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "client/session/transfer.h"
+#include "client/session/shared_looks.h"
 #include "common/env/env.h"
 #include "common/env/line_window.h"
 #include "common/env/sync.h"
@@ -50,6 +51,8 @@ class Links : private PeerHandler {
   // For contents that a server reads and of which only hashes travel. Its disk and memory are the limit, not the line.
   static constexpr LineBudget kHashed{8 << 20, 2 << 20, kHashedBytesMax, std::chrono::milliseconds(400)};
   LineWindow* hashed_at(const std::string& server) { return &hashed_at_.try_emplace(server, env_, kHashed).first->second; }
+  // For Patience::shares().
+  SharedLooks* attempts() { return &attempts_; }
   // Shown to name nodes, from the next connection on.
   void set_token(Bytes token) { token_ = std::move(token); }
   // A name node said for how long that token holds yet.
@@ -95,6 +98,7 @@ class Links : private PeerHandler {
   std::map<Address, std::shared_ptr<Link>> links_;
   std::map<uint64_t, std::string> ended_;  // Not of a link: it counts at other servers too.
   std::map<std::string, LineWindow> lines_to_, lines_from_, hashed_at_;
+  SharedLooks attempts_{std::chrono::milliseconds(100), std::chrono::seconds(2)};
   TaskGroup tasks_;
 };
 

@@ -23,6 +23,9 @@ namespace understudy::client {
 // A storage server's words, with the path in place of the id.
 std::string with_path(std::string refusal, uint64_t file_id, const std::string& path);
 
+// A call not answered for so long: is that server still the acting primary?
+inline constexpr Duration kLookAgain = std::chrono::milliseconds(200);
+
 class Locations {
  public:
   using Create = wire::LocateRequest::Create;
@@ -110,7 +113,7 @@ class Locations {
   std::unordered_map<std::string, Known> known_;
   std::unordered_map<uint64_t, std::string> moved_;  // Where follow() found a file last.
   KnownFolders folders_;
-  SharedLooks looks_;
+  SharedLooks looks_{kLookAgain, std::chrono::seconds(5)};
   Instant alone_since_{};  // When the last question was given up.
   TaskGroup tasks_;        // Last: its tasks use the rest.
 };

@@ -193,6 +193,7 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     if (!missing.empty() && !outcome.sent) reason = missing;
     // Users know servers by their names, and this one by none.
     if (!outcome.sent) reason = "no name node: " + reason;
+    waiting.shares(links_->attempts(), "a name node");
     auto going_on = waiting.again(std::move(reason));
     if (!co_await going_on) co_return std::unexpected(waiting.error());
   }

@@ -37,6 +37,12 @@ Task<bool> Patience::again(std::string reason) {
   if (awake_->now() + pause > until_) co_return false;
   auto slept = sleep_for(awake_->env(), pause);
   co_await slept;
+  // The first, quick attempts are each call's own, and so is the last.
+  while (attempts_ != nullptr && pause >= attempts_->every() && awake_->now() + pause < until_ &&
+         !attempts_->is_to_look(awaited_, tried_at_, awake_->now())) {
+    co_await sleep_for(awake_->env(), pause);
+  }
+  tried_at_ = awake_->now();
   if (!sent_) attempt_at_ = Moment::now(awake_->env());
   co_return true;
 }

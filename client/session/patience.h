@@ -6,6 +6,7 @@
 #include <string_view>
 
 #include "client/session/awake.h"
+#include "client/session/shared_looks.h"
 #include "common/base/result.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
@@ -64,7 +65,16 @@ class Patience {
         first_at_(attempt_at_),
         begun_(awake->now()),
         until_(awake->now() + timeout) {}
+  ~Patience() {
+    if (attempts_ != nullptr) attempts_->changed(awaited_, awake_->now());
+  }
 
+  // Where many calls wait for the same thing, again() lets a few of them try, and all once one has ended.
+  // `attempts` outlives this.
+  void shares(SharedLooks* attempts, std::string awaited) {
+    attempts_ = attempts;
+    awaited_ = std::move(awaited);
+  }
   void progressed() {
     until_ = awake_->now() + timeout_;
     if (!sent_) attempt_at_ = Moment::now(awake_->env());
@@ -110,6 +120,9 @@ class Patience {
   Moment first_at_;
   Instant begun_;
   Instant until_;
+  Instant tried_at_ = begun_;
+  SharedLooks* attempts_ = nullptr;
+  std::string awaited_;
   std::string reason_;
   Backoff backoff_;
 };

@@ -1,5 +1,5 @@
-// Each call that waits for a storage server asks the name node from time to time whether another one serves.
-// Where many wait for the same server, a few ask for all. Pure.
+// Calls that wait for the same thing look from time to time whether it has happened. Where they are many, a
+// few look for all. Pure.
 #pragma once
 
 #include <map>
@@ -11,29 +11,32 @@ namespace understudy::client {
 
 class SharedLooks {
  public:
-  static constexpr Duration kEvery = std::chrono::milliseconds(200);
+  // Each would like to look `every` so often. It does at least every `own_every`: its case may be another.
+  SharedLooks(Duration every, Duration own_every) : every_(every), own_every_(own_every) {}
 
-  // `own`: when that call began, or looked last. Its file may have gone elsewhere alone.
-  bool is_to_look(const std::string& server, Instant own, Instant now) {
-    Looks& looks = looks_[server];
-    if (now >= looks.since + kEvery) {
+  Duration every() const { return every_; }
+  // `own`: when that call began, or looked last.
+  bool is_to_look(const std::string& awaited, Instant own, Instant now) {
+    Looks& looks = looks_[awaited];
+    if (now >= looks.since + every_) {
       looks.since = now;
       looks.count = 0;
     }
-    return ++looks.count <= kForAll || own <= looks.moved_at || now >= own + kOwnEvery;
+    return ++looks.count <= kForAll || own <= looks.changed_at || now >= own + own_every_;
   }
-  // Now all that wait there look for themselves.
-  void found_moved(const std::string& server, Instant now) { looks_[server].moved_at = now; }
+  // Now all that wait for it look for themselves.
+  void changed(const std::string& awaited, Instant now) { looks_[awaited].changed_at = now; }
 
  private:
   static constexpr int kForAll = 4;
-  static constexpr Duration kOwnEvery = std::chrono::seconds(5);
 
   struct Looks {
     Instant since{};
     int count = 0;
-    Instant moved_at = Instant::min();
+    Instant changed_at = Instant::min();
   };
+  Duration every_;
+  Duration own_every_;
   std::map<std::string, Looks> looks_;
 };
 

@@ -421,6 +421,7 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       reason = fmt::format("the upload was broken off {} times, last at {} ({}); see EVENTS", restarts,
                            location.primary().server(), reason);
     }
+    primary_->share_attempts(&patience, location);
     auto going_on = patience.again(reason);
     if (!co_await going_on) break;
   }
