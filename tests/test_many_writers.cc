@@ -46,6 +46,69 @@ TEST_F(ManyWriters, NotEachFileOfATreeAsksWhetherItsPairIsBack) {
   get_tree();
 }
 
+TEST_F(ManyWriters, NorDoesEachFileThatIsRead) {
+  make_tree(3000, 10);
+  put_tree();
+  const CommandRun& get = begin("GET -r /t /back");
+  ASSERT_TRUE(world_.run_until([&] { return answers_[wire::READ] > 1000; }, 10s));
+  kill({"ss1", "ss1_backup"});
+  world_.run_for(1s);
+  const uint64_t before = world_.net().bytes_delivered();
+  world_.run_for(5s);
+  EXPECT_LT(world_.net().bytes_delivered() - before, 2'000'000u);
+  for (const char* half : {"ss1", "ss1_backup"}) cluster_.start(half);
+  EXPECT_LT(end(get), 1s);
+}
+
+TEST_F(ManyWriters, RemovalsThatWaitedForTheirPairStillGoTogether) {
+  make_tree(500, 10);
+  end(begin("PUT -r /tree /t"));
+  end(begin("WAIT"));
+  kill({"ss1", "ss1_backup"});
+  wire::ChangeNamesRequest request;
+  for (const auto& [name, content] : tree_) request.add_changes()->mutable_remove()->set_path("/t" + name);
+  SimClient& alice = cluster_.client("alice");
+  Env& env = world_.find_process("alice")->env();
+  env.clock.schedule(env.clock.now() + 17s, [this] {
+    cluster_.start("ss1");
+    cluster_.start("ss1_backup");
+  });
+  const auto outcomes = alice.await(alice.session().change_names(request), 30s);
+  ASSERT_TRUE(outcomes);
+  for (const auto& one : *outcomes) EXPECT_TRUE(one);
+  EXPECT_EQ(cluster_.catalogue()->pair("ss1")->files, 0u);
+  EXPECT_LT(answers_[wire::DELETE_FILE], 10u);
+}
+
+TEST_F(ManyWriters, NoContentsAreSentToAServerThatHandsOver) {
+  make_tree(1, 900'000);
+  world_.host("ss1").disk.set_latency({1ms, 1ms}, {1s, 1s}, {1ms, 1ms});
+  cluster_.client("bob").begin("CREATE /under-way");
+  world_.run_for(100ms);
+  const CommandRun& promote = cluster_.client("admin").begin("PROMOTE ss1");
+  world_.run_for(100ms);
+  const uint64_t before = world_.net().bytes_delivered();
+  const CommandRun& put = begin("PUT /tree/f0 /f");
+  world_.run_for(500ms);
+  EXPECT_LT(world_.net().bytes_delivered() - before, 100'000u);
+  end(promote);
+  end(put);
+}
+
+TEST_F(ManyWriters, ABatchThatWaitsForTheDiskUndoesNoLaterPut) {
+  SimDisk& disk = world_.host("ss1").disk;
+  end(begin("CREATE /note"));
+  SimClient& admin = cluster_.client("admin");
+  begin_sync_trees(8, 100, 60'000);
+  disk.set_latency({1ms, 1ms}, {2s, 2s}, {1ms, 1ms});
+  world_.run_for(500ms);
+  ASSERT_FALSE(admin.await(admin.session().put_files({{"/note", "old", {}}}), 500ms));
+  SimClient& alice = cluster_.client("alice");
+  ASSERT_TRUE(alice.await(alice.session().put("/note", "new", {}), 30s).value());
+  for (const CommandRun* run : runs_) end(*run);
+  EXPECT_EQ(alice.await(alice.session().read("/note", {.length = 10}), 30s).value()->bytes, "new");
+}
+
 TEST_F(ManyWriters, OfManyCallsThatHangAFewAskAndAllFollow) {
   SimClient& alice = cluster_.client("alice");
   end(begin("CREATE /note"));

@@ -3,6 +3,7 @@
 // as a REMOVE of its own does.
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <list>
 #include <map>
 #include <set>
@@ -22,6 +23,7 @@ namespace {
 constexpr int kChangesMax = 1000;
 
 void refuse(wire::ChangeNamesReply::Change* change, const Error& error) {
+  change->clear_reply();
   change->set_code(static_cast<uint32_t>(error.code));
   change->set_text(error.message);
 }
@@ -125,33 +127,30 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     Removal& removal = removals.emplace_back(&removing_, std::move(outcome), told);
     of_pairs[node ? node->pair : kNoPair].push_back(&removal);
   }
-  for (auto& [pair, of_pair] : of_pairs) ending.spawn(remove_at_once(pair, of_pair, request.request(), user));
+  for (auto& [pair, of_pair] : of_pairs) ending.spawn(remove_all(pair, of_pair, request.request(), user));
   co_await ending.join();
   co_return reply;
 }
 
-Task<void> NamespaceCalls::remove_at_once(PairId id, std::vector<Removal*> removals,
-                                          wire::RequestNumber request, std::string user) {
-  const auto [pair, acting, other] = catalogue_->halves(id);
-  std::vector<Node> files;
-  std::map<uint64_t, Removal*> by_id;
-  for (Removal* removal : removals) {
-    auto node = catalogue_->node(FileId{removal->begun.object_id()});
-    // A repeat may find that the file came back since.
-    if (!node || node->state != NodeState::kDeleting || removal->begun.repeat()) continue;
-    by_id[number(node->id)] = removal;
-    files.push_back(*std::move(node));
-  }
-  if (!files.empty() && acting != nullptr && failover_->monitor().serving(pair->name)) {
-    auto deleting = delete_files_at(env_, catalogue_, proposer_, links_, acting->name, std::move(files),
-                                    {.epoch = pair->epoch, .user = user, .request = request});
-    const auto removed = co_await deleting;
-    wire::Command done;
-    done.set_user(user);
-    for (const wire::RemovedFile& file : removed) *done.mutable_remove_done()->add_files() = file;
-    if (!removed.empty() && co_await proposer_->propose(std::move(done))) {
-      for (const wire::RemovedFile& file : removed) by_id[file.object_id()]->ended = true;
-      failover_->wake_workers();
+// A repeat may find that the file came back since.
+bool NamespaceCalls::is_open(const Removal& removal) {
+  const auto node = catalogue_->node(FileId{removal.begun.object_id()});
+  return !removal.ended && node && node->state == NodeState::kDeleting && !came_back(removal.begun);
+}
+
+Task<void> NamespaceCalls::remove_all(PairId pair, std::vector<Removal*> removals,
+                                      wire::RequestNumber request, std::string user) {
+  const auto open = [this](const Removal* removal) { return is_open(*removal); };
+  if (!co_await remove_at_once(pair, removals, request, user) && std::ranges::any_of(removals, open)) {
+    // One waits for the pair in place of all.
+    Removal* first = *std::ranges::find_if(removals, open);
+    co_await go_on_alone(first, request, user);
+    const bool is_away = !co_await remove_at_once(pair, removals, request, user) &&
+                         first->told->code() == static_cast<uint32_t>(Code::kUnavailable);
+    for (Removal* removal : removals) {
+      if (!is_away || !open(removal)) continue;
+      *removal->told = *first->told;
+      removal->ended = true;
     }
   }
   TaskGroup alone(env_.executor);
@@ -161,13 +160,38 @@ Task<void> NamespaceCalls::remove_at_once(PairId id, std::vector<Removal*> remov
   co_await alone.join();
 }
 
+Task<bool> NamespaceCalls::remove_at_once(PairId id, std::vector<Removal*> removals,
+                                          wire::RequestNumber request, std::string user) {
+  const auto [pair, acting, other] = catalogue_->halves(id);
+  if (acting == nullptr || !failover_->monitor().serving(pair->name)) co_return false;
+  std::vector<Node> files;
+  std::map<uint64_t, Removal*> by_id;
+  for (Removal* removal : removals) {
+    auto node = catalogue_->node(FileId{removal->begun.object_id()});
+    if (!is_open(*removal) || node->pair != id) continue;
+    by_id[number(node->id)] = removal;
+    files.push_back(*std::move(node));
+  }
+  if (files.empty()) co_return false;
+  auto deleting = delete_files_at(env_, catalogue_, proposer_, links_, acting->name, std::move(files),
+                                  {.epoch = pair->epoch, .user = user, .request = request});
+  const auto removed = co_await deleting;
+  wire::Command done;
+  done.set_user(user);
+  for (const wire::RemovedFile& file : removed) *done.mutable_remove_done()->add_files() = file;
+  if (removed.empty() || !co_await proposer_->propose(std::move(done))) co_return false;
+  for (const wire::RemovedFile& file : removed) by_id[file.object_id()]->ended = true;
+  failover_->wake_workers();
+  co_return true;
+}
+
 Task<void> NamespaceCalls::go_on_alone(Removal* removal, wire::RequestNumber request, std::string user) {
   auto going_on = go_on_removing(removal->begun, request, std::move(user));
   auto removed = co_await going_on;
+  removal->ended = true;
   if (removed) {
     *removal->told->mutable_reply() = *std::move(removed);
   } else {
-    removal->told->clear_reply();
     refuse(removal->told, removed.error());
   }
 }

@@ -121,7 +121,11 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
       continue;
     }
     auto [place, fresh] = places.try_emplace(found->pair, static_cast<uint32_t>(reply.places_size()));
-    if (fresh) put_halves(found->pair, reply.add_places());
+    if (fresh) {
+      wire::Location* halves = reply.add_places();
+      put_halves(found->pair, halves);
+      hold_writers_while_draining(halves);
+    }
     file->set_place(place->second);
     file->set_file_id(number(found->id));
     file->set_created(outcome.created());

@@ -131,6 +131,11 @@ void NamespaceCalls::put_halves(PairId id, wire::Location* location) {
   location->set_stale(!serving);
 }
 
+// Their contents would be refused, and take the line from what the other half has yet to get.
+void NamespaceCalls::hold_writers_while_draining(wire::Location* location) const {
+  if (failover_->monitor().is_draining(location->pair())) location->clear_epoch();
+}
+
 Status NamespaceCalls::admit(const Node& found, const std::string& path, const std::string& user, bool to_write, Right right,
                              std::weak_ptr<Peer> peer) {
   if (to_write && found.kind == NodeKind::kFolder) return fail(Code::kIsFolder, path + ": is a folder");
@@ -171,6 +176,7 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
     CO_RETURN_IF_ERROR(admit(*found, request.path(), user, create, right_wanted(request), peer));
     *reply.mutable_location() = location(*found, user, caller.session);
     if (request.with_folder()) tell_of_folder(request, *found, user, &reply);
+    if (right_wanted(request) == Right::kWrite) hold_writers_while_draining(reply.mutable_location());
     co_return reply;
   }
   if (found && found->kind == NodeKind::kFile && place_of(*found).newest_absent()) {
@@ -192,6 +198,7 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
   if (outcome->created()) note_made(outcome->object_id(), peer);
   *reply.mutable_location() = location(*node, user, caller.session);
   reply.mutable_location()->set_created(outcome->created());
+  hold_writers_while_draining(reply.mutable_location());
   co_return reply;
 }
 

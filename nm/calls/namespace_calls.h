@@ -116,7 +116,10 @@ class NamespaceCalls {
   Task<Result<wire::ChangeReply>> go_on_removing(wire::CommandOutcome begun, wire::RequestNumber request, std::string user);
   // Of many: change_names.cc. `removal` outlives the task.
   struct Removal;
-  Task<void> remove_at_once(PairId pair, std::vector<Removal*> removals, wire::RequestNumber request, std::string user);
+  bool is_open(const Removal& removal);
+  Task<void> remove_all(PairId pair, std::vector<Removal*> removals, wire::RequestNumber request, std::string user);
+  // Whether it has ended any.
+  Task<bool> remove_at_once(PairId pair, std::vector<Removal*> removals, wire::RequestNumber request, std::string user);
   Task<void> go_on_alone(Removal* removal, wire::RequestNumber request, std::string user);
   // Whether the removal that this intent began was done, and undone by an UNDELETE since.
   bool came_back(const wire::CommandOutcome& intent);
@@ -161,6 +164,7 @@ class NamespaceCalls {
   // What all files of that pair have in common.
   Task<void> until_worth_asking(PairId pair, Instant end);
   void put_halves(PairId pair, wire::Location* location);
+  void hold_writers_while_draining(wire::Location* location) const;
   wire::Durability put_durability(const Node& node, wire::Location* location);
   // For reads by name of what is in the folder that `file` is in, if that is where `path` leads (reads_by_name.cc).
   void tell_of_folder(const wire::LocateRequest& request, const Node& file, const std::string& user, wire::LocateReply* reply);

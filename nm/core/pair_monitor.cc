@@ -455,6 +455,11 @@ std::optional<Duration> PairMonitor::heartbeat_age(const std::string& server, In
   return now - *m->last_heartbeat;
 }
 
+bool PairMonitor::is_draining(const std::string& name) const {
+  auto at = pairs_.find(name);
+  return at != pairs_.end() && at->second.draining;
+}
+
 bool PairMonitor::handing_over(const std::string& name) const {
   auto at = pairs_.find(name);
   return at != pairs_.end() && at->second.handing_over;

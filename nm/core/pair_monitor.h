@@ -130,6 +130,7 @@ class PairMonitor {
   // The acting primary is there, has confirmed its epoch and may hold a lease.
   bool serving(const std::string& pair) const;
   bool handing_over(const std::string& pair) const;
+  bool is_draining(const std::string& pair) const;  // It serves reads only.
   // When it last had no room for an epoch, unless it has got some since.
   std::optional<Instant> refused_at(const std::string& server) const;
   bool hand_back_waits(const std::string& pair) const;  // For a long upload.
