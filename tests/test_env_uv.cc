@@ -300,6 +300,28 @@ TEST(UvRuntimeTest, NothingIsPacedWithinTheMachine) {
   EXPECT_GE(std::ranges::count(names, "reno"), 3) << "the listener, and both ends";
 }
 
+// Nobody reads until the sender has ended.
+Task<void> end_with_unsent(Env& env, bool drops, size_t* arrived) {
+  auto listener = env.net.listen("127.0.0.1:0");
+  auto accepting = (*listener)->accept();
+  auto connecting = env.net.connect((*listener)->local(), 10s);
+  const auto dialled = co_await connecting;
+  const auto accepted = co_await accepting;
+  if (drops) (*dialled)->drop_unsent_at_end();
+  auto writing = (*dialled)->write({Bytes(64 << 20, 'x')});
+  (*dialled)->close();
+  for (auto piece = co_await (*accepted)->read(); piece && !piece->empty(); piece = co_await (*accepted)->read())
+    *arrived += piece->size();
+}
+
+TEST(UvRuntimeTest, WhatIsUnsentCanEndWithItsConnection) {
+  UvWorld world;
+  size_t kept = 0, dropped = 0;
+  world.run(end_with_unsent(world.env(0), false, &kept));
+  world.run(end_with_unsent(world.env(0), true, &dropped));
+  EXPECT_LT(dropped + (64 << 10), kept);
+}
+
 Task<void> read_it_back(Env& env, std::string path, Bytes* back) {
   auto file = env.disk.open(path, OpenMode::kCreate);
   auto write = (*file)->write(0, {"bytes"}, Sync::kNo);

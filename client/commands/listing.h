@@ -20,7 +20,7 @@ struct StoredEntry {
   Version version;       // Of a file: the newest that the name node knows.
   bool pending = false;  // A file that somebody is writing for the first time.
   bool unsure = false;   // A file whose size and time its server has to be asked for.
-  bool absent = false;   // A file whose newest version only the half that does not act has.
+  bool absent = false;   // A file that is being deleted, or whose newest version the acting half lacks.
 };
 // Sorted by name.
 using StoredFolder = std::vector<StoredEntry>;

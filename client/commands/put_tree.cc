@@ -352,7 +352,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     if (!folder->traits.modes) mode = there->info.attributes.mode;
   }
   Difference differs = there ? difference(entry_of(info), there->info) : Difference::kContent;
-  // The half that has it may never return.
+  // It is about to go, or the half that has it may never return.
   const bool absent = there && there->absent && differs != Difference::kKind;
   if (absent) differs = Difference::kContent;
   const auto kind_there = there ? there->kind : wire::KIND_NONE;

@@ -44,6 +44,7 @@ class TreeReturn {
   };
   using Deleted = const std::pair<const std::string, Entry>*;
 
+  Task<Status> until_deletions_ended();
   Task<Status> list(int64_t since_us);
   Task<void> look_ahead(std::span<const Deleted> some);
   Task<void> begin_to_bring(std::span<const Deleted> some);
@@ -65,6 +66,24 @@ class TreeReturn {
   uint64_t stay_ = 0;                                    // Files.
   Tree tree_;                                            // Last: its tasks use the rest.
 };
+
+// Those of a command that was broken off go on.
+Task<Status> TreeReturn::until_deletions_ended() {
+  wire::ListDeletedRequest request;
+  request.set_all(true);
+  request.set_limit(1);
+  request.set_deleting_in(top_);
+  Patience patience(shell_->session.awake(), shell_->session.options().timeout, printable(top_), false);
+  do {
+    auto asking =
+        shell_->session.ask<wire::ListDeletedReply>(wire::LIST_DELETED, request.SerializeAsString());
+    CO_ASSIGN_OR_RETURN(const auto reply, co_await asking);
+    if (!reply.deleting()) co_return Status{};
+  } while (co_await patience.again("files in it are being deleted"));
+  shell_->out.urgent_note("note: files in " + printable_whole(top_) +
+                          " are still being deleted; UNDELETE -r again when that has ended");
+  co_return Status{};
+}
 
 Task<Status> TreeReturn::list(int64_t since_us) {
   wire::ListDeletedRequest request;
@@ -238,6 +257,7 @@ Status TreeReturn::report() {
 Task<Status> TreeReturn::run(std::string top, int64_t since_us) {
   top_ = std::move(top);
   CO_ASSIGN_OR_RETURN(me_, co_await shell_->session.ask<wire::WhoAmIReply>(wire::WHO_AM_I, {}));
+  CO_RETURN_IF_ERROR(co_await until_deletions_ended());
   CO_RETURN_IF_ERROR(co_await list(since_us));
   const auto there = co_await shell_->session.look_up(top_, false);
   if (!there && there.error().code != Code::kNotFound) co_return std::unexpected(there.error());

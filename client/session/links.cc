@@ -121,6 +121,8 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
     link->refused = {name_node ? Code::kInvalid : Code::kUnavailable, link->address + ": is no " + (name_node ? "name node" : "storage server") +
                                              " of this cluster, by its certificate"};
   } else {
+    // A change that was broken off would arrive when the line is back, behind what its user did instead.
+    (*connection)->drop_unsent_at_end();
     auto peer = std::make_shared<Peer>(env_, *std::move(connection), static_cast<PeerHandler*>(this),
                                        PeerOptions{.compresses = true, .allows_for_line = !name_node});
     link->sessions_over.clear();
@@ -198,6 +200,12 @@ Instant Links::heard_at(const Address& address) const {
 void Links::hang_up(const Address& address) {
   auto link = links_.find(address);
   if (link != links_.end() && link->second->peer) link->second->peer->close();
+}
+
+void Links::hang_up_unanswered() {
+  for (const auto& [address, link] : links_) {
+    if (link->peer && link->peer->has_calls()) link->peer->close();
+  }
 }
 
 Task<Result<std::shared_ptr<Peer>>> Links::reach(wire::Endpoint server) {

@@ -74,6 +74,7 @@ class Links : private PeerHandler {
   std::optional<std::string> take_ended(uint64_t session);
   // The next call dials anew; those under way fail.
   void hang_up(const Address& address);
+  void hang_up_unanswered();
 
  private:
   struct Link;

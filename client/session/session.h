@@ -197,6 +197,8 @@ class Session {
   Task<void> keep_pinned(std::string path, ReadWant want, std::string asked);
   // After all uploads were cancelled: the names that they made go again, unless they have a content by now.
   Task<void> remove_unwritten_names() { return primary_.remove_unwritten(); }
+  // After all calls were cancelled: those that have not left this machine never do.
+  void drop_unsent() { links_.hang_up_unanswered(); }
 
   // ---- The editing of a sentence, as client/session/sentence_edit.h goes about it. It lives at one
   // server, bound to one connection, and ends with either.

@@ -199,6 +199,7 @@ Task<Status> Shell::run_interruptible(Command command, std::function<Future<int>
   running.tasks.cancel();
   out.note("\ninterrupted; a change that was under way may have happened");
   co_await session.remove_unwritten_names();
+  session.drop_unsent();
   co_return Status{};
 }
 

@@ -78,6 +78,8 @@ class Connection {
   virtual Future<Status> write(std::vector<Bytes> pieces) = 0;
   // Breaks the connection for both sides: waiting reads and writes fail.
   virtual void close() = 0;
+  // When it is closed, or the process ends, the kernel gives up what has not arrived. Else it tries for minutes.
+  virtual void drop_unsent_at_end() {}
   virtual Address peer() const = 0;
   virtual const PeerIdentity& identity() const = 0;
 };

@@ -24,6 +24,7 @@ class TlsConnection final : public Connection {
   Future<Result<Bytes>> read() override;
   Future<Status> write(std::vector<Bytes> pieces) override;
   void close() override;
+  void drop_unsent_at_end() override { raw_->drop_unsent_at_end(); }
   Address peer() const override { return raw_->peer(); }
   const PeerIdentity& identity() const override;
 

@@ -348,6 +348,11 @@ class UvConnection final : public Connection {
   Future<Result<Bytes>> read() override { return stream_->read(); }
   Future<Status> write(std::vector<Bytes> pieces) override { return stream_->write(std::move(pieces)); }
   void close() override { stream_->close(); }
+  void drop_unsent_at_end() override {
+    constexpr linger kReset{.l_onoff = 1, .l_linger = 0};
+    uv_os_fd_t fd;
+    if (uv_fileno(reinterpret_cast<uv_handle_t*>(stream_->tcp()), &fd) == 0) setsockopt(fd, SOL_SOCKET, SO_LINGER, &kReset, sizeof kReset);
+  }
   Address peer() const override { return stream_->peer(); }
   // TCP proves nothing; common/tls does, over this.
   const PeerIdentity& identity() const override {

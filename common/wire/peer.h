@@ -116,6 +116,7 @@ class Peer {
   // In memory for this connection, as its crowd counts it; when it last moved on.
   uint64_t held_bytes() const { return handled_bytes_ + answer_bytes_ + answer_bytes_writing_ + expected_bytes_; }
   Instant moved_at() const { return moved_at_; }
+  bool has_calls() const { return !calls_.empty(); }
   size_t handled_requests() const { return handled_requests_; }
   bool owes_a_frame() const { return expected_bytes_ > 0; }
   bool answers_wait() const { return answer_bytes_ + answer_bytes_writing_ > 0; }

@@ -58,6 +58,11 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   if (request.changes_size() > kChangesMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} names are changed at once", kChangesMax));
   CO_RETURN_IF_ERROR(check_tree(catalogue_, request));
+  std::list<OwnChanges::Change> leave;
+  for (const auto& change : request.changes()) {
+    if (change.has_remove()) leave.emplace_back(&leaving_, user, change.remove().path());
+    if (change.has_move()) leave.emplace_back(&leaving_, user, change.move().from());
+  }
   wire::Command together;
   *together.mutable_request() = request.request();
   together.set_user(user);
@@ -98,6 +103,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   }
   const wire::Together commands = together.together();
   CO_ASSIGN_OR_RETURN(auto outcomes, co_await propose_together(std::move(together)));
+  leave.clear();
   failover_->wake_workers();
 
   wire::ChangeNamesReply reply;

@@ -10,6 +10,7 @@
 #include "common/env/task.h"
 #include "common/wire/progress.h"
 #include "common/wire/understudy.pb.h"
+#include "nm/calls/own_changes.h"
 #include "nm/calls/queue_walks.h"
 #include "nm/calls/trees.h"
 #include "nm/catalogue/types.h"
@@ -143,6 +144,7 @@ class ClusterCalls {
   std::map<uint64_t, Waiter> waiters_;  // By token.
   bool waits_ = true;
   Notifier waits_no_more_;
+  OwnChanges planning_{env_.executor};  // Who is to act, by pairs.
 };
 
 }  // namespace understudy

@@ -143,6 +143,8 @@ Status NamespaceCalls::admit(const Node& found, const std::string& path, const s
   // A content that its primary may refuse by now, or that would go with what was there before.
   const bool on_its_way = found.state == NodeState::kDeleting || found.state == NodeState::kUndeleting;
   if (to_write && on_its_way) return fail(Code::kUnavailable, path + ": is being deleted, or brought back; try again");
+  // Not UNAVAILABLE, after which a client goes by the location that it knows.
+  if (right == Right::kWrite && found.state == NodeState::kDeleting) return fail(Code::kStaleEpoch, path + ": is being deleted; try again");
   if (const Status fit = right == Right::kWrite ? check_hints_fit(catalogue_, found.pair, found.id) : Status{}; !fit) {
     wire::Location set;
     if (put_durability(found, &set) == wire::DURABILITY_SYNC) return fail(fit.error().code, path + ": " + fit.error().message);
@@ -157,6 +159,8 @@ Status NamespaceCalls::admit(const Node& found, const std::string& path, const s
 
 Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest request, Caller caller, std::weak_ptr<Peer> peer) {
   const std::string& user = caller.user;
+  const bool reads_or_watches = right_wanted(request) == Right::kRead || request.file_id() != 0;
+  if (!leaving_.empty() && !reads_or_watches) co_await leaving_.ended(user, request.path());
   wire::LocateReply reply;
   std::vector<FileId> links;
   auto found = catalogue_->find(request.path(), request.follow_link(), &links);
@@ -237,6 +241,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::create_link(wire::CreateLinkRequ
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, std::string user, Progress progress) {
+  std::optional<OwnChanges::Change> leaves(std::in_place, &leaving_, user, request.from());
   CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, request.from(), request.to(), progress));
   co_await make_way(request, user);
   wire::Command command = command_of(request);
@@ -245,6 +250,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, 
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
   failover_->wake_workers();
+  leaves.reset();
   wire::ChangeReply moved;
   moved.set_object_id(outcome->object_id());
   moved.set_raft_index(outcome->raft_index());
@@ -289,6 +295,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest reque
   auto found = catalogue_->find(request.path());
   wire::Command command;
   if (request.folder()) {
+    const OwnChanges::Change leaves(&leaving_, user, request.path());
     auto* removal = command.mutable_remove_folder();
     removal->set_path(request.path());
     removal->set_recursive(request.recursive());
@@ -321,7 +328,9 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::remove_file(wire::RemoveRequest 
   *intent.mutable_request() = request.request();
   intent.set_user(user);
   intent.mutable_remove_intent()->set_path(request.path());
+  std::optional<OwnChanges::Change> leaves(std::in_place, &leaving_, user, request.path());
   auto begun = co_await proposer_->propose(std::move(intent));
+  leaves.reset();
   if (!begun) co_return std::unexpected(begun.error());
   auto going_on = go_on_removing(*std::move(begun), request.request(), std::move(user));
   co_return co_await going_on;
@@ -353,9 +362,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::go_on_removing(wire::CommandOutc
     if (!removed && removed.error().code == Code::kNotFound) co_return reply;  // Housekeeping ended it.
     if (!removed && removed.error().code == Code::kUnavailable) co_return std::unexpected(removed.error());
     if (!removed) {
-      wire::Command cancel;
-      cancel.mutable_remove_cancel()->set_object_id(reply.object_id());
-      auto cancelled = co_await proposer_->propose(std::move(cancel));
+      auto cancelled = co_await cancel_removal(reply.object_id());
       if (!cancelled) {
         log_warning("removal not taken back: " + cancelled.error().to_string());
         co_return fail(Code::kUnavailable, "outcome unknown: the removal is begun (" + removed.error().message + ")");
@@ -374,6 +381,12 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::go_on_removing(wire::CommandOutc
     reply.set_raft_index(ended->raft_index());
     co_return reply;
   }
+}
+
+Task<Result<wire::CommandOutcome>> NamespaceCalls::cancel_removal(uint64_t object_id) {
+  wire::Command cancel;
+  cancel.mutable_remove_cancel()->set_object_id(object_id);
+  return proposer_->propose(std::move(cancel));
 }
 
 // Since that removal was begun.
@@ -513,6 +526,9 @@ Task<void> NamespaceCalls::end_removal(Node begun, uint64_t* ended) {
   const auto now = catalogue_->node(begun.id);
   if (!now || now->state != begun.state || now->access_generation != begun.access_generation) co_return;
   auto removed = co_await remove_at_primary(number(begun.id), {}, begun.owner, env_.clock.now());
+  // As for an asker who had waited: the sentence would be acknowledged, and go with the file.
+  if (!removed && removed.error().code == Code::kLocked && !removing_.contains(number(begun.id)))
+    (void)co_await cancel_removal(number(begun.id));
   if (!removed) co_return;
   wire::Command done;
   *done.mutable_remove_done()->add_files() = *std::move(removed);

@@ -19,6 +19,7 @@
 #include "common/wire/understudy.pb.h"
 #include "nm/access/sessions.h"
 #include "nm/calls/new_files.h"
+#include "nm/calls/own_changes.h"
 #include "nm/calls/taken_access.h"
 #include "nm/calls/unsettled_pages.h"
 #include "common/wire/progress.h"
@@ -84,7 +85,7 @@ class NamespaceCalls {
   Task<Result<wire::ChangeReply>> remove(wire::RemoveRequest request, std::string user, std::weak_ptr<Peer> peer, Progress progress);
   // A deleted file comes back under its name, with its past; or what was removed with a folder, as it was.
   Task<Result<wire::ChangeReply>> undelete(wire::UndeleteRequest request, std::string user, Progress progress);
-  Result<wire::ListDeletedReply> list_deleted(const wire::ListDeletedRequest& request, const std::string& user);
+  Task<Result<wire::ListDeletedReply>> list_deleted(wire::ListDeletedRequest request, std::string user);
   Task<Result<wire::ChangeReply>> move(wire::MoveRequest request, std::string user, Progress progress);
   Task<Result<wire::ChangeReply>> set_durability(wire::SetDurabilityRequest request, std::string user);
   // Where new files of a folder go.
@@ -114,6 +115,7 @@ class NamespaceCalls {
   Task<Result<wire::ChangeReply>> remove_file(wire::RemoveRequest request, std::string user);
   // Behind its intent.
   Task<Result<wire::ChangeReply>> go_on_removing(wire::CommandOutcome begun, wire::RequestNumber request, std::string user);
+  Task<Result<wire::CommandOutcome>> cancel_removal(uint64_t object_id);
   // Of many: change_names.cc. `removal` outlives the task.
   struct Removal;
   bool is_open(const Removal& removal);
@@ -181,6 +183,7 @@ class NamespaceCalls {
   Retention retention_;
   bool sync_by_default_;  // Of the cluster.
   TakenAccess taken_;
+  OwnChanges leaving_{env_.executor};  // Removals and moves.
   NewFiles new_files_;
   const Instant began_;
   FollowedLinks followed_{began_};

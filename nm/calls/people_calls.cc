@@ -209,10 +209,17 @@ std::string PeopleCalls::what_stays_open(FileId folder, const std::string& user)
 }
 
 Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest request, std::string user, Progress progress) {
+  std::optional<OwnChanges::Change> gives(std::in_place, &giving_, user, request.path());
+  {
+    TaskGroup telling(env_.executor);
+    telling.spawn(Progress::for_at_most(env_, progress, std::chrono::minutes(10)));
+    co_await gives->turn();
+  }
   auto there = catalogue_->find(request.path());
+  const bool of_tree = request.recursive() && there && there->kind == NodeKind::kFolder && there->id != kRootFolder;
   uint64_t count = 0;
   // The folder itself comes last: its owner tells whose the rest was, if this is cut short and done again.
-  if (request.recursive() && there && there->kind == NodeKind::kFolder && there->id != kRootFolder && there->owner != request.owner()) {
+  if (of_tree && there->owner != request.owner()) {
     CO_RETURN_IF_ERROR(catalogue_->check_right(*there, request.path(), user, Right::kOwn));
     auto giving = give_all_in(there->id, there->owner, request.owner(), user, progress);
     CO_ASSIGN_OR_RETURN(count, co_await giving);
@@ -222,7 +229,10 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest req
   command.mutable_set_owner()->set_owner(request.owner());
   CO_ASSIGN_OR_RETURN(auto outcome, co_await change(std::move(command), request.request(), user));
   count += outcome.count();
+  gives.reset();
+  const bool was_theirs = of_tree && there->owner == request.owner() && !outcome.repeat();
   auto reply = co_await less_than_before(std::move(outcome));
+  if (was_theirs && reply.text().empty()) reply.set_text("it did before, so nothing in it was given");
   reply.set_count(count);
   reply.set_path(request.path());
   co_return reply;

@@ -15,6 +15,7 @@
 #include "common/wire/understudy.pb.h"
 #include "nm/access/capabilities.h"
 #include "common/wire/progress.h"
+#include "nm/calls/own_changes.h"
 #include "nm/calls/taken_access.h"
 #include "nm/catalogue/people_store.h"
 #include "nm/catalogue/proposer.h"
@@ -68,6 +69,7 @@ class PeopleCalls {
   Sessions* sessions_;
   MarkTeller* marks_;
   TakenAccess taken_;
+  OwnChanges giving_{env_.executor};
 };
 
 }  // namespace understudy

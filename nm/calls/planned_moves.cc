@@ -58,6 +58,9 @@ Task<Result<wire::MovePrimaryReply>> ClusterCalls::move_primary(wire::MovePrimar
   Instant end = env_.clock.now() + patience;
   CO_ASSIGN_OR_RETURN(PlannedMove move, planned_move(request));
   {
+    OwnChanges::Change plans(&planning_, user, move.pair);
+    co_await plans.turn();
+    CO_ASSIGN_OR_RETURN(move, planned_move(request));
     const Pair* pair = catalogue_->pair(move.pair);
     const Server* target = catalogue_->server(move.target);
     ServerId wanted = target->id == pair->home ? kNoServer : target->id;

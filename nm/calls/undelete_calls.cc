@@ -63,10 +63,25 @@ std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
   return kept(real) ? real : typed;
 }
 
+Task<bool> is_deleting_in(Env& env, Catalogue* catalogue, std::string top) {
+  constexpr uint32_t kInTurn = 256;
+  if (!top.ends_with('/')) top += '/';
+  for (UnsettledPages pages(NodeState::kDeleting, kInTurn);;) {
+    for (const Node& node : pages.next(catalogue)) {
+      if (const auto path = catalogue->path_of(node.id); path && (*path + '/').starts_with(top)) co_return true;
+    }
+    if (!pages.has_more()) co_return false;
+    co_await yield_now(env);
+  }
+}
+
 }  // namespace
 
 // Intent, the acting primary's version, end; what is cut short goes on with housekeeping.
 Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest request, std::string user, Progress progress) {
+  co_await leaving_.ended(user, request.path());
+  if (const auto there = catalogue_->find(request.path()); there && there->state == NodeState::kDeleting)
+    co_return fail(Code::kStaleEpoch, printable(request.path()) + ": is being deleted, and can come back once that has ended");
   while ((co_await forget_expired()).value_or(false) && has_expired(path_of_deleted(catalogue_, request.path()))) progress.made(env_);
   request.set_path(path_of_deleted(catalogue_, request.path()));
   co_await make_way(request.path(), user);
@@ -261,11 +276,14 @@ std::string NamespaceCalls::no_second_copy(const std::string& path) {
   return acting == nullptr || !second_copy_refusal_ ? "" : second_copy_refusal_(acting->name);
 }
 
-Result<wire::ListDeletedReply> NamespaceCalls::list_deleted(const wire::ListDeletedRequest& request,
-                                                            const std::string& user) {
+Task<Result<wire::ListDeletedReply>> NamespaceCalls::list_deleted(wire::ListDeletedRequest request, std::string user) {
+  wire::ListDeletedReply reply;
+  if (!request.deleting_in().empty()) {
+    co_await leaving_.ended(user, request.deleting_in());
+    reply.set_deleting(co_await is_deleting_in(env_, catalogue_, request.deleting_in()));
+  }
   const uint32_t limit = page_size(request.limit());
   auto found = catalogue_->deleted(request.after_us(), FileId{request.after_id()}, request.all() ? "" : user, limit);
-  wire::ListDeletedReply reply;
   for (auto& file : found) {
     auto* deleted = reply.add_files();
     deleted->set_path(std::move(file.path));
@@ -280,7 +298,7 @@ Result<wire::ListDeletedReply> NamespaceCalls::list_deleted(const wire::ListDele
       deleted->set_until_us(file.deleted_us + catalogue_->jumped_since_us(file.deleted_us) + retention_.deleted.count() * 1000);
   }
   reply.set_more(found.size() == limit);
-  return reply;
+  co_return reply;
 }
 
 // Ends returns that were begun, and forgets the names of those whose time is over.

@@ -93,7 +93,7 @@ Task<Result<VersionInfo>> ChangeGuard::in_turn(Asked asked, Writers writers,
     CO_RETURN_IF_ERROR(co_await state_->sync_writes->check_base(asked.file, asked.request));
   if (asked.sync && !asked.deletes) CO_RETURN_IF_ERROR(co_await state_->sync_writes->weigh_past(asked.file));
   FileGates::Hold hold;
-  if (writers == Writers::kAlone) {
+  if (writers == Writers::kAlone || asked.goes_back) {
     hold = co_await state_->gates.alone(asked.file);
   } else if (!state_->gates.try_share(asked.file, hold)) {
     hold = co_await state_->gates.share(asked.file);

@@ -1,6 +1,6 @@
 // Who may change a file side by side: whole-content changes (PUT, APPEND, COMMIT,
-// DELETE) share a file's gate, for the engine orders them; opening a sentence and
-// committing one hold it alone, because they look at the newest version first and
+// DELETE) share a file's gate, for the engine orders them; UNDO, REVERT, opening a sentence
+// and committing one hold it alone, because they look at the newest version first and
 // act on what they saw. The store has gates of its own, at which appends take turns.
 //
 // A hold is given back by its destructor, also when its coroutine is cancelled.

@@ -60,6 +60,9 @@ class SimClient {
   // Begins a command line of the shell; it goes on while time passes.
   CommandRun& begin(std::string line);
 
+  // All commands end where they wait, as by ^C.
+  void break_off() { living_->tasks.cancel(); }
+
   // A task among the process's own.
   void spawn(Task<void> task);
   // Runs `task` until it is done; nothing if `limit` passed first. It is not cancelled then.

@@ -1,0 +1,45 @@
+#include "nm/calls/own_changes.h"
+
+namespace understudy {
+namespace {
+
+// What lies below begins with the same.
+std::string key_of_change(const std::string& user, const std::string& path) {
+  return user + '\n' + path + (path.ends_with('/') ? "" : "/");
+}
+
+}  // namespace
+
+OwnChanges::Change::Change(OwnChanges* all, const std::string& user, const std::string& path)
+    : all_(all), at_(all->under_way_.emplace(key_of_change(user, path), all->next_++)) {}
+
+OwnChanges::Change::~Change() {
+  all_->under_way_.erase(at_);
+  all_->ended_.notify_all();
+}
+
+Task<void> OwnChanges::ended(const std::string& user, const std::string& path) {
+  return until_none(key_of_change(user, path), next_);
+}
+
+bool OwnChanges::has_any(std::string_view key, uint64_t before) const {
+  for (auto at = under_way_.lower_bound(key); at != under_way_.end() && at->first.starts_with(key); ++at) {
+    if (at->second < before) return true;
+  }
+  for (size_t slash = key.find('/'); slash + 1 < key.size(); slash = key.find('/', slash + 1)) {
+    const std::string_view above = key.substr(0, slash + 1);
+    const auto oldest = under_way_.lower_bound(above);
+    if (oldest == under_way_.end() || !oldest->first.starts_with(above)) break;
+    if (oldest->first.size() == above.size() && oldest->second < before) return true;
+  }
+  return false;
+}
+
+Task<void> OwnChanges::until_none(std::string key, uint64_t before) {
+  while (has_any(key, before)) {
+    auto ended = ended_.wait();
+    co_await ended;
+  }
+}
+
+}  // namespace understudy

@@ -1,0 +1,120 @@
+// A command is broken off while something is slow or away, and its user does something else instead.
+#include "tests/slow_lines.h"
+
+namespace understudy::sim {
+namespace {
+
+class SecondThoughts : public SlowLines {
+ protected:
+  SecondThoughts() {
+    world_.host("alice").disk.put("/new", "new.");
+    make_tree(2, 10);
+    put_tree();
+  }
+  // Its request is out, and it sends no other.
+  void break_off(const std::string& line, const std::string& user = "alice") {
+    CommandRun& run = cluster_.client(user).begin(line);
+    world_.run_for(100ms);
+    ASSERT_FALSE(run.ended()) << run.output();
+    cluster_.client(user).break_off();
+  }
+  void slow_down(const std::string& host) {
+    world_.host(host).disk.set_latency({1ms, 1ms}, {1s, 1s}, {1ms, 1ms});
+  }
+  void delete_while_away() {
+    for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));
+    break_off("DELETE /t/f0");
+    world_.run_for(12s);
+  }
+  const CommandRun& at_return(const std::string& line) {
+    const CommandRun& run = begin(line);
+    world_.run_for(1s);
+    for (const char* half : {"ss1", "ss1_backup"}) cluster_.start(half);
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 1min));
+    world_.run_for(10s);
+    return run;
+  }
+  std::string later(const std::string& line) {
+    world_.run_for(20s);
+    const CommandRun& run = begin(line);
+    end(run);
+    return run.output();
+  }
+};
+
+TEST_F(SecondThoughts, SyncPutsAgainWhatIsBeingDeleted) {
+  delete_while_away();
+  EXPECT_EQ(at_return("SYNC /tree /t").status(), 0);
+  get_tree();
+}
+
+TEST_F(SecondThoughts, NothingIsAddedToAFileThatIsBeingDeleted) {
+  delete_while_away();
+  const CommandRun& run = at_return("APPEND /t/f0 more");
+  EXPECT_TRUE(run.output().contains("NOT_FOUND")) << run.output();
+}
+
+TEST_F(SecondThoughts, UndeleteWaitsForTheDeletion) {
+  delete_while_away();
+  EXPECT_EQ(at_return("UNDELETE /t/f0").status(), 0);
+  get_tree();
+}
+
+TEST_F(SecondThoughts, SoDoesThatOfATree) {
+  delete_while_away();
+  EXPECT_EQ(at_return("UNDELETE -r /t").status(), 0);
+  get_tree();
+}
+
+TEST_F(SecondThoughts, APutComesBehindTheDeletionOrMove) {
+  slow_down("nm");
+  for (const char* line : {"DELETE /t/f0", "MOVE /t/f0 /g"}) {
+    break_off(line);
+    end(begin("PUT /new /t/f0"));
+    EXPECT_EQ(later("READ /t/f0"), "new.") << line;
+  }
+}
+
+TEST_F(SecondThoughts, SyncAndUndeleteComeBehindTheRemovalOfTheirFolder) {
+  slow_down("nm");
+  for (const char* line : {"SYNC /tree /t", "UNDELETE /t"}) {
+    break_off("DELETEFOLDER -r /t");
+    end(begin(line));
+    EXPECT_EQ(later("READ /t/f0"), tree_["/f0"]) << line;
+  }
+}
+
+TEST_F(SecondThoughts, AnotherPathDoesNotWait) {
+  end(begin("PUT /new /t/f00"));
+  slow_down("nm");
+  break_off("DELETE /t/f0");
+  EXPECT_LT(end(begin("PUT /new /t/f00")), 100ms);
+}
+
+TEST_F(SecondThoughts, ATreeIsGivenBack) {
+  end(cluster_.client("admin").begin("STATUS"));
+  slow_down("nm");
+  break_off("GIVE -r /t admin", "admin");
+  end(cluster_.client("admin").begin("GIVE -r /t alice"));
+  EXPECT_FALSE(later("INFO /t/f0").contains("admin"));
+}
+
+TEST_F(SecondThoughts, APromotionIsTakenBack) {
+  end(cluster_.client("admin").begin("STATUS"));
+  slow_down("nm");
+  break_off("PROMOTE ss1", "admin");
+  end(cluster_.client("admin").begin("HANDBACK ss1"));
+  world_.run_for(30s);
+  EXPECT_EQ(cluster_.status()->pairs(0).acting_primary(), "ss1");
+}
+
+TEST_F(SecondThoughts, UndoTakesNoLaterPutBack) {
+  slow_down("ss1");
+  break_off("PUT /tree/f1 /t/f0");
+  break_off("UNDO /t/f0");
+  end(begin("PUT /new /t/f0"));
+  EXPECT_EQ(later("READ /t/f0"), "new.");
+}
+
+}  // namespace
+}  // namespace understudy::sim
