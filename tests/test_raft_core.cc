@@ -58,6 +58,26 @@ TEST_F(RaftTest, NothingLeavesBeforeTheTermIsDurable) {
   EXPECT_EQ(Take<VoteRequest>(2).size(), 1u);
 }
 
+TEST_F(RaftTest, ALateVoteCountsButMakesNobodyLeadTwiceInATerm) {
+  const auto lose_patience = [this] {
+    group_.now += group_.settings_.election * 3;
+    group_.timer(1);
+  };
+  const auto grant = [this](MemberId from, bool pre) {
+    Give({.from = from, .to = 1, .term = At(1).term(), .body = VoteAnswer{.pre = pre, .granted = true}});
+  };
+  group_.found({1, 2, 3});
+  lose_patience();
+  grant(2, /*pre=*/true);
+  group_.end_save(1);
+  for (int n = 0; n < 2; ++n) lose_patience();
+  grant(2, /*pre=*/false);
+  EXPECT_EQ(At(1).leader(), 1u);
+  for (int n = 0; n < 2; ++n) lose_patience();
+  for (MemberId id : {2, 3}) grant(id, /*pre=*/false);
+  EXPECT_EQ(At(1).leader(), kNobody);
+}
+
 TEST_F(RaftTest, WhatIsAskedTogetherSharesOneWriteAndOneMessage) {
   Begin(3);
   ASSERT_TRUE(group_.submit(1, 8, 1000));

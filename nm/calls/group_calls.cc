@@ -478,7 +478,10 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
     co_return reply;
   }
   reply.set_text(name + " leads");
-  if (wanted.id == facts_.self.id) co_return reply;
+  if (wanted.id == facts_.self.id) {
+    CO_RETURN_IF_ERROR(co_await raft_->transfer(wanted.id, /*chosen=*/true));
+    co_return reply;
+  }
   if (raft_->has_forked(wanted.id)) co_return fail(Code::kConflict, words_of_fork(name, facts_.self.name()));
   // No name is changed while a hand-over is tried. STALE_EPOCH: nothing happened, and the client asks again.
   const auto there = co_await call_roll();
@@ -491,7 +494,7 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
   if (is_low(wanted.id) && !is_low(facts_.self.id))
     co_return fail(Code::kNoSpace,
                    name + ": its disk is full, so it would pass the lead on at once; make room");
-  auto handing_over = raft_->transfer(wanted.id);
+  auto handing_over = raft_->transfer(wanted.id, /*chosen=*/true);
   CO_RETURN_IF_ERROR(co_await handing_over);
   co_return reply;
 }

@@ -25,6 +25,17 @@ constexpr Duration kLeadsAtLeast = 1s;
 constexpr Duration kTryAgainAfter = 30s;
 constexpr uint32_t kEventsLookedAt = 1000;
 constexpr const char* kLineBroken = "line-broken";
+constexpr const char* kNameNodeEvent = "name-node";
+constexpr Duration kDistanceEvery = 10s;
+constexpr int kNearerInLooks = 3;
+constexpr Duration kFar = 10ms;
+constexpr Duration kGivesWayAgainAfter = 10min;
+
+Duration mean_of(const Contacts::RoundTrips& all, const Contacts::Names& names) {
+  Duration sum{};
+  for (const auto& [name, took] : all) sum += names.contains(name) ? took : Duration{};
+  return sum / std::max<int64_t>(std::ssize(names), 1);
+}
 
 template <class T>
 Task<void> store(Task<T> asking, T* answer) {
@@ -83,7 +94,7 @@ LeadMover::Heirs LeadMover::heirs() const {
   for (const auto& one : raft_->raft().progress()) {
     const bool answers = one.answered_at + kHeirAnsweredWithin >= env_.clock.now();
     if (one.member.role == raft::Role::kVoter && machines_->contains(one.member.id) && answers && !one.low())
-      heirs.push_back({one.member.id});
+      heirs.push_back({one.member.id, one.pace});
   }
   return heirs;
 }
@@ -97,8 +108,9 @@ LeadMover::Heirs LeadMover::best_first(Heirs heirs) const {
       with_lone_halves.insert(whole_machine(acting->machine));
   }
   for (Heir& heir : heirs) heir.beside_lone_half = with_lone_halves.contains(machines_->at(heir.member));
-  std::ranges::sort(heirs, {},
-                    [this](const Heir& one) { return std::pair(one.beside_lone_half, name_of(one.member)); });
+  std::ranges::sort(heirs, {}, [this](const Heir& one) {
+    return std::tuple(one.beside_lone_half, one.pace.delay(), name_of(one.member));
+  });
   return heirs;
 }
 
@@ -170,24 +182,33 @@ Task<bool> LeadMover::can_dial_all(Names names) {
   co_return true;
 }
 
-// Of the last event of a broken line whose text begins so.
-std::optional<Duration> LeadMover::told_ago(const std::string& beginning) const {
+// Of the last event of that kind whose text begins so.
+std::optional<Duration> LeadMover::told_ago(std::string_view kind, const std::string& beginning) const {
   std::optional<Duration> ago;
   const uint64_t last = catalogue_->last_event();
   for (const EventRow& row :
        catalogue_->events(last - std::min<uint64_t>(last, kEventsLookedAt), kEventsLookedAt)) {
     wire::Event event;
-    if (event.ParseFromString(row.content) && event.kind() == kLineBroken &&
-        event.text().starts_with(beginning))
+    if (event.ParseFromString(row.content) && event.kind() == kind && event.text().starts_with(beginning))
       ago = std::chrono::microseconds(catalogue_->now_us() - event.time_us());
   }
   return ago;
 }
 
+Task<void> LeadMover::tell(std::string kind, std::string text) {
+  wire::Command command;
+  command.mutable_add_events();
+  auto* event = command.add_events();
+  event->set_kind(std::move(kind));
+  event->set_server(name_of(raft_->raft().id()));
+  event->set_text(std::move(text));
+  (void)co_await proposer_->propose(std::move(command));
+}
+
 Task<void> LeadMover::give_way(BrokenLine::Heir heir) {
   const std::string self = name_of(raft_->raft().leader());
   const std::string broken = fmt::format("{} has no contact with {}, and ", self, first_of(heir.gained));
-  BrokenLine::Facts facts{.told_ago = told_ago(broken)};
+  BrokenLine::Facts facts{.told_ago = told_ago(kLineBroken, broken)};
   for (const std::string& name : heir.gained) {
     const Pair* pair = catalogue_->half(name).pair;
     facts.gains_server |= pair != nullptr;
@@ -198,21 +219,57 @@ Task<void> LeadMover::give_way(BrokenLine::Heir heir) {
 
   const std::string text = broken + name_of(heir.member) + " has: that one is to lead; look at the network";
   log_warning(text);
-  if (step == BrokenLine::Step::kTellAndPass) {
-    wire::Command command;
-    command.mutable_add_events();
-    auto* event = command.add_events();
-    event->set_kind(kLineBroken);
-    event->set_server(self);
-    event->set_text(text);
-    (void)co_await proposer_->propose(std::move(command));
-  }
+  if (step == BrokenLine::Step::kTellAndPass) co_await tell(kLineBroken, text);
   const bool passed = (co_await raft_->transfer(heir.member)).has_value();
   line_.passed(passed);
   if (!passed) co_await sleep_for(env_, kTryAgainAfter);
 }
 
+// ---- For a long line ----------------------------------------------------------------------------
+
+// Not one that would pass the lead on again: for a sync write, its disk or a broken line.
+Task<LeadMover::Nearer> LeadMover::nearer() {
+  const Heard heard = this->heard();
+  const auto known = contacts_->shortest_round_trips(heard.servers);
+  if (known.size() < heard.servers.size() || mean_of(known, heard.servers) > kFar)
+    (void)co_await contacts_->round_trips(heard.servers);
+  const Duration own = mean_of(contacts_->shortest_round_trips(heard.servers), heard.servers);
+  if (own <= kFar) co_return Nearer();
+  for (const Heir& heir : best_first(heirs())) {
+    if (heir.beside_lone_half || heir.pace.disk_delay() > own) continue;
+    Names kept = heard.servers;
+    kept.insert(heard.name_nodes.begin(), heard.name_nodes.end());
+    kept.erase(name_of(heir.member));
+    const auto told = co_await contacts_->round_trips(kept, heir.member);
+    if (!told || told->size() < kept.size()) continue;
+    if (const Duration its = mean_of(*told, heard.servers); 4 * its < own)
+      co_return Nearer{heir.member, own, its};
+  }
+  co_return Nearer();
+}
+
+// Contents go from half to half through the leader.
+Task<void> LeadMover::give_way_to_nearer() {
+  for (int looks = 0;;) {
+    co_await sleep_for(env_, kDistanceEvery);
+    if (heirs().empty()) continue;
+    const Nearer heir = co_await nearer();
+    if (raft_->raft().was_chosen()) co_return;
+    looks = heir.member == raft::kNobody ? 0 : looks + 1;
+    if (looks < kNearerInLooks) continue;
+    const std::string far = name_of(raft_->raft().id()) + " is far from the storage servers";
+    if (const auto ago = told_ago(kNameNodeEvent, far); ago && *ago < kGivesWayAgainAfter) continue;
+    std::string text = fmt::format("{} ({} ms), so {} is to lead ({} ms)", far, heir.own / 1ms,
+                                   name_of(heir.member), heir.its / 1ms);
+    log_info(text);
+    co_await tell(kNameNodeEvent, std::move(text));
+    if (!co_await raft_->transfer(heir.member)) co_await sleep_for(env_, kGivesWayAgainAfter);
+  }
+}
+
 Task<void> LeadMover::run() {
+  TaskGroup beside(env_.executor);
+  beside.spawn(give_way_to_nearer());
   while (true) {
     co_await sleep_for(env_, kLookEvery);
     if (raft_->raft().membership().size() < 2) continue;

@@ -1,5 +1,6 @@
 // Passes the lead on when another name node is in a better place: one that is in contact with more of the
-// cluster, or one on another machine than the storage server whose sync writes it has to hold.
+// cluster, one that is much nearer to the storage servers, or one on another machine than the storage server
+// whose sync writes it has to hold.
 #pragma once
 
 #include <map>
@@ -10,6 +11,7 @@
 #include "common/env/sync.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/core/broken_line.h"
+#include "nm/core/raft/pace.h"
 #include "nm/servers/contacts.h"
 
 namespace understudy {
@@ -26,7 +28,7 @@ class LeadMover {
   LeadMover(Env& env, Catalogue* catalogue, Proposer* proposer, RaftNode* raft, const PairMonitor* monitor,
             Contacts* contacts, const Machines* machines);
 
-  // Until destroyed: looks for a name node that is in contact with somebody whom this one does not hear.
+  // Until destroyed: looks for a name node with more contacts, or nearer ones.
   Task<void> run();
   bool can_lead_elsewhere() const { return !heirs_elsewhere().empty(); }
   // A sync write waits: what this one would keep for a storage server that is away would stand on the machine
@@ -40,6 +42,7 @@ class LeadMover {
   };
   struct Heir {
     raft::MemberId member = raft::kNobody;
+    raft::Pace pace{};
     bool beside_lone_half = false;    // It cannot keep hints for that pair.
     std::optional<Names> contacts{};  // Of those whom it was asked about.
   };
@@ -53,8 +56,15 @@ class LeadMover {
   Task<void> pass_to_one_of(Heirs heirs);
   Task<BrokenLine::Heir> better_connected();
   Task<bool> can_dial_all(Names names);
-  std::optional<Duration> told_ago(const std::string& beginning) const;
+  std::optional<Duration> told_ago(std::string_view kind, const std::string& beginning) const;
+  Task<void> tell(std::string kind, std::string text);
   Task<void> give_way(BrokenLine::Heir heir);
+  struct Nearer {
+    raft::MemberId member = raft::kNobody;
+    Duration own{}, its{};
+  };
+  Task<Nearer> nearer();
+  Task<void> give_way_to_nearer();
   std::string name_of(raft::MemberId member) const;
 
   Env& env_;

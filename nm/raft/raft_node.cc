@@ -222,6 +222,7 @@ Task<void> RaftNode::take_proposals() {
 
 void RaftNode::step() {
   if (failed_) return;
+  raft_->it_is(env_.clock.now());
   raft::Effects effects = raft_->effects();
   if (effects.save) tasks_.spawn(save(*effects.save));
   for (raft::Write& write : effects.writes) {
@@ -292,7 +293,7 @@ Task<void> RaftNode::save(raft::Vote vote) {
     fail_for_good(saved.error());
     co_return;
   }
-  raft_->saved();
+  raft_->saved(env_.clock.now());
   step();
 }
 
@@ -438,11 +439,12 @@ Task<Status> RaftNode::remove(raft::MemberId member) {
   co_return co_await until_committed(place);
 }
 
-Task<Status> RaftNode::transfer(raft::MemberId to) {
+Task<Status> RaftNode::transfer(raft::MemberId to, bool chosen) {
   if (failed_) co_return is_stopping();
-  CO_RETURN_IF_ERROR(raft_->transfer(to, env_.clock.now()));
+  CO_RETURN_IF_ERROR(raft_->transfer(to, env_.clock.now(), chosen));
+  if (to == options_.id) co_return Status{};
   step();
-  const Instant end = env_.clock.now() + 3 * raft_->silence_max();
+  const Instant end = raft_->transfer_until() + 2 * raft_->silence_max();
   while (is_leader() && env_.clock.now() < end) {
     auto changed = wait_until(env_, {&changed_}, end);
     co_await changed;

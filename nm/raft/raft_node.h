@@ -125,7 +125,7 @@ class RaftNode {
   Task<Status> change(raft::Member member);
   Task<Status> remove(raft::MemberId member);
   // Hands over to that member, or to who can lead soonest. OK: another one leads.
-  Task<Status> transfer(raft::MemberId to);
+  Task<Status> transfer(raft::MemberId to, bool chosen = false);
   // True: a catalogue with that snapshot is to be put in this one's place, and this member started anew from
   // it.
   bool fetched(const raft::Snapshot& snapshot);

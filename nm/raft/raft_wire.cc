@@ -52,7 +52,9 @@ struct Encoder {
     out->mutable_offer()->set_round(offer.round);
     out->mutable_offer()->set_log_begins_behind(offer.log_begins_behind);
   }
-  void operator()(const raft::TimeoutNow&) const { out->mutable_timeout_now(); }
+  void operator()(const raft::TimeoutNow& order) const {
+    out->mutable_timeout_now()->set_chosen(order.chosen);
+  }
 };
 
 Result<raft::Append> decode_append(wire::RaftAppend* body) {
@@ -139,7 +141,7 @@ Result<raft::Message> decode_raft(BytesView bytes) {
       message.body = raft::SnapshotOffer{.round = in.offer().round(),
                                          .log_begins_behind = in.offer().log_begins_behind()};
       break;
-    case Body::kTimeoutNow: break;
+    case Body::kTimeoutNow: message.body = raft::TimeoutNow{in.timeout_now().chosen()}; break;
     default: return fail(Code::kInvalid, "a message among name nodes that is not known here");
   }
   return message;

@@ -17,6 +17,7 @@ namespace understudy {
 class Contacts {
  public:
   using Names = std::set<std::string>;  // Of storage servers and name nodes.
+  using RoundTrips = std::map<std::string, Duration>;
 
   // `members` outlives it.
   Contacts(Env& env, MemberLinks* members) : env_(env), members_(members) {}
@@ -29,6 +30,11 @@ class Contacts {
   Task<Names> among(Names names);
   // Those that answer that member. nullopt: its program is too old to tell.
   Task<std::optional<Names>> among(Names names, raft::MemberId member);
+  // The same with their times. An older program may tell names alone: those take the whole second.
+  Task<RoundTrips> round_trips(Names names);
+  Task<std::optional<RoundTrips>> round_trips(Names names, raft::MemberId member);
+  // The shortest of the last hour, because a full line makes nobody far. Without those that were not tried.
+  RoundTrips shortest_round_trips(const Names& names) const;
   // Whether that name node, which did not answer, takes a new connection. False for a storage server: that
   // dials anew by itself.
   Task<bool> can_dial(const std::string& name) { return members_->can_dial(members_->named(name)); }
@@ -40,12 +46,17 @@ class Contacts {
     Instant greeted_at;
     std::vector<std::weak_ptr<Peer>> peers;
   };
+  struct Shortest {
+    Duration took{};
+    Instant until = Instant::min();
+  };
   void forget_gone();
-  Task<void> try_member(raft::MemberId member, std::string name, Names* answered);
+  Task<void> try_member(raft::MemberId member, std::string name, RoundTrips* answered);
 
   Env& env_;
   MemberLinks* members_;
   std::map<std::string, Server> servers_;
+  std::map<std::string, Shortest> shortest_;
   Instant forget_at_{};
   std::map<raft::MemberId, Instant> older_until_;
 };

@@ -116,7 +116,7 @@ void RaftGroup::timer(MemberId id) {
 void RaftGroup::end_save(MemberId id) {
   RaftHost& host = hosts[id];
   host.disk.vote = *std::exchange(host.saving, std::nullopt);
-  host.raft->saved();
+  host.raft->saved(now);
   carry(id);
 }
 

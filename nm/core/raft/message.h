@@ -54,7 +54,9 @@ struct AppendAnswer {
 };
 
 // Become leader now: an order of the one that leads.
-struct TimeoutNow {};
+struct TimeoutNow {
+  bool chosen = false;  // By an administrator.
+};
 
 // What a member's disk once had, and can never have less of (reaches.h).
 struct Reach {

@@ -166,7 +166,7 @@ void Raft::tell_peers(Effects& effects) {
   if (transfer_to_ == kNobody || transfer_told_) return;
   auto heir = peers_.find(transfer_to_);
   if (heir == peers_.end() || heir->second.match < log_.last_index()) return;
-  send(effects, transfer_to_, TimeoutNow{});
+  send(effects, transfer_to_, TimeoutNow{transfer_chosen_});
   transfer_told_ = true;
 }
 
@@ -180,11 +180,13 @@ void Raft::tell_peer(MemberId id, Peer& peer, Effects& effects) {
   }
   while (true) {
     const uint64_t acknowledged = std::max(peer.match, log_.base_index());
+    const uint64_t under_way = peer.probing ? 0 : log_.bytes_between(acknowledged, peer.next - 1);
+    const uint64_t window = std::min(peer.pace.window_bytes(), kMessagesUnderWay * settings_.message_bytes);
+    if (under_way >= window) peer.pace.window_was_full(round_);
     const bool has_room =
         peer.probing ? !peer.waiting
                      : peer.next - 1 - acknowledged < kMessagesUnderWay * settings_.message_entries &&
-                           log_.bytes_between(acknowledged, peer.next - 1) <
-                               kMessagesUnderWay * settings_.message_bytes;
+                           under_way < window;
     const bool has_more = has_room && peer.next <= log_.last_index();
     if (!has_more && !peer.due) return;
     Append append{.round = round_,
@@ -197,11 +199,14 @@ void Raft::tell_peer(MemberId id, Peer& peer, Effects& effects) {
          has_more && peer.next <= log_.last_index() && append.entries.size() < settings_.message_entries;
          ++peer.next) {
       bytes += log_.at(peer.next).bytes->size();
-      if (bytes > settings_.message_bytes && !append.entries.empty()) break;
+      if (bytes > std::min(settings_.message_bytes, window - under_way) && !append.entries.empty()) break;
       append.entries.push_back(log_.at(peer.next));
     }
     peer.due = false;
-    if (has_more) peer.waiting = true;
+    if (has_more) {
+      peer.waiting = true;
+      peer.pace.sent(append.previous_index + 1, now_);
+    }
     send(effects, id, std::move(append));
   }
 }
@@ -258,11 +263,14 @@ void Raft::follow(MemberId leader, Instant now) {
   state_ = State::kFollower;
   leader_ = leader;
   votes_.clear();
+  late_votes_.clear();
   ask_ = false;
 }
 
 void Raft::stand(bool pre, Instant now) {
+  std::set<MemberId> of_term = state_ == State::kCandidate ? votes_ : late_votes_;
   follow(kNobody, now);
+  if (pre) late_votes_ = std::move(of_term);
   if (!pre) enter({.term = vote_.term + 1, .voted_for = id_});
   state_ = pre ? State::kPreCandidate : State::kCandidate;
   votes_ = {id_};
@@ -273,16 +281,21 @@ void Raft::stand(bool pre, Instant now) {
   count_votes(now);
 }
 
-void Raft::count_votes(Instant now) {
-  // A standby asks too, to hear whether it was removed.
-  if (!is_voter()) return;
+bool Raft::is_majority(const std::set<MemberId>& members) const {
   long voters = 0, votes = 0;
   for (const Member& member : log_.membership()) {
     if (member.role != Role::kVoter) continue;
     ++voters;
-    votes += votes_.contains(member.id);
+    votes += members.contains(member.id);
   }
-  if (votes <= voters / 2) return;
+  return votes > voters / 2;
+}
+
+void Raft::count_votes(Instant now) {
+  // A standby asks too, to hear whether it was removed.
+  if (!is_voter()) return;
+  if (is_majority(late_votes_)) return lead(now);
+  if (!is_majority(votes_)) return;
   if (state_ == State::kPreCandidate) return stand(false, now);
   lead(now);
 }
@@ -291,6 +304,7 @@ void Raft::lead(Instant now) {
   state_ = State::kLeader;
   leader_ = id_;
   votes_.clear();
+  late_votes_.clear();
   ask_ = false;
   rounds_.clear();
   tickets_asked_ = tickets_;
@@ -336,7 +350,7 @@ void Raft::timer(Instant now) {
   beat_at_ = now_ + settings_.heartbeat;
   if (now_ < election_at_) {
     ask_ = true;  // A request may have been lost, or came too early.
-  } else if (installing_) {
+  } else if (installing_ || vote_ != saved_) {
     election_at_ = now_ + patience();
   } else {
     stand(true, now_);
@@ -354,24 +368,35 @@ void Raft::beat(Instant now) {
     due_on_disk_ = commit_;
   }
   if (transfer_to_ == kNobody && (room_ != Room::kEnough || disk_kept_up_at_ + settings_.election < now)) {
-    transfer_to_ = heir();
-    transfer_until_ = now + silence_max();
+    begin_transfer(heir(), /*chosen=*/false);
   }
   begin_round();
 }
 
-// The voter that can take over soonest.
+// The voter that can take over soonest; of two, the one with the quicker line and disk.
 MemberId Raft::heir() const {
   MemberId best = kNobody;
-  uint64_t match = 0;
+  std::pair<uint64_t, Duration> least{kNever, {}};
   for (const auto& [id, peer] : peers_) {
+    const std::pair wait(log_.last_index() - peer.match, peer.pace.delay());
     if (!raft::is_voter(log_.membership(), id) || peer.room != Room::kEnough ||
-        peer.answered_at + silence_max() < now_ || peer.match < match)
+        peer.answered_at + silence_max() < now_ || wait > least)
       continue;
     best = id;
-    match = peer.match;
+    least = wait;
   }
   return best;
+}
+
+// The heir has to store the last entries and its vote, and loses if the log grows meanwhile.
+void Raft::begin_transfer(MemberId to, bool chosen) {
+  constexpr int kSyncs = 4;
+  const auto peer = peers_.find(to);
+  transfer_to_ = to;
+  transfer_chosen_ = chosen;
+  transfer_until_ =
+      now_ + silence_max() + (peer == peers_.end() ? Duration{} : kSyncs * peer->second.pace.disk_delay());
+  transfer_told_ = false;
 }
 
 // ---- Messages -------------------------------------------------------------------------------
@@ -442,8 +467,9 @@ void Raft::on(const Message& message, VoteAnswer& answer) {
     removed_ = true;
     return follow(kNobody, now_);
   }
-  if (!answer.granted || answer.pre != (state_ == State::kPreCandidate)) return;
-  votes_.insert(message.from);
+  if (!answer.granted) return;
+  if (answer.pre == (state_ == State::kPreCandidate)) votes_.insert(message.from);
+  if (!answer.pre && !late_votes_.empty()) late_votes_.insert(message.from);
   count_votes(now_);
 }
 
@@ -505,18 +531,22 @@ void Raft::on(const Message& message, AppendAnswer& answer) {
     peer.round = answer.round;
     const uint64_t first = rounds_.front().number;  // They are numbered without gaps.
     const Instant before = confirmed_at();
-    if (answer.round >= first && answer.round <= round_)
-      peer.answered_at = std::max(peer.answered_at, rounds_[answer.round - first].began);
+    const bool is_known = answer.round >= first && answer.round <= round_;
+    const Instant asked = rounds_[is_known ? answer.round - first : 0].began;
+    if (is_known) peer.answered_at = std::max(peer.answered_at, asked);
+    peer.pace.answered(answer.round, now_ - asked, round_);
     if (const Instant began = confirmed_at(); began > before) slack_.measured(now_ - began, now_);
   }
   peer.match = std::max(peer.match, answer.match);
   peer.next = std::max(peer.next, peer.match + 1);
   if (!answer.refused) {
+    peer.pace.has(peer.match, now_);
     peer.probing = peer.waiting = false;
   } else if (answer.previous_index > peer.match) {  // Else it is late: what it lacked then it has now.
     uint64_t hint = std::min(answer.hint_index, log_.last_index());
     while (hint > peer.match && hint >= log_.base_index() && log_.term_at(hint) > answer.hint_term) --hint;
     peer.next = std::max(hint, peer.match) + 1;
+    peer.pace.refused();
     peer.probing = true;
     peer.waiting = false;
     if (peer.next <= log_.base_index()) peer.due = true;  // For an offer.
@@ -524,16 +554,21 @@ void Raft::on(const Message& message, AppendAnswer& answer) {
   if (!peer.fetching && peer.next > log_.base_index()) peer.fetches_behind.reset();
 }
 
-void Raft::on(const Message& message, TimeoutNow&) {
-  if (message.from == leader_ && is_voter() && !installing_) stand(false, now_);
+void Raft::on(const Message& message, TimeoutNow& order) {
+  if (message.from != leader_ || !is_voter() || installing_) return;
+  stand(false, now_);
+  if (order.chosen) chosen_in_ = vote_.term;
 }
 
 // ---- The disk -------------------------------------------------------------------------------
 
-void Raft::saved() {
+void Raft::saved(Instant now) {
+  now_ = std::max(now_, now);
   CHECK(saving_);
   saved_ = *saving_;
   saving_.reset();
+  // Only now does the vote, or the request for votes, leave.
+  if (saved_.voted_for != kNobody && election_at_ < now_ + silence_max()) election_at_ = now_ + patience();
 }
 
 void Raft::written(uint64_t number, Instant now) {
@@ -686,17 +721,16 @@ Result<Place> Raft::remove(MemberId id) {
   return change_to(std::move(membership));
 }
 
-Status Raft::transfer(MemberId to, Instant now) {
+Status Raft::transfer(MemberId to, Instant now, bool chosen) {
   now_ = std::max(now_, now);
   if (state_ != State::kLeader) return fail(Code::kUnavailable, kNotLeader);
+  if (to == id_ && chosen) chosen_in_ = vote_.term;
   if (to == id_) return {};
   if (to == kNobody) to = heir();
   if (to == kNobody) return fail(Code::kUnavailable, "no other name node can lead now");
   if (!raft::is_voter(log_.membership(), to))
     return fail(Code::kInvalid, "it has no vote, so it cannot lead");
-  transfer_to_ = to;
-  transfer_until_ = now_ + silence_max();
-  transfer_told_ = false;
+  begin_transfer(to, chosen);
   return {};
 }
 
@@ -728,7 +762,8 @@ std::vector<Raft::Progress> Raft::progress() const {
                      .match = known.match,
                      .answered_at = known.answered_at,
                      .fetching = known.fetching,
-                     .room = known.room});
+                     .room = known.room,
+                     .pace = known.pace});
     }
   }
   return all;
@@ -765,6 +800,7 @@ std::string Raft::describe() const {
   text += gave_way_in_ == vote_.term ? " gave-way" : "";
   if (state_ != State::kLeader && now_ < heard_at_ + silence_max()) text += " hears";
   for (MemberId id : votes_) add("vote", id);
+  for (MemberId id : late_votes_) add("late-vote", id);
   for (const auto& [id, peer] : peers_) {
     text += "\n";
     add("peer", id), add("match", peer.match), add("next", peer.next), add("behind", round_ - peer.round);

@@ -49,6 +49,7 @@
 #include "nm/core/raft/entry.h"
 #include "nm/core/raft/log.h"
 #include "nm/core/raft/message.h"
+#include "nm/core/raft/pace.h"
 #include "nm/core/raft/slack.h"
 
 namespace understudy::raft {
@@ -68,7 +69,7 @@ struct Settings {
   uint64_t trailing_bytes = 16 << 20;
   // Kept for a member that fetches a snapshot, so that it finds what follows it.
   uint64_t fetching_bytes = 256 << 20;
-  // Of one message, and four of these are on the way to a member before it answers.
+  // Of one message, and at most four of these are on the way to a member before it answers (pace.h).
   uint64_t message_entries = 1'000;
   uint64_t message_bytes = 4 << 20;
 };
@@ -143,11 +144,12 @@ class Raft {
 
   // ---- Events: what was asked for is done ----
   void timer(Instant now);
+  void it_is(Instant now) { now_ = std::max(now_, now); }  // What is sent next is timed from then.
   void received(Message message, Instant now);
   // That member's process has ended, as far as its connections tell. Where it led, another one is sought at
   // once.
   void lost(MemberId id, Instant now);
-  void saved();
+  void saved(Instant now);
   void written(uint64_t number, Instant now);
   // Leadership goes to a member that has enough, if this one has not.
   void room(Room room) { room_ = room; }
@@ -166,8 +168,11 @@ class Raft {
   // (CONFLICT).
   Result<Place> change(Member member);
   Result<Place> remove(MemberId id);
-  // Hands over to that voter, within an election timeout or not at all. Nothing is submitted meanwhile.
-  Status transfer(MemberId to, Instant now);
+  // Hands over to that voter, by transfer_until() or not at all. Nothing is submitted meanwhile.
+  Status transfer(MemberId to, Instant now, bool chosen = false);
+  Instant transfer_until() const { return transfer_until_; }
+  // It has the lead by a transfer() that said so.
+  bool was_chosen() const { return chosen_in_ == vote_.term; }
   // A ticket: when it comes back in `reads`, this member was the leader at some time after the call, and has
   // applied all that was committed then. Alone, it needs neither disk nor network.
   Result<uint64_t> read(Instant now);
@@ -195,6 +200,7 @@ class Raft {
     Instant answered_at{};  // A message sent then was answered.
     bool fetching = false;
     Room room = Room::kEnough;
+    Pace pace{};
     bool low() const { return room != Room::kEnough; }
   };
   // At the leader: of all members, itself too. Elsewhere empty.
@@ -218,6 +224,7 @@ class Raft {
         fetches_behind;  // The snapshot that it was offered first, and fetches, has at least this.
     bool fetching = false;
     Room room = Room::kEnough;
+    Pace pace{};
   };
   struct Writing {
     uint64_t number;
@@ -251,12 +258,14 @@ class Raft {
   void enter(Vote vote);
   void follow(MemberId leader, Instant now);
   void stand(bool pre, Instant now);
+  bool is_majority(const std::set<MemberId>& members) const;
   void count_votes(Instant now);
   void lead(Instant now);
   void meet_peers();
   void begin_round();
   void beat(Instant now);
   MemberId heir() const;
+  void begin_transfer(MemberId to, bool chosen);
   Duration spread();
   Duration patience() { return silence_max() + spread(); }
   // The latest round that a majority has answered began then.
@@ -327,6 +336,10 @@ class Raft {
 
   // As a candidate, and as a leader when to send next.
   std::set<MemberId> votes_;
+  // Of this term, while it asks for the next one already: a vote takes as long as the voter's disk. Empty
+  // once it has led or followed, for nobody leads twice in a term.
+  std::set<MemberId> late_votes_;
+  uint64_t chosen_in_ = kNever;  // A term.
   bool ask_ = false;
   uint64_t gave_way_in_ = kNever;  // A term.
   Instant beat_at_{};
@@ -344,6 +357,7 @@ class Raft {
   MemberId transfer_to_ = kNobody;
   Instant transfer_until_{};
   bool transfer_told_ = false;
+  bool transfer_chosen_ = false;
   Instant disk_kept_up_at_{};
   uint64_t due_on_disk_ = 0;  // What was committed then. A busy disk is always a little behind.
 

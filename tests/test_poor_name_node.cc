@@ -1,0 +1,108 @@
+// One of three name nodes is alive, but far away or on a slow disk.
+#include <fmt/format.h>
+
+#include "nm/name_node.h"
+#include "nm/raft/raft_node.h"
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+class PoorNameNode : public OnePair {
+ protected:
+  PoorNameNode() {
+    world_.host("ss1", world_.host("nm").machine);
+    start();
+    for (const char* name : {"nm2", "nm3"}) {
+      cluster_.start(name);
+      world_.run_for(5s);
+    }
+  }
+  void slow_down(const std::string& name, Duration sync) {
+    world_.host(name).disk.set_latency({1ms, 1ms}, {sync, sync}, {1ms, 1ms});
+    be_used();
+  }
+  void move_away(const std::string& name, uint64_t bytes_per_second = 1'000'000) {
+    for (const char* other : {"nm", "nm2", "nm3", "ss1", "ss1_backup", "alice"})
+      world_.net().set_link(name, other, {50ms, 51ms, bytes_per_second});
+    be_used();
+  }
+  void be_used() {
+    for (int n = 0; n < 3; ++n) {
+      put("/f", "x");
+      world_.run_for(5s);
+    }
+  }
+  void kill(const std::string& name) { world_.kill(*world_.find_process(name)); }
+  const RaftNode* log() { return cluster_.name_nodes().at(cluster_.leader())->log(); }
+  void write_sync_without_backup() {
+    kill("ss1_backup");
+    world_.run_for(10s);
+    perform("SETDURABILITY / sync");
+    put("/promised", "x");
+  }
+  // The only heir for a sync write is nm3.
+  void let_nm3_lead() {
+    kill("nm2");
+    write_sync_without_backup();
+    ASSERT_EQ(cluster_.leader(), "nm3");
+  }
+};
+
+TEST_F(PoorNameNode, VotesThatTakeSecondsElectALeader) {
+  slow_down("nm3", 2s);
+  const uint64_t term = log()->term();
+  kill("nm");
+  perform("CREATE /g");
+  ASSERT_FALSE(HasFailure());
+  EXPECT_LE(log()->term(), term + 2);
+}
+
+TEST_F(PoorNameNode, ASlowOneTakesTheLeadForASyncWrite) {
+  slow_down("nm3", 1s);
+  let_nm3_lead();
+}
+
+TEST_F(PoorNameNode, ButANearOneGoesFirst) {
+  move_away("nm2");
+  write_sync_without_backup();
+  EXPECT_EQ(cluster_.leader(), "nm3");
+}
+
+TEST_F(PoorNameNode, AlsoWhenTheLeaderGivesWay) {
+  move_away("nm3");
+  const uint64_t term = log()->term();
+  slow_down("nm", 1s);
+  EXPECT_EQ(cluster_.leader(), "nm2");
+  EXPECT_EQ(log()->term(), term + 1);
+}
+
+TEST_F(PoorNameNode, AFarOneLeadsOnlyWhileItIsNeeded) {
+  move_away("nm3");
+  let_nm3_lead();
+  world_.run_for(2min);
+  EXPECT_EQ(cluster_.leader(), "nm3");
+  cluster_.start("ss1_backup");
+  world_.run_for(1min);
+  EXPECT_EQ(cluster_.leader(), "nm");
+}
+
+TEST_F(PoorNameNode, OrWhenItIsToldTo) {
+  move_away("nm3");
+  perform("NAMENODES --lead nm3");
+  world_.run_for(2min);
+  EXPECT_EQ(cluster_.leader(), "nm3");
+}
+
+TEST_F(PoorNameNode, EntriesLeaveRoomForHeartbeatsOnOneMegabit) {
+  for (int n = 0; n < 6000; ++n) world_.host("alice").disk.put(fmt::format("/tree/{:0100}", n), "");
+  move_away("nm3", 125'000);
+  kill("nm2");
+  const uint64_t term = log()->term();
+  perform("PUT -r /tree /t");
+  perform("WAIT");
+  EXPECT_EQ(log()->term(), term);
+}
+
+}  // namespace
+}  // namespace understudy::sim
