@@ -226,11 +226,18 @@ Task<void> NameNode::keep_role() {
     const uint64_t term = raft_->leads_in();
     if (term != 0) {
       following.reset();
+      const Instant began = env_.clock.now();
       auto beginning = lead();
       const Status led = co_await beginning;
       if (!led && raft_->leads_in() == term) {
-        fatal(led.error());
-        co_return;
+        const Instant passing_until = raft_->raft().transfer_until();
+        if (led.error().code != Code::kUnavailable || passing_until + raft_->raft().silence_max() < began)
+          co_return fatal(led.error());
+        // It passes the lead on already, for its disk's sake. That may fail.
+        close_parts();
+        tasks_.spawn(accept());
+        co_await wait_until(env_, {&raft_->changed()}, env_.clock.now() + raft_->raft().silence_max());
+        continue;
       }
       leading_ = led.has_value();
       // What clients sent while this one did not lead, and comes late, they have asked another one since.

@@ -63,6 +63,33 @@ TEST_F(PoorNameNode, ASlowOneTakesTheLeadForASyncWrite) {
   let_nm3_lead();
 }
 
+TEST_F(PoorNameNode, OneThatGivesWayWhileItBeginsToLeadGoesOnRunning) {
+  world_.host("nm2").disk.set_latency({1ms, 1ms}, {100ms, 100ms}, {1ms, 1ms});
+  world_.host("nm").disk.set_latency({1ms, 1ms}, {100ms, 100ms}, {1ms, 1ms});
+  for (auto sync = 400ms; sync < 1s; sync += 50ms) {
+    slow_down("nm3", 1ms);
+    perform("NAMENODES --lead nm1");
+    cluster_.client("alice").begin("NAMENODES --lead nm3");
+    const raft::Raft& third = cluster_.name_nodes().at("nm3")->log()->raft();
+    const uint64_t term = third.term();
+    ASSERT_TRUE(world_.run_until([&] { return third.term() > term; }, 10s));
+    cluster_.client("alice").break_off();
+    world_.host("nm3").disk.set_latency({1ms, 1ms}, {sync, sync}, {1ms, 1ms});
+    world_.run_for(10s);
+    ASSERT_TRUE(cluster_.name_nodes().contains("nm3"));
+  }
+}
+
+TEST_F(PoorNameNode, ALineThatHasBecomeLongIsStillFilled) {
+  for (int n = 0; n < 6000; ++n) world_.host("alice").disk.put(fmt::format("/tree/{:0200}", n), "");
+  world_.net().set_link("nm", "nm3", {200ms, 201ms});
+  world_.run_for(5s);
+  perform("PUT -r /tree /t");
+  const uint64_t last = log()->last_index();
+  EXPECT_TRUE(
+      world_.run_until([&] { return cluster_.name_nodes().at("nm3")->log()->last_index() >= last; }, 6s));
+}
+
 TEST_F(PoorNameNode, ButANearOneGoesFirst) {
   move_away("nm2");
   write_sync_without_backup();

@@ -73,7 +73,7 @@ TEST_F(RaftTest, ALateVoteCountsButMakesNobodyLeadTwiceInATerm) {
   for (int n = 0; n < 2; ++n) lose_patience();
   grant(2, /*pre=*/false);
   EXPECT_EQ(At(1).leader(), 1u);
-  for (int n = 0; n < 2; ++n) lose_patience();
+  for (int n = 0; n < 6; ++n) lose_patience();
   for (MemberId id : {2, 3}) grant(id, /*pre=*/false);
   EXPECT_EQ(At(1).leader(), kNobody);
 }

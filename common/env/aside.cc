@@ -3,6 +3,8 @@
 #include <functional>
 #include <memory>
 
+#include "common/env/env_util.h"
+
 namespace understudy {
 namespace {
 
@@ -18,6 +20,10 @@ Task<Status> aside(Env& env, std::function<Status()> call) {
 
 Task<Status> sync_folder_aside(Env& env, std::string folder) {
   return aside(env, [disk = &env.disk, folder = std::move(folder)] { return disk->sync_folder(folder); });
+}
+
+Task<Status> make_folder_durably_aside(Env& env, std::string path) {
+  return aside(env, [env = &env, path = std::move(path)] { return make_folder_durably(*env, path); });
 }
 
 Task<Status> remove_aside(Env& env, std::string path) {

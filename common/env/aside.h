@@ -13,6 +13,7 @@ namespace understudy {
 
 // The same as the disk's, but away from the ready loop, which a busy disk would hold up.
 Task<Status> sync_folder_aside(Env& env, std::string folder);
+Task<Status> make_folder_durably_aside(Env& env, std::string path);
 Task<Status> remove_aside(Env& env, std::string path);
 Task<Status> allocate_aside(Env& env, std::string path, uint64_t size);
 Task<ChunkHash> hash_aside(Env& env, Bytes bytes);

@@ -1,5 +1,7 @@
 #include "common/env/env_util.h"
 
+#include "common/env/aside.h"
+
 namespace understudy {
 
 std::string folder_of(const std::string& path) {
@@ -31,7 +33,7 @@ Task<Status> replace_small_file(Env& env, std::string path, Bytes content, uint3
     CO_RETURN_IF_ERROR(co_await (*file)->write(0, std::move(pieces), Sync::kYes));
   }
   CO_RETURN_IF_ERROR(env.disk.rename(fresh, path));
-  co_return env.disk.sync_folder(folder_of(path));
+  co_return co_await sync_folder_aside(env, folder_of(path));
 }
 
 Status make_folder_durably(Env& env, const std::string& path) {

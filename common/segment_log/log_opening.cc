@@ -6,6 +6,7 @@
 
 #include "common/base/amounts.h"
 #include "common/base/log.h"
+#include "common/env/aside.h"
 #include "common/segment_log/log_reader.h"
 
 namespace understudy {
@@ -275,7 +276,7 @@ Task<Result<bool>> Opening::rewrite(Lsn base, Tail tail) {
   }
   auto sync = file->sync();
   CO_RETURN_IF_ERROR(co_await sync);
-  CO_RETURN_IF_ERROR(env.disk.sync_folder(files->folder()));
+  CO_RETURN_IF_ERROR(co_await sync_folder_aside(env, files->folder()));
   co_return readable;
 }
 

@@ -16,7 +16,7 @@ uint64_t bytes_of(const PackedTable* table) { return table ? table->marks.capaci
 }  // namespace
 
 Task<Status> SegmentFiles::scan() {
-  CO_RETURN_IF_ERROR(make_folder_durably(env_, folder_));
+  CO_RETURN_IF_ERROR(co_await make_folder_durably_aside(env_, folder_));
   CO_ASSIGN_OR_RETURN(auto names, env_.disk.list(folder_));
   std::vector<std::string> leftovers;
   for (const auto& name : names) {

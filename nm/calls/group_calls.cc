@@ -30,6 +30,7 @@ constexpr Duration kChangeWithin = 5s;
 constexpr Duration kGoneAfter = 3s;
 constexpr Duration kRollCallWithin = 1s;
 constexpr Duration kAwayToldAfter = 10s;  // A restart is not worth a message.
+constexpr Duration kSyncTooSlowToLead = 300ms;
 constexpr uint32_t kAuthorityMax = 64 << 10;
 constexpr size_t kNameNodesMax = 7;
 
@@ -494,6 +495,16 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
   if (is_low(wanted.id) && !is_low(facts_.self.id))
     co_return fail(Code::kNoSpace,
                    name + ": its disk is full, so it would pass the lead on at once; make room");
+  const auto is_slow = [&](const auto& one) {
+    return one.member.id == wanted.id && one.pace.disk_delay() > kSyncTooSlowToLead;
+  };
+  const auto is_quick = [&](const auto& one) {
+    return there.contains(one.member.id) && one.pace.disk_delay() == 0s;
+  };
+  if (std::ranges::any_of(all, is_slow) && 2 * std::ranges::count_if(all, is_quick) > std::ssize(all)) {
+    co_await tell_time();  // An entry, by which its disk is timed again.
+    co_return fail(Code::kStaleEpoch, name + ": its disk is so slow that it would pass the lead on at once");
+  }
   auto handing_over = raft_->transfer(wanted.id, /*chosen=*/true);
   CO_RETURN_IF_ERROR(co_await handing_over);
   co_return reply;

@@ -31,7 +31,6 @@ Task<Result<std::unique_ptr<HintStore>>> HintStore::open(Env& env, std::string f
 }
 
 Task<Status> HintStore::open_log(std::string folder, StoreId store_id, uint64_t segment_size, std::unique_ptr<SegmentLog>* log) {
-  CO_RETURN_IF_ERROR(make_folder_durably(env_, folder));
   SegmentLogOptions options{.folder = folder, .store_id = store_id, .segment_size = segment_size, .free_bytes_min = kReserveBytes};
   options.damaged = [](Lsn, Lsn) {};  // verify() finds it again.
   options.may_lose_end = true;

@@ -3,7 +3,9 @@
 #pragma once
 
 #include <algorithm>
+#include <array>
 #include <optional>
+#include <utility>
 
 #include "common/base/types.h"
 
@@ -13,13 +15,17 @@ class Pace {
  public:
   // Of entries that are sent and not acknowledged.
   uint64_t window_bytes() const { return window_bytes_; }
+  void under_way(uint64_t bytes, uint64_t round) {
+    const bool was_busy = std::exchange(busy_, bytes > kWindowMin / 8);
+    if (was_busy || busy_) busy_in_ = round;
+  }
   // More was to be sent while `round` was the last that had begun.
   void window_was_full(uint64_t round) {
     if (!full_in_) full_in_ = round;
   }
   // `last_round` has begun by now; up to that one they say nothing of a new window.
   void answered(uint64_t round, Duration took, uint64_t last_round) {
-    round_trip_ = std::min(round_trip_, took);
+    round_trip_ = round > busy_in_ ? took : std::min(round_trip_, took);
     const bool shrinks = round > changed_in_ && took - round_trip_ > kQueueMax;
     if (!shrinks && !(full_in_ && round > *full_in_)) return;
     if (shrinks) window_bytes_ = std::max(window_bytes_ / 2, kWindowMin);
@@ -35,7 +41,10 @@ class Pace {
   void refused() { timed_.reset(); }
   void has(uint64_t match, Instant now) {
     if (!timed_ || match < timed_->index) return;
-    takes_ = (takes_ + std::min(now - timed_->at, kTakesMax)) / 2;
+    const Duration took = std::min(now - timed_->at, kTakesMax);
+    if (times_ == 0) took_.fill(took);
+    took_[times_++ % took_.size()] = took;
+    takes_ = std::ranges::min(took_);
     timed_.reset();
   }
   // How long an entry takes, and how much of that is not the way there and back. 0: nothing to speak of.
@@ -57,8 +66,12 @@ class Pace {
   uint64_t window_bytes_ = kWindowMin;
   std::optional<uint64_t> full_in_;
   uint64_t changed_in_ = 0;
-  Duration round_trip_ = std::chrono::seconds(1);  // The shortest.
+  Duration round_trip_ = std::chrono::seconds(1);  // The shortest since the line was last free of entries.
+  bool busy_ = false;
+  uint64_t busy_in_ = 0;
   std::optional<Timed> timed_;
+  std::array<Duration, 3> took_{};  // The last ones. One hiccup makes nobody slow.
+  uint64_t times_ = 0;
   Duration takes_{};
 };
 

@@ -182,11 +182,13 @@ void Raft::tell_peer(MemberId id, Peer& peer, Effects& effects) {
     const uint64_t acknowledged = std::max(peer.match, log_.base_index());
     const uint64_t under_way = peer.probing ? 0 : log_.bytes_between(acknowledged, peer.next - 1);
     const uint64_t window = std::min(peer.pace.window_bytes(), kMessagesUnderWay * settings_.message_bytes);
-    if (under_way >= window) peer.pace.window_was_full(round_);
+    peer.pace.under_way(under_way, round_);
+    const bool fits = under_way == 0 || peer.next > log_.last_index() ||
+                      under_way + log_.at(peer.next).bytes->size() <= window;
+    if (!fits) peer.pace.window_was_full(round_);
     const bool has_room =
         peer.probing ? !peer.waiting
-                     : peer.next - 1 - acknowledged < kMessagesUnderWay * settings_.message_entries &&
-                           under_way < window;
+                     : peer.next - 1 - acknowledged < kMessagesUnderWay * settings_.message_entries && fits;
     const bool has_more = has_room && peer.next <= log_.last_index();
     if (!has_more && !peer.due) return;
     Append append{.round = round_,
@@ -275,7 +277,7 @@ void Raft::stand(bool pre, Instant now) {
   state_ = pre ? State::kPreCandidate : State::kCandidate;
   votes_ = {id_};
   ask_ = true;
-  stood_at_ = now;
+  if (!pre) stood_at_ = now;
   election_at_ = now + patience();
   beat_at_ = now + settings_.heartbeat;
   count_votes(now);
@@ -310,7 +312,7 @@ void Raft::lead(Instant now) {
   tickets_asked_ = tickets_;
   beat_at_ = now + settings_.heartbeat;
   disk_kept_up_at_ = now;
-  leads_until_ = now + 2 * (now - stood_at_);
+  leads_until_ = now + 2 * std::min(now - stood_at_, 2 * Slack::kMax);
   meet_peers();
   for (auto& [id, peer] : peers_) peer.answered_at = now;
   first_own_ = append(EntryKind::kBarrier, std::make_shared<const Bytes>()).index;
