@@ -84,6 +84,46 @@ TEST_F(SecondThoughts, SyncAndUndeleteComeBehindTheRemovalOfTheirFolder) {
   }
 }
 
+TEST_F(SecondThoughts, AlsoAfterALookWhetherItHasHappened) {
+  slow_down("nm");
+  break_off("DELETE /t/f0");
+  for (const char* line : {"READ /t/f0", "INFO /t", "GET -r /t /back"})
+    EXPECT_LT(end(begin(line)), 100ms) << line;
+  end(begin("PUT /new /t/f0"));
+  EXPECT_EQ(later("READ /t/f0"), "new.");
+}
+
+// Its last version is on a half that stays away.
+class SecondThoughtsOfReturns : public SecondThoughts {
+ protected:
+  SecondThoughtsOfReturns() {
+    world_.net().partition_one_way("nm", "ss1_backup");
+    world_.host("alice").disk.put("/tree/f0", tree_["/f0"] = "newest");
+    for (const char* line : {"SYNC /tree /t", "DELETE /t/f0"}) end(begin(line));
+    world_.kill(*world_.find_process("ss1"));
+    world_.net().cut("nm", "ss1_backup");
+    world_.net().heal_all();
+    world_.run_for(10s);
+    world_.kill(*world_.find_process("ss1_backup"));
+    break_off("UNDELETE /t/f0");
+    world_.run_for(12s);
+  }
+};
+
+TEST_F(SecondThoughtsOfReturns, SyncDoesNotRelyOnIt) {
+  const CommandRun& sync = begin("SYNC /tree /t");
+  world_.host("ss1_backup").disk.set_latency({1ms, 1ms}, {300ms, 300ms}, {1ms, 1ms});
+  cluster_.start("ss1_backup");
+  end(sync);
+  EXPECT_EQ(later("READ /t/f0"), "newest");
+}
+
+TEST_F(SecondThoughtsOfReturns, AnEventTellsOfTheOlderContent) {
+  cluster_.start("ss1_backup");
+  const std::string events = later("EVENTS");
+  EXPECT_TRUE(events.contains("/t/f0 is back, but this is an older content")) << events;
+}
+
 TEST_F(SecondThoughts, AnotherPathDoesNotWait) {
   end(begin("PUT /new /t/f00"));
   slow_down("nm");

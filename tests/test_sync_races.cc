@@ -91,6 +91,21 @@ INSTANTIATE_TEST_SUITE_P(Changes, LinkAppears,
                                          Race{"file gone", "sub"}, Race{"folder gone", "sub"},
                                          Race{"renamed", "sub"}));
 
+TEST_F(SyncRace, AMoveInTheTreeIsToldAndHoldsDeletionsBack) {
+  for (const char* line : {"PUT -r /in /t", "PUT -r /in /other"}) does(line);
+  slow_down("ss1");
+  slow_down("ss1_backup");
+  for (const std::string top : {"/other", "/t"}) {
+    file("/out" + top + "/earlier name", "c");
+    auto& syncing = cluster_.client("alice").begin("SYNC --back --delete /t /out" + top);
+    world_.run_for(300ms);
+    bob_does(fmt::format("MOVE /other/{} {}/moved", top == "/t" ? "moved" : "sub/c", top));
+    until_ended(syncing);
+    EXPECT_EQ(syncing.output().contains("was moved meanwhile"), top == "/t") << syncing.output();
+    EXPECT_EQ(disk().info("/out" + top + "/earlier name").has_value(), top == "/t");
+  }
+}
+
 TEST_F(SyncRace, ATopThatBecomesALinkLeadsNowhere) {
   does("PUT -r /in /other");
   for (const bool is_new : {true, false}) {

@@ -52,6 +52,26 @@ class Waits : public testing::WithParamInterface<std::string>, public SlowLines 
   uint64_t bytes_behind() { return pair().members(1).job_bytes(); }
 };
 
+TEST_P(Waits, ALinkIsFollowed) {
+  wire::CreateLinkRequest link;
+  link.set_path("/link");
+  link.set_target("big");
+  SimClient& alice = cluster_.client("alice");
+  ASSERT_TRUE(alice.await(alice.session().change(wire::CREATE_LINK, link), 5s).value());
+  put_big(10s);
+  EXPECT_GT(end(begin("WAIT /link")), 8s);
+}
+
+TEST_P(Waits, WhatIsMovedMeanwhileIsStillWaitedFor) {
+  end(begin("CREATEFOLDER /t"));
+  put_big(20s);
+  end(begin("MOVE /big /t"));
+  const CommandRun& wait = cluster_.client("admin").begin("WAIT /t");
+  world_.run_for(2s);
+  for (const char* line : {"MOVE /t /old", "CREATEFOLDER /t", "MOVE /old/big /done"}) end(begin(line));
+  EXPECT_GT(end(wait), 15s);
+}
+
 TEST_P(Waits, OneFileMayTakeLongerThanTheTimeout) {
   put_big(45s);
   EXPECT_GT(end(begin("WAIT")), 40s);

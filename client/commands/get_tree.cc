@@ -415,12 +415,19 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   auto finishing = tree->finish();
   co_await finishing;
   tree->stop_for_away_pairs();
-  if (tree->gone == 0 && !tree->met_others) co_return;
+  if (tree->stopped && tree->gone == 0 && !tree->met_others) co_return;
+  TaskGroup asking(tree->shell->env.executor);
+  asking.spawn(
+      ask_whether_moved(&tree->shell->session, top.id, settled.value_or(Settled()), &tree->rearranged));
   auto again = tree->shell->session.look_up(top.remote, true);
   auto there = co_await again;
-  if (!there)
+  co_await asking.join();
+  if (tree->rearranged)
+    tree->shell->out.urgent_note("note: something in " + printable_whole(top.remote) +
+                                 " was moved meanwhile, and may be missing here; run this again");
+  if (!there && (tree->gone > 0 || tree->met_others))
     tree->check(top.remote, std::unexpected(std::move(there).error()));
-  else if (there->file_id() != top.id)
+  else if (there && there->file_id() != top.id)
     tree->check(top.remote, replaced(top.remote));
 }
 

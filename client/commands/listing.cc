@@ -136,9 +136,18 @@ Task<Result<Settled>> settle(Session* session) {
   if (!reply && !is_unknown(reply.error())) co_return std::unexpected(std::move(reply).error());
   Settled settled{.of = Settled::kNoneEver};
   if (!reply) co_return settled;
+  settled.raft_index = reply->raft_index();
   settled.but.insert(reply->unsettled_pairs().begin(), reply->unsettled_pairs().end());
   settled.of = reply->unsettled() && settled.but.empty() ? Settled::kNoneNow : Settled::kAllBut;
   co_return settled;
+}
+
+Task<void> ask_whether_moved(Session* session, uint64_t tree, Settled since, bool* moved) {
+  wire::ListFoldersRequest request;
+  request.set_moves_in(tree);
+  request.set_moves_behind(since.raft_index);
+  const auto reply = co_await session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
+  *moved = reply && reply->moved();
 }
 
 }  // namespace understudy::client

@@ -20,7 +20,7 @@ struct StoredEntry {
   Version version;       // Of a file: the newest that the name node knows.
   bool pending = false;  // A file that somebody is writing for the first time.
   bool unsure = false;   // A file whose size and time its server has to be asked for.
-  bool absent = false;   // A file that is being deleted, or whose newest version the acting half lacks.
+  bool absent = false;  // A file that is going or coming back, or whose newest version the acting half lacks.
 };
 // Sorted by name.
 using StoredFolder = std::vector<StoredEntry>;
@@ -61,9 +61,13 @@ struct Settled {
   Of of = kNoneNow;
   std::set<std::string> but;
 
+  uint64_t raft_index = 0;
   bool covers(const std::string& pair) const { return of == kAllBut && !but.contains(pair); }
 };
 // For what is listed from now on.
 Task<Result<Settled>> settle(Session* session);
+
+// Any name in the tree of that folder. An older name node says no. `moved` outlives the task.
+Task<void> ask_whether_moved(Session* session, uint64_t tree, Settled since, bool* moved);
 
 }  // namespace understudy::client

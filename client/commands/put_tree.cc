@@ -352,7 +352,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     if (!folder->traits.modes) mode = there->info.attributes.mode;
   }
   Difference differs = there ? difference(entry_of(info), there->info) : Difference::kContent;
-  // It is about to go, or the half that has it may never return.
+  // It may be about to go, or the half that has it may never return.
   const bool absent = there && there->absent && differs != Difference::kKind;
   if (absent) differs = Difference::kContent;
   const auto kind_there = there ? there->kind : wire::KIND_NONE;
@@ -691,7 +691,7 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
   }
   CO_ASSIGN_OR_RETURN(FileInfo info, std::move(looked));
   PutFolder top{.local = local, .remote = path, .attributes = info.attributes(), .top = true};
-  auto looking = shell->session.look_up(path, true);
+  auto looking = shell->session.look_up(path, true, /*behind_own=*/true);
   auto location = co_await looking;
   if (!location && location.error().code != Code::kNotFound)
     co_return std::unexpected(std::move(location).error());

@@ -283,6 +283,8 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
         held_back + counted(failed, "name") + " could not be fetched, as listed; all else is done"};
   } else if (tree_->gone > 0) {
     shell_->out.note("note: " + held_back + "what vanished may have been moved; the next run deletes");
+  } else if (tree_->rearranged) {
+    shell_->out.note("note: " + held_back + "what was moved may not have been fetched; the next run deletes");
   } else {
     co_return true;
   }

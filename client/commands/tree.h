@@ -205,6 +205,7 @@ struct Tree {
   uint64_t unchanged = 0;  // Of the files.
   uint64_t outdated = 0;   // Of the files: their newest version is missing.
   uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
+  bool rearranged = false;  // In the store, while it was read.
   bool met_others = false;  // Files that have got the name of a listed one since.
   bool dry_run = false;
   // Nothing more is sent once a disk is full, but the walk goes on to what it deletes: that makes room.

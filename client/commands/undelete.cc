@@ -73,7 +73,11 @@ Task<Status> TreeReturn::until_deletions_ended() {
   request.set_all(true);
   request.set_limit(1);
   request.set_deleting_in(top_);
-  Patience patience(shell_->session.awake(), shell_->session.options().timeout, printable(top_), false);
+  // One whose pair is away is not to hold up all others.
+  const Duration limit = tree_.dry_run
+                             ? Duration{}
+                             : std::min<Duration>(shell_->session.options().timeout, std::chrono::seconds(5));
+  Patience patience(shell_->session.awake(), limit, printable(top_), false);
   do {
     auto asking =
         shell_->session.ask<wire::ListDeletedReply>(wire::LIST_DELETED, request.SerializeAsString());

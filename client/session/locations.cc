@@ -238,8 +238,9 @@ Task<void> Locations::note_if_moved(std::string path, uint64_t file_id) {
                     printable(reply.path())));
 }
 
-Task<Result<wire::Location>> Locations::look_up(std::string path, bool follow_link) {
+Task<Result<wire::Location>> Locations::look_up(std::string path, bool follow_link, bool behind_own) {
   wire::LocateRequest question;
+  question.set_behind_own(behind_own);
   question.set_path(path);
   question.set_follow_link(follow_link);
   auto asking = account_->ask(wire::LOCATE, question.SerializeAsString());

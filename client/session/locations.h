@@ -56,7 +56,7 @@ class Locations {
   // running out.
   Task<Result<wire::Location>> glance(std::string path, uint64_t file_id);
   // Never from what is known; of folders and links too.
-  Task<Result<wire::Location>> look_up(std::string path, bool follow_link);
+  Task<Result<wire::Location>> look_up(std::string path, bool follow_link, bool behind_own = false);
   // Whether another server serves the file now than `known` says, or others are to be `asked`; one quick
   // question.
   enum class Asked : uint8_t { kPrimary, kBoth, kOther };

@@ -159,9 +159,9 @@ class Session {
   }
   // Many at once, each done or refused by itself; the outcomes, in order.
   Task<std::vector<Result<wire::ChangeReply>>> change_names(wire::ChangeNamesRequest request);
-  // Never from the cache.
-  Task<Result<wire::Location>> look_up(std::string path, bool follow_link) {
-    return locations_.look_up(std::move(path), follow_link);
+  // Never from the cache. `behind_own`: as in wire::LocateRequest.
+  Task<Result<wire::Location>> look_up(std::string path, bool follow_link, bool behind_own = false) {
+    return locations_.look_up(std::move(path), follow_link, behind_own);
   }
 
   // ---- Files.

@@ -106,10 +106,15 @@ class ClusterCalls {
   };
   struct Goals {
     FileId scope = kNoFile;
+    FileId then = kNoFile;  // What the link leads to that `scope` is.
+    uint64_t moves_seen = 0;  // An index of the log.
     std::map<PairId, Goal> at;
     std::optional<PairsOfTree> tree;  // Looked at only while a pair lacks a half.
     std::map<ServerId, QueueWalks::Walk> for_deletions;  // Likewise.
   };
+  Result<Goals> goals_for(const std::string& path);
+  bool follow_moves(Goals* goals);
+  Task<Result<wire::WaitReply>> wait_for_scope(Goals* goals, Instant end);
   // Between two calls of one WAIT.
   struct Waiter {
     Goals goals;
@@ -144,7 +149,7 @@ class ClusterCalls {
   std::map<uint64_t, Waiter> waiters_;  // By token.
   bool waits_ = true;
   Notifier waits_no_more_;
-  OwnChanges planning_{env_.executor};  // Who is to act, by pairs.
+  OwnChanges planning_{env_};  // Who is to act, by pairs.
 };
 
 }  // namespace understudy

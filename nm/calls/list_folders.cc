@@ -16,6 +16,14 @@ constexpr size_t kEntryBytes = 100;      // About, beside its texts.
 constexpr uint32_t kEntriesATurn = 500;  // Then others have theirs.
 constexpr Duration kFlushPatience = std::chrono::seconds(2);
 
+bool has_moved_in(Catalogue* catalogue, FileId tree, uint64_t behind) {
+  const auto is_in_tree = [&](const RecentMoves::Move& move) {
+    return catalogue->is_under(move.from, tree) || catalogue->is_under(move.to, tree);
+  };
+  const RecentMoves& moves = catalogue->recent_moves();
+  return !moves.has_all_behind(behind) || std::ranges::any_of(moves.behind(behind), is_in_tree);
+}
+
 }  // namespace
 
 Task<void> NamespaceCalls::flush(std::string server, std::string pair, std::vector<std::string>* unsettled) {
@@ -46,6 +54,9 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
   const uint32_t limit = request.limit() == 0 ? kEntriesMax : std::min(request.limit(), kEntriesMax);
   wire::ListFoldersReply reply;
   if (request.settle()) co_await settle(&reply);
+  if (request.settle()) reply.set_raft_index(catalogue_->applied_index());
+  if (request.moves_behind() != 0)
+    reply.set_moved(has_moved_in(catalogue_, FileId{request.moves_in()}, request.moves_behind()));
   uint32_t listed = 0;
   uint32_t turn = 0;
   size_t bytes = 0;
@@ -69,7 +80,8 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
         if (catalogue_->lost().contains(child.id))
           folder->add_lost(static_cast<uint32_t>(folder->entries_size()));
         if (child.kind == NodeKind::kFile &&
-            (child.state == NodeState::kDeleting || catalogue_->newest_on_other_half(child)))
+            (child.state == NodeState::kDeleting || child.state == NodeState::kUndeleting ||
+             catalogue_->newest_on_other_half(child)))
           folder->add_absent(static_cast<uint32_t>(folder->entries_size()));
         *folder->add_entries() = entry(child, child.name, false, user);
         bytes += child.name.size() + child.link_target.size() + kEntryBytes;

@@ -159,8 +159,11 @@ Status NamespaceCalls::admit(const Node& found, const std::string& path, const s
 
 Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest request, Caller caller, std::weak_ptr<Peer> peer) {
   const std::string& user = caller.user;
-  const bool reads_or_watches = right_wanted(request) == Right::kRead || request.file_id() != 0;
-  if (!leaving_.empty() && !reads_or_watches) co_await leaving_.ended(user, request.path());
+  if (request.behind_own()) co_await leaving_.ended(user, request.path(), Progress(peer));
+  const bool is_leaving = leaving_.has(user, request.path());
+  // At once: a client that hears nothing goes by the location that it knows.
+  if (is_leaving && right_wanted(request) == Right::kWrite)
+    co_return fail(Code::kStaleEpoch, printable(request.path()) + ": is being deleted or moved; try again");
   wire::LocateReply reply;
   std::vector<FileId> links;
   auto found = catalogue_->find(request.path(), request.follow_link(), &links);
@@ -180,6 +183,9 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
     CO_RETURN_IF_ERROR(admit(*found, request.path(), user, create, right_wanted(request), peer));
     *reply.mutable_location() = location(*found, user, caller.session);
     if (request.with_folder()) tell_of_folder(request, *found, user, &reply);
+    // Who is told of a greater right writes without asking again.
+    if (right_wanted(request) == Right::kRead && (is_leaving || found->state == NodeState::kDeleting))
+      reply.mutable_location()->set_right(wire::RIGHT_READ);
     if (right_wanted(request) == Right::kWrite) hold_writers_while_draining(reply.mutable_location());
     co_return reply;
   }
@@ -211,7 +217,10 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::change(wire::Command command, wi
   *command.mutable_request() = request;
   command.set_user(user);
   const bool changes_link = command.has_remove_link() || command.has_create_link();
+  std::optional<OwnChanges::Change> leaves;
+  if (command.has_remove_link()) leaves.emplace(&leaving_, user, command.remove_link().path());
   auto outcome = co_await proposer_->propose(std::move(command));
+  leaves.reset();
   if (!outcome) co_return std::unexpected(outcome.error());
   failover_->wake_workers();
   if (changes_link) co_await until_link_unused(*outcome);

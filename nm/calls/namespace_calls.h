@@ -183,7 +183,7 @@ class NamespaceCalls {
   Retention retention_;
   bool sync_by_default_;  // Of the cluster.
   TakenAccess taken_;
-  OwnChanges leaving_{env_.executor};  // Removals and moves.
+  OwnChanges leaving_{env_};  // Removals and moves.
   NewFiles new_files_;
   const Instant began_;
   FollowedLinks followed_{began_};

@@ -3,6 +3,8 @@
 namespace understudy {
 namespace {
 
+constexpr Duration kToldFor = std::chrono::seconds(20);  // What is waited for may hang.
+
 // What lies below begins with the same.
 std::string key_of_change(const std::string& user, const std::string& path) {
   return user + '\n' + path + (path.ends_with('/') ? "" : "/");
@@ -18,8 +20,12 @@ OwnChanges::Change::~Change() {
   all_->ended_.notify_all();
 }
 
-Task<void> OwnChanges::ended(const std::string& user, const std::string& path) {
-  return until_none(key_of_change(user, path), next_);
+bool OwnChanges::has(const std::string& user, const std::string& path) const {
+  return !under_way_.empty() && has_any(key_of_change(user, path), next_);
+}
+
+Task<void> OwnChanges::ended(const std::string& user, const std::string& path, Progress progress) {
+  return until_none(key_of_change(user, path), next_, std::move(progress));
 }
 
 bool OwnChanges::has_any(std::string_view key, uint64_t before) const {
@@ -35,7 +41,10 @@ bool OwnChanges::has_any(std::string_view key, uint64_t before) const {
   return false;
 }
 
-Task<void> OwnChanges::until_none(std::string key, uint64_t before) {
+Task<void> OwnChanges::until_none(std::string key, uint64_t before, Progress progress) {
+  if (!has_any(key, before)) co_return;
+  TaskGroup telling(env_.executor);
+  telling.spawn(Progress::for_at_most(env_, std::move(progress), kToldFor));
   while (has_any(key, before)) {
     auto ended = ended_.wait();
     co_await ended;

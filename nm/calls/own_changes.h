@@ -8,6 +8,7 @@
 
 #include "common/env/sync.h"
 #include "common/env/task.h"
+#include "common/wire/progress.h"
 
 namespace understudy {
 
@@ -15,7 +16,7 @@ class OwnChanges {
   using Numbers = std::multimap<std::string, uint64_t, std::less<>>;
 
  public:
-  explicit OwnChanges(Executor& executor) : ended_(executor) {}
+  explicit OwnChanges(Env& env) : env_(env), ended_(env.executor) {}
 
   // As long as this lives.
   class Change {
@@ -24,21 +25,25 @@ class OwnChanges {
     Change(const Change&) = delete;
     ~Change();
     // Until those have ended that were there before it.
-    Task<void> turn() { return all_->until_none(at_->first, at_->second); }
+    Task<void> turn(Progress progress) {
+      return all_->until_none(at_->first, at_->second, std::move(progress));
+    }
 
    private:
     OwnChanges* all_;
     Numbers::iterator at_;
   };
 
-  bool empty() const { return under_way_.empty(); }
-  // Until those have ended that are under way now: of that path, above it or below it.
-  Task<void> ended(const std::string& user, const std::string& path);
+  // Of that path, above it or below it.
+  bool has(const std::string& user, const std::string& path) const;
+  // Until those of them have ended that are under way now.
+  Task<void> ended(const std::string& user, const std::string& path, Progress progress);
 
  private:
   bool has_any(std::string_view key, uint64_t before) const;
-  Task<void> until_none(std::string key, uint64_t before);
+  Task<void> until_none(std::string key, uint64_t before, Progress progress);
 
+  Env& env_;
   Numbers under_way_;
   uint64_t next_ = 0;
   Notifier ended_;

@@ -210,11 +210,7 @@ std::string PeopleCalls::what_stays_open(FileId folder, const std::string& user)
 
 Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest request, std::string user, Progress progress) {
   std::optional<OwnChanges::Change> gives(std::in_place, &giving_, user, request.path());
-  {
-    TaskGroup telling(env_.executor);
-    telling.spawn(Progress::for_at_most(env_, progress, std::chrono::minutes(10)));
-    co_await gives->turn();
-  }
+  co_await gives->turn(progress);
   auto there = catalogue_->find(request.path());
   const bool of_tree = request.recursive() && there && there->kind == NodeKind::kFolder && there->id != kRootFolder;
   uint64_t count = 0;
@@ -232,7 +228,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest req
   gives.reset();
   const bool was_theirs = of_tree && there->owner == request.owner() && !outcome.repeat();
   auto reply = co_await less_than_before(std::move(outcome));
-  if (was_theirs && reply.text().empty()) reply.set_text("it did before, so nothing in it was given");
+  if (was_theirs && reply.text().empty()) reply.set_text("it had that owner already, so nothing in it was given");
   reply.set_count(count);
   reply.set_path(request.path());
   co_return reply;

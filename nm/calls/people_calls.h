@@ -69,7 +69,7 @@ class PeopleCalls {
   Sessions* sessions_;
   MarkTeller* marks_;
   TakenAccess taken_;
-  OwnChanges giving_{env_.executor};
+  OwnChanges giving_{env_};
 };
 
 }  // namespace understudy

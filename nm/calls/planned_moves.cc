@@ -59,7 +59,7 @@ Task<Result<wire::MovePrimaryReply>> ClusterCalls::move_primary(wire::MovePrimar
   CO_ASSIGN_OR_RETURN(PlannedMove move, planned_move(request));
   {
     OwnChanges::Change plans(&planning_, user, move.pair);
-    co_await plans.turn();
+    co_await plans.turn(Progress({}));
     CO_ASSIGN_OR_RETURN(move, planned_move(request));
     const Pair* pair = catalogue_->pair(move.pair);
     const Server* target = catalogue_->server(move.target);

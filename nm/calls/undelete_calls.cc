@@ -63,6 +63,18 @@ std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
   return kept(real) ? real : typed;
 }
 
+// Who asked for it is not there to hear the note.
+Task<void> tell_of_older_content(Catalogue* catalogue, Proposer* proposer, FileId file, std::string note) {
+  wire::Command command;
+  command.mutable_add_events();
+  auto* event = command.add_events();
+  event->set_kind("undeleted");
+  event->set_file_id(number(file));
+  event->set_path(catalogue->path_of(file).value_or(""));
+  event->set_text(printable_whole(event->path()) + " is back, but " + note);
+  (void)co_await proposer->propose(std::move(command));
+}
+
 Task<bool> is_deleting_in(Env& env, Catalogue* catalogue, std::string top) {
   constexpr uint32_t kInTurn = 256;
   if (!top.ends_with('/')) top += '/';
@@ -79,8 +91,9 @@ Task<bool> is_deleting_in(Env& env, Catalogue* catalogue, std::string top) {
 
 // Intent, the acting primary's version, end; what is cut short goes on with housekeeping.
 Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest request, std::string user, Progress progress) {
-  co_await leaving_.ended(user, request.path());
-  if (const auto there = catalogue_->find(request.path()); there && there->state == NodeState::kDeleting)
+  co_await leaving_.ended(user, request.path(), progress);
+  if (const auto there = catalogue_->find(request.path());
+      there && there->state == NodeState::kDeleting && !catalogue_->first_answer(from_wire(request.request()), user))
     co_return fail(Code::kStaleEpoch, printable(request.path()) + ": is being deleted, and can come back once that has ended");
   while ((co_await forget_expired()).value_or(false) && has_expired(path_of_deleted(catalogue_, request.path()))) progress.made(env_);
   request.set_path(path_of_deleted(catalogue_, request.path()));
@@ -183,6 +196,8 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
         reply.set_durability(version->durability());
         reply.set_second_holder(version->second_holder());
       }
+      if (version && request.client() == 0 && !reply.text().empty())
+        co_await tell_of_older_content(catalogue_, proposer_, FileId{object_id}, reply.text());
       if (version && second_copy_unknown) break;
       const bool gone = !version && version.error().code == Code::kNotFound;
       const auto after = catalogue_->node(FileId{object_id});
@@ -278,10 +293,8 @@ std::string NamespaceCalls::no_second_copy(const std::string& path) {
 
 Task<Result<wire::ListDeletedReply>> NamespaceCalls::list_deleted(wire::ListDeletedRequest request, std::string user) {
   wire::ListDeletedReply reply;
-  if (!request.deleting_in().empty()) {
-    co_await leaving_.ended(user, request.deleting_in());
-    reply.set_deleting(co_await is_deleting_in(env_, catalogue_, request.deleting_in()));
-  }
+  if (const std::string& top = request.deleting_in(); !top.empty())
+    reply.set_deleting(leaving_.has(user, top) || co_await is_deleting_in(env_, catalogue_, top));
   const uint32_t limit = page_size(request.limit());
   auto found = catalogue_->deleted(request.after_us(), FileId{request.after_id()}, request.all() ? "" : user, limit);
   for (auto& file : found) {

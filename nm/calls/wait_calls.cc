@@ -106,21 +106,57 @@ Task<bool> ClusterCalls::has_lost_file(FileId folder) {
   }
 }
 
-Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
-  Duration patience = std::min<Duration>(bounded_ms(request.wait_ms()), kSliceMax);
-  Instant end = env_.clock.now() + patience;
-  FileId scope = kRootFolder;
-  std::vector<PairId> pairs;
-  NodeKind kind = NodeKind::kFolder;
-  if (!request.path().empty() && request.path() != "/") {
-    auto node = catalogue_->find(request.path());
-    if (!node) co_return std::unexpected(node.error());
-    scope = node->id;
-    kind = node->kind;
-    if (kind == NodeKind::kFile) pairs.push_back(node->pair);
+Result<ClusterCalls::Goals> ClusterCalls::goals_for(const std::string& path) {
+  Goals goals{.scope = kRootFolder, .moves_seen = catalogue_->last_move()};
+  if (path.empty() || path == "/") return goals;
+  ASSIGN_OR_RETURN(const Node node, catalogue_->find(path));
+  goals.scope = node.id;
+  if (node.kind != NodeKind::kLink) return goals;
+  if (const auto target = catalogue_->find(path, /*follow_link=*/true)) goals.then = target->id;
+  return goals;
+}
+
+// What was moved out of the folder is waited for all the same, by the folder that has both. True: that is
+// new.
+bool ClusterCalls::follow_moves(Goals* goals) {
+  const RecentMoves& moves = catalogue_->recent_moves();
+  const uint64_t seen = std::exchange(goals->moves_seen, moves.last());
+  FileId scope = moves.has_all_behind(seen) ? goals->scope : kRootFolder;
+  for (const RecentMoves::Move& move : moves.behind(seen)) {
+    if (!catalogue_->is_under(move.from, goals->scope) || !catalogue_->path_of(move.to)) continue;
+    while (scope != kRootFolder && !catalogue_->is_under(move.to, scope))
+      scope = catalogue_->path_of(scope) ? catalogue_->node(scope)->parent : kRootFolder;
   }
+  if (scope == goals->scope) return false;
+  *goals = {.scope = scope, .moves_seen = seen};
+  return true;
+}
+
+Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
+  const Instant end = env_.clock.now() + std::min<Duration>(bounded_ms(request.wait_ms()), kSliceMax);
+  // It stays with what had the path when it began.
   Goals goals = take_goals(request.token());
-  if (goals.scope != scope) goals = {.scope = scope};  // Its path leads to something else by now.
+  while (true) {
+    if (goals.scope == kNoFile || !catalogue_->path_of(goals.scope)) {
+      CO_ASSIGN_OR_RETURN(goals, goals_for(request.path()));
+    }
+    CO_ASSIGN_OR_RETURN(wire::WaitReply reply, co_await wait_for_scope(&goals, end));
+    if (reply.done() && goals.then != kNoFile) {
+      goals = {.scope = goals.then, .moves_seen = goals.moves_seen};
+    } else if (goals.then != kNoFile || !follow_moves(&goals)) {
+      if (!reply.done()) reply.set_token(keep_goals(std::move(goals)));
+      co_return reply;
+    }
+  }
+}
+
+Task<Result<wire::WaitReply>> ClusterCalls::wait_for_scope(Goals* outliving, Instant end) {
+  Goals& goals = *outliving;
+  const FileId scope = goals.scope;
+  const auto node = catalogue_->node(scope);
+  const NodeKind kind = node ? node->kind : NodeKind::kFolder;
+  std::vector<PairId> pairs;
+  if (kind == NodeKind::kFile) pairs.push_back(node->pair);
   if (kind == NodeKind::kFolder && scope != kRootFolder) {
     pairs = co_await pairs_for_folder(scope, end, &goals);
   } else if (kind != NodeKind::kFile) {
@@ -146,7 +182,6 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   for (const auto& [id, goal] : goals.at)
     all.set_taken_lsn(all.taken_lsn() + goal.at_primary.first_pages + goal.at_other.first_pages);
   for (const auto& [half, walk] : goals.for_deletions) all.set_taken_lsn(all.taken_lsn() + walk.first_pages);
-  all.set_token(keep_goals(std::move(goals)));
   co_return all;
 }
 

@@ -29,6 +29,7 @@
 #include "common/base/folder_cache.h"
 #include "common/base/replicated.h"
 #include "nm/catalogue/store.h"
+#include "nm/catalogue/recent_moves.h"
 #include "nm/core/catalogue_room.h"
 #include "nm/core/raft/message.h"
 #include "nm/catalogue/types.h"
@@ -279,7 +280,8 @@ class Catalogue {
   // only for the same people, also behind a catalogue that came whole.
   uint64_t people_changes() const { return people_changes_; }
   // Where in the log a name was last moved, since this start: a walk during which it stays the same has missed nothing.
-  uint64_t last_move() const { return last_move_; }
+  uint64_t last_move() const { return recent_moves_.last(); }
+  const RecentMoves& recent_moves() const { return recent_moves_; }
 
   // ---- The cluster.
   const std::string& cluster_id() const { return store_->cluster.cluster_id; }
@@ -670,7 +672,7 @@ class Catalogue {
   std::optional<TimerId> commit_timer_;
   uint64_t people_changes_;
   std::map<std::string, Bytes> user_marks_;
-  uint64_t last_move_ = 0;
+  RecentMoves recent_moves_;
   uint64_t last_grant_;  // At least: what came before this start is not known.
   mutable LogTime log_time_;
   FolderCache folders_{50'000};

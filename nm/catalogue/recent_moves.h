@@ -1,0 +1,40 @@
+// The names that were moved last, since this start: for whoever takes long over a tree, and must know whether
+// something has slipped past. Only in memory, and no command's outcome depends on it.
+#pragma once
+
+#include <algorithm>
+#include <deque>
+#include <ranges>
+
+#include "common/base/types.h"
+
+namespace understudy {
+
+class RecentMoves {
+ public:
+  struct Move {
+    uint64_t index = 0;                   // In the log.
+    FileId from = kNoFile, to = kNoFile;  // Folders.
+  };
+
+  void add(Move move) {
+    if (!moves_.empty() && moves_.back().from == move.from && moves_.back().to == move.to) moves_.pop_back();
+    moves_.push_back(move);
+    if (moves_.size() <= kKept) return;
+    forgotten_ = moves_.front().index;
+    moves_.pop_front();
+  }
+  uint64_t last() const { return moves_.empty() ? 0 : moves_.back().index; }
+  bool has_all_behind(uint64_t index) const { return forgotten_ <= index; }
+  auto behind(uint64_t index) const {
+    return std::ranges::subrange(std::ranges::upper_bound(moves_, index, {}, &Move::index), moves_.end());
+  }
+
+ private:
+  static constexpr size_t kKept = 10'000;  // All are looked at in one turn.
+
+  std::deque<Move> moves_;
+  uint64_t forgotten_ = 0;
+};
+
+}  // namespace understudy
