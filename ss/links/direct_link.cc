@@ -47,13 +47,14 @@ Task<Result<Reply>> DirectLink::ask(wire::Endpoint other, wire::MessageType type
     message = lent.SerializeAsString();
     sent = wire::FETCH_LENT;
   }
+  const uint64_t received = peer->received_bytes();  // watch() may not have seen yet what comes after it.
   auto answer = peer->call(sent, std::move(message), std::move(body), timeout);
   auto reply = co_await answer;
   const Instant now = state_->env.clock.now();
   const bool timed_out = !reply && reply.error().code == Code::kUnavailable && now >= end;
   if (!timed_out) {
     heard_ = now;
-  } else if (now - heard_ >= timeout) {
+  } else if (now - heard_ >= timeout && peer->received_bytes() == received) {
     give_up(peer.get());
   }
   co_return reply;
