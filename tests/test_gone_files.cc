@@ -132,6 +132,7 @@ class GoneSegment : public GoneFiles, public testing::WithParamInterface<std::tu
 
 TEST_P(GoneSegment, IsFilledAgainOrPutBack) {
   const auto [half, which] = GetParam();
+  const std::string first = std::to_string(cluster_.status()->pairs(0).epoch()) + ".1";
   const std::vector<std::string> small = {"--segment-size", "131072"};
   auto restart = [&] {
     ASSERT_TRUE(cluster_.stop(half));
@@ -167,7 +168,7 @@ TEST_P(GoneSegment, IsFilledAgainOrPutBack) {
   world_.kill(*world_.find_process(half == "ss1" ? "ss1_backup" : "ss1"));
   world_.run_for(5s);
   EXPECT_EQ(read("bob", "/f"), "new");
-  EXPECT_TRUE(perform("READ /f --version 12.1").contains("old"));
+  EXPECT_TRUE(perform("READ /f --version " + first).contains("old"));
   for (uint64_t n = 0; n < 60; ++n)
     EXPECT_TRUE(read("bob", "/d/" + std::to_string(n)) == some_bytes(n, 100'000)) << n;
 }

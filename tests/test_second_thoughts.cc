@@ -129,6 +129,7 @@ TEST_F(SecondThoughts, AnotherPathDoesNotWait) {
   slow_down("nm");
   break_off("DELETE /t/f0");
   EXPECT_LT(end(begin("PUT /new /t/f00")), 100ms);
+  EXPECT_LT(end(begin("PUT /tree/f1 /t")), 100ms);
 }
 
 TEST_F(SecondThoughts, ATreeIsGivenBack) {

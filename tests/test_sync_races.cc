@@ -99,9 +99,11 @@ TEST_F(SyncRace, AMoveInTheTreeIsToldAndHoldsDeletionsBack) {
     file("/out" + top + "/earlier name", "c");
     auto& syncing = cluster_.client("alice").begin("SYNC --back --delete /t /out" + top);
     world_.run_for(300ms);
+    bob_does("CREATE /t/part");
+    bob_does("MOVE /t/part /t" + top);
     bob_does(fmt::format("MOVE /other/{} {}/moved", top == "/t" ? "moved" : "sub/c", top));
     until_ended(syncing);
-    EXPECT_EQ(syncing.output().contains("was moved meanwhile"), top == "/t") << syncing.output();
+    EXPECT_EQ(syncing.output().contains("moved meanwhile"), top == "/t") << syncing.output();
     EXPECT_EQ(disk().info("/out" + top + "/earlier name").has_value(), top == "/t");
   }
 }

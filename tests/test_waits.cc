@@ -62,6 +62,17 @@ TEST_P(Waits, ALinkIsFollowed) {
   EXPECT_GT(end(begin("WAIT /link")), 8s);
 }
 
+TEST_P(Waits, AMoveMakesItWaitForNothingElse) {
+  for (const char* line : {"CREATEFOLDER /t", "CREATE /t/small"}) end(begin(line));
+  put_big(3s);
+  end(begin("MOVE /big /t"));
+  const CommandRun& wait = cluster_.client("admin").begin("WAIT /t");
+  world_.run_for(100ms);
+  put_big(40s);
+  end(begin("MOVE /t/small /done"));
+  EXPECT_LT(end(wait), 25s);
+}
+
 TEST_P(Waits, WhatIsMovedMeanwhileIsStillWaitedFor) {
   end(begin("CREATEFOLDER /t"));
   put_big(20s);

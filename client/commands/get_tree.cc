@@ -415,17 +415,18 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   auto finishing = tree->finish();
   co_await finishing;
   tree->stop_for_away_pairs();
-  if (tree->stopped && tree->gone == 0 && !tree->met_others) co_return;
-  TaskGroup asking(tree->shell->env.executor);
-  asking.spawn(
-      ask_whether_moved(&tree->shell->session, top.id, settled.value_or(Settled()), &tree->rearranged));
-  auto again = tree->shell->session.look_up(top.remote, true);
-  auto there = co_await again;
-  co_await asking.join();
+  Result<bool> moved = false;
+  if (!tree->stopped)
+    moved = co_await was_moved_in(&tree->shell->session, top.id, settled.value_or(Settled()));
+  tree->rearranged = moved.value_or(true);
   if (tree->rearranged)
     tree->shell->out.urgent_note("note: something in " + printable_whole(top.remote) +
-                                 " was moved meanwhile, and may be missing here; run this again");
-  if (!there && (tree->gone > 0 || tree->met_others))
+                                 " may have been moved meanwhile, and be missing here; run this again");
+  const bool missed_some = tree->gone > 0 || tree->met_others;
+  if (!missed_some && !moved.value_or(false)) co_return;
+  auto again = tree->shell->session.look_up(top.remote, true);
+  auto there = co_await again;
+  if (!there && missed_some)
     tree->check(top.remote, std::unexpected(std::move(there).error()));
   else if (there && there->file_id() != top.id)
     tree->check(top.remote, replaced(top.remote));

@@ -9,6 +9,7 @@ namespace {
 
 constexpr size_t kLookUpsAtOnce = 128;
 constexpr uint32_t kListedAtOnce = 1000;
+constexpr Duration kMovesToldWithin = std::chrono::seconds(3);
 constexpr auto kListFolders = static_cast<wire::MessageType>(wire::LIST_FOLDERS);
 
 // How a name node of before LIST_FOLDERS refuses it.
@@ -49,6 +50,13 @@ Task<Result<wire::ListFoldersReply>> list_by_path(Session* session, PageWanted w
     if (entry.kind() == wire::KIND_FILE) entry.clear_mode();
   }
   co_return reply;
+}
+
+// The pointers outlive the task.
+Task<void> list_into(Session* session, wire::ListFoldersRequest request,
+                     Result<wire::ListFoldersReply>* reply, Notifier* answered) {
+  *reply = co_await session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
+  answered->notify_all();
 }
 
 }  // namespace
@@ -137,17 +145,26 @@ Task<Result<Settled>> settle(Session* session) {
   Settled settled{.of = Settled::kNoneEver};
   if (!reply) co_return settled;
   settled.raft_index = reply->raft_index();
+  settled.objects_made = reply->objects_made();
   settled.but.insert(reply->unsettled_pairs().begin(), reply->unsettled_pairs().end());
   settled.of = reply->unsettled() && settled.but.empty() ? Settled::kNoneNow : Settled::kAllBut;
   co_return settled;
 }
 
-Task<void> ask_whether_moved(Session* session, uint64_t tree, Settled since, bool* moved) {
+Task<Result<bool>> was_moved_in(Session* session, uint64_t tree, Settled since) {
+  if (since.raft_index == 0) co_return false;
   wire::ListFoldersRequest request;
   request.set_moves_in(tree);
   request.set_moves_behind(since.raft_index);
-  const auto reply = co_await session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
-  *moved = reply && reply->moved();
+  request.set_objects_made(since.objects_made);
+  Env& env = session->env();
+  Result<wire::ListFoldersReply> reply = fail(Code::kUnavailable, "no name node answers");
+  Notifier answered(env.executor);
+  TaskGroup asking(env.executor);
+  asking.spawn(list_into(session, std::move(request), &reply, &answered));
+  co_await wait_until(env, &answered, env.clock.now() + kMovesToldWithin);
+  CO_RETURN_IF_ERROR(reply);
+  co_return reply->moved();
 }
 
 }  // namespace understudy::client

@@ -61,13 +61,14 @@ struct Settled {
   Of of = kNoneNow;
   std::set<std::string> but;
 
-  uint64_t raft_index = 0;
+  uint64_t raft_index = 0, objects_made = 0;
   bool covers(const std::string& pair) const { return of == kAllBut && !but.contains(pair); }
 };
 // For what is listed from now on.
 Task<Result<Settled>> settle(Session* session);
 
-// Any name in the tree of that folder. An older name node says no. `moved` outlives the task.
-Task<void> ask_whether_moved(Session* session, uint64_t tree, Settled since, bool* moved);
+// Any name in the tree of that folder. An older name node says no. An error: none has answered within
+// seconds.
+Task<Result<bool>> was_moved_in(Session* session, uint64_t tree, Settled since);
 
 }  // namespace understudy::client

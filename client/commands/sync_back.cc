@@ -284,7 +284,8 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
   } else if (tree_->gone > 0) {
     shell_->out.note("note: " + held_back + "what vanished may have been moved; the next run deletes");
   } else if (tree_->rearranged) {
-    shell_->out.note("note: " + held_back + "what was moved may not have been fetched; the next run deletes");
+    shell_->out.note("note: " + held_back +
+                     "what was moved may not have been fetched; a run without moves deletes");
   } else {
     co_return true;
   }

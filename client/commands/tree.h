@@ -162,6 +162,7 @@ struct Tree {
         .count("vanished", gone)
         .count("renamed", renamed)
         .count("outdated", outdated);
+    if (rearranged) object.truth("rearranged", true);
     const bool nothing = files + folders + links == 0;
     if (!stopped && !(nothing && failures.size() == 1)) {
       std::string text = fmt::format("{} {}: {}, {}, {}, {}", what, printable(path), counted(files, "file"),

@@ -23,7 +23,9 @@ Task<Status> sync_folder_aside(Env& env, std::string folder) {
 }
 
 Task<Status> make_folder_durably_aside(Env& env, std::string path) {
-  return aside(env, [env = &env, path = std::move(path)] { return make_folder_durably(*env, path); });
+  CO_RETURN_IF_ERROR(env.disk.make_folder(path));  // It may draw on the reserve, which is the loop's.
+  auto syncing = aside(env, [disk = &env.disk, path = std::move(path)] { return sync_folders_above(*disk, path); });
+  co_return co_await syncing;
 }
 
 Task<Status> remove_aside(Env& env, std::string path) {

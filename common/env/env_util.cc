@@ -36,15 +36,19 @@ Task<Status> replace_small_file(Env& env, std::string path, Bytes content, uint3
   co_return co_await sync_folder_aside(env, folder_of(path));
 }
 
-Status make_folder_durably(Env& env, const std::string& path) {
-  RETURN_IF_ERROR(env.disk.make_folder(path));
+Status sync_folders_above(Disk& disk, const std::string& path) {
   std::string folder = folder_of(path);
-  RETURN_IF_ERROR(env.disk.sync_folder(folder));
+  RETURN_IF_ERROR(disk.sync_folder(folder));
   while (folder != "." && folder != "/") {
     folder = folder_of(folder);
-    if (!env.disk.sync_folder(folder)) break;
+    if (!disk.sync_folder(folder)) break;
   }
   return {};
+}
+
+Status make_folder_durably(Env& env, const std::string& path) {
+  RETURN_IF_ERROR(env.disk.make_folder(path));
+  return sync_folders_above(env.disk, path);
 }
 
 }  // namespace understudy

@@ -26,6 +26,7 @@ Task<Status> replace_small_file(Env& env, std::string path, Bytes content, uint3
 // a power cut may take away a folder with everything that was synced in it. Parents of
 // its parent that may not be opened are left to the system.
 [[nodiscard]] Status make_folder_durably(Env& env, const std::string& path);
+[[nodiscard]] Status sync_folders_above(Disk& disk, const std::string& path);
 
 // How long so many bytes take at that rate (not 0).
 inline Duration time_for(uint64_t bytes, uint64_t bytes_per_second) {

@@ -3,6 +3,7 @@
 
 #include <map>
 #include <set>
+#include <set>
 #include <string>
 
 #include "common/env/env.h"
@@ -106,14 +107,15 @@ class ClusterCalls {
   };
   struct Goals {
     FileId scope = kNoFile;
-    FileId then = kNoFile;  // What the link leads to that `scope` is.
+    std::set<FileId> then;  // Further scopes: what a link leads to, and what was moved out.
+    bool is_further = false, lost = false;
     uint64_t moves_seen = 0;  // An index of the log.
     std::map<PairId, Goal> at;
     std::optional<PairsOfTree> tree;  // Looked at only while a pair lacks a half.
     std::map<ServerId, QueueWalks::Walk> for_deletions;  // Likewise.
   };
   Result<Goals> goals_for(const std::string& path);
-  bool follow_moves(Goals* goals);
+  void follow_moves(Goals* goals);
   Task<Result<wire::WaitReply>> wait_for_scope(Goals* goals, Instant end);
   // Between two calls of one WAIT.
   struct Waiter {

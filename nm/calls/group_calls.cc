@@ -502,8 +502,8 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
     return there.contains(one.member.id) && one.pace.disk_delay() == 0s;
   };
   if (std::ranges::any_of(all, is_slow) && 2 * std::ranges::count_if(all, is_quick) > std::ssize(all)) {
-    co_await tell_time();  // An entry, by which its disk is timed again.
-    co_return fail(Code::kStaleEpoch, name + ": its disk is so slow that it would pass the lead on at once");
+    co_await tell_time();  // An entry, by which its disk is timed for the next try.
+    co_return fail(Code::kConflict, name + ": its disk is so slow that it would pass the lead on at once");
   }
   auto handing_over = raft_->transfer(wanted.id, /*chosen=*/true);
   CO_RETURN_IF_ERROR(co_await handing_over);

@@ -16,12 +16,16 @@ constexpr size_t kEntryBytes = 100;      // About, beside its texts.
 constexpr uint32_t kEntriesATurn = 500;  // Then others have theirs.
 constexpr Duration kFlushPatience = std::chrono::seconds(2);
 
-bool has_moved_in(Catalogue* catalogue, FileId tree, uint64_t behind) {
-  const auto is_in_tree = [&](const RecentMoves::Move& move) {
-    return catalogue->is_under(move.from, tree) || catalogue->is_under(move.to, tree);
+bool has_moved_in(Catalogue* catalogue, const wire::ListFoldersRequest& request) {
+  const FileId tree{request.moves_in()};
+  const auto counts = [&](const RecentMoves::Move& move) {
+    if ((number(move.node) & kObjectCountMask) >= request.objects_made()) return false;
+    return catalogue->is_under(move.from, tree) || catalogue->is_under(move.to, tree) ||
+           catalogue->is_under(tree, move.node);
   };
   const RecentMoves& moves = catalogue->recent_moves();
-  return !moves.has_all_behind(behind) || std::ranges::any_of(moves.behind(behind), is_in_tree);
+  return !moves.has_all_behind(request.moves_behind()) ||
+         std::ranges::any_of(moves.behind(request.moves_behind()), counts);
 }
 
 }  // namespace
@@ -53,10 +57,12 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
                                                                   std::string user) {
   const uint32_t limit = request.limit() == 0 ? kEntriesMax : std::min(request.limit(), kEntriesMax);
   wire::ListFoldersReply reply;
-  if (request.settle()) co_await settle(&reply);
-  if (request.settle()) reply.set_raft_index(catalogue_->applied_index());
-  if (request.moves_behind() != 0)
-    reply.set_moved(has_moved_in(catalogue_, FileId{request.moves_in()}, request.moves_behind()));
+  if (request.settle()) {
+    co_await settle(&reply);
+    reply.set_raft_index(catalogue_->applied_index());
+    reply.set_objects_made(catalogue_->objects_made());
+  }
+  if (request.moves_behind() != 0) reply.set_moved(has_moved_in(catalogue_, request));
   uint32_t listed = 0;
   uint32_t turn = 0;
   size_t bytes = 0;

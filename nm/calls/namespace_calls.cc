@@ -160,7 +160,7 @@ Status NamespaceCalls::admit(const Node& found, const std::string& path, const s
 Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest request, Caller caller, std::weak_ptr<Peer> peer) {
   const std::string& user = caller.user;
   if (request.behind_own()) co_await leaving_.ended(user, request.path(), Progress(peer));
-  const bool is_leaving = leaving_.has(user, request.path());
+  const bool is_leaving = leaving_.has_at_or_above(user, request.path());
   // At once: a client that hears nothing goes by the location that it knows.
   if (is_leaving && right_wanted(request) == Right::kWrite)
     co_return fail(Code::kStaleEpoch, printable(request.path()) + ": is being deleted or moved; try again");

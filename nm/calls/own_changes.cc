@@ -20,6 +20,10 @@ OwnChanges::Change::~Change() {
   all_->ended_.notify_all();
 }
 
+bool OwnChanges::has_at_or_above(const std::string& user, const std::string& path) const {
+  return !under_way_.empty() && has_around(key_of_change(user, path), next_);
+}
+
 bool OwnChanges::has(const std::string& user, const std::string& path) const {
   return !under_way_.empty() && has_any(key_of_change(user, path), next_);
 }
@@ -32,7 +36,11 @@ bool OwnChanges::has_any(std::string_view key, uint64_t before) const {
   for (auto at = under_way_.lower_bound(key); at != under_way_.end() && at->first.starts_with(key); ++at) {
     if (at->second < before) return true;
   }
-  for (size_t slash = key.find('/'); slash + 1 < key.size(); slash = key.find('/', slash + 1)) {
+  return has_around(key, before);
+}
+
+bool OwnChanges::has_around(std::string_view key, uint64_t before) const {
+  for (size_t slash = key.find('/'); slash != key.npos; slash = key.find('/', slash + 1)) {
     const std::string_view above = key.substr(0, slash + 1);
     const auto oldest = under_way_.lower_bound(above);
     if (oldest == under_way_.end() || !oldest->first.starts_with(above)) break;

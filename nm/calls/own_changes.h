@@ -34,12 +34,14 @@ class OwnChanges {
     Numbers::iterator at_;
   };
 
+  bool has_at_or_above(const std::string& user, const std::string& path) const;
   // Of that path, above it or below it.
   bool has(const std::string& user, const std::string& path) const;
   // Until those of them have ended that are under way now.
   Task<void> ended(const std::string& user, const std::string& path, Progress progress);
 
  private:
+  bool has_around(std::string_view key, uint64_t before) const;
   bool has_any(std::string_view key, uint64_t before) const;
   Task<void> until_none(std::string key, uint64_t before, Progress progress);
 

@@ -22,6 +22,7 @@ constexpr auto kSliceMax = std::chrono::seconds(10);
 // Whoever finds its goals forgotten gets new ones, and waits for more.
 constexpr auto kGoalsKeptFor = std::chrono::minutes(1);
 constexpr size_t kWaitersMax = 4096;
+constexpr size_t kMovedOneByOne = 32;  // Of more, the folders that they went to are waited for.
 constexpr size_t kLostInOneTurn = 256;
 
 bool is_full(const ServerLink* link) {
@@ -107,46 +108,55 @@ Task<bool> ClusterCalls::has_lost_file(FileId folder) {
 }
 
 Result<ClusterCalls::Goals> ClusterCalls::goals_for(const std::string& path) {
-  Goals goals{.scope = kRootFolder, .moves_seen = catalogue_->last_move()};
+  Goals goals{.scope = kRootFolder, .moves_seen = catalogue_->applied_index()};
   if (path.empty() || path == "/") return goals;
   ASSIGN_OR_RETURN(const Node node, catalogue_->find(path));
   goals.scope = node.id;
   if (node.kind != NodeKind::kLink) return goals;
-  if (const auto target = catalogue_->find(path, /*follow_link=*/true)) goals.then = target->id;
+  if (const auto target = catalogue_->find(path, /*follow_link=*/true)) goals.then = {target->id};
   return goals;
 }
 
-// What was moved out of the folder is waited for all the same, by the folder that has both. True: that is
-// new.
-bool ClusterCalls::follow_moves(Goals* goals) {
+void ClusterCalls::follow_moves(Goals* goals) {
   const RecentMoves& moves = catalogue_->recent_moves();
-  const uint64_t seen = std::exchange(goals->moves_seen, moves.last());
-  FileId scope = moves.has_all_behind(seen) ? goals->scope : kRootFolder;
+  const uint64_t seen = std::exchange(goals->moves_seen, catalogue_->applied_index());
+  const auto node = catalogue_->node(goals->scope);
+  if (goals->scope == kRootFolder || (node && node->kind != NodeKind::kFolder && goals->then.empty())) return;
+  const auto is_inside = [&](FileId id) {
+    const auto has_it = [&](FileId scope) { return catalogue_->is_under(id, scope); };
+    return has_it(goals->scope) || std::ranges::any_of(goals->then, has_it);
+  };
+  if (!moves.has_all_behind(seen)) goals->then = {kRootFolder};
   for (const RecentMoves::Move& move : moves.behind(seen)) {
-    if (!catalogue_->is_under(move.from, goals->scope) || !catalogue_->path_of(move.to)) continue;
-    while (scope != kRootFolder && !catalogue_->is_under(move.to, scope))
-      scope = catalogue_->path_of(scope) ? catalogue_->node(scope)->parent : kRootFolder;
+    const bool was_inside = is_inside(move.from) || !catalogue_->path_of(move.from);
+    const auto moved = was_inside ? catalogue_->node(move.node) : std::nullopt;
+    if (!moved || moved->kind == NodeKind::kLink || is_inside(moved->id)) continue;
+    goals->then.insert(goals->then.size() < kMovedOneByOne ? moved->id : moved->parent);
+    if (goals->then.size() > 2 * kMovedOneByOne) goals->then = {kRootFolder};
   }
-  if (scope == goals->scope) return false;
-  *goals = {.scope = scope, .moves_seen = seen};
-  return true;
 }
 
 Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   const Instant end = env_.clock.now() + std::min<Duration>(bounded_ms(request.wait_ms()), kSliceMax);
   // It stays with what had the path when it began.
   Goals goals = take_goals(request.token());
+  if (goals.scope == kNoFile || (!goals.is_further && !catalogue_->path_of(goals.scope))) {
+    CO_ASSIGN_OR_RETURN(goals, goals_for(request.path()));
+  }
   while (true) {
-    if (goals.scope == kNoFile || !catalogue_->path_of(goals.scope)) {
-      CO_ASSIGN_OR_RETURN(goals, goals_for(request.path()));
-    }
     CO_ASSIGN_OR_RETURN(wire::WaitReply reply, co_await wait_for_scope(&goals, end));
-    if (reply.done() && goals.then != kNoFile) {
-      goals = {.scope = goals.then, .moves_seen = goals.moves_seen};
-    } else if (goals.then != kNoFile || !follow_moves(&goals)) {
-      if (!reply.done()) reply.set_token(keep_goals(std::move(goals)));
+    follow_moves(&goals);
+    if (!reply.done()) {
+      reply.set_token(keep_goals(std::move(goals)));
       co_return reply;
     }
+    reply.set_lost(goals.lost |= reply.lost());
+    if (goals.then.empty()) co_return reply;
+    goals.scope = goals.then.extract(goals.then.begin()).value();
+    goals.is_further = true;
+    goals.tree.reset();
+    goals.for_deletions.clear();
+    for (auto& [pair, goal] : goals.at) goal.at_primary = goal.at_other = {};
   }
 }
 

@@ -281,6 +281,7 @@ class Catalogue {
   uint64_t people_changes() const { return people_changes_; }
   // Where in the log a name was last moved, since this start: a walk during which it stays the same has missed nothing.
   uint64_t last_move() const { return recent_moves_.last(); }
+  uint64_t objects_made() const { return store_->cluster.next_object; }
   const RecentMoves& recent_moves() const { return recent_moves_; }
 
   // ---- The cluster.
@@ -672,7 +673,7 @@ class Catalogue {
   std::optional<TimerId> commit_timer_;
   uint64_t people_changes_;
   std::map<std::string, Bytes> user_marks_;
-  RecentMoves recent_moves_;
+  RecentMoves recent_moves_{applied_index()};
   uint64_t last_grant_;  // At least: what came before this start is not known.
   mutable LogTime log_time_;
   FolderCache folders_{50'000};

@@ -287,7 +287,7 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
     store_->people().erase_limits(node.id);
   }
   store_->update_node(*from->there, node);
-  recent_moves_.add({change.index, from->there->parent, node.parent});
+  recent_moves_.add({change.index, node.id, from->there->parent, node.parent});
   if (elsewhere) came_into_folder(node, before, change);
   folders_.forget(node.id);
   const size_t size = to->path_size + (node.parent == to->folder ? 0 : 1 + node.name.size());

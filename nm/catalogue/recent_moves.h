@@ -13,12 +13,14 @@ namespace understudy {
 class RecentMoves {
  public:
   struct Move {
-    uint64_t index = 0;                   // In the log.
+    uint64_t index = 0;  // In the log.
+    FileId node = kNoFile;
     FileId from = kNoFile, to = kNoFile;  // Folders.
   };
 
+  explicit RecentMoves(uint64_t index) : forgotten_(index) {}
+
   void add(Move move) {
-    if (!moves_.empty() && moves_.back().from == move.from && moves_.back().to == move.to) moves_.pop_back();
     moves_.push_back(move);
     if (moves_.size() <= kKept) return;
     forgotten_ = moves_.front().index;
@@ -34,7 +36,7 @@ class RecentMoves {
   static constexpr size_t kKept = 10'000;  // All are looked at in one turn.
 
   std::deque<Move> moves_;
-  uint64_t forgotten_ = 0;
+  uint64_t forgotten_;
 };
 
 }  // namespace understudy
