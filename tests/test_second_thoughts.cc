@@ -111,10 +111,9 @@ class SecondThoughtsOfReturns : public SecondThoughts {
 };
 
 TEST_F(SecondThoughtsOfReturns, SyncDoesNotRelyOnIt) {
-  const CommandRun& sync = begin("SYNC /tree /t");
-  world_.host("ss1_backup").disk.set_latency({1ms, 1ms}, {300ms, 300ms}, {1ms, 1ms});
+  slow_down("ss1_backup");
   cluster_.start("ss1_backup");
-  end(sync);
+  end(begin("SYNC /tree /t"));
   EXPECT_EQ(later("READ /t/f0"), "newest");
 }
 

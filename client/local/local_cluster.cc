@@ -182,8 +182,10 @@ Result<Address> start_server(const std::string& data, const std::string& name, s
   if (!pid) return std::unexpected(std::move(pid).error());
   auto limit = std::chrono::steady_clock::now() + kStartLimit;
   for (fs::file_time_type written; std::chrono::steady_clock::now() < limit;) {
-    // An index that is built anew takes about a minute for each million files.
-    const auto now_written = fs::last_write_time(folder / "index.db-wal", error);
+    // An index that is built anew takes about a minute for each million files. Any start takes dozens of syncs.
+    auto now_written = fs::file_time_type::min();
+    for (const char* part : {".", "index.db-wal", "catalogue.db-wal", "raft", "hints"})
+      now_written = std::max(now_written, fs::last_write_time(folder / part, error));
     if (std::exchange(written, now_written) != now_written) limit = std::chrono::steady_clock::now() + kStartLimit;
     std::string address = text_of(folder / "address");
     if (address.ends_with('\n')) return address.substr(0, address.find('\n'));

@@ -180,10 +180,11 @@ Effects PairMonitor::died(const std::string& server, Incarnation incarnation, In
 }
 
 Effects PairMonitor::tick(Instant now) {
+  constexpr int kTimeoutsToRegister = 4;
   observe(now);
   Effects effects;
   for (auto& [name, m] : members_) {
-    if (now < m.last_answer + settings_.failure_timeout) continue;
+    if (now < m.last_answer + settings_.failure_timeout * (m.registering > 0 ? kTimeoutsToRegister : 1)) continue;
     if (m.alive || !m.failed) fail(pairs_[m.pair], m, effects);
   }
   for (auto& [name, pair] : pairs_) evaluate(pair, now, effects);
@@ -381,6 +382,10 @@ Effects PairMonitor::handed_over(const std::string& name, bool ok, Instant now) 
   return effects;
 }
 
+void PairMonitor::registers(const std::string& server, bool waits) {
+  if (Member* m = member(server)) m->registering = std::max(0, m->registering + (waits ? 1 : -1));
+}
+
 void PairMonitor::uploading(const std::string& server, std::optional<Instant> since) {
   if (Member* m = member(server)) m->uploading_since = since;
 }
@@ -453,6 +458,11 @@ std::optional<Duration> PairMonitor::heartbeat_age(const std::string& server, In
   const Member* m = member(server);
   if (m == nullptr || !m->last_heartbeat) return std::nullopt;
   return now - *m->last_heartbeat;
+}
+
+bool PairMonitor::is_stopping(const std::string& server) const {
+  const Member* m = member(server);
+  return m != nullptr && m->stopping;
 }
 
 bool PairMonitor::is_draining(const std::string& name) const {

@@ -113,6 +113,9 @@ class PairMonitor {
   // To be answered at `now`: a lease in the answer counts as given at `now`.
   HeartbeatAnswer heartbeat(const std::string& server, Incarnation incarnation, Epoch epoch, Instant now);
 
+  // Its REGISTER begins or ends to wait for the log. It sends no heartbeats meanwhile, so its silence is borne for longer.
+  void registers(const std::string& server, bool waits);
+
   // With each heartbeat: when the oldest long upload to that server began. It would have to begin again after a hand-over,
   // which one from a pipe cannot. So a hand-back that nobody asked for waits for it.
   void uploading(const std::string& server, std::optional<Instant> since);
@@ -130,6 +133,7 @@ class PairMonitor {
   // The acting primary is there, has confirmed its epoch and may hold a lease.
   bool serving(const std::string& pair) const;
   bool handing_over(const std::string& pair) const;
+  bool is_stopping(const std::string& server) const;
   bool is_draining(const std::string& pair) const;  // It serves reads only.
   // When it last had no room for an epoch, unless it has got some since.
   std::optional<Instant> refused_at(const std::string& server) const;
@@ -146,6 +150,7 @@ class PairMonitor {
     bool alive = false;
     bool in_sync = false;
     bool failed = false;   // The log says so.
+    int registering = 0;
     bool failing = false;  // MemberFailed is proposed.
     bool resyncing = false;
     bool stopping = false;  // It will be gone soon: it takes nothing over.

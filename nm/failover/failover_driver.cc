@@ -233,7 +233,7 @@ Task<Status> FailoverDriver::drain_for(Effect effect) {
   CO_RETURN_IF_ERROR(co_await hand_over_.nearly_catch_up(from, effect.server));
   monitor_.draining(effect.pair);
   metrics_.hands_over(effect.pair);
-  co_return co_await hand_over_.drain(from, effect.server, effect.epoch);
+  co_return co_await hand_over_.drain(from, effect.server, effect.epoch, monitor_.is_stopping(from));
 }
 
 void FailoverDriver::put_off(const Effect& effect, const Error& why) {

@@ -45,6 +45,7 @@ class FailoverDriver {
   // ---- What happened to a server.
   // Its registration stands in the log (registration.h).
   void registered(const wire::RegisterRequest& request, bool new_incarnation);
+  void registers(const std::string& server, bool waits) { monitor_.registers(server, waits); }
   // That start of it found its log to lack something that nobody can name; 0: it did not.
   void note_damage(const std::string& server, Incarnation incarnation);
   wire::HeartbeatReply handle_heartbeat(const wire::HeartbeatRequest& request);

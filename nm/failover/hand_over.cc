@@ -1,5 +1,8 @@
 #include "nm/failover/hand_over.h"
 
+#include <algorithm>
+#include <utility>
+
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/backlog.h"
@@ -9,6 +12,8 @@ namespace understudy {
 namespace {
 
 constexpr uint64_t kFewJobs = 64;
+constexpr uint64_t kFewBytes = 4 << 20;
+constexpr int kPatienceFactorMax = 4;
 
 }  // namespace
 
@@ -20,6 +25,17 @@ Status HandOver::both_there(const std::string& from, const std::string& to) {
   return {};
 }
 
+// Little is left and it gets on: the time went into a few slow syncs, which take as long at the next try.
+Status HandOver::ran_out(const std::string& to, std::string why) {
+  Tries& tries = tries_[to];
+  const Server* target = catalogue_->server(to);
+  const Lag lag = target == nullptr ? Lag() : catalogue_->lag(target->id);
+  const bool gets_on = std::exchange(tries.taken_lsn, links_->taken_lsn(to)) != links_->taken_lsn(to);
+  const bool is_slow = gets_on && lag.jobs <= kFewJobs && lag.bytes <= kFewBytes;
+  tries.factor = is_slow ? std::min(2 * tries.factor, kPatienceFactorMax) : 1;
+  return fail(Code::kUnavailable, std::move(why));
+}
+
 Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
   const Server* target = catalogue_->server(to);
   if (target == nullptr) co_return fail(Code::kInternal, to + " is unknown");
@@ -27,7 +43,8 @@ Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
   if (acting == nullptr) co_return fail(Code::kInternal, from + " is unknown");
   const ServerId id = target->id;
   const ServerId acting_id = acting->id;
-  const Instant end = env_.clock.now() + patience_;
+  const Instant end = env_.clock.now() + patience_for(to);
+  if (tries_[to].factor == 1) tries_[to].taken_lsn = links_->taken_lsn(to);
   // What was deleted while the acting primary lacked it is deleted there, or nobody does it behind the
   // hand-over.
   const uint64_t known_by_now = catalogue_->last_job_sequence();
@@ -36,7 +53,7 @@ Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
     return !oldest.empty() && oldest.front().sequence <= known_by_now;
   };
   while (has_to_hear()) {
-    if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, from + " has not heard of all names");
+    if (env_.clock.now() >= end) co_return ran_out(to, from + " has not heard of all names");
     CO_RETURN_IF_ERROR(both_there(from, to));
     co_await wait_until(env_, {&catalogue_->applied(), changed_}, end);
   }
@@ -45,27 +62,31 @@ Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
   const uint64_t bytes = catalogue_->lag(id).bytes;
   auto grows = [bytes](const Lag& lag) { return lag.jobs <= kFewJobs && lag.bytes > bytes + bytes / 4; };
   for (Backlog backlog(catalogue_, id); !backlog.is_done() && !grows(catalogue_->lag(id));) {
-    if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, to + " is too far behind");
+    if (env_.clock.now() >= end) co_return ran_out(to, to + " is too far behind");
     CO_RETURN_IF_ERROR(both_there(from, to));
     co_await wait_until(env_, {&catalogue_->applied(), changed_}, end);
   }
   co_return Status{};
 }
 
-Task<Status> HandOver::drain(std::string from, std::string to, Epoch epoch) {
+Task<Status> HandOver::drain(std::string from, std::string to, Epoch epoch, bool stops) {
   const Server* target = catalogue_->server(to);
   if (target == nullptr) co_return fail(Code::kInternal, to + " is unknown");
   const ServerId id = target->id;
   wire::DrainRequest request;
   request.set_epoch(number(epoch));
-  auto drained = co_await call_server<wire::DrainReply>(links_, from, wire::DRAIN, request, patience_);
+  const Duration patience = stops ? kPatienceFactorMax * patience_ : patience_for(to);
+  const Instant asked = env_.clock.now();
+  auto drained = co_await call_server<wire::DrainReply>(links_, from, wire::DRAIN, request, patience);
+  if (!drained && env_.clock.now() >= asked + patience) co_return ran_out(to, drained.error().message);
   if (!drained) co_return std::unexpected(drained.error());
-  const Instant end = env_.clock.now() + patience_;
+  const Instant end = env_.clock.now() + patience;
   while (catalogue_->lag(id).jobs > 0) {
-    if (env_.clock.now() >= end) co_return fail(Code::kUnavailable, to + " did not catch up");
+    if (env_.clock.now() >= end) co_return ran_out(to, to + " did not catch up");
     CO_RETURN_IF_ERROR(both_there(from, to));
     co_await wait_until(env_, {&catalogue_->applied(), changed_}, end);
   }
+  tries_.erase(to);
   co_return Status{};
 }
 

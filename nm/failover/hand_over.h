@@ -2,6 +2,7 @@
 // confirmed. Whoever calls sees to it that no lease is given meanwhile, and that an epoch begins after it.
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "common/env/env.h"
@@ -21,16 +22,24 @@ class HandOver {
 
   // While writes go on, so that they wait for the last of it only.
   Task<Status> nearly_catch_up(std::string from, std::string to);
-  Task<Status> drain(std::string from, std::string to, Epoch epoch);
+  // `stops`: if `from` took writes again, it would go away with them.
+  Task<Status> drain(std::string from, std::string to, Epoch epoch, bool stops);
 
  private:
   Status both_there(const std::string& from, const std::string& to);
+  Duration patience_for(const std::string& to) { return patience_ * tries_[to].factor; }
+  Status ran_out(const std::string& to, std::string why);
 
+  struct Tries {
+    int factor = 1;
+    uint64_t taken_lsn = 0;  // When the first one began, or the last one ran out.
+  };
   Env& env_;
   Duration patience_;
   Catalogue* catalogue_;
   ServerLinks* links_;
   Notifier* changed_;
+  std::map<std::string, Tries> tries_;  // By who is to take over.
 };
 
 }  // namespace understudy

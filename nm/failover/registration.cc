@@ -74,7 +74,8 @@ Task<void> Registration::tell_set_back(std::string name) {
   (void)co_await proposer_->propose(std::move(command));
 }
 
-Task<Result<wire::CommandOutcome>> Registration::into_log(wire::RegisterRequest request) {
+Task<Result<wire::CommandOutcome>> Registration::into_log(wire::RegisterRequest request,
+                                                          uint64_t connection_number) {
   const std::string& name = request.server();
   wire::Command command;
   *command.mutable_register_server()->mutable_request() = request;
@@ -89,6 +90,13 @@ Task<Result<wire::CommandOutcome>> Registration::into_log(wire::RegisterRequest 
     event->set_server(name);
     event->set_text(name + " registered from " + request.address());
   }
+  struct Waiting {
+    FailoverDriver* failover;
+    const std::string& server;
+    ~Waiting() { failover->registers(server, false); }
+  };
+  failover_->registers(name, true);
+  const Waiting waiting{failover_, name};
   bool new_incarnation = false;
   auto outcome = co_await proposer_->propose(command);
   while (outcome) {
@@ -102,11 +110,22 @@ Task<Result<wire::CommandOutcome>> Registration::into_log(wire::RegisterRequest 
       auto changed = failover_->changed().wait();
       co_await changed;
     }
+    CO_RETURN_IF_ERROR(check_newest(request, connection_number));
     command.clear_events();
     outcome = co_await proposer_->propose(command);
   }
   if (outcome) outcome->set_new_incarnation(new_incarnation);
   co_return outcome;
+}
+
+// What a server said over a connection that it has given up is not so any more. To believe that it holds no
+// epoch would let another act beside it, and the end that its log had then would make it an older copy.
+Status Registration::check_newest(const wire::RegisterRequest& request, uint64_t connection_number) const {
+  const auto newest = registered_.find(request.server());
+  if (newest == registered_.end() || newest->second.incarnation != request.incarnation() ||
+      connection_number >= newest->second.connection)
+    return {};
+  return fail(Code::kUnavailable, request.server() + " registered over a newer connection");
 }
 
 wire::RegisterReply Registration::reply_for(const wire::RegisterRequest& request) const {
@@ -131,19 +150,14 @@ Task<Result<wire::RegisterReply>> Registration::take(std::weak_ptr<Peer> connect
                                                      uint64_t connection_number,
                                                      wire::RegisterRequest request) {
   const std::string& name = request.server();
-  // What a server said over a connection that it has given up may come late: it is not so any more, and to
-  // believe that it holds no epoch would let another act beside it.
-  auto newest = registered_.find(name);
-  if (newest != registered_.end() && newest->second.incarnation == request.incarnation() &&
-      connection_number < newest->second.connection) {
-    co_return fail(Code::kUnavailable, name + " registered over a newer connection");
-  }
+  CO_RETURN_IF_ERROR(check_newest(request, connection_number));
   CO_RETURN_IF_ERROR(co_await no_other_runs(request));
   failover_->note_damage(name, request.damaged() ? request.incarnation() : 0);
-  CO_ASSIGN_OR_RETURN(const auto outcome, co_await into_log(request));
+  CO_ASSIGN_OR_RETURN(const auto outcome, co_await into_log(request, connection_number));
   // Held across the wait, it would keep its own connection alive, whose task this is.
   std::shared_ptr<Peer> peer = connection.lock();
   if (!peer || peer->closed()) co_return fail(Code::kUnavailable, name + " hung up");
+  CO_RETURN_IF_ERROR(check_newest(request, connection_number));
   // What still waits on an older connection of this server waits in vain.
   if (auto older = links_->peer(name); older && older != peer) older->close();
   registered_[name] = {request.incarnation(), connection_number};

@@ -39,7 +39,8 @@ class Registration {
   Task<Status> no_other_runs(wire::RegisterRequest request);
   Task<Status> earlier_start_is_over(std::string server);
   Task<void> tell_set_back(std::string server);
-  Task<Result<wire::CommandOutcome>> into_log(wire::RegisterRequest request);
+  Task<Result<wire::CommandOutcome>> into_log(wire::RegisterRequest request, uint64_t connection_number);
+  Status check_newest(const wire::RegisterRequest& request, uint64_t connection_number) const;
   wire::RegisterReply reply_for(const wire::RegisterRequest& request) const;
 
   Retention retention_;

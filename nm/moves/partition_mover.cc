@@ -26,6 +26,7 @@ constexpr Duration kTryAgainMax = std::chrono::seconds(2);
 constexpr uint64_t kFewChanges = 16;
 constexpr int kRoundsMax = 20;
 constexpr Duration kUsersWaitMax = std::chrono::seconds(3);
+constexpr int kSlownessMax = 4;
 // What was begun and cannot go on for so long is given up: perhaps there is another place.
 constexpr Duration kGivenUpAfter = std::chrono::minutes(10);
 
@@ -223,8 +224,8 @@ Task<Status> PartitionMover::hold(PartitionMove move, std::string source, Epoch 
   request.set_epoch(number(epoch));
   request.set_go_on(go_on);
   const auto type = static_cast<wire::MessageType>(wire::HOLD_PARTITION);
-  auto held =
-      co_await call_server<wire::HoldPartitionReply>(links_, std::move(source), type, request, kUsersWaitMax);
+  auto held = co_await call_server<wire::HoldPartitionReply>(links_, std::move(source), type, request,
+                                                             slowness_ * kUsersWaitMax);
   if (!held) co_return std::unexpected(held.error());
   co_return Status{};
 }
@@ -259,7 +260,10 @@ Task<Status> PartitionMover::switch_over(PartitionMove move, std::string source,
   step->set_from_epoch(number(catalogue_->pair(move.from)->epoch));
   step->set_to_epoch(number(catalogue_->pair(move.to)->epoch));
   Status switched = co_await hold(move, source, Epoch{step->from_epoch()}, /*go_on=*/false);
-  if (switched) switched = co_await copy_rest(began + kUsersWaitMax);
+  // To hold takes a few syncs and nothing else. Where they are slow, the next try needs more time too.
+  const bool is_slow = env_.clock.now() - began > kUsersWaitMax / 4;
+  if (switched) switched = co_await copy_rest(began + slowness_ * kUsersWaitMax);
+  slowness_ = is_slow ? std::min(2 * slowness_, kSlownessMax) : 1;
   if (switched) switched = check_stays(*catalogue_, move.to);
   if (switched) {
     auto outcome = co_await proposer_->propose(std::move(command));

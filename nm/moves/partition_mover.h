@@ -66,7 +66,8 @@ class PartitionMover {
   FailoverDriver* failover_;
   MovePace* pace_;
   Notifier* begun_;
-  bool direct_;  // Contents take the direct way.
+  bool direct_;       // Contents take the direct way.
+  int slowness_ = 1;  // Writers may wait so many times as long as usual.
   std::string waits_for_;
   Instant waits_since_{};
   std::unique_ptr<PartitionCopy> copy_;  // While its files are being copied.

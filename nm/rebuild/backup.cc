@@ -6,6 +6,7 @@
 #include <charconv>
 
 #include "common/base/path.h"
+#include "common/env/aside.h"
 #include "common/env/env_util.h"
 #include "nm/catalogue/catalogue.h"
 
@@ -45,7 +46,6 @@ uint64_t size_of(Env& env, const std::string& path) {
 
 Result<std::string> place_for(Env& env, const std::string& data_folder, std::string to) {
   if (to.empty()) {
-    RETURN_IF_ERROR(make_folder_durably(env, data_folder + "/backups"));
     const auto now = std::chrono::floor<std::chrono::seconds>(env.clock.wall());
     const std::string by_time = fmt::format("{}/backups/{:%Y-%m-%dT%H-%M-%SZ}", data_folder,
                                             fmt::gmtime(std::chrono::system_clock::to_time_t(now)));
@@ -80,7 +80,7 @@ Task<Result<Backup>> made_before(Env& env, std::string to, RequestId request) {
                    printable(to) + ": is there already on the name node's machine; give a new name");
   Backup backup{to, size_of(env, to + "/catalogue.db")};
   std::from_chars(text->data() + words.size(), text->data() + text->size(), backup.index);
-  CO_RETURN_IF_ERROR(env.disk.sync_folder(folder_of(to)));
+  CO_RETURN_IF_ERROR(co_await sync_folder_aside(env, folder_of(to)));
   co_return backup;
 }
 
@@ -103,13 +103,14 @@ Task<Status> fill(Env& env, Catalogue* catalogue, std::string data_folder, std::
   for (const char* name : kSmallFiles)
     CO_RETURN_IF_ERROR(co_await copy_file(env, data_folder + "/" + name, part + "/" + name));
   CO_RETURN_IF_ERROR(co_await replace_small_file(env, part + kMadeFor, std::move(made_for), kFileMode));
-  co_return env.disk.sync_folder(part);
+  co_return co_await sync_folder_aside(env, part);
 }
 
 }  // namespace
 
 Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder order) {
   const std::string& data_folder = order.data_folder;
+  if (order.to.empty()) CO_RETURN_IF_ERROR(co_await make_folder_durably_aside(env, data_folder + "/backups"));
   CO_ASSIGN_OR_RETURN(const std::string to, place_for(env, data_folder, order.to));
   if (env.disk.info(to)) co_return co_await made_before(env, to, order.request);
   const std::string part = fmt::format("{}.{}.part", to, order.name_node);
@@ -133,7 +134,7 @@ Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder or
     if (auto made = co_await made_before(env, to, order.request)) co_return made;
     co_return fail(filled.error().code, printable(to) + ": no copy was made: " + filled.error().message);
   }
-  CO_RETURN_IF_ERROR(env.disk.sync_folder(folder_of(to)));
+  CO_RETURN_IF_ERROR(co_await sync_folder_aside(env, folder_of(to)));
   co_return Backup{to, size_of(env, to + "/catalogue.db"), index};
 }
 
