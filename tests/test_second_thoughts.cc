@@ -1,4 +1,5 @@
 // A command is broken off while something is slow or away, and its user does something else instead.
+#include "client/commands/listing.h"
 #include "tests/slow_lines.h"
 
 namespace understudy::sim {
@@ -93,6 +94,15 @@ TEST_F(SecondThoughts, AlsoAfterALookWhetherItHasHappened) {
   EXPECT_EQ(later("READ /t/f0"), "new.");
 }
 
+TEST_F(SecondThoughts, SyncIsToldNotToRelyOnAFileThatIsComingBack) {
+  for (const char* line : {"DELETE /t/f0", "WAIT"}) end(begin(line));
+  slow_down("ss1");
+  break_off("UNDELETE /t/f0");
+  SimClient& alice = cluster_.client("alice");
+  const auto pages = alice.await(client::list_pages(&alice.session(), {{.path = "/t"}}), 1s);
+  EXPECT_EQ(pages.value()->at(0).absent_size(), 1);
+}
+
 // Its last version is on a half that stays away.
 class SecondThoughtsOfReturns : public SecondThoughts {
  protected:
@@ -109,13 +119,6 @@ class SecondThoughtsOfReturns : public SecondThoughts {
     world_.run_for(12s);
   }
 };
-
-TEST_F(SecondThoughtsOfReturns, SyncDoesNotRelyOnIt) {
-  slow_down("ss1_backup");
-  cluster_.start("ss1_backup");
-  end(begin("SYNC /tree /t"));
-  EXPECT_EQ(later("READ /t/f0"), "newest");
-}
 
 TEST_F(SecondThoughtsOfReturns, AnEventTellsOfTheOlderContent) {
   cluster_.start("ss1_backup");

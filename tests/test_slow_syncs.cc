@@ -41,6 +41,18 @@ TEST_F(SlowSyncs, AHandOverEnds) {
       [&] { return cluster_.catalogue()->halves("ss1").acting->name == "ss1_backup"; }, 90s));
 }
 
+TEST_F(SlowSyncs, OneThatCannotDoesNotHoldWritersUpMostOfTheTime) {
+  begin_writers();
+  slow_down({"ss1_backup"}, 8s);
+  world_.run_for(10s);
+  cluster_.client("admin").begin("PROMOTE ss1");
+  world_.run_for(2min);
+  for (int n = 0; n < 60; ++n) {
+    ASSERT_LT(end(begin("APPEND /f1 x")), 4s);
+    world_.run_for(1s);
+  }
+}
+
 TEST_F(SlowSyncs, AServerThatIsStoppedHandsOverAllThatItAcknowledged) {
   begin_writers();
   slow_down({"ss1_backup"}, 2500ms);

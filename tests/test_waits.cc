@@ -74,12 +74,13 @@ TEST_P(Waits, AMoveMakesItWaitForNothingElse) {
 }
 
 TEST_P(Waits, WhatIsMovedMeanwhileIsStillWaitedFor) {
-  end(begin("CREATEFOLDER /t"));
+  end(begin("CREATEFOLDER -p /t/s"));
   put_big(20s);
-  end(begin("MOVE /big /t"));
+  end(begin("MOVE /big /t/s"));
   const CommandRun& wait = cluster_.client("admin").begin("WAIT /t");
   world_.run_for(2s);
-  for (const char* line : {"MOVE /t /old", "CREATEFOLDER /t", "MOVE /old/big /done"}) end(begin(line));
+  for (const char* line : {"MOVE /t /old", "CREATEFOLDER /t", "MOVE /old/s/big /done", "MOVE /old/s /s"})
+    end(begin(line));
   EXPECT_GT(end(wait), 15s);
 }
 

@@ -3,7 +3,6 @@
 
 #include <map>
 #include <set>
-#include <set>
 #include <string>
 
 #include "common/env/env.h"

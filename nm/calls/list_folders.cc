@@ -20,8 +20,7 @@ bool has_moved_in(Catalogue* catalogue, const wire::ListFoldersRequest& request)
   const FileId tree{request.moves_in()};
   const auto counts = [&](const RecentMoves::Move& move) {
     if ((number(move.node) & kObjectCountMask) >= request.objects_made()) return false;
-    return catalogue->is_under(move.from, tree) || catalogue->is_under(move.to, tree) ||
-           catalogue->is_under(tree, move.node);
+    return move.was_in(tree) || catalogue->is_under(move.to, tree) || catalogue->is_under(tree, move.node);
   };
   const RecentMoves& moves = catalogue->recent_moves();
   return !moves.has_all_behind(request.moves_behind()) ||

@@ -128,7 +128,8 @@ void ClusterCalls::follow_moves(Goals* goals) {
   };
   if (!moves.has_all_behind(seen)) goals->then = {kRootFolder};
   for (const RecentMoves::Move& move : moves.behind(seen)) {
-    const bool was_inside = is_inside(move.from) || !catalogue_->path_of(move.from);
+    const auto is_scope = [goals](FileId id) { return id == goals->scope || goals->then.contains(id); };
+    const bool was_inside = std::ranges::any_of(move.from, is_scope);
     const auto moved = was_inside ? catalogue_->node(move.node) : std::nullopt;
     if (!moved || moved->kind == NodeKind::kLink || is_inside(moved->id)) continue;
     goals->then.insert(goals->then.size() < kMovedOneByOne ? moved->id : moved->parent);

@@ -287,7 +287,9 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
     store_->people().erase_limits(node.id);
   }
   store_->update_node(*from->there, node);
-  recent_moves_.add({change.index, node.id, from->there->parent, node.parent});
+  std::vector<FileId> above;
+  for (FileId at = from->there->parent; at != kNoFile; at = folder_above(at)) above.push_back(at);
+  recent_moves_.add({change.index, node.id, node.parent, std::move(above)});
   if (elsewhere) came_into_folder(node, before, change);
   folders_.forget(node.id);
   const size_t size = to->path_size + (node.parent == to->folder ? 0 : 1 + node.name.size());

@@ -5,6 +5,7 @@
 #include <algorithm>
 #include <deque>
 #include <ranges>
+#include <vector>
 
 #include "common/base/types.h"
 
@@ -15,16 +16,20 @@ class RecentMoves {
   struct Move {
     uint64_t index = 0;  // In the log.
     FileId node = kNoFile;
-    FileId from = kNoFile, to = kNoFile;  // Folders.
+    FileId to = kNoFile;
+    std::vector<FileId> from;  // All folders above it at that time.
+    bool was_in(FileId folder) const { return std::ranges::find(from, folder) != from.end(); }
   };
 
   explicit RecentMoves(uint64_t index) : forgotten_(index) {}
 
   void add(Move move) {
-    moves_.push_back(move);
-    if (moves_.size() <= kKept) return;
-    forgotten_ = moves_.front().index;
-    moves_.pop_front();
+    folders_ += move.from.size();
+    moves_.push_back(std::move(move));
+    for (; moves_.size() > kKept || folders_ > kFoldersKept; moves_.pop_front()) {
+      forgotten_ = moves_.front().index;
+      folders_ -= moves_.front().from.size();
+    }
   }
   uint64_t last() const { return moves_.empty() ? 0 : moves_.back().index; }
   bool has_all_behind(uint64_t index) const { return forgotten_ <= index; }
@@ -34,8 +39,10 @@ class RecentMoves {
 
  private:
   static constexpr size_t kKept = 10'000;  // All are looked at in one turn.
+  static constexpr size_t kFoldersKept = 20 * kKept;
 
   std::deque<Move> moves_;
+  size_t folders_ = 0;
   uint64_t forgotten_;
 };
 

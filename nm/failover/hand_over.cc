@@ -1,6 +1,5 @@
 #include "nm/failover/hand_over.h"
 
-#include <algorithm>
 #include <utility>
 
 #include "common/env/wait_until.h"
@@ -14,6 +13,7 @@ namespace {
 constexpr uint64_t kFewJobs = 64;
 constexpr uint64_t kFewBytes = 4 << 20;
 constexpr int kPatienceFactorMax = 4;
+constexpr Duration kLongTriesEvery = std::chrono::minutes(10);  // Writers wait, perhaps for a dying disk.
 
 }  // namespace
 
@@ -32,7 +32,8 @@ Status HandOver::ran_out(const std::string& to, std::string why) {
   const Lag lag = target == nullptr ? Lag() : catalogue_->lag(target->id);
   const bool gets_on = std::exchange(tries.taken_lsn, links_->taken_lsn(to)) != links_->taken_lsn(to);
   const bool is_slow = gets_on && lag.jobs <= kFewJobs && lag.bytes <= kFewBytes;
-  tries.factor = is_slow ? std::min(2 * tries.factor, kPatienceFactorMax) : 1;
+  if (tries.factor == kPatienceFactorMax) tries.longer_from = env_.clock.now() + kLongTriesEvery;
+  tries.factor = is_slow && env_.clock.now() >= tries.longer_from ? 2 * tries.factor : 1;
   return fail(Code::kUnavailable, std::move(why));
 }
 

@@ -32,6 +32,7 @@ class HandOver {
 
   struct Tries {
     int factor = 1;
+    Instant longer_from{};
     uint64_t taken_lsn = 0;  // When the first one began, or the last one ran out.
   };
   Env& env_;

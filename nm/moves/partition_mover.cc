@@ -263,7 +263,7 @@ Task<Status> PartitionMover::switch_over(PartitionMove move, std::string source,
   // To hold takes a few syncs and nothing else. Where they are slow, the next try needs more time too.
   const bool is_slow = env_.clock.now() - began > kUsersWaitMax / 4;
   if (switched) switched = co_await copy_rest(began + slowness_ * kUsersWaitMax);
-  slowness_ = is_slow ? std::min(2 * slowness_, kSlownessMax) : 1;
+  slowness_ = is_slow && slowness_ < kSlownessMax ? 2 * slowness_ : 1;
   if (switched) switched = check_stays(*catalogue_, move.to);
   if (switched) {
     auto outcome = co_await proposer_->propose(std::move(command));
