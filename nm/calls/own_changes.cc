@@ -7,7 +7,9 @@ constexpr Duration kToldFor = std::chrono::seconds(20);  // What is waited for m
 
 // What lies below begins with the same.
 std::string key_of_change(const std::string& user, const std::string& path) {
-  return user + '\n' + path + (path.ends_with('/') ? "" : "/");
+  constexpr size_t kCompared = 4096;  // The path is not checked yet. Longer ones may wait needlessly.
+  const std::string key = user + '\n' + path.substr(0, kCompared);
+  return key.ends_with('/') ? key : key + '/';
 }
 
 }  // namespace
