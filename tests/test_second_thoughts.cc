@@ -151,12 +151,31 @@ TEST_F(SecondThoughts, APromotionIsTakenBack) {
   EXPECT_EQ(cluster_.status()->pairs(0).acting_primary(), "ss1");
 }
 
-TEST_F(SecondThoughts, UndoTakesNoLaterPutBack) {
+TEST_F(SecondThoughts, UndoAndRevertTakeNoLaterPutBack) {
+  end(begin("CHECKPOINT /t/f0 first"));
   slow_down("ss1");
-  break_off("PUT /tree/f1 /t/f0");
-  break_off("UNDO /t/f0");
+  for (const char* line : {"UNDO /t/f0", "REVERT /t/f0 first"}) {
+    break_off("PUT /tree/f1 /t/f0");
+    break_off(line);
+    end(begin("PUT /new /t/f0"));
+    EXPECT_EQ(later("READ /t/f0"), "new.") << line;
+  }
+}
+
+TEST_F(SecondThoughts, AnOpenSentenceOutlivesADeletionThatNobodyWaitsFor) {
   end(begin("PUT /new /t/f0"));
-  EXPECT_EQ(later("READ /t/f0"), "new.");
+  CommandRun& write = cluster_.client("admin").begin("WRITE /t/f0 0");
+  write.type("0 Quite\n");
+  world_.run_for(1s);
+  world_.net().partition_one_way("nm", "ss1");
+  break_off("DELETE /t/f0");
+  world_.kill(*world_.find_process("nm"));
+  world_.net().heal_all();
+  cluster_.start("nm");
+  world_.run_for(10s);
+  write.type("ETIRW\n");
+  end(write);
+  EXPECT_EQ(later("READ /t/f0"), "Quite new.");
 }
 
 }  // namespace

@@ -61,6 +61,7 @@ TEST_F(SlowSyncs, AServerThatIsStoppedHandsOverAllThatItAcknowledged) {
   world_.run_for(30s);
   writes_ = false;
   world_.run_for(30s);
+  ASSERT_EQ(acknowledged_.size(), 3u);
   SimClient& bob = cluster_.client("bob");
   for (const auto& [path, count] : acknowledged_)
     EXPECT_EQ(bob.await(bob.session().stat(path, false), 1min).value()->size_bytes(), count) << path;
