@@ -109,6 +109,8 @@ class SecondThoughtsOfReturns : public SecondThoughts {
   SecondThoughtsOfReturns() {
     world_.net().partition_one_way("nm", "ss1_backup");
     world_.host("alice").disk.put("/tree/f0", tree_["/f0"] = "newest");
+    Env& alice = cluster_.client("alice").env();
+    EXPECT_TRUE(alice.disk.set_attributes("/tree/f0", 0, alice.clock.wall()));
     for (const char* line : {"SYNC /tree /t", "DELETE /t/f0"}) end(begin(line));
     world_.kill(*world_.find_process("ss1"));
     world_.net().cut("nm", "ss1_backup");
@@ -124,6 +126,13 @@ TEST_F(SecondThoughtsOfReturns, AnEventTellsOfTheOlderContent) {
   cluster_.start("ss1_backup");
   const std::string events = later("EVENTS");
   EXPECT_TRUE(events.contains("/t/f0 is back, but this is an older content")) << events;
+}
+
+TEST_F(SecondThoughtsOfReturns, TheLastCopyOfALostVersionStays) {
+  end(begin("REPLACE ss1 --force"));
+  cluster_.start("ss1_backup");
+  const std::string fetched = later("SYNC --back /t /tree");
+  EXPECT_TRUE(fetched.contains("the local file may be newer, and stays")) << fetched;
 }
 
 TEST_F(SecondThoughts, AnotherPathDoesNotWait) {

@@ -165,7 +165,16 @@ ListedFile listed_file(const wire::Entry& entry) {
   return {from_wire(entry.announced()), entry.pair(), FileId{entry.object_id()}};
 }
 
-Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
+void tell_of_loss(Tree* tree, const std::string& remote, Version left, bool stays) {
+  ++tree->lost;
+  const std::string note = "note: " + printable_whole(remote) + ": its newest version was lost with a disk; ";
+  if (!stays) return tree->shell->out.note(note + "this is version " + left.to_string());
+  tree->shell->out.urgent_note(note + "the local file may be newer, and stays: PUT it, or remove it");
+}
+
+// `lost`: by the listing, its newest version is.
+Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry,
+                      bool lost) {
   const std::string& name = entry.name();
   if (!options.remove) CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
   LateSink sink(place.get(), name);
@@ -183,12 +192,14 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   const bool is_another = number(downloaded->file) != entry.object_id();
   const Version listed = is_another ? Version{} : from_wire(entry.announced());
   tree->met_others |= is_another;
-  if (lacks_listed(*downloaded, listed)) {
-    ++tree->outdated;
+  const bool lacks = lacks_listed(*downloaded, listed);
+  if (lacks || (lost && downloaded->version <= listed)) {
     const auto here = place->folder->info(name);
     const TreeEntry newest{.size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
     const bool stays = here && may_be_newer(*here, *downloaded, newest);
-    if (stays && !downloaded->newer_away) downloaded->newer_away = listed;
+    if (lacks) ++tree->outdated;
+    if (!lacks) tell_of_loss(tree, remote, downloaded->version, stays);
+    if (lacks && stays && !downloaded->newer_away) downloaded->newer_away = listed;
     if (downloaded->newer_away) {
       tree->shell->out.urgent_note(
           "note: " + printable_whole(remote) + ": " + missing_words(*downloaded) + "; " +
@@ -232,7 +243,8 @@ bool keep_local(Tree* tree, const Place& place, const wire::Entry& entry) {
   return true;
 }
 
-Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry) {
+Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry,
+                          bool lost) {
   const std::string& name = entry.name();
   auto here = place->folder->info(name);
   if (here && here->kind == FileInfo::Kind::kFile) {
@@ -248,7 +260,7 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
       co_return Status{};
     }
   }
-  auto getting = get_file(tree, options, place, entry);
+  auto getting = get_file(tree, options, place, entry, lost);
   co_return co_await getting;
 }
 
@@ -312,8 +324,9 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
     std::vector<std::string_view> names;
     for (const wire::Entry& entry : page.entries()) names.emplace_back(entry.name());
     const auto without_place = namesakes.without_place(names);
-    for (const wire::Entry& entry : page.entries()) {
+    for (uint32_t at = 0; const wire::Entry& entry : page.entries()) {
       if (tree->stopped) break;
+      const bool lost = std::ranges::binary_search(page.lost(), at++);
       const std::string& name = entry.name();
       const std::string local = join_local(place->local, name);
       // Nobody's name leads out of the folder, whatever the name node says.
@@ -335,8 +348,8 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
                  !keep_local(tree, *place, entry)) {
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
-        auto getting =
-            ask ? get_if_other(tree, options, place, entry) : get_file(tree, options, place, entry);
+        auto getting = ask ? get_if_other(tree, options, place, entry, lost)
+                           : get_file(tree, options, place, entry, lost);
         if (settled->but.contains(entry.pair()))
           getting = unless_pair_is_away(tree, entry.pair(), std::move(getting));
         auto spawning = tree->spawn_read(local, std::move(getting), entry.size_bytes());

@@ -1,6 +1,7 @@
 #include "client/commands/listing.h"
 
 #include <span>
+#include <utility>
 
 #include "common/env/side_by_side.h"
 
@@ -103,7 +104,9 @@ void append_page(FolderPage page, StoredFolder* into) {
   for (wire::Entry& entry : *page.mutable_entries()) into->push_back(stored_entry(entry));
   // With its content gone no file is like it.
   for (uint32_t lost : page.lost()) {
-    if (before + lost < into->size()) (*into)[before + lost].info.size_bytes = UINT64_MAX;
+    if (before + lost >= into->size()) continue;
+    StoredEntry& entry = (*into)[before + lost];
+    entry.lost_bytes = std::exchange(entry.info.size_bytes, UINT64_MAX);
   }
   for (uint32_t absent : page.absent()) {
     if (before + absent < into->size()) (*into)[before + absent].absent = true;

@@ -1,6 +1,7 @@
 // What the store has in folders, many at once, for commands that compare trees.
 #pragma once
 
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -21,6 +22,7 @@ struct StoredEntry {
   bool pending = false;  // A file that somebody is writing for the first time.
   bool unsure = false;   // A file whose size and time its server has to be asked for.
   bool absent = false;  // A file that is going or coming back, or whose newest version the acting half lacks.
+  std::optional<uint64_t> lost_bytes{};  // Its newest version is lost; the size that was listed.
 };
 // Sorted by name.
 using StoredFolder = std::vector<StoredEntry>;

@@ -129,11 +129,14 @@ Task<void> SyncBack::ask_for_missing_versions() {
 Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string remote) {
   if (stored->kind != wire::KIND_FILE || tree_->away.is_given_up(stored->pair)) co_return false;
   co_await ask_for_missing_versions();
-  if (versions_missing_ == false) co_return false;
+  if (versions_missing_ == false && !stored->lost_bytes) co_return false;
   auto reading = shell_->session.read(std::move(remote), {.length = 1});
   const auto answer = co_await reading;
   if (!answer) met(*stored, answer.error());
-  co_return answer&& lacks_listed(*answer, stored->version) && may_be_newer(here, *answer, stored->info);
+  if (!answer || !(stored->lost_bytes || lacks_listed(*answer, stored->version))) co_return false;
+  TreeEntry listed = stored->info;
+  listed.size_bytes = stored->lost_bytes.value_or(listed.size_bytes);
+  co_return may_be_newer(here, *answer, listed);
 }
 
 Task<bool> SyncBack::would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits,
@@ -223,7 +226,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
       continue;
     }
     const bool files = info && info->kind == FileInfo::Kind::kFile && stored.kind == wire::KIND_FILE;
-    if (files && (options_.checksum || stored.unsure || versions_missing_ == true)) {
+    if (files && (options_.checksum || stored.unsure || stored.lost_bytes || versions_missing_ == true)) {
       co_await ask_for_missing_versions();
       auto asking = foresee(stored, *info, traits, tree_->foreseen.add("get", local), remote);
       co_await tree_->spawn_read(local, std::move(asking), options_.checksum ? info->size_bytes : 0);
@@ -304,7 +307,7 @@ Task<void> SyncBack::fetch_and_delete(FolderPair top, std::shared_ptr<Folder> ta
   if (!std::exchange(tree_->folders_spared, {}).empty()) {
     // It goes through the whole tree once more, and counts it anew.
     const uint64_t unchanged = tree_->unchanged;
-    tree_->files = tree_->folders = tree_->links = tree_->bytes = tree_->without_harm = 0;
+    tree_->files = tree_->folders = tree_->links = tree_->bytes = tree_->without_harm = tree_->lost = 0;
     tree_->failures.clear();
     options.spare_folders = false;
     options.compared = true;

@@ -161,7 +161,7 @@ struct Tree {
         .count("removed", removed)
         .count("vanished", gone)
         .count("renamed", renamed)
-        .count("outdated", outdated);
+        .count("outdated", outdated + lost);
     if (rearranged) object.truth("rearranged", true);
     const bool nothing = files + folders + links == 0;
     if (!stopped && !(nothing && failures.size() == 1)) {
@@ -204,7 +204,8 @@ struct Tree {
   std::vector<std::string> folders_spared;  // Local ones that stand where a file or link belongs.
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.
-  uint64_t outdated = 0;   // Of the files: their newest version is missing.
+  uint64_t outdated = 0;   // Of the files: their newest version is missing,
+  uint64_t lost = 0;       // or will never come.
   uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
   bool rearranged = false;  // In the store, while it was read.
   bool met_others = false;  // Files that have got the name of a listed one since.

@@ -9,6 +9,7 @@
 #include "common/base/path.h"
 #include "common/env/sync.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
@@ -122,26 +123,44 @@ wire::Event lost_event(const LostDeleted& lost, const std::string& server) {
   return event;
 }
 
-Task<std::string> note_of_older_content(ServerLinks* links, std::string acting, std::string other,
-                                        DeletedFile file, Version tombstone) {
+Task<OlderContent> older_content(ServerLinks* links, std::string acting, std::string other, DeletedFile file,
+                                 Version tombstone) {
   const Version last = last_version(file, tombstone);
-  if (!last) co_return "";
-  const auto note = [last](const std::string& where) {
-    return fmt::format("this is an older content: its last version, {}, {}", last.to_string(), where);
+  if (!last) co_return OlderContent{};
+  const auto note = [last](const std::string& where, Version lost = {}) {
+    return OlderContent{
+        fmt::format("this is an older content: its last version, {}, {}", last.to_string(), where), lost};
   };
   const auto here = co_await ask_half(links, acting, file.id);
-  if (!here) co_return "";
+  if (!here) co_return OlderContent{};
   const Has has = half_has(*here, last);
   // Behind another tombstone it comes from there (Rescue::find_deleted).
   if (has == Has::kBesideItsLine && from_wire(here->head()) == tombstone)
     co_return note("is among its checkpoints");
-  if (has != Has::kNo) co_return "";
+  if (has != Has::kNo) co_return OlderContent{};
   if (!other.empty()) {
     const auto there = co_await ask_half(links, other, file.id);
     if (!there) co_return note("may be on " + other + ", which is away");
-    if (half_has(*there, last) != Has::kNo) co_return "";
+    if (half_has(*there, last) != Has::kNo) co_return OlderContent{};
   }
-  co_return note("is lost (see EVENTS)");
+  co_return note("is lost (see EVENTS)", last);
+}
+
+Task<void> note_loss(Catalogue* catalogue, Proposer* proposer, FileId file, Version back, Version lost) {
+  const auto node = catalogue->node(file);
+  if (!node || node->announced != back || !proposer->all_know(kLevelOfKeptMissing)) co_return;
+  const auto [pair, acting, other] = catalogue->halves(node->pair);
+  if (acting == nullptr) co_return;
+  wire::Command command;
+  auto* done = command.mutable_jobs_done();
+  done->set_target(acting->name);
+  done->set_lost_disk(pair->lost_disk.empty() ? pair->name : pair->lost_disk);
+  auto* item = done->add_items();
+  item->set_object_id(number(file));
+  *item->mutable_to() = to_wire(lost);
+  item->set_lost(true);
+  item->set_only_checkpoints_since(true);
+  (void)co_await proposer->propose(std::move(command));
 }
 
 }  // namespace understudy

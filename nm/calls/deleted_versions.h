@@ -9,6 +9,7 @@
 
 #include "common/env/env.h"
 #include "common/env/task.h"
+#include "nm/catalogue/proposer.h"
 #include "nm/catalogue/types.h"
 #include "nm/servers/server_links.h"
 
@@ -29,9 +30,17 @@ Task<std::vector<LostDeleted>> deleted_only_on(Env& env, Catalogue* catalogue, S
 
 wire::Event lost_event(const LostDeleted& lost, const std::string& server);
 
-// What UNDELETE has to say if it is going to bring an older content; else empty. `other` is the half beside
-// `acting`, if that has a disk.
-Task<std::string> note_of_older_content(ServerLinks* links, std::string acting, std::string other,
-                                        DeletedFile file, Version tombstone);
+// Empty unless UNDELETE is going to bring an older content.
+struct OlderContent {
+  std::string note;
+  Version lost{};  // The last one, if nobody has it.
+};
+// `other` is the half beside `acting`, if that has a disk.
+Task<OlderContent> older_content(ServerLinks* links, std::string acting, std::string other, DeletedFile file,
+                                 Version tombstone);
+
+// The file has come back as version `back`. Until it is written, it counts among those whose newest version
+// is lost.
+Task<void> note_loss(Catalogue* catalogue, Proposer* proposer, FileId file, Version back, Version lost);
 
 }  // namespace understudy

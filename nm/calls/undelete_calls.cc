@@ -158,6 +158,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
   const AtWork::Busy busy(&returning_, object_id);
   const DeletedFile noted = catalogue_->deletion(FileId{object_id}).value_or(DeletedFile{.id = FileId{object_id}});
   Epoch looked_under = noted.missed ? kNoEpoch : deleted.epoch;  // Who made the tombstone has what it stands on.
+  Version lost;
   while (true) {
     auto node = catalogue_->node(FileId{object_id});
     const auto buried = node ? std::nullopt : catalogue_->deleted_node(FileId{object_id});
@@ -175,8 +176,11 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
       const std::string may_have = other != nullptr && !other->store_id.empty() ? other->name : "";
       if (std::exchange(looked_under, pair->epoch) != pair->epoch && !second_copy_unknown) {
         const bool given_up = noted.missed && noted.missed.epoch < pair->lost_before;
-        auto looking = note_of_older_content(links_, acting->name, given_up ? "" : may_have, noted, deleted);
-        reply.set_text(co_await looking);
+        auto looking = older_content(links_, acting->name, given_up ? "" : may_have, noted, deleted);
+        const OlderContent older = co_await looking;
+        reply.set_text(older.note);
+        lost = older.lost;
+        if (lost) end = std::max<Instant>(end, env_.clock.now() + kPatience);  // Its announcement would end the note of that.
         continue;
       }
       const bool disk_lost = pair->lost_before != kNoEpoch;
@@ -246,6 +250,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
     auto pause = until_worth_asking(node->pair, end);
     co_await pause;
   }
+  if (lost) co_await note_loss(catalogue_, proposer_, FileId{object_id}, from_wire(reply.version()), lost);
   co_await queue_long_list(catalogue_, proposer_, FileId{object_id});
   failover_->wake_workers();
   if (auto path = catalogue_->path_of(FileId{object_id})) reply.set_path(*path);
