@@ -1,6 +1,7 @@
 #include <gtest/gtest.h>
 
 #include "nm/core/broken_line.h"
+#include "nm/core/long_line.h"
 
 namespace understudy {
 namespace {
@@ -36,6 +37,14 @@ TEST(BrokenLine, ATryThatFailedIsRepeatedWithoutAnotherEvent) {
   BrokenLine line;
   line.passed(false);
   EXPECT_EQ(line.step({.told_ago = 30s}), Step::kPass);
+}
+
+TEST(LongLine, ThreeLooksInARowPassTheLeadOnOnceInTenMinutes) {
+  LongLine line;
+  for (const bool found : {true, true, false, true, true}) EXPECT_FALSE(line.gives_way(found, {}));
+  EXPECT_TRUE(line.gives_way(true, {}));
+  EXPECT_FALSE(line.gives_way(true, 9min));
+  EXPECT_TRUE(line.gives_way(true, 10min));
 }
 
 }  // namespace

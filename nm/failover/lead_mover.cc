@@ -9,6 +9,7 @@
 #include "common/base/log.h"
 #include "common/wire/commands.pb.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/long_line.h"
 #include "nm/core/machines.h"
 #include "nm/core/pair_monitor.h"
 #include "nm/raft/raft_node.h"
@@ -26,10 +27,6 @@ constexpr Duration kTryAgainAfter = 30s;
 constexpr uint32_t kEventsLookedAt = 1000;
 constexpr const char* kLineBroken = "line-broken";
 constexpr const char* kNameNodeEvent = "name-node";
-constexpr Duration kDistanceEvery = 10s;
-constexpr int kNearerInLooks = 3;
-constexpr Duration kFar = 10ms;
-constexpr Duration kGivesWayAgainAfter = 10min;
 
 Duration mean_of(const Contacts::RoundTrips& all, const Contacts::Names& names) {
   Duration sum{};
@@ -227,22 +224,22 @@ Task<void> LeadMover::give_way(BrokenLine::Heir heir) {
 
 // ---- For a long line ----------------------------------------------------------------------------
 
-// Not one that would pass the lead on again: for a sync write, its disk or a broken line.
+// One with a broken line would pass the lead on again.
 Task<LeadMover::Nearer> LeadMover::nearer() {
   const Heard heard = this->heard();
   const auto known = contacts_->shortest_round_trips(heard.servers);
-  if (known.size() < heard.servers.size() || mean_of(known, heard.servers) > kFar)
+  if (known.size() < heard.servers.size() || LongLine::is_far(mean_of(known, heard.servers)))
     (void)co_await contacts_->round_trips(heard.servers);
   const Duration own = mean_of(contacts_->shortest_round_trips(heard.servers), heard.servers);
-  if (own <= kFar) co_return Nearer();
+  if (!LongLine::is_far(own)) co_return Nearer();
   for (const Heir& heir : best_first(heirs())) {
-    if (heir.beside_lone_half || heir.pace.disk_delay() > own) continue;
+    if (!LongLine::is_worth_asking(own, heir.pace.disk_delay(), heir.beside_lone_half)) continue;
     Names kept = heard.servers;
     kept.insert(heard.name_nodes.begin(), heard.name_nodes.end());
     kept.erase(name_of(heir.member));
     const auto told = co_await contacts_->round_trips(kept, heir.member);
     if (!told || told->size() < kept.size()) continue;
-    if (const Duration its = mean_of(*told, heard.servers); 4 * its < own)
+    if (const Duration its = mean_of(*told, heard.servers); LongLine::is_much_nearer(own, its))
       co_return Nearer{heir.member, own, its};
   }
   co_return Nearer();
@@ -250,20 +247,19 @@ Task<LeadMover::Nearer> LeadMover::nearer() {
 
 // Contents go from half to half through the leader.
 Task<void> LeadMover::give_way_to_nearer() {
-  for (int looks = 0;;) {
-    co_await sleep_for(env_, kDistanceEvery);
+  for (LongLine line;;) {
+    co_await sleep_for(env_, LongLine::kLookEvery);
     if (heirs().empty()) continue;
     const Nearer heir = co_await nearer();
     if (raft_->raft().was_chosen()) co_return;
-    looks = heir.member == raft::kNobody ? 0 : looks + 1;
-    if (looks < kNearerInLooks) continue;
+    const bool found = heir.member != raft::kNobody;
     const std::string far = name_of(raft_->raft().id()) + " is far from the storage servers";
-    if (const auto ago = told_ago(kNameNodeEvent, far); ago && *ago < kGivesWayAgainAfter) continue;
+    if (!line.gives_way(found, found ? told_ago(kNameNodeEvent, far) : std::nullopt)) continue;
     std::string text = fmt::format("{} ({} ms), so {} is to lead ({} ms)", far, heir.own / 1ms,
                                    name_of(heir.member), heir.its / 1ms);
     log_info(text);
     co_await tell(kNameNodeEvent, std::move(text));
-    if (!co_await raft_->transfer(heir.member)) co_await sleep_for(env_, kGivesWayAgainAfter);
+    if (!co_await raft_->transfer(heir.member)) co_await sleep_for(env_, LongLine::kAgainAfter);
   }
 }
 
