@@ -230,7 +230,7 @@ Task<Status> FailoverDriver::drain_for(Effect effect) {
   const Server* acting = catalogue_->halves(effect.pair).acting;
   if (acting == nullptr) co_return fail(Code::kInternal, "no acting primary");
   const std::string from = acting->name;
-  CO_RETURN_IF_ERROR(co_await hand_over_.nearly_catch_up(from, effect.server));
+  CO_RETURN_IF_ERROR(co_await hand_over_.nearly_catch_up(from, effect.server, monitor_.is_stopping(from)));
   monitor_.draining(effect.pair);
   metrics_.hands_over(effect.pair);
   co_return co_await hand_over_.drain(from, effect.server, effect.epoch, monitor_.is_stopping(from));

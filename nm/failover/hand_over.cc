@@ -37,7 +37,7 @@ Status HandOver::ran_out(const std::string& to, std::string why) {
   return fail(Code::kUnavailable, std::move(why));
 }
 
-Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
+Task<Status> HandOver::nearly_catch_up(std::string from, std::string to, bool stops) {
   const Server* target = catalogue_->server(to);
   if (target == nullptr) co_return fail(Code::kInternal, to + " is unknown");
   const Server* acting = catalogue_->server(from);
@@ -61,7 +61,9 @@ Task<Status> HandOver::nearly_catch_up(std::string from, std::string to) {
   // If what is queued now takes no longer than this, neither should what is queued by then. Unless a few
   // files are written faster than they are copied: then the sooner their writers wait, the shorter.
   const uint64_t bytes = catalogue_->lag(id).bytes;
-  auto grows = [bytes](const Lag& lag) { return lag.jobs <= kFewJobs && lag.bytes > bytes + bytes / 4; };
+  auto grows = [=](const Lag& lag) {
+    return (stops || lag.jobs <= kFewJobs) && lag.bytes > bytes + bytes / 4;
+  };
   for (Backlog backlog(catalogue_, id); !backlog.is_done() && !grows(catalogue_->lag(id));) {
     if (env_.clock.now() >= end) co_return ran_out(to, to + " is too far behind");
     CO_RETURN_IF_ERROR(both_there(from, to));

@@ -21,8 +21,8 @@ class HandOver {
       : env_(env), patience_(patience), catalogue_(catalogue), links_(links), changed_(changed) {}
 
   // While writes go on, so that they wait for the last of it only.
-  Task<Status> nearly_catch_up(std::string from, std::string to);
-  // `stops`: if `from` took writes again, it would go away with them.
+  // `stops`: `from` goes away with all writes that it takes and cannot hand over.
+  Task<Status> nearly_catch_up(std::string from, std::string to, bool stops);
   Task<Status> drain(std::string from, std::string to, Epoch epoch, bool stops);
 
  private:

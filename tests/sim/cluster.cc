@@ -107,7 +107,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
 
 Result<StorageServerOptions> storage_server_options(const std::string& name, const std::vector<std::string>& words,
                                                      std::vector<Address> name_nodes) {
-  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--nm", "--backup-of", "--scrub-interval", "--scrub-rate", "--segment-size", "--checkpoint-records", "--reserve", "--compress"}));
+  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--nm", "--backup-of", "--scrub-interval", "--scrub-rate", "--segment-size", "--checkpoint-records", "--reserve", "--compress", "--stop-timeout"}));
   StorageServerOptions options;
   options.name = name;
   options.backup_of = arguments.text("--backup-of", "");
@@ -116,6 +116,7 @@ Result<StorageServerOptions> storage_server_options(const std::string& name, con
   if (const std::string only = arguments.text("--nm", ""); !only.empty()) options.name_nodes = {only + kNameNodePort};
   options.listen = name + ":0";
   if (const std::string compress = arguments.text("--compress", "auto"); compress != "auto") options.compress = compress == "on";
+  ASSIGN_OR_RETURN(options.stop_limit, parse_duration(arguments.text("--stop-timeout", "10s")));
   options.segment_size = std::strtoull(arguments.text("--segment-size", "0").c_str(), nullptr, 10);
   options.reserve_bytes = std::strtoull(arguments.text("--reserve", "0").c_str(), nullptr, 10);
   options.checkpoint_records = std::strtoull(arguments.text("--checkpoint-records", "10000").c_str(), nullptr, 10);
