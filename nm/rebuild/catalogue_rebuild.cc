@@ -24,7 +24,7 @@ constexpr int kInTransaction = 10'000;
 constexpr const char* kScratchSchema = R"sql(
 CREATE TABLE seen(id INTEGER, server TEXT, content BLOB, PRIMARY KEY(id, server)) WITHOUT ROWID;
 CREATE TABLE placed(id INTEGER PRIMARY KEY, meta_version INTEGER, folder INTEGER, name TEXT);
-CREATE TABLE renamed_deleted(id INTEGER PRIMARY KEY, name BLOB);
+CREATE TABLE renamed_deleted(id INTEGER PRIMARY KEY, meta_version INTEGER, name BLOB);
 CREATE TABLE came(id INTEGER PRIMARY KEY, folder INTEGER);
 CREATE TABLE in_tree(id INTEGER PRIMARY KEY);
 CREATE TABLE old_copies(id INTEGER, server TEXT, epoch INTEGER, counter INTEGER, PRIMARY KEY(id, server)) WITHOUT ROWID;

@@ -113,8 +113,9 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       store_->hide_node(moved);
     }
     if (buried && name.meta_version() > buried->meta_version && check_name(name.name())) {
-      auto renamed = scratch_->statement("INSERT OR REPLACE INTO renamed_deleted VALUES(?1, ?2)");
+      auto renamed = scratch_->statement("INSERT OR REPLACE INTO renamed_deleted VALUES(?1, ?2, ?3)");
       (void)renamed.bind(number(id))
+          .bind(name.meta_version())
           .bind_blob(name.SerializeAsString())
           .run();  // Damage shows when they are read.
     }

@@ -51,9 +51,11 @@ void CatalogueRebuild::bury(const Node& node, Version tombstone) {
 
 void CatalogueRebuild::keep_deleted(const Node& node, std::string path,
                                     const std::optional<DeletedFile>& before) {
+  // What had the name last comes back first.
+  const auto earlier = store_->deleted_at(path);
   DeletedFile deleted{.id = node.id,
                       .path = std::move(path),
-                      .deleted_us = now_us_,
+                      .deleted_us = earlier ? std::max(now_us_, earlier->deleted_us + 1) : now_us_,
                       .deleted_by = "",
                       .owner = node.owner,
                       .size_bytes = node.size_bytes};
@@ -138,7 +140,7 @@ Status CatalogueRebuild::drop_unlisted() {
 // A deleted file comes back with its last content, so also with its last place, owner and access list.
 // No folders may be in a circle any more.
 Status CatalogueRebuild::rename_deleted() {
-  auto rows = scratch_->statement("SELECT name FROM renamed_deleted ORDER BY id");
+  auto rows = scratch_->statement("SELECT name FROM renamed_deleted ORDER BY meta_version, id");
   while (true) {
     ASSIGN_OR_RETURN(bool found, rows.step());
     if (!found) return {};
