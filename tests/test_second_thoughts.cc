@@ -151,6 +151,18 @@ TEST_F(SecondThoughts, ATreeIsGivenBack) {
   EXPECT_FALSE(later("INFO /t/f0").contains("admin"));
 }
 
+TEST_F(SecondThoughts, AFileThatIsRenamedWhileItsTreeIsGivenIsGivenToo) {
+  make_tree(2000, 1);
+  put_tree();
+  end(cluster_.client("admin").begin("STATUS"));
+  slow_down("nm");
+  const CommandRun& giving = cluster_.client("admin").begin("GIVE -r /t admin");
+  world_.run_for(10ms);
+  end(begin("MOVE /t/f999 /t/a"));
+  end(giving);
+  EXPECT_TRUE(later("INFO /t/a").contains("owner         admin"));
+}
+
 TEST_F(SecondThoughts, APromotionIsTakenBack) {
   end(cluster_.client("admin").begin("STATUS"));
   slow_down("nm");

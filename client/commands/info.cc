@@ -166,7 +166,7 @@ static Task<Status> show_info(Shell* shell, Command command, int looks_left) {
   CO_ASSIGN_OR_RETURN(wire::StatReply stat, std::move(told));
   auto explaining = shell->session.ask<wire::ExplainReply>(wire::EXPLAIN, explain.SerializeAsString());
   CO_ASSIGN_OR_RETURN(wire::ExplainReply copies, co_await explaining);
-  // Of a link the name node explains the link itself.
+  // Of a link an older name node explains the link itself.
   if (copies.location().kind() != wire::KIND_LINK && copies.location().file_id() != location.file_id() && looks_left > 0)
     co_return co_await show_info(shell, std::move(command), looks_left - 1);
   // Both halves are read; who read last at which of them is the name node's to know.

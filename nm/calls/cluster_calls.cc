@@ -289,8 +289,13 @@ Task<wire::EventsReply> ClusterCalls::events(wire::EventsRequest request) {
 Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest request, std::string user) {
   auto node = catalogue_->find(request.path());
   if (!node) co_return std::unexpected(node.error());
-  CO_RETURN_IF_ERROR(catalogue_->check_right(*node, request.path(), user, Right::kRead));
   wire::ExplainReply reply;
+  if (node->kind == NodeKind::kLink) {
+    auto target = catalogue_->find(request.path(), /*follow_link=*/true);
+    reply.add_lines(target ? "a link: all this is of " + printable_whole(catalogue_->path_of(target->id).value_or("")) : "a link that leads nowhere");
+    if (target) node = std::move(target);
+  }
+  CO_RETURN_IF_ERROR(catalogue_->check_right(*node, request.path(), user, Right::kRead));
   *reply.mutable_location() = names_->location(*node, user);
   auto& name = *reply.mutable_location()->mutable_name();
   name.clear_readers();

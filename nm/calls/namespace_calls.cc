@@ -56,6 +56,14 @@ Task<Catalogue::Page> walk_in_turns(Env& env, std::string after, uint32_t limit,
   co_return page;
 }
 
+// The command of the log would move it to where the link points, which may be a folder that others read.
+bool is_onto_dead_link(Catalogue* catalogue, const wire::MoveRequest& request) {
+  const auto to = catalogue->find(request.to());
+  if (!to || to->kind != NodeKind::kLink || catalogue->find(request.to(), /*follow_link=*/true)) return false;
+  const auto from = catalogue->find(request.from());
+  return from && from->id != to->id;
+}
+
 }  // namespace
 
 NamespaceCalls::NamespaceCalls(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
@@ -251,6 +259,8 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::create_link(wire::CreateLinkRequ
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, std::string user, Progress progress) {
   std::optional<OwnChanges::Change> leaves(std::in_place, &leaving_, user, request.from());
+  if (is_onto_dead_link(catalogue_, request) && !catalogue_->first_answer(from_wire(request.request()), user))
+    co_return fail(Code::kExists, printable(request.to()) + ": is a link that leads nowhere; DELETE it first");
   CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, request.from(), request.to(), progress));
   co_await make_way(request, user);
   wire::Command command = command_of(request);

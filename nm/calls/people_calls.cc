@@ -16,6 +16,7 @@ namespace understudy {
 namespace {
 
 constexpr size_t kGivenAtOnce = 500;
+constexpr int kWalksMax = 8;
 
 Result<wire::ChangeReply> change_reply(const Result<wire::CommandOutcome>& outcome, std::string path) {
   if (!outcome) return std::unexpected(outcome.error());
@@ -25,6 +26,17 @@ Result<wire::ChangeReply> change_reply(const Result<wire::CommandOutcome>& outco
   reply.set_count(outcome->count());
   reply.set_path(std::move(path));
   return reply;
+}
+
+// Whether something of `top`'s owner may have been moved behind a walk that began at that index.
+bool slipped_past(Catalogue* catalogue, const Node& top, uint64_t index, uint64_t objects_made) {
+  const auto counts = [&](const RecentMoves::Move& move) {
+    const auto node = catalogue->node(move.node);
+    const bool is_new = (number(move.node) & kObjectCountMask) >= objects_made;
+    return node && !is_new && (node->kind == NodeKind::kFolder || node->owner == top.owner) && catalogue->is_under(node->parent, top.id);
+  };
+  const RecentMoves& moves = catalogue->recent_moves();
+  return !moves.has_all_behind(index) || std::ranges::any_of(moves.behind(index), counts);
 }
 
 }  // namespace
@@ -217,8 +229,14 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest req
   // The folder itself comes last: its owner tells whose the rest was, if this is cut short and done again.
   if (of_tree && there->owner != request.owner()) {
     CO_RETURN_IF_ERROR(catalogue_->check_right(*there, request.path(), user, Right::kOwn));
-    auto giving = give_all_in(there->id, there->owner, request.owner(), user, progress);
-    CO_ASSIGN_OR_RETURN(count, co_await giving);
+    for (int walks = 1;; ++walks) {
+      const uint64_t index = catalogue_->applied_index(), objects_made = catalogue_->objects_made();
+      auto giving = give_all_in(there->id, there->owner, request.owner(), user, progress);
+      CO_ASSIGN_OR_RETURN(const uint64_t given, co_await giving);
+      count += given;
+      if (!slipped_past(catalogue_, *there, index, objects_made)) break;
+      if (walks == kWalksMax) co_return fail(Code::kConflict, printable(request.path()) + ": only a part was given, because names in it are being moved; repeat it");
+    }
   }
   wire::Command command;
   command.mutable_set_owner()->set_path(request.path());
@@ -229,6 +247,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest req
   const bool was_theirs = of_tree && there->owner == request.owner() && !outcome.repeat();
   auto reply = co_await less_than_before(std::move(outcome));
   if (was_theirs && reply.text().empty()) reply.set_text("it had that owner already, so nothing in it was given");
+  if (there && there->kind == NodeKind::kLink && reply.text().empty()) reply.set_text("it is a link, and what it leads to was not given");
   reply.set_count(count);
   reply.set_path(request.path());
   co_return reply;
