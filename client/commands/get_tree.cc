@@ -165,11 +165,33 @@ ListedFile listed_file(const wire::Entry& entry) {
   return {from_wire(entry.announced()), entry.pair(), FileId{entry.object_id()}};
 }
 
-void tell_of_loss(Tree* tree, const std::string& remote, Version left, bool stays) {
-  ++tree->lost;
-  const std::string note = "note: " + printable_whole(remote) + ": its newest version was lost with a disk; ";
-  if (!stays) return tree->shell->out.note(note + "this is version " + left.to_string());
-  tree->shell->out.urgent_note(note + "the local file may be newer, and stays: PUT it, or remove it");
+// Tells of a version that `got` lacks. True: the local file may be that one, or nearer to it, and stays.
+bool spares_local(Tree* tree, const Place& place, const wire::Entry& entry, Version listed, bool lost,
+                  ReadAnswer* got) {
+  const bool lacks = lacks_listed(*got, listed);
+  lost = lost && got->version <= listed;
+  if (!lacks && !lost && !tree->doubts.has(entry.pair())) return false;
+  const auto here = place.folder->info(entry.name());
+  const TreeEntry newest{.size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
+  const bool stays = here && (lacks || lost ? may_be_newer(*here, *got, newest)
+                                            : tree->doubts.may_be_one(entry.pair(), *here, *got));
+  const std::string note = "note: " + printable_whole(join_remote(place.remote, entry.name())) + ": ";
+  const std::string older = "this is version " + got->version.to_string();
+  Output& out = tree->shell->out;
+  if (lacks) {
+    ++tree->outdated;
+    if (stays && !got->newer_away) got->newer_away = listed;
+    if (got->newer_away)
+      out.urgent_note(note + missing_words(*got) + "; " + (stays ? "the local file stays" : older));
+  } else if (lost || stays) {
+    ++tree->lost;
+    const std::string why = lost ? "its newest version was lost with a disk; "
+                                 : "a half that failed may have had a newer version; ";
+    stays ? out.urgent_note(note + why + "the local file may be newer, and stays: PUT it, or remove it")
+          : out.note(note + why + older);
+  }
+  if (stays) tree->unchanged_file(here->size_bytes);
+  return stays;
 }
 
 // `lost`: by the listing, its newest version is.
@@ -192,24 +214,7 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   const bool is_another = number(downloaded->file) != entry.object_id();
   const Version listed = is_another ? Version{} : from_wire(entry.announced());
   tree->met_others |= is_another;
-  const bool lacks = lacks_listed(*downloaded, listed);
-  if (lacks || (lost && downloaded->version <= listed)) {
-    const auto here = place->folder->info(name);
-    const TreeEntry newest{.size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
-    const bool stays = here && may_be_newer(*here, *downloaded, newest);
-    if (lacks) ++tree->outdated;
-    if (!lacks) tell_of_loss(tree, remote, downloaded->version, stays);
-    if (lacks && stays && !downloaded->newer_away) downloaded->newer_away = listed;
-    if (downloaded->newer_away) {
-      tree->shell->out.urgent_note(
-          "note: " + printable_whole(remote) + ": " + missing_words(*downloaded) + "; " +
-          (stays ? "the local file stays" : "this is version " + downloaded->version.to_string()));
-    }
-    if (stays) {
-      tree->unchanged_file(here->size_bytes);
-      co_return Status{};
-    }
-  }
+  if (spares_local(tree, *place, entry, listed, lost, &*downloaded)) co_return Status{};
   // The listed version may be a checkpoint, whose own time is not that of the content.
   auto& modified = downloaded->attributes.modified;
   if (downloaded->version == listed && entry.has_mode() && modified && modified->us != entry.modified_us())
@@ -419,6 +424,7 @@ bool may_be_newer(const FileInfo& here, const ReadAnswer& answer, const TreeEntr
 Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared_ptr<Folder> target) {
   auto settling = settle(&tree->shell->session);
   auto settled = co_await settling;
+  if (settled) tree->doubts = settled->doubts;
   if (top.remote == "/") top.attributes = {};  // The root has none.
   auto getting = get_folders(
       tree, options, settled.value_or(Settled()),

@@ -1,5 +1,6 @@
 #include "client/commands/listing.h"
 
+#include <algorithm>
 #include <span>
 #include <utility>
 
@@ -8,6 +9,7 @@
 namespace understudy::client {
 namespace {
 
+constexpr Duration kRescuedWithin = std::chrono::seconds(10);
 constexpr size_t kLookUpsAtOnce = 128;
 constexpr uint32_t kListedAtOnce = 1000;
 constexpr Duration kMovesToldWithin = std::chrono::seconds(3);
@@ -142,11 +144,19 @@ Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders) {
 Task<Result<Settled>> settle(Session* session) {
   wire::ListFoldersRequest request;
   request.set_settle(true);
-  auto asking = session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
-  auto reply = co_await asking;
+  Env& env = session->env();
+  const Instant end = env.clock.now() + std::min(kRescuedWithin, session->options().timeout);
+  Result<wire::ListFoldersReply> reply;
+  while (true) {
+    reply = co_await session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
+    if (!reply || std::ranges::none_of(reply->doubts(), &Doubts::Doubt::ends_soon) || env.clock.now() >= end)
+      break;
+    co_await sleep_for(env, std::chrono::milliseconds(100));
+  }
   if (!reply && !is_unknown(reply.error())) co_return std::unexpected(std::move(reply).error());
   Settled settled{.of = Settled::kNoneEver};
   if (!reply) co_return settled;
+  for (const auto& doubt : reply->doubts()) settled.doubts.add(doubt);
   settled.raft_index = reply->raft_index();
   settled.objects_made = reply->objects_made();
   settled.but.insert(reply->unsettled_pairs().begin(), reply->unsettled_pairs().end());

@@ -6,6 +6,7 @@
 #include <string>
 #include <vector>
 
+#include "client/commands/doubts.h"
 #include "client/files/quick_check.h"
 #include "client/session/session.h"
 #include "common/wire/trees.pb.h"
@@ -62,11 +63,12 @@ struct Settled {
   enum Of : uint8_t { kAllBut, kNoneNow, kNoneEver };  // kNoneEver: an older name node; its files are unsure.
   Of of = kNoneNow;
   std::set<std::string> but;
+  Doubts doubts{};
 
   uint64_t raft_index = 0, objects_made = 0;
   bool covers(const std::string& pair) const { return of == kAllBut && !but.contains(pair); }
 };
-// For what is listed from now on.
+// For what is listed from now on. It waits some seconds for versions that a returning half is bringing.
 Task<Result<Settled>> settle(Session* session);
 
 // Any name in the tree of that folder. An older name node says no. An error: none has answered within

@@ -83,15 +83,16 @@ Task<Result<Settled>> settle_until(Shell* shell, std::function<bool(const Settle
 
 class PutTree {
  public:
-  PutTree(Shell* shell, const std::string& path, SyncOptions options, std::set<std::string> unsettled)
+  PutTree(Shell* shell, const std::string& path, SyncOptions options, Settled settled)
       : options_(options),
-        unsettled_(std::move(unsettled)),
+        unsettled_(std::move(settled.but)),
         in_tree_(&shell->session, path),
         shell_(shell),
         disk_(shell->env.disk),
         small_(shell, &tree_),
         names_(shell, &tree_),
         tree_(shell, (options.replace ? "SYNC " : "PUT -r ") + printable(path)) {
+    tree_.doubts = std::move(settled.doubts);
     tree_.dry_run = options.dry_run;
     tree_.goes_on_when_full = options.remove;
   }
@@ -527,8 +528,11 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   Extras later{folder, {}};
   for (const StoredEntry* entry : extra) {
     if (tree_.stopped) co_return;
-    if (entry->pending) continue;  // Somebody is writing it.
     std::string remote = join_remote(folder.remote, entry->name);
+    if (entry->pending && tree_.doubts.has(entry->pair))
+      shell_->out.urgent_note("note: " + printable_whole(remote) +
+                              " stays: it is being written, or only a half that failed has its content");
+    if (entry->pending) continue;
     if (tree_.away.leaves_out(entry->pair)) continue;
     if (deletes_last_) {
       later.entries.emplace_back(entry->name, entry->id);
@@ -714,7 +718,7 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
     top.there = attributes_of(location->name());
     top.attributes = LocalDisks(shell->env).traits_of(local).completed(info, top.there).attributes();
   }
-  PutTree putting(shell, path, options, std::move(settled.but));
+  PutTree putting(shell, path, options, std::move(settled));
   auto running = putting.run(std::move(top));
   co_return co_await running;
 }

@@ -129,11 +129,13 @@ Task<void> SyncBack::ask_for_missing_versions() {
 Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string remote) {
   if (stored->kind != wire::KIND_FILE || tree_->away.is_given_up(stored->pair)) co_return false;
   co_await ask_for_missing_versions();
-  if (versions_missing_ == false && !stored->lost_bytes) co_return false;
+  if (versions_missing_ == false && !stored->lost_bytes && !tree_->doubts.has(stored->pair)) co_return false;
   auto reading = shell_->session.read(std::move(remote), {.length = 1});
   const auto answer = co_await reading;
   if (!answer) met(*stored, answer.error());
-  if (!answer || !(stored->lost_bytes || lacks_listed(*answer, stored->version))) co_return false;
+  if (!answer) co_return false;
+  if (!stored->lost_bytes && !lacks_listed(*answer, stored->version))
+    co_return tree_->doubts.may_be_one(stored->pair, here, *answer);
   TreeEntry listed = stored->info;
   listed.size_bytes = stored->lost_bytes.value_or(listed.size_bytes);
   co_return may_be_newer(here, *answer, listed);
@@ -226,7 +228,8 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
       continue;
     }
     const bool files = info && info->kind == FileInfo::Kind::kFile && stored.kind == wire::KIND_FILE;
-    if (files && (options_.checksum || stored.unsure || stored.lost_bytes || versions_missing_ == true)) {
+    if (files && (options_.checksum || stored.unsure || stored.lost_bytes || tree_->doubts.has(stored.pair) ||
+                  versions_missing_ == true)) {
       co_await ask_for_missing_versions();
       auto asking = foresee(stored, *info, traits, tree_->foreseen.add("get", local), remote);
       co_await tree_->spawn_read(local, std::move(asking), options_.checksum ? info->size_bytes : 0);
@@ -414,6 +417,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   }
   Tree tree(shell, "SYNC --back " + printable(path));
   tree.dry_run = options.dry_run;
+  tree.doubts = settled.doubts;
   const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
   if (options.dry_run && target && path != "/") {
     const auto here = shell->env.disk.info(join_local(local, "."));

@@ -7,6 +7,7 @@
 
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
+#include "client/commands/doubts.h"
 #include "client/commands/foreseen.h"
 #include "client/files/disk_traits.h"
 #include "client/files/source_tree.h"
@@ -197,6 +198,7 @@ struct Tree {
   Foreseen foreseen{&shell->out};
   std::optional<SourceTree> source;  // On the way into the store.
   AwayPairs away;
+  Doubts doubts;
   std::vector<Error> failures;     // Of single entries.
   std::optional<Error> stopped;    // What ends it all.
   std::optional<Error> held_back;  // Why nothing was deleted, though all else is done.
@@ -205,7 +207,7 @@ struct Tree {
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.
   uint64_t outdated = 0;   // Of the files: their newest version is missing,
-  uint64_t lost = 0;       // or will never come.
+  uint64_t lost = 0;       // or is lost, or may be.
   uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
   bool rearranged = false;  // In the store, while it was read.
   bool met_others = false;  // Files that have got the name of a listed one since.

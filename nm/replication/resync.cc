@@ -82,6 +82,7 @@ Task<Status> Resync::run() {
     CO_RETURN_IF_ERROR(co_await worker_->hints()->bring_what_partner_lost(target_));
     doubts_ = worker_->doubts();
     CO_RETURN_IF_ERROR(co_await compare(source));
+    progress_.compared = true;
     if (!last_there_.empty() || !left_.empty()) {
       std::set<FileId> files = left_;
       for (const auto& [id, file] : last_there_) files.insert(FileId{id});

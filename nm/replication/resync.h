@@ -29,6 +29,7 @@ class ReplicationWorker;
 struct Node;
 
 struct ResyncProgress {
+  bool compared = false;     // What only the target had has come back, but for big files.
   uint64_t files_total = 0;  // Jobs queued by the comparison and before it.
   uint64_t files_left = 0;
   uint64_t bytes_total = 0;  // About: of a file that only the comparison found, all of it.

@@ -1,0 +1,33 @@
+// Pairs that may lack versions which a failed half acknowledged and never announced. Nobody can list those.
+#pragma once
+
+#include <map>
+#include <string>
+
+#include "client/session/session.h"
+#include "common/wire/trees.pb.h"
+
+namespace understudy::client {
+
+class Doubts {
+ public:
+  using Doubt = wire::ListFoldersReply::Doubt;
+
+  void add(const Doubt& doubt) { by_pair_[doubt.pair()] = doubt; }
+  bool has(const std::string& pair) const { return by_pair_.contains(pair); }
+  // Whether a local file may be such a version: it is later than the stored one, and from before the failure.
+  bool may_be_one(const std::string& pair, const FileInfo& here, const ReadAnswer& stored) const {
+    const auto doubt = by_pair_.find(pair);
+    const auto time = here.attributes().modified;
+    if (doubt == by_pair_.end() || here.kind != FileInfo::Kind::kFile || !time) return false;
+    return number(stored.version.epoch) < doubt->second.before_epoch() && time > stored.attributes.modified &&
+           time->us - kClocksDifferUs <= doubt->second.until_us();
+  }
+
+ private:
+  static constexpr int64_t kClocksDifferUs = 60'000'000;
+
+  std::map<std::string, Doubt> by_pair_;
+};
+
+}  // namespace understudy::client
