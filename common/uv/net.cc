@@ -9,6 +9,7 @@
 #include <cstring>
 #include <deque>
 #include <list>
+#include <map>
 #include <optional>
 
 #include "common/base/host_port.h"
@@ -470,15 +471,18 @@ class UvListener final : public Listener {
   Acceptor* acceptor_;
 };
 
+// What the last look-up of each name gave, however late.
+using KnownHosts = std::map<Address, std::vector<sockaddr_storage>>;
+
 // One connect: look the name up, try its addresses in turn, all within one timeout. One that is silent is
-// waited for beside the next (RFC 8305).
+// waited for beside the next (RFC 8305). While no name server answers, the last known addresses are tried.
 // Deletes itself once libuv holds no request of it.
 class Connecting {
  public:
   using Connected = Result<std::unique_ptr<Connection>>;
 
-  Connecting(UvLoop& loop, ReadBuffer& buffer, Clock& clock, Address address)
-      : loop_(loop), buffer_(buffer), clock_(clock), address_(std::move(address)), promise_(loop) {}
+  Connecting(UvLoop& loop, ReadBuffer& buffer, Clock& clock, std::shared_ptr<KnownHosts> known, Address address)
+      : loop_(loop), buffer_(buffer), clock_(clock), known_(std::move(known)), address_(std::move(address)), promise_(loop) {}
 
   Future<Connected> start(const HostPort& where, Duration timeout) {
     auto future = promise_.future();
@@ -501,20 +505,29 @@ class Connecting {
     auto found = [](uv_getaddrinfo_t* request, int status, addrinfo* list) {
       auto* self = static_cast<Connecting*>(request->data);
       self->looking_up_ = false;
+      if (status == 0 || status == UV_EAI_NONAME) self->known_->erase(self->address_);
       for (addrinfo* at = list; status == 0 && at; at = at->ai_next) {
-        std::memcpy(&self->candidates_.emplace_back(), at->ai_addr, at->ai_addrlen);
+        std::memcpy(&(*self->known_)[self->address_].emplace_back(), at->ai_addr, at->ai_addrlen);
       }
       uv_freeaddrinfo(list);
       if (status != 0) self->why_ = uv_words(status);
       self->no_such_host_ = status == UV_EAI_NONAME;
+      self->take_known();
       self->try_next();
     };
-    looking_up_ = true;
     int status = uv_getaddrinfo(loop_.uv(), &look_up_, found, where.host.c_str(), where.port.c_str(), &hints);
-    if (status == 0) return;
-    looking_up_ = false;
-    why_ = uv_words(status);
+    looking_up_ = status == 0;
+    if (status != 0) why_ = uv_words(status);
     try_next();
+  }
+
+  void take_known() {
+    const auto known = known_->find(address_);
+    if (known == known_->end()) return;
+    for (const sockaddr_storage& address : known->second) {
+      const auto is_it = [&](const sockaddr_storage& one) { return std::memcmp(&one, &address, sizeof address) == 0; };
+      if (std::ranges::none_of(candidates_, is_it)) candidates_.push_back(address);
+    }
   }
 
   struct Attempt {
@@ -526,17 +539,18 @@ class Connecting {
   void try_next() {
     constexpr auto kHeadStart = std::chrono::milliseconds(250);
     if (next_timer_) clock_.cancel(*std::exchange(next_timer_, std::nullopt));
-    while (!ended_ && !loop_.shutting_down() && tried_ < candidates_.size()) {
-      if (!begin(candidates_[tried_++])) continue;
-      if (tried_ < candidates_.size()) {
-        next_timer_ = clock_.schedule(clock_.now() + kHeadStart, [this] {
-          next_timer_.reset();
-          try_next();
-        });
-      }
-      return;
+    const bool goes_on = !ended_ && !loop_.shutting_down();
+    while (goes_on && tried_ < candidates_.size()) {
+      if (begin(candidates_[tried_++])) break;
     }
-    if (!attempts_.empty()) return;
+    if (goes_on && (looking_up_ || tried_ < candidates_.size())) {
+      next_timer_ = clock_.schedule(clock_.now() + kHeadStart, [this] {
+        next_timer_.reset();
+        take_known();
+        try_next();
+      });
+    }
+    if (looking_up_ || !attempts_.empty()) return;
     const bool unknown = candidates_.empty() && no_such_host_;
     end(fail(unknown ? Code::kInvalid : Code::kUnavailable, "cannot connect to " + address_ + ": " + why_));
     delete this;
@@ -576,8 +590,8 @@ class Connecting {
 
   void timed_out() {
     timer_.reset();
-    end(fail(Code::kUnavailable, "cannot connect to " + address_ + ": no answer in time"));
-    if (looking_up_) uv_cancel(reinterpret_cast<uv_req_t*>(&look_up_));
+    const char* why = candidates_.empty() ? "its name was not looked up in time; look at this machine's DNS" : "no answer in time";
+    end(fail(Code::kUnavailable, "cannot connect to " + address_ + ": " + why));
   }
 
   // The callbacks of what is still under way follow, with ECANCELED.
@@ -588,11 +602,13 @@ class Connecting {
     }
     promise_.try_set(std::move(result));
     for (Attempt& attempt : attempts_) attempt.stream->shutdown();
+    if (looking_up_) uv_cancel(reinterpret_cast<uv_req_t*>(&look_up_));
   }
 
   UvLoop& loop_;
   ReadBuffer& buffer_;
   Clock& clock_;
+  std::shared_ptr<KnownHosts> known_;
   Address address_;
   Promise<Connected> promise_;
   std::optional<TimerId> timer_, next_timer_;
@@ -615,7 +631,7 @@ class UvNet final : public Net {
     if (!where || where->port == "0") {  // 0 is for listening: the system chooses.
       return ready_future<Result<std::unique_ptr<Connection>>>(loop_, std::unexpected(not_an_address(address)));
     }
-    auto* connecting = new Connecting(loop_, buffer_, clock_, std::move(address));
+    auto* connecting = new Connecting(loop_, buffer_, clock_, known_, std::move(address));
     return connecting->start(*where, timeout);
   }
 
@@ -644,6 +660,7 @@ class UvNet final : public Net {
   UvLoop& loop_;
   Clock& clock_;
   ReadBuffer buffer_;
+  std::shared_ptr<KnownHosts> known_ = std::make_shared<KnownHosts>();
 };
 
 }  // namespace
