@@ -464,7 +464,9 @@ Task<void> NameNode::let_go_of_hints() {
   while (true) {
     auto pause = sleep_for(env_, kLookAtHintsEvery);
     co_await pause;
-    if (leading_ || !decided() || (co_await hints_if_any()).value_or(nullptr) == nullptr) continue;
+    // Also if it has none: to make their logs takes twenty syncs, for which everybody would wait when it
+    // begins to lead.
+    if (leading_ || !decided() || !co_await open_hints()) continue;
     for (bool sync : {false, true}) {
       if (!leading_ && decided()) co_await hint_store_->trim(sync, catalogue_->first_hint_lsn(sync, me_.id));
     }

@@ -58,6 +58,11 @@ TEST_F(PoorNameNode, VotesThatTakeSecondsElectALeader) {
   EXPECT_LE(log()->term(), term + 2);
 }
 
+TEST_F(PoorNameNode, FollowersHaveTheirLogsOfHintsBeforeTheyLead) {
+  world_.run_for(10s);
+  EXPECT_TRUE(world_.find_process("nm2")->env().disk.info("/data/hints"));
+}
+
 TEST_F(PoorNameNode, ASlowOneTakesTheLeadForASyncWrite) {
   slow_down("nm3", 1s);
   let_nm3_lead();
