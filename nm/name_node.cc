@@ -45,6 +45,7 @@
 #include "nm/servers/mark_teller.h"
 #include "nm/rebuild/rebuild.h"
 #include "nm/failover/sync_calls.h"
+#include "nm/failover/untold_copies.h"
 #include "nm/calls/trust_calls.h"
 
 namespace understudy {
@@ -269,6 +270,7 @@ void NameNode::close_parts() {
   disk_news_.reset();
   trash_.reset();
   names_.reset();
+  untold_copies_.reset();
   announcements_.reset();
   sync_.reset();
   lead_mover_.reset();
@@ -530,6 +532,7 @@ Task<Status> NameNode::lead() {
                                         hint_store_.get(), delivery_.get());
   sync_ = std::make_unique<SyncCalls>(env_, options_.durability, me_.name(), catalogue_.get(), this, &links_, failover_.get(), hints_.get());
   announcements_ = std::make_unique<Announcements>(env_, catalogue_.get(), this, &links_, failover_.get());
+  untold_copies_ = std::make_unique<UntoldCopies>(env_, catalogue_.get(), &links_, failover_.get(), announcements_.get());
   lead_mover_ = std::make_unique<LeadMover>(env_, catalogue_.get(), this, raft_.get(), &failover_->monitor(), contacts_.get(), &machines_);
   sync_->on_wrong_machine([this] { return lead_mover_->can_lead_elsewhere(); }, [this] { lead_mover_->lead_elsewhere(); });
   names_ = std::make_unique<NamespaceCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), capabilities_.get(),

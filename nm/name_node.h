@@ -72,6 +72,7 @@ class WhoAmIRequest;
 }  // namespace wire
 
 class Announcements;
+class UntoldCopies;
 struct ToldContents;
 class Balancer;
 class CatalogueScrub;
@@ -372,6 +373,7 @@ class NameNode : public Proposer {
   std::unique_ptr<LeadMover> lead_mover_;
   std::unique_ptr<SyncCalls> sync_;
   std::unique_ptr<Announcements> announcements_;
+  std::unique_ptr<UntoldCopies> untold_copies_;
   std::unique_ptr<NamespaceCalls> names_;
   std::unique_ptr<TrashCalls> trash_;
   std::unique_ptr<ReadNotes> read_notes_;

@@ -284,7 +284,7 @@ TEST_F(HostileIdentity, AUsersTokenIsNoServersAndNoCapability) {
   for (auto type : {wire::FETCH, wire::FETCH_CHUNK, wire::MISSING_CHUNKS, wire::STORE_CHUNK, wire::APPLY}) {
     EXPECT_EQ(word(ask(server, type, wire::Done())), "DENIED") << type;
   }
-  for (auto type : {wire::SERVE, wire::DRAIN, wire::DELETE_FILE, wire::SET_ASIDE, wire::RAISE_ACCESS, wire::LIST_OBJECTS}) {
+  for (auto type : {wire::SERVE, wire::DRAIN, wire::DELETE_FILE, wire::SET_ASIDE, wire::RAISE_ACCESS, wire::LIST_OBJECTS, wire::LIST_COPIES}) {
     EXPECT_EQ(word(ask(server, type, wire::Done())), "INVALID") << type;
   }
   EXPECT_EQ(stored(), stored_before);

@@ -78,6 +78,17 @@ TEST_F(SlowSyncs, NobodyFailsWhileItsRegistrationWaitsForTheNameNodesDisk) {
   EXPECT_EQ(events("failed"), 0);
 }
 
+TEST_F(SlowSyncs, StatusCallsNobodyAbsentWhoseAnnouncementsWaitForTheNameNodesDisk) {
+  begin_writers();
+  slow_down({"nm"}, 600ms);
+  world_.run_for(10s);
+  for (int n = 0; n < 10; ++n) {
+    const CommandRun& status = begin("STATUS");
+    ASSERT_TRUE(world_.run_until([&] { return status.ended(); }, 10s));
+    ASSERT_FALSE(status.output().contains("absent")) << status.output();
+  }
+}
+
 TEST_F(SlowSyncs, FilesThatAreWrittenMoveToAnotherPair) {
   begin_writers();
   for (const char* half : {"ss2", "ss2_backup"}) cluster_.start(half);

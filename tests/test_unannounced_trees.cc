@@ -38,8 +38,8 @@ TEST_F(UnannouncedTrees, ALocalFileStaysIfItMayBeOneOfThem) {
 }
 
 TEST_F(UnannouncedTrees, AlsoOnceTheirDiskIsGivenUpUntilTheFileIsWritten) {
-  does("REPLACE ss1 --force");
   edit_later("/in/sub/c");
+  does("REPLACE ss1 --force");
   run("SYNC --back /t /in");
   EXPECT_EQ(local("/in/a"), "newer");
   EXPECT_EQ(local("/in/sub/c"), "/in/sub/c");

@@ -14,6 +14,7 @@
 #include "common/base/path.h"
 #include "common/env/wait_until.h"
 #include "common/env/side_by_side.h"
+#include "nm/calls/version_doubts.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/calls/deleted_versions.h"
@@ -36,10 +37,10 @@ constexpr uint32_t kEventsMax = 1000;
 constexpr uint32_t kReadersTold = 20;
 constexpr size_t kFilesNamed = 3;  // In a refusal.
 constexpr int kLostInCommand = 100;
-constexpr int64_t kLostShownUs = int64_t{7 * 24 * 3600} * 1'000'000;
 constexpr auto kEventsWaitMax = std::chrono::seconds(10);
 // STATUS is for times of trouble, too: it does not wait long for a server that hangs.
 constexpr auto kTellWithin = std::chrono::milliseconds(700);
+constexpr auto kOwnDiskWithin = std::chrono::seconds(4);
 
 int64_t milliseconds_of(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
@@ -189,7 +190,10 @@ Task<void> ClusterCalls::ask_to_tell(PairId id, std::set<PairId>* told) {
   const auto [pair, acting, other] = catalogue_->halves(id);
   if (pair == nullptr || acting == nullptr || !failover_->monitor().serving(pair->name) || !beats(acting->name)) co_return;
   const Epoch epoch = pair->epoch;
-  auto flushed = co_await call_server<wire::FlushReply>(links_, acting->name, wire::FLUSH, wire::FlushRequest(), kTellWithin);
+  // Two announcements may have to pass this name node's own disk.
+  const ServerLink* link = links_->find(acting->name);
+  const Duration patience = kTellWithin + std::min<Duration>(link == nullptr ? Duration() : 4 * link->announcement_took, kOwnDiskWithin);
+  auto flushed = co_await call_server<wire::FlushReply>(links_, acting->name, wire::FLUSH, wire::FlushRequest(), patience);
   const Pair* now = catalogue_->pair(id);
   if (flushed && now != nullptr && now->epoch == epoch) told->insert(id);
 }

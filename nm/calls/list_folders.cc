@@ -3,6 +3,7 @@
 
 #include "common/wire/trees.pb.h"
 #include "nm/calls/namespace_calls.h"
+#include "nm/calls/version_doubts.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/servers/server_calls.h"
@@ -27,27 +28,6 @@ bool has_moved_in(Catalogue* catalogue, const wire::ListFoldersRequest& request)
          std::ranges::any_of(moves.behind(request.moves_behind()), counts);
 }
 
-void add_doubt(Catalogue* catalogue, const FailoverDriver& failover, const Pair& pair,
-               wire::ListFoldersReply* reply) {
-  wire::ListFoldersReply::Doubt doubt;
-  doubt.set_pair(pair.name);
-  doubt.set_before_epoch(number(pair.lost_before));
-  doubt.set_until_us(pair.lost_us);
-  for (const ServerId half : {pair.home, pair.backup}) {
-    const Server* server = catalogue->server(half);
-    const bool acts = half == pair.acting;
-    if (server == nullptr || (acts ? failover.is_alive(server->name) : !server->may_have_unannounced))
-      continue;
-    if (failover.returning().only_lags(server->name, server->incarnation)) continue;
-    const ResyncProgress* resync = failover.returning().progress(server->name);
-    const int64_t silent_us = failover.silent_for(server->name) / std::chrono::microseconds(1);
-    doubt.set_before_epoch(std::max(doubt.before_epoch(), number(pair.epoch) + (acts ? 1 : 0)));
-    doubt.set_until_us(std::max(doubt.until_us(), catalogue->now_us() - silent_us));
-    if (resync != nullptr && !resync->compared) doubt.set_ends_soon(true);
-  }
-  if (doubt.before_epoch() != 0) *reply->add_doubts() = std::move(doubt);
-}
-
 }  // namespace
 
 Task<void> NamespaceCalls::flush(std::string server, std::string pair, std::vector<std::string>* unsettled) {
@@ -61,7 +41,8 @@ Task<void> NamespaceCalls::settle(wire::ListFoldersReply* reply) {
   const size_t pairs = catalogue_->pairs().size();
   TaskGroup asking(env_.executor);
   for (const auto& [id, pair] : catalogue_->pairs()) {
-    add_doubt(catalogue_, *failover_, pair, reply);
+    if (auto doubt = doubt_about(catalogue_, links_, *failover_, pair))
+      *reply->add_doubts() = *std::move(doubt);
     const Server* acting = catalogue_->server(pair.acting);
     if (acting == nullptr || !failover_->monitor().serving(pair.name)) {
       unsettled.push_back(pair.name);

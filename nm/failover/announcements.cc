@@ -122,10 +122,40 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   co_return brought;
 }
 
+Future<Unit> Announcements::line_up(const std::string& server, const Turn& turn) {
+  auto last = last_turns_.try_emplace(server, ready_future(env_.executor, Unit{})).first;
+  return std::exchange(last->second, turn.over());
+}
+
+Task<Status> Announcements::take_copies(std::string name, Epoch epoch,
+                                        std::vector<wire::AnnounceItem> items) {
+  const Turn turn(env_.executor);
+  const Future<Unit> before = line_up(name, turn);
+  co_await before;
+  wire::Command command;
+  auto* announced = command.mutable_announced();
+  announced->set_server(name);
+  announced->set_epoch(number(epoch));
+  announced->mutable_items()->Assign(items.begin(), items.end());
+  announced->set_keeps_missing(proposer_->all_know(kLevelOfKeptMissing));
+  // At the first try announcements of its own may still be on their way into the log.
+  for (bool first = true;; first = false) {
+    const Server* server = catalogue_->server(name);
+    if (server == nullptr) co_return fail(Code::kNotFound, name + " is not registered");
+    announced->set_store_id(server->store_id);
+    announced->set_from_lsn(number(server->announced_lsn));
+    announced->set_to_lsn(number(server->announced_lsn));
+    const auto outcome = co_await proposer_->propose(command);
+    if (outcome) break;
+    if (!first || outcome.error().code != Code::kConflict) co_return std::unexpected(outcome.error());
+  }
+  failover_->wake_workers();
+  co_return Status{};
+}
+
 Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest request, ToldContents contents) {
   Turn turn(env_.executor);
-  auto last = last_turns_.try_emplace(request.server(), ready_future(env_.executor, Unit{})).first;
-  const Future<Unit> before = std::exchange(last->second, turn.over());
+  const Future<Unit> before = line_up(request.server(), turn);
   auto bringing = bring(request.server(), request.epoch(), std::move(contents), !before.ready());
   const Brought brought = co_await bringing;
   co_await before;
@@ -160,8 +190,10 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
       announced->items(), [](const auto& item) { return item.kind() == wire::CHANGE_CHECKPOINT; });
   announced->set_keeps_missing(checkpoints && proposer_->all_know(kLevelOfKeptMissing));
   announce_parents(catalogue_, announced);
+  const Instant began = env_.clock.now();
   auto proposed = co_await proposer_->propose(std::move(command));
   if (ServerLink* link = links_->find(request.server())) {
+    link->announcement_took = env_.clock.now() - began;
     const bool no_room = !proposed && proposed.error().code == Code::kNoSpace;
     if (link->announcement_refused.empty()) link->refused_since = env_.clock.now();
     link->announcement_refused = no_room ? "the name node's disk is full" : "";

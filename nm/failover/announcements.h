@@ -36,11 +36,15 @@ class Announcements {
       : env_(env), catalogue_(catalogue), proposer_(proposer), links_(links), failover_(failover) {}
 
   Task<Result<wire::AnnounceReply>> take(wire::AnnounceRequest request, ToldContents contents);
+  // Versions that `server` has from its partner (untold_copies.h). Its own announcements go on where they
+  // were.
+  Task<Status> take_copies(std::string server, Epoch epoch, std::vector<wire::AnnounceItem> items);
   // Of a version that is yet to be announced. Nothing is noted: its job finds the chunk there, or not.
   Task<Result<wire::Done>> pass_chunk(wire::PassChunkRequest request, Bytes chunk);
 
  private:
   class Turn;
+  Future<Unit> line_up(const std::string& server, const Turn& turn);  // The end of the one before.
   struct Brought {
     std::vector<uint32_t> items;  // Those that the other half has by now.
     uint64_t log_end = 0;         // How far its log was durable then.

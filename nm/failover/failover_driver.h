@@ -82,10 +82,6 @@ class FailoverDriver {
   const PairMonitor& monitor() const { return monitor_; }
   const FailoverMetrics& metrics() const { return metrics_; }
   ReplicationWorker* worker(const std::string& server) { return workers_.of(server); }
-  // At least so long.
-  Duration silent_for(const std::string& server) const {
-    return monitor_.heartbeat_age(server, env_.clock.now()).value_or(env_.clock.now() - began_);
-  }
   const ReturningHalves& returning() const { return returning_; }
   DamagedHalves& damaged_halves() { return damaged_halves_; }
   // As the log says, unless it is held back as damaged.

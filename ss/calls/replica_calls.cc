@@ -78,6 +78,11 @@ Task<Result<Reply>> ReplicaCalls::handle(Peer* peer, uint16_t type, Bytes messag
       if (request.file_id() != 0) file = FileId{request.file_id()};
       return at_once(Result<wire::LocksReply>(state_->edits.list(file)));
     }
+    case wire::LIST_COPIES: {
+      wire::ListCopiesRequest request;
+      if (!request.ParseFromString(message)) return refuse_damaged();
+      return at_once(store->list_copies(request));
+    }
     case wire::LIST_ASIDE: {
       wire::ListAsideRequest request;
       if (!request.ParseFromString(message)) return refuse_damaged();

@@ -571,6 +571,17 @@ Result<std::vector<VersionRow>> IndexDb::originated(Lsn from, size_t count_max) 
   return all;
 }
 
+Result<std::vector<VersionRow>> IndexDb::versions_before(Lsn before, size_t count_max) {
+  std::vector<VersionRow> all;
+  auto find = statement("SELECT " CHANGE_COLUMNS " FROM changes c WHERE c.lsn < ?1 ORDER BY c.lsn DESC LIMIT ?2");
+  find.bind(number(before)).bind(count_max);
+  while (true) {
+    ASSIGN_OR_RETURN(bool found, find.step());
+    if (!found) return all;
+    all.push_back(change_of(find));
+  }
+}
+
 Result<std::vector<VersionRow>> IndexDb::sync_versions(Lsn from) {
   std::vector<VersionRow> all;
   auto find = statement("SELECT " CHANGE_COLUMNS

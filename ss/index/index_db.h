@@ -101,6 +101,8 @@ class IndexDb {
   // Of all files behind `after` (kNoFile: from the beginning), in an order of the index's own.
   Result<std::vector<std::pair<FileId, Version>>> recovered_after(FileId after, size_t count_max,
                                                                   std::optional<uint32_t> partition = {});
+  // Backwards through the log.
+  Result<std::vector<VersionRow>> versions_before(Lsn before, size_t count_max);
   // Originated versions that were not set aside, from `from` on, in log order.
   Result<std::vector<VersionRow>> originated(Lsn from, size_t count_max);
   // Of these, such as were written with sync durability.

@@ -194,6 +194,37 @@ Task<Status> StoreEngine::set_sync_settled(Lsn lsn) {
   return core_.set_state(std::string(kSyncSettled), std::move(value));
 }
 
+static void put_version(const VersionRow& row, wire::AnnounceItem& item) {
+  item.set_file_id(number(row.file));
+  *item.mutable_version() = to_wire(row.version);
+  *item.mutable_parent() = to_wire(row.parent);
+  item.set_lsn(number(row.end));
+  item.set_bytes(row.new_bytes);
+  item.set_size_bytes(row.size_bytes);
+  item.set_kind(static_cast<wire::ChangeKind>(row.kind));
+  // A checkpoint modifies nothing.
+  if (!row.checkpoint()) {
+    item.set_time_us(row.time_us);
+    put_attributes(item, attributes_of_row(row));
+  }
+}
+
+Result<wire::ListCopiesReply> StoreEngine::list_copies(const wire::ListCopiesRequest& request) {
+  constexpr size_t kVersionsInPage = 4000;
+  constexpr int kCopiesInPage = 1000;
+  const Lsn before = request.has_before_lsn() ? Lsn{request.before_lsn()} : core_.log().durable_end();
+  ASSIGN_OR_RETURN(const auto rows, core_.index().versions_before(before, kVersionsInPage));
+  wire::ListCopiesReply reply;
+  for (const VersionRow& row : rows) {
+    if (!row.originated && !row.aside && (row.sync || !request.only_sync())) put_version(row, *reply.add_items());
+    reply.set_versions(reply.versions() + 1);
+    if (reply.items_size() < kCopiesInPage && reply.versions() < kVersionsInPage) continue;
+    reply.set_next_before_lsn(number(row.lsn));
+    break;
+  }
+  return reply;
+}
+
 AnnounceBatch StoreEngine::announceable(Lsn from, size_t items_max) {
   AnnounceBatch batch;
   batch.to = core_.log().durable_end();
@@ -205,19 +236,7 @@ AnnounceBatch StoreEngine::announceable(Lsn from, size_t items_max) {
   if (rows->size() == items_max && !rows->empty()) batch.to = rows->back().end;
   batch.items.reserve(rows->size());
   for (const auto& row : *rows) {
-    wire::AnnounceItem& item = batch.items.emplace_back();
-    item.set_file_id(number(row.file));
-    *item.mutable_version() = to_wire(row.version);
-    *item.mutable_parent() = to_wire(row.parent);
-    item.set_lsn(number(row.end));
-    item.set_bytes(row.new_bytes);
-    item.set_size_bytes(row.size_bytes);
-    item.set_kind(static_cast<wire::ChangeKind>(row.kind));
-    // A checkpoint modifies nothing.
-    if (!row.checkpoint()) {
-      item.set_time_us(row.time_us);
-      put_attributes(item, attributes_of_row(row));
-    }
+    put_version(row, batch.items.emplace_back());
     batch.places.push_back(row.lsn);
   }
   return batch;

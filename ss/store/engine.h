@@ -122,6 +122,7 @@ class StoreEngine final : public FileStore {
   Result<Lsn> sync_settled() override;
   Task<Status> set_sync_settled(Lsn lsn) override;
   AnnounceBatch announceable(Lsn from, size_t items_max) override;
+  Result<wire::ListCopiesReply> list_copies(const wire::ListCopiesRequest& request) override;
   StoredVersionRef recent(Lsn place) override { return core_.cache().find(place); }
   Future<Unit> durable_changed() override { return core_.durable_changed(); }
   Future<Status> flush() override { return core_.log().flush(); }

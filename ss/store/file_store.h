@@ -253,6 +253,7 @@ class FileStore {
   // ---- Announcing
   // Originated, durable versions that were not set aside, from position `from` on, in log order.
   virtual AnnounceBatch announceable(Lsn from, size_t items_max) = 0;
+  virtual Result<wire::ListCopiesReply> list_copies(const wire::ListCopiesRequest& request) = 0;
   // Null unless it is still in memory.
   virtual std::shared_ptr<const StoredVersion> recent(Lsn place) = 0;
   // Set whenever something became durable since it was asked for.

@@ -32,6 +32,7 @@
 //   begins       An epoch begins with every version that was acknowledged in sync mode, in the line of its file.
 //   equal        Both halves of a pair hold the same versions in the same line; of the past, unless EVENTS tells that some
 //                may be missing. They know the names that the name node has, and never differed while they counted as in sync.
+//   listed       The name node knows the newest version of each file.
 //   left-behind  When all is done no lock, session, upload, job or hint is left, nothing half removed.
 //   bounded      Queues never get longer than what there is to do, hints never larger than their budget.
 //   ends         Every request is answered, the healed cluster gets in sync, and WAIT ends.

@@ -146,6 +146,8 @@ class Run {
       for (const auto& [id, file] : half.files) {
         if (auto node = node_of(id)) {
           final_.names[id] = node->meta_version;
+          if (file.head > node->announced && !file.deleted)
+            violated("listed", node->name + ": " + half.server + " has " + file.head.to_string() + ", the catalogue " + node->announced.to_string());
           if (node->kind == NodeKind::kFile && pair_of(id) != half.pair) {
             violated("left-behind", half.server + ": a file that moved away, " + node->name);
           }
