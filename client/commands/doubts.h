@@ -4,6 +4,7 @@
 #include <map>
 #include <string>
 
+#include "client/files/local_io.h"
 #include "client/session/session.h"
 #include "common/wire/trees.pb.h"
 
@@ -15,13 +16,18 @@ class Doubts {
 
   void add(const Doubt& doubt) { by_pair_[doubt.pair()] = doubt; }
   bool has(const std::string& pair) const { return by_pair_.contains(pair); }
-  // Whether a local file may be such a version: it is later than the stored one, and from before the failure.
-  bool may_be_one(const std::string& pair, const FileInfo& here, const ReadAnswer& stored) const {
+  // Whether the local file may be such a version: it is later than the stored one, and unchanged since the
+  // failure.
+  bool may_be_one(const std::string& pair, Env& env, const std::string& local, const FileInfo& here,
+                  const ReadAnswer& stored) const {
     const auto doubt = by_pair_.find(pair);
     const auto time = here.attributes().modified;
     if (doubt == by_pair_.end() || here.kind != FileInfo::Kind::kFile || !time) return false;
-    return number(stored.version.epoch) < doubt->second.before_epoch() && time > stored.attributes.modified &&
-           time->us - kClocksDifferUs <= doubt->second.until_us();
+    if (number(stored.version.epoch) >= doubt->second.before_epoch() || time <= stored.attributes.modified)
+      return false;
+    const auto file = FileSource::open(env, local);
+    const FileTime changed = file ? (*file)->changed_at().value_or(*time) : *time;
+    return changed.us - kClocksDifferUs <= doubt->second.until_us();
   }
 
  private:

@@ -165,6 +165,8 @@ ListedFile listed_file(const wire::Entry& entry) {
   return {from_wire(entry.announced()), entry.pair(), FileId{entry.object_id()}};
 }
 
+constexpr const char* kWasLost = "its newest version was lost with a disk; ";
+
 // Tells of a version that `got` lacks. True: the local file may be that one, or nearer to it, and stays.
 bool spares_local(Tree* tree, const Place& place, const wire::Entry& entry, Version listed, bool lost,
                   ReadAnswer* got) {
@@ -173,9 +175,12 @@ bool spares_local(Tree* tree, const Place& place, const wire::Entry& entry, Vers
   if (!lacks && !lost && !tree->doubts.has(entry.pair())) return false;
   const auto here = place.folder->info(entry.name());
   const TreeEntry newest{.size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
-  const bool stays = here && (lacks || lost ? may_be_newer(*here, *got, newest)
-                                            : tree->doubts.may_be_one(entry.pair(), *here, *got));
-  const std::string note = "note: " + printable_whole(join_remote(place.remote, entry.name())) + ": ";
+  const bool stays =
+      here && (lacks || lost ? may_be_newer(*here, *got, newest)
+                             : tree->doubts.may_be_one(entry.pair(), tree->shell->env,
+                                                       join_local(place.local, entry.name()), *here, *got));
+  const std::string remote = join_remote(place.remote, entry.name());
+  const std::string note = "note: " + printable_whole(remote) + ": ";
   const std::string older = "this is version " + got->version.to_string();
   Output& out = tree->shell->out;
   if (lacks) {
@@ -183,12 +188,11 @@ bool spares_local(Tree* tree, const Place& place, const wire::Entry& entry, Vers
     if (stays && !got->newer_away) got->newer_away = listed;
     if (got->newer_away)
       out.urgent_note(note + missing_words(*got) + "; " + (stays ? "the local file stays" : older));
-  } else if (lost || stays) {
+  } else if (stays) {
+    tell_spared(tree, remote, lost);
+  } else if (lost) {
     ++tree->lost;
-    const std::string why = lost ? "its newest version was lost with a disk; "
-                                 : "a half that failed may have had a newer version; ";
-    stays ? out.urgent_note(note + why + "the local file may be newer, and stays: PUT it, or remove it")
-          : out.note(note + why + older);
+    out.note(note + kWasLost + older);
   }
   if (stays) tree->unchanged_file(here->size_bytes);
   return stays;
@@ -410,6 +414,13 @@ Task<void> get_folders(Tree* tree, SyncOptions options, Settled settled, std::sh
 
 }  // namespace
 
+void tell_spared(Tree* tree, const std::string& remote, bool lost) {
+  ++tree->spared;
+  tree->shell->out.urgent_note("note: " + printable_whole(remote) + ": " +
+                               (lost ? kWasLost : "a half that failed may have had a newer version; ") +
+                               "the local file may be newer, and stays: PUT it, or remove it");
+}
+
 bool lacks_listed(const ReadAnswer& answer, Version listed) {
   return answer.newer_away || (!answer.linearizable && answer.version < listed);
 }
@@ -418,11 +429,15 @@ bool may_be_newer(const FileInfo& here, const ReadAnswer& answer, const TreeEntr
   if (here.kind != FileInfo::Kind::kFile) return false;
   const auto time = here.attributes().modified, listed_time = listed.attributes.modified;
   if (time > answer.attributes.modified) return true;
+  // After an UNDELETE the listing tells of what is left, not of the lost version.
+  const bool is_as_listed =
+      listed.size_bytes == answer.size_bytes && listed_time == answer.attributes.modified;
+  if (is_as_listed && answer.linearizable && !answer.newer_away) return false;
   return here.size_bytes == listed.size_bytes && time && listed_time && same_time(*time, *listed_time);
 }
 
 Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared_ptr<Folder> target) {
-  auto settling = settle(&tree->shell->session);
+  auto settling = settle(&tree->shell->session, /*waits=*/!tree->has_settled);
   auto settled = co_await settling;
   if (settled) tree->doubts = settled->doubts;
   if (top.remote == "/") top.attributes = {};  // The root has none.

@@ -141,17 +141,18 @@ Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders) {
   co_return Status{};
 }
 
-Task<Result<Settled>> settle(Session* session) {
+Task<Result<Settled>> settle(Session* session, bool waits) {
   wire::ListFoldersRequest request;
   request.set_settle(true);
   Env& env = session->env();
   const Instant end = env.clock.now() + std::min(kRescuedWithin, session->options().timeout);
   Result<wire::ListFoldersReply> reply;
-  while (true) {
+  for (Duration pause = std::chrono::milliseconds(20);; pause += pause / 4) {
     reply = co_await session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
-    if (!reply || std::ranges::none_of(reply->doubts(), &Doubts::Doubt::ends_soon) || env.clock.now() >= end)
+    if (!reply || !waits || std::ranges::none_of(reply->doubts(), &Doubts::Doubt::ends_soon) ||
+        env.clock.now() >= end)
       break;
-    co_await sleep_for(env, std::chrono::milliseconds(100));
+    co_await sleep_for(env, pause);
   }
   if (!reply && !is_unknown(reply.error())) co_return std::unexpected(std::move(reply).error());
   Settled settled{.of = Settled::kNoneEver};

@@ -69,7 +69,7 @@ struct Settled {
   bool covers(const std::string& pair) const { return of == kAllBut && !but.contains(pair); }
 };
 // For what is listed from now on. It waits some seconds for versions that a returning half is bringing.
-Task<Result<Settled>> settle(Session* session);
+Task<Result<Settled>> settle(Session* session, bool waits = true);
 
 // Any name in the tree of that folder. An older name node says no. An error: none has answered within
 // seconds.

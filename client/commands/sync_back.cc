@@ -43,7 +43,7 @@ class SyncBack {
                       std::vector<std::string>* names);
   Task<bool> differs(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
                      std::string remote);
-  Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string remote);
+  Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
   Task<void> ask_for_missing_versions();
   Task<bool> would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
                          std::string remote);
@@ -126,26 +126,29 @@ Task<void> SyncBack::ask_for_missing_versions() {
 }
 
 // As GET -r would find it. Where all is well, no server is asked for each file.
-Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string remote) {
+Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string local, std::string remote) {
   if (stored->kind != wire::KIND_FILE || tree_->away.is_given_up(stored->pair)) co_return false;
   co_await ask_for_missing_versions();
   if (versions_missing_ == false && !stored->lost_bytes && !tree_->doubts.has(stored->pair)) co_return false;
-  auto reading = shell_->session.read(std::move(remote), {.length = 1});
+  auto reading = shell_->session.read(remote, {.length = 1});
   const auto answer = co_await reading;
   if (!answer) met(*stored, answer.error());
   if (!answer) co_return false;
-  if (!stored->lost_bytes && !lacks_listed(*answer, stored->version))
-    co_return tree_->doubts.may_be_one(stored->pair, here, *answer);
   TreeEntry listed = stored->info;
   listed.size_bytes = stored->lost_bytes.value_or(listed.size_bytes);
-  co_return may_be_newer(here, *answer, listed);
+  if (lacks_listed(*answer, stored->version)) co_return may_be_newer(here, *answer, listed);
+  const bool spared = stored->lost_bytes
+                          ? may_be_newer(here, *answer, listed)
+                          : tree_->doubts.may_be_one(stored->pair, shell_->env, local, here, *answer);
+  if (spared) tell_spared(tree_, remote, stored->lost_bytes.has_value());
+  co_return spared;
 }
 
 Task<bool> SyncBack::would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits,
                                  std::string local, std::string remote) {
   bool brings = !tree_->away.is_given_up(stored->pair);
-  if (brings) brings = co_await differs(stored, here, traits, std::move(local), remote);
-  if (brings) brings = !co_await stays(stored, std::move(here), std::move(remote));
+  if (brings) brings = co_await differs(stored, here, traits, local, remote);
+  if (brings) brings = !co_await stays(stored, std::move(here), std::move(local), std::move(remote));
   co_return !tree_->away.leaves_out(stored->pair) && brings;
 }
 
@@ -287,6 +290,8 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
     tree_->held_back = {
         tree_->failures.back().code,
         held_back + counted(failed, "name") + " could not be fetched, as listed; all else is done"};
+  } else if (tree_->spared > 0) {
+    shell_->out.urgent_note("note: " + held_back + "local files stayed in place of the stored ones");
   } else if (tree_->gone > 0) {
     shell_->out.note("note: " + held_back + "what vanished may have been moved; the next run deletes");
   } else if (tree_->rearranged) {
@@ -418,6 +423,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   Tree tree(shell, "SYNC --back " + printable(path));
   tree.dry_run = options.dry_run;
   tree.doubts = settled.doubts;
+  tree.has_settled = true;
   const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
   if (options.dry_run && target && path != "/") {
     const auto here = shell->env.disk.info(join_local(local, "."));

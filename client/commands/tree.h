@@ -162,7 +162,7 @@ struct Tree {
         .count("removed", removed)
         .count("vanished", gone)
         .count("renamed", renamed)
-        .count("outdated", outdated + lost);
+        .count("outdated", outdated + lost + spared);
     if (rearranged) object.truth("rearranged", true);
     const bool nothing = files + folders + links == 0;
     if (!stopped && !(nothing && failures.size() == 1)) {
@@ -199,6 +199,7 @@ struct Tree {
   std::optional<SourceTree> source;  // On the way into the store.
   AwayPairs away;
   Doubts doubts;
+  bool has_settled = false;        // It has waited for those that end soon.
   std::vector<Error> failures;     // Of single entries.
   std::optional<Error> stopped;    // What ends it all.
   std::optional<Error> held_back;  // Why nothing was deleted, though all else is done.
@@ -207,7 +208,8 @@ struct Tree {
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.
   uint64_t outdated = 0;   // Of the files: their newest version is missing,
-  uint64_t lost = 0;       // or is lost, or may be.
+  uint64_t lost = 0;       // or is lost;
+  uint64_t spared = 0;     // or may be lost, and the local file stays.
   uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
   bool rearranged = false;  // In the store, while it was read.
   bool met_others = false;  // Files that have got the name of a listed one since.

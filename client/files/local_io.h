@@ -73,9 +73,10 @@ class FileSource : public Source {
   // before a mixture of old and new is stored, unless it is to be taken as it is.
   bool changed() const { return changed_; }
   void take_as_it_is() { as_it_is_ = true; }
+  // Its ctime, on a real disk.
+  std::optional<FileTime> changed_at() const;
 
  private:
-  std::optional<FileTime> changed_at() const;
   bool is_as_before() const;
   Env& env_;
   std::string path_;
