@@ -9,17 +9,28 @@ namespace {
 class UnannouncedCopies : public testing::WithParamInterface<const char*>, public SlowLines {
  protected:
   UnannouncedCopies() : SlowLines(GetParam()) {
-    make_tree(3, 10);
+    make_tree(3, 5);
     put_tree();
     end(begin("SETDURABILITY / sync"));
     world_.run_for(2s);
   }
-  void write_and_die(const std::string& path) {
+  void write_and_die(const std::string& path, Duration rest = 10s) {
     SimClient& bob = cluster_.client("bob");
     ASSERT_TRUE(bob.await(bob.session().put(path, "newer", {}), 10s).value());
     world_.kill(*world_.find_process("ss1"));
     world_.net().cut("nm", "ss1");
-    world_.run_for(10s);
+    world_.run_for(rest);
+  }
+  // The walk through the backup's log takes several round trips.
+  void die_before_a_slow_walk() {
+    make_tree(3000, 5);
+    put_tree();
+    write_and_die("/t/f0", 0s);
+    world_.net().set_link("nm", "ss1_backup", {100ms, 100ms, 100'000});
+  }
+  void expect_mirrored() {
+    end(begin("SYNC --back /t /tree"));
+    EXPECT_EQ(local("/tree/f0"), "newer");
   }
   static Task<void> keep_appending(SimClient* writer, std::string path) {
     while (true) {
@@ -27,13 +38,15 @@ class UnannouncedCopies : public testing::WithParamInterface<const char*>, publi
       co_await sleep_for(writer->env(), 20ms);
     }
   }
+  Version listed(const std::string& path) {
+    return const_cast<Catalogue*>(cluster_.catalogue())->find(path)->announced;
+  }
   Bytes local(const std::string& path) { return world_.host("alice").disk.peek(path).value_or("none"); }
 };
 
 TEST_P(UnannouncedCopies, AMirrorGetsThem) {
   write_and_die("/t/f0");
-  end(begin("SYNC --back /t /tree"));
-  EXPECT_EQ(local("/tree/f0"), "newer");
+  expect_mirrored();
 }
 
 TEST_P(UnannouncedCopies, AnOlderTreeReplacesThem) {
@@ -55,8 +68,23 @@ TEST_P(UnannouncedCopies, AlsoWhileOthersWriteAtOnce) {
   SimClient& carol = cluster_.client("carol");
   for (const char* path : {"/t/f1", "/t/f2"}) carol.spawn(keep_appending(&carol, path));
   write_and_die("/t/f0");
-  end(begin("SYNC --back /t /tree"));
-  EXPECT_EQ(local("/tree/f0"), "newer");
+  expect_mirrored();
+}
+
+TEST_P(UnannouncedCopies, ACheckpointDoesNotHideThem) {
+  die_before_a_slow_walk();
+  end(begin("SETDURABILITY / async"));
+  end(begin("CHECKPOINT /t/f0 at-once"));
+  expect_mirrored();
+}
+
+TEST_P(UnannouncedCopies, TheOtherHalfIsNotInSyncBeforeTheyAreListed) {
+  die_before_a_slow_walk();
+  ASSERT_TRUE(world_.run_until([&] { return !cluster_.catalogue()->server("ss1")->in_sync; }, 10s));
+  const Version before = listed("/t/f0");
+  cluster_.start("ss1");
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->server("ss1")->in_sync; }, 30s));
+  EXPECT_GT(listed("/t/f0"), before);
 }
 
 INSTANTIATE_TEST_SUITE_P(Paths, UnannouncedCopies, testing::Values("relay", "direct"));

@@ -61,6 +61,19 @@ void announce_parents(Catalogue* catalogue, wire::Announced* announced) {
   }
 }
 
+// A checkpoint has to tell those of a content that the log has not heard of. Else the log knows better:
+// behind a checkpoint of an older program it has that one's time.
+void keep_known_attributes(Catalogue* catalogue, wire::Announced* announced) {
+  for (wire::AnnounceItem& item : *announced->mutable_items()) {
+    const auto node =
+        item.kind() == wire::CHANGE_CHECKPOINT ? catalogue->node(FileId{item.file_id()}) : std::nullopt;
+    if (!node || node->announced < from_wire(item.parent())) continue;
+    item.clear_mode();
+    item.clear_modified_us();
+    item.clear_modified_ns();
+  }
+}
+
 }  // namespace
 
 // Ends with its announcement at the latest, wherever that does.
@@ -189,6 +202,7 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   const bool checkpoints = std::ranges::any_of(
       announced->items(), [](const auto& item) { return item.kind() == wire::CHANGE_CHECKPOINT; });
   announced->set_keeps_missing(checkpoints && proposer_->all_know(kLevelOfKeptMissing));
+  if (checkpoints) keep_known_attributes(catalogue_, announced);
   announce_parents(catalogue_, announced);
   const Instant began = env_.clock.now();
   auto proposed = co_await proposer_->propose(std::move(command));

@@ -8,6 +8,7 @@
 #include "common/base/path.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/failover/untold_copies.h"
 #include "nm/replication/replication_workers.h"
 
 namespace understudy {
@@ -154,6 +155,7 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Wa
   *no_room = resync.no_room();
   CO_RETURN_IF_ERROR(compared);
   unreadable_since_.erase(name);
+  co_await until_copies_are_told(env_, catalogue_, links_, name);
   if (!resync.left().empty()) co_return co_await take_place_(name, incarnation);
   finishing_.insert(name);
   co_return co_await note_in_sync(name, incarnation, resync.unfit());

@@ -28,6 +28,15 @@ bool may_have_untold_copies(Catalogue* catalogue, ServerLinks* links, PairId id)
          link->copies_told_in != pair->epoch;
 }
 
+Task<void> until_copies_are_told(Env& env, Catalogue* catalogue, ServerLinks* links, std::string returning) {
+  constexpr Duration kToldWithin = std::chrono::seconds(30), kAskedEvery = std::chrono::milliseconds(10);
+  for (const Instant end = env.clock.now() + kToldWithin; env.clock.now() < end;) {
+    const Server* half = catalogue->server(returning);
+    if (half == nullptr || !may_have_untold_copies(catalogue, links, half->pair)) break;
+    co_await sleep_for(env, kAskedEvery);
+  }
+}
+
 UntoldCopies::UntoldCopies(Env& env, Catalogue* catalogue, ServerLinks* links, FailoverDriver* failover,
                            Announcements* announcements)
     : env_(env),
