@@ -135,6 +135,7 @@ class CatalogueRebuild {
   Status merge_objects();
   void replace_access_list(FileId id, const wire::NameRecord& name);
   void merge_object(const std::vector<Seen>& all);
+  void note_if_lost(const Node& file, PairId pair);
   void put_aside(const std::optional<Node>& old, Node node);
   Status place_names();
 

@@ -171,8 +171,10 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       node->mode_and_ns = old->mode_and_ns;
       node->modified_us = old->modified_us;
     }
+    if (node->announced > old->announced) store_->erase_lost(id);
     if (old->announced > node->announced) {
       // Only who is away can have it.
+      if (old->announced > from_wire(choice.newest->object.head())) note_if_lost(*old, node->pair);
       node->announced = old->announced;
       node->size_bytes = old->size_bytes;
       node->announced_by = old->announced_by;
@@ -187,6 +189,17 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   }
   if (old && old->parent == node->parent && old->name == node->name) return store_->update_node(*old, *node);
   put_aside(old, *std::move(node));
+}
+
+// No server has listed its newest version.
+void CatalogueRebuild::note_if_lost(const Node& file, PairId pair) {
+  const auto has_hints = [](const auto& of_server) { return of_server.second.hints > 0; };
+  if (!summary_.absent.empty() || file.state != NodeState::kLive || store_->lost.contains(file.id) ||
+      std::ranges::any_of(store_->hint_totals, has_hints))
+    return;
+  const auto writer = store_->servers.find(file.announced_by);
+  const std::string& disk = writer != store_->servers.end() ? writer->second.name : store_->pairs[pair].name;
+  store_->put_lost(file.id, {pair, file.announced, disk, now_us_});
 }
 
 // Until every name is known: what has its place now may have moved away.
