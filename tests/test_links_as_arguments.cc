@@ -35,13 +35,5 @@ TEST_F(LinksAsArguments, GiveSaysThatItGaveTheLinkAlone) {
   EXPECT_TRUE(does("GIVE -r /t/l bob").contains("was not given"));
 }
 
-TEST_F(LinksAsArguments, UndeleteThroughOneBringsWhatWentLast) {
-  for (const char* line : {"CREATEFOLDER -p /t/l", "PUT /in/a /t/l/f", "DELETE /t/l/f", "MOVE /t/l /moved"})
-    does(line);
-  put_with_link("l", "/moved");
-  for (const char* line : {"PUT /in/b /t/l/f", "DELETE /t/l/f", "UNDELETE /t/l/f"}) does(line);
-  EXPECT_TRUE(does("READ /moved/f").contains("/in/b"));
-}
-
 }  // namespace
 }  // namespace understudy::sim

@@ -54,17 +54,13 @@ Task<bool> until_return_is_announced(Env& env, Catalogue* catalogue, FileId file
 // What was deleted is kept under its real path, to which the typed one may lead through a link.
 std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
   const auto names = split_path(typed);
-  const auto deleted_us = [catalogue](const std::string& path) {
-    const auto file = catalogue->deleted_at(path);
-    const auto removed = catalogue->removed_at(path);
-    return std::max(file ? file->deleted_us : INT64_MIN, removed ? removed->folder.removed_us : INT64_MIN);
-  };
-  if (!names || names->empty()) return typed;
+  const auto kept = [catalogue](const std::string& path) { return catalogue->deleted_at(path) || catalogue->removed_at(path); };
+  if (!names || names->empty() || kept(typed)) return typed;
   const auto folder = catalogue->find(folder_of(typed), /*follow_link=*/true);
   const auto above = folder ? catalogue->path_of(folder->id) : std::unexpected(folder.error());
   if (!above) return typed;
   const std::string real = (*above == "/" ? "" : *above) + "/" + names->back();
-  return real != typed && deleted_us(real) > deleted_us(typed) ? real : typed;
+  return kept(real) ? real : typed;
 }
 
 // Who asked for it is not there to hear the note.
