@@ -66,6 +66,22 @@ TEST_F(FullNameNodes, AfterAnImportTheReserveIsStillForDeletionsAndFailovers) {
   expect_failover();
 }
 
+TEST_F(FullNameNodes, ASyncWriteThatNobodyCanAnnounceIsMirroredAndHoldsNoReturnUp) {
+  begin({}, 0, 1);
+  perform("SETDURABILITY / sync");
+  world_.host("nm").disk.leave_free(512 << 10);
+  world_.run_for(3s);
+  put("/t/0", "y");
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(10s);
+  const Instant began = world_.now();
+  perform("SYNC --back /t /in");
+  EXPECT_EQ(world_.host("alice").disk.peek("/in/0"), "y");
+  cluster_.start("ss1");
+  EXPECT_TRUE(world_.run_until([&] { return cluster_.events().back().kind() == "handed-back"; }, 1min));
+  EXPECT_LT(world_.now() - began, 8s);
+}
+
 TEST_F(FullNameNodes, APurgeThatCannotBeNotedSaysSo) {
   begin({}, 0, 10);
   perform("DELETE /t/1");

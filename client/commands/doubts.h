@@ -16,6 +16,13 @@ class Doubts {
 
   void add(const Doubt& doubt) { by_pair_[doubt.pair()] = doubt; }
   bool has(const std::string& pair) const { return by_pair_.contains(pair); }
+  // A half that may have files which no listing shows; or nothing.
+  std::string who_knows_more_names() const {
+    for (const auto& [pair, doubt] : by_pair_) {
+      if (!doubt.knows_more_names().empty()) return doubt.knows_more_names();
+    }
+    return "";
+  }
   // Whether the local file may be such a version: it is later than the stored one, and unchanged since the
   // failure.
   bool may_be_one(const std::string& pair, Env& env, const std::string& local, const FileInfo& here,

@@ -711,7 +711,9 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
     auto is_any = [](const Settled& now) { return now.of != Settled::kNoneNow; };
     CO_ASSIGN_OR_RETURN(settled, co_await settle_until(shell, is_any));
     if (!is_any(settled))
-      co_return fail(Code::kUnavailable, "no server takes writes now; nothing was changed, try again");
+      co_return fail(
+          Code::kUnavailable,
+          "no server takes writes now, or can tell of its last ones; nothing was changed, see STATUS");
   }
   if (location) top.id = location->file_id();
   if (location && path != "/") {

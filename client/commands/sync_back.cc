@@ -290,6 +290,9 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
     tree_->held_back = {
         tree_->failures.back().code,
         held_back + counted(failed, "name") + " could not be fetched, as listed; all else is done"};
+  } else if (!tree_->doubts.who_knows_more_names().empty()) {
+    shell_->out.urgent_note("note: " + held_back +
+                            "that server may have files that are not listed; start it, or REPLACE it");
   } else if (tree_->spared > 0) {
     shell_->out.urgent_note("note: " + held_back + "local files stayed in place of the stored ones");
   } else if (tree_->gone > 0) {
@@ -424,6 +427,8 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   tree.dry_run = options.dry_run;
   tree.doubts = settled.doubts;
   tree.has_settled = true;
+  if (options.dry_run && settled.of == Settled::kNoneNow)
+    shell->out.note("note: the last writes may not be listed yet; see STATUS");
   const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
   if (options.dry_run && target && path != "/") {
     const auto here = shell->env.disk.info(join_local(local, "."));

@@ -6,6 +6,7 @@
 #include "nm/calls/version_doubts.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/failover/untold_copies.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
@@ -44,7 +45,8 @@ Task<void> NamespaceCalls::settle(wire::ListFoldersReply* reply) {
     if (auto doubt = doubt_about(catalogue_, links_, *failover_, pair))
       *reply->add_doubts() = *std::move(doubt);
     const Server* acting = catalogue_->server(pair.acting);
-    if (acting == nullptr || !failover_->monitor().serving(pair.name)) {
+    if (acting == nullptr || !failover_->monitor().serving(pair.name) ||
+        may_have_untold_copies(catalogue_, links_, id)) {
       unsettled.push_back(pair.name);
     } else {
       asking.spawn(flush(acting->name, pair.name, &unsettled));

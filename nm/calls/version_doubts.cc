@@ -36,7 +36,7 @@ std::optional<wire::ListFoldersReply::Doubt> doubt_about(Catalogue* catalogue, S
   if (!pair.lost_disk.empty() && catalogue->now_us() - pair.lost_us < kLostShownUs)
     widen(number(pair.lost_before), std::min(pair.lost_us, failed_at_us(catalogue, pair, pair.lost_disk)));
   doubt.set_ends_soon(failover.monitor().serving(pair.name) &&
-                      may_have_untold_copies(catalogue, links, pair.id));
+                      copies_are_told_soon(catalogue, links, pair.id));
   for (const ServerId half : {pair.home, pair.backup}) {
     const Server* server = catalogue->server(half);
     if (server == nullptr) continue;
@@ -45,6 +45,7 @@ std::optional<wire::ListFoldersReply::Doubt> doubt_about(Catalogue* catalogue, S
     if (!server->may_have_unannounced || failover.returning().only_lags(server->name, server->incarnation))
       continue;
     widen(number(pair.epoch), failed_at_us(catalogue, pair, server->name));
+    if (catalogue->was_not_listed(server->name)) doubt.set_knows_more_names(server->name);
     const ResyncProgress* resync = failover.returning().progress(server->name);
     if (resync != nullptr && !resync->compared) doubt.set_ends_soon(true);
   }

@@ -28,11 +28,16 @@ bool may_have_untold_copies(Catalogue* catalogue, ServerLinks* links, PairId id)
          link->copies_told_in != pair->epoch;
 }
 
+bool copies_are_told_soon(Catalogue* catalogue, ServerLinks* links, PairId id) {
+  return may_have_untold_copies(catalogue, links, id) &&
+         !links->find(catalogue->halves(id).acting->name)->no_room_for_copies;
+}
+
 Task<void> until_copies_are_told(Env& env, Catalogue* catalogue, ServerLinks* links, std::string returning) {
   constexpr Duration kToldWithin = std::chrono::seconds(30), kAskedEvery = std::chrono::milliseconds(10);
   for (const Instant end = env.clock.now() + kToldWithin; env.clock.now() < end;) {
     const Server* half = catalogue->server(returning);
-    if (half == nullptr || !may_have_untold_copies(catalogue, links, half->pair)) break;
+    if (half == nullptr || !copies_are_told_soon(catalogue, links, half->pair)) break;
     co_await sleep_for(env, kAskedEvery);
   }
 }
@@ -65,8 +70,11 @@ Task<void> UntoldCopies::look_after(PairId id) {
     const Epoch epoch = pair->epoch;
     const Status told = co_await tell(id, name, epoch);
     const bool is_older_program = !told && told.error().code == Code::kInvalid;
-    if (ServerLink* link = links_->find(name); link != nullptr && (told || is_older_program))
-      link->copies_told_in = epoch;
+    if (ServerLink* link = links_->find(name)) {
+      if (told || is_older_program) link->copies_told_in = epoch;
+      link->no_room_for_copies = !told && told.error().code == Code::kNoSpace;
+    }
+    if (!told) co_await sleep_for(env_, kCopiesSoughtAgain);
   }
   at_work_.erase(id);
 }

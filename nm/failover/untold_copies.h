@@ -15,6 +15,8 @@ namespace understudy {
 
 // Whether that is yet to be done for the pair's epoch.
 bool may_have_untold_copies(Catalogue* catalogue, ServerLinks* links, PairId pair);
+// And no full disk prevents it.
+bool copies_are_told_soon(Catalogue* catalogue, ServerLinks* links, PairId pair);
 // For some seconds at most. Nobody looks for them once that half is in sync.
 Task<void> until_copies_are_told(Env& env, Catalogue* catalogue, ServerLinks* links, std::string returning);
 

@@ -23,6 +23,7 @@ struct ServerLink {
   Instant refused_since{};                // The first of those that were refused in a row.
   Duration announcement_took{};           // The last one, on its way into the log.
   Epoch copies_told_in = kNoEpoch;        // nm/failover/untold_copies.h.
+  bool no_room_for_copies = false;        // In the log, at the last try.
   bool address_unreached = false;         // address_checks.h.
   std::string partner_told{};             // It lets no other server fetch from it.
   Instant late_until{};                   // Its heartbeats count as late, because a side heartbeat came.
