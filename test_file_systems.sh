@@ -98,6 +98,7 @@ if plug_in xfs 400M; then
   understudy PUT "$folder/tree/1" /file >/dev/null 2>&1
   check 'and a file' understudy WAIT
   half=$(pid_of ss1)
+  check 'it has nothing left to do' until_true 60 grep -q scrubbed: "$disk/ss1/log"
   check 'the disk is pulled out' xfs_io -x -c shutdown "$disk"
   check 'its server ends, though nothing is written' until_true 30 ended "$half"
   check 'and the other one acts' until_true 30 pair_is ss1 acting_primary ss1_backup

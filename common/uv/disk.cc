@@ -186,9 +186,9 @@ class UvFile final : public LocalFile, public DirectIo {
   }
 
   bool has_lost_its_disk() override {
-    // The program behind a FUSE mount has ended, or an NFS server knows the file no more.
+    // The program behind a FUSE mount has ended, an NFS server knows the file no more, or XFS has shut down.
     struct stat about;
-    if (fstat(file_->number, &about) != 0) return errno == ENOTCONN || errno == ESTALE;
+    if (fstat(file_->number, &about) != 0) return errno == ENOTCONN || errno == ESTALE || errno == EIO;
     const int again = retried([&] { return ::open(file_->path.c_str(), O_RDWR | O_CLOEXEC); });
     if (again < 0) return errno == EIO || errno == EROFS || errno == ENOTCONN;
     ::close(again);
