@@ -427,8 +427,6 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   tree.dry_run = options.dry_run;
   tree.doubts = settled.doubts;
   tree.has_settled = true;
-  if (options.dry_run && settled.of == Settled::kNoneNow)
-    shell->out.note("note: the last writes may not be listed yet; see STATUS");
   const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
   if (options.dry_run && target && path != "/") {
     const auto here = shell->env.disk.info(join_local(local, "."));
