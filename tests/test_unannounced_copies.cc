@@ -1,5 +1,6 @@
 // Sync writes are on both halves and acknowledged, and their primary dies before it has announced them.
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/copies_walk.h"
 #include "tests/slow_lines.h"
 
 namespace understudy::sim {
@@ -63,12 +64,14 @@ TEST_P(UnannouncedCopies, ANewFileOutlastsTheLossOfThatDisk) {
   EXPECT_EQ(cluster_.catalogue()->pair("ss1")->files, 4u);
 }
 
-TEST_P(UnannouncedCopies, AlsoWhileOthersWriteAtOnce) {
-  world_.host("nm").disk.set_latency({1ms, 1ms}, {100ms, 100ms}, {1ms, 1ms});
-  SimClient& carol = cluster_.client("carol");
-  for (const char* path : {"/t/f1", "/t/f2"}) carol.spawn(keep_appending(&carol, path));
-  write_and_die("/t/f0");
-  expect_mirrored();
+TEST_P(UnannouncedCopies, AreListedBetweenTheAnnouncementsOfOtherWrites) {
+  die_before_a_slow_walk();
+  const Version before = listed("/t/f0");
+  end(begin("SETDURABILITY / async"));
+  world_.net().set_link("nm", "ss1_backup", {1ms, 1ms, 125'000});
+  world_.host("nm").disk.set_latency({1ms, 1ms}, {1s, 1s}, {1ms, 1ms});
+  cluster_.client("alice").spawn(keep_appending(&cluster_.client("alice"), "/t/f1"));
+  EXPECT_TRUE(world_.run_until([&] { return listed("/t/f0") > before; }, 10s));
 }
 
 TEST_P(UnannouncedCopies, ACheckpointDoesNotHideThem) {
@@ -88,6 +91,18 @@ TEST_P(UnannouncedCopies, TheOtherHalfIsNotInSyncBeforeTheyAreListed) {
 }
 
 INSTANTIATE_TEST_SUITE_P(Paths, UnannouncedCopies, testing::Values("relay", "direct"));
+
+TEST(CopiesWalk, LooksForSyncWritesBehindABacklogAndBeginsAnewAtEachFind) {
+  CopiesWalk walk;
+  walk.passed(1000, 1000, false);
+  walk.passed(150'000, 0, false);
+  EXPECT_TRUE(walk.goes_on() && walk.only_sync());
+  walk.passed(4000, 1, true);
+  walk.passed(150'000, 0, false);
+  EXPECT_TRUE(walk.goes_on() && !walk.only_sync());
+  walk.passed(3000, 3000, false);
+  EXPECT_FALSE(walk.goes_on());
+}
 
 }  // namespace
 }  // namespace understudy::sim

@@ -442,7 +442,7 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
   if (settled) tree->doubts = settled->doubts;
   if (const std::string half = tree->doubts.who_knows_more_names(); !half.empty())
     tree->shell->out.urgent_note("note: files may be missing or older: " + printable(half) +
-                                 " has not come since the name node was restored");
+                                 " has not come since the name node was restored or rebuilt");
   if (top.remote == "/") top.attributes = {};  // The root has none.
   auto getting = get_folders(
       tree, options, settled.value_or(Settled()),

@@ -303,6 +303,7 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
   } else {
     co_return true;
   }
+  tree_->deletions_wait = true;
   co_return false;
 }
 
@@ -439,6 +440,8 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   if (options.dry_run) {
     co_await tree.finish();
     tree.stop_for_away_pairs();
+    if (options.remove && (tree.spared > 0 || !tree.doubts.who_knows_more_names().empty()))
+      shell->out.urgent_note("note: a real run would hold --delete back now, and say why");
   } else if (options.remove) {
     co_await back.fetch_and_delete(top, target);
   } else {

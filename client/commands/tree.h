@@ -164,6 +164,7 @@ struct Tree {
         .count("renamed", renamed)
         .count("outdated", outdated + lost + spared);
     if (rearranged) object.truth("rearranged", true);
+    if (deletions_wait) object.truth("held_back", true);
     const bool nothing = files + folders + links == 0;
     if (!stopped && !(nothing && failures.size() == 1)) {
       std::string text = fmt::format("{} {}: {}, {}, {}, {}", what, printable(path), counted(files, "file"),
@@ -211,8 +212,9 @@ struct Tree {
   uint64_t lost = 0;       // or is lost;
   uint64_t spared = 0;     // or may be lost, and the local file stays.
   uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
-  bool rearranged = false;  // In the store, while it was read.
-  bool met_others = false;  // Files that have got the name of a listed one since.
+  bool rearranged = false;      // In the store, while it was read.
+  bool met_others = false;      // Files that have got the name of a listed one since.
+  bool deletions_wait = false;  // For a later run, with or without an error.
   bool dry_run = false;
   // Nothing more is sent once a disk is full, but the walk goes on to what it deletes: that makes room.
   bool goes_on_when_full = false;
