@@ -7,13 +7,13 @@
 
 #include "common/uv/uv_runtime.h"
 
+static std::atomic<bool> look_ups_wait = false;
+static std::atomic<int> look_up_error = 0;
+
 namespace understudy {
 namespace {
 
 using namespace std::chrono_literals;
-
-std::atomic<bool> look_ups_wait = false;
-std::atomic<int> look_up_error = 0;
 
 class NameLookUps : public testing::Test {
  protected:
@@ -65,8 +65,8 @@ TEST_F(NameLookUps, ANameThatIsNoMoreIsForgotten) {
 }  // namespace understudy
 
 extern "C" int getaddrinfo(const char*, const char* port, const addrinfo* hints, addrinfo** found) {
-  const int error = understudy::look_up_error;
-  understudy::look_ups_wait.wait(true);
+  const int error = look_up_error;
+  look_ups_wait.wait(true);
   if (error != 0) return error;
   return reinterpret_cast<decltype(&getaddrinfo)>(dlsym(RTLD_NEXT, "getaddrinfo"))("127.0.0.1", port, hints,
                                                                                    found);

@@ -180,7 +180,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
         const OlderContent older = co_await looking;
         reply.set_text(older.note);
         lost = older.lost;
-        if (lost) end = std::max<Instant>(end, env_.clock.now() + kPatience);  // Its announcement would end the note of that.
+        if (lost) end = std::max<Instant>(end, env_.clock.now() + kPatience);  // note_loss() has to follow its announcement.
         continue;
       }
       const bool disk_lost = pair->lost_before != kNoEpoch;

@@ -13,6 +13,7 @@ namespace {
 int64_t failed_at_us(Catalogue* catalogue, const Pair& pair, const std::string& half) {
   constexpr uint32_t kLookedAt = 1000;
   int64_t us = catalogue->now_us();
+  if (catalogue->was_not_listed(half)) return us;  // The events are those of a copy.
   const uint64_t last = catalogue->last_event();
   for (const EventRow& row : catalogue->events(last - std::min<uint64_t>(last, kLookedAt), kLookedAt)) {
     wire::Event event;

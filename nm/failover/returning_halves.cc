@@ -140,6 +140,8 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Wa
       env_, name, catalogue_, proposer_, links_,
       [this](const std::string& server) { return workers_->of(server); }, &told_[name]);
   UnderWay under_way(this, name, &resync);
+  co_await until_copies_are_told(env_, catalogue_, links_, name);
+  if (started_anew(name, incarnation)) co_return fail(Code::kUnavailable, name + " was started anew");
   // A version that is not rescued now never becomes its file's newest again.
   constexpr Duration kWaitForDisk = std::chrono::seconds(20);
   std::erase_if(unreadable_since_,
@@ -155,7 +157,6 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Wa
   *no_room = resync.no_room();
   CO_RETURN_IF_ERROR(compared);
   unreadable_since_.erase(name);
-  co_await until_copies_are_told(env_, catalogue_, links_, name);
   if (!resync.left().empty()) co_return co_await take_place_(name, incarnation);
   finishing_.insert(name);
   co_return co_await note_in_sync(name, incarnation, resync.unfit());

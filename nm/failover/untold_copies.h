@@ -17,7 +17,7 @@ namespace understudy {
 bool may_have_untold_copies(Catalogue* catalogue, ServerLinks* links, PairId pair);
 // And no full disk prevents it.
 bool copies_are_told_soon(Catalogue* catalogue, ServerLinks* links, PairId pair);
-// For some seconds at most. Nobody looks for them once that half is in sync.
+// For half a minute at most. Nobody looks for them once that half is in sync.
 Task<void> until_copies_are_told(Env& env, Catalogue* catalogue, ServerLinks* links, std::string returning);
 
 class UntoldCopies {
