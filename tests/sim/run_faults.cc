@@ -392,10 +392,10 @@ bool RunFaults::rot(const std::string& name, uint64_t place) {
 
 // While its partner acts and has all that it has, so that nothing may be lost.
 bool RunFaults::put_back(const std::string& name, Duration time) {
-  const Catalogue* catalogue = cluster_.catalogue();
   const auto held = held_by_other_half(name);
+  const Catalogue* catalogue = cluster_.catalogue();
   // Of a half that was filled with names alone, only the next comparison notices an old copy.
-  if (!held || held->empty() || cluster_.world().now() < silent_until_) return false;
+  if (!held || held->empty() || catalogue == nullptr || cluster_.world().now() < silent_until_) return false;
   const auto [server, pair, partner, acting] = catalogue->half(name);
   if (acting != partner || !server->in_sync || running(name) == nullptr || !host(name).disk.find("/snapshot")) return false;
   cluster_.world().kill(*running(name));
