@@ -59,8 +59,8 @@ TEST_F(PoorNameNode, VotesThatTakeSecondsElectALeader) {
 }
 
 TEST_F(PoorNameNode, FollowersHaveTheirLogsOfHintsBeforeTheyLead) {
-  world_.run_for(10s);
-  EXPECT_TRUE(world_.find_process("nm2")->env().disk.info("/data/hints"));
+  Disk& disk = world_.find_process("nm2")->env().disk;
+  EXPECT_TRUE(world_.run_until([&] { return disk.info("/data/hints").has_value(); }, 10s));
 }
 
 TEST_F(PoorNameNode, ASlowOneTakesTheLeadForASyncWrite) {

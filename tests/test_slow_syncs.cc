@@ -85,7 +85,7 @@ TEST_F(SlowSyncs, StatusCallsNobodyAbsentWhoseAnnouncementsWaitForTheNameNodesDi
   for (int n = 0; n < 10; ++n) {
     const CommandRun& status = begin("STATUS");
     ASSERT_TRUE(world_.run_until([&] { return status.ended(); }, 10s));
-    ASSERT_FALSE(status.output().contains("absent")) << status.output();
+    ASSERT_TRUE(status.output().contains("alive, acting primary")) << status.output();
   }
 }
 

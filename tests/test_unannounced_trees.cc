@@ -32,19 +32,20 @@ TEST_F(UnannouncedTrees, ALocalFileStaysIfItMayBeOneOfThem) {
   edit_later("/in/b");
   const std::string foreseen = run("SYNC --back --dry-run /t /in").output();
   EXPECT_TRUE(foreseen.contains("get /in/b") && !foreseen.contains("get /in/a")) << foreseen;
-  EXPECT_TRUE(run("SYNC --back /t /in").output().contains("/t/a: a half that failed may have had"));
+  does("DELETE /t/extra");
+  EXPECT_TRUE(does("SYNC --back /t /in").contains("/t/a: a half that failed may have had"));
   EXPECT_EQ(local("/in/a"), "newer");
   EXPECT_EQ(local("/in/b"), "/in/b");
 }
 
 TEST_F(UnannouncedTrees, AlsoOnceTheirDiskIsGivenUpUntilTheFileIsWritten) {
   edit_later("/in/sub/c");
-  does("REPLACE ss1 --force");
-  run("SYNC --back /t /in");
+  for (const char* line : {"DELETE /t/extra", "REPLACE ss1 --force"}) does(line);
+  does("SYNC --back /t /in");
   EXPECT_EQ(local("/in/a"), "newer");
   EXPECT_EQ(local("/in/sub/c"), "/in/sub/c");
   does("PUT /in/b /t/a");
-  run("SYNC --back /t /in");
+  does("SYNC --back /t /in");
   EXPECT_EQ(local("/in/a"), "/in/b");
 }
 
