@@ -118,6 +118,12 @@ rm -r "${cluster:?}/$victim"
 check "$victim lost its disk, and joins anew" understudy up
 check "all three vote" until_true 30 voting 3
 
+end_by KILL nm3
+rm -r "${cluster:?}/nm3"
+check "without the last one's folder the others go on" understudy up
+check "and a new one still takes its place" eval 'understudy up --name-nodes 3 && until_true 30 voting 3'
+check "in a group of three" [ "$(understudy --json NAMENODES | wc -l)" = 3 ]
+
 # ---- A catalogue is damaged.
 end_by TERM $victim
 dd if=/dev/zero of="$cluster/$victim/catalogue.db" bs=512 count=1 conv=notrunc status=none

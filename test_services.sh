@@ -60,6 +60,10 @@ check "and its understudy's" as_unit understudy-ss@.service two ss1_backup
 before=$(state)
 check "it is set up again" set_up
 check "which changes nothing" test "$(state)" = "$before"
+end_by TERM ss1
+for file in one/etc/understudy/ss1.conf two/etc/understudy/cluster.json; do : >"$folder/$file"; done
+check "settings that are empty are written anew" eval 'set_up && join && test -s "$folder/two/etc/understudy/cluster.json"'
+check "both are in sync again" until_true 30 in_sync ss1 ss1_backup
 client_of() { "$bin/understudy" --nm "$(cat "$cluster/nm1/address")" --ca "$(grep -o 'sha256:[0-9a-f]*' "$folder/$1/etc/understudy/cluster.json")" "${@:2}"; }
 check "a new authority" eval 'understudy ROTATEAUTHORITY && until_true 20 understudy ROTATEAUTHORITY --finish'
 cp "$folder/said" "$folder/said.first"

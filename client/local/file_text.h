@@ -1,10 +1,14 @@
-// Small files of this machine, read whole. One that cannot be read is empty.
+// Small files of this machine, read and written whole. One that cannot be read is empty.
 #pragma once
+
+#include <sys/types.h>
 
 #include <filesystem>
 #include <fstream>
 #include <sstream>
 #include <string>
+
+#include "common/base/result.h"
 
 namespace understudy::client {
 
@@ -18,5 +22,9 @@ inline std::string first_line_of(const std::filesystem::path& path) {
   const std::string text = text_of(path);
   return text.substr(0, text.find('\n'));
 }
+
+// As replace_small_file(), without a loop: after a power cut it has the old text or the new one. Mode 0: the
+// system's.
+Status replace_text(const std::filesystem::path& path, std::string_view text, mode_t mode = 0);
 
 }  // namespace understudy::client

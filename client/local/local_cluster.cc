@@ -146,7 +146,7 @@ Status wait_for_folder(const fs::path& folder) {
     close(file);
     if (free) return {};
     if (std::chrono::steady_clock::now() > limit) {
-      return fail(Code::kLocked, folder.string() + ": another process has this folder");
+      return fail(Code::kLocked, folder.string() + ": another process has this folder; if that is a server which is still starting or stopping, try again soon");
     }
     std::this_thread::sleep_for(5ms);
   }
@@ -159,6 +159,17 @@ std::optional<Address> address_of_running(const std::string& folder, const std::
   Address address = first_line_of(fs::path(folder) / "address");
   if (address.empty()) return std::nullopt;  // It is starting, or stopping.
   return address;
+}
+
+// An index that is built anew takes about a minute for each million files. Any start takes dozens of syncs.
+bool StartPatience::lasts() {
+  std::error_code error;
+  auto written = fs::file_time_type::min();
+  for (const char* part : {".", "index.db-wal", "catalogue.db-wal", "raft", "hints"})
+    written = std::max(written, fs::last_write_time(folder_ / part, error));
+  const auto now = std::chrono::steady_clock::now();
+  if (std::exchange(written_, written) != written) end_ = now + kStartLimit;
+  return now < end_;
 }
 
 Result<Address> start_server(const std::string& data, const std::string& name, std::vector<std::string> arguments, const std::string& as_user) {
@@ -180,13 +191,7 @@ Result<Address> start_server(const std::string& data, const std::string& name, s
   if (!as_user.empty()) arguments.insert(arguments.begin(), {"/usr/bin/setpriv", "--reuid=" + as_user, "--regid=" + as_user, "--init-groups"});
   auto pid = spawn_detached(arguments, folder / "stderr");
   if (!pid) return std::unexpected(std::move(pid).error());
-  auto limit = std::chrono::steady_clock::now() + kStartLimit;
-  for (fs::file_time_type written; std::chrono::steady_clock::now() < limit;) {
-    // An index that is built anew takes about a minute for each million files. Any start takes dozens of syncs.
-    auto now_written = fs::file_time_type::min();
-    for (const char* part : {".", "index.db-wal", "catalogue.db-wal", "raft", "hints"})
-      now_written = std::max(now_written, fs::last_write_time(folder / part, error));
-    if (std::exchange(written, now_written) != now_written) limit = std::chrono::steady_clock::now() + kStartLimit;
+  for (StartPatience patience(data); patience.lasts();) {
     std::string address = text_of(folder / "address");
     if (address.ends_with('\n')) return address.substr(0, address.find('\n'));
     int status = 0;
@@ -206,14 +211,8 @@ Status write_description(const std::string& folder, const std::vector<Address>& 
   Json description;
   description.count("format", 1).list("name_nodes", nodes).texts("storage_servers", storage_servers);
   if (!ca.empty()) description.text("ca", ca);
-  fs::path written = data / "cluster.json.new";
-  std::ofstream file(written, std::ios::trunc);
-  file << description.str() << "\n";
-  file.close();
-  std::error_code error;
-  if (file) fs::rename(written, data / "cluster.json", error);
-  if (!file || error) return fail(Code::kInvalid, (data / "cluster.json").string() + " cannot be written");
-  return {};
+  const std::string text = description.str() + "\n";
+  return text_of(data / "cluster.json") == text ? Status() : replace_text(data / "cluster.json", text);
 }
 
 namespace {
@@ -236,16 +235,11 @@ OptionValues kept_options(const fs::path& data) {
 bool is_kept(const std::string& option) { return option != "--listen" && !option.starts_with("--rebuild-"); }
 
 Status keep_options(const fs::path& data, const OptionValues& options) {
-  const fs::path written = data / (std::string(kOptionsFile) + ".new");
-  std::ofstream file(written, std::ios::trunc);
+  std::string text;
   for (const auto& [name, value] : options) {
-    if (is_kept(name)) file << name.substr(2) << "=" << value << "\n";
+    if (is_kept(name)) text += name.substr(2) + "=" + value + "\n";
   }
-  file.close();
-  std::error_code error;
-  if (file) fs::rename(written, data / kOptionsFile, error);
-  if (!file || error) return fail(Code::kInvalid, (data / kOptionsFile).string() + " cannot be written");
-  return {};
+  return replace_text(data / kOptionsFile, text);
 }
 
 // The storage servers' names in DIR, pair by pair.
@@ -512,7 +506,11 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     wait_for_names(cluster.name_nodes, cluster.started);
   }
   RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, known.value_or(std::vector<Address>()), Further::kAll, &cluster));
-  RETURN_IF_ERROR(write_description(data.string(), cluster.name_nodes, names));
+  // A last name node whose folder is gone may still be a member: a new one takes its place only at its address.
+  std::vector<Address> described = cluster.name_nodes;
+  while (known && !alone && described.size() < known->size() && !has_file(data, "nm" + std::to_string(described.size() + 1)))
+    described.push_back((*known)[described.size()]);
+  RETURN_IF_ERROR(write_description(data.string(), described, names));
   RETURN_IF_ERROR(start_storage_servers(data, options, names, &cluster));
   for (uint32_t i = 1; i <= options.pairs; ++i) cluster.pairs += !has_retired(data / ("ss" + std::to_string(i)));
   return cluster;

@@ -2,6 +2,8 @@
 // a client with the same --data finds it. Blocking; used before or without a loop.
 #pragma once
 
+#include <chrono>
+#include <filesystem>
 #include <functional>
 #include <map>
 #include <optional>
@@ -52,6 +54,18 @@ Result<bool> have_registered(const std::string& data, const std::vector<std::str
 
 // Stops what is running; the names of what it stopped. A server that takes longer than `patience` is ended as it stands.
 Result<std::vector<std::string>> stop_cluster(const std::string& data, Duration patience);
+
+// A server that is starting is waited for as long as it writes in its folder now and then.
+class StartPatience {
+ public:
+  explicit StartPatience(std::filesystem::path folder) : folder_(std::move(folder)) {}
+  bool lasts();
+
+ private:
+  std::filesystem::path folder_;
+  std::optional<std::filesystem::file_time_type> written_;
+  std::chrono::steady_clock::time_point end_;
+};
 
 // One server as a process of its own, as that user or as who asks; its address once it listens. A server that ends at once is an
 // error with its own last words.

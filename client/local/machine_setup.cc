@@ -13,7 +13,6 @@
 #include <chrono>
 #include <cstring>
 #include <filesystem>
-#include <fstream>
 #include <thread>
 
 #include "client/local/file_text.h"
@@ -117,6 +116,12 @@ std::string own_address() {
   return found;
 }
 
+// Or empty, as a power cut could leave the settings of older programs.
+bool is_missing(const fs::path& file) {
+  std::error_code error;
+  return !fs::exists(file) || fs::is_empty(file, error);
+}
+
 class Machine {
  public:
   explicit Machine(std::string root) : root_(std::move(root)) {}
@@ -148,15 +153,9 @@ class Machine {
   }
 
   Status write(const fs::path& path, const std::string& text, mode_t mode = 0644) {
-    std::ofstream file(path, std::ios::trunc);
-    file.close();
-    if (chmod(path.c_str(), mode) != 0)
-      return fail(Code::kDenied, path.string() + ": " + std::strerror(errno));
-    file.open(path, std::ios::trunc);
-    file << text;
-    file.close();
-    if (!file) return fail(Code::kInvalid, path.string() + " cannot be written");
-    return {};
+    std::error_code error;
+    const fs::path behind_links = fs::canonical(path, error);
+    return replace_text(error ? path : behind_links, text, mode);
   }
   // What only the servers may read.
   Status write_secret(const fs::path& path, const std::string& text) {
@@ -167,7 +166,7 @@ class Machine {
   // start.
   Result<Address> start(const std::string& name, const fs::path& config_file, const std::string& settings,
                         const std::string& unit) {
-    const bool is_new = !fs::exists(config_file);
+    const bool is_new = is_missing(config_file);
     if (is_new) RETURN_IF_ERROR(write(config_file, settings));
     auto address = has_systemd() ? start_unit(name, unit) : start_here(name, config_file);
     std::error_code error;
@@ -201,8 +200,7 @@ class Machine {
       fs::remove(note, error);
     }
     RETURN_IF_ERROR(systemctl({"--quiet", "--now", "enable", unit}));
-    const auto end = std::chrono::steady_clock::now() + kStartedWithin;
-    while (std::chrono::steady_clock::now() < end) {
+    for (StartPatience patience(data() / name); patience.lasts();) {
       std::string address = first_line_of(note);
       if (!address.empty()) return address;
       if (!systemctl({"--quiet", "is-active", unit})) break;
@@ -281,7 +279,7 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
   if (alone) host = "127.0.0.1";
   const uint64_t port = wanted.port.value_or(kPort);
   const fs::path name_node_file = machine.config() / "nm.conf";
-  const bool is_new = !fs::exists(name_node_file);
+  const bool is_new = is_missing(name_node_file);
   if (is_new) RETURN_IF_ERROR(check_not_joined(machine));
   auto name_node_text = [&](const Address& listen) {
     return std::string(kHeading) + "listen=" + listen + "\n" + metrics_line(port) +
@@ -369,7 +367,7 @@ std::string ca_of_server(const fs::path& folder) {
 Result<std::string> describe_joined(Machine& machine, const Wanted& wanted) {
   const fs::path file = machine.config() / "cluster.json";
   const std::string ca = ca_word(wanted.token);
-  if (!fs::exists(file)) {
+  if (is_missing(file)) {
     RETURN_IF_ERROR(write_description(machine.config().string(), {wanted.name_node}, {wanted.name}, ca));
     return "";
   }

@@ -7,6 +7,7 @@
 #include <sstream>
 
 #include "client/local/config_folder.h"
+#include "client/local/file_text.h"
 #include "client/local/local_cluster.h"
 #include "common/base/path.h"
 #include "common/env/env_util.h"
@@ -137,15 +138,8 @@ Result<std::string> ClientNet::remember_whom_it_met() {
     text += fingerprint_text(fingerprint) + "\n";
     shown += (shown.empty() ? "" : " and ") + fingerprint_text(fingerprint);
   }
-  std::error_code error;
   make_folders_above(file);
-  // Whole or not at all: a half of it would shut the user out.
-  std::string written = file + ".new";
-  std::ofstream out(written, std::ios::trunc);
-  out << text;
-  out.close();
-  if (out) fs::rename(written, file, error);
-  if (!out || error) return fail(Code::kInvalid, file + " cannot be written");
+  RETURN_IF_ERROR(replace_text(file, text));
   const bool first = remembered_.empty();
   remembered_ = std::move(now);
   return first ? "believing the authority " + shown + " from now on" : "the cluster's authority changes: believing " + shown + " from now on";
