@@ -106,6 +106,7 @@ start_nm --listen "$at" --rebuild-from-servers ss1,ss1_backup
 check 'a name node that waits tells its address' until_true 30 test -s "$cluster/nm1/address"
 end_by TERM nm1
 check 'and stops in order' grep -q ' stopped$' "$cluster/nm1/log"
+touch "$cluster/nm1"/{catalogue.new,rebuild.db}-journal  # As a kill can leave them.
 up() { timeout 60 "$bin/understudy" ${user:+--user "$user"} up --data "$cluster" "$@" 2>&1; }
 check 'without the option it says what was begun' grep -q 'give --rebuild-from-servers again' <(up)
 check 'up rebuilds, and returns when the pair serves' up --rebuild-from-servers ss1,ss1_backup

@@ -335,7 +335,7 @@ Status NameNode::claim_folder() {
                                               "levels", "levels.new", "metrics", "metrics.new"};
   // A rebuilding that did not come to its end.
   constexpr std::string_view kRebuilding[] = {"catalogue.new", "catalogue.new-wal", "catalogue.new-shm", "rebuild.db",
-                                              "rebuild.db-wal", "rebuild.db-shm"};
+                                              "rebuild.db-wal", "rebuild.db-shm", "catalogue.new-journal", "rebuild.db-journal"};
   auto rebuilding = [&](const std::string& name) { return std::ranges::find(kRebuilding, name) != std::end(kRebuilding); };
   if (!ours && options_.rebuild_from.empty() && std::ranges::any_of(names, rebuilding)) {
     return fail(Code::kInvalid, options_.folder + ": a rebuild was begun here, and did not end; give --rebuild-from-servers again");
