@@ -2,10 +2,9 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 
-#include "client/files/local_io.h"
-#include "client/session/session.h"
 #include "common/wire/trees.pb.h"
 
 namespace understudy::client {
@@ -23,23 +22,11 @@ class Doubts {
     }
     return "";
   }
-  // Whether the local file may be such a version: it is later than the stored one, and unchanged since the
-  // failure.
-  bool may_be_one(const std::string& pair, Env& env, const std::string& local, const FileInfo& here,
-                  const ReadAnswer& stored) const {
-    const auto doubt = by_pair_.find(pair);
-    const auto time = here.attributes().modified;
-    if (doubt == by_pair_.end() || here.kind != FileInfo::Kind::kFile || !time) return false;
-    if (number(stored.version.epoch) >= doubt->second.before_epoch() || time <= stored.attributes.modified)
-      return false;
-    const auto file = FileSource::open(env, local);
-    const FileTime changed = file ? (*file)->changed_at().value_or(*time) : *time;
-    return changed.us - kClocksDifferUs <= doubt->second.until_us();
+  std::optional<Doubt> about(const std::string& pair) const {
+    return has(pair) ? std::optional(by_pair_.at(pair)) : std::nullopt;
   }
 
  private:
-  static constexpr int64_t kClocksDifferUs = 60'000'000;
-
   std::map<std::string, Doubt> by_pair_;
 };
 

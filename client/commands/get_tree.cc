@@ -3,6 +3,7 @@
 // Others may write to the folder that it goes to, and may have prepared it. So every step starts from an open
 // folder, takes a single name and follows no link: what stands in the way is replaced, at every level.
 #include "client/commands/folders_ahead.h"
+#include "client/commands/last_copies.h"
 #include "client/commands/local_tree.h"
 #include "client/files/namesakes.h"
 #include "client/files/quick_check.h"
@@ -165,37 +166,15 @@ ListedFile listed_file(const wire::Entry& entry) {
   return {from_wire(entry.announced()), entry.pair(), FileId{entry.object_id()}};
 }
 
-constexpr const char* kWasLost = "its newest version was lost with a disk; ";
-
-// Tells of a version that `got` lacks. True: the local file may be that one, or nearer to it, and stays.
-bool spares_local(Tree* tree, const Place& place, const wire::Entry& entry, Version listed, bool lost,
-                  ReadAnswer* got) {
-  const bool lacks = lacks_listed(*got, listed);
-  lost = lost && got->version <= listed;
-  if (!lacks && !lost && !tree->doubts.has(entry.pair())) return false;
+FileOnBothSides both_sides(const Place& place, const wire::Entry& entry, bool lost) {
   const auto here = place.folder->info(entry.name());
-  const TreeEntry newest{.size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
-  const bool stays =
-      here && (lacks || lost ? may_be_newer(*here, *got, newest)
-                             : tree->doubts.may_be_one(entry.pair(), tree->shell->env,
-                                                       join_local(place.local, entry.name()), *here, *got));
-  const std::string remote = join_remote(place.remote, entry.name());
-  const std::string note = "note: " + printable_whole(remote) + ": ";
-  const std::string older = "this is version " + got->version.to_string();
-  Output& out = tree->shell->out;
-  if (lacks) {
-    ++tree->outdated;
-    if (stays && !got->newer_away) got->newer_away = listed;
-    if (got->newer_away)
-      out.urgent_note(note + missing_words(*got) + "; " + (stays ? "the local file stays" : older));
-  } else if (stays) {
-    tell_spared(tree, remote, lost);
-  } else if (lost) {
-    ++tree->lost;
-    out.note(note + kWasLost + older);
-  }
-  if (stays) tree->unchanged_file(here->size_bytes);
-  return stays;
+  return {.local = join_local(place.local, entry.name()),
+          .remote = join_remote(place.remote, entry.name()),
+          .pair = entry.pair(),
+          .here = here ? std::optional(*here) : std::nullopt,
+          .listed = from_wire(entry.announced()),
+          .newest = {.size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)},
+          .lost = lost};
 }
 
 // `lost`: by the listing, its newest version is.
@@ -208,7 +187,10 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   auto downloading = download_listed(tree->shell, remote, listed_file(entry), &sink);
   auto downloaded = co_await downloading;
   // As far as the name node knows it has no content yet; its server knows better.
-  if (!downloaded && entry.pending() && downloaded.error().code == Code::kNotFound) co_return Status{};
+  if (!downloaded && entry.pending() && downloaded.error().code == Code::kNotFound) {
+    if (place->folder->info(name)) tell_if_never_announced(tree, remote, entry.pair());
+    co_return Status{};
+  }
   if (!downloaded) {
     auto looking = unless_vanished_there(tree, remote, entry.object_id(),
                                          std::unexpected(std::move(downloaded).error()));
@@ -218,7 +200,15 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   const bool is_another = number(downloaded->file) != entry.object_id();
   const Version listed = is_another ? Version{} : from_wire(entry.announced());
   tree->met_others |= is_another;
-  if (spares_local(tree, *place, entry, listed, lost, &*downloaded)) co_return Status{};
+  if (lost || lacks_listed(*downloaded, listed) || tree->doubts.has(entry.pair())) {
+    FileOnBothSides both = both_sides(*place, entry, lost);
+    both.listed = listed;
+    const bool stays = co_await local_file_stays(tree, both, &*downloaded);
+    if (stays && both.here) {
+      tree->unchanged_file(both.here->size_bytes);
+      co_return Status{};
+    }
+  }
   // The listed version may be a checkpoint, whose own time is not that of the content.
   auto& modified = downloaded->attributes.modified;
   if (downloaded->version == listed && entry.has_mode() && modified && modified->us != entry.modified_us())
@@ -363,6 +353,9 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
           getting = unless_pair_is_away(tree, entry.pair(), std::move(getting));
         auto spawning = tree->spawn_read(local, std::move(getting), entry.size_bytes());
         co_await spawning;
+      } else if (lost) {
+        auto telling = tell_if_last_copy(tree, both_sides(*place, entry, lost));
+        co_await tree->spawn_read(local, std::move(telling), 0);
       }
     }
     more = page.more();
@@ -413,28 +406,6 @@ Task<void> get_folders(Tree* tree, SyncOptions options, Settled settled, std::sh
 }
 
 }  // namespace
-
-void tell_spared(Tree* tree, const std::string& remote, bool lost) {
-  ++tree->spared;
-  tree->shell->out.urgent_note("note: " + printable_whole(remote) + ": " +
-                               (lost ? kWasLost : "a half that failed may have had a newer version; ") +
-                               "the local file may be newer, and stays: PUT it, or remove it");
-}
-
-bool lacks_listed(const ReadAnswer& answer, Version listed) {
-  return answer.newer_away || (!answer.linearizable && answer.version < listed);
-}
-
-bool may_be_newer(const FileInfo& here, const ReadAnswer& answer, const TreeEntry& listed) {
-  if (here.kind != FileInfo::Kind::kFile) return false;
-  const auto time = here.attributes().modified, listed_time = listed.attributes.modified;
-  if (time > answer.attributes.modified) return true;
-  // After an UNDELETE the listing tells of what is left, not of the lost version.
-  const bool is_as_listed =
-      listed.size_bytes == answer.size_bytes && listed_time == answer.attributes.modified;
-  if (is_as_listed && answer.linearizable && !answer.newer_away) return false;
-  return here.size_bytes == listed.size_bytes && time && listed_time && same_time(*time, *listed_time);
-}
 
 Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared_ptr<Folder> target) {
   auto settling = settle(&tree->shell->session, /*waits=*/!tree->has_settled);

@@ -1,5 +1,6 @@
 #include "client/commands/local_tree.h"
 
+#include "client/commands/last_copies.h"
 #include "client/files/data_folder.h"
 
 namespace understudy::client {
@@ -50,6 +51,11 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
                             " cannot be read, so it may never have been stored; it stays");
       return false;
     }
+  }
+  if (is_like_a_lost_version(*tree, *info)) {
+    tree->shell->out.urgent_note("note: " + printable_whole(local) +
+                                 " has the size and time of a version that was lost with a disk; it stays");
+    return false;
   }
   const size_t before = gone->size();
   if (is_folder) {
@@ -112,6 +118,7 @@ bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std
   for (const std::string& path : gone) {
     if (tree->dry_run) tree->would("delete", path);
   }
+  tree->would_delete |= tree->dry_run && !gone.empty();
   if (!tree->dry_run) tree->removed += gone.size();
   return all;
 }

@@ -14,13 +14,6 @@ namespace understudy::client {
 // `make` false nothing is answered. All that is written or deleted starts from it, never again from its path.
 Result<std::shared_ptr<Folder>> open_target(Env& env, std::string local, bool make);
 
-// Whether who answered lacks the newest version of a file that was listed.
-bool lacks_listed(const ReadAnswer& answer, Version listed);
-// Whether a local file stays in spite of such an answer: it may be the very version that is missing.
-bool may_be_newer(const FileInfo& here, const ReadAnswer& answer, const TreeEntry& listed);
-// It stays for a version that is `lost`, or that may never have been announced.
-void tell_spared(Tree* tree, const std::string& remote, bool lost);
-
 // Brings what differs into `target`, and notes in `tree` what went wrong (get_tree.cc).
 Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared_ptr<Folder> target);
 

@@ -7,6 +7,7 @@
 #include <functional>
 #include <span>
 
+#include "client/commands/last_copies.h"
 #include "client/commands/listing.h"
 #include "client/commands/name_changes.h"
 #include "client/commands/renames.h"
@@ -114,6 +115,8 @@ class PutTree {
   void check_disks(const std::string& top);
   void would_put(const std::string& local, const std::string& remote);
   Task<Status> put_if_other(PutEntry entry, DiskTraits traits, ListedFile listed);
+  Task<Status> put_unless_left(PutEntry entry, FileOnBothSides file);
+  Task<Status> put_compared(PutEntry entry);
   Task<void> put_link(std::string local, FileInfo info, std::string remote);
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes, Attributes there);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
@@ -309,12 +312,30 @@ Task<Status> PutTree::put_if_other(PutEntry entry, DiskTraits traits, ListedFile
     tree_.unchanged_file(info.size_bytes);
     co_return Status{};
   }
+  co_return co_await put_compared(std::move(entry));
+}
+
+Task<Status> PutTree::put_unless_left(PutEntry entry, FileOnBothSides file) {
+  bool is_left = co_await is_what_is_left(&tree_, file);
+  if (is_left && options_.checksum) {
+    auto comparing = same_content(&tree_, entry.local, entry.remote, {{}, file.pair}, 0);
+    is_left = (co_await comparing).value_or(false);
+  }
+  if (!is_left) co_return co_await put_compared(std::move(entry));
+  shell_->out.urgent_note(
+      "note: " + printable_whole(entry.remote) + ": its newest version is " + (file.lost ? "lost" : "away") +
+      ", and the local file is the older one that is left; only PUT makes that the newest");
+  tree_.unchanged_file(entry.info.size_bytes);
+  co_return Status{};
+}
+
+Task<Status> PutTree::put_compared(PutEntry entry) {
   if (options_.dry_run) {
-    would_put(local, remote);
+    would_put(entry.local, entry.remote);
     co_return Status{};
   }
-  auto putting = put_whole_file(shell_, &tree_, std::move(local), std::move(remote),
-                                {.attributes = {mode, {}}, .likely_same = true});
+  auto putting = put_whole_file(shell_, &tree_, std::move(entry.local), std::move(entry.remote),
+                                {.attributes = {entry.mode, {}}, .likely_same = true});
   co_return co_await putting;
 }
 
@@ -392,6 +413,14 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     if (is_file) tree_.unchanged_file(info.size_bytes);
     if (!is_file) ++tree_.links;
     co_return;
+  }
+  if (options_.replace && is_file && differs != Difference::kKind && there && (absent || there->lost_bytes)) {
+    // A copy of the missing version is sent without a question.
+    FileOnBothSides file = both_sides(*there, info, local, remote);
+    if (file.lost || difference(file.newest, entry_of(info)) == Difference::kContent) {
+      auto putting = put_unless_left({local, remote, info, sized_alike, kind_there, mode}, std::move(file));
+      co_return co_await tree_.spawn_read(local, std::move(putting), info.size_bytes);
+    }
   }
   if (look) {
     auto spawning = tree_.spawn_read(local,

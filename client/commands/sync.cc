@@ -1,5 +1,5 @@
 // SYNC: two trees made the same, whichever way.
-#include "client/commands/local_tree.h"
+#include "client/commands/last_copies.h"
 #include "client/files/quick_check.h"
 #include "common/env/aside.h"
 

@@ -6,6 +6,7 @@
 //
 // As in GET -r every step starts from an open folder and follows no link: others may write there too.
 #include "client/commands/folders_ahead.h"
+#include "client/commands/last_copies.h"
 #include "client/commands/local_tree.h"
 #include "client/commands/renames.h"
 #include "client/files/data_folder.h"
@@ -130,18 +131,17 @@ Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string
   if (stored->kind != wire::KIND_FILE || tree_->away.is_given_up(stored->pair)) co_return false;
   co_await ask_for_missing_versions();
   if (versions_missing_ == false && !stored->lost_bytes && !tree_->doubts.has(stored->pair)) co_return false;
+  const FileOnBothSides file = both_sides(*stored, here, std::move(local), remote);
+  if (file.lost && !options_.checksum && !stored->unsure &&
+      difference(file.newest, entry_of(here)) <= Difference::kAttributes) {
+    (void)co_await tell_if_last_copy(tree_, file);
+    co_return true;
+  }
   auto reading = shell_->session.read(remote, {.length = 1});
-  const auto answer = co_await reading;
+  auto answer = co_await reading;
   if (!answer) met(*stored, answer.error());
   if (!answer) co_return false;
-  TreeEntry listed = stored->info;
-  listed.size_bytes = stored->lost_bytes.value_or(listed.size_bytes);
-  if (lacks_listed(*answer, stored->version)) co_return may_be_newer(here, *answer, listed);
-  const bool spared = stored->lost_bytes
-                          ? may_be_newer(here, *answer, listed)
-                          : tree_->doubts.may_be_one(stored->pair, shell_->env, local, here, *answer);
-  if (spared) tell_spared(tree_, remote, stored->lost_bytes.has_value());
-  co_return spared;
+  co_return co_await local_file_stays(tree_, file, &*answer);
 }
 
 Task<bool> SyncBack::would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits,
@@ -440,7 +440,9 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   if (options.dry_run) {
     co_await tree.finish();
     tree.stop_for_away_pairs();
-    if (options.remove && (tree.spared > 0 || !tree.doubts.who_knows_more_names().empty()))
+    tree.deletions_wait =
+        tree.would_delete && (tree.spared + tree.outdated > 0 || !tree.doubts.who_knows_more_names().empty());
+    if (tree.deletions_wait)
       shell->out.urgent_note("note: a real run would hold --delete back now, and say why");
   } else if (options.remove) {
     co_await back.fetch_and_delete(top, target);

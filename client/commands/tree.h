@@ -211,11 +211,13 @@ struct Tree {
   uint64_t outdated = 0;   // Of the files: their newest version is missing,
   uint64_t lost = 0;       // or is lost;
   uint64_t spared = 0;     // or may be lost, and the local file stays.
+  std::multimap<uint64_t, std::optional<FileTime>> lost_versions;  // Their sizes and times.
   uint64_t removed = 0, renamed = 0, would_do = 0, gone = 0;
   bool rearranged = false;      // In the store, while it was read.
   bool met_others = false;      // Files that have got the name of a listed one since.
   bool deletions_wait = false;  // For a later run, with or without an error.
   bool dry_run = false;
+  bool would_delete = false;  // Something local.
   // Nothing more is sent once a disk is full, but the walk goes on to what it deletes: that makes room.
   bool goes_on_when_full = false;
   std::optional<Error> full;
