@@ -150,7 +150,8 @@ class CatalogueRebuild {
   // merge_deleted.cc
   void take_deletion(const std::vector<Seen>& all);
   bool forgotten(const Node& node, const std::vector<Seen>& all);
-  Status drop_unlisted();
+  bool may_yet_be_born(const Node& file);
+  Status drop_unlisted(std::vector<Node>* pending);  // Those are left to the caller.
   void bury(const Node& node, Version tombstone);
   void keep_deleted(const Node& node, std::string path, const std::optional<DeletedFile>& before);
   void note_tombstones(FileId id, const std::vector<Seen>& all);

@@ -18,6 +18,12 @@ constexpr FileId kAside = kNoFile;
 
 std::string name_aside(FileId id) { return fmt::format("{:016x}", number(id)); }
 
+Node aside(Node node) {
+  node.parent = kAside;
+  node.name = name_aside(node.id);
+  return node;
+}
+
 std::string counted(uint64_t count, std::string_view what) {
   return fmt::format("{} {}{}", count, what, count == 1 ? "" : "s");
 }
@@ -77,9 +83,20 @@ Status CatalogueRebuild::merge_objects() {
   RETURN_IF_ERROR(find_unswitched_moves());
   // Deletions first: the paths of what can be undeleted are those of the copy.
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { take_deletion(all); }));
-  RETURN_IF_ERROR(drop_unlisted());
+  // A name without a version stays only if its place is still there, and free.
+  std::vector<Node> pending;
+  RETURN_IF_ERROR(drop_unlisted(&pending));
+  for (const Node& node : pending) store_->update_node(node, aside(node));
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { merge_object(all); }));
   RETURN_IF_ERROR(place_names());
+  for (const Node& node : pending) {
+    const auto waiting = store_->node(node.id);
+    if (!waiting) continue;
+    if (store_->node(node.parent) && !store_->child(node.parent, node.name))
+      store_->update_node(*waiting, node);
+    else
+      bury(*waiting, {});
+  }
   retell_names();
   return {};
 }
@@ -207,8 +224,7 @@ void CatalogueRebuild::put_aside(const std::optional<Node>& old, Node node) {
   auto placed = scratch_->statement("INSERT OR REPLACE INTO placed VALUES(?1, ?2, ?3, ?4)");
   placed.bind(number(node.id)).bind(node.meta_version).bind(number(node.parent)).bind_text(node.name);
   (void)placed.run();  // Without its row it stays without a place, and is brought to /lost+found.
-  node.parent = kAside;
-  node.name = name_aside(node.id);
+  node = aside(std::move(node));
   old ? store_->update_node(*old, node) : store_->insert_node(node);
 }
 

@@ -8,6 +8,7 @@ namespace understudy {
 namespace {
 
 constexpr int kNodesAtOnce = 1000;
+constexpr int64_t kUploadMayTakeUs = int64_t{24} * 3600 * 1'000'000;
 
 }  // namespace
 
@@ -40,7 +41,10 @@ void CatalogueRebuild::take_deletion(const std::vector<Seen>& all) {
 
 void CatalogueRebuild::bury(const Node& node, Version tombstone) {
   ++summary_.gone;
-  const std::string path = node.announced ? path_when_deleted(*store_, node) : "";
+  // A name that was given up has a tombstone too: as its first version, and in the epoch of its making.
+  const bool had_versions =
+      node.announced || tombstone.counter > 1 || number(tombstone.epoch) > node.meta_version;
+  const std::string path = had_versions ? path_when_deleted(*store_, node) : "";
   if (path.empty()) return store_->erase_node(node);
   Node buried = node;
   buried.announced = std::max(node.announced, tombstone);
@@ -94,7 +98,19 @@ void CatalogueRebuild::queue_unequal_tombstones() {
   }
 }
 
-Status CatalogueRebuild::drop_unlisted() {
+// An upload may be under way, or a half that is away may have its first version.
+bool CatalogueRebuild::may_yet_be_born(const Node& file) {
+  if (file.state != NodeState::kPending) return false;
+  return now_us_ - file.created_us < kUploadMayTakeUs || std::ranges::any_of(
+                                                             store_->servers,
+                                                             [&](const auto& one) {
+                                                               return one.second.pair == file.pair &&
+                                                                      !one.second.store_id.empty() &&
+                                                                      !members_.contains(one.second.name);
+                                                             });
+}
+
+Status CatalogueRebuild::drop_unlisted(std::vector<Node>* pending) {
   std::vector<Node> names;             // Folders last: they are in the paths of files.
   uint64_t after = uint64_t{1} << 63;  // Ids above 2^63 sort below zero.
   for (bool more = true; more;) {
@@ -124,6 +140,8 @@ Status CatalogueRebuild::drop_unlisted() {
       if (unborn ? !pair_is_here : !forgotten(*node, {})) continue;
       if (node->kind != NodeKind::kFile) {
         names.push_back(*std::move(node));
+      } else if (unborn && may_yet_be_born(*node)) {
+        pending->push_back(*std::move(node));
       } else if (unborn || !wait_for_unheard(*node)) {
         bury(*node, {});
       }
