@@ -8,6 +8,9 @@ class UnannouncedTrees : public SyncTest {
  protected:
   void SetUp() override {
     SyncTest::SetUp();
+    began_ = cluster_.client("alice").env().clock.wall();
+    file("/in/old", "good");
+    ASSERT_TRUE(disk().set_attributes("/in/old", 0, began_ - 2h));
     for (const char* line : {"SYNC /in /t", "WAIT"}) does(line);
     file("/in/a", "newer");
     run("WHOAMI", "carol");
@@ -26,6 +29,8 @@ class UnannouncedTrees : public SyncTest {
     world_.run_for(2min);
     file(path, "spoiled");
   }
+
+  WallTime began_;
 };
 
 TEST_F(UnannouncedTrees, ALocalFileStaysIfItMayBeOneOfThem) {
@@ -47,6 +52,38 @@ TEST_F(UnannouncedTrees, AlsoOnceTheirDiskIsGivenUpUntilTheFileIsWritten) {
   does("PUT /in/b /t/a");
   does("SYNC --back /t /in");
   EXPECT_EQ(local("/in/a"), "/in/b");
+}
+
+TEST_F(UnannouncedTrees, AFileThatIsOlderThanTheStoredVersionIsNoneOfThem) {
+  // The stored file has an old time, as a copy has that was put back.
+  file("/in/old", "spoiled");
+  ASSERT_TRUE(disk().set_attributes("/in/old", 0, began_ - 1h));
+  for (const char* line : {"DELETE /t/extra", "SYNC --back /t /in"}) does(line);
+  EXPECT_EQ(local("/in/old"), "good");
+}
+
+TEST_F(UnannouncedTrees, AnUndeleteIsNoWrite) {
+  for (const char* line : {"DELETE /t/extra", "DELETE /t/a", "UNDELETE /t/a", "SYNC --back /t /in"})
+    does(line);
+  EXPECT_EQ(local("/in/a"), "newer");
+}
+
+TEST_F(UnannouncedTrees, ANewFileOutlastsTheHourOfAPendingName) {
+  file("/in/extra", "newer");
+  for (const char* line : {"PUT /in/a /t/a", "REPLACE ss1"}) does(line);
+  world_.run_for(65min);
+  EXPECT_TRUE(
+      does("SYNC --back --delete /t /in").contains("/t/extra: it is being written, or its content went"));
+  EXPECT_EQ(local("/in/extra"), "newer");
+}
+
+TEST_F(UnannouncedTrees, ADryRunForeseesThatDeletionsAreHeldBack) {
+  does("DELETE /t/extra");
+  EXPECT_FALSE(does("SYNC --back --delete --dry-run /t /in").contains("hold --delete back"));
+  does("DELETE /t/b");
+  EXPECT_TRUE(does("SYNC --back --delete --dry-run /t /in").contains("hold --delete back"));
+  EXPECT_TRUE(does("SYNC --back --delete /t /in").contains("--delete was held back"));
+  EXPECT_EQ(local("/in/b"), "/in/b");
 }
 
 TEST_F(UnannouncedTrees, SyncTellsOfANameThatItCannotDelete) {

@@ -17,10 +17,8 @@
 #include "nm/calls/version_doubts.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
-#include "nm/calls/deleted_versions.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/prospects.h"
-#include "nm/replication/job_pages.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/remote_hints.h"
 #include "nm/replication/replication_worker.h"
@@ -32,11 +30,8 @@ namespace {
 
 constexpr Duration kComesAgainWithin = std::chrono::seconds(30);  // A storage server that was turned away.
 
-constexpr size_t kHintsCheckedAtOnce = 16;
 constexpr uint32_t kEventsMax = 1000;
 constexpr uint32_t kReadersTold = 20;
-constexpr size_t kFilesNamed = 3;  // In a refusal.
-constexpr int kLostInCommand = 100;
 constexpr auto kEventsWaitMax = std::chrono::seconds(10);
 // STATUS is for times of trouble, too: it does not wait long for a server that hangs.
 constexpr auto kTellWithin = std::chrono::milliseconds(700);
@@ -44,30 +39,6 @@ constexpr auto kOwnDiskWithin = std::chrono::seconds(4);
 
 int64_t milliseconds_of(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
-}
-
-// All but a disk that was given up, and an empty one that has got nothing yet. Of one without a store id nothing is known.
-bool may_hold_files(const Catalogue& catalogue, const Server& server) {
-  const bool got_something = std::max(server.confirmed_lsn, server.announced_lsn) != kNoLsn;
-  return !server.replaced && (catalogue.contents_known(server.id) || got_something || server.store_id.empty());
-}
-
-// The other half has all that was deleted, unless this one failed as acting primary, or that one was never filled.
-bool may_alone_hold_deleted(const Catalogue& catalogue, const std::string& name) {
-  const auto [server, pair, other, acting] = catalogue.half(name);
-  if (pair == nullptr || !may_hold_files(catalogue, *server)) return false;
-  return server->may_have_unannounced || acting == server || other == nullptr || other->replaced || !catalogue.contents_known(other->id);
-}
-
-std::string named_deleted(const std::vector<LostDeleted>& files) {
-  std::string names;
-  for (size_t i = 0; i < std::min(files.size(), kFilesNamed); ++i) names += (i == 0 ? "" : ", ") + printable(files[i].path);
-  return fmt::format("{} ({}{})", counted(files.size(), "deleted file"), names, files.size() > kFilesNamed ? ", ..." : "");
-}
-
-Task<void> note_if_lost(HintPlaces* places, Hint hint, std::set<FileId>* files) {
-  const auto record = co_await places->record_of(hint);
-  if (!record && record.error().code != Code::kUnavailable) files->insert(hint.object);
 }
 
 }  // namespace
@@ -373,179 +344,6 @@ Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest requ
     if (links_->told_of_damage(copy.server())) reply.add_lines(copy.server() + " has damage that is not repaired; EVENTS says in which files");
   }
   co_return reply;
-}
-
-Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest request, std::string user, Progress progress) {
-  // A repeat would count only what is yet to be named.
-  TaskGroup telling(env_.executor);
-  telling.spawn(Progress::all_the_time(env_, progress));
-  // Versions that wait for the other half, and that only this one has.
-  const Server* left = links_->peer(request.server()) ? nullptr : catalogue_->half(request.server()).partner;
-  Lacking lacks;
-  if (left != nullptr) lacks = co_await lacking(left->id);
-  const SomeFiles& alone = lacks.alone;
-  std::vector<LostDeleted> deleted;
-  if (!links_->peer(request.server()) && may_alone_hold_deleted(*catalogue_, request.server())) {
-    deleted = co_await deleted_only_on(env_, catalogue_, links_, request.server());
-  }
-  if (links_->peer(request.server())) {
-    co_return fail(Code::kConflict, request.server() + " is connected and well; stop it first if its place is to be taken");
-  }
-  const auto [server, pair, other, acting] = catalogue_->half(request.server());
-  const std::string other_name = other == nullptr ? "" : other->name;
-  if (links_->turned_away().contains(request.server()) && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{0}: its disk may have names that the name nodes lack (see EVENTS); take them over with --alone, or give "
-                                                "them up with REPLACE {0} --force",
-                                                request.server()));
-  }
-  // Jobs tell what a half lacks only if it has a disk, and if that was filled or compared.
-  const bool has_files = server != nullptr && may_hold_files(*catalogue_, *server) && pair->files > 0;
-  const bool is_last = other == nullptr || other->replaced;
-  const bool unfilled = has_files && !is_last && !catalogue_->contents_known(other->id);
-  const bool uncounted = unfilled && !failover_->worker(other_name)->is_compared();
-  const uint64_t files = has_files ? pair->files - std::min(pair->files, lacks.wholly_hinted) : 0;
-  // What a damaged half waits for has no jobs yet.
-  const uint64_t awaited = other == nullptr ? 0 : failover_->damaged_halves().files_awaited(*other);
-  const size_t known = is_last ? files : uncounted ? 0 : alone.count + awaited;
-  const bool unannounced = pair != nullptr && (server->may_have_unannounced || pair->acting == server->id);
-  if (is_last && known > 0 && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{0}: its disk is the last one of its pair, and alone has {1}; start it with that disk, or "
-                                                "give them up with REPLACE {0} --force",
-                                                request.server(), counted(known, "file")));
-  }
-  if (is_last && catalogue_->was_not_listed(request.server()) && !server->replaced && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{0}: its disk is the last one of its pair, and has not told its names since they were taken from "
-                                                "the storage servers; start it with that disk, or give up what it has with REPLACE {0} --force",
-                                                request.server()));
-  }
-  if (known > 0 && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{}: its disk alone has the newest version of {}{}; start it with that disk, or give "
-                                                "them up with REPLACE {} --force",
-                                                request.server(), awaited > 0 ? counted(known, "file") : named(alone),
-                                                unannounced ? ", and perhaps more that it never announced" : "", request.server()));
-  }
-  if (lacks.far.count > 0 && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{0}: beside its disk only {1}, which is away, has the newest version of {2}; start one of "
-                                                "them, or count on {1} alone with REPLACE {0} --force",
-                                                request.server(), lacks.keeper, named(lacks.far)));
-  }
-  const bool both_have_disks = other != nullptr && !server->store_id.empty() && !other->store_id.empty();
-  if (both_have_disks && links_->told_of_damage(other_name) && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{0}: its disk may have the only whole copy of what is damaged on {1} (see EVENTS); start "
-                                                "it with that disk, or give that up with REPLACE {0} --force",
-                                                request.server(), other_name));
-  }
-  if (unfilled && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{0}: {1} is yet to be filled from its disk; start it with that disk, or give up what {1} "
-                                                "lacks with REPLACE {0} --force",
-                                                request.server(), other_name));
-  }
-  if (!deleted.empty() && !request.force()) {
-    co_return fail(Code::kConflict, fmt::format("{0}: its disk alone has the last version of {1}, for UNDELETE; start it with that disk, or "
-                                                "give them up with REPLACE {0} --force",
-                                                request.server(), named_deleted(deleted)));
-  }
-  // No job tells of these later, so they are named ahead of the command, or with it.
-  wire::Command command;
-  for (const LostDeleted& one : deleted) {
-    if (command.events_size() == kLostInCommand) {
-      command.mutable_add_events();
-      wire::Command some = std::exchange(command, {});
-      CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(some)));
-    }
-    *command.add_events() = lost_event(one, request.server());
-  }
-  *command.mutable_request() = request.request();
-  command.set_user(user);
-  command.mutable_replace_server()->set_server(request.server());
-  auto* event = command.add_events();
-  event->set_kind("replaced");
-  event->set_server(request.server());
-  event->set_text(request.server() + " is to be replaced: start it with an empty folder");
-  auto outcome = co_await proposer_->propose(std::move(command));
-  if (!outcome) co_return std::unexpected(outcome.error());
-  // With the acting primary here it is known at once what is lost; else with its return.
-  const auto [now, acts, rests] = catalogue_->halves(outcome->pair());
-  if (acts != nullptr && acts->name == other_name && failover_->monitor().serving(now->name)) {
-    co_await failover_->name_lost(other_name, request.server());
-  }
-  wire::ChangeReply reply;
-  reply.set_raft_index(outcome->raft_index());
-  std::string text;
-  if (is_last && known > 0) {
-    text = fmt::format("all versions of {} are lost with its earlier disk: EVENTS and INFO name them after PROMOTE {} --force",
-                       counted(known, "file"), outcome->pair());
-  } else if (uncounted && files > 0) {
-    text = fmt::format("what {} lacks of {} is lost with its earlier disk: EVENTS and INFO name them after PROMOTE {} --force", other_name,
-                       counted(files, "file"), outcome->pair());
-  } else if (known > 0) {
-    // Hints may have what a damaged half waits for.
-    text = fmt::format("the newest version of {} {} lost with its earlier disk: EVENTS and INFO name them", counted(known, "file"),
-                       awaited > 0 ? "may be" : "is");
-  }
-  if (!deleted.empty()) {
-    text += text.empty() ? "" : "; ";
-    text += fmt::format("the last version of {} is lost: EVENTS names them", counted(deleted.size(), "deleted file"));
-  }
-  if (unannounced) {
-    text += text.empty() ? "" : "; ";
-    text += "what it acknowledged last, if it failed as acting primary, and had not announced yet may be lost with its earlier disk";
-  }
-  reply.set_text(text);
-  co_return reply;
-}
-
-void ClusterCalls::SomeFiles::add(FileId file) {
-  if (++count <= kFilesNamed) first.push_back(file);
-}
-
-// The catalogue lists a hint whatever has happened to its name node's disk.
-Task<std::set<FileId>> ClusterCalls::with_lost_hints(ServerId half, const std::vector<Job>* jobs) {
-  std::set<FileId> files;
-  if (catalogue_->hint_totals(half).hints == 0) co_return files;
-  std::vector<Task<void>> tasks;
-  for (const Job& job : *jobs) {
-    for (const Hint& hint : catalogue_->hints(half, job.object)) tasks.push_back(note_if_lost(hints_, hint, &files));
-  }
-  co_await side_by_side(&env_.executor, std::move(tasks), kHintsCheckedAtOnce);
-  co_return files;
-}
-
-// The version jobs of a half that no hint would bring.
-Task<ClusterCalls::Lacking> ClusterCalls::lacking(ServerId half) {
-  Lacking found;
-  std::set<uint64_t> away;
-  for (const uint64_t keeper : catalogue_->hint_keepers()) {
-    if (!hints_->away(keeper).empty()) away.insert(keeper);
-  }
-  for (JobPages pages(env_, catalogue_, half);;) {
-    const std::vector<Job> page = co_await pages.next();
-    if (page.empty()) co_return found;
-    const std::set<FileId> unreadable = co_await with_lost_hints(half, &page);
-    for (const Job& job : page) {
-      if (!job.to || job.kind == JobKind::kDelete) continue;
-      if (unreadable.contains(job.object) || catalogue_->held_with_hints(half, job.object, false) < job.to) {
-        found.alone.add(job.object);
-        continue;
-      }
-      if (job.from && away.empty()) continue;
-      const std::vector<Hint> hints = catalogue_->hints(half, job.object);
-      if (!hints.empty() && !hints.front().parent) ++found.wholly_hinted;
-      const auto far = std::ranges::find_if(hints, [&](const Hint& hint) { return away.contains(hint.name_node); });
-      if (far == hints.end()) continue;
-      found.far.add(job.object);
-      found.keeper = hints_->away(far->name_node);
-    }
-  }
-}
-
-std::string ClusterCalls::named(const SomeFiles& files) {
-  std::string names;
-  for (const FileId file : files.first) {
-    auto path = catalogue_->path_of(file);
-    names += (names.empty() ? "" : ", ") + (path ? printable(*path) : "one that is deleted");
-  }
-  return fmt::format("{} ({}{})", counted(files.count, "file"), names, files.count > files.first.size() ? ", ..." : "");
 }
 
 }  // namespace understudy

@@ -54,6 +54,7 @@ class ClusterCalls {
   Task<Result<wire::LocksReply>> locks(wire::LocksRequest request, std::string user);
   // PROMOTE without force, HANDBACK, DRAIN; planned_moves.cc.
   Task<Result<wire::MovePrimaryReply>> move_primary(wire::MovePrimaryRequest request, std::string user);
+  // replace_calls.cc.
   Task<Result<wire::ChangeReply>> replace(wire::ReplaceRequest request, std::string user, Progress progress);
 
  private:
@@ -80,6 +81,8 @@ class ClusterCalls {
   Task<Lacking> lacking(ServerId half);
   // `jobs` outlives it.
   Task<std::set<FileId>> with_lost_hints(ServerId half, const std::vector<Job>* jobs);
+  // New names whose first version that server may have, unannounced.
+  Task<SomeFiles> unborn_at(std::string name);
   std::string named(const SomeFiles& files);
   // Whether its last heartbeat came in time.
   bool beats(const std::string& server) const;

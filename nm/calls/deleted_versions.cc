@@ -10,6 +10,7 @@
 #include "common/env/sync.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
+#include "nm/replication/queue_jobs.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
@@ -41,6 +42,14 @@ Has half_has(const wire::MemberStatReply& stat, Version version) {
       std::ranges::any_of(stat.came_back(), leads_to_it))
     return Has::kYes;
   return std::ranges::any_of(stat.divergent(), leads_to_it) ? Has::kBesideItsLine : Has::kNo;
+}
+
+Version newest_below(const wire::MemberStatReply& stat, Version version) {
+  Version newest = from_wire(stat.head()) < version ? from_wire(stat.head()) : Version{};
+  for (const auto& one : stat.recent()) {
+    if (from_wire(one) < version) newest = std::max(newest, from_wire(one));
+  }
+  return newest;
 }
 
 struct DeletedInDoubt {
@@ -140,24 +149,42 @@ Task<OlderContent> older_content(ServerLinks* links, std::string acting, std::st
   if (has != Has::kNo) co_return OlderContent{};
   if (!other.empty()) {
     const auto there = co_await ask_half(links, other, file.id);
-    if (!there) co_return note("may be on " + other + ", which is away");
+    if (!there) {
+      OlderContent older = note("may be on " + other + ", which is away");
+      older.away = last;
+      older.before = newest_below(*here, last);
+      co_return older;
+    }
     if (half_has(*there, last) != Has::kNo) co_return OlderContent{};
   }
   co_return note("is lost (see EVENTS)", last);
 }
 
-Task<void> note_loss(Catalogue* catalogue, Proposer* proposer, FileId file, Version back, Version lost) {
+Task<void> note_missing(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, FileId file,
+                        Version back, OlderContent older) {
   const auto node = catalogue->node(file);
-  if (!node || node->announced != back || !proposer->all_know(kLevelOfKeptMissing)) co_return;
+  if (!node || node->announced != back) co_return;
   const auto [pair, acting, other] = catalogue->halves(node->pair);
   if (acting == nullptr) co_return;
+  // Only the comparison at that half's return, or its REPLACE, ends such a job.
+  if (older.away && pair->epoch == back.epoch && other != nullptr && other->failed &&
+      !links->peer(other->name)) {
+    NewJobs jobs;
+    wire::NewJob* job = jobs.Add();
+    job->set_object_id(number(file));
+    job->set_kind(wire::JOB_WRITE);
+    *job->mutable_from() = to_wire(older.before);
+    *job->mutable_to() = to_wire(older.away);
+    (void)co_await queue_jobs(proposer, acting->name, std::move(jobs));
+  }
+  if (!older.lost || !proposer->all_know(kLevelOfKeptMissing)) co_return;
   wire::Command command;
   auto* done = command.mutable_jobs_done();
   done->set_target(acting->name);
   done->set_lost_disk(pair->lost_disk.empty() ? pair->name : pair->lost_disk);
   auto* item = done->add_items();
   item->set_object_id(number(file));
-  *item->mutable_to() = to_wire(lost);
+  *item->mutable_to() = to_wire(older.lost);
   item->set_lost(true);
   item->set_only_checkpoints_since(true);
   (void)co_await proposer->propose(std::move(command));

@@ -33,14 +33,17 @@ wire::Event lost_event(const LostDeleted& lost, const std::string& server);
 // Empty unless UNDELETE is going to bring an older content.
 struct OlderContent {
   std::string note;
-  Version lost{};  // The last one, if nobody has it.
+  Version lost{};    // The last one, if nobody has it.
+  Version away{};    // The last one, if only the absent half may have it.
+  Version before{};  // The newest one below `away` in the acting primary's line.
 };
 // `other` is the half beside `acting`, if that has a disk.
 Task<OlderContent> older_content(ServerLinks* links, std::string acting, std::string other, DeletedFile file,
                                  Version tombstone);
 
-// The file has come back as version `back`. Until it is written, it counts among those whose newest version
-// is lost.
-Task<void> note_loss(Catalogue* catalogue, Proposer* proposer, FileId file, Version back, Version lost);
+// The file has come back as version `back`. A lost version marks it until it is written. One that is away
+// gets a job, like any that the acting primary lacks.
+Task<void> note_missing(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, FileId file,
+                        Version back, OlderContent older);
 
 }  // namespace understudy

@@ -104,7 +104,8 @@ wire::Location NamespaceCalls::place_of(const Node& node) {
     // The half that is away may have been primary, and have a version that it never came
     // to announce.
     const bool could = catalogue_->made_before(node.id, *pair);
-    bool unannounced = location.pending() && could && !other->in_sync;
+    const bool given_up = other->replaced || (pair->lost_disk == other->name && pair->lost_before >= pair->epoch && !other->may_have_unannounced);
+    bool unannounced = location.pending() && could && !other->in_sync && !given_up;
     const Version lacked = catalogue_->lacked_by_acting(node);
     if (lacked) *location.mutable_lacked() = to_wire(lacked);
     location.set_newest_absent((lacked && catalogue_->newest_on_other_half(node)) || unannounced);

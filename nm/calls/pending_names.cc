@@ -4,6 +4,7 @@
 #include "common/base/path.h"
 #include "common/env/side_by_side.h"
 #include "nm/calls/namespace_calls.h"
+#include "nm/calls/version_doubts.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 
@@ -100,7 +101,7 @@ Task<void> NamespaceCalls::expire_names() {
   if (now < began_ + kSoughtFor) co_return;  // Who was asking before is not known.
   std::erase_if(sought_, [&](const auto& one) { return one.second.front().at + kSoughtFor < now; });
   for (const Node& node : pending_pages_.next(catalogue_, catalogue_->time_us() - kPendingLifeUs)) {
-    if (sought_.contains(number(node.id))) continue;
+    if (sought_.contains(number(node.id)) || may_have_gone_with_a_disk(*catalogue_, node)) continue;
     (void)co_await forget_unborn(number(node.id), node.owner, env_.clock.now());
   }
 }

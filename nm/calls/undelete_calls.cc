@@ -158,7 +158,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
   const AtWork::Busy busy(&returning_, object_id);
   const DeletedFile noted = catalogue_->deletion(FileId{object_id}).value_or(DeletedFile{.id = FileId{object_id}});
   Epoch looked_under = noted.missed ? kNoEpoch : deleted.epoch;  // Who made the tombstone has what it stands on.
-  Version lost;
+  OlderContent older;
   while (true) {
     auto node = catalogue_->node(FileId{object_id});
     const auto buried = node ? std::nullopt : catalogue_->deleted_node(FileId{object_id});
@@ -177,10 +177,9 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
       if (std::exchange(looked_under, pair->epoch) != pair->epoch && !second_copy_unknown) {
         const bool given_up = noted.missed && noted.missed.epoch < pair->lost_before;
         auto looking = older_content(links_, acting->name, given_up ? "" : may_have, noted, deleted);
-        const OlderContent older = co_await looking;
+        older = co_await looking;
         reply.set_text(older.note);
-        lost = older.lost;
-        if (lost) end = std::max<Instant>(end, env_.clock.now() + kPatience);  // note_loss() has to follow its announcement.
+        if (older.lost || older.away) end = std::max<Instant>(end, env_.clock.now() + kPatience);  // note_missing() has to follow its announcement.
         continue;
       }
       const bool disk_lost = pair->lost_before != kNoEpoch;
@@ -250,7 +249,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
     auto pause = until_worth_asking(node->pair, end);
     co_await pause;
   }
-  if (lost) co_await note_loss(catalogue_, proposer_, FileId{object_id}, from_wire(reply.version()), lost);
+  if (older.lost || older.away) co_await note_missing(catalogue_, proposer_, links_, FileId{object_id}, from_wire(reply.version()), older);
   co_await queue_long_list(catalogue_, proposer_, FileId{object_id});
   failover_->wake_workers();
   if (auto path = catalogue_->path_of(FileId{object_id})) reply.set_path(*path);

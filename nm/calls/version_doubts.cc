@@ -24,7 +24,16 @@ int64_t failed_at_us(Catalogue* catalogue, const Pair& pair, const std::string& 
   return us;
 }
 
+bool lost_a_disk_lately(const Catalogue& catalogue, const Pair& pair) {
+  return !pair.lost_disk.empty() && catalogue.now_us() - pair.lost_us < kLostShownUs;
+}
+
 }  // namespace
+
+bool may_have_gone_with_a_disk(const Catalogue& catalogue, const Node& pending) {
+  const Pair* pair = catalogue.pair(pending.pair);
+  return pair != nullptr && lost_a_disk_lately(catalogue, *pair) && pending.created_us <= pair->lost_us;
+}
 
 std::optional<wire::ListFoldersReply::Doubt> doubt_about(Catalogue* catalogue, ServerLinks* links,
                                                          const FailoverDriver& failover, const Pair& pair) {
@@ -34,7 +43,7 @@ std::optional<wire::ListFoldersReply::Doubt> doubt_about(Catalogue* catalogue, S
     doubt.set_before_epoch(std::max(doubt.before_epoch(), epoch));
     doubt.set_until_us(std::max(doubt.until_us(), us));
   };
-  if (!pair.lost_disk.empty() && catalogue->now_us() - pair.lost_us < kLostShownUs)
+  if (lost_a_disk_lately(*catalogue, pair))
     widen(number(pair.lost_before), std::min(pair.lost_us, failed_at_us(catalogue, pair, pair.lost_disk)));
   doubt.set_ends_soon(failover.monitor().serving(pair.name) &&
                       copies_are_told_soon(catalogue, links, pair.id));

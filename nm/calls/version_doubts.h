@@ -16,6 +16,10 @@ class FailoverDriver;
 // So long after a disk was given up.
 inline constexpr int64_t kLostShownUs = int64_t{7} * 24 * 3600 * 1'000'000;
 
+// Of the first version of a pending name. While the name stays, SYNC --back --delete leaves a local copy
+// alone.
+bool may_have_gone_with_a_disk(const Catalogue& catalogue, const Node& pending);
+
 std::optional<wire::ListFoldersReply::Doubt> doubt_about(Catalogue* catalogue, ServerLinks* links,
                                                          const FailoverDriver& failover, const Pair& pair);
 

@@ -599,6 +599,7 @@ class Catalogue {
   void member_failed(const wire::MemberFailed& command, Change& change);
   void member_in_sync(const wire::MemberInSync& command, Change& change);
   void begin_epoch(const wire::BeginEpoch& command, Change& change);
+  bool note_lost_disk(const Server& server, const Change& change);
   void give_up_disk(Server& server, Change& change);
   void replace_server(const wire::ReplaceServer& command, Change& change);
   void note_lease(const wire::NoteLease& command);

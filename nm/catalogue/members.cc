@@ -148,6 +148,7 @@ void Catalogue::register_known(Server& server, const wire::RegisterServer& comma
     server.announced_lsn = std::min(server.announced_lsn, Lsn{request.log_end_lsn()});
     server.confirmed_lsn = Lsn{request.log_end_lsn()};
     change.outcome.set_rolled_back(true);
+    if (command.notes_set_back() && !request.damaged()) note_lost_disk(server, change);
   }
   if (request.damaged() && request.incarnation() != server.incarnation) {
     // Nobody knows what its log lost: compared and filled, if somebody else holds everything. (It says so as long as
@@ -168,15 +169,22 @@ void Catalogue::register_known(Server& server, const wire::RegisterServer& comma
   change.outcome.set_announced_lsn(number(server.announced_lsn));
 }
 
-// Its earlier disk does not come back.
-void Catalogue::give_up_disk(Server& server, Change& change) {
+// False: it has announced all that it acknowledged.
+bool Catalogue::note_lost_disk(const Server& server, const Change& change) {
   Pair& pair = store_->pairs[server.pair];
   const bool acting = pair.acting == server.id;
-  if (!server.may_have_unannounced && !acting) return;
-  server.may_have_unannounced = false;
+  if (!server.may_have_unannounced && !acting) return false;
   pair.lost_disk = server.name;
   pair.lost_us = change.now_us;
   pair.lost_before = acting || pair.acting == kNoServer ? Epoch{number(pair.epoch) + 1} : pair.epoch;
+  return true;
+}
+
+// Its earlier disk does not come back.
+void Catalogue::give_up_disk(Server& server, Change& change) {
+  if (!note_lost_disk(server, change)) return;
+  server.may_have_unannounced = false;
+  const Pair& pair = store_->pairs[server.pair];
   auto& event = change.events.emplace_back();
   event.set_kind("lost-disk");
   event.set_server(server.name);

@@ -28,6 +28,7 @@ inline constexpr uint32_t kLevelOfClosedDeleted = 12;    // FollowTree.with_dele
 inline constexpr uint32_t kLevelOfAgreedClocks = 13;     // Command.clock_us.
 inline constexpr uint32_t kLevelOfSamePersons = 14;      // AddUser.same_person.
 inline constexpr uint32_t kLevelOfComparedTargets = 14;  // AddHints.compared.
-inline constexpr uint32_t kCommandLevel = kLevelOfSamePersons;
+inline constexpr uint32_t kLevelOfNotedSetBacks = 15;    // RegisterServer.notes_set_back.
+inline constexpr uint32_t kCommandLevel = kLevelOfNotedSetBacks;
 
 }  // namespace understudy

@@ -65,7 +65,7 @@ Task<void> Registration::tell_set_back(std::string name) {
   event->set_server(name);
   std::string text =
       name + " came with an older copy of its data folder; it is compared with its other half, and filled";
-  if (acting == server) {
+  if (acting == server || (server != nullptr && server->may_have_unannounced)) {
     text +=
         ". If it did not stop in good order, what it acknowledged last and had not announced is lost with "
         "the newer one";
@@ -83,6 +83,7 @@ Task<Result<wire::CommandOutcome>> Registration::into_log(wire::RegisterRequest 
     command.mutable_register_server()->set_names_at_once(names_at_once_);
   command.mutable_register_server()->set_with_root(proposer_->all_know(kLevelOfNewStores));
   command.mutable_register_server()->set_ends_absence(proposer_->all_know(kLevelOfNewStores));
+  command.mutable_register_server()->set_notes_set_back(proposer_->all_know(kLevelOfNotedSetBacks));
   const Server* known = catalogue_->server(name);
   if (known == nullptr || known->incarnation != request.incarnation()) {
     auto* event = command.add_events();

@@ -34,7 +34,8 @@ class HeaderPages {
 };
 
 // The newest content of a line; none: there is none, or it was trimmed.
-Task<Result<Version>> newest_content(HeaderPages line);
+enum class Undeletes : uint8_t { kCount, kPassedOver };
+Task<Result<Version>> newest_content(HeaderPages line, Undeletes undeletes = Undeletes::kCount);
 
 // With its inline content, wherever it stands. NOT_FOUND: it is not there any more.
 Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string server, FileId file,
