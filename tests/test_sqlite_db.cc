@@ -308,6 +308,28 @@ TEST(StampTest, NoPowerCutLooksLikeAMixedFolder) {
   }
 }
 
+TEST(SqliteLog, OutlastsAFailedSync) {
+  for (const uint64_t failing : {1, 2}) {  // That of the log, that of the file.
+    sim::SimWorld world(1);
+    sim::SimHost& host = world.host("nm");
+    host.disk.put("/data/here", "");
+    auto open = [&](const char* name) {
+      return SqliteDb::open("/data/db", {.vfs = world.start(host, name).env().disk.sqlite_vfs(), .only_writer = true}).value();
+    };
+    auto db = open("first");
+    ASSERT_TRUE(db->begin() && db->execute("CREATE TABLE t(v); INSERT INTO t VALUES(zeroblob(60000))") && db->commit());
+    host.disk.fail_call(sim::DiskCall::kSync, failing);
+    ASSERT_FALSE(db->checkpoint_here());
+    EXPECT_FALSE(db->checkpoint_here());
+    db.reset();
+    EXPECT_GT(host.disk.peek("/data/db-wal").value_or("").size(), 60000u);
+    ASSERT_TRUE(open("second")->checkpoint_here());
+    world.power_cut(host);
+    db = open("third");
+    EXPECT_EQ(db->statement("SELECT 1 FROM t WHERE v = zeroblob(60000)").step().value_or(false), true);
+  }
+}
+
 TEST_F(SqliteDbTest, TheLockThatIsKeptForReadingHoldsUpNoCheckpoint) {
   UvRuntime runtime;
   for (uint64_t key = 0; key < 40; ++key) {

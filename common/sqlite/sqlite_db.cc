@@ -281,10 +281,12 @@ SqliteDb::SqliteDb(sqlite3* handle, std::string path, SqliteOptions options)
 SqliteDb::~SqliteDb() {
   for (auto& [sql, cached] : statements_) sqlite3_finalize(cached.handle);
   sqlite3_finalize(read_lock_);
+  if (sync_failed_ || checkpoints_unheard_ > 0) checkpoint_at_close(false);
   sqlite3_close(handle_);
 }
 
-Error SqliteDb::error(int code, std::string_view doing) const {
+Error SqliteDb::error(int code, std::string_view doing) {
+  if (code == SQLITE_IOERR_FSYNC) sync_failed_ = true;
   std::string words = handle_ ? sqlite3_errmsg(handle_) : "out of memory";
   if (code == SQLITE_IOERR_DATA) words = "a page does not fit its checksum";
   int error_number = (code & 0xff) == SQLITE_CANTOPEN && handle_ && options_.vfs.empty() ? sqlite3_system_errno(handle_) : 0;
@@ -390,6 +392,7 @@ bool SqliteDb::in_transaction() const { return lost_ || sqlite3_get_autocommit(h
 
 Status SqliteDb::checkpoint_here() {
   if (lost_) return std::unexpected(*lost_);
+  if (sync_failed_) return fail(Code::kInternal, path_ + ": a sync of it has failed");
   keep_read_lock(false);
   int frames = 0, copied = 0;
   int code = sqlite3_wal_checkpoint_v2(handle_, nullptr, SQLITE_CHECKPOINT_PASSIVE, &frames, &copied);
@@ -404,25 +407,27 @@ void SqliteDb::limit_write_ahead(uint64_t bytes) {
   if (bytes != write_ahead_limit_ && execute(fmt::format("PRAGMA journal_size_limit={}", bytes).c_str())) write_ahead_limit_ = bytes;
 }
 
-namespace {
-
-Status checkpoint_alone(const std::string& path) {
+Status SqliteDb::checkpoint_alone(const std::string& path, bool* sync_failed) {
   auto db = SqliteDb::open(path, {});
   // As where the process has no descriptor left. That says nothing against the database.
   if (!db && db.error().code == Code::kInternal) return fail(Code::kUnavailable, db.error().message);
   if (!db) return std::unexpected(std::move(db).error());
-  return (*db)->checkpoint_here();
+  Status done = (*db)->checkpoint_here();
+  *sync_failed = (*db)->sync_failed_;
+  return done;
 }
 
-}  // namespace
-
 Task<Status> SqliteDb::checkpoint(Env& env) {
-  if (!options_.vfs.empty()) co_return checkpoint_here();
+  if (!options_.vfs.empty() || sync_failed_) co_return checkpoint_here();
   keep_read_lock(false);
   auto result = std::make_shared<Status>();
   const uint64_t before = commits_;
-  auto done = env.workers.run([result, path = path_] { *result = checkpoint_alone(path); });
+  auto sync_failed = std::make_shared<bool>();
+  ++checkpoints_unheard_;
+  auto done = env.workers.run([result, sync_failed, path = path_] { *result = checkpoint_alone(path, sync_failed.get()); });
   co_await done;
+  --checkpoints_unheard_;
+  sync_failed_ |= *sync_failed;
   // SQLite does not sync the file if a commit came meanwhile.
   if (*result && commits_ == before) file_has_all_ = true;
   co_return *result;

@@ -4,7 +4,8 @@
 //
 // synchronous=NORMAL: a commit is atomic but becomes durable only with a later
 // checkpoint, so after a power cut an older commit may show. Checkpoints never run
-// by themselves; the owner calls checkpoint().
+// by themselves; the owner calls checkpoint(). After a failed sync there is none any
+// more, nor at the close: it would succeed over lost pages, and drop the log that has them.
 //
 // One thread at a time. This file's .cc is the only one in common/ that includes
 // sqlite3.h, beside checked_vfs.cc, which puts a checksum under every page. Errors are converted here, once: NO_SPACE, CORRUPT, EXISTS (a unique
@@ -155,7 +156,8 @@ class SqliteDb {
   friend class SqliteStatement;
   SqliteDb(sqlite3* handle, std::string path, SqliteOptions options);
   static Result<std::unique_ptr<SqliteDb>> open_by(const std::string& vfs, std::string path, SqliteOptions options);
-  Error error(int code, std::string_view doing) const;
+  static Status checkpoint_alone(const std::string& path, bool* sync_failed);
+  Error error(int code, std::string_view doing);
   void note_lost(const Error& error);
   void keep_read_lock(bool kept);
   std::optional<Stamp> stamp_in_file() const;
@@ -171,6 +173,8 @@ class SqliteDb {
   SqliteOptions options_;
   bool without_locks_ = false;
   bool begun_ = false;
+  bool sync_failed_ = false;          // Here, or on the connection of a checkpoint().
+  uint32_t checkpoints_unheard_ = 0;  // Under way, or given up: theirs may have failed.
   uint64_t write_ahead_limit_ = kWriteAheadMax;
   uint64_t commits_ = 0;       // Also those without a stamp.
   Stamp stamp_;                // Of the last commit.
