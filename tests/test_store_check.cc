@@ -128,5 +128,29 @@ TEST_F(StoreCheckTest, ListsAreFollowedToTheChunks) {
       << said.text;
 }
 
+TEST_F(StoreCheckTest, AnIndexFromBeforeACompactionIsNoDamage) {
+  ss_.kill();
+  ss_.options.segment_size = 256 << 10;
+  ASSERT_TRUE(ss_.open());
+  for (uint64_t n = 1; n <= 100; ++n) ss_.put(4, some_bytes(n, 10'000));
+  ASSERT_TRUE(ss_.await(ss_->close()));
+  const Bytes synced = ss_.disk().peek("/data/index.db").value_or("");
+  ss_->set_retention({.versions = 1});
+  ss_->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
+  ASSERT_TRUE(world_.run_until([&] { return ss_->space().compacted() > 0; }, std::chrono::minutes(1)));
+  ss_.kill();
+  // What a power cut may leave.
+  ss_.disk().put("/data/index.db", synced);
+  ss_.disk().put("/data/index.db-wal", "");
+  Said said = check();
+  ASSERT_TRUE(said.result);
+  EXPECT_EQ(said.result->damages, 0u) << said.text;
+  EXPECT_FALSE(said.result->index_checked);
+  ASSERT_TRUE(ss_.open() && ss_.await(ss_->close()));
+  ss_.kill();
+  said = check();
+  EXPECT_TRUE(said.result && said.result->damages == 0 && said.result->index_checked) << said.text;
+}
+
 }  // namespace
 }  // namespace understudy

@@ -43,6 +43,7 @@ struct Checking {
   std::map<Key, std::vector<ChunkHash>> lists;    // and what those name that are lists.
   std::vector<Named> named;                       // By versions.
   std::map<std::pair<FileId, Version>, Lsn> trimmed;  // Their chunks may have gone, unless they came again behind that place.
+  Lsn packed_at = kNoLsn;                             // The latest.
 
   void damaged(std::string what) {
     ++result.damages;
@@ -219,6 +220,7 @@ Task<Status> Checking::check_packed(std::string path) {
     damaged(path + ": belongs to store " + (*packed)->header.store_id);
     co_return Status{};
   }
+  packed_at = std::max(packed_at, (*packed)->header.packed_at);
   LogReader reader(file, path, *packed, (*packed)->header.base);
   while (true) {
     const uint64_t offset = reader.offset();
@@ -268,12 +270,19 @@ Status Checking::compare_index() {
   if (!index) return {};
   RETURN_IF_ERROR(rebuilt->commit());
   rebuilt.reset();
+  // A crash has set it back to when records lived that are packed away by now.
+  const bool is_behind = packed_at > covered;
   int told = 0;
   RETURN_IF_ERROR(index->compare(folder + "/check.db", [&](const std::string& row, bool only_here) {
+    if (is_behind) {
+      result.index_checked = false;
+      return;
+    }
     ++result.damages;
     if (told++ >= kToldMax) return;
     say(fmt::format("DAMAGED: the index {}: {}", only_here ? "has a row that the log does not give" : "lacks a row that the log gives", row));
   }));
+  if (!result.index_checked) say("the index is older than the last compaction: start and stop the server to have it compared with the log");
   if (told > kToldMax) say(fmt::format("and {} more rows that differ; --rebuild-index makes the index anew", told - kToldMax));
   return {};
 }
