@@ -23,6 +23,7 @@
 #include "common/tls/certificate_metrics.h"
 #include "common/tls/tls_net.h"
 #include "common/uv/command.h"
+#include "common/uv/copied_folder.h"
 #include "common/uv/server_process.h"
 #include "common/uv/uv_runtime.h"
 #include "common/wire/audit.h"
@@ -188,7 +189,8 @@ Task<void> serve(UvRuntime* runtime, NameNodeOptions options, Flags flags, Statu
   std::optional<Audit> audit;
   NameNode node(flags.insecure.empty() ? env : runtime->env(), options);
   // The log is opened once the folder is ours: a refused start leaves no trace in it.
-  *ended = node.claim_folder();
+  *ended = sync_copied_folder(options.folder, "catalogue.db");
+  if (*ended) *ended = node.claim_folder();
   if (*ended) *ended = check_free(runtime->env(), options.listen);
   if (*ended) *ended = open_server_log(flags);
   if (!*ended) co_return;

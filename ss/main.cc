@@ -20,6 +20,7 @@
 #include "common/http/status_pages.h"
 #include "common/tls/certificate_metrics.h"
 #include "common/tls/tls_net.h"
+#include "common/uv/copied_folder.h"
 #include "common/uv/server_process.h"
 #include "common/uv/uv_runtime.h"
 #include "common/wire/audit.h"
@@ -70,7 +71,8 @@ Task<void> run_server(UvRuntime* runtime, const Arguments* arguments, Status* en
   std::unique_ptr<LineSink> audit_file;
   std::optional<Audit> audit;
   StorageServer server(secured ? env : runtime->env(), options);
-  *ended = co_await server.open();
+  *ended = sync_copied_folder(options.folder, "store");
+  if (*ended) *ended = co_await server.open();
   if (*ended) *ended = check_free(runtime->env(), options.listen);
   if (*ended) *ended = open_server_log(arguments->flags);
   if (!*ended) co_return;
