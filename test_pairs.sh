@@ -77,4 +77,7 @@ check 'the tree is as it was' same_tree /tree "$folder/out" "$folder/tree"
 check 'and what was written meanwhile' same_tree /load "$folder/out" "$folder/own"
 check 'four pairs are there' until_true 20 whole ss1 ss3 ss4 ss5
 check 'a later start leaves the retired one out' understudy up --pairs 5
+understudy down >/dev/null 2>&1
+truncate -s 0 "$cluster"/ss2{,_backup}/stderr
+check 'also if a power cut took its last words' understudy up --pairs 5
 finish

@@ -179,7 +179,7 @@ int run_up(const ClientOptions& options, Output& out) {
   if (!cluster->not_taken.empty()) {
     out.note("note: nm1 runs already; " + cluster->not_taken + " counts only when given at its start: understudy down, then up");
   }
-  const Status status = wait_for_cluster(options, *up, cluster->name_nodes, {up->data, cluster->started, cluster->pairs});
+  const Status status = wait_for_cluster(options, *up, cluster->name_nodes, {up->data, cluster->started, up->pairs});
   if (!status) return fail_with(out, status.error());
   std::string started;
   for (const std::string& name : cluster->started) started += (started.empty() ? "" : ", ") + name;

@@ -120,6 +120,7 @@ void Credentials::rewrite(const std::function<void(std::vector<Entry>&)>& change
     unlink(written.c_str());
     int file = open(written.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
     bool whole = file >= 0 && write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
+    if (whole) (void)fsync(file);  // Or a power cut takes the other logins too.
     if (file >= 0) close(file);
     if (whole) fs::rename(written, file_, error);
   }

@@ -409,7 +409,9 @@ Status start_storage_servers(const fs::path& data, const UpOptions& options, con
     } else {
       arguments.push_back(options.insecure);
     }
-    RETURN_IF_ERROR(start_server((data / name).string(), name, std::move(arguments)));
+    const auto started = start_server((data / name).string(), name, std::move(arguments));
+    if (!started && has_retired(data / name)) continue;
+    RETURN_IF_ERROR(started);
     cluster->started.push_back(name);
   }
   return {};
@@ -512,8 +514,13 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     described.push_back((*known)[described.size()]);
   RETURN_IF_ERROR(write_description(data.string(), described, names));
   RETURN_IF_ERROR(start_storage_servers(data, options, names, &cluster));
-  for (uint32_t i = 1; i <= options.pairs; ++i) cluster.pairs += !has_retired(data / ("ss" + std::to_string(i)));
   return cluster;
+}
+
+uint32_t pairs_in_service(const std::string& data, uint32_t asked) {
+  uint32_t pairs = 0;
+  for (uint32_t i = 1; i <= asked; ++i) pairs += !has_retired(absolute_folder(data) / ("ss" + std::to_string(i)));
+  return pairs;
 }
 
 Result<bool> have_registered(const std::string& data, const std::vector<std::string>& started) {

@@ -42,12 +42,14 @@ struct StartedCluster {
   std::vector<Address> name_nodes;
   std::vector<std::string> started;  // By name; those that were running already are not in it.
   std::string not_taken;             // Options for a name node that runs already.
-  uint32_t pairs = 0;                // Of those that were asked for, without any that have retired.
 };
 // Starts what is not running, and writes DIR/cluster.json. A server that ends at once
 // is an error with its own last words. `wait_for_names` returns when the name nodes at these addresses serve, or gives up.
 using WaitForNames = std::function<void(const std::vector<Address>&, const std::vector<std::string>& started)>;
 Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForNames& wait_for_names);
+
+// Of the first `asked` pairs, how many have not retired. A server may learn of that only at its start.
+uint32_t pairs_in_service(const std::string& data, uint32_t asked);
 
 // Whether a name node has accepted all storage servers among `started`. One that has ended is an error with its last words.
 Result<bool> have_registered(const std::string& data, const std::vector<std::string>& started);

@@ -74,7 +74,7 @@ Task<Status> wait_until_up(Env& env, Session* session, Awaited awaited, Duration
         co_return std::unexpected(std::move(reply).error());
       }
       if (!awaited.pairs && std::ranges::any_of(reply->pairs(), has_somebody)) co_return Status{};
-      lacking = missing(*reply, awaited.pairs.value_or(0));
+      lacking = missing(*reply, pairs_in_service(awaited.data, awaited.pairs.value_or(0)));
       hopeful = std::ranges::none_of(reply->pairs(), needs_a_person);
     }
     if (may_see ? lacking.empty() : registered) co_return Status{};
