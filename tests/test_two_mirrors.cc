@@ -27,6 +27,7 @@ class TwoMirrors : public SyncTest {
   void expect_that_idle_one_changes_nothing() {
     for (const std::string options : {"--dry-run", "", "--checksum"})
       EXPECT_TRUE(does("SYNC " + options + " /idle /t").contains("the older one that is left")) << options;
+    EXPECT_TRUE(does("SYNC --json /idle /t").contains(R"("outdated":1)"));
     does("SYNC --back /t /in");
     EXPECT_EQ(local("/in/sub/c"), "precious");
     for (const char* line : {"SYNC /in /t", "SYNC --back /t /idle"}) does(line);
@@ -65,7 +66,7 @@ TEST_F(TwoMirrors, WhoHasTheLastCopyIsTold) {
 
 TEST_F(TwoMirrors, TheLastCopyStaysUnderItsOldName) {
   for (const char* line : {"REPLACE ss1 --force", "MOVE /t/sub /t/moved"}) does(line);
-  for (int i = 0; i < 2; ++i) does("SYNC --back --delete /t /in");
+  for (int i = 0; i < 2; ++i) EXPECT_TRUE(does("SYNC --json --back --delete /t /in").contains("held_back"));
   EXPECT_EQ(local("/in/sub/c"), "precious");
   EXPECT_EQ(local("/in/sub/deep/d"), "none");
 }

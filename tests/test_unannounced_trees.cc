@@ -9,7 +9,7 @@ class UnannouncedTrees : public SyncTest {
   void SetUp() override {
     SyncTest::SetUp();
     began_ = cluster_.client("alice").env().clock.wall();
-    file("/in/old", "good");
+    file("/in/old", "older");
     ASSERT_TRUE(disk().set_attributes("/in/old", 0, began_ - 2h));
     for (const char* line : {"SYNC /in /t", "WAIT"}) does(line);
     file("/in/a", "newer");
@@ -54,12 +54,11 @@ TEST_F(UnannouncedTrees, AlsoOnceTheirDiskIsGivenUpUntilTheFileIsWritten) {
   EXPECT_EQ(local("/in/a"), "/in/b");
 }
 
-TEST_F(UnannouncedTrees, AFileThatIsOlderThanTheStoredVersionIsNoneOfThem) {
-  // The stored file has an old time, as a copy has that was put back.
-  file("/in/old", "spoiled");
+TEST_F(UnannouncedTrees, AFileMayHaveBeenEditedBeforeTheStoredOneWasSent) {
+  file("/in/old", "newer");
   ASSERT_TRUE(disk().set_attributes("/in/old", 0, began_ - 1h));
   for (const char* line : {"DELETE /t/extra", "SYNC --back /t /in"}) does(line);
-  EXPECT_EQ(local("/in/old"), "good");
+  EXPECT_EQ(local("/in/old"), "newer");
 }
 
 TEST_F(UnannouncedTrees, AnUndeleteIsNoWrite) {

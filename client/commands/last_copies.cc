@@ -34,7 +34,7 @@ bool brings_content(const wire::HistoryEntry& entry) {
   return entry.kind() != wire::CHANGE_DELETE && entry.kind() != wire::CHANGE_UNDELETE;
 }
 
-// The stored content is from before a failure, and the local file was last changed between the two.
+// The stored content and the local file are both from before a failure.
 Task<bool> may_be_unannounced(Tree* tree, const FileOnBothSides* file, const ReadAnswer* got) {
   const auto doubt = tree->doubts.about(file->pair);
   if (!doubt || !file->here || !is_later(*file, *got)) co_return false;
@@ -45,8 +45,7 @@ Task<bool> may_be_unannounced(Tree* tree, const FileOnBothSides* file, const Rea
   const auto past = (co_await tree->shell->session.history(file->remote, {})).value_or(wire::HistoryReply());
   const auto written = std::ranges::find_if(past.entries(), brings_content);
   if (written == past.entries().end()) co_return number(got->version.epoch) < doubt->before_epoch();
-  co_return written->version().epoch() < doubt->before_epoch() &&
-      changed.us + kClocksDifferUs >= written->time_us();
+  co_return written->version().epoch() < doubt->before_epoch();
 }
 
 Task<Result<ReadAnswer>> what_is_left(Tree* tree, std::string remote) {

@@ -55,6 +55,7 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
   if (is_like_a_lost_version(*tree, *info)) {
     tree->shell->out.urgent_note("note: " + printable_whole(local) +
                                  " has the size and time of a version that was lost with a disk; it stays");
+    tree->deletions_wait = true;
     return false;
   }
   const size_t before = gone->size();

@@ -325,6 +325,7 @@ Task<Status> PutTree::put_unless_left(PutEntry entry, FileOnBothSides file) {
   shell_->out.urgent_note(
       "note: " + printable_whole(entry.remote) + ": its newest version is " + (file.lost ? "lost" : "away") +
       ", and the local file is the older one that is left; only PUT makes that the newest");
+  ++tree_.spared;
   tree_.unchanged_file(entry.info.size_bytes);
   co_return Status{};
 }
