@@ -125,5 +125,22 @@ TEST_F(UndeleteTree, ManyShareTheirWaits) {
   EXPECT_LT((world_.now() - began) / one, 110);
 }
 
+TEST_F(UndeleteTree, FoldersAreMadeALevelAtOnce) {
+  for (int i = 0; i < 20; ++i) {
+    const std::string folder = "/t/" + std::to_string(i);
+    does("PUT -r /in/sub " + folder);
+    does("DELETE " + folder + "/c");
+    does("DELETE " + folder + "/deep/d");
+    does("DELETEFOLDER " + folder + "/deep");
+    does("DELETEFOLDER " + folder);
+  }
+  auto& returning = cluster_.client("alice").begin("UNDELETE -r /t");
+  ASSERT_TRUE(world_.run_until([&] { return returning.output().contains("made anew"); }, 10s));
+  EXPECT_EQ(std::ranges::count(returning.output(), '\n'), 20);
+  ASSERT_TRUE(world_.run_until([&] { return returning.ended(); }, 10s));
+  EXPECT_THAT(returning.output(), HasSubstr("40 files"));
+  EXPECT_EQ(does("READ /t/19/deep/d"), "/in/sub/deep/d");
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -9,12 +9,13 @@
 #include "client/commands/tree.h"
 #include "common/base/amounts.h"
 #include "common/wire/identity.pb.h"
+#include "common/wire/trees.pb.h"
 
 namespace understudy::client {
 namespace {
 
 constexpr uint32_t kDeletedListedAtOnce = 1000;
-constexpr uint64_t kUndeletedAtOnce = 64;
+constexpr uint64_t kUndeletedAtOnce = 256;
 constexpr size_t kLookedUpAtOnce = 128;
 constexpr int kLinksOnTheWayMax = 16;
 
@@ -50,7 +51,8 @@ class TreeReturn {
   Task<void> begin_to_bring(std::span<const Deleted> some);
   void add(const wire::DeletedFile& deleted);
   Status may_bring(const std::string& path, const Entry& entry) const;
-  Task<bool> make_place(std::string folder);
+  Task<void> make_places(std::set<std::string> folders);
+  void note_place(const std::string& folder, const Status& usable);
   Task<Status> bring(std::string path, Entry entry);
   Status stays(const std::string& what, const Entry& entry);
   Status report();
@@ -58,9 +60,9 @@ class TreeReturn {
   Shell* shell_;
   wire::WhoAmIReply me_;
   std::string top_;
-  std::string removed_above_;               // A removed folder that `top_` may have been in.
-  std::map<std::string, Entry> last_;       // What was deleted last under each path.
-  std::map<std::string, bool> places_;      // Folders, and whether anything can come back into them.
+  std::string removed_above_;                        // A removed folder that `top_` may have been in.
+  std::map<std::string, Entry> last_;                // What was deleted last under each path.
+  std::map<std::string, bool> places_{{"/", true}};  // Folders, and whether anything can come back into them.
   std::map<std::string, int64_t> staying_;  // Removed folders that do not come back, and when they went.
   std::map<std::string, Result<wire::Location>> ahead_;  // What look_ahead() has found.
   uint64_t stay_ = 0;                                    // Files.
@@ -147,32 +149,48 @@ Status TreeReturn::may_bring(const std::string& path, const Entry& entry) const 
   return {};
 }
 
-// Nothing goes through a link, to where others may read it. A folder that was removed when it was empty is
-// made anew.
-Task<bool> TreeReturn::make_place(std::string folder) {
-  if (folder == "/") co_return true;
-  if (const auto known = places_.find(folder); known != places_.end()) co_return known->second;
-  if (!co_await make_place(folder_of(folder))) co_return places_[folder] = false;
-  const auto there = ahead_.at(folder);
-  Status usable;
-  if (there && there->kind() != wire::KIND_FOLDER) {
-    usable = fail(Code::kNotFolder,
-                  printable_whole(folder) +
-                      ": is no folder any more, so what was deleted in it stays so; MOVE it away");
-  } else if (!there && there.error().code != Code::kNotFound) {
-    usable = std::unexpected(there.error());
-  } else if (!there && !tree_.dry_run) {
-    wire::CreateFolderRequest request;
-    request.set_path(folder);
-    request.set_exist_ok(true);
-    const auto made = co_await shell_->session.change(wire::CREATE_FOLDER, request);
-    if (!made) usable = std::unexpected(made.error());
-    if (made)
+void TreeReturn::note_place(const std::string& folder, const Status& usable) {
+  tree_.check(folder, usable);
+  places_[folder] = usable.has_value();
+}
+
+// They are equally deep. Nothing goes through a link, to where others may read it. A folder that was removed
+// when it was empty is made anew.
+Task<void> TreeReturn::make_places(std::set<std::string> folders) {
+  std::erase_if(folders, [this](const std::string& folder) { return places_.contains(folder); });
+  if (folders.empty()) co_return;
+  std::set<std::string> above;
+  for (const std::string& folder : folders) above.insert(folder_of(folder));
+  co_await make_places(std::move(above));
+  wire::ChangeNamesRequest missing;
+  for (const std::string& folder : folders) {
+    const auto& there = ahead_.at(folder);
+    if (!places_[folder_of(folder)]) {
+      places_[folder] = false;
+    } else if (there && there->kind() != wire::KIND_FOLDER) {
+      note_place(folder,
+                 fail(Code::kNotFolder,
+                      printable_whole(folder) +
+                          ": is no folder any more, so what was deleted in it stays so; MOVE it away"));
+    } else if (!there && there.error().code != Code::kNotFound) {
+      note_place(folder, std::unexpected(there.error()));
+    } else if (there || tree_.dry_run) {
+      note_place(folder, {});
+    } else {
+      wire::CreateFolderRequest* request = missing.add_changes()->mutable_create_folder();
+      request->set_path(folder);
+      request->set_exist_ok(true);
+    }
+  }
+  if (missing.changes().empty() || tree_.stopped) co_return;
+  const auto made = co_await shell_->session.change_names(missing);
+  for (size_t i = 0; i < made.size(); ++i) {
+    const std::string& folder = missing.changes(static_cast<int>(i)).create_folder().path();
+    note_place(folder, made[i] ? Status() : std::unexpected(made[i].error()));
+    if (made[i])
       shell_->out.urgent_note("note: " + printable_whole(folder) +
                               " is made anew, as yours and without an access list");
   }
-  tree_.check(folder, usable);
-  co_return places_[folder] = usable.has_value();
 }
 
 Task<Status> TreeReturn::bring(std::string path, Entry entry) {
@@ -198,13 +216,13 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
   co_return Status{};
 }
 
-// All that make_place() asks of them, and bring() in a dry run.
+// All that make_places() asks of them, and bring() in a dry run.
 Task<void> TreeReturn::look_ahead(std::span<const Deleted> some) {
   std::set<std::string> wanted;
   for (const Deleted one : some) {
     if (tree_.dry_run) wanted.insert(one->first);
     std::string above = folder_of(one->first);
-    while (above != "/" && !places_.contains(above) && wanted.insert(above).second) above = folder_of(above);
+    while (!places_.contains(above) && wanted.insert(above).second) above = folder_of(above);
   }
   ahead_.clear();
   for (auto next = wanted.begin(); next != wanted.end();) {
@@ -222,12 +240,18 @@ Task<void> TreeReturn::look_ahead(std::span<const Deleted> some) {
 // They are equally deep.
 Task<void> TreeReturn::begin_to_bring(std::span<const Deleted> some) {
   co_await look_ahead(some);
+  if (tree_.stopped) co_return;
+  std::set<std::string> folders;
+  for (const Deleted one : some) {
+    if (may_bring(one->first, one->second)) folders.insert(folder_of(one->first));
+  }
+  co_await make_places(std::move(folders));
   for (size_t i = 0; i < some.size() && !tree_.stopped; ++i) {
     const auto& [path, entry] = *some[i];
     const Status may = may_bring(path, entry);
     tree_.check(path, may);
     if (!may && entry.is_folder) staying_[path] = entry.deleted_us;
-    if (!may || !co_await make_place(folder_of(path))) {
+    if (!may || !places_[folder_of(path)]) {
       stay_ += entry.files;
     } else if (tree_.dry_run) {
       tree_.check(path, co_await bring(path, entry));

@@ -118,7 +118,9 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest r
   auto reply = co_await end_undelete(begun->object_id(), from_wire(begun->version()), request.request(), user,
                                      env_.clock.now() + kPatience, sync);
   if (!reply && (reply.error().code == Code::kNotFound || reply.error().code == Code::kConflict || reply.error().code == Code::kNoSpace)) {
-    co_return fail(reply.error().code, printable(request.path()) + ": " + reply.error().message);
+    const auto next = reply.error().code == Code::kNotFound ? catalogue_->deleted_at(request.path()) : std::nullopt;
+    const char* advice = next && number(next->id) != begun->object_id() ? "; an earlier file had that name too: UNDELETE again for it" : "";
+    co_return fail(reply.error().code, printable(request.path()) + ": " + reply.error().message + advice);
   }
   co_return reply;
 }
