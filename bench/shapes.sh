@@ -12,6 +12,7 @@
 #   modes: those photos got another mode: SYNC until both halves have it, and --back; two runs of `rsync -a` and a sync.
 #   renamed-small: the same way in for a folder of 10,000 files of 4 KiB; the same SYNC without --renames, which sends them again.
 #   undeleted: UNDELETE -r of 1,000 files that SYNC --delete took; as many UNDELETEs of one file each, in one session.
+#   moved, deleted: one MOVE and one DELETE of those 1,000 files; as many commands of one file each, in one session.
 #   purged: DELETEFOLDER -r and PURGE of those 10,000 files, until both halves have it; the SYNC that sent them.
 # BIN: where the programs are.
 set -euo pipefail
@@ -99,8 +100,13 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   done
   milliseconds understudy -q UNDELETE -r /all$n >>"$folder/undeleted.ours"
   seq -f "UNDELETE /each$n/%.0f" 0 999 | milliseconds understudy -q >>"$folder/undeleted.baseline"
+  printf '%s\n' "CREATEFOLDER /all$n/to" "CREATEFOLDER /each$n/to" WAIT | understudy -q
+  milliseconds understudy -q MOVE /all$n/{0..999} /all$n/to >>"$folder/moved.ours"
+  seq -f "MOVE /each$n/%.0f /each$n/to" 0 999 | milliseconds understudy -q >>"$folder/moved.baseline"
+  milliseconds understudy -q DELETE /all$n/to/{0..999} >>"$folder/deleted.ours"
+  seq -f "DELETE /each$n/to/%.0f" 0 999 | milliseconds understudy -q >>"$folder/deleted.baseline"
 done
-for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small undeleted purged; do
+for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small undeleted moved deleted purged; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

@@ -65,7 +65,7 @@ TEST(Grammar, refusals_say_what_to_do) {
   EXPECT_EQ(refusal("FOO a"), "usage INVALID: FOO is no command; HELP lists them");
   EXPECT_EQ(refusal("CREATE"), "usage INVALID: CREATE needs more arguments; use: CREATE f");
   EXPECT_EQ(refusal("CREATE a b"), "usage INVALID: CREATE takes fewer arguments; use: CREATE f");
-  EXPECT_EQ(refusal("DELETE -x a"), "usage INVALID: DELETE has no option -x; use: DELETE f");
+  EXPECT_EQ(refusal("DELETE -x a"), "usage INVALID: DELETE has no option -x; use: DELETE [--skip-missing] f...");
   EXPECT_EQ(refusal("READ a --range"),
             "usage INVALID: --range needs A-B; use: READ f [--version V] [--range A-B]");
   EXPECT_EQ(refusal("ADDACCESS -R /f"), "usage INVALID: ADDACCESS needs more arguments; use: ADDACCESS -R|-W f user|@group");

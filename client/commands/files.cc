@@ -1,5 +1,6 @@
 // CREATE, READ, PUT, GET, APPEND, DELETE.
 #include "client/commands/commands.h"
+#include "client/commands/many_names.h"
 #include "client/files/source_tree.h"
 #include "common/base/chunk_hash.h"
 
@@ -238,14 +239,13 @@ Task<Status> run_append(Shell* shell, Command command) {
 }
 
 Task<Status> run_delete(Shell* shell, Command command) {
+  if (command.arguments.size() > 1 || command.has("--skip-missing")) co_return co_await delete_many(shell, std::move(command));
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
   wire::RemoveRequest request;
   request.set_path(path);
   auto removing = shell->session.change(wire::REMOVE, request);
   CO_RETURN_IF_ERROR(co_await removing);
-  Json object;
-  object.text("path", path);
-  shell->out.done("deleted " + printable(path), object);
+  tell_deleted(shell, path);
   co_return Status{};
 }
 

@@ -5,6 +5,7 @@
 
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
+#include "client/commands/many_names.h"
 #include "client/session/half_away.h"
 #include "common/env/sync.h"
 
@@ -193,6 +194,7 @@ Task<Status> run_delete_folder(Shell* shell, Command command) {
 }
 
 Task<Status> run_move(Shell* shell, Command command) {
+  if (command.arguments.size() > 2 || command.has("--skip-missing")) co_return co_await move_many(shell, std::move(command));
   CO_ASSIGN_OR_RETURN(std::string from, shell->path(command.arguments[0]));
   CO_ASSIGN_OR_RETURN(std::string to, shell->path(command.arguments[1]));
   if (const Status meant = co_await check_folder_if_meant(shell, command.arguments[1]); !meant && meant.error().code != Code::kNotFolder) {
@@ -207,8 +209,7 @@ Task<Status> run_move(Shell* shell, Command command) {
   auto moving = shell->session.change(wire::MOVE, request);
   CO_ASSIGN_OR_RETURN(auto reply, co_await moving);
   if (!reply.path().empty()) to = reply.path();
-  shell->out.done("moved " + printable(from) + " to " + printable(to) + (reply.text().empty() ? "" : "; " + reply.text()),
-                  Json().text("from", from).text("to", to));
+  tell_moved(shell, from, to, reply.text());
   co_return Status{};
 }
 

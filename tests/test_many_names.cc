@@ -1,0 +1,98 @@
+// DELETE and MOVE of several names.
+#include <gmock/gmock.h>
+
+#include "nm/catalogue/catalogue.h"
+#include "tests/sync_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+using ::testing::AllOf;
+using ::testing::HasSubstr;
+
+class ManyNames : public SyncTest {
+ protected:
+  static constexpr int kMany = 600;
+
+  void SetUp() override {
+    SyncTest::SetUp();
+    for (const char* line : {"PUT -r /in /t", "CREATEFOLDER /d", "WAIT", "CD /t"}) does(line);
+  }
+  // Goes into a folder of many files, and gives their names.
+  std::string many() {
+    std::string names;
+    for (int i = 0; i < kMany; ++i) {
+      file("/many/" + std::to_string(i), "content");
+      names += " " + std::to_string(i);
+    }
+    world_.run_for(1s);
+    for (const char* line : {"PUT -r /many /m", "WAIT", "CD /m"}) does(line);
+    return names;
+  }
+  static long lines(const std::string& text) { return std::ranges::count(text, '\n'); }
+  bool until_some_are_done(const CommandRun& command) {
+    return world_.run_until([&] { return !command.output().empty(); }, 10s) && !command.ended();
+  }
+};
+
+TEST_F(ManyNames, EachIsToldOnceAndCanComeBack) {
+  EXPECT_EQ(does("DELETE b link sub/c ./b"), "deleted /t/b\ndeleted /t/link\ndeleted /t/sub/c\n");
+  EXPECT_EQ(does("MOVE a sub /d"), "moved /t/a to /d/a\nmoved /t/sub to /d/sub\n");
+  does("UNDELETE b");
+  EXPECT_EQ(does("READ b"), "/in/b");
+  EXPECT_EQ(does("READ /d/a"), "/in/a");
+}
+
+TEST_F(ManyNames, AWrongOneChangesNothing) {
+  for (const char* line : {"DELETE a copy", "DELETE a sub", "MOVE a copy /d", "MOVE a b new", "MOVE a sub b",
+                           "MOVE --skip-missing a new"}) {
+    EXPECT_THAT(fails(line), HasSubstr("nothing was changed")) << line;
+    EXPECT_EQ(does("READ a"), "/in/a");
+  }
+}
+
+TEST_F(ManyNames, MissingOnesCanBeSkipped) {
+  EXPECT_EQ(does("DELETE --skip-missing none"), "");
+  EXPECT_EQ(does("DELETE --skip-missing none/x a"), "deleted /t/a\n");
+  EXPECT_EQ(does("MOVE --skip-missing a b /d"), "moved /t/b to /d/b\n");
+}
+
+TEST_F(ManyNames, ARefusedOneHoldsUpNoOther) {
+  does("CREATE /d/a");
+  EXPECT_THAT(fails("MOVE a b /d"), AllOf(HasSubstr("EXISTS"), HasSubstr("moved /t/b")));
+  EXPECT_EQ(does("READ a"), "/in/a");
+}
+
+TEST_F(ManyNames, TheyTakeFewEntriesOfTheLog) {
+  const std::string names = many();
+  const uint64_t before = cluster_.catalogue()->applied_index();
+  EXPECT_EQ(lines(does("MOVE" + names + " /d")), kMany);
+  does("CD /d");
+  EXPECT_EQ(lines(does("DELETE" + names)), kMany);
+  EXPECT_LT(cluster_.catalogue()->applied_index() - before, kMany / 10);
+  for (const char* line : {"DELETEFOLDER /m", "DELETEFOLDER /d"}) does(line);
+}
+
+TEST_F(ManyNames, NoFileGetsTheNameOfAFolderThatWent) {
+  run("WHOAMI", "admin");
+  auto& moving = cluster_.client("alice").begin("MOVE" + many() + " /d");
+  ASSERT_TRUE(until_some_are_done(moving));
+  world_.net().partition("alice", "nm");
+  ASSERT_EQ(run("MOVE /d /elsewhere", "admin").status(), 0);
+  world_.net().heal_all();
+  ASSERT_TRUE(world_.run_until([&] { return moving.ended(); }, 60s));
+  EXPECT_THAT(moving.output(), HasSubstr("/d: was moved or deleted"));
+  EXPECT_THAT(fails("INFO /d"), HasSubstr("NOT_FOUND"));
+}
+
+TEST_F(ManyNames, AFailoverEndsNothing) {
+  auto& deleting = cluster_.client("alice").begin("DELETE" + many());
+  ASSERT_TRUE(until_some_are_done(deleting));
+  world_.kill(*world_.find_process("ss1"));
+  ASSERT_TRUE(world_.run_until([&] { return deleting.ended(); }, 60s));
+  EXPECT_EQ(deleting.status(), 0);
+  does("DELETEFOLDER /m");
+}
+
+}  // namespace
+}  // namespace understudy::sim
