@@ -330,6 +330,14 @@ TEST(SqliteLog, OutlastsAFailedSync) {
   }
 }
 
+TEST_F(SqliteDbTest, AConnectionThatOutlivesItsOwnerLeavesTheLog) {
+  commit(1);
+  auto beside = SqliteDb::open(db_->path(), {.beside_owner = true}).value();
+  db_.reset();
+  beside.reset();
+  EXPECT_TRUE(std::filesystem::exists(folder_ + "/index.db-wal"));
+}
+
 TEST_F(SqliteDbTest, TheLockThatIsKeptForReadingHoldsUpNoCheckpoint) {
   UvRuntime runtime;
   for (uint64_t key = 0; key < 40; ++key) {

@@ -195,10 +195,8 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open_by(const std::string& vfs, std:
   }
   sqlite3_extended_result_codes(handle, 1);
   sqlite3_busy_timeout(handle, 5000);
-  if (options.read_only) {
-    db->checkpoint_at_close(false);
-    return db;
-  }
+  if (options.read_only || options.beside_owner) db->checkpoint_at_close(false);
+  if (options.read_only) return db;
   const std::optional<Stamp> in_file = options.only_writer ? db->stamp_in_file() : std::nullopt;
   CheckedVfs::reserve_room(handle);
   // In the simulator one connection has the database alone and keeps the index of
@@ -408,7 +406,7 @@ void SqliteDb::limit_write_ahead(uint64_t bytes) {
 }
 
 Status SqliteDb::checkpoint_alone(const std::string& path, bool* sync_failed) {
-  auto db = SqliteDb::open(path, {});
+  auto db = SqliteDb::open(path, {.beside_owner = true});
   // As where the process has no descriptor left. That says nothing against the database.
   if (!db && db.error().code == Code::kInternal) return fail(Code::kUnavailable, db.error().message);
   if (!db) return std::unexpected(std::move(db).error());

@@ -98,6 +98,8 @@ struct SqliteOptions {
   // writes or checkpoints: taking it and giving it back are two system calls, which cost more than a look-up.
   // Such a connection also stamps its commits, and answers CORRUPT where files were put over those of the database.
   bool only_writer = false;
+  // It may close last, and does not know whether a sync of the owner's has failed: it leaves the write-ahead log.
+  bool beside_owner = false;
 };
 
 class SqliteDb {

@@ -484,6 +484,7 @@ class Catalogue {
   uint64_t last_event() const { return store_->cluster.next_event - 1; }
 
  private:
+  Task<Status> commit_between_checkpoints();
   struct Change;
   // Where a path leads: the folder, the last name in it, and what is there.
   struct Place {

@@ -24,7 +24,7 @@ Task<Status> copy_aside(Env& env, SqliteDb* db, std::string path, const char* th
   auto result = std::make_shared<Status>();
   // Another one sees all that is committed now, and holds up nobody.
   auto done = env.workers.run([result, from = db->path(), to = std::move(path), then] {
-    auto own = SqliteDb::open(from, {});
+    auto own = SqliteDb::open(from, {.beside_owner = true});
     *result = own ? copy_out(**own, to, "", then) : std::unexpected(own.error());
   });
   co_await done;
@@ -34,12 +34,12 @@ Task<Status> copy_aside(Env& env, SqliteDb* db, std::string path, const char* th
 }  // namespace
 
 Task<Status> Catalogue::copy_to(std::string path) {
-  CO_RETURN_IF_ERROR(commit());
+  CO_RETURN_IF_ERROR(co_await commit_between_checkpoints());
   co_return co_await copy_aside(env_, &store_->db(), std::move(path), kIsBackup);
 }
 
 Task<Result<uint64_t>> Catalogue::copy_for_member(std::string path) {
-  CO_RETURN_IF_ERROR(commit());
+  CO_RETURN_IF_ERROR(co_await commit_between_checkpoints());
   CO_RETURN_IF_ERROR(co_await copy_aside(env_, &store_->db(), path, kIsMembers));
   CO_ASSIGN_OR_RETURN(auto copy, SqliteDb::open(path, {.vfs = env_.disk.sqlite_vfs()}));
   auto applied = copy->statement("SELECT applied_index FROM cluster");

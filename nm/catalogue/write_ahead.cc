@@ -68,6 +68,13 @@ Task<void> Catalogue::keep_checkpointed() {
   }
 }
 
+// SQLite does not sync the file of a checkpoint during which a commit came.
+Task<Status> Catalogue::commit_between_checkpoints() {
+  co_await one_checkpoint_.acquire(1);
+  const SemaphoreTurn turn(&one_checkpoint_);
+  co_return commit();
+}
+
 Task<Status> Catalogue::make_durable() {
   struct Flag {
     bool& flag;
