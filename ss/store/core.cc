@@ -47,6 +47,20 @@ Task<Status> StoreCore::open() {
   compresses_ = options_.compress.value_or(claimed.label.may_compress);
   reserve_.open();
   co_await ages_.open();
+  const std::string index = options_.folder + "/index.db";
+  if (options_.rebuild_index) CO_RETURN_IF_ERROR(IndexDb::remove(env_, index));
+  const Status opened = co_await open_index_and_log();
+  if (opened || failure_ || opened.error().code != Code::kCorrupt) co_return opened;
+  if (index_ && !opened.error().message.contains(index + ": ")) co_return opened;  // It is the log.
+  log_warning(opened.error().message + "; it is built again from the log");
+  log_.reset();
+  index_.reset();
+  damage_at_start_ = {};
+  CO_RETURN_IF_ERROR(IndexDb::remove(env_, index));
+  co_return co_await open_index_and_log();
+}
+
+Task<Status> StoreCore::open_index_and_log() {
   CO_RETURN_IF_ERROR(open_index());
   CO_RETURN_IF_ERROR(co_await open_log());
   co_return check_beginning();
@@ -76,15 +90,9 @@ Status StoreCore::check_beginning() {
 
 Status StoreCore::open_index() {
   const std::string path = options_.folder + "/index.db";
-  if (options_.rebuild_index) RETURN_IF_ERROR(IndexDb::remove(env_, path));
   auto index = IndexDb::open(env_, path, store_id_);
   while (!index && draw_reserve_after(env_.disk, std::unexpected(index.error())))
     index = IndexDb::open(env_, path, store_id_);
-  if (!index && index.error().code == Code::kCorrupt) {
-    log_warning(index.error().message + "; it is built again from the log");
-    RETURN_IF_ERROR(IndexDb::remove(env_, path));
-    index = IndexDb::open(env_, path, store_id_);
-  }
   if (!index) return std::unexpected(std::move(index).error());
   index_ = *std::move(index);
   return {};
@@ -317,6 +325,7 @@ Task<Status> StoreCore::close() {
   CO_RETURN_IF_ERROR(commit_index());
   if (index_full_) co_return Status{};  // The log has it all.
   auto synced = index_->checkpoint_here();
+  if (!synced && synced.error().code == Code::kInternal) broken(synced.error());
   if (!synced && synced.error().code == Code::kUnavailable) co_return Status{};  // A worker is at it.
   co_return synced;
 }

@@ -178,6 +178,7 @@ class StoreCore {
   };
   using InFlight = std::pair<FileId, RequestId>;
 
+  Task<Status> open_index_and_log();
   Status open_index();
   Task<Status> open_log();
   Status check_beginning();
