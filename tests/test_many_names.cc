@@ -36,8 +36,8 @@ class ManyNames : public SyncTest {
 };
 
 TEST_F(ManyNames, EachIsToldOnceAndCanComeBack) {
-  EXPECT_EQ(does("DELETE b link sub/c ./b"), "deleted /t/b\ndeleted /t/link\ndeleted /t/sub/c\n");
-  EXPECT_EQ(does("MOVE a sub /d"), "moved /t/a to /d/a\nmoved /t/sub to /d/sub\n");
+  EXPECT_EQ(does("DELETE b link sub/c ./b"), "deleted /t/b\ndeleted /t/sub/c\ndeleted /t/link\n");
+  EXPECT_EQ(does("MOVE a sub sub/deep/d /d"), "moved /t/a to /d/a\nmoved /t/sub to /d/sub\n");
   does("UNDELETE b");
   EXPECT_EQ(does("READ b"), "/in/b");
   EXPECT_EQ(does("READ /d/a"), "/in/a");
@@ -45,7 +45,7 @@ TEST_F(ManyNames, EachIsToldOnceAndCanComeBack) {
 
 TEST_F(ManyNames, AWrongOneChangesNothing) {
   for (const char* line : {"DELETE a copy", "DELETE a sub", "MOVE a copy /d", "MOVE a b new", "MOVE a sub b",
-                           "MOVE --skip-missing a new"}) {
+                           "MOVE a sub sub", "MOVE --skip-missing a new"}) {
     EXPECT_THAT(fails(line), HasSubstr("nothing was changed")) << line;
     EXPECT_EQ(does("READ a"), "/in/a");
   }
@@ -53,7 +53,7 @@ TEST_F(ManyNames, AWrongOneChangesNothing) {
 
 TEST_F(ManyNames, MissingOnesCanBeSkipped) {
   EXPECT_EQ(does("DELETE --skip-missing none"), "");
-  EXPECT_EQ(does("DELETE --skip-missing none/x a"), "deleted /t/a\n");
+  EXPECT_EQ(does("DELETE --skip-missing none/x b/x a"), "deleted /t/a\n");
   EXPECT_EQ(does("MOVE --skip-missing a b /d"), "moved /t/b to /d/b\n");
 }
 
@@ -75,13 +75,13 @@ TEST_F(ManyNames, TheyTakeFewEntriesOfTheLog) {
 
 TEST_F(ManyNames, NoFileGetsTheNameOfAFolderThatWent) {
   run("WHOAMI", "admin");
-  auto& moving = cluster_.client("alice").begin("MOVE" + many() + " /d");
+  auto& moving = cluster_.client("alice").begin("MOVE --skip-missing" + many() + " /d");
   ASSERT_TRUE(until_some_are_done(moving));
   world_.net().partition("alice", "nm");
   ASSERT_EQ(run("MOVE /d /elsewhere", "admin").status(), 0);
   world_.net().heal_all();
   ASSERT_TRUE(world_.run_until([&] { return moving.ended(); }, 60s));
-  EXPECT_THAT(moving.output(), HasSubstr("/d: was moved or deleted"));
+  EXPECT_THAT(moving.output(), HasSubstr("/d: is no folder any more"));
   EXPECT_THAT(fails("INFO /d"), HasSubstr("NOT_FOUND"));
 }
 
@@ -91,6 +91,27 @@ TEST_F(ManyNames, AFailoverEndsNothing) {
   world_.kill(*world_.find_process("ss1"));
   ASSERT_TRUE(world_.run_until([&] { return deleting.ended(); }, 60s));
   EXPECT_EQ(deleting.status(), 0);
+  does("DELETEFOLDER /m");
+}
+
+TEST_F(ManyNames, PathsMayLeadThroughALinkThatIsNamedToo) {
+  ASSERT_TRUE(disk().make_link("sub", "/in/way"));
+  does("PUT -r /in /t");
+  EXPECT_EQ(does("MOVE a b way"), "moved /t/a to /t/sub/a\nmoved /t/b to /t/sub/b\n");
+  does("MOVE way/a way/b /");
+  EXPECT_EQ(does("DELETE way way/c"), "deleted /t/way/c\ndeleted /t/way\n");
+}
+
+TEST_F(ManyNames, APairThatIsAwayHoldsUpOnlyItsOwnFiles) {
+  for (const char* name : {"ss2", "ss2_backup"}) cluster_.start(name);
+  world_.run_for(2min);
+  const std::string names = " /t/a /t/b /t/sub/c /t/sub/deep/d" + many();
+  for (const char* name : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(name));
+  const auto& first = run("DELETE" + names);
+  EXPECT_EQ(first.status(), 3);
+  EXPECT_THAT(first.output(), AllOf(HasSubstr("deleted /m/"), HasSubstr("files of pair ss1 are left")));
+  for (const char* name : {"ss1", "ss1_backup"}) cluster_.start(name);
+  does("DELETE --skip-missing" + names);
   does("DELETEFOLDER /m");
 }
 

@@ -208,8 +208,7 @@ Task<Status> run_move(Shell* shell, Command command) {
   request.set_to(to);
   auto moving = shell->session.change(wire::MOVE, request);
   CO_ASSIGN_OR_RETURN(auto reply, co_await moving);
-  if (!reply.path().empty()) to = reply.path();
-  tell_moved(shell, from, to, reply.text());
+  tell_moved(shell, from, std::move(to), reply);
   co_return Status{};
 }
 

@@ -1,5 +1,7 @@
 #include "client/commands/many_names.h"
 
+#include <map>
+#include <set>
 #include <span>
 
 #include "client/commands/listing.h"
@@ -10,7 +12,9 @@ namespace {
 
 struct GivenName {
   std::string path;
-  bool is_folder = false;
+  uint64_t id = 0;
+  wire::NodeKind kind{};
+  std::string pair;  // Of a file.
 };
 
 template <class T>
@@ -18,18 +22,22 @@ std::span<const T> batch_at(const std::vector<T>& all, size_t at) {
   return std::span(all).subspan(at, std::min<size_t>(NameChanges::kAtOnce, all.size() - at));
 }
 
+bool is_missing(const Error& error) {
+  return error.code == Code::kNotFound || error.code == Code::kNotFolder;
+}
+
 std::unexpected<Error> refuse_all(Error error) {
   if (!error.message.ends_with(kNothingWasChanged)) error.message += "; nothing was changed";
   return std::unexpected(std::move(error));
 }
 
-// Each once, in the order in which they were typed.
+// Each once. Links come last, since the paths of others may lead through them.
 Task<Result<std::vector<GivenName>>> find_given(Shell* shell, std::vector<std::string> paths,
                                                 bool skips_missing) {
   for (std::string& path : paths) {
     CO_ASSIGN_OR_RETURN(path, shell->path(path));
   }
-  std::vector<GivenName> names;
+  std::vector<GivenName> names, links;
   std::set<uint64_t> met;
   for (size_t at = 0; at < paths.size(); at += NameChanges::kAtOnce) {
     const auto some = batch_at(paths, at);
@@ -37,88 +45,141 @@ Task<Result<std::vector<GivenName>>> find_given(Shell* shell, std::vector<std::s
         look_up_all(&shell->session, &shell->env.executor, {some.begin(), some.end()}, /*follow_link=*/false);
     const auto found = co_await looking;
     for (size_t i = 0; i < some.size(); ++i) {
-      if (!found[i] && skips_missing && found[i].error().code == Code::kNotFound) continue;
-      if (!found[i]) co_return refuse_all(found[i].error());
-      if (met.insert(found[i]->file_id()).second)
-        names.push_back({some[i], found[i]->kind() == wire::KIND_FOLDER});
+      const auto& one = found[i];
+      if (!one && skips_missing && is_missing(one.error())) continue;
+      if (!one) co_return refuse_all(one.error());
+      if (!met.insert(one->file_id()).second) continue;
+      (one->kind() == wire::KIND_LINK ? links : names)
+          .push_back({some[i], one->file_id(), one->kind(), one->pair()});
     }
   }
+  std::ranges::move(links, std::back_inserter(names));
   co_return names;
 }
 
-// Moves them `into` a folder; without one deletes them.
-Task<Status> change_given(Shell* shell, std::vector<GivenName> names, std::optional<std::string> into,
-                          bool skips_missing) {
-  Tree tree(shell, "");
-  for (size_t at = 0; at < names.size() && !tree.stopped; at += NameChanges::kAtOnce) {
+// What is in a folder that is named too goes with it.
+void keep_outermost(std::vector<GivenName>* names) {
+  std::set<std::string> folders;
+  for (const GivenName& name : *names) {
+    if (name.kind == wire::KIND_FOLDER) folders.insert(name.path);
+  }
+  std::erase_if(*names, [&folders](const GivenName& name) {
+    std::string above = folder_of(name.path);
+    while (above != "/" && !folders.contains(above)) above = folder_of(above);
+    return above != "/";
+  });
+}
+
+Task<void> delete_given(Tree* tree, std::vector<GivenName> names, bool skips_missing) {
+  for (size_t at = 0; at < names.size() && !tree->stopped; at += NameChanges::kAtOnce) {
     const auto some = batch_at(names, at);
     wire::ChangeNamesRequest request;
-    for (const GivenName& name : some) {
-      NameChanges::Change* change = request.add_changes();
-      if (into) {
-        change->mutable_move()->set_from(name.path);
-        change->mutable_move()->set_to(*into);
-      } else {
-        change->mutable_remove()->set_path(name.path);
-      }
-    }
-    const auto done = co_await shell->session.change_names(std::move(request));
+    for (const GivenName& name : some) request.add_changes()->mutable_remove()->set_path(name.path);
+    const auto done = co_await tree->shell->session.change_names(std::move(request));
     for (size_t i = 0; i < some.size(); ++i) {
-      const std::string& path = some[i].path;
-      if (done[i] && into) {
-        tell_moved(shell, path, join_remote(*into, std::string(last_name(path))), done[i]->text());
-      } else if (done[i]) {
-        tell_deleted(shell, path);
-      } else if (!skips_missing || done[i].error().code != Code::kNotFound) {
-        tree.check(path, std::unexpected(done[i].error()));
+      if (done[i]) {
+        tell_deleted(tree->shell, some[i].path);
+      } else if (!skips_missing || !is_missing(done[i].error())) {
+        tree->check(some[i].path, std::unexpected(done[i].error()));
       }
     }
   }
-  if (tree.stopped) {
-    std::string& why = tree.stopped->message;
-    for (const std::string_view of_one : {kNothingWasChanged, kMayYetHappen, kNotAsListed}) {
+}
+
+// A pair that is away holds up only its own files.
+Task<void> delete_of_pair(Tree* all, std::vector<GivenName> files, bool skips_missing) {
+  const std::string pair = files.front().pair;
+  Tree own(all->shell, "");
+  co_await delete_given(&own, std::move(files), skips_missing);
+  std::ranges::move(own.failures, std::back_inserter(all->failures));
+  if (own.stopped && !all->stopped)
+    all->stopped = {own.stopped->code, "files of pair " + pair + " are left; " + own.stopped->message};
+}
+
+Task<void> move_given(Tree* tree, std::vector<GivenName> names, std::string into) {
+  for (size_t at = 0; at < names.size() && !tree->stopped; at += NameChanges::kAtOnce) {
+    const auto some = batch_at(names, at);
+    wire::ChangeNamesRequest request;
+    for (const GivenName& name : some) {
+      wire::MoveRequest* move = request.add_changes()->mutable_move();
+      move->set_from(name.path);
+      move->set_to(into);
+      move->set_only_into(true);
+    }
+    const auto done = co_await tree->shell->session.change_names(std::move(request));
+    for (size_t i = 0; i < some.size(); ++i) {
+      const std::string& path = some[i].path;
+      if (done[i]) {
+        tell_moved(tree->shell, path, join_remote(into, std::string(last_name(path))), *done[i]);
+      } else if (done[i].error().code == Code::kNotFolder) {
+        tree->stopped = done[i].error();
+      } else {
+        tree->check(path, std::unexpected(done[i].error()));
+      }
+    }
+  }
+}
+
+Status tell_what_is_left(Tree* tree) {
+  if (tree->stopped) {
+    std::string& why = tree->stopped->message;
+    for (const std::string_view of_one : {kNothingWasChanged, kMayYetHappen}) {
       if (why.ends_with(of_one)) why.resize(why.size() - of_one.size());
     }
     why += "; some names may be done: repeat the command with --skip-missing";
   }
-  co_return tree.tell_failures();
+  return tree->tell_failures();
 }
 
 }  // namespace
 
 void tell_deleted(Shell* shell, const std::string& path) {
-  shell->out.done("deleted " + printable(path), Json().text("path", path));
+  shell->out.done("deleted " + printable_whole(path), Json().text("path", path));
 }
 
-void tell_moved(Shell* shell, const std::string& from, const std::string& to, const std::string& note) {
-  shell->out.done("moved " + printable(from) + " to " + printable(to) + (note.empty() ? "" : "; " + note),
+void tell_moved(Shell* shell, const std::string& from, std::string to, const wire::ChangeReply& reply) {
+  if (!reply.path().empty()) to = reply.path();
+  shell->out.done("moved " + printable_whole(from) + " to " + printable_whole(to) +
+                      (reply.text().empty() ? "" : "; " + reply.text()),
                   Json().text("from", from).text("to", to));
 }
 
 Task<Status> delete_many(Shell* shell, Command command) {
   const bool skips = command.has("--skip-missing");
   CO_ASSIGN_OR_RETURN(auto names, co_await find_given(shell, std::move(command.arguments), skips));
-  if (const auto folder = std::ranges::find_if(names, &GivenName::is_folder); folder != names.end())
-    co_return refuse_all(
-        {Code::kIsFolder, printable(folder->path) + ": is a folder, which DELETEFOLDER removes"});
-  co_return co_await change_given(shell, std::move(names), std::nullopt, skips);
+  std::map<std::string, std::vector<GivenName>> of_pairs;
+  std::vector<GivenName> links;
+  for (GivenName& name : names) {
+    if (name.kind == wire::KIND_FOLDER)
+      co_return refuse_all(
+          {Code::kIsFolder, printable(name.path) + ": is a folder, which DELETEFOLDER removes"});
+    auto& its_like = name.kind == wire::KIND_LINK ? links : of_pairs[name.pair];
+    its_like.push_back(std::move(name));
+  }
+  Tree tree(shell, "");
+  for (auto& [pair, files] : of_pairs) tree.tasks.spawn(delete_of_pair(&tree, std::move(files), skips));
+  co_await tree.finish();
+  co_await delete_given(&tree, std::move(links), skips);
+  co_return tell_what_is_left(&tree);
 }
 
 Task<Status> move_many(Shell* shell, Command command) {
   const bool skips = command.has("--skip-missing");
   CO_ASSIGN_OR_RETURN(const std::string into, shell->path(command.arguments.back()));
   command.arguments.pop_back();
-  // If that folder goes meanwhile, no file is to get its name.
-  Session::InTree guard(&shell->session, into);
   const auto target = co_await shell->session.look_up(into, /*follow_link=*/true);
-  if (!target && target.error().code != Code::kNotFound) co_return refuse_all(target.error());
+  if (!target && !is_missing(target.error())) co_return refuse_all(target.error());
   if (!target || target->kind() != wire::KIND_FOLDER) {
-    co_return refuse_all({target ? Code::kNotFolder : Code::kNotFound,
+    co_return refuse_all({target ? Code::kNotFolder : target.error().code,
                           printable(into) + ": is no folder, and this form of MOVE only moves into one"});
   }
-  guard.set_id(target->file_id());
   CO_ASSIGN_OR_RETURN(auto names, co_await find_given(shell, std::move(command.arguments), skips));
-  co_return co_await change_given(shell, std::move(names), into, skips);
+  if (std::ranges::find(names, target->file_id(), &GivenName::id) != names.end())
+    co_return refuse_all({Code::kInvalid, printable(into) + ": a folder cannot be moved into itself"});
+  keep_outermost(&names);
+  Tree tree(shell, "");
+  co_await move_given(&tree, std::move(names), into);
+  co_return tell_what_is_left(&tree);
 }
 
 }  // namespace understudy::client

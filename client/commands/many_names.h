@@ -10,8 +10,8 @@ namespace understudy::client {
 Task<Status> delete_many(Shell* shell, Command command);
 Task<Status> move_many(Shell* shell, Command command);
 
-// What the command says of each name. `note`: the name node's.
+// What the command says of each name. `to` counts where the reply has no path.
 void tell_deleted(Shell* shell, const std::string& path);
-void tell_moved(Shell* shell, const std::string& from, const std::string& to, const std::string& note);
+void tell_moved(Shell* shell, const std::string& from, std::string to, const wire::ChangeReply& reply);
 
 }  // namespace understudy::client

@@ -80,7 +80,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
       const wire::MoveRequest& move = change.move();
       CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, move.from(), move.to(), progress));
       co_await make_way(move, user);
-      command = command_of(move);
+      command = command_of(move, *proposer_);
     } else if (!change.has_remove() || change.remove().folder() || change.remove().unborn_id() != 0) {
       co_return fail(Code::kInvalid, "only files and links are removed many at once");
     } else if (auto found = catalogue_->find(change.remove().path());
@@ -99,7 +99,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     if (const auto found = catalogue_->find(move.from()); !found || number(found->id) == move.expected_id())
       continue;
     replaced.insert(i);
-    *together.mutable_together()->mutable_commands(i) = command_of(wire::MoveRequest());
+    *together.mutable_together()->mutable_commands(i) = command_of(wire::MoveRequest(), *proposer_);
   }
   const wire::Together commands = together.together();
   CO_ASSIGN_OR_RETURN(auto outcomes, co_await propose_together(std::move(together)));
@@ -128,6 +128,8 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
     const wire::Command& command = commands.commands(i);
     if (command.has_remove_link() || command.has_create_link()) ending.spawn(until_link_unused(outcome));
     if (command.has_move()) ending.spawn(end_access_by_old_folder(outcome, told->mutable_reply()));
+    if (request.changes(i).move().only_into())
+      told->mutable_reply()->set_path(catalogue_->path_of(FileId{outcome.object_id()}).value_or(""));
     if (!command.has_remove_intent()) continue;
     auto node = catalogue_->node(FileId{outcome.object_id()});
     Removal& removal = removals.emplace_back(&removing_, std::move(outcome), told);

@@ -42,10 +42,11 @@ inline wire::Command command_of(const wire::SetAttributesRequest& request) {
   return command;
 }
 
-inline wire::Command command_of(const wire::MoveRequest& request) {
+inline wire::Command command_of(const wire::MoveRequest& request, const Proposer& proposer) {
   wire::Command command;
   command.mutable_move()->set_from(request.from());
   command.mutable_move()->set_to(request.to());
+  command.mutable_move()->set_only_into(request.only_into() && proposer.all_know(kLevelOfMovesInto));
   return command;
 }
 

@@ -264,7 +264,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, 
     co_return fail(Code::kExists, printable(request.to()) + ": is a link that leads nowhere; DELETE it first");
   CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, request.from(), request.to(), progress));
   co_await make_way(request, user);
-  wire::Command command = command_of(request);
+  wire::Command command = command_of(request, *proposer_);
   *command.mutable_request() = request.request();
   command.set_user(user);
   auto outcome = co_await proposer_->propose(std::move(command));

@@ -259,6 +259,8 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
   if (to && to->there && to->there->kind == NodeKind::kLink && to->there->id != from->there->id) {
     to = place(command.to(), true);
   }
+  if (command.only_into() && !(to && to->there && to->there->kind == NodeKind::kFolder))
+    return change.refuse(Code::kNotFolder, shown(command.to()) + ": is no folder any more");
   if (!to) return change.refuse(to.error());
   Node node = *from->there;
   bool onto_itself = to->there && to->there->id == node.id;
