@@ -37,7 +37,7 @@ class ManyNames : public SyncTest {
 
 TEST_F(ManyNames, EachIsToldOnceAndCanComeBack) {
   EXPECT_EQ(does("DELETE b link sub/c ./b"), "deleted /t/b\ndeleted /t/sub/c\ndeleted /t/link\n");
-  EXPECT_EQ(does("MOVE a sub sub/deep/d /d"), "moved /t/a to /d/a\nmoved /t/sub to /d/sub\n");
+  EXPECT_EQ(does("MOVE a sub sub/deep sub/deep/d /d"), "moved /t/a to /d/a\nmoved /t/sub to /d/sub\n");
   does("UNDELETE b");
   EXPECT_EQ(does("READ b"), "/in/b");
   EXPECT_EQ(does("READ /d/a"), "/in/a");
@@ -95,11 +95,14 @@ TEST_F(ManyNames, AFailoverEndsNothing) {
 }
 
 TEST_F(ManyNames, PathsMayLeadThroughALinkThatIsNamedToo) {
-  ASSERT_TRUE(disk().make_link("sub", "/in/way"));
+  ASSERT_TRUE(disk().make_link("sub", "/in/way") && disk().make_link("..", "/in/sub/deep/up") &&
+              disk().make_link("c", "/in/sub/l"));
   does("PUT -r /in /t");
   EXPECT_EQ(does("MOVE a b way"), "moved /t/a to /t/sub/a\nmoved /t/b to /t/sub/b\n");
-  does("MOVE way/a way/b /");
-  EXPECT_EQ(does("DELETE way way/c"), "deleted /t/way/c\ndeleted /t/way\n");
+  EXPECT_THAT(fails("MOVE link way way"), HasSubstr("into itself; nothing was changed"));
+  does("MOVE way/a sub/deep/up/b sub/deep /");
+  EXPECT_EQ(does("READ /b"), "/in/b");
+  EXPECT_EQ(does("DELETE way way/l way/c"), "deleted /t/way/c\ndeleted /t/way/l\ndeleted /t/way\n");
 }
 
 TEST_F(ManyNames, APairThatIsAwayHoldsUpOnlyItsOwnFiles) {

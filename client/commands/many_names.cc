@@ -12,7 +12,7 @@ namespace {
 
 struct GivenName {
   std::string path;
-  uint64_t id = 0;
+  uint64_t id = 0, folder = 0;
   wire::NodeKind kind{};
   std::string pair;  // Of a file.
 };
@@ -31,7 +31,7 @@ std::unexpected<Error> refuse_all(Error error) {
   return std::unexpected(std::move(error));
 }
 
-// Each once. Links come last, since the paths of others may lead through them.
+// Each once. Links come last, the deepest first, since the paths of others may lead through them.
 Task<Result<std::vector<GivenName>>> find_given(Shell* shell, std::vector<std::string> paths,
                                                 bool skips_missing) {
   for (std::string& path : paths) {
@@ -50,24 +50,13 @@ Task<Result<std::vector<GivenName>>> find_given(Shell* shell, std::vector<std::s
       if (!one) co_return refuse_all(one.error());
       if (!met.insert(one->file_id()).second) continue;
       (one->kind() == wire::KIND_LINK ? links : names)
-          .push_back({some[i], one->file_id(), one->kind(), one->pair()});
+          .push_back({some[i], one->file_id(), one->name().folder_id(), one->kind(), one->pair()});
     }
   }
+  std::ranges::sort(links, std::greater(),
+                    [](const GivenName& link) { return std::ranges::count(link.path, '/'); });
   std::ranges::move(links, std::back_inserter(names));
   co_return names;
-}
-
-// What is in a folder that is named too goes with it.
-void keep_outermost(std::vector<GivenName>* names) {
-  std::set<std::string> folders;
-  for (const GivenName& name : *names) {
-    if (name.kind == wire::KIND_FOLDER) folders.insert(name.path);
-  }
-  std::erase_if(*names, [&folders](const GivenName& name) {
-    std::string above = folder_of(name.path);
-    while (above != "/" && !folders.contains(above)) above = folder_of(above);
-    return above != "/";
-  });
 }
 
 Task<void> delete_given(Tree* tree, std::vector<GivenName> names, bool skips_missing) {
@@ -174,9 +163,12 @@ Task<Status> move_many(Shell* shell, Command command) {
                           printable(into) + ": is no folder, and this form of MOVE only moves into one"});
   }
   CO_ASSIGN_OR_RETURN(auto names, co_await find_given(shell, std::move(command.arguments), skips));
-  if (std::ranges::find(names, target->file_id(), &GivenName::id) != names.end())
+  std::set<uint64_t> given;
+  for (const GivenName& name : names) given.insert(name.id);
+  if (given.contains(target->file_id()) || std::ranges::find(names, into, &GivenName::path) != names.end())
     co_return refuse_all({Code::kInvalid, printable(into) + ": a folder cannot be moved into itself"});
-  keep_outermost(&names);
+  // Those go with their folders.
+  std::erase_if(names, [&given](const GivenName& name) { return given.contains(name.folder); });
   Tree tree(shell, "");
   co_await move_given(&tree, std::move(names), into);
   co_return tell_what_is_left(&tree);
