@@ -58,12 +58,12 @@ TEST_F(CopiedFolder, OnlyAFailingDiskEndsTheStart) {
   }
 }
 
-}  // namespace
-
+// In the place of the C library's.
 extern "C" int fsync(int fd) {
   CopiedFolder::synced.push_back(fs::read_symlink("/proc/self/fd/" + std::to_string(fd)));
   errno = CopiedFolder::sync_error;
   return errno == 0 ? 0 : -1;
 }
 
+}  // namespace
 }  // namespace understudy

@@ -53,11 +53,11 @@ TEST_F(FileText, AFailedSyncChangesNothing) {
   EXPECT_EQ(std::distance(fs::directory_iterator(folder_), {}), 1);
 }
 
-}  // namespace
-
+// In the place of the C library's.
 extern "C" int fsync(int fd) {
   errno = FileText::at_sync ? FileText::at_sync(fs::read_symlink("/proc/self/fd/" + std::to_string(fd))) : 0;
   return errno == 0 ? 0 : -1;
 }
 
+}  // namespace
 }  // namespace understudy::client
