@@ -1,5 +1,6 @@
 #include "client/local/credentials.h"
 #include "client/local/config_folder.h"
+#include "client/local/file_text.h"
 #include "common/base/json.h"
 
 #include <fcntl.h>
@@ -105,7 +106,6 @@ Result<Login> Credentials::find(const std::string& user) {
 
 void Credentials::rewrite(const std::function<void(std::vector<Entry>&)>& change) {
   if (file_.empty()) return;
-  std::error_code error;
   if (data_.empty()) make_folders_above(file_);
   int lock = open((file_ + ".lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
   if (lock < 0) return;
@@ -116,13 +116,7 @@ void Credentials::rewrite(const std::function<void(std::vector<Entry>&)>& change
     for (const Entry& entry : *entries) {
       text += entry.cluster + " " + entry.user + " " + entry.token + (entry.chosen.empty() ? "" : " chosen") + "\n";
     }
-    std::string written = file_ + ".new";
-    unlink(written.c_str());
-    int file = open(written.c_str(), O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC | O_NOFOLLOW, 0600);
-    bool whole = file >= 0 && write(file, text.data(), text.size()) == static_cast<ssize_t>(text.size());
-    if (whole) (void)fsync(file);  // Or a power cut takes the other logins too.
-    if (file >= 0) close(file);
-    if (whole) fs::rename(written, file_, error);
+    (void)replace_text(file_, text, 0600);
   }
   close(lock);
 }
