@@ -518,7 +518,7 @@ Status NameNode::install_catalogue() {
   install_ = false;
   damage_.reset();
   spare_.reset();
-  return put_catalogue_in_place(env_, options_.folder, options_.folder + kIncoming);
+  return mending_.decide_for(options_.folder + kIncoming);
 }
 
 }  // namespace understudy

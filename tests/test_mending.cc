@@ -264,5 +264,30 @@ void cut_power_at_each_place(bool away) {
 TEST(Mending, PowerCutsWhileTheLogStays) { cut_power_at_each_place(false); }
 TEST(Mending, PowerCutsWhileTheLogBeginsAnew) { cut_power_at_each_place(true); }
 
+// The old one has kept its write-ahead log, as after a close on a full disk.
+TEST(Mending, ACatalogueNeverStandsWithoutItsOwnJournalOrWithAnother) {
+  const std::string journal = std::string(kDatabase) + "-wal", incoming = "/data/catalogue.incoming";
+  for (uint64_t place = 1;; ++place) {
+    SCOPED_TRACE(place);
+    SimWorld world{place};
+    SimDisk& disk = world.host("nm").disk;
+    disk.put(kDatabase, "old");
+    disk.put(journal, "of the old");
+    disk.put(incoming, "new");
+    Mending mending(world.start(world.host("nm"), "nm").env(), "/data");
+    disk.fail_any_call(place);
+    const bool done = mending.decide_for(incoming) && mending.settle();
+    SimDisk& after = world.host("after").disk;
+    after.copy_after_power_cut(disk);
+    ASSERT_TRUE(Mending(world.start(world.host("after"), "after").env(), "/data").settle());
+    const bool is_old = after.peek(kDatabase) == "old";
+    EXPECT_EQ(after.peek(journal).has_value(), is_old);
+    EXPECT_FALSE(done && is_old);
+    if (!disk.failure_pending()) continue;
+    EXPECT_TRUE(done);
+    return;
+  }
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -44,17 +44,6 @@ void remove_database(Env& env, const std::string& path) {
   }
 }
 
-// The database's name is the one step: what belongs to the one before goes first.
-Status put_catalogue_in_place(Env& env, const std::string& folder, const std::string& whole) {
-  const std::string path = folder + "/catalogue.db";
-  for (const char* part : {"-wal", "-shm", "-journal"}) {
-    for (const std::string& of : {path, whole}) (void)env.disk.remove(of + part);
-  }
-  RETURN_IF_ERROR(env.disk.sync_folder(folder));
-  RETURN_IF_ERROR(env.disk.rename(whole, path));
-  return env.disk.sync_folder(folder);
-}
-
 // Who asks for a copy may be gone before it is whole, and this frame with them.
 class MemberCopies::Making {
  public:

@@ -63,8 +63,6 @@ struct FetchOptions {
 // On the side that lacks it: into `path`, durably.
 Task<Result<raft::Snapshot>> fetch_catalogue(Env& env, MemberLinks* links, raft::MemberId from,
                                              std::string path, FetchOptions options = {});
-// With the catalogue of that folder closed.
-Status put_catalogue_in_place(Env& env, const std::string& folder, const std::string& whole);
 // With its journals.
 void remove_database(Env& env, const std::string& path);
 

@@ -64,14 +64,33 @@ Task<Status> Mending::adopt(raft::Snapshot spare, const RaftDisk::Found* log_out
   // What the copy has is committed. So a log without its last entry has nothing behind that which counts.
   if (log_outliving->has(spare.index, spare.term))
     CO_RETURN_IF_ERROR(Catalogue::note_log_stays(env_, spare_path(), log_outliving->database_id));
-  CO_RETURN_IF_ERROR(env_.disk.rename(spare_path(), mended_path()));
-  co_return env_.disk.sync_folder(folder_);
+  co_return decide_for(spare_path());
+}
+
+Status Mending::decide_for(const std::string& whole) {
+  RETURN_IF_ERROR(remove_journals(whole));
+  RETURN_IF_ERROR(env_.disk.rename(whole, mended_path()));
+  return env_.disk.sync_folder(folder_);
+}
+
+Status Mending::remove_journals(const std::string& database) {
+  for (const char* part : {"-wal", "-shm", "-journal"}) {
+    Status removed = env_.disk.remove(database + part);
+    if (!removed && removed.error().code != Code::kNotFound) return removed;
+  }
+  return {};
 }
 
 Status Mending::settle() {
   remove_database(env_, spare_path());
-  if (!env_.disk.info(mended_path())) return {};
-  return put_catalogue_in_place(env_, folder_, mended_path());
+  if (const auto there = env_.disk.info(mended_path()); !there)
+    return there.error().code == Code::kNotFound ? Status() : std::unexpected(there.error());
+  // Without its write-ahead log the old one is not whole, and with it the new one would not be.
+  const std::string path = folder_ + "/catalogue.db";
+  RETURN_IF_ERROR(remove_journals(path));
+  RETURN_IF_ERROR(env_.disk.sync_folder(folder_));
+  RETURN_IF_ERROR(env_.disk.rename(mended_path(), path));
+  return env_.disk.sync_folder(folder_);
 }
 
 }  // namespace understudy

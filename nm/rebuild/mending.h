@@ -31,11 +31,15 @@ class Mending {
                             raft::MemberId self, uint64_t index_min);
   // With the log and the catalogue closed. An error has changed neither.
   Task<Status> adopt(raft::Snapshot spare, const RaftDisk::Found* log_outliving);
+  // That copy replaces the catalogue at the next settle(), whatever happens until then. Also for one that
+  // was too far behind for the leader's log.
+  Status decide_for(const std::string& whole);
   // Before the catalogue is opened.
   Status settle();
 
  private:
   Status check(const raft::Snapshot& spare, raft::MemberId self, uint64_t index_min);
+  Status remove_journals(const std::string& database);
   std::string spare_path() const { return folder_ + "/catalogue.spare"; }
   std::string mended_path() const { return folder_ + "/catalogue.mended"; }
 
