@@ -11,6 +11,7 @@
 #     `rsync -a --delete` and a sync.
 #   modes: those photos got another mode: SYNC until both halves have it, and --back; two runs of `rsync -a` and a sync.
 #   renamed-small: the same way in for a folder of 10,000 files of 4 KiB; the same SYNC without --renames, which sends them again.
+#   compared-small: SYNC --checksum of 10,000 such files, all with other contents; `rsync -a --checksum` and a sync.
 #   undeleted: UNDELETE -r of 1,000 files that SYNC --delete took; as many UNDELETEs of one file each, in one session.
 #   moved, deleted: one MOVE and one DELETE of those 1,000 files; as many commands of one file each, in one session.
 #   purged: DELETEFOLDER -r and PURGE of those 10,000 files, until both halves have it; the SYNC that sent them.
@@ -31,6 +32,8 @@ sync_in() { understudy -q SYNC --delete --renames "$folder/photos" /photos && un
 sync_out() { understudy -q SYNC --back --delete --renames /photos "$folder/photos-back"; }
 mirror() { rsync -a --delete "$folder/photos/" "$folder/mirror" && sync -f "$folder/mirror"; }
 sync_small() { understudy -q SYNC --delete "${@:2}" "$folder/small" "$1" && understudy -q WAIT; }
+sync_compared() { understudy -q SYNC --checksum "$1" /twins && understudy -q WAIT; }
+mirror_compared() { rsync -a --checksum "$1/" "$folder/twins" && sync -f "$folder/twins"; }
 as_photographer() { UNDERSTUDY_PASSWORD=$password understudy -q --user photographer "$@"; }
 view_as() { UNDERSTUDY_PASSWORD=$password understudy --user "$1" VIEW -a -l >/dev/null; }
 
@@ -49,6 +52,8 @@ understudy -q PUT -r "$folder/tree" /tree
 make_tree "$folder/small/inside" 10000 4096
 sync_small /renamed
 sync_small /sent
+for twin in "$folder"/twin{0,1}; do make_tree "$twin" 10000 4096; done
+sync_compared "$twin" && mirror_compared "$twin"
 mkdir "$folder/flat" "$folder/nearly-empty"
 for name in "$folder"/flat/{0..999} "$folder/nearly-empty/other"; do echo "$name" >"$name"; done
 for user in joiner loner; do
@@ -92,6 +97,8 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   mv "$folder"/small/* "$folder/small/$n"
   milliseconds sync_small /renamed --renames >>"$folder/renamed-small.ours"
   milliseconds sync_small /sent >>"$folder/renamed-small.baseline"
+  milliseconds sync_compared "$folder/twin$((n % 2))" >>"$folder/compared-small.ours"
+  milliseconds mirror_compared "$folder/twin$((n % 2))" >>"$folder/compared-small.baseline"
   understudy -q PURGE -a && understudy -q WAIT
   milliseconds sync_small /purged >>"$folder/purged.baseline"
   printf '%s\n' 'DELETEFOLDER -r /purged' 'PURGE -a' WAIT | milliseconds understudy -q >>"$folder/purged.ours"
@@ -106,7 +113,7 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds understudy -q DELETE /all$n/to/{0..999} >>"$folder/deleted.ours"
   seq -f "DELETE /each$n/to/%.0f" 0 999 | milliseconds understudy -q >>"$folder/deleted.baseline"
 done
-for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small undeleted moved deleted purged; do
+for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small compared-small undeleted moved deleted purged; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

@@ -12,8 +12,10 @@ using namespace std::chrono_literals;
 class SyncTest : public ::testing::Test {
  protected:
   void SetUp() override {
-    cluster_.watch_answers(
-        [this](const std::string&, uint16_t type, const Reply&) { staged_ += type == wire::STAGE ? 1 : 0; });
+    cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply&) {
+      staged_ += type == wire::STAGE ? 1 : 0;
+      put_alone_ += type == wire::PUT ? 1 : 0;
+    });
     for (const char* name : {"nm", "ss1", "ss1_backup"}) cluster_.start(name);
     auto serves = [&] {
       auto status = cluster_.status();
@@ -49,7 +51,8 @@ class SyncTest : public ::testing::Test {
   // How many versions the file has.
   long versions(const std::string& path) { return std::ranges::count(does("HISTORY " + path), '\n'); }
 
-  uint64_t staged_ = 0;  // Chunks that travelled to a storage server.
+  uint64_t staged_ = 0;     // Chunks that travelled to a storage server.
+  uint64_t put_alone_ = 0;  // Small files that had a request of their own.
   SimWorld world_{5};
   Cluster cluster_{world_};
 };

@@ -183,6 +183,17 @@ TEST_F(SyncTest, ModesCountWhereContentsAreCompared) {
   EXPECT_THAT(does("PUT -r --checksum /in /t"), HasSubstr("4 files unchanged"));
 }
 
+TEST_F(SyncTest, SmallFilesThatDifferInContentGoTogether) {
+  constexpr int kFiles = 3000;  // More than are compared at once.
+  for (const char* content : {"one", "two"}) {
+    for (int n = 0; n < kFiles; ++n) file("/many/" + std::to_string(n), content);
+    world_.run_for(5s);
+    EXPECT_THAT(does("SYNC --checksum /many /t"), HasSubstr("3000 files, "));
+  }
+  EXPECT_EQ(put_alone_, 0u);
+  EXPECT_THAT(does("SYNC --checksum /many /t"), HasSubstr("3000 files unchanged"));
+}
+
 TEST_F(SyncTest, AClosedFolderIsClosedWhileItIsFilled) {
   ASSERT_TRUE(disk().set_attributes("/in/sub", 0700, disk().info("/in/a")->modified));
   does("PUT -r /in /t");

@@ -117,6 +117,7 @@ class PutTree {
   Task<Status> put_if_other(PutEntry entry, DiskTraits traits, ListedFile listed);
   Task<Status> put_unless_left(PutEntry entry, FileOnBothSides file);
   Task<Status> put_compared(PutEntry entry);
+  Task<void> put_differing();
   Task<void> put_link(std::string local, FileInfo info, std::string remote);
   Task<void> set_attributes(std::string local, std::string remote, Attributes attributes, Attributes there);
   Task<Status> remove(std::string remote, wire::NodeKind kind);
@@ -144,6 +145,8 @@ class PutTree {
   std::deque<PutFolder> waiting_;
   std::vector<PutEntry> of_other_kind_;  // What has their names is yet to go.
   std::vector<PutEntry> over_folders_;  // The same, when all else is there: the folder may have been renamed.
+  // Small files that were compared. The walk sends them: a task of the tree must not wait for room in it.
+  std::vector<PutEntry> differing_;
   SmallFiles small_;
   NameChanges names_;
   Tree tree_;  // Last: its tasks use the rest.
@@ -335,9 +338,20 @@ Task<Status> PutTree::put_compared(PutEntry entry) {
     would_put(entry.local, entry.remote);
     co_return Status{};
   }
+  if (entry.info.size_bytes <= SmallFiles::kSizeMax) {
+    differing_.push_back(std::move(entry));
+    co_return Status{};
+  }
   auto putting = put_whole_file(shell_, &tree_, std::move(entry.local), std::move(entry.remote),
                                 {.attributes = {entry.mode, {}}, .likely_same = true});
   co_return co_await putting;
+}
+
+Task<void> PutTree::put_differing() {
+  std::vector<PutEntry> entries = std::exchange(differing_, {});
+  if (tree_.full) tree_.without_room += entries.size();
+  if (tree_.full || tree_.stopped) co_return;
+  for (PutEntry& entry : entries) co_await put(std::move(entry));
 }
 
 Task<void> PutTree::put_link(std::string local, FileInfo info, std::string remote) {
@@ -551,6 +565,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
       auto putting = put_entry(&folder, name, *std::move(info), stored);
       co_await putting;
     }
+    if (!differing_.empty()) co_await put_differing();
   }
   while (next != there.end()) extra.push_back(&*next++);
   if (!options_.remove) co_return;
@@ -647,9 +662,12 @@ Task<void> PutTree::remove_extra(std::string remote, wire::NodeKind kind) {
 
 Task<void> PutTree::finish_all() {
   co_await replace_other_kinds();
-  co_await small_.flush();
-  co_await names_.flush();
-  co_await tree_.finish();
+  do {
+    co_await put_differing();
+    co_await small_.flush();
+    co_await names_.flush();
+    co_await tree_.finish();
+  } while (!differing_.empty());
 }
 
 // What is skipped is not written, so nobody has asked for its second copy.
