@@ -233,6 +233,26 @@ TEST(Audit, no_line_is_glued_to_one_that_a_full_disk_has_torn) {
   std::remove(path.c_str());
 }
 
+TEST(Audit, goes_on_after_a_rotation_that_could_not_open_the_new_file) {
+  const std::string path = testing::TempDir() + "/rotated" + std::to_string(getpid());
+  auto trail = open_rotated_file(path, 100, 1, ends_within_line).value();
+  const std::string most(60, 'x');
+  trail->line(most);
+  rlimit before{};
+  getrlimit(RLIMIT_NOFILE, &before);
+  const rlimit none{.rlim_cur = 0, .rlim_max = before.rlim_max};
+  setrlimit(RLIMIT_NOFILE, &none);
+  trail->line(most);
+  trail->line("lost");
+  setrlimit(RLIMIT_NOFILE, &before);
+  trail->line("again");
+  trail->flush();
+  std::ostringstream text;
+  text << std::ifstream(path + ".1").rdbuf() << std::ifstream(path).rdbuf();
+  EXPECT_EQ(text.str(), most + "\nagain\n");
+  for (const std::string& file : {path, path + ".1"}) std::remove(file.c_str());
+}
+
 TEST(Audit, a_secret_is_never_shown) {
   EXPECT_THAT(trail(false) + trail(true), Not(HasSubstr("hunter2")));
   EXPECT_THAT(trail(false), Not(HasSubstr("the content")));

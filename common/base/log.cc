@@ -7,11 +7,50 @@
 #include <spdlog/spdlog.h>
 
 #include <algorithm>
+#include <cerrno>
+#include <cstdio>
 #include <optional>
 #include <utility>
 
 namespace understudy {
 namespace {
+
+// spdlog's rotating file, made anew after each failure: one whose rotation has failed stays closed, and writes
+// through a null pointer. What spdlog throws goes on to the logger's handler.
+class ReopeningSink final : public spdlog::sinks::base_sink<spdlog::details::null_mutex> {
+ public:
+  ReopeningSink(std::string path, size_t bytes_max, size_t files_max, const std::string& pattern)
+      : base_sink(std::make_unique<spdlog::pattern_formatter>(pattern, spdlog::pattern_time_type::utc)),
+        path_(std::move(path)), bytes_max_(bytes_max), files_max_(files_max) {
+    open();
+  }
+
+ private:
+  void open() {
+    file_ = std::make_unique<spdlog::sinks::rotating_file_sink_st>(path_, bytes_max_, files_max_);
+    file_->set_formatter(formatter_->clone());
+  }
+  void sink_it_(const spdlog::details::log_msg& message) override {
+    if (!file_) {
+      // Tried first, because spdlog sleeps where it cannot open a file.
+      std::FILE* tried = std::fopen(path_.c_str(), "ae");
+      if (tried == nullptr) spdlog::throw_spdlog_ex(path_, errno);
+      std::fclose(tried);
+      open();
+    }
+    auto file = std::move(file_);  // It is dropped if it throws.
+    file->log(message);
+    file_ = std::move(file);
+  }
+  void flush_() override {
+    if (file_) file_->flush();
+  }
+
+  std::string path_;
+  size_t bytes_max_;
+  size_t files_max_;
+  std::unique_ptr<spdlog::sinks::sink> file_;
+};
 
 // Begins anew when it is full, and when it is told to: the logger in front of it stays.
 class LogFile {
@@ -21,9 +60,7 @@ class LogFile {
 
   Status open() {
     try {
-      auto file = std::make_shared<spdlog::sinks::rotating_file_sink_mt>(path_, bytes_max_, files_max_);
-      file->set_formatter(std::make_unique<spdlog::pattern_formatter>(pattern_, spdlog::pattern_time_type::utc));
-      sink_->set_sinks({std::move(file)});
+      sink_->set_sinks({std::make_shared<ReopeningSink>(path_, bytes_max_, files_max_, pattern_)});
     } catch (const spdlog::spdlog_ex& error) {
       return fail(Code::kInvalid, error.what());
     }
