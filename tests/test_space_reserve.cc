@@ -84,6 +84,12 @@ TEST_F(SpaceReserveTest, AFullDiskIsToldThoughNothingNeededTheReserve) {
   EXPECT_EQ(listener.kinds, std::vector<std::string>({"disk-full", "disk-has-room"}));
 }
 
+TEST_F(SpaceReserveTest, OneThatIsRemovedIsMadeAgain) {
+  fill(1);
+  ASSERT_TRUE(ss_.disk().remove("/data/reserve"));
+  EXPECT_TRUE(world_.run_until([&] { return held() == kReserve; }, 61s));
+}
+
 // Whoever takes what was given back before it is used gets no more than a step at a time.
 TEST_F(SpaceReserveTest, WhatIsNotNeededIsNotGivenBack) {
   fill(3);

@@ -6,6 +6,7 @@
 
 #include "common/base/log.h"
 #include "common/env/aside.h"
+#include "common/env/wait_until.h"
 
 namespace understudy {
 namespace {
@@ -19,7 +20,7 @@ constexpr uint64_t kSteps = 64, kShareMax = 4;
 constexpr uint64_t kMadeAtOnce = 8 << 20;
 // SQLite's shared memory, notes and the like.
 constexpr uint64_t kStartNeeds = 1 << 20;
-constexpr Duration kLookEvery = 1s;
+constexpr Duration kLookEvery = 1s, kLookAtWholeEvery = 1min;
 constexpr Duration kAfterFailure = 15s;  // A quota, say, of which the disk's free space tells nothing.
 
 }  // namespace
@@ -61,6 +62,7 @@ bool SpaceReserve::draw(uint64_t bytes) {
 std::string SpaceReserve::words() const {
   constexpr double kMiB = 1 << 20;
   const double held = static_cast<double>(held_) / kMiB, wanted = static_cast<double>(wanted_) / kMiB;
+  if (!drawn_ && held_ < wanted_) return fmt::format("the disk has room, and the reserve of {:.1f} MiB is yet to be made", wanted);
   if (!drawn_) return fmt::format("the disk has room, and the reserve of {:.1f} MiB is whole", wanted);
   return fmt::format("the disk is full; {:.1f} of {:.1f} MiB of the reserve are left, for deletions and what gives space back; make room",
                      held, wanted);
@@ -73,16 +75,24 @@ bool SpaceReserve::give_back(uint64_t bytes) {
   if (!given) {
     log_warning("the reserve: " + given.error().to_string());
     held_ = 0;  // Whatever it is, it is none.
+    draws_.notify_all();
     return false;
   }
   held_ = left;
   return true;
 }
 
+// Whoever needs room on a full disk is likely to remove it.
+void SpaceReserve::look_at_file() {
+  const auto info = env_.disk.info(path());
+  if (info || info.error().code == Code::kNotFound) held_ = std::min(held_, info ? info->size_bytes : 0);
+}
+
 Task<void> SpaceReserve::keep(std::function<void(bool)> changed, bool heard_drawn) {
   if (wanted_ == 0) co_return;
   bool complained = false;
   while (true) {
+    look_at_file();
     auto made = co_await make_more();
     if (!made && !std::exchange(complained, true)) log_warning("the reserve is not whole: " + made.error().to_string());
     if (held_ >= wanted_) gave_ = false;
@@ -93,7 +103,7 @@ Task<void> SpaceReserve::keep(std::function<void(bool)> changed, bool heard_draw
     }
     if (held_ >= wanted_) {
       complained = false;
-      auto draws = draws_.wait();
+      auto draws = wait_until(env_, {&draws_}, env_.clock.now() + kLookAtWholeEvery);
       co_await draws;
       continue;
     }

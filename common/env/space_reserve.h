@@ -6,8 +6,8 @@
 // something is drawn, nothing is to be taken that only needs space: content waits until the reserve is
 // whole again, and it comes first when there is room.
 //
-// The file is called `reserve`, its bytes are zeros and mean nothing: it may be removed while the server
-// stands. One to a process, on the disk of its data folder.
+// The file is called `reserve`, its bytes are zeros and mean nothing: if it is removed, it is made
+// again. One to a process, on the disk of its data folder.
 #pragma once
 
 #include <functional>
@@ -48,6 +48,7 @@ class SpaceReserve final : public DiskReserve {
  private:
   std::string path() const { return options_.folder + "/reserve"; }
   bool give_back(uint64_t bytes);
+  void look_at_file();
   Task<Status> make_more();
 
   Env& env_;
