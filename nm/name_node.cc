@@ -628,6 +628,8 @@ Task<Result<wire::CommandOutcome>> NameNode::propose(wire::Command command) {
   if (wall_us > command.time_us() + LogTime::kUsualDifferenceUs && all_know(kLevelOfAgreedClocks) &&
       2 * links_.clocks_within(LogTime::kUsualDifferenceUs) > catalogue_->servers().size())
     command.set_clock_us(wall_us);
+  while (level_in_use_ < kCommandLevel && all_know(level_in_use_ + 1)) ++level_in_use_;
+  command.set_level(level_in_use_);
   auto applied = co_await raft_->propose(command.SerializeAsString(), reserve_for(command));
   if (!applied) co_return std::unexpected(applied.error());
   wire::CommandOutcome outcome;

@@ -321,6 +321,7 @@ class NameNode : public Proposer {
   LatestConnections latest_;
   std::map<raft::MemberId, std::string> machines_;  // Of the other name nodes.
   KnownLevels levels_{env_, options_.folder};
+  uint32_t level_in_use_ = 0;  // It never falls: a command may have been made before an older program came.
   Semaphore opening_hints_;
   bool copy_noticed_ = false;   // Names are to be taken over from the storage servers before anything goes on.
   std::string noticed_by_;      // The server that knows more: it is waited for, known or not.

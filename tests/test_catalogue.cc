@@ -432,6 +432,18 @@ struct GroupOfLevel final : Proposer {
   uint32_t level = kCommandLevel;
 };
 
+TEST_F(CatalogueTest, ACommandOfAHigherLevelIsNotApplied) {
+  Command known = folder("/known"), newer = folder("/newer");
+  known.set_level(kCommandLevel);
+  done(known);
+  newer.set_level(kCommandLevel + 1);
+  const uint64_t before = catalogue_->applied_index();
+  catalogue_->apply(before + 1, newer.SerializeAsString());
+  EXPECT_TRUE(fatal_);
+  EXPECT_EQ(catalogue_->applied_index(), before);
+  EXPECT_FALSE(catalogue_->find("/newer"));
+}
+
 TEST(Tombstone, TellsWhatItStandsOnOnceAllNameNodesKnowThat) {
   wire::VersionReply tombstone;
   tombstone.mutable_parent()->set_counter(1);

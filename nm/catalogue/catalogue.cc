@@ -11,6 +11,7 @@
 #include "common/env/env_util.h"
 #include "nm/catalogue/change.h"
 #include "nm/catalogue/old_events.h"
+#include "nm/core/command_level.h"
 
 namespace understudy {
 namespace {
@@ -29,6 +30,10 @@ constexpr uint64_t kPruneEvery = 512;
 constexpr uint64_t kIdsInRun = 128;  // Part of what a command means: it never changes.
 
 Bytes serialized(const wire::CommandOutcome& outcome) { return outcome.SerializeAsString(); }
+
+Error of_newer_program(uint64_t index) {
+  return {Code::kInternal, fmt::format("the command at {} is of a newer program; upgrade this name node", index)};
+}
 
 }  // namespace
 
@@ -96,6 +101,11 @@ Bytes Catalogue::apply_to_transaction(uint64_t index, BytesView bytes) {
   wire::Command command;
   if (!command.ParseFromArray(bytes.data(), static_cast<int>(bytes.size()))) {
     broken({Code::kCorrupt, fmt::format("the command at {} cannot be read", index)});
+    return {};
+  }
+  // It may have fields that are not known here, and change what it does.
+  if (command.level() > kCommandLevel) {
+    broken(of_newer_program(index));
     return {};
   }
   auto& cluster = store_->cluster;
@@ -210,7 +220,7 @@ void Catalogue::dispatch(const wire::Command& command, Change& change) {
   }
   // Guessing would make this copy differ from the others for good.
   change.refuse(Code::kInternal, "a command that this program does not know");
-  broken({Code::kInternal, fmt::format("the command at {} is of a newer program; upgrade this name node", change.index)});
+  broken(of_newer_program(change.index));
 }
 
 void Catalogue::together(const wire::Together& command, Change& change) {

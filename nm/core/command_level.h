@@ -1,5 +1,6 @@
 // Which commands of the log a program knows. Whoever applies the log ends at one that it does not know, so
 // whoever leads writes newer ones only while every name node of its group knows them: Proposer::all_know().
+// Each command tells the level in use, so a name node that goes back to an older program ends too.
 #pragma once
 
 #include <cstdint>
