@@ -7,6 +7,7 @@
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/base/log.h"
+#include "common/base/log_once.h"
 #include "common/env/env_util.h"
 
 namespace understudy {
@@ -184,9 +185,11 @@ Task<Status> RaftDisk::save(raft::Vote vote) {
   put_fixed<uint64_t>(out, vote.voted_for);
   put_string(out, store_id_);
   out = sealed(std::move(out));
+  LogOnce waiting("this name node can neither lead nor vote until its disk has room");
   while (true) {
     auto saved = co_await replace_small_file(env_, term_path(), out);
     if (saved || saved.error().code != Code::kNoSpace) co_return saved;
+    waiting.heard(saved);
     auto pause = sleep_for(env_, kWriteAgainAfter);
     co_await pause;
   }
