@@ -291,6 +291,7 @@ Task<Result<wire::HelloReply>> NameNode::hello(wire::HelloRequest request, Sessi
     co_return fail(Code::kInvalid, "protocol version " + std::to_string(request.protocol_version()) +
                                     " is not spoken here, only " + std::to_string(kProtocolVersion));
   }
+  if (request.role() == wire::HelloRequest::CLIENT && !session->greeted) CO_RETURN_IF_ERROR(crowd_.admit_client());
   const bool name_node = request.role() == wire::HelloRequest::NAME_NODE;
   if (!name_node || !request.has_name_node()) CO_RETURN_IF_ERROR(co_await until_somebody_leads());
   const std::string& cluster = catalogue_->cluster_id();

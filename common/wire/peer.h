@@ -113,6 +113,7 @@ class Peer {
   void set_caller(std::string user) { caller_ = std::move(user); }
   // Is not counted any more.
   void leave_crowd();
+  const PeerCrowd* crowd() const { return options_.crowd; }
   // In memory for this connection, as its crowd counts it; when it last moved on.
   uint64_t held_bytes() const { return handled_bytes_ + answer_bytes_ + answer_bytes_writing_ + expected_bytes_; }
   Instant moved_at() const { return moved_at_; }

@@ -12,6 +12,7 @@ namespace {
 constexpr Duration kLookEvery = std::chrono::milliseconds(500);
 // What is beyond it is kept for one answer of each further connection.
 constexpr uint64_t kAnswersShared = PeerCrowd::kAnswersMax / 2;
+constexpr size_t kPlacesOfServers = 64;
 constexpr uint64_t kShareMin = 1 << 20;
 constexpr uint64_t kForShortRequests = 16 << 20;
 
@@ -21,6 +22,13 @@ PeerCrowd::PeerCrowd(Env& env, size_t peers_max) : env_(env), peers_max_(peers_m
 
 PeerCrowd::~PeerCrowd() {
   if (timer_) env_.clock.cancel(*timer_);
+}
+
+Status PeerCrowd::admit_client() const {
+  const size_t clients_max = peers_max_ - std::min(kPlacesOfServers, peers_max_ / 8);
+  if (peers_.size() <= clients_max) return {};
+  return fail(Code::kUnavailable, "the server has " + std::to_string(clients_max) +
+                                      " connections, and takes no more clients; end some, or look at its `ulimit -n`");
 }
 
 void PeerCrowd::left(Peer* peer) { peers_.erase(peer); }

@@ -31,6 +31,8 @@ class PeerCrowd {
 
   // No further connection should be accepted.
   bool complete() const { return peers_.size() >= peers_max_; }
+  // For one that has joined and turns out to be a client: the last places are kept for servers.
+  Status admit_client() const;
   size_t size() const { return peers_.size(); }
   bool full() const { return bytes_ >= kBytesMax; }
 

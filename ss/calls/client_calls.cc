@@ -10,6 +10,7 @@
 #include "common/env/aside.h"
 #include "common/wire/answer_room.h"
 #include "common/wire/moves.pb.h"
+#include "common/wire/peer_crowd.h"
 #include "common/wire/shown_fields.h"
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
@@ -271,6 +272,7 @@ Task<Result<Reply>> ClientCalls::hello(Peer* peer, Bytes message) {
     peer->leave_crowd();  // No crowd of clients holds up the other half.
     peer->tell_of_slow_frames();
   }
+  if (peer->crowd()) CO_RETURN_IF_ERROR(peer->crowd()->admit_client());
   if (!latest_.came(request.client(), request.connection(), peer)) {
     co_return fail(Code::kUnavailable, "this client has come by another connection since");
   }

@@ -59,7 +59,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
                                             "--retain-versions",
                                             "--retain-age", "--retain-deleted", "--durability", "--replication-path",
                                             "--hints", "--hint-interval", "--hint-ttl", "--hint-bytes", "--session-life",
-                                            "--capability-life", "--key-life", "--log-segment-size", "--snapshot-entries", "--scrub-interval", "--resync-rate", "--move-rate", "--compress", "--reserve", "--join", "--alone"}));
+                                            "--capability-life", "--key-life", "--log-segment-size", "--snapshot-entries", "--scrub-interval", "--resync-rate", "--move-rate", "--compress", "--reserve", "--join", "--alone", "--clients"}));
   NameNodeOptions options;
   options.folder = arguments.text("--data", "/data");
   options.listen = name + kNameNodePort;
@@ -96,6 +96,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
   options.scrub.interval = *scrub_interval;
   options.log_segment_size = std::strtoull(arguments.text("--log-segment-size", "16777216").c_str(), nullptr, 10);
   options.snapshot_entries = std::strtoull(arguments.text("--snapshot-entries", "10000").c_str(), nullptr, 10);
+  options.clients_max = std::strtoull(arguments.text("--clients", "8000").c_str(), nullptr, 10);
   options.reserve_bytes = std::strtoull(arguments.text("--reserve", "0").c_str(), nullptr, 10);
   options.identity.password_cost = {.log2_n = 4, .r = 1, .p = 1};
   options.identity.first_password = Cluster::password_of(kAdmin);
@@ -107,7 +108,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
 
 Result<StorageServerOptions> storage_server_options(const std::string& name, const std::vector<std::string>& words,
                                                      std::vector<Address> name_nodes) {
-  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--nm", "--backup-of", "--scrub-interval", "--scrub-rate", "--segment-size", "--checkpoint-records", "--reserve", "--compress", "--stop-timeout"}));
+  ASSIGN_OR_RETURN(Arguments arguments, Arguments::parse(words, {"--data", "--nm", "--backup-of", "--scrub-interval", "--scrub-rate", "--segment-size", "--checkpoint-records", "--reserve", "--compress", "--stop-timeout", "--clients"}));
   StorageServerOptions options;
   options.name = name;
   options.backup_of = arguments.text("--backup-of", "");
@@ -118,6 +119,7 @@ Result<StorageServerOptions> storage_server_options(const std::string& name, con
   if (const std::string compress = arguments.text("--compress", "auto"); compress != "auto") options.compress = compress == "on";
   ASSIGN_OR_RETURN(options.stop_limit, parse_duration(arguments.text("--stop-timeout", "10s")));
   options.segment_size = std::strtoull(arguments.text("--segment-size", "0").c_str(), nullptr, 10);
+  options.clients_max = std::strtoull(arguments.text("--clients", "8000").c_str(), nullptr, 10);
   options.reserve_bytes = std::strtoull(arguments.text("--reserve", "0").c_str(), nullptr, 10);
   options.checkpoint_records = std::strtoull(arguments.text("--checkpoint-records", "10000").c_str(), nullptr, 10);
   if (const std::string rate = arguments.text("--scrub-rate", ""); !rate.empty()) options.scrub.bytes_per_second = std::stoull(rate);
