@@ -2,6 +2,7 @@
 // connections of the cluster carry meanwhile, heartbeats and both ways of relayed content included.
 #include <gtest/gtest.h>
 
+#include "nm/catalogue/catalogue.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/filled_files.h"
 
@@ -80,6 +81,26 @@ TEST_P(ResyncCost, IsWhatDiffers) {
   const uint64_t some = cost_of({"PUT /tree/7 /tree/8", "PUT /tree/9 /tree/1", "DELETE /tree/2", "PUT /big2 /big"});
   EXPECT_GT(some, 2 * kFileBytes);
   EXPECT_LT(some, 1'200'000u);
+}
+
+TEST_P(ResyncCost, AnEmptyHalfGetsContentsBeforeTheTombstonesOfPurgedFiles) {
+  start();
+  for (int n = 0; n < 2000; ++n) world_.host("alice").disk.put((n < 100 ? "/live/" : "/old/") + std::to_string(n), "one");
+  for (const char* line : {"PUT -r /old /old", "PUT -r /live /live", "DELETEFOLDER -r /old", "PURGE", "WAIT"})
+    ASSERT_EQ(perform(line).find("error:"), std::string::npos) << line;
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.host("ss1_backup").disk.replace();
+  world_.run_for(5s);
+  ASSERT_EQ(perform("REPLACE ss1_backup").find("error:"), std::string::npos);
+  cluster_.start("ss1_backup");
+  auto* catalogue = const_cast<Catalogue*>(cluster_.catalogue());
+  const auto lag = [catalogue] { return catalogue->lag(catalogue->server("ss1_backup")->id); };
+  ASSERT_TRUE(world_.run_until([&] { return lag().jobs >= 2000; }, 30s));
+  EXPECT_EQ(lag().bytes, 300u);
+  ASSERT_TRUE(world_.run_until([&] { return lag().bytes == 0; }, 30s));
+  EXPECT_GT(lag().jobs, 1200u);
+  ASSERT_TRUE(until_in_sync(true));
+  EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(), cluster_.digest("ss1_backup")->partitions()));
 }
 
 // Nearly every partition differs, and each holds many more files than were changed.

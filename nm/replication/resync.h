@@ -5,6 +5,7 @@
 // What only the returning half has goes to the acting primary before it is set aside (nm/replication/rescue.h).
 #pragma once
 
+#include <deque>
 #include <map>
 #include <optional>
 #include <set>
@@ -78,6 +79,8 @@ class Resync {
 
   Task<Status> settle(std::string source);
   Task<Status> compare(std::string source);
+  bool is_forgotten(FileId id) const;
+  Task<Status> queue_tombstones();
   bool may_be_left(FileId id, const HalfView& source, const HalfView& target, const HalvesPlan& plan);
   Status check_goes_on();
   bool is_another_pairs(FileId id, const HalfView& source, const HalfView& target);
@@ -110,6 +113,13 @@ class Resync {
   Rescue::WorkerOf worker_of_;
   Rescue rescue_;
   Listed last_here_, last_there_;  // The big ones, at the source and at the target.
+  // Of files that cannot come back, and that the target never had. They are queued behind what has a content.
+  struct Tombstone {
+    FileId file;
+    Version version;
+    uint64_t meta_version;
+  };
+  std::deque<Tombstone> tombstones_;
   bool leaves_ = false;
   std::set<FileId> left_;
   std::optional<HeldBack> held_back_;
