@@ -85,6 +85,17 @@ TEST_F(ManyNames, NoFileGetsTheNameOfAFolderThatWent) {
   EXPECT_THAT(fails("INFO /d"), HasSubstr("NOT_FOUND"));
 }
 
+TEST_F(ManyNames, APairThatIsAwayIsWaitedForOnce) {
+  const std::string names = many();
+  ASSERT_TRUE(cluster_.add_users({"bob"}));
+  does("ADDACCESS -W /m bob");
+  for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));
+  world_.run_for(10s);
+  const Instant began = world_.now();
+  EXPECT_THAT(does("MOVE" + names + " /d"), HasSubstr("/d/599; "));
+  EXPECT_THAT(world_.now() - began, AllOf(testing::Gt(3s), testing::Lt(5s)));
+}
+
 TEST_F(ManyNames, AFailoverEndsNothing) {
   auto& deleting = cluster_.client("alice").begin("DELETE" + many());
   ASSERT_TRUE(until_some_are_done(deleting));

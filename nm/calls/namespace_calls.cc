@@ -281,7 +281,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::move(wire::MoveRequest request, 
 }
 
 Task<void> NamespaceCalls::end_access_by_old_folder(wire::CommandOutcome moved, wire::ChangeReply* reply) {
-  if (auto told = co_await taken_.end(std::move(moved), {}); !told) reply->set_text(told.error().message);
+  if (auto told = co_await taken_.end_in_row(std::move(moved)); !told) reply->set_text(told.error().message);
 }
 
 Task<Result<wire::ChangeReply>> NamespaceCalls::set_attributes(wire::SetAttributesRequest request, std::string user) {

@@ -84,10 +84,24 @@ Task<void> TakenAccess::tell_into(PairId pair, Requests requests, uint64_t raft_
                                   Status* told) {
   auto telling = tell_pair(pair, std::move(requests), raft_index, end);
   Status status = co_await telling;
-  if (!status) *told = std::move(status);
+  if (status) {
+    untold_at_.erase(pair);
+  } else {
+    untold_at_[pair] = env_.clock.now();
+    *told = std::move(status);
+  }
 }
 
-Task<Status> TakenAccess::end(wire::CommandOutcome done, Sentences sentences) {
+bool TakenAccess::is_still_away(PairId id) const {
+  const auto untold = untold_at_.find(id);
+  if (untold == untold_at_.end() || untold->second + kToldWithin < env_.clock.now()) return false;
+  const auto [pair, acting, other] = catalogue_->halves(id);
+  const auto is_here = [this](const Server* half) { return half != nullptr && links_->peer(half->name); };
+  // One that is in sync is about to take over.
+  return !is_here(acting) && !(is_here(other) && other->in_sync);
+}
+
+Task<Status> TakenAccess::end_everywhere(wire::CommandOutcome done, Sentences sentences, bool in_row) {
   if (done.taken_from().empty()) co_return Status{};
   Requests requests;
   for (const std::string& user : done.taken_from()) {
@@ -100,7 +114,8 @@ Task<Status> TakenAccess::end(wire::CommandOutcome done, Sentences sentences) {
   Status told;
   TaskGroup telling(env_.executor);
   for (const auto& [id, pair] : catalogue_->pairs()) {
-    telling.spawn(tell_into(id, requests, done.raft_index(), env_.clock.now() + kToldWithin, &told));
+    const Duration wait = in_row && is_still_away(id) ? Duration::zero() : kToldWithin;
+    telling.spawn(tell_into(id, requests, done.raft_index(), env_.clock.now() + wait, &told));
   }
   co_await telling.join();
   co_return told;

@@ -3,6 +3,7 @@
 // write any more are dropped. docs/security.md, Capabilities.
 #pragma once
 
+#include <map>
 #include <string>
 #include <vector>
 
@@ -31,12 +32,20 @@ class TakenAccess {
   };
   // After a command that took something away. UNAVAILABLE: somebody could not be told; what was given out
   // before ends within its life.
-  Task<Status> end(wire::CommandOutcome done, Sentences sentences);
+  Task<Status> end(wire::CommandOutcome done, Sentences sentences) {
+    return end_everywhere(std::move(done), sentences, /*in_row=*/false);
+  }
+  // The same for one of many in a row, such as moves: a pair that is away is waited for once.
+  Task<Status> end_in_row(wire::CommandOutcome done) {
+    return end_everywhere(std::move(done), {}, /*in_row=*/true);
+  }
   // Of one file.
   Task<Status> end_at_file(wire::CommandOutcome done, std::string user);
 
  private:
   using Requests = std::vector<wire::RaiseAccessRequest>;
+  Task<Status> end_everywhere(wire::CommandOutcome done, Sentences sentences, bool in_row);
+  bool is_still_away(PairId pair) const;
   // Until the pair's acting primary has been told, or a later epoch began, in which nothing given out before
   // counts; and the other half, if it is here: by itself it honours nothing that was given out before it
   // registered.
@@ -50,6 +59,7 @@ class TakenAccess {
   Catalogue* catalogue_;
   ServerLinks* links_;
   FailoverDriver* failover_;
+  std::map<PairId, Instant> untold_at_;  // The last time, of those that have not been told since.
 };
 
 }  // namespace understudy
