@@ -220,6 +220,7 @@ wire::WaitReply ClusterCalls::wait_reply(const std::string& acting, const Server
                                 : is_full(link)      ? " has no disk space left"
                                 : refused.size() > 0 ? " does not take all of it: " + refused.why()
                                                      : " is catching up"));
+    if (left.cut_short && left.jobs > 0) *reply.mutable_why() += "; not all were counted";
     return reply;
   }
   // What was damaged before it was copied ends its job too (docs/disk.md).
