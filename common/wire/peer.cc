@@ -333,7 +333,9 @@ Task<Status> Peer::greet(Frame frame) {
   std::string refusal = greeted_ ? "" : reply.error().message;
   send_answer(kHelloType, id, std::move(reply));
   if (greeted_) co_return Status();
+  const bool is_logged = !options_.crowd || options_.crowd->logs_refusal();
   co_await flush();
+  if (!is_logged) close();
   co_return fail(Code::kInvalid, "Hello refused: " + refusal);
 }
 

@@ -31,6 +31,13 @@ Status PeerCrowd::admit_client() const {
                                       " connections, and takes no more clients; end some, or look at its `ulimit -n`");
 }
 
+bool PeerCrowd::logs_refusal() {
+  if (admit_client()) return true;
+  if (env_.clock.now() < quiet_until_) return false;
+  quiet_until_ = env_.clock.now() + std::chrono::minutes(1);
+  return true;
+}
+
 void PeerCrowd::left(Peer* peer) { peers_.erase(peer); }
 
 void PeerCrowd::close_all() {

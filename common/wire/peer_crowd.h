@@ -33,6 +33,8 @@ class PeerCrowd {
   bool complete() const { return peers_.size() >= peers_max_; }
   // For one that has joined and turns out to be a client: the last places are kept for servers.
   Status admit_client() const;
+  // False while clients are turned away, but once a minute: each asks ten times a second.
+  bool logs_refusal();
   size_t size() const { return peers_.size(); }
   bool full() const { return bytes_ >= kBytesMax; }
 
@@ -72,6 +74,7 @@ class PeerCrowd {
 
   Env& env_;
   size_t peers_max_;
+  Instant quiet_until_{};
   std::set<Peer*> peers_;  // Which is closed first does not depend on the order.
   uint64_t bytes_ = 0;
   uint64_t answer_bytes_ = 0;
