@@ -33,6 +33,16 @@ TEST_F(UndeleteTree, TakesBackAWrongSync) {
   EXPECT_THAT(fails("UNDELETE -r /t"), HasSubstr("nothing that was deleted under that path is kept"));
 }
 
+TEST_F(UndeleteTree, WhatWasDeletedElsewhereIsNotListed) {
+  for (int n = 0; n < 2500; ++n) file("/many/" + std::to_string(n), "content");
+  world_.run_for(5s);
+  for (const char* line : {"DELETE /t/a", "PUT -r /many /t0", "SYNC --delete /in /t0", "WAIT"}) does(line);
+  const uint64_t before = world_.net().bytes_delivered();
+  EXPECT_THAT(does("UNDELETE -r /t"), HasSubstr("/t: 1 file,"));
+  EXPECT_LT(world_.net().bytes_delivered() - before, 5000u);
+  EXPECT_THAT(does("UNDELETE -r /t0"), HasSubstr("/t0: 2500 files,"));
+}
+
 TEST_F(UndeleteTree, AFolderComesBeforeWhatWasDeletedInIt) {
   for (const char* line : {"DELETE /t/sub/deep/d", "DELETEFOLDER -r /t/sub/deep", "DELETEFOLDER -r /t"})
     does(line);

@@ -95,6 +95,7 @@ Task<Status> TreeReturn::list(int64_t since_us) {
   wire::ListDeletedRequest request;
   request.set_all(true);
   request.set_limit(kDeletedListedAtOnce);
+  request.set_around(top_);
   while (true) {
     auto asking =
         shell_->session.ask<wire::ListDeletedReply>(wire::LIST_DELETED, request.SerializeAsString());

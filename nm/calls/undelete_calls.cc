@@ -302,7 +302,8 @@ Task<Result<wire::ListDeletedReply>> NamespaceCalls::list_deleted(wire::ListDele
   if (const std::string& top = request.deleting_in(); !top.empty())
     reply.set_deleting(leaving_.has(user, top) || co_await is_deleting_in(env_, catalogue_, top));
   const uint32_t limit = page_size(request.limit());
-  auto found = catalogue_->deleted(request.after_us(), FileId{request.after_id()}, request.all() ? "" : user, limit);
+  auto few = request.all() && request.after_us() == 0 ? catalogue_->deleted_around(request.around(), limit) : std::nullopt;
+  auto found = few ? *std::move(few) : catalogue_->deleted(request.after_us(), FileId{request.after_id()}, request.all() ? "" : user, limit);
   for (auto& file : found) {
     auto* deleted = reply.add_files();
     deleted->set_path(std::move(file.path));

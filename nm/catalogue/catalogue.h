@@ -221,6 +221,9 @@ class Catalogue {
   std::vector<DeletedFile> deleted(int64_t after_us, FileId after_id, std::string_view owner, uint32_t limit) {
     return answered(store_->deleted(after_us, after_id, owner, limit));
   }
+  std::optional<std::vector<DeletedFile>> deleted_around(const std::string& path, uint32_t limit) {
+    return answered(store_->deleted_around(path, limit));
+  }
   std::optional<DeletedFile> deleted_at(std::string_view path) { return answered(store_->deleted_at(path)); }
   std::optional<DeletedFile> deletion(FileId id) { return answered(store_->deletion(id)); }
   std::optional<Node> deleted_node(FileId id) { return answered(store_->deleted_node(id)); }

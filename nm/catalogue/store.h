@@ -202,6 +202,8 @@ class CatalogueStore {
   std::optional<DeletedFile> deletion(FileId id);
   // Newest first, behind (after_us, after_id) if that is not (0, 0); of `owner` unless empty.
   std::vector<DeletedFile> deleted(int64_t after_us, FileId after_id, std::string_view owner, uint32_t limit);
+  // The same of all that was at, below or above a path, if that is fewer than `limit` and can be found quickly.
+  std::optional<std::vector<DeletedFile>> deleted_around(const std::string& path, uint32_t limit);
   std::optional<int64_t> oldest_deleted_us();
   std::optional<int64_t> oldest_removed_us();  // Of the folders that can come back.
   std::vector<FileId> forget_deleted(int64_t before_us, uint32_t limit);

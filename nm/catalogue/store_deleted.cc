@@ -1,6 +1,9 @@
 // The rows of deleted files: where each was, who deleted it and when.
 #include <fmt/format.h>
 
+#include <algorithm>
+
+#include "common/base/path.h"
 #include "nm/catalogue/store.h"
 
 namespace understudy {
@@ -11,6 +14,8 @@ namespace {
 #define DELETED_COLUMNS                                                                                    \
   "id, path, deleted_us, deleted_by, owner, size_bytes, apart_epoch, apart_counter, apart, missed_epoch, " \
   "missed_counter"
+// The same of a removed folder, then its kind and how many files it has.
+#define REMOVED_COLUMNS "folder, path, removed_us, removed_by, owner, bytes, 0, 0, 0, 0, 0, 2, files"
 
 DeletedFile deleted_of(const SqliteStatement& row) {
   DeletedFile deleted;
@@ -24,6 +29,13 @@ DeletedFile deleted_of(const SqliteStatement& row) {
     deleted.apart_since = Version{Epoch{row.column_uint64(6)}, row.column_uint64(7)};
   deleted.missed = {Epoch{row.column_uint64(9)}, row.column_uint64(10)};
   return deleted;
+}
+
+DeletedFile listed_of(const SqliteStatement& row) {
+  DeletedFile listed = deleted_of(row);
+  listed.kind = static_cast<NodeKind>(row.column_uint64(11));
+  listed.files = row.column_uint64(12);
+  return listed;
 }
 
 }  // namespace
@@ -138,8 +150,7 @@ std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_
   auto find = settled(
       fmt::format("SELECT " DELETED_COLUMNS ", 1, 1 FROM deleted WHERE path <> '' "
                   "AND " BURIED "AND (deleted_us, id) < (?1, ?2) {0} "
-                  "UNION ALL SELECT folder, path, removed_us, removed_by, owner, bytes, 0, 0, 0, 0, 0, 2, "
-                  "files FROM trashed "
+                  "UNION ALL SELECT " REMOVED_COLUMNS " FROM trashed "
                   "WHERE fate = 1 AND (removed_us, folder) < (?1, ?2) {0} ORDER BY 3 DESC, 1 DESC LIMIT ?4",
                   owner.empty() ? "" : "AND owner = ?3"));
   const bool first = after_us == 0;
@@ -147,11 +158,28 @@ std::vector<DeletedFile> CatalogueStore::deleted(int64_t after_us, FileId after_
       .bind(first ? uint64_t{INT64_MAX} : number(after_id));
   find.bind_text(owner).bind(uint64_t{limit});
   std::vector<DeletedFile> found;
-  while (step(find)) {
-    found.push_back(deleted_of(find));
-    found.back().kind = static_cast<NodeKind>(find.column_uint64(11));
-    found.back().files = find.column_uint64(12);
-  }
+  while (step(find)) found.push_back(listed_of(find));
+  return found;
+}
+
+std::optional<std::vector<DeletedFile>> CatalogueStore::deleted_around(const std::string& path,
+                                                                       uint32_t limit) {
+  if (path.size() < 2 || path.size() > kPathSizeMax) return std::nullopt;
+  std::vector<DeletedFile> found;
+  const auto add_between = [&](const std::string& first, const std::string& last) {
+    auto find =
+        settled("SELECT " DELETED_COLUMNS ", 1, 1 FROM deleted WHERE path BETWEEN ?1 AND ?2 AND " BURIED
+                "UNION ALL SELECT " REMOVED_COLUMNS
+                " FROM trashed INDEXED BY trashed_by_path WHERE fate = 1 AND path BETWEEN ?1 AND ?2");
+    find.bind_text(first).bind_text(last);
+    while (found.size() < limit && step(find)) found.push_back(listed_of(find));
+  };
+  add_between(path + "/", path + "/\xff");  // No name has that byte.
+  for (size_t end = path.size(); end != 0 && end != path.npos; end = path.rfind('/', end - 1))
+    add_between(path.substr(0, end), path.substr(0, end));
+  if (found.size() == limit) return std::nullopt;
+  std::ranges::sort(found, std::greater(),
+                    [](const DeletedFile& one) { return std::pair(one.deleted_us, one.id); });
   return found;
 }
 
