@@ -92,7 +92,7 @@ TEST_F(ManyNames, APairThatIsAwayIsWaitedForOnce) {
   for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));
   world_.run_for(10s);
   const Instant began = world_.now();
-  EXPECT_THAT(does("MOVE" + names + " /d"), HasSubstr("/d/599; "));
+  EXPECT_THAT(does("MOVE" + names + " /d"), HasSubstr("/d/512; the access is taken away"));
   EXPECT_THAT(world_.now() - began, AllOf(testing::Gt(3s), testing::Lt(5s)));
 }
 
