@@ -194,6 +194,19 @@ TEST_F(SyncTest, SmallFilesThatDifferInContentGoTogether) {
   EXPECT_THAT(does("SYNC --checksum /many /t"), HasSubstr("3000 files unchanged"));
 }
 
+TEST_F(SyncTest, FilesThatAreThereChangeThoughTheNameNodeTakesNoNewNames) {
+  for (const char* line : {"PUT -r /in /t", "WAIT"}) does(line);
+  world_.host("nm").disk.leave_free(12 << 20);
+  for (const std::string option : {"", "--checksum"}) {
+    const std::string content = option.empty() ? "first" : "later";
+    file("/in/a", content);
+    world_.run_for(5s);
+    EXPECT_THAT(fails("CREATE /new"), HasSubstr("NO_SPACE"));
+    does("SYNC /in /t " + option);
+    EXPECT_EQ(does("READ /t/a"), content);
+  }
+}
+
 TEST_F(SyncTest, AClosedFolderIsClosedWhileItIsFilled) {
   ASSERT_TRUE(disk().set_attributes("/in/sub", 0700, disk().info("/in/a")->modified));
   does("PUT -r /in /t");

@@ -39,6 +39,8 @@ Task<void> PutFiles::put_all() {
     *known_ = false;
     co_return;
   }
+  // Asked for by itself, a name that is there takes no room at the name node.
+  if (code == Code::kNoSpace) co_return;
   wire::LocateFilesReply located;
   if (answer && (!located.ParseFromString(answer->message) ||
                  located.files_size() != static_cast<int>(files_.size()))) {
