@@ -9,6 +9,7 @@
 #include "common/base/writer_watch.h"
 #include "common/wire/call.h"
 #include "common/wire/understudy.pb.h"
+#include "common/wire/peer_crowd.h"
 
 namespace understudy::client {
 namespace {
@@ -41,6 +42,7 @@ struct Links::Link {
   Notifier changed;
   std::set<uint64_t> sessions_over;  // As its server told over this connection.
   Instant greeted_at{}, pinged_at{};
+  Instant crowded_until{};  // So long it is left alone: each attempt takes a handshake, and one of its last places.
 };
 
 Links::Links(Env& env, std::string user, uint64_t client, std::vector<Address> name_nodes)
@@ -148,6 +150,8 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
       if (name_node && on_authorities_ && !told.empty()) on_authorities_({told.begin(), told.end()});
     } else {
       link->refused = std::move(greeted).error();
+      if (link->refused.message.ends_with(kTakesNoMoreClients))
+        link->crowded_until = env_.clock.now() + std::chrono::milliseconds(2000 + env_.random.next() % 2000);
       peer->close();
     }
   }
@@ -160,6 +164,10 @@ Task<Result<std::shared_ptr<Peer>>> Links::connected(Address address) {
   if (!known) known = std::make_shared<Link>(env_, address);
   std::shared_ptr<Link> link = known;
   if (link->peer && !link->peer->closed()) co_return link->peer;
+  if (env_.clock.now() < link->crowded_until) {
+    co_await sleep_for(env_, std::chrono::milliseconds(10));  // As a refusal would take.
+    co_return std::unexpected(link->refused);
+  }
   if (!link->dialling) {
     link->peer.reset();
     link->dialling = true;
@@ -178,6 +186,11 @@ Task<Status> Links::reach(Address address) {
   auto peer = co_await connecting;
   if (!peer) co_return std::unexpected(std::move(peer).error());
   co_return Status{};
+}
+
+bool Links::is_crowded(const Address& address) const {
+  auto link = links_.find(address);
+  return link != links_.end() && link->second->refused.message.ends_with(kTakesNoMoreClients);
 }
 
 bool Links::connected_to(const Address& address) const {

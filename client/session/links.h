@@ -40,6 +40,7 @@ class Links : private PeerHandler {
   // Until there is a connection, or why there is none.
   Task<Status> reach(Address address);
   bool connected_to(const Address& address) const;
+  bool is_crowded(const Address& address) const;  // By its last refusal.
   // Of a call to a storage server: common/wire/answer_flow.h. The timeout of call() counts so too.
   Instant overdue_at(const Address& address, Instant asked, Duration patience) const;
   // When the last answer, or part of one, came from there. Instant::min(): none has.

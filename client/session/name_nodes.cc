@@ -4,6 +4,7 @@
 
 #include "client/session/patience.h"
 #include "common/env/sync.h"
+#include "common/wire/peer_crowd.h"
 #include "common/wire/request_types.h"
 #include "common/wire/trees.pb.h"
 #include "common/wire/understudy.pb.h"
@@ -189,7 +190,8 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     if (names_the_missing(reason)) missing = reason;
     if (code == Code::kMoved && !leader_.empty() && reason.ends_with(leader_) &&
         !links_->connected_to(leader_))
-      reason += ", which cannot be reached from here";
+      reason += ", which " + std::string(links_->is_crowded(leader_) ? kTakesNoMoreClients
+                                                                     : "cannot be reached from here");
     if (!missing.empty() && !outcome.sent) reason = missing;
     // Users know servers by their names, and this one by none.
     if (!outcome.sent) reason = "no name node: " + reason;

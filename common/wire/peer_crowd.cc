@@ -28,7 +28,7 @@ Status PeerCrowd::admit_client() const {
   const size_t clients_max = peers_max_ - std::min(kPlacesOfServers, peers_max_ / 8);
   if (peers_.size() <= clients_max) return {};
   return fail(Code::kUnavailable, "the server has " + std::to_string(clients_max) +
-                                      " connections, and takes no more clients; end some, or look at its `ulimit -n`");
+                                      " connections, and " + std::string(kTakesNoMoreClients));
 }
 
 bool PeerCrowd::logs_refusal() {

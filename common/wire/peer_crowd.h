@@ -16,6 +16,9 @@ namespace understudy {
 
 class Peer;
 
+// So ends the refusal of a client for which there is no place.
+inline constexpr std::string_view kTakesNoMoreClients = "takes no more clients; end some, or look at its `ulimit -n`";
+
 class PeerCrowd {
  public:
   static constexpr uint64_t kBytesMax = 80 << 20;
@@ -33,7 +36,7 @@ class PeerCrowd {
   bool complete() const { return peers_.size() >= peers_max_; }
   // For one that has joined and turns out to be a client: the last places are kept for servers.
   Status admit_client() const;
-  // False while clients are turned away, but once a minute: each asks ten times a second.
+  // False while clients are turned away, but once a minute: they keep asking.
   bool logs_refusal();
   size_t size() const { return peers_.size(); }
   bool full() const { return bytes_ >= kBytesMax; }
