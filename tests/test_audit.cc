@@ -7,6 +7,7 @@
 #include <unistd.h>
 
 #include <csignal>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -251,6 +252,23 @@ TEST(Audit, goes_on_after_a_rotation_that_could_not_open_the_new_file) {
   text << std::ifstream(path + ".1").rdbuf() << std::ifstream(path).rdbuf();
   EXPECT_EQ(text.str(), most + "\nagain\n");
   for (const std::string& file : {path, path + ".1"}) std::remove(file.c_str());
+}
+
+TEST(Audit, a_file_that_cannot_be_renamed_grows_until_it_can) {
+  namespace fs = std::filesystem;
+  const std::string path = testing::TempDir() + "/unrenamed" + std::to_string(getpid());
+  fs::create_directories(path + ".1/in the way");
+  auto trail = open_rotated_file(path, 100, 1, ends_within_line).value();
+  const auto size_after = [&](int lines) {
+    while (lines-- > 0) trail->line(std::string(49, 'x'));
+    trail->flush();
+    return fs::file_size(path);
+  };
+  EXPECT_EQ(size_after(6), 300u);
+  fs::remove_all(path + ".1");
+  EXPECT_EQ(size_after(1), 50u);
+  EXPECT_EQ(size_after(2), 50u);
+  for (const std::string& file : {path, path + ".1"}) fs::remove(file);
 }
 
 TEST(Audit, a_secret_is_never_shown) {

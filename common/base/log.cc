@@ -27,10 +27,30 @@ class ReopeningSink final : public spdlog::sinks::base_sink<spdlog::details::nul
 
  private:
   void open() {
-    file_ = std::make_unique<spdlog::sinks::rotating_file_sink_st>(path_, bytes_max_, files_max_);
+    spdlog::file_event_handlers handlers;
+    handlers.before_open = [this, opened = false](const std::string&) mutable {
+      if (std::exchange(opened, true)) check_rotated();
+    };
+    file_ = std::make_unique<spdlog::sinks::rotating_file_sink_st>(path_, bytes_max_ + grown_, files_max_, false, handlers);
     file_->set_formatter(formatter_->clone());
   }
+  // spdlog empties a file that it could not rename. It is to grow instead, until the next attempt.
+  void check_rotated() {
+    const bool stays = files_max_ > 0 && spdlog::details::os::path_exists(path_);
+    grown_ = stays ? grown_ + bytes_max_ : 0;
+    if (stays) spdlog::throw_spdlog_ex(path_ + " cannot be renamed");
+  }
   void sink_it_(const spdlog::details::log_msg& message) override {
+    const size_t grown = grown_;
+    try {
+      write(message);
+    } catch (const spdlog::spdlog_ex&) {
+      if (grown_ <= grown) throw;
+      write(message);
+    }
+    if (grown_ < grown) file_.reset();
+  }
+  void write(const spdlog::details::log_msg& message) {
     if (!file_) {
       // Tried first, because spdlog sleeps where it cannot open a file.
       std::FILE* tried = std::fopen(path_.c_str(), "ae");
@@ -49,6 +69,7 @@ class ReopeningSink final : public spdlog::sinks::base_sink<spdlog::details::nul
   std::string path_;
   size_t bytes_max_;
   size_t files_max_;
+  size_t grown_ = 0;  // Allowed beyond bytes_max_.
   std::unique_ptr<spdlog::sinks::sink> file_;
 };
 
