@@ -103,6 +103,20 @@ TEST_P(ResyncCost, AnEmptyHalfGetsContentsBeforeTheTombstonesOfPurgedFiles) {
   EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(), cluster_.digest("ss1_backup")->partitions()));
 }
 
+TEST_P(ResyncCost, AFileIsNotSentAgainAndAgainToAHalfOverItsQuota) {
+  start();
+  SimDisk& disk = world_.host("ss1_backup").disk;
+  disk.hide_quota();
+  disk.leave_free(100'000);
+  world_.host("alice").disk.put("/big", labelled_content("/big", kBigBytes));
+  ASSERT_EQ(perform("PUT /big /big").find("error:"), std::string::npos);
+  const uint64_t before = world_.net().bytes_delivered();
+  world_.run_for(30s);
+  EXPECT_LT(world_.net().bytes_delivered() - before, 12 * kBigBytes);
+  disk.set_quota(std::nullopt);
+  EXPECT_TRUE(until_in_sync(true));
+}
+
 // Nearly every partition differs, and each holds many more files than were changed.
 TEST_P(ResyncCost, IsWhatDiffersAlsoWhereThatIsScattered) {
   constexpr uint64_t kStored = 4000, kEvery = 10;

@@ -15,7 +15,7 @@ using namespace std::chrono_literals;
 
 // So much of their time purges may take at once, and in such steps they wait, to share their syncs.
 constexpr Duration kPurgesAtOnce = 1s, kPurgesTogether = 100ms;
-constexpr Duration kSpaceKnownFor = 20ms;
+constexpr Duration kSpaceKnownFor = 20ms, kRefusalHolds = 2s;
 
 }  // namespace
 
@@ -69,6 +69,12 @@ Status DiskRoom::for_content() {
   return fail(Code::kNoSpace,
               fmt::format("{}: {} MiB free; the last {} MiB are kept for deletions; make room", folder_,
                           space_->free_bytes >> 20, kContentLeavesFree >> 20));
+}
+
+void DiskRoom::note_refused_chunk(const Error& why) {
+  if (why.code != Code::kNoSpace) return;
+  refused_ = std::unexpected(why);
+  refused_until_ = env_.clock.now() + kRefusalHolds;
 }
 
 uint64_t DiskRoom::content_bytes() {

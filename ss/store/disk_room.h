@@ -23,6 +23,10 @@ class DiskRoom {
   // The last of a full disk is for deletions and epochs.
   Status for_content();
   uint64_t content_bytes();
+  // A quota, or a lack of inodes, shows only when a chunk is written, for which nobody waits. So that refusal
+  // holds for a moment.
+  void note_refused_chunk(const Error& why);
+  Status last_chunks_fitted() const { return env_.clock.now() < refused_until_ ? refused_ : Status(); }
   // For a tombstone of that time that does not purge a file of that size.
   Status for_deletion(uint64_t size_bytes, int64_t deleted_us);
   // Before the tombstones of so many purged files are appended. It waits only where the disk is all but full.
@@ -42,6 +46,8 @@ class DiskRoom {
   SpaceReserve* reserve_;
   std::optional<DiskSpace> space_;
   Instant known_until_{};
+  Status refused_;
+  Instant refused_until_{};
   Instant purges_until_{};
   Retention retention_;
   uint64_t unpurged_files_ = 0;  // As in DiskLeft.

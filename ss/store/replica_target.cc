@@ -84,6 +84,7 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
     co_return fail(Code::kInvalid, "a chunk has 1 byte to 1 MiB");
   CO_RETURN_IF_ERROR(has_room_for(file));
   CO_RETURN_IF_ERROR(may_begin_again(file));
+  CO_RETURN_IF_ERROR(core_.last_chunks_fitted());
   auto hashed = co_await contents_.hash_chunks(std::move(content), /*whole=*/true);
   if (hashed[0].hash != hash)
     co_return fail(Code::kCorrupt, name_of(file) + ": a chunk arrived that has another hash");
@@ -146,6 +147,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     if (!chunk_ref_from_wire(chunk, record.list_level(), ref))
       co_return fail(Code::kInvalid, "no chunk of a list");
     CO_ASSIGN_OR_RETURN(auto here, contents_.whole_place_of(file, ref.hash));
+    if (!here) CO_RETURN_IF_ERROR(core_.last_chunks_fitted());
     if (!here || here->size != ref.size) {
       outcome.set_outcome(wire::ApplyOutcome::CHUNK_MISSING);
       outcome.set_text(name_of(file) + ": chunk " + ref.hash.to_hex() + " is not here");
