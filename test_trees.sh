@@ -54,6 +54,8 @@ check 'who can put larger files too' eval 'ulimit -n 56 && understudy SYNC wide 
 by_user bash -c 'cp -r wide/x narrow && for file in narrow/x/y/z/*/*/file; do head -c 70000 /dev/urandom >$file; done'
 check 'and replace such files' eval 'ulimit -n 56 && understudy SYNC --back /wide narrow'
 check 'all of them again' by_user diff -r wide narrow
+check 'a limit of file sizes leaves the larger ones out' eval 'ulimit -f 8; understudy GET -r /wide limited; [ $? = 1 ]'
+check 'and nothing of them behind' [ "$(find limited -type f | wc -l)" = 300 ]
 by_user bash -c 'chmod 644 narrow/[12]/file && ln narrow/1/file snapshot && chmod 600 wide/[12]/file'
 check 'other modes go in and come back' eval 'understudy SYNC wide /wide && understudy SYNC --back /wide narrow'
 check 'but not to a hard link outside the tree' [ "$(stat -c %a narrow/[12]/file snapshot | xargs)" = '600 600 644' ]

@@ -311,5 +311,6 @@ int run(const std::vector<std::string>& arguments) {
 }  // namespace understudy::client
 
 int main(int argc, char** argv) {
+  understudy::prepare_process();
   return understudy::client::run({argv + 1, argv + argc});
 }

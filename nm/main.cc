@@ -382,6 +382,7 @@ int run(int argc, char** argv) {
 }  // namespace understudy
 
 int main(int argc, char** argv) {
+  understudy::prepare_process();
   // What strangers send is refused, and audited; it fills no file of its own.
   google::protobuf::SetLogHandler(nullptr);
   return understudy::run(argc, argv);

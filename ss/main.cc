@@ -281,6 +281,7 @@ int run_main(int argc, char** argv) {
 }  // namespace understudy
 
 int main(int argc, char** argv) {
+  understudy::prepare_process();
   // What strangers send is refused, and audited; it fills no file of its own.
   google::protobuf::SetLogHandler(nullptr);
   return understudy::run_main(argc, argv);

@@ -39,6 +39,7 @@ Result<pid_t> start(const std::string& command, const std::string& input) {
   sigemptyset(&none);
   sigemptyset(&ignored);
   sigaddset(&ignored, SIGPIPE);
+  sigaddset(&ignored, SIGXFSZ);
   posix_spawnattr_setsigmask(&attributes, &none);
   posix_spawnattr_setsigdefault(&attributes, &ignored);
   // A group of its own, so that what it starts ends with it.

@@ -1,5 +1,6 @@
 #include "common/uv/uv_runtime.h"
 
+#include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
 
@@ -21,6 +22,14 @@ struct UvRuntime::Parts {
 
   ~Parts() { loop.shut_down(); }
 };
+
+void prepare_process() {
+  ::signal(SIGXFSZ, SIG_IGN);
+  // Not /dev/null: using them is still to fail, and to store no empty file.
+  for (const int standard : {0, 1, 2}) {
+    if (fcntl(standard, F_GETFD) < 0) (void)open("/", O_PATH);
+  }
+}
 
 UvRuntime::UvRuntime() : parts_(std::make_unique<Parts>()) {
   ::signal(SIGPIPE, SIG_IGN);

@@ -13,6 +13,10 @@
 
 namespace understudy {
 
+// First in a main. A limit of file sizes gives errors, not a signal, and no file gets the number of a standard
+// descriptor that is closed.
+void prepare_process();
+
 class UvRuntime {
  public:
   // For the whole process: ignores SIGPIPE and tells malloc to keep what is freed.
