@@ -289,7 +289,12 @@ Error SqliteDb::error(int code, std::string_view doing) {
   if (code == SQLITE_IOERR_DATA) words = "a page does not fit its checksum";
   int error_number = (code & 0xff) == SQLITE_CANTOPEN && handle_ && options_.vfs.empty() ? sqlite3_system_errno(handle_) : 0;
   if (code == SQLITE_IOERR_WRITE || code == SQLITE_IOERR_FSYNC) error_number = last_error_number(handle_, /*of_log=*/doing != kCheckpoint);
-  if (error_number != 0) words += ": " + std::generic_category().message(error_number);
+  // Where SQLite cannot make a file it tries to read it, and tells why that failed.
+  if (error_number == ENOENT && !options_.read_only) {
+    words += ": a file of it cannot be made; look at the folder's mode, and at `df -i`";
+  } else if (error_number != 0) {
+    words += ": " + std::generic_category().message(error_number);
+  }
   const bool over_quota = code == SQLITE_IOERR_WRITE && error_number == EDQUOT;
   if (over_quota) words = "the quota is used up";
   return {over_quota ? Code::kNoSpace : code_of(code), fmt::format("{}: {} ({}; {})", path_, words, code, doing.substr(0, kShownSqlMax))};

@@ -7,7 +7,6 @@
 #include "common/base/checksum.h"
 #include "common/base/coding.h"
 #include "common/base/log.h"
-#include "common/base/log_once.h"
 #include "common/env/env_util.h"
 
 namespace understudy {
@@ -358,7 +357,7 @@ Task<Status> RaftDisk::take_snapshot(raft::TakeSnapshot take) {
   // A failed sync is never tried again: after it, nobody knows what is on the disk.
   if (!taken && taken.error().code != Code::kNoSpace && taken.error().code != Code::kUnavailable)
     options_.fatal(taken.error());
-  if (!taken) log_warning(fmt::format("no snapshot at {}: {}", index, taken.error().to_string()));
+  snapshots_.heard(taken);
   co_return taken;
 }
 

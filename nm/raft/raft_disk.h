@@ -19,6 +19,7 @@
 #include <string>
 #include <vector>
 
+#include "common/base/log_once.h"
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
@@ -109,6 +110,7 @@ class RaftDisk {
   RaftDiskOptions options_;
   std::unique_ptr<SegmentLog> log_;
   StoreId store_id_;
+  LogOnce snapshots_{"no snapshot"};
   Lsn replay_from_ = kNoLsn;
   std::deque<Position> positions_;  // Of each entry from replay_from_ on.
   std::deque<raft::Write> writes_;  // Not durable yet.
