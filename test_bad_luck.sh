@@ -56,7 +56,8 @@ inspected() {
   done
 }
 check 'inspect takes nothing away from servers that run' inspected
-check 'and knows what a server remembers of the name node' until_true 20 "$bin/understudy" inspect "$cluster/ss1/name-node-log"
+check 'commands tell their level, for older programs' grep -q ' level: [1-9]' <("$bin/understudy" inspect "$cluster"/nm1/raft/log/0000000000000000*)
+check 'inspect knows what a server remembers of the name node' until_true 20 "$bin/understudy" inspect "$cluster/ss1/name-node-log"
 
 # ---- A log that somebody moves away, as logrotate does.
 moved_logs() {
