@@ -265,6 +265,8 @@ TEST(Audit, a_file_that_cannot_be_renamed_grows_until_it_can) {
     return fs::file_size(path);
   };
   EXPECT_EQ(size_after(6), 300u);
+  trail->open_anew();
+  EXPECT_EQ(size_after(2), 400u);
   fs::remove_all(path + ".1");
   EXPECT_EQ(size_after(1), 50u);
   EXPECT_EQ(size_after(2), 50u);

@@ -31,13 +31,14 @@ class ReopeningSink final : public spdlog::sinks::base_sink<spdlog::details::nul
     handlers.before_open = [this, opened = false](const std::string&) mutable {
       if (std::exchange(opened, true)) check_rotated();
     };
+    handlers.after_open = [this](const std::string&, std::FILE* file) { found_bytes_ = spdlog::details::os::filesize(file); };
     file_ = std::make_unique<spdlog::sinks::rotating_file_sink_st>(path_, bytes_max_ + grown_, files_max_, false, handlers);
     file_->set_formatter(formatter_->clone());
   }
   // spdlog empties a file that it could not rename. It is to grow instead, until the next attempt.
   void check_rotated() {
     const bool stays = files_max_ > 0 && spdlog::details::os::path_exists(path_);
-    grown_ = stays ? grown_ + bytes_max_ : 0;
+    grown_ = stays ? std::max(grown_ + bytes_max_, found_bytes_) : 0;
     if (stays) spdlog::throw_spdlog_ex(path_ + " cannot be renamed");
   }
   void sink_it_(const spdlog::details::log_msg& message) override {
@@ -69,7 +70,8 @@ class ReopeningSink final : public spdlog::sinks::base_sink<spdlog::details::nul
   std::string path_;
   size_t bytes_max_;
   size_t files_max_;
-  size_t grown_ = 0;  // Allowed beyond bytes_max_.
+  size_t found_bytes_ = 0;  // When it was opened.
+  size_t grown_ = 0;        // Allowed beyond bytes_max_.
   std::unique_ptr<spdlog::sinks::sink> file_;
 };
 
