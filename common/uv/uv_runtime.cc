@@ -3,6 +3,7 @@
 #include <fcntl.h>
 #include <malloc.h>
 #include <signal.h>
+#include <sys/epoll.h>
 
 #include "common/uv/loop.h"
 #include "common/uv/short_turns.h"
@@ -25,9 +26,9 @@ struct UvRuntime::Parts {
 
 void prepare_process() {
   ::signal(SIGXFSZ, SIG_IGN);
-  // Not /dev/null: using them is still to fail, and to store no empty file.
+  // By what can be neither read, written nor opened again: from /dev/null an empty file would be stored.
   for (const int standard : {0, 1, 2}) {
-    if (fcntl(standard, F_GETFD) < 0) (void)open("/", O_PATH);
+    if (fcntl(standard, F_GETFD) < 0) (void)epoll_create1(0);
   }
 }
 
