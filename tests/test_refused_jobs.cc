@@ -34,6 +34,13 @@ TEST(RefusedJobs, CopyingTakesLessAndLessOfTheTime) {
   EXPECT_FALSE(jobs.is_waiting(kBig, kStart + 14min, kFree));
 }
 
+TEST(RefusedJobs, ShortAttemptsAreNotHoursApart) {
+  RefusedJobs jobs;
+  for (int i = 0; i < 20; ++i) jobs.refuse(kBig, "over its quota", {kStart - 10s, kFree}, kStart);
+  EXPECT_TRUE(jobs.is_waiting(kBig, kStart + 9min, kFree));
+  EXPECT_FALSE(jobs.is_waiting(kBig, kStart + 10min, kFree));
+}
+
 TEST(RefusedJobs, MoreRoomThanBeforeIsWorthATry) {
   RefusedJobs jobs;
   jobs.refuse(kBig, "full", {kStart, kFree}, kStart + 1min);

@@ -17,7 +17,9 @@ void RefusedJobs::refuse(FileId object, std::string why, Attempt attempt, Instan
     refused = {.tombstone = attempt.tombstone, .taken = taken_};
   refused.wait = std::clamp<Duration>(refused.wait * 2, kFirstWait, kLongestWait);
   refused.factor = std::clamp(refused.factor * 2, kPauseFactor, kPauseFactorMax);
-  refused.until = now + std::max(refused.wait, (now - attempt.began) * refused.factor);
+  const Duration took = now - attempt.began;
+  refused.until =
+      now + std::clamp(took * refused.factor, refused.wait, std::max(kLongPause, took * kLongPauseFactor));
   refused.free_bytes = attempt.free_bytes;
 }
 

@@ -18,6 +18,9 @@ class RefusedJobs {
   // so on.
   static constexpr int kPauseFactor = 4;
   static constexpr int kPauseFactorMax = 1024;
+  // Beyond this, it is at most so many times as long: inodes or a quota come back without more free bytes.
+  static constexpr Duration kLongPause = std::chrono::minutes(10);
+  static constexpr int kLongPauseFactor = 32;
 
   struct Attempt {
     Instant began{};

@@ -59,8 +59,8 @@ Status none_left_out(const std::vector<HintDelivery::Done>& done) {
   return {};
 }
 
-void is_of_no_use(const std::string& target, const Hint& hint, const Error& why, HintDelivery::Done* done) {
-  log_warning("a hint for " + target + " is of no use: " + why.to_string());
+void is_of_no_use(const std::string& target, const Hint& hint, const Error& why, HintDelivery::Done* done, bool* told_full) {
+  if (why.code != Code::kNoSpace || !std::exchange(*told_full, true)) log_warning("a hint for " + target + " is of no use: " + why.to_string());
   done->diverged = true;  // Nothing behind it fits either.
   done->refused = why.code == Code::kNoSpace ? why.message : "";
   done->promised = hint.sync;
@@ -209,7 +209,7 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     if (!record || failed.contains(&record->version())) {
       const Error& why = record ? failed.at(&record->version()) : record.error();
       if (why.code == Code::kUnavailable) co_return std::unexpected(why);
-      is_of_no_use(target, one.hint, why, &(*done)[one.job]);
+      is_of_no_use(target, one.hint, why, &(*done)[one.job], &lines_.at(target).refused);
       cut_short = one.job;
       continue;
     }

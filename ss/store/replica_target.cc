@@ -33,7 +33,9 @@ Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::Missi
       reply.add_missing(static_cast<uint32_t>(i));
   }
   // Before they travel.
-  if (!reply.missing().empty()) CO_RETURN_IF_ERROR(may_begin_again(file));
+  if (reply.missing().empty()) co_return reply;
+  CO_RETURN_IF_ERROR(core_.last_chunks_fitted());
+  CO_RETURN_IF_ERROR(may_begin_again(file));
   co_return reply;
 }
 
