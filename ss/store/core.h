@@ -102,7 +102,7 @@ class StoreCore {
   const Status& files_there() const { return files_there_; }
   // Refuses content sooner: the last of a full disk is for deletions and epochs.
   Status has_room();
-  Status last_chunks_fitted() const { return room_.last_chunks_fitted(); }
+  Status last_chunks_fitted() { return room_.last_chunks_fitted(); }
   uint64_t room_bytes() { return writable() ? room_.content_bytes() : 0; }
   // For a tombstone of that time on `head` that does not purge it.
   Status has_room_to_delete(const Head& head, int64_t deleted_us);

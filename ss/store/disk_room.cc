@@ -16,6 +16,7 @@ using namespace std::chrono_literals;
 // So much of their time purges may take at once, and in such steps they wait, to share their syncs.
 constexpr Duration kPurgesAtOnce = 1s, kPurgesTogether = 100ms;
 constexpr Duration kSpaceKnownFor = 20ms, kRefusalHolds = 2s;
+constexpr uint64_t kRoomWorthATry = 1 << 20;
 
 }  // namespace
 
@@ -73,8 +74,17 @@ Status DiskRoom::for_content() {
 
 void DiskRoom::note_refused_chunk(const Error& why) {
   if (why.code != Code::kNoSpace) return;
+  known_until_ = {};
+  if (!for_content()) return;
   refused_ = std::unexpected(why);
   refused_until_ = env_.clock.now() + kRefusalHolds;
+  refused_with_bytes_ = content_bytes();
+}
+
+Status DiskRoom::last_chunks_fitted() {
+  if (env_.clock.now() >= refused_until_) return {};
+  const uint64_t room = content_bytes();
+  return room - std::min(room, refused_with_bytes_) >= kRoomWorthATry ? Status() : refused_;
 }
 
 uint64_t DiskRoom::content_bytes() {

@@ -24,9 +24,9 @@ class DiskRoom {
   Status for_content();
   uint64_t content_bytes();
   // A quota, or a lack of inodes, shows only when a chunk is written, for which nobody waits. So that refusal
-  // holds for a moment.
+  // holds for a moment, unless the free bytes explain it or have become more.
   void note_refused_chunk(const Error& why);
-  Status last_chunks_fitted() const { return env_.clock.now() < refused_until_ ? refused_ : Status(); }
+  Status last_chunks_fitted();
   // For a tombstone of that time that does not purge a file of that size.
   Status for_deletion(uint64_t size_bytes, int64_t deleted_us);
   // Before the tombstones of so many purged files are appended. It waits only where the disk is all but full.
@@ -48,6 +48,7 @@ class DiskRoom {
   Instant known_until_{};
   Status refused_;
   Instant refused_until_{};
+  uint64_t refused_with_bytes_ = 0;  // For content.
   Instant purges_until_{};
   Retention retention_;
   uint64_t unpurged_files_ = 0;  // As in DiskLeft.
