@@ -74,11 +74,11 @@ Status DiskRoom::for_content() {
 
 void DiskRoom::note_refused_chunk(const Error& why) {
   if (why.code != Code::kNoSpace) return;
-  known_until_ = {};
-  if (!for_content()) return;
+  const auto space = env_.disk.space(folder_);
+  if (!space || space->free_bytes < kContentLeavesFree) return;
   refused_ = std::unexpected(why);
   refused_until_ = env_.clock.now() + kRefusalHolds;
-  refused_with_bytes_ = content_bytes();
+  refused_with_bytes_ = space->free_bytes - kContentLeavesFree;
 }
 
 Status DiskRoom::last_chunks_fitted() {
