@@ -38,6 +38,19 @@ as_photographer() { UNDERSTUDY_PASSWORD=$password understudy -q --user photograp
 view_as() { UNDERSTUDY_PASSWORD=$password understudy --user "$1" VIEW -a -l >/dev/null; }
 
 understudy up >&2
+# First, because VIEW -a lists all that the store has.
+make_tree "$folder/tree" 2000 20
+understudy -q PUT -r "$folder/tree" /tree
+for user in joiner loner; do
+  UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER $user
+  understudy -q ADDACCESS -R /tree $user
+done
+seq -f 'ADDGROUP g%.0f joiner' 200 | understudy -q
+view_as loner
+for ((n = 0; n < ${ROUNDS:-3}; n++)); do
+  milliseconds view_as joiner >>"$folder/groups.ours"
+  milliseconds view_as loner >>"$folder/groups.baseline"
+done
 image=$folder/image
 truncate -s "${IMAGE_MIB:-1024}M" "$image"
 dd if=/dev/urandom of="$image" bs=1M count=16 seek=100 conv=notrunc status=none
@@ -47,8 +60,6 @@ put "$folder/disk" /vm/disk
 understudy -q GET -r /vm "$folder/vm"
 copy "$folder/disk" "$folder/disk-copy"
 seq -f 'Line %.0f of a long text has some words, and a full stop.' $((${TEXT_MIB:-128} * 17000)) >"$folder/text"
-make_tree "$folder/tree" 2000 20
-understudy -q PUT -r "$folder/tree" /tree
 make_tree "$folder/small/inside" 10000 4096
 sync_small /renamed
 sync_small /sent
@@ -56,12 +67,6 @@ for twin in "$folder"/twin{0,1}; do make_tree "$twin" 10000 4096; done
 sync_compared "$twin" && mirror_compared "$twin"
 mkdir "$folder/flat" "$folder/nearly-empty"
 for name in "$folder"/flat/{0..999} "$folder/nearly-empty/other"; do echo "$name" >"$name"; done
-for user in joiner loner; do
-  UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER $user
-  understudy -q ADDACCESS -R /tree $user
-done
-seq -f 'ADDGROUP g%.0f joiner' 200 | understudy -q
-view_as loner
 UNDERSTUDY_NEW_PASSWORD=$password understudy -q ADDUSER photographer
 make_tree "$folder/snaps" 300 800000
 make_tree "$folder/photos/album0" 100 $((2 << 20))
@@ -81,8 +86,6 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   put "$folder/text" /text$n
   milliseconds silently understudy INFO /text$n >>"$folder/words.ours"
   milliseconds silently env LC_ALL=C.UTF-8 wc -w -m "$folder/text" >>"$folder/words.baseline"
-  milliseconds view_as joiner >>"$folder/groups.ours"
-  milliseconds view_as loner >>"$folder/groups.baseline"
   as_photographer PUT -r "$folder/snaps" /snaps$n && understudy -q WAIT
   milliseconds silently as_photographer VIEW -l >>"$folder/photos-listed.ours"
   milliseconds silently cksum "$folder"/snaps/*/*/* >>"$folder/photos-listed.baseline"
