@@ -273,6 +273,23 @@ TEST(Audit, a_file_that_cannot_be_renamed_grows_until_it_can) {
   for (const std::string& file : {path, path + ".1"}) fs::remove(file);
 }
 
+TEST(Audit, a_file_that_cannot_be_opened_anew_goes_on_and_the_log_says_so) {
+  namespace fs = std::filesystem;
+  const std::string path = testing::TempDir() + "/moved" + std::to_string(getpid());
+  auto trail = open_rotated_file(path, 100, 1, ends_within_line).value();
+  fs::rename(path, path + ".old");
+  fs::create_directory(path);
+  std::string logged;
+  log_set_hook([](void* to, LogLevel, std::string_view line) { *static_cast<std::string*>(to) += line; }, &logged);
+  trail->open_anew();
+  log_set_hook(nullptr, nullptr);
+  EXPECT_THAT(logged, HasSubstr(path + " is not opened anew"));
+  trail->line("more");
+  trail->flush();
+  EXPECT_EQ(fs::file_size(path + ".old"), 5u);
+  for (const std::string& file : {path, path + ".old"}) fs::remove(file);
+}
+
 TEST(Audit, a_secret_is_never_shown) {
   EXPECT_THAT(trail(false) + trail(true), Not(HasSubstr("hunter2")));
   EXPECT_THAT(trail(false), Not(HasSubstr("the content")));

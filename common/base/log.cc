@@ -89,6 +89,9 @@ class LogFile {
     }
     return {};
   }
+  void open_anew() {
+    if (auto opened = open(); !opened) log_warning(path_ + " is not opened anew, and its lines go where they went before: " + opened.error().message);
+  }
   spdlog::sink_ptr sink() const { return sink_; }
   const std::string& path() const { return path_; }
 
@@ -170,9 +173,8 @@ Status log_open(const LogOptions& options) {
   return {};
 }
 
-// A file that cannot be opened leaves the old one.
 void log_open_anew() {
-  if (sink().file) (void)sink().file->open();
+  if (sink().file) sink().file->open_anew();
 }
 
 namespace {
@@ -197,7 +199,7 @@ class RotatedFile final : public LineSink {
   }
   void open_anew() override {
     pass_on();
-    (void)file_.open();
+    file_.open_anew();
   }
 
  private:
