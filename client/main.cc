@@ -312,5 +312,6 @@ int run(const std::vector<std::string>& arguments) {
 
 int main(int argc, char** argv) {
   understudy::prepare_process();
-  return understudy::client::run({argv + 1, argv + argc});
+  const int status = understudy::client::run({argv + 1, argv + argc});
+  return status == 0 && !understudy::client::process_console().output_state() ? 1 : status;
 }

@@ -20,11 +20,23 @@ constexpr size_t kReadSize = 256 << 10;
 
 int descriptor(Console::Stream stream) { return static_cast<int>(stream); }
 
+// After a call that failed. Any process that shares a stream can make it non-blocking, as ssh and Node.js do.
+bool is_worth_another_try(int fd, short ready) {
+  if (errno != EAGAIN) return errno == EINTR;
+  pollfd stream{.fd = fd, .events = ready, .revents = 0};
+  return poll(&stream, 1, -1) > 0 || errno == EINTR;
+}
+
+Error output_error(int error_number) {
+  return {error_number == ENOSPC ? Code::kNoSpace : Code::kInvalid,
+          std::string("standard output takes no more: ") + std::strerror(error_number)};
+}
+
 // 0, or what went wrong.
 int write_all(int fd, BytesView text) {
   while (!text.empty()) {
     ssize_t written = ::write(fd, text.data(), text.size());
-    if (written < 0 && errno == EINTR) continue;
+    if (written < 0 && is_worth_another_try(fd, POLLOUT)) continue;
     if (written <= 0) return errno;
     text.remove_prefix(written);
   }
@@ -57,13 +69,13 @@ class ProcessConsole final : public Console {
   Task<Result<Bytes>> read(Env& env) override {
     auto work = std::make_shared<Work>();
     auto reading = env.workers.run([work] {
-      work->bytes.resize(kReadSize);
+      const auto buffer = std::make_unique_for_overwrite<char[]>(kReadSize);
       ssize_t got;
       do {
-        got = ::read(0, work->bytes.data(), work->bytes.size());
-      } while (got < 0 && errno == EINTR);
+        got = ::read(0, buffer.get(), kReadSize);
+      } while (got < 0 && is_worth_another_try(0, POLLIN));
       work->error = got < 0 ? errno : 0;
-      work->bytes.resize(got < 0 ? 0 : got);
+      work->bytes.assign(buffer.get(), got < 0 ? 0 : got);
     });
     co_await reading;
     if (work->error != 0) {
@@ -72,17 +84,20 @@ class ProcessConsole final : public Console {
     co_return std::move(work->bytes);
   }
 
-  bool write(Stream stream, std::string_view text) override { return write_all(descriptor(stream), text) == 0; }
+  bool write(Stream stream, std::string_view text) override {
+    const int error = write_all(descriptor(stream), text);
+    if (stream == Stream::kOutput && error != 0 && error != EPIPE) output_ = std::unexpected(output_error(error));
+    return error == 0;
+  }
+
+  Status output_state() const override { return output_; }
 
   Task<Status> write_result(Env& env, Bytes bytes) override {
     auto work = std::make_shared<Work>();
     work->bytes = std::move(bytes);
     auto writing = env.workers.run([work] { work->error = write_all(1, work->bytes); });
     co_await writing;
-    if (work->error != 0) {
-      Code code = work->error == ENOSPC ? Code::kNoSpace : Code::kInvalid;
-      co_return fail(code, std::string("standard output takes no more: ") + std::strerror(work->error));
-    }
+    if (work->error != 0) co_return std::unexpected(output_error(work->error));
     co_return Status{};
   }
 
@@ -111,6 +126,9 @@ class ProcessConsole final : public Console {
     write_all(2, "\n");
     co_return std::move(work->text);
   }
+
+ private:
+  Status output_;
 };
 
 }  // namespace

@@ -21,6 +21,8 @@ class Console {
   virtual Task<Result<Bytes>> read(Env& env) = 0;
   // A few lines. False once the stream takes nothing more.
   virtual bool write(Stream stream, std::string_view text) = 0;
+  // Why the output took no more of those, unless its reader has only gone, as `head` does.
+  virtual Status output_state() const { return {}; }
   // To the output, of any size.
   virtual Task<Status> write_result(Env& env, Bytes bytes) = 0;
   virtual bool on_terminal(Stream stream) const = 0;

@@ -65,8 +65,10 @@ void Output::error(const Error& error) {
 
 bool Output::flush() {
   if (!pending_.empty()) wipe_progress();
-  if (!pending_.empty() && !broken_) broken_ = !console_.write(Console::Stream::kOutput, pending_);
+  const bool breaks = !pending_.empty() && !broken_ && !console_.write(Console::Stream::kOutput, pending_);
   pending_.clear();
+  broken_ |= breaks;
+  if (const Status why = breaks ? console_.output_state() : Status(); !why) error(why.error());
   return !broken_;
 }
 

@@ -43,7 +43,7 @@ class Output {
   // With -q too: what was read is known not to be what was written last.
   void urgent_note(std::string_view text);
   void error(const Error& error);
-  // False once standard output takes nothing more (its reader has gone).
+  // False once standard output takes nothing more.
   bool flush();
 
   // A progress bar stands on the terminal's last line: whatever is said next wipes it.

@@ -1,0 +1,26 @@
+#!/usr/bin/env bash
+# The client's standard streams: pipes that another program has made non-blocking, and outputs that take no more.
+. "$(dirname "${BASH_SOURCE[0]}")/scripts/drill.sh"
+cluster=$folder/cluster
+cd "$folder" || exit 1
+head -c 20M /dev/urandom >big
+yes HELP | head -n 50 >commands
+check 'a cluster starts' understudy up
+
+# dd leaves the flag on the pipe. With its small blocks it is slower than the client.
+after_unblocking() { dd "$1=nonblock" count=0 status=none && understudy "${@:2}"; }
+slowly() { dd bs=128 status=none; }
+puts_all() { slowly <big | after_unblocking iflag PUT - /big; }
+reads_all() { after_unblocking oflag READ /big | slowly | cmp - big; }
+prints_all() { after_unblocking oflag -q <commands | dd bs=1 status=none | cmp - <(understudy -q <commands); }
+check 'PUT waits for a non-blocking pipe' puts_all
+check 'so does READ' reads_all
+check 'and so do lines of results' prints_all
+
+said=$(understudy STATUS 2>&1 >/dev/full)
+check 'results that find no room are a failure' [ "$?" = 1 ]
+check 'with its cause' [ "$said" = 'error: NO_SPACE: standard output takes no more: No space left on device' ]
+understudy --version >/dev/full 2>&1
+check 'also without a cluster' [ "$?" = 1 ]
+check 'a reader that has had enough gets no complaint' [ -z "$({ understudy -q <commands | head -n 1 >/dev/null; } 2>&1)" ]
+finish
