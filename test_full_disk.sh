@@ -14,7 +14,7 @@ cluster="$folder/cluster"
 servers='nm1 ss1 ss1_backup'
 for server in $servers; do
   mkdir -p "$cluster/$server"
-  mount -t tmpfs -o size=80m tmpfs "$cluster/$server" || exit 1
+  mount -t tmpfs -o size=80m,nr_inodes=500 tmpfs "$cluster/$server" || exit 1
 done
 
 write_more() {
@@ -80,6 +80,17 @@ end_by KILL $servers
 make_room
 check 'all start with room' understudy up
 check 'and take back what they said before' until_true 20 told disk-has-room $servers
+
+# ---- Bytes are free, but no inodes.
+shown_without_inodes() { # SERVER ITS_LINE
+  mkdir -p "$cluster/$1/many" && touch "$cluster/$1/many/"{1..500} 2>/dev/null
+  understudy STATUS | grep "$2 .*NO INODES"
+}
+check 'STATUS tells of a storage server without inodes' until_true 20 shown_without_inodes ss1_backup ss1_backup
+check 'and of a name node' until_true 20 shown_without_inodes nm1 'name node'
+check 'and of no other' member_is ss1 out_of_inodes false
+rm -r "$cluster"/*/many
+check 'until there are some again' until_true 20 member_is ss1_backup out_of_inodes false
 
 stop_all
 for server in $servers; do umount -l "$cluster/$server"; done

@@ -9,7 +9,7 @@ using namespace std::chrono_literals;
 
 constexpr FileId kBig{7};
 constexpr Instant kStart = Instant(100s);
-constexpr uint64_t kFree = 50 << 20;
+constexpr RefusedJobs::Room kFree{.free_bytes = 50 << 20, .incarnation = 1};
 
 TEST(RefusedJobs, EachIsTriedLaterThanTheTimeBefore) {
   RefusedJobs jobs;
@@ -46,7 +46,16 @@ TEST(RefusedJobs, MoreRoomThanBeforeIsWorthATry) {
   jobs.refuse(kBig, "full", {kStart, kFree}, kStart + 1min);
   // What the attempt itself had taken is given back.
   EXPECT_TRUE(jobs.is_waiting(kBig, kStart + 1min, kFree));
-  EXPECT_FALSE(jobs.is_waiting(kBig, kStart + 1min, 2 * kFree));
+  EXPECT_FALSE(jobs.is_waiting(kBig, kStart + 1min, {.free_bytes = 2 * kFree.free_bytes, .incarnation = 1}));
+}
+
+TEST(RefusedJobs, SoAreInodesThatAreBack) {
+  constexpr RefusedJobs::Room kNoInodes{kFree.free_bytes, true, 1};
+  RefusedJobs jobs;
+  jobs.refuse(kBig, "no inode left", {kStart, kNoInodes}, kStart);
+  EXPECT_TRUE(jobs.is_waiting(kBig, kStart, kNoInodes));
+  EXPECT_TRUE(jobs.is_waiting(kBig, kStart, {}));
+  EXPECT_FALSE(jobs.is_waiting(kBig, kStart, kFree));
 }
 
 TEST(RefusedJobs, WaitsDoNotGrowWhileOthersThatWereRefusedGetThrough) {

@@ -117,6 +117,21 @@ TEST_P(ResyncCost, AFileIsNotSentAgainAndAgainToAHalfOverItsQuota) {
   EXPECT_TRUE(until_in_sync(true));
 }
 
+TEST_P(ResyncCost, AHalfThatRestartsWithAHigherQuotaIsTriedAtOnce) {
+  start();
+  SimDisk& disk = world_.host("ss1_backup").disk;
+  disk.hide_quota();
+  disk.leave_free(100'000);
+  world_.host("alice").disk.put("/big", labelled_content("/big", kBigBytes));
+  ASSERT_EQ(perform("PUT /big /big").find("error:"), std::string::npos);
+  world_.run_for(130s);
+  world_.kill(*world_.find_process("ss1_backup"));
+  disk.set_quota(std::nullopt);
+  cluster_.start("ss1_backup");
+  auto* catalogue = const_cast<Catalogue*>(cluster_.catalogue());
+  EXPECT_TRUE(world_.run_until([&] { return catalogue->lag(catalogue->server("ss1_backup")->id).jobs == 0; }, 10s));
+}
+
 // Nearly every partition differs, and each holds many more files than were changed.
 TEST_P(ResyncCost, IsWhatDiffersAlsoWhereThatIsScattered) {
   constexpr uint64_t kStored = 4000, kEvery = 10;

@@ -12,6 +12,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr std::string_view kNoInodes = ", NO INODES left on its file system (df -i)";
+
 int64_t milliseconds(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
 }
@@ -130,6 +132,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.text("announcement_refused", member.announcement_refused()).truth("disk_waits", member.disk_waits());
   object.truth("no_room_to_act", member.no_room_to_act()).truth("line_is_full", member.line_is_full());
   object.text("program_version", member.program_version()).number("clock_ahead_ms", member.clock_ahead_ms());
+  object.truth("out_of_inodes", member.out_of_inodes());
   return object;
 }
 
@@ -196,6 +199,7 @@ std::string member_line(const wire::MemberStatus& member, const std::string& ver
   if (reserve.empty() && is_full(member)) {
     line += ", DISK FULL: " + format_size(member.disk_free_bytes()) + " free, content is refused";
   }
+  if (member.out_of_inodes()) line += kNoInodes;
   if (member.address_unreached()) line += ", UNREACHABLE at this address, see EVENTS";
   if (member.line_is_full()) line += ", its line is full";
   if (member.disk_waits()) line += ", DISK HANGS or is very slow";
@@ -246,7 +250,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
                                .count("reserve_bytes", node.reserve_bytes()).count("reserve_wanted_bytes", node.reserve_wanted_bytes())
                                .text("program_version", node.program_version()).text("name", node.name())
                                .truth("votes", node.votes()).number("silent_ms", node.silent_ms()).truth("disk_low", node.disk_low())
-                               .truth("catalogue_damaged", node.catalogue_damaged()));
+                               .truth("catalogue_damaged", node.catalogue_damaged()).truth("out_of_inodes", node.out_of_inodes()));
     }
     for (const auto& pair : status.pairs()) {
       std::vector<Json> members;
@@ -295,6 +299,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     if (node.silent_ms() < 0 || node.silent_ms() > 2000) line += ", away";
     const std::string reserve = reserve_words(node.reserve_bytes(), node.reserve_wanted_bytes(), node.disk_free_bytes());
     line += reserve;
+    if (node.out_of_inodes()) line += kNoInodes;
     if (node.disk_low() && (!node.leader() || reserve.empty())) line += "; DISK FULL, make room";
     if (!node.leader() && !node.votes()) line += "; does not vote yet";
     if (voters == 1 && node.leader()) line += "; alone: a single point of failure";

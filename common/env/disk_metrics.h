@@ -12,6 +12,8 @@ inline void write_disk_metrics(Env& env, const std::string& folder, MetricsPage*
   if (auto space = env.disk.space(folder)) {
     page->gauge("disk_free_bytes", "Free on the disk of the data folder.", space->free_bytes);
     page->gauge("disk_size_bytes", "Size of the disk of the data folder.", space->total_bytes);
+    page->gauge("disk_out_of_inodes", "1 if no file can be made on that disk.",
+                uint64_t{space->out_of_inodes});
   }
   if (const DiskReserve* reserve = env.disk.reserve()) {
     page->gauge("disk_reserve_bytes", "Held back on the disk for deletions, when others fill it.",

@@ -23,6 +23,9 @@
 namespace understudy {
 namespace {
 
+// A file system that makes them as it goes counts none.
+bool is_out_of_inodes(const struct statvfs& about) { return about.f_files > 0 && about.f_favail == 0; }
+
 // The code of a failed call on bytes of an open file.
 Code bytes_code(int error_number) {
   switch (error_number) {
@@ -414,7 +417,7 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
   Result<DiskSpace> space(const std::string& folder) override {
     struct statvfs about;
     if (statvfs(folder.c_str(), &about) != 0) return name_error(folder, errno);
-    return DiskSpace{uint64_t{about.f_bavail} * about.f_frsize, uint64_t{about.f_blocks} * about.f_frsize};
+    return DiskSpace{uint64_t{about.f_bavail} * about.f_frsize, uint64_t{about.f_blocks} * about.f_frsize, is_out_of_inodes(about)};
   }
 
  private:
@@ -458,7 +461,7 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
 std::unexpected<Error> name_error(const std::string& path, int error_number) {
   Error error = system_error(name_code(error_number), path, error_number);
   struct statvfs about;
-  if (error_number == ENOSPC && statvfs(folder_of(path).c_str(), &about) == 0 && about.f_files > 0 && about.f_favail == 0) {
+  if (error_number == ENOSPC && statvfs(folder_of(path).c_str(), &about) == 0 && is_out_of_inodes(about)) {
     error.message += ": the file system has no inode left (df -i)";
   }
   return std::unexpected(std::move(error));

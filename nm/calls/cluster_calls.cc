@@ -89,6 +89,7 @@ wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& s
     status.set_divergent(link->last_heartbeat.divergent());
     *status.mutable_space() = link->last_heartbeat.space();
     status.set_disk_free_bytes(link->last_heartbeat.disk_free_bytes());
+    status.set_out_of_inodes(link->last_heartbeat.out_of_inodes());
     status.set_reserve_bytes(link->last_heartbeat.reserve_bytes());
     status.set_reserve_wanted_bytes(link->last_heartbeat.reserve_wanted_bytes());
     status.set_line_is_full(links_->line_is_full(server.name, env_.clock.now()));
@@ -199,7 +200,10 @@ wire::StatusReply ClusterCalls::known_status() {
   name_node->set_leader(true);
   name_node->set_program_version(kVersion);
   name_node->set_raft_index(catalogue_->applied_index());
-  if (auto space = env_.disk.space(facts_.folder)) name_node->set_disk_free_bytes(space->free_bytes);
+  if (auto space = env_.disk.space(facts_.folder)) {
+    name_node->set_disk_free_bytes(space->free_bytes);
+    name_node->set_out_of_inodes(space->out_of_inodes);
+  }
   if (const DiskReserve* reserve = env_.disk.reserve()) {
     name_node->set_reserve_bytes(reserve->held_bytes());
     name_node->set_reserve_wanted_bytes(reserve->wanted_bytes());

@@ -10,6 +10,11 @@ constexpr uint64_t kMoreRoom = 1 << 20;
 
 }  // namespace
 
+bool RefusedJobs::Room::may_be_more_than(const Room& before) const {
+  if (free_bytes >= before.free_bytes + kMoreRoom) return true;
+  return incarnation != 0 && !out_of_inodes && (before.out_of_inodes || incarnation != before.incarnation);
+}
+
 void RefusedJobs::refuse(FileId object, std::string why, Attempt attempt, Instant now) {
   why_ = std::move(why);
   Refused& refused = refused_[object];
@@ -20,7 +25,7 @@ void RefusedJobs::refuse(FileId object, std::string why, Attempt attempt, Instan
   const Duration took = now - attempt.began;
   refused.until =
       now + std::clamp(took * refused.factor, refused.wait, std::max(kLongPause, took * kLongPauseFactor));
-  refused.free_bytes = attempt.free_bytes;
+  refused.room = attempt.room;
 }
 
 std::vector<FileId> RefusedJobs::objects(FileId after, size_t count_max) const {
@@ -30,10 +35,10 @@ std::vector<FileId> RefusedJobs::objects(FileId after, size_t count_max) const {
   return objects;
 }
 
-bool RefusedJobs::is_waiting(FileId object, Instant now, uint64_t free_bytes, Version tombstone) const {
+bool RefusedJobs::is_waiting(FileId object, Instant now, const Room& room, Version tombstone) const {
   auto refused = refused_.find(object);
   return refused != refused_.end() && refused->second.tombstone == tombstone && now < refused->second.until &&
-         free_bytes < refused->second.free_bytes + kMoreRoom;
+         !room.may_be_more_than(refused->second.room);
 }
 
 }  // namespace understudy

@@ -18,21 +18,28 @@ class RefusedJobs {
   // so on.
   static constexpr int kPauseFactor = 4;
   static constexpr int kPauseFactorMax = 1024;
-  // Beyond this, it is at most so many times as long: inodes or a quota come back without more free bytes.
+  // Beyond this, it is at most so many times as long: a quota comes back without more free bytes.
   static constexpr Duration kLongPause = std::chrono::minutes(10);
   static constexpr int kLongPauseFactor = 32;
 
+  // What the target has told of its disk. A restart is how an operator says that a quota has room again.
+  struct Room {
+    uint64_t free_bytes = 0;
+    bool out_of_inodes = false;
+    Incarnation incarnation = 0;  // 0: it is not here, or has told nothing yet.
+
+    bool may_be_more_than(const Room& before) const;
+  };
   struct Attempt {
     Instant began{};
-    uint64_t free_bytes = 0;  // Of the target's disk, when it began.
-    Version tombstone{};      // Of a deletion, which is not to wait for what was refused before it.
+    Room room{};          // When it began.
+    Version tombstone{};  // Of a deletion, which is not to wait for what was refused before it.
   };
   void refuse(FileId object, std::string why, Attempt attempt, Instant now);
   // Room comes and goes then, so the waits of the others begin anew when they are next refused.
   void taken(FileId object) { taken_ += refused_.erase(object); }
   bool has(FileId object) const { return refused_.contains(object); }
-  // `free_bytes`: of the target's disk now.
-  bool is_waiting(FileId object, Instant now, uint64_t free_bytes, Version tombstone = {}) const;
+  bool is_waiting(FileId object, Instant now, const Room& room, Version tombstone = {}) const;
 
   std::vector<FileId> objects(FileId after, size_t count_max) const;
   size_t size() const { return refused_.size(); }
@@ -44,7 +51,7 @@ class RefusedJobs {
     Duration wait{};
     int factor = 0;
     Instant until{};
-    uint64_t free_bytes = 0;
+    Room room{};
     Version tombstone{};
     uint64_t taken = 0;  // Of others, by then.
   };

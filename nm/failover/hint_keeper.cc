@@ -214,7 +214,7 @@ Task<void> HintKeeper::restore_in_time(std::string target, Incarnation incarnati
   if (fresh) restore_at_[target] = {};
   if (fresh) without_room_.erase(target);
   if (env_.clock.now() < restore_at_[target]) co_return;
-  if (without_room_[target].is_waiting(kNoFile, env_.clock.now(), links_->free_bytes(target))) co_return;
+  if (without_room_[target].is_waiting(kNoFile, env_.clock.now(), links_->room(target))) co_return;
   restored_[target] = starts;
   // By hints alone nobody can make good what a damaged log lost.
   if (failover_->is_damaged(target, incarnation)) {
@@ -477,7 +477,7 @@ Task<void> HintKeeper::restore(std::string target, Incarnation incarnation) {
   const Pair* pair = catalogue_->half(target).pair;
   if (pair == nullptr) co_return;
   const Epoch epoch = pair->epoch;
-  const RefusedJobs::Attempt attempt{.began = env_.clock.now(), .free_bytes = links_->free_bytes(target)};
+  const RefusedJobs::Attempt attempt{.began = env_.clock.now(), .room = links_->room(target)};
   Status restored;
   {
     ReplicationWorker* worker = failover_->worker(target);

@@ -93,7 +93,7 @@ ReturningHalves::Attempts ReturningHalves::attempts_at_pair(const std::string& n
   Attempts attempts;
   const Server* partner = catalogue_->half(name).partner;
   for (const std::string& half : {name, partner == nullptr ? name : partner->name})
-    attempts[half] = {.began = env_.clock.now(), .free_bytes = links_->free_bytes(half)};
+    attempts[half] = {.began = env_.clock.now(), .room = links_->room(half)};
   return attempts;
 }
 
@@ -124,7 +124,7 @@ Task<void> ReturningHalves::wait_for_room(std::string name, Incarnation incarnat
     without_room_[half].refuse(file, "", attempt, env_.clock.now());
   if (first) co_await tell_no_room(name, file);
   const auto is_as_full = [&](const auto& half) {
-    return without_room_[half.first].is_waiting(file, env_.clock.now(), links_->free_bytes(half.first));
+    return without_room_[half.first].is_waiting(file, env_.clock.now(), links_->room(half.first));
   };
   while (std::ranges::all_of(attempts, is_as_full)) {
     const auto [server, now, partner, acting] = catalogue_->half(name);

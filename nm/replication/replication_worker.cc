@@ -165,7 +165,7 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
     for (Job& job : page) {
       if (job.bytes < intake->job_bytes_min || job.bytes > intake->job_bytes_max || under_way_.contains(job.object)) continue;
       const bool is_held = job.to && held_back_.contains(job.object);
-      const bool is_refused = refused_.is_waiting(job.object, now.began, now.free_bytes, tombstone_of(job)) ||
+      const bool is_refused = refused_.is_waiting(job.object, now.began, now.room, tombstone_of(job)) ||
                               (is_big_job(job) && refused_.has(job.object) && under_way_.contains(tried_again_));
       holds_versions_back_ |= is_held;
       if ((is_held || is_refused) && (job.kind == JobKind::kDelete || is_old_copy(job))) continue;
@@ -220,7 +220,7 @@ std::vector<Job> ReplicationWorker::waiting_for_room() const {
   const RefusedJobs::Attempt now = attempt();
   for (const FileId object : refused_.objects(kNoFile, kJobsInBatch)) {
     const auto job = server == nullptr ? std::nullopt : catalogue_->job(server->id, object);
-    if (job && refused_.is_waiting(object, now.began, now.free_bytes, tombstone_of(*job))) waiting.push_back(*job);
+    if (job && refused_.is_waiting(object, now.began, now.room, tombstone_of(*job))) waiting.push_back(*job);
   }
   return waiting;
 }
@@ -634,7 +634,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
 }
 
 RefusedJobs::Attempt ReplicationWorker::attempt() const {
-  return {env_.clock.now(), links_->free_bytes(target_)};
+  return {env_.clock.now(), links_->room(target_)};
 }
 
 // It stays in the queue, and others go before it.
@@ -670,7 +670,7 @@ Task<void> ReplicationWorker::offer_again(wire::Command told) {
       if (server == nullptr || !catalogue_->job(server->id, object)) refused_.taken(object);  // Deleted meanwhile.
     }
     // Then the whole queue is read.
-    const uint64_t free_bytes = attempt().free_bytes;
+    const uint64_t free_bytes = attempt().room.free_bytes;
     if (std::exchange(free_before, free_bytes) < free_bytes || after == kNoFile) wake();
   }
 }

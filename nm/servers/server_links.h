@@ -8,6 +8,7 @@
 
 #include "common/base/types.h"
 #include "common/wire/understudy.pb.h"
+#include "nm/core/refused_jobs.h"
 
 namespace understudy {
 
@@ -81,10 +82,12 @@ class ServerLinks {
     const ServerLink* link = find(server);
     return link == nullptr ? 0 : link->last_heartbeat.log_end_lsn();
   }
-  // Of its disk at its last heartbeat. 0: it is not here.
-  uint64_t free_bytes(const std::string& server) {
+  // At its last heartbeat.
+  RefusedJobs::Room room(const std::string& server) {
     const ServerLink* link = find(server);
-    return link == nullptr ? 0 : link->last_heartbeat.disk_free_bytes();
+    if (link == nullptr) return {};
+    const wire::HeartbeatRequest& beat = link->last_heartbeat;
+    return {beat.disk_free_bytes(), beat.out_of_inodes(), beat.incarnation()};
   }
   // In the last heartbeat that came from it, also if it has gone since.
   bool told_of_damage(const std::string& server) const {

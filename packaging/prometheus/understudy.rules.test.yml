@@ -101,6 +101,7 @@ tests:
     input_series:
       - {series: 'understudy_disk_free_bytes{instance="a"}', values: '9x60'}
       - {series: 'understudy_disk_size_bytes{instance="a"}', values: '100x60'}
+      - {series: 'understudy_disk_out_of_inodes{instance="c"}', values: '1x60'}
       - {series: 'understudy_disk_reserve_bytes{instance="b"}', values: '3x60'}
       - {series: 'understudy_disk_reserve_wanted_bytes{instance="b"}', values: '5x60'}
       - {series: 'understudy_member_disk_reserve_bytes{instance="nm",server="ss1"}', values: '3x60'}
@@ -111,6 +112,7 @@ tests:
         exp_alerts:
           - {exp_labels: {severity: warning, instance: a}, exp_annotations: {summary: 'The disk under a is nearly full.'}}
           - {exp_labels: {severity: warning, instance: b}, exp_annotations: {summary: 'The disk under b is nearly full.'}}
+          - {exp_labels: {severity: warning, instance: c}, exp_annotations: {summary: 'The disk under c is nearly full.'}}
           - {exp_labels: {severity: warning, instance: nm, server: ss1}, exp_annotations: {summary: 'The disk under ss1 is nearly full.'}}
 
   - name: no name node leads, or none answers at all

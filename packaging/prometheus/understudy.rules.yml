@@ -40,6 +40,7 @@ groups:
       - alert: UnderstudyDiskFilling
         expr: >
           understudy_disk_free_bytes / understudy_disk_size_bytes < 0.1
+          or understudy_disk_out_of_inodes == 1
           or understudy_disk_reserve_bytes < understudy_disk_reserve_wanted_bytes
           or understudy_member_disk_reserve_bytes < understudy_member_disk_reserve_wanted_bytes
         for: 5m

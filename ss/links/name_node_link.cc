@@ -412,8 +412,9 @@ wire::HeartbeatRequest NameNodeLink::heartbeat_request() {
   if (const auto began = state_->uploads.oldest_long_one()) request.set_long_upload_ms((state_->env.clock.now() - *began) / 1ms);
   *request.mutable_space() = state_->store->space();
   *request.mutable_scrub() = state_->store->scrub_status();
-  if (auto space = state_->env.disk.space(state_->options.folder)) disk_free_bytes_ = space->free_bytes;
-  request.set_disk_free_bytes(disk_free_bytes_);
+  if (auto space = state_->env.disk.space(state_->options.folder)) disk_space_ = *space;
+  request.set_disk_free_bytes(disk_space_.free_bytes);
+  request.set_out_of_inodes(disk_space_.out_of_inodes);
   if (const DiskReserve* reserve = state_->env.disk.reserve()) {
     request.set_reserve_bytes(reserve->held_bytes());
     request.set_reserve_wanted_bytes(reserve->wanted_bytes());

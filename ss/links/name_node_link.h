@@ -112,7 +112,7 @@ class NameNodeLink : public PeerHandler {
   uint64_t carried_bytes_ = 0;    // By peer_ in both directions, at the last of those.
   Duration lease_retry_;
   DiskWatch disk_;
-  uint64_t disk_free_bytes_ = 0;  // As last known.
+  DiskSpace disk_space_;  // As last known.
   bool partner_can_go_on_ = false;  // As the last heartbeat was answered.
   std::optional<Instant> spare_at_;  // When the last one was sent, if its answer said so.
   uint64_t attempts_failed_ = 0;  // In a row; logged once an outage.
