@@ -9,6 +9,7 @@ Status StorageServer::ready() const {
   if (stopping_) return fail(Code::kUnavailable, "it is stopping");
   if (!link_) return fail(Code::kUnavailable, "it is still starting");
   if (link_->disk_hangs()) return fail(Code::kUnavailable, "its disk hangs");
+  if (!store_->files_there()) return fail(Code::kUnavailable, "it has lost its disk, or a file of its log");
   if (!link_->registered()) return fail(Code::kUnavailable, "no name node knows of it yet");
   return {};
 }

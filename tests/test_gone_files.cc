@@ -77,6 +77,7 @@ TEST_F(GoneFiles, TheOnlyCopyIsServedUntilThePartnerHasIt) {
   world_.run_for(2s);
   EXPECT_TRUE(refusal_of("APPEND /f more").contains("was removed or replaced"));
   EXPECT_EQ(read("bob", "/f"), "only here");
+  EXPECT_FALSE(cluster_.server("ss1")->ready());
   cluster_.start("ss1_backup");
   expect_end("ss1", 30s);
   EXPECT_EQ(read("carol", "/f"), "only here");
@@ -125,6 +126,47 @@ TEST_F(GoneFiles, HintsThatAreOpenAreHandedOffFirst) {
   cluster_.start("nm");
   world_.run_for(10s);
   EXPECT_EQ(read("bob", "/f"), "precious");
+}
+
+// ss1 alone has /big, in segments that it has not opened since its start.
+class ClosedSegments : public GoneFiles {
+ protected:
+  void SetUp() override {
+    GoneFiles::SetUp();
+    world_.kill(*world_.find_process("ss1_backup"));
+    restart();
+    put("/big", content_);
+    put("/later", some_bytes(2, 900'000));
+    restart();
+  }
+  void restart() {
+    ASSERT_TRUE(cluster_.stop("ss1"));
+    world_.run_for(5s);
+    cluster_.start("ss1", {"--segment-size", "131072"});
+    world_.run_for(5s);
+  }
+  const Bytes content_ = some_bytes(1, 900'000);
+};
+
+TEST_F(ClosedSegments, AreCopiedFromADiskThatHasTurnedReadOnly) {
+  for (const auto& [name, inode] : disk("ss1").find(kSegments)->entries) inode->read_only = true;
+  EXPECT_TRUE(read("bob", "/big") == content_);
+  cluster_.start("ss1_backup");
+  world_.run_for(1min);
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(5s);
+  EXPECT_TRUE(read("carol", "/big") == content_);
+}
+
+TEST_F(ClosedSegments, ThatAreMovedAwayMakeNoFileSeemDeleted) {
+  ASSERT_TRUE(disk("ss1").rename(kSegments, "/data/elsewhere"));
+  const std::string said = refusal_of("READ /big");
+  EXPECT_FALSE(said.contains("NOT_FOUND")) << said;
+  cluster_.start("ss1_backup");
+  world_.run_for(2min);
+  ASSERT_TRUE(disk("ss1").rename("/data/elsewhere", kSegments));
+  expect_end("ss1", 2min);
+  EXPECT_TRUE(read("carol", "/big") == content_);
 }
 
 // Whose, and which of them.

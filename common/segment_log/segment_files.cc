@@ -97,7 +97,7 @@ Task<Result<OpenSegment>> SegmentFiles::open_any(Lsn base) {
   if (found == segments_.end()) co_return fail(Code::kNotFound, path(base) + ": no such segment");
   const std::string path = this->path(base);
   if (!found->second.packed_end) {
-    CO_ASSIGN_OR_RETURN(auto file, open(base));
+    CO_ASSIGN_OR_RETURN(auto file, open_to_read(base));
     co_return OpenSegment{std::move(file), nullptr, path};
   }
   if (found->second.file) {
@@ -154,12 +154,25 @@ Result<std::shared_ptr<File>> SegmentFiles::open(Lsn base) {
   auto found = segments_.find(base);
   if (found == segments_.end()) return fail(Code::kNotFound, path(base) + ": no such segment");
   Segment& segment = found->second;
-  if (segment.file) {
+  if (segment.file && !segment.read_only) {
     note_use(segment);
     return segment.file;
   }
   ASSIGN_OR_RETURN(std::shared_ptr<File> file, env_.disk.open(path(base), OpenMode::kReadWrite));
+  close(segment);
   hold(base, file, nullptr);
+  return file;
+}
+
+Result<std::shared_ptr<File>> SegmentFiles::open_to_read(Lsn base) {
+  if (const auto found = segments_.find(base); found != segments_.end() && found->second.file) {
+    note_use(found->second);
+    return found->second.file;
+  }
+  if (auto file = open(base); file || file.error().code != Code::kDenied) return file;
+  ASSIGN_OR_RETURN(std::shared_ptr<File> file, env_.disk.open(path(base), OpenMode::kRead));
+  hold(base, file, nullptr);
+  segments_.at(base).read_only = true;
   return file;
 }
 
@@ -222,9 +235,8 @@ void SegmentFiles::doubt_table(Lsn base) {
 }
 
 Status SegmentFiles::check_opens(Lsn base) const {
-  const auto found = segments_.find(base);
-  if (found == segments_.end()) return {};
-  const auto file = env_.disk.open(path(base), found->second.packed_end || found->second.file ? OpenMode::kRead : OpenMode::kReadWrite);
+  if (!segments_.contains(base)) return {};
+  const auto file = env_.disk.open(path(base), OpenMode::kRead);
   const Code why = file ? Code{} : file.error().code;
   const bool leads_nowhere = why == Code::kNotFound && env_.disk.info(path(base));
   if (why != Code::kDenied && why != Code::kIsFolder && !leads_nowhere) return {};
@@ -270,6 +282,7 @@ void SegmentFiles::close(Segment& segment) {
   uses_.erase(segment.use);
   table_bytes_ -= bytes_of(segment.packed.get());
   segment.file = nullptr;
+  segment.read_only = false;
   segment.packed = nullptr;
 }
 

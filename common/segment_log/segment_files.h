@@ -47,6 +47,8 @@ class SegmentFiles {
   Task<Status> scan();
   // A plain one; the same file as long as somebody holds it.
   Result<std::shared_ptr<File>> open(Lsn base);
+  // Also where it may not be written, as on a disk that has turned read-only.
+  Result<std::shared_ptr<File>> open_to_read(Lsn base);
   Task<Result<OpenSegment>> open_any(Lsn base);
   // An empty file, in the place of a torn one if there is one; counts only after keep().
   Result<std::shared_ptr<File>> create(Lsn base);
@@ -93,6 +95,7 @@ class SegmentFiles {
   struct Segment {
     Instant opened{};            // Of an open packed one.
     std::shared_ptr<File> file;  // Null: closed.
+    bool read_only = false;      // Of an open plain one.
     std::list<Lsn>::iterator use;  // Of an open one.
     std::optional<Lsn> packed_end;
     std::shared_ptr<const PackedTable> packed;  // Of an open packed one.

@@ -129,12 +129,15 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   std::string packed_path;
   auto damage = [&](const char* what) { return damaged(packed_path.empty() ? files_->path(base) : packed_path, offset, what); };
   auto checking = std::make_shared<Checking>(lsn);
-  auto unopened = [&](const Error& error) {
-    const Status opens = options_.damaged ? check_opens(base) : Status{};
+  auto unopened = [&](Error error) {
+    if (!options_.damaged) return std::unexpected(error);
+    const Status opens = check_opens(base);
+    // A file that may be put back: the record is neither deleted, nor to be given up.
+    if (error.code == Code::kNotFound) error.code = Code::kInternal;
     return std::unexpected(opens ? error : opens.error());
   };
   if (!files_->is_packed(base)) {
-    auto opened = files_->open(base);
+    auto opened = files_->open_to_read(base);
     if (!opened) co_return unopened(opened.error());
     file = *std::move(opened);
   } else {

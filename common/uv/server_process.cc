@@ -135,7 +135,9 @@ Status write_note(const std::string& folder, const std::string& name, const std:
 void remove_note(const std::string& folder, const std::string& name) { unlink((folder + "/" + name).c_str()); }
 
 int fail_server(const Error& error) {
-  std::fprintf(stderr, "error: %s\n", error.to_string().c_str());
+  const bool read_only = error.message.contains(std::strerror(EROFS));
+  const char* then = read_only ? "; mend that disk, or copy the data folder to another one (cp -a) and start there" : "";
+  std::fprintf(stderr, "error: %s%s\n", error.to_string().c_str(), then);
   log_error("ends: " + error.to_string());
   log_flush();
   return 1;

@@ -209,6 +209,7 @@ Result<InodeRef> SimDisk::open(const std::string& path, OpenMode mode) {
   if (found != folder->entries.end()) {
     if (mode == OpenMode::kCreateExclusive) return fail(Code::kExists, path + ": it is there already");
     if (found->second->kind == FileInfo::Kind::kFolder) return fail(Code::kIsFolder, path + ": is a folder");
+    if (found->second->read_only && mode != OpenMode::kRead) return fail(Code::kDenied, path + ": is read-only");
     return found->second;
   }
   if (mode == OpenMode::kRead || mode == OpenMode::kReadWrite) return fail(Code::kNotFound, path + ": no such file");

@@ -60,6 +60,7 @@ struct SimInode {
   Bytes content;
   Bytes durable;
   std::set<uint64_t> bad_blocks;  // That the disk can neither read nor write any more.
+  bool read_only = false;         // For whoever opens it from now on.
   std::deque<Unsynced> unsynced;  // From durable to content, in order, unless a sync failed.
   Entries entries;                // Of a folder.
   Entries durable_entries;
