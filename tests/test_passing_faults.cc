@@ -548,5 +548,28 @@ TEST_F(GivenUp, AfterAnHourTheRestOfTheSegmentIsRepaired) {
   EXPECT_TRUE(read("alice", "/old900000") == files_["/old900000"]);
 }
 
+TEST_F(PassingFaults, WhatWasGivenUpCountsUntilItIsWrittenAgain) {
+  write_alone_and_end(5s);
+  cluster_.start("ss1", kServer);
+  run_for(5s);
+  fail_reads("ss1");
+  cluster_.start("ss1_backup", kServer);
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->server("ss1_backup")->in_sync; }, 2min));
+  end("ss1");
+  EXPECT_EQ(damaged(), 3u);
+  const CommandRun& unforced = cluster_.client("admin").begin("REPLACE ss1");
+  ASSERT_TRUE(world_.run_until([&] { return unforced.ended(); }, 1min));
+  EXPECT_TRUE(unforced.output().contains("may have the only whole copy")) << unforced.output();
+
+  perform("REPLACE ss1 --force");
+  disk("ss1").replace();
+  cluster_.start("ss1", kServer);
+  run_for(3min);
+  EXPECT_EQ(damaged(), 6u);
+  put_files("new");
+  run_for(3s);
+  expect_all_on_both();
+}
+
 }  // namespace
 }  // namespace understudy::sim

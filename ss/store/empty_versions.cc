@@ -66,13 +66,13 @@ void EmptyVersions::came(const VersionRow& version) {
   if (files_.contains(file) && !is_head(version)) return;
   note(version);
   if (files_.contains(file) && !lacking_.contains(file) && core_.index().arriving(file) == 0)
-    unasked_[file] = {core_.env().clock.now(), core_.in_step()};
+    unasked_[file] = {core_.env().clock.now(), core_.in_step() || version.given_up};
 }
 
 size_t EmptyVersions::lacking() const {
   size_t count = lacking_.size();
   for (const auto& [file, one] : unasked_)
-    count += (one.in_step || core_.in_step()) && core_.env().clock.now() > one.at + kStepLasts;
+    count += (one.counts || core_.in_step()) && core_.env().clock.now() > one.at + kStepLasts;
   return count;
 }
 
@@ -165,11 +165,9 @@ Task<void> EmptyVersions::fill_heads() {
       forget(file);
       continue;
     }
-    // Where the partner has forgotten the content too, it is not asked before the scrubber comes by again.
     const Status filled = co_await fill(**head);
     if (filled) continue;
     unasked_.erase(file);
-    if (filled.error().code == Code::kConflict) forget(file);
     if (files_.contains(file) && core_.index().arriving(file) == 0) lacking_.insert(file);
   }
 }

@@ -32,8 +32,8 @@ class EmptyVersions {
   Task<Status> fill(VersionRow row);
   // Whether a restart has to look for some.
   bool any_given_up() const { return !given_up_.empty(); }
-  // Newest versions that were asked for in vain, or with which this half is in sync. Others may be no more
-  // than a step on the way to a newer version.
+  // Newest versions that were given up or asked for in vain, or with which this half is in sync. Others may
+  // be no more than a step on the way to a newer version.
   size_t lacking() const;
 
  private:
@@ -53,7 +53,7 @@ class EmptyVersions {
   bool all_known_ = true;
   struct Came {
     Instant at{};
-    bool in_step = false;
+    bool counts = false;  // Also while this half is not in step.
   };
   std::map<FileId, Came> unasked_;  // Others of those.
 };
