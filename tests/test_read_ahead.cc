@@ -126,5 +126,15 @@ Task<void> damage(Env& env, ReadAhead* ahead, Log* log) {
 }
 TEST_F(ReadAheadTest, WhatFailedIsTriedAnew) { run(damage); }
 
+Task<void> after_scattered_reads(Env& env, ReadAhead* ahead, Log* log) {
+  for (uint64_t i = 0; i < 60; ++i) CO_ASSERT_OK(co_await ahead->take(FileId{8}, chunk_of(i), Through::kCache, false));
+  co_await sleep_for(env, ReadAhead::kRestIdle);
+  log->read.clear();
+  for (uint64_t at = 0; at < 3 * kChunk; at += 4096) CO_ASSERT_OK(co_await read_range(ahead, at, at + 4096, 3));
+  EXPECT_EQ(log->read.size(), 3u);
+}
+
+TEST_F(ReadAheadTest, WhatOthersLeftUnreadMakesRoom) { run(after_scattered_reads); }
+
 }  // namespace
 }  // namespace understudy

@@ -38,7 +38,7 @@ ReadAhead::Advice ReadAhead::reading(FileId file, Version version, uint64_t begi
 
 void ReadAhead::begin(FileId file, ChunkRefInfo chunk, Through through, bool needed) {
   const Key key{file, chunk.hash};
-  if (slots_.contains(key) || (!needed && held_bytes_ + chunk.size > kHeldBytesMax)) return;
+  if (slots_.contains(key) || (!make_room(chunk.size) && !needed)) return;
   auto slot = std::make_shared<Slot>(env_.executor);
   slot->size = chunk.size;
   slot->used = env_.clock.now();
@@ -67,6 +67,7 @@ Task<Result<std::shared_ptr<Bytes>>> ReadAhead::take(FileId file, ChunkRefInfo c
     co_await came;
   }
   slot->used = env_.clock.now();
+  slot->taken = true;
   auto held = slots_.find({file, chunk.hash});
   // What failed is tried anew by whoever asks next.
   const bool keep = !to_its_end && *slot->bytes && held_bytes_ <= kHeldBytesMax;
@@ -77,6 +78,18 @@ Task<Result<std::shared_ptr<Bytes>>> ReadAhead::take(FileId file, ChunkRefInfo c
 void ReadAhead::drop(std::map<Key, std::shared_ptr<Slot>>::iterator slot) {
   held_bytes_ -= slot->second->size;
   slots_.erase(slot);
+}
+
+bool ReadAhead::make_room(uint64_t bytes) {
+  if (held_bytes_ + bytes <= kHeldBytesMax) return true;
+  const Instant now = env_.clock.now();
+  if (now < next_sweep_) return false;
+  next_sweep_ = now + kRestIdle / 4;
+  for (auto at = slots_.begin(); at != slots_.end();) {
+    auto slot = at++;
+    if (slot->second->taken && slot->second->used + kRestIdle <= now) drop(slot);
+  }
+  return held_bytes_ + bytes <= kHeldBytesMax;
 }
 
 // What a reader left behind when it went away.

@@ -27,6 +27,8 @@ class ReadAhead {
   static constexpr uint64_t kHeldBytesMax = 16 << 20;
   static constexpr uint64_t kPastCacheMin = 64 << 20;
   static constexpr Duration kIdle = std::chrono::seconds(5);
+  // Where room is wanted, the rest of a chunk waits only so long for its reader, who may never come again.
+  static constexpr Duration kRestIdle = std::chrono::milliseconds(100);
 
   using Read = std::function<Task<Result<Bytes>>(FileId, ChunkRefInfo, Through)>;
   ReadAhead(Env& env, Read read) : env_(env), read_(std::move(read)), tasks_(env.executor) {}
@@ -55,6 +57,7 @@ class ReadAhead {
     std::optional<Result<std::shared_ptr<Bytes>>> bytes;
     Notifier came;
     uint64_t size = 0;
+    bool taken = false;
     Instant used{};
   };
   struct Stream {
@@ -66,6 +69,7 @@ class ReadAhead {
 
   Task<void> fetch(FileId file, ChunkRefInfo chunk, Through through, std::shared_ptr<Slot> slot);
   void drop(std::map<Key, std::shared_ptr<Slot>>::iterator slot);
+  bool make_room(uint64_t bytes);
   Task<void> forget_idle();
 
   Env& env_;
@@ -73,6 +77,7 @@ class ReadAhead {
   std::map<Key, std::shared_ptr<Slot>> slots_;
   std::map<std::pair<FileId, Version>, Stream> streams_;
   uint64_t held_bytes_ = 0;
+  Instant next_sweep_{};
   bool forgetting_ = false;
   TaskGroup tasks_;
 };
