@@ -596,5 +596,20 @@ TEST_F(ClientTest, lines_do_not_care_how_they_arrive) {
   EXPECT_EQ(await(both.read()), Bytes());
 }
 
+TEST_F(ClientTest, an_upload_from_the_input_can_go_back_64_mib) {
+  constexpr uint32_t kRead = 3'000'001;
+  std::vector<Bytes> pieces;
+  Bytes all;
+  for (int n = 0; n < 120; ++n) all += pieces.emplace_back(n % 2 ? 1'300'000 : n + 1, static_cast<char>(n));
+  PiecesConsole console(std::move(pieces));
+  StandardInput input(client_.env(), console);
+  InputSource source(&input);
+  for (uint64_t at = 0; at < all.size(); at += kRead) EXPECT_TRUE(await(source.read(at, kRead)) == all.substr(at, kRead)) << at;
+  EXPECT_EQ(await(source.read(all.size() + 1, kRead)), Bytes());
+  const uint64_t back = all.size() - (64 << 20);
+  EXPECT_TRUE(await(source.read(back, kRead)) == all.substr(back, kRead));
+  EXPECT_FALSE(await(source.read(0, 1)));
+}
+
 }  // namespace
 }  // namespace understudy::client

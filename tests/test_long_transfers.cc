@@ -242,7 +242,7 @@ TEST_F(LongTransfers, APipeThatCannotBeReadAgainSaysWhyItHadTo) {
   start();
   put("/f", "old");
   CommandRun& run = begin_upload("/f");
-  for (int n = 0; n < 11; ++n) run.type(content_);
+  for (int n = 0; n < 13; ++n) run.type(content_);
   world_.run_for(10s);
   perform("DELETE /f");
   world_.run_for(90s);

@@ -75,21 +75,31 @@ Task<Result<Bytes>> InputSource::read(uint64_t offset, uint32_t size) {
     co_return fail(Code::kUnavailable,
                    "standard input cannot be read again; nothing was changed, try again");
   }
-  while (!ended_ && kept_from_ + kept_.size() < offset + size) {
+  for (; kept_from_ + kBlockSize + kKeptBehind <= std::min(offset, kept_to_); kept_from_ += kBlockSize) kept_.pop_front();
+  while (!ended_ && kept_to_ < offset + size) {
     auto reading = input_->read();
     auto piece = co_await reading;
     if (!piece) co_return piece;
     ended_ = piece->empty();
-    kept_ += *piece;
+    keep(*piece);
   }
-  uint64_t begin = std::min<uint64_t>(offset - kept_from_, kept_.size());
-  Bytes bytes = kept_.substr(begin, size);
-  // Forgotten in large steps: each moves what is left.
-  if (kept_.size() > 2 * kKeptMax && begin > kKeptMax) {
-    kept_.erase(0, begin - kKeptMax);
-    kept_from_ += begin - kKeptMax;
+  const uint64_t end = std::clamp(kept_to_, offset, offset + size);
+  Bytes bytes;
+  bytes.reserve(end - offset);
+  for (uint64_t at = offset; at < end; at = offset + bytes.size()) {
+    bytes.append(kept_[(at - kept_from_) / kBlockSize], at % kBlockSize, end - at);
   }
   co_return bytes;
+}
+
+void InputSource::keep(BytesView piece) {
+  while (!piece.empty()) {
+    if (kept_to_ % kBlockSize == 0) kept_.emplace_back().reserve(kBlockSize);
+    const BytesView fits = piece.substr(0, kBlockSize - kept_.back().size());
+    kept_.back() += fits;
+    kept_to_ += fits.size();
+    piece.remove_prefix(fits.size());
+  }
 }
 
 Task<Status> OutputSink::write(Bytes bytes) {

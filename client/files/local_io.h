@@ -2,6 +2,7 @@
 #pragma once
 
 #include <deque>
+#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -37,10 +38,13 @@ class InputSource : public Source {
   Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override;
 
  private:
-  static constexpr size_t kKeptMax = 32 << 20;
+  static constexpr size_t kKeptBehind = 64 << 20, kBlockSize = 1 << 20;
+  void keep(BytesView piece);
+
   StandardInput* input_;
-  Bytes kept_;            // From kept_from_ on.
+  std::deque<Bytes> kept_;  // Whole blocks, but for the last.
   uint64_t kept_from_ = 0;
+  uint64_t kept_to_ = 0;
   bool ended_ = false;
 };
 
