@@ -20,7 +20,17 @@ check 'and so do lines of results' prints_all
 said=$(understudy STATUS 2>&1 >/dev/full)
 check 'results that find no room are a failure' [ "$?" = 1 ]
 check 'with its cause' [ "$said" = 'error: NO_SPACE: standard output takes no more: No space left on device' ]
+printf '%s\n' 'INFO /big' 'DELETE /big' | understudy -q >/dev/full 2>&1
+check 'a script ends there' understudy INFO /big
 understudy --version >/dev/full 2>&1
 check 'also without a cluster' [ "$?" = 1 ]
 check 'a reader that has had enough gets no complaint' [ -z "$({ understudy -q <commands | head -n 1 >/dev/null; } 2>&1)" ]
+
+mkdir many
+touch many/a-name-that-is-long-enough-to-fill-a-pipe-soon-{1..6000}
+check 'six pages of names' understudy PUT -r many /many
+understudy VIEWFOLDER /many | head -n 1 >/dev/null
+understudy down >/dev/null 2>&1
+pages=$(tail -n 10 "$cluster/nm1/audit" | grep -c 'LIST_FOLDER .*/many')
+check 'are not all fetched for such a reader' [ "$pages" -ge 1 -a "$pages" -le 4 ]
 finish

@@ -99,7 +99,7 @@ Task<Status> show_pages(Shell* shell, wire::MessageType type, Request request, s
     auto page = co_await settling;
     for (const wire::Entry& entry : page.entries()) show(shell, entry, name_field);
     any = any || page.entries_size() > 0;
-    more = page.more();
+    more = page.more() && shell->out.flush();
     request.set_after(page.next_after());
   }
   if (!any && !shell->out.json()) shell->out.note(nothing);
@@ -243,6 +243,7 @@ Task<Status> run_view(Shell* shell, Command command) {
     request.set_after(page.next_after());
     auto showing = show_long_page(shell, std::move(page), &away);
     co_await showing;
+    if (!shell->out.flush()) break;
   }
   if (const std::string what = away.what_is_left_out(); !what.empty())
     shell->out.note("note: of " + what + " no server told the words and the last access; see STATUS");

@@ -128,6 +128,8 @@ Task<int> Shell::run_script(bool keep_going) {
       if (refused) refusal.error = with_hint(std::move(status).error(), *words);
     }
     out.flush();
+    // What follows may count on results that are lost.
+    if (!refused && first_failure == kExitDone && !out.console().output_state()) first_failure = 1;
     if (!refused) continue;
     out.error(refusal.error);
     if (first_failure == kExitDone) first_failure = refusal.usage ? kExitUsage : exit_status(refusal.error);

@@ -4,6 +4,7 @@
 #include <sys/ioctl.h>
 #include <unistd.h>
 
+#include <array>
 #include <atomic>
 #include <cerrno>
 #include <cstdlib>
@@ -101,11 +102,11 @@ class ProcessConsole final : public Console {
     co_return Status{};
   }
 
-  bool on_terminal(Stream stream) const override { return isatty(descriptor(stream)); }
+  bool on_terminal(Stream stream) const override { return terminals_[descriptor(stream)]; }
 
   size_t columns(Stream stream) const override {
     winsize size{};
-    return ioctl(descriptor(stream), TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
+    return on_terminal(stream) && ioctl(descriptor(stream), TIOCGWINSZ, &size) == 0 ? size.ws_col : 0;
   }
 
   Task<Result<std::string>> read_secret(Env& env, std::string prompt, std::string variable) override {
@@ -128,6 +129,7 @@ class ProcessConsole final : public Console {
   }
 
  private:
+  const std::array<bool, 3> terminals_{isatty(0) == 1, isatty(1) == 1, isatty(2) == 1};
   Status output_;
 };
 
