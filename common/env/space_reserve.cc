@@ -69,9 +69,14 @@ std::string SpaceReserve::words() const {
 }
 
 bool SpaceReserve::give_back(uint64_t bytes) {
-  const uint64_t left = held_ - std::min(held_, bytes);
+  uint64_t left = held_ - std::min(held_, bytes);
   auto file = env_.disk.open(path(), OpenMode::kReadWrite);
   Status given = file ? (*file)->truncate(left) : Status(std::unexpected(file.error()));
+  // Over its quota, btrfs shortens no file.
+  if (!given && given.error().code == Code::kNoSpace) {
+    given = env_.disk.remove(path());
+    left = 0;
+  }
   if (!given) {
     log_warning("the reserve: " + given.error().to_string());
     held_ = 0;  // Whatever it is, it is none.
