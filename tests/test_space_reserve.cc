@@ -71,6 +71,18 @@ TEST_F(SpaceReserveTest, OnADiskWithoutAByteDeletionsAndCompactionGoOn) {
   EXPECT_EQ(ss_.dump(), before);
 }
 
+TEST(SpaceReserve, OneThatCannotBeShortenedIsRemoved) {
+  sim::SimWorld world(1);
+  sim::SimHost& host = world.host("ss1");
+  host.disk.put("/data/reserve", Bytes(kReserve, '\0'));
+  SpaceReserve reserve(world.start(host, "server").env(), {.folder = "/data", .bytes = kReserve});
+  reserve.open();
+  host.disk.fail_call(sim::DiskCall::kWrite, 1, Code::kNoSpace);
+  EXPECT_TRUE(reserve.draw(1));
+  EXPECT_FALSE(host.disk.peek("/data/reserve"));
+  EXPECT_EQ(reserve.held_bytes(), 0u);
+}
+
 TEST_F(SpaceReserveTest, AFullDiskIsToldThoughNothingNeededTheReserve) {
   AwayPartner listener;
   fill(1);
