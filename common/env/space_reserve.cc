@@ -44,16 +44,16 @@ void SpaceReserve::open() {
   if (!space) return;
   wanted_ = std::min(options_.bytes.value_or(reserve_for(space->total_bytes)), space->total_bytes / 2);
   if (auto info = env_.disk.info(path())) held_ = info->size_bytes;
-  if (held_ > wanted_) give_back(held_ - wanted_);
+  if (held_ > wanted_) give_back(held_ - wanted_, /*needed=*/false);
   env_.disk.set_reserve(this);
   const uint64_t needs = std::min(kStartNeeds, wanted_ / 8);
-  if (held_ > 0 && space->free_bytes < needs && give_back(needs - space->free_bytes)) gave_ = true;
+  if (held_ > 0 && space->free_bytes < needs && give_back(needs - space->free_bytes, /*needed=*/true)) gave_ = true;
 }
 
 bool SpaceReserve::draw(uint64_t bytes) {
   if (making_ || held_ == 0 || bytes > held_ / kShareMax + kStepMin) return false;
   const uint64_t step = std::clamp(wanted_ / kSteps, kStepMin, kStepMax);
-  if (!give_back(std::max(bytes, step))) return false;
+  if (!give_back(std::max(bytes, step), /*needed=*/true)) return false;
   gave_ = true;
   draws_.notify_all();
   return true;
@@ -68,14 +68,14 @@ std::string SpaceReserve::words() const {
                      held, wanted);
 }
 
-bool SpaceReserve::give_back(uint64_t bytes) {
+bool SpaceReserve::give_back(uint64_t bytes, bool needed) {
   uint64_t left = held_ - std::min(held_, bytes);
   auto file = env_.disk.open(path(), OpenMode::kReadWrite);
   Status given = file ? (*file)->truncate(left) : Status(std::unexpected(file.error()));
   // Over its quota, btrfs shortens no file.
   if (!given && given.error().code == Code::kNoSpace) {
-    given = env_.disk.remove(path());
-    left = 0;
+    given = needed ? env_.disk.remove(path()) : Status();
+    if (needed) left = 0;
   }
   if (!given) {
     log_warning("the reserve: " + given.error().to_string());
@@ -139,7 +139,7 @@ Task<Status> SpaceReserve::make_more() {
       auto made = co_await allocate_aside(env_, path(), size);
       held_ = size;
       if (!made) {
-        (void)give_back(size - before);
+        (void)give_back(size - before, /*needed=*/false);
         verified_ = true;
         co_return made;
       }

@@ -47,7 +47,7 @@ class SpaceReserve final : public DiskReserve {
 
  private:
   std::string path() const { return options_.folder + "/reserve"; }
-  bool give_back(uint64_t bytes);
+  bool give_back(uint64_t bytes, bool needed);
   void look_at_file();
   Task<Status> make_more();
 
