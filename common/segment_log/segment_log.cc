@@ -130,10 +130,8 @@ Task<Result<LogRecord>> SegmentLog::read(Lsn lsn, uint32_t size_hint, Through th
   auto damage = [&](const char* what) { return damaged(packed_path.empty() ? files_->path(base) : packed_path, offset, what); };
   auto checking = std::make_shared<Checking>(lsn);
   auto unopened = [&](Error error) {
-    if (!options_.damaged) return std::unexpected(error);
-    const Status opens = check_opens(base);
-    // A file that may be put back: the record is neither deleted, nor to be given up.
-    if (error.code == Code::kNotFound) error.code = Code::kInternal;
+    const Status opens = options_.damaged ? check_opens(base) : Status{};
+    if (error.code == Code::kNotFound) error.code = options_.missing_file;
     return std::unexpected(opens ? error : opens.error());
   };
   if (!files_->is_packed(base)) {

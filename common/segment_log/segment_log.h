@@ -40,6 +40,8 @@ struct SegmentLogOptions {
   // The replay tries blocks again that the disk cannot read, for so long in all.
   Duration patience{};
   OpenLimits open = {};
+  // What read() answers where somebody has taken the record's file away.
+  Code missing_file = Code::kNotFound;
 };
 
 // A segment behind which another one follows: it does not change any more, but by pack().

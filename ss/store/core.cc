@@ -106,6 +106,7 @@ Task<Status> StoreCore::open_log() {
       options_.segment_size ? options_.segment_size : segment_size_for(disk.total_bytes);
   options.open.files += options_.spare_descriptors / 2;
   options.may_lose_end = true;
+  options.missing_file = Code::kUnavailable;  // It may be put back: nothing is deleted, or to be given up.
   options.patience = kWaitForDisk;
   // The rest of the store is not held back by it: it is read from the partner (repair.cc).
   options.damaged = [this](Lsn from, Lsn to) { note_damage(from, to); };
