@@ -87,7 +87,8 @@ class ProcessConsole final : public Console {
 
   bool write(Stream stream, std::string_view text) override {
     const int error = write_all(descriptor(stream), text);
-    if (stream == Stream::kOutput && error != 0 && error != EPIPE) output_ = std::unexpected(output_error(error));
+    const bool reader_left = error == EPIPE || error == ECONNRESET;
+    if (stream == Stream::kOutput && error != 0 && !reader_left) output_ = std::unexpected(output_error(error));
     return error == 0;
   }
 
