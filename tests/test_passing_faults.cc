@@ -566,6 +566,13 @@ TEST_F(PassingFaults, WhatWasGivenUpCountsUntilItIsWrittenAgain) {
   cluster_.start("ss1", kServer);
   run_for(3min);
   EXPECT_EQ(damaged(), 6u);
+  EXPECT_TRUE(perform("EVENTS").contains("ss1, /new900: neither half has the content"));
+  // This disk has nothing that the other lacks.
+  end("ss1_backup");
+  perform("REPLACE ss1_backup");
+  disk("ss1_backup").replace();
+  cluster_.start("ss1_backup", kServer);
+  run_for(20s);
   put_files("new");
   run_for(3s);
   expect_all_on_both();

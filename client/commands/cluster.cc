@@ -132,7 +132,7 @@ Json member_object(const wire::MemberStatus& member) {
   object.text("announcement_refused", member.announcement_refused()).truth("disk_waits", member.disk_waits());
   object.truth("no_room_to_act", member.no_room_to_act()).truth("line_is_full", member.line_is_full());
   object.text("program_version", member.program_version()).number("clock_ahead_ms", member.clock_ahead_ms());
-  object.truth("out_of_inodes", member.out_of_inodes());
+  object.truth("out_of_inodes", member.out_of_inodes()).truth("reserve_drawn", member.reserve_drawn());
   return object;
 }
 
@@ -198,6 +198,8 @@ std::string member_line(const wire::MemberStatus& member, const std::string& ver
   line += reserve;
   if (reserve.empty() && is_full(member)) {
     line += ", DISK FULL: " + format_size(member.disk_free_bytes()) + " free, content is refused";
+  } else if (reserve.empty() && member.reserve_drawn()) {
+    line += ", DISK FULL or over its quota: content is refused";
   }
   if (member.out_of_inodes()) line += kNoInodes;
   if (member.address_unreached()) line += ", UNREACHABLE at this address, see EVENTS";

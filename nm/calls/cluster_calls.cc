@@ -90,6 +90,7 @@ wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& s
     *status.mutable_space() = link->last_heartbeat.space();
     status.set_disk_free_bytes(link->last_heartbeat.disk_free_bytes());
     status.set_out_of_inodes(link->last_heartbeat.out_of_inodes());
+    status.set_reserve_drawn(link->last_heartbeat.reserve_drawn());
     status.set_reserve_bytes(link->last_heartbeat.reserve_bytes());
     status.set_reserve_wanted_bytes(link->last_heartbeat.reserve_wanted_bytes());
     status.set_line_is_full(links_->line_is_full(server.name, env_.clock.now()));

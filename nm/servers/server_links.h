@@ -75,7 +75,7 @@ class ServerLinks {
     ServerLink* link = find(heartbeat.server());
     if (link == nullptr) return;
     link->last_heartbeat = heartbeat;
-    damaged_[link->server] = heartbeat.scrub().damaged() > 0;
+    damaged_[link->server] = heartbeat.scrub().damaged() > heartbeat.scrub().lost();
   }
   // The end of its log at its last heartbeat, which moves while it takes something. 0: it is not here.
   uint64_t taken_lsn(const std::string& server) {
@@ -89,7 +89,7 @@ class ServerLinks {
     const wire::HeartbeatRequest& beat = link->last_heartbeat;
     return {beat.disk_free_bytes(), beat.out_of_inodes(), beat.incarnation()};
   }
-  // In the last heartbeat that came from it, also if it has gone since.
+  // That its partner may make good. In the last heartbeat that came from it, also if it has gone since.
   bool told_of_damage(const std::string& server) const {
     return damaged_.contains(server) && damaged_.at(server);
   }

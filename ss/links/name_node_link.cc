@@ -416,6 +416,7 @@ wire::HeartbeatRequest NameNodeLink::heartbeat_request() {
   request.set_disk_free_bytes(disk_space_.free_bytes);
   request.set_out_of_inodes(disk_space_.out_of_inodes);
   if (const DiskReserve* reserve = state_->env.disk.reserve()) {
+    request.set_reserve_drawn(reserve->drawn());
     request.set_reserve_bytes(reserve->held_bytes());
     request.set_reserve_wanted_bytes(reserve->wanted_bytes());
   }

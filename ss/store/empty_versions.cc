@@ -54,6 +54,7 @@ void EmptyVersions::note(const VersionRow& version) {
   if (version.aside) return;
   if (is_empty(version)) {
     files_.insert(version.file);
+    if (const auto lost = lost_.find(version.file); lost != lost_.end()) lost->second = true;
   } else {
     forget(version.file);
   }
@@ -64,6 +65,7 @@ void EmptyVersions::came(const VersionRow& version) {
   if (version.given_up) given_up_.emplace(file, version.version);
   if (!version.trimmed) given_up_.erase({file, version.version});
   if (files_.contains(file) && !is_head(version)) return;
+  lost_.erase(file);
   note(version);
   if (files_.contains(file) && !lacking_.contains(file) && core_.index().arriving(file) == 0)
     unasked_[file] = {core_.env().clock.now(), core_.in_step() || version.given_up};
@@ -80,6 +82,19 @@ void EmptyVersions::forget(FileId file) {
   unasked_.erase(file);
   files_.erase(file);
   lacking_.erase(file);
+  lost_.erase(file);
+}
+
+void EmptyVersions::note_lost(const VersionRow& head) {
+  lacking_.erase(head.file);
+  if (!lost_.insert_or_assign(head.file, false).second) return;
+  wire::Event event;
+  event.set_kind("damaged");
+  event.set_file_id(number(head.file));
+  *event.mutable_version() = to_wire(head.version);
+  event.set_text("neither half has the content of version " + head.version.to_string() +
+                 "; PUT, UNDO or DELETE the file");
+  core_.report(std::move(event));
 }
 
 Task<Status> EmptyVersions::find_all() {
@@ -165,10 +180,13 @@ Task<void> EmptyVersions::fill_heads() {
       forget(file);
       continue;
     }
+    if (const auto lost = lost_.find(file); lost != lost_.end() && !lost->second) continue;
     const Status filled = co_await fill(**head);
     if (filled) continue;
     unasked_.erase(file);
-    if (files_.contains(file) && core_.index().arriving(file) == 0) lacking_.insert(file);
+    if (!files_.contains(file) || core_.index().arriving(file) != 0) continue;
+    if (filled.error().code == Code::kConflict && is_head(**head)) note_lost(**head);
+    if (!lost_.contains(file)) lacking_.insert(file);
   }
 }
 

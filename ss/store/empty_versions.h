@@ -35,11 +35,14 @@ class EmptyVersions {
   // Newest versions that were given up or asked for in vain, or with which this half is in sync. Others may
   // be no more than a step on the way to a newer version.
   size_t lacking() const;
+  // Other newest versions, whose content the partner lacks too.
+  size_t lost() const { return lost_.size(); }
 
  private:
   bool is_head(const VersionRow& version);
   void note(const VersionRow& version);
   void forget(FileId file);
+  void note_lost(const VersionRow& head);
   Task<Status> find_in_past(FileId file);
   Task<void> fill_heads();
   Task<void> fill_past();
@@ -50,6 +53,7 @@ class EmptyVersions {
   std::set<std::pair<FileId, Version>> given_up_;  // As their records say.
   std::set<FileId> files_;                         // Whose newest version is empty.
   std::set<FileId> lacking_;                       // Of those.
+  std::map<FileId, bool> lost_;  // Others of those, and whether to ask again: the scrubber has come by.
   bool all_known_ = true;
   struct Came {
     Instant at{};

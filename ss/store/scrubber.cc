@@ -58,7 +58,9 @@ Task<Status> Scrubber::save_state() {
 wire::ScrubStatus Scrubber::status() const {
   wire::ScrubStatus status = scrub_;
   status.set_repaired(repair_.repaired());
-  status.set_damaged(std::max<size_t>(repair_.damaged() + lacking(),
+  status.set_lost(empty_versions_.lost());
+  status.set_damaged(status.lost() +
+                     std::max<size_t>(repair_.damaged() + lacking(),
                                       !damaged_before_.empty() || lacked_before_ || !core_.files_there()));
   return status;
 }
@@ -80,8 +82,8 @@ Task<void> Scrubber::note_short_segments() {
 }
 
 DamageFile::Content Scrubber::known_damage() const {
-  DamageFile::Content known{damaged_before_,
-                            lacking() > 0 || empty_versions_.any_given_up() || lacked_before_};
+  DamageFile::Content known{damaged_before_, lacking() + empty_versions_.lost() > 0 ||
+                                                 empty_versions_.any_given_up() || lacked_before_};
   for (const Lsn place : repair_.damaged_places()) known.segments.insert(core_.log().segment_of(place));
   return known;
 }
