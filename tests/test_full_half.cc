@@ -86,5 +86,20 @@ TEST_P(FullHalf, GetsAPurgeThatStandsBehindManyRefusedFiles) {
 
 INSTANTIATE_TEST_SUITE_P(By, FullHalf, testing::Values("relay", "direct"));
 
+TEST_P(FullHalf, IsNamedByStatusUnderAQuotaToo) {
+  ASSERT_TRUE(cluster_.stop("ss1_backup"));
+  world_.run_for(5s);
+  cluster_.start("ss1_backup", {"--reserve", "1048576"});
+  world_.run_for(5s);
+  disk().hide_quota();
+  disk().leave_free(0);
+  make_tree(20, 60'000);
+  end(begin("PUT -r /tree /tree"));
+  world_.run_for(5s);
+  const CommandRun& status = begin("STATUS");
+  end(status);
+  EXPECT_THAT(status.output(), testing::HasSubstr("over its quota"));
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -37,7 +37,8 @@ class InputSource : public Source {
   Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override;
 
  private:
-  static constexpr size_t kKeptBehind = 64 << 20, kBlockSize = 1 << 20;
+  static constexpr size_t kKeptBehind = 64 << 20;
+  static constexpr size_t kBlockSize = 1 << 20;
   void keep(BytesView piece);
 
   StandardInput* input_;
