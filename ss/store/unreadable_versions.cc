@@ -75,7 +75,9 @@ bool UnreadableVersions::may_come_from_partner(const Error& why) {
   // A move goes on without the partner only if that is given up.
   const bool alone = why.message.ends_with(kHasNoPartner) || why.message.ends_with(kIsNotConnected);
   const Instant now = env_.clock.now();
-  return may_come_later(why.code) ? !alone && read_fault_.is_waited_for(now) : read_fault_.may_pass(why, now);
+  // INTERNAL: it is out of descriptors or memory, say.
+  const bool passes = may_come_later(why.code) || why.code == Code::kInternal;
+  return passes ? !alone && read_fault_.is_waited_for(now) : read_fault_.may_pass(why, now);
 }
 
 Task<void> UnreadableVersions::spare_for_partner(VersionRow row) {

@@ -99,6 +99,7 @@ class SimDisk {
   bool flip_bit(const std::string& path, uint64_t byte, unsigned bit = 0);
   // The blocks in which [from, to) lies can neither be read nor written any more, until the file is gone. False: no such bytes.
   bool spoil(const std::string& path, uint64_t from, uint64_t to);
+  Code bad_block_code = Code::kCorrupt;  // What a read of those answers.
   bool is_bad(const SimInode& inode, uint64_t from, uint64_t size) const;
   // 0: not any more.
   void cut_power_at(uint64_t n) { cut_at_ = n == 0 ? 0 : crash_points_ + n; }

@@ -101,7 +101,7 @@ class SimFile final : public LocalFile, public DirectIo {
                         [then = std::move(then), offset, size, path = path_, inode = inode_, &process = process_, &disk = disk_] {
       if (!process.alive()) return;
       if (disk.is_bad(*inode, offset, std::min<uint64_t>(size, inode->content.size() - std::min<uint64_t>(offset, inode->content.size())))) {
-        then(fail(Code::kCorrupt, path + ": a block that cannot be read"));
+        then(fail(disk.bad_block_code, path + ": a block that cannot be read"));
       } else if (Status status = disk.called(DiskCall::kRead); !status) {
         then(fail(status.error().code, path + ": " + status.error().message));
       } else if (offset >= inode->content.size()) {
