@@ -57,6 +57,9 @@ void EmptyVersions::note(const VersionRow& version) {
     if (const auto lost = lost_.find(version.file); lost != lost_.end()) lost->second = true;
   } else {
     forget(version.file);
+    if (version.deleted() && version.time_us != kPurgedUs &&
+        given_up_.contains({version.file, version.parent}))
+      deleted_[version.file] = version.parent;
   }
 }
 
@@ -64,7 +67,7 @@ void EmptyVersions::came(const VersionRow& version) {
   const FileId file = version.file;
   if (version.given_up) given_up_.emplace(file, version.version);
   if (!version.trimmed) given_up_.erase({file, version.version});
-  if (files_.contains(file) && !is_head(version)) return;
+  if ((files_.contains(file) || deleted_.contains(file)) && !is_head(version)) return;
   lost_.erase(file);
   note(version);
   if (files_.contains(file) && !lacking_.contains(file) && core_.index().arriving(file) == 0)
@@ -72,7 +75,7 @@ void EmptyVersions::came(const VersionRow& version) {
 }
 
 size_t EmptyVersions::lacking() const {
-  size_t count = lacking_.size();
+  size_t count = lacking_.size() + deleted_.size();
   for (const auto& [file, one] : unasked_)
     count += (one.counts || core_.in_step()) && core_.env().clock.now() > one.at + kStepLasts;
   return count;
@@ -82,11 +85,13 @@ void EmptyVersions::forget(FileId file) {
   unasked_.erase(file);
   files_.erase(file);
   lacking_.erase(file);
+  deleted_.erase(file);
   lost_.erase(file);
 }
 
 void EmptyVersions::note_lost(const VersionRow& head) {
   lacking_.erase(head.file);
+  given_up_.erase({head.file, head.version});
   if (!lost_.insert_or_assign(head.file, false).second) return;
   wire::Event event;
   event.set_kind("damaged");
@@ -108,8 +113,9 @@ Task<Status> EmptyVersions::find_all() {
       if (object.head) note(*object.head);
     }
     for (const ObjectRow& object : objects) {
-      if (object.head && (object.head->parent || object.head->trimmed))
-        CO_RETURN_IF_ERROR(co_await find_in_past(object.id));
+      if (!object.head || !(object.head->parent || object.head->trimmed)) continue;
+      CO_RETURN_IF_ERROR(co_await find_in_past(object.id));
+      if (given_up_.contains({object.id, object.head->parent}) && is_head(*object.head)) note(*object.head);
     }
     auto turn = yield_now(core_.env());
     co_await turn;
@@ -154,6 +160,7 @@ bool EmptyVersions::may_be_owed(const VersionRow& row) const {
 Task<void> EmptyVersions::fill_all() {
   co_await fill_heads();
   co_await fill_past();
+  std::erase_if(deleted_, [this](const auto& one) { return !given_up_.contains(one); });
 }
 
 Task<void> EmptyVersions::fill_past() {

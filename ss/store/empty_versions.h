@@ -53,7 +53,8 @@ class EmptyVersions {
   std::set<std::pair<FileId, Version>> given_up_;  // As their records say.
   std::set<FileId> files_;                         // Whose newest version is empty.
   std::set<FileId> lacking_;                       // Of those.
-  std::map<FileId, bool> lost_;  // Others of those, and whether to ask again: the scrubber has come by.
+  std::map<FileId, bool> lost_;        // Others of those, and whether to ask again: the scrubber has come by.
+  std::map<FileId, Version> deleted_;  // Of given_up_: what an UNDELETE would bring. They count as lacking.
   bool all_known_ = true;
   struct Came {
     Instant at{};
