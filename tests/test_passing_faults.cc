@@ -1,4 +1,6 @@
 // Disks that cannot read for a while, and then can again: what is kept, and what is given up.
+#include <gmock/gmock.h>
+
 #include "nm/catalogue/catalogue.h"
 #include "ss/storage_server.h"
 #include "ss/store/check.h"
@@ -7,6 +9,8 @@
 
 namespace understudy::sim {
 namespace {
+
+using testing::HasSubstr;
 
 const std::vector<std::string> kServer = {"--scrub-interval", "24h"};
 
@@ -48,6 +52,11 @@ class PassingFaults : public OnePair {
   }
   bool retires_within(Duration time) {
     return world_.run_until([&] { return cluster_.catalogue()->pair("ss1") == nullptr; }, time);
+  }
+  std::string answer_to(const std::string& line) {
+    const CommandRun& run = cluster_.client("admin").begin(line);
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 1min));
+    return run.output();
   }
   void forget_index() {
     for (const char* part : {"", "-wal", "-shm"})
@@ -491,6 +500,16 @@ TEST_F(OneBadPlace, AMoveWaitsForThePartnersDisk) {
   EXPECT_TRUE(read("alice", "/a900000") == files_["/a900000"]);
 }
 
+TEST_F(OneBadPlace, AMoveWaitsForAPartnerThatIsOutOfMemory) {
+  disk("ss1_backup").bad_block_code = Code::kInternal;
+  ASSERT_TRUE(disk("ss1_backup").spoil("/data/segments/0000000000000000.log", 0, 900'000));
+  begin_to_retire();
+  EXPECT_FALSE(retires_within(3min));
+  read_again("ss1_backup");
+  EXPECT_TRUE(retires_within(3min));
+  EXPECT_TRUE(read("alice", "/a900000") == files_["/a900000"]);
+}
+
 TEST_F(PassingFaults, TheOnlyWholeCopyIsNotReplacedUnasked) {
   world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 1'000'000});
   disk("alice").put("/f", some_bytes(1, 4'000'000));
@@ -503,18 +522,105 @@ TEST_F(PassingFaults, TheOnlyWholeCopyIsNotReplacedUnasked) {
   EXPECT_TRUE(replace.output().contains("may have the only whole copy")) << replace.output();
 }
 
-TEST_F(PassingFaults, WhatCouldNotBeRescuedComesWhenTheDiskReads) {
-  write_alone_and_end(1s);
+class NotRescued : public PassingFaults {
+ protected:
+  void SetUp() override {
+    PassingFaults::SetUp();
+    write_alone_and_end(1s);
+    cluster_.start("ss1_backup", kServer);
+    run_for(5s);
+    perform("PROMOTE ss1 --force");
+    fail_reads("ss1");
+    cluster_.start("ss1", kServer);
+    run_for(2min);
+  }
+  void expect_all_on_the_backup() {
+    run_for(3min);
+    end("ss1");
+    perform("REPLACE ss1");
+    for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
+  }
+};
+
+TEST_F(NotRescued, ComesWhenTheDiskReads) {
+  read_again("ss1");
+  expect_all_on_the_backup();
+}
+
+TEST_F(NotRescued, AlsoUnderANameNodeThatNeverHeardOfTheDamage) {
+  end("nm");
+  read_again("ss1");
+  run_for(3min);
+  cluster_.start("nm");
+  expect_all_on_the_backup();
+}
+
+TEST_F(NotRescued, IsNotReplacedUnasked) {
+  end("ss1");
+  EXPECT_THAT(answer_to("REPLACE ss1"), HasSubstr("its disk alone has versions of 3 files"));
+  perform("REPLACE ss1 --force");
+  EXPECT_THAT(perform("EVENTS"), testing::ContainsRegex("lost: /new900: version [0-9.]+ was set aside"));
+}
+
+// Beside ss1, which is dead, only promised hints have /f.
+class OnlyHinted : public PassingFaults {
+ protected:
+  void SetUp() override {
+    PassingFaults::SetUp();
+    perform("SETDURABILITY / sync");
+    put("/f", "old");
+    end("ss1_backup");
+    put("/f", content_);
+  }
+  void end_and_spoil_a_chunk() {
+    end("ss1");
+    const auto& [name, inode] = *disk("nm").find("/data/hints/promised")->entries.begin();
+    const size_t at = inode->content.find(content_.substr(400'000, 32));
+    ASSERT_TRUE(disk("nm").spoil("/data/hints/promised/" + name, at, at + 1));
+    hints_ = inode;
+  }
+  const Bytes content_ = some_bytes(1, 900'000);
+  InodeRef hints_;
+};
+
+TEST_F(OnlyHinted, WholeOnesLetTheDiskGo) {
+  end("ss1");
+  perform("REPLACE ss1");
+}
+
+TEST_F(OnlyHinted, OneWithADamagedChunkIsNoCopy) {
+  end_and_spoil_a_chunk();
+  EXPECT_THAT(answer_to("REPLACE ss1"), HasSubstr("alone has the newest version of 1 file (/f)"));
+}
+
+TEST_F(OnlyHinted, NorOfADeletedFile) {
+  perform("DELETE /f");
+  end_and_spoil_a_chunk();
+  EXPECT_THAT(answer_to("REPLACE ss1"), HasSubstr("1 deleted file (/f)"));
+}
+
+TEST_F(OnlyHinted, NorIsOneThatAForcedHalfWentPast) {
+  end_and_spoil_a_chunk();
   cluster_.start("ss1_backup", kServer);
   run_for(5s);
   perform("PROMOTE ss1 --force");
-  fail_reads("ss1");
-  cluster_.start("ss1", kServer);
-  run_for(2min);
-  read_again("ss1");
-  run_for(3min);
+  hints_->bad_blocks.clear();
+  run_for(5s);
+  EXPECT_THAT(answer_to("REPLACE ss1"), HasSubstr("alone has the newest version of 1 file (/f)"));
+}
+
+TEST_F(GivenUp, OfDeletedFilesTheyCountUntilThePurge) {
+  for (const auto& [path, content] : files_) perform("DELETE " + path);
+  run_for(5s);
   end("ss1");
-  for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
+  EXPECT_THAT(answer_to("REPLACE ss1"), HasSubstr("may have the only whole copy"));
+  end("ss1_backup");
+  cluster_.start("ss1_backup", kServer);
+  run_for(20s);
+  EXPECT_GT(damaged(), 0u);
+  perform("PURGE -a");
+  run_for(70s);
+  EXPECT_EQ(damaged(), 0u);
 }
 
 // At the n-th write or sync after the first of them has reached the backup's log.
@@ -557,9 +663,7 @@ TEST_F(PassingFaults, WhatWasGivenUpCountsUntilItIsWrittenAgain) {
   ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->server("ss1_backup")->in_sync; }, 2min));
   end("ss1");
   EXPECT_EQ(damaged(), 3u);
-  const CommandRun& unforced = cluster_.client("admin").begin("REPLACE ss1");
-  ASSERT_TRUE(world_.run_until([&] { return unforced.ended(); }, 1min));
-  EXPECT_TRUE(unforced.output().contains("may have the only whole copy")) << unforced.output();
+  EXPECT_THAT(answer_to("REPLACE ss1"), HasSubstr("may have the only whole copy"));
 
   perform("REPLACE ss1 --force");
   disk("ss1").replace();

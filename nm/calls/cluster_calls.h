@@ -77,6 +77,7 @@ class ClusterCalls {
     SomeFiles far;       // Hints have it too, but not without a name node that is away:
     std::string keeper;  // this one, among others.
     uint64_t wholly_hinted = 0;  // Files of which hints have every version.
+    std::set<FileId> unhinted;   // Deleted files whose hints are of no use.
   };
   Task<Lacking> lacking(ServerId half);
   // `jobs` outlives it.

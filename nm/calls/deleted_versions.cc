@@ -65,21 +65,23 @@ Task<void> ask_about_deleted(ServerLinks* links, std::string server, DeletedInDo
 
 // Nothing: it loses nothing with that disk.
 std::optional<DeletedInDoubt> doubt_of(Catalogue* catalogue, const std::string& name,
-                                       const DeletedFile& deleted) {
+                                       const DeletedFile& deleted, bool hints_count) {
   const auto [server, pair, other, acting] = catalogue->half(name);
   const auto node = deleted.kind == NodeKind::kFile ? catalogue->deleted_node(deleted.id) : std::nullopt;
   if (pair == nullptr || !node || node->pair != pair->id) return std::nullopt;
   const LostDeleted file{deleted.id, deleted.path, last_version(deleted, node->announced)};
   if (other == nullptr || other->replaced) {
     const auto hints = other == nullptr ? std::vector<Hint>() : catalogue->hints(other->id, file.file);
-    const bool hinted = !hints.empty() && !hints.front().parent && hints.back().version >= file.version;
+    const bool hinted =
+        hints_count && !hints.empty() && !hints.front().parent && hints.back().version >= file.version;
     return hinted ? std::nullopt : std::optional(DeletedInDoubt{file, true});
   }
-  if (!file.version || catalogue->held_with_hints(other->id, file.file, false) >= file.version)
-    return std::nullopt;
+  const auto job = catalogue->job(other->id, file.file);
+  const Version held =
+      job && !hints_count ? job->from : catalogue->held_with_hints(other->id, file.file, false);
+  if (!file.version || held >= file.version) return std::nullopt;
   if (acting == other && node->announced.epoch == pair->epoch && !deleted.missed)
     return std::nullopt;  // It deleted the file itself.
-  const auto job = catalogue->job(other->id, file.file);
   if (job && job->to) return DeletedInDoubt{file, true};
   // What is missing of these went with an earlier disk, or with one of the pair where they were.
   const bool written_here =
@@ -91,7 +93,7 @@ std::optional<DeletedInDoubt> doubt_of(Catalogue* catalogue, const std::string& 
 }  // namespace
 
 Task<std::vector<LostDeleted>> deleted_only_on(Env& env, Catalogue* catalogue, ServerLinks* links,
-                                               std::string server) {
+                                               std::string server, const std::set<FileId>* unhinted) {
   const Server* partner = catalogue->half(server).partner;
   const std::string other = partner == nullptr ? "" : partner->name;
   bool answers = partner != nullptr && !partner->replaced;
@@ -100,7 +102,8 @@ Task<std::vector<LostDeleted>> deleted_only_on(Env& env, Catalogue* catalogue, S
     const std::vector<DeletedFile> page = catalogue->deleted(after.deleted_us, after.id, "", kDeletedInPage);
     std::vector<DeletedInDoubt> doubts;
     for (const DeletedFile& deleted : page) {
-      if (auto doubt = doubt_of(catalogue, server, deleted)) doubts.push_back(*std::move(doubt));
+      if (auto doubt = doubt_of(catalogue, server, deleted, !unhinted->contains(deleted.id)))
+        doubts.push_back(*std::move(doubt));
     }
     if (answers) {
       TaskGroup asking(env.executor);

@@ -4,6 +4,7 @@
 // first version of its epoch, for then its number does not tell the one before.
 #pragma once
 
+#include <set>
 #include <string>
 #include <vector>
 
@@ -23,10 +24,10 @@ struct LostDeleted {
   Version version;   // None: not known.
 };
 
-// The deleted files that can come back, and whose last version goes with the disk of `server`. Catalogue and
-// links outlive it.
+// The deleted files that can come back, and whose last version goes with the disk of `server`. The hints of
+// `unhinted` do not count. All pointers outlive it.
 Task<std::vector<LostDeleted>> deleted_only_on(Env& env, Catalogue* catalogue, ServerLinks* links,
-                                               std::string server);
+                                               std::string server, const std::set<FileId>* unhinted);
 
 wire::Event lost_event(const LostDeleted& lost, const std::string& server);
 

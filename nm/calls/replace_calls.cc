@@ -13,6 +13,7 @@
 #include "nm/calls/unsettled_pages.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/replication/hinted_chunks.h"
 #include "nm/replication/job_pages.h"
 #include "nm/replication/remote_hints.h"
 #include "nm/replication/replication_worker.h"
@@ -49,9 +50,28 @@ std::string named_deleted(const std::vector<LostDeleted>& files) {
                      files.size() > kFilesNamed ? ", ..." : "");
 }
 
+Task<Status> verify_hint(HintPlaces* places, Hint hint) {
+  CO_ASSIGN_OR_RETURN(const auto record, co_await places->record_of(hint));
+  CO_ASSIGN_OR_RETURN(ChunkRefs top, chunks_of(record.version()));
+  HintReader* keeper = places->reader(hint.name_node);
+  if (keeper == nullptr) co_return fail(Code::kUnavailable, "its name node is away");
+  HintedChunks chunks;
+  chunks.add(keeper, hint.sync, record);
+  co_return co_await chunks.verify(std::move(top), record.version().list_level());
+}
+
 Task<void> note_if_lost(HintPlaces* places, Hint hint, std::set<FileId>* files) {
-  const auto record = co_await places->record_of(hint);
-  if (!record && record.error().code != Code::kUnavailable) files->insert(hint.object);
+  const Status whole = co_await verify_hint(places, hint);
+  if (!whole && whole.error().code != Code::kUnavailable) files->insert(hint.object);
+}
+
+wire::Event lost_aside_event(FileId file, const std::string& path, Version version,
+                             const std::string& server) {
+  wire::Event event = lost_event({file, path, version}, server);
+  event.set_text(
+      fmt::format("{}: version {} was set aside on the earlier disk of {} alone, and is lost with it",
+                  printable(path), version.to_string(), server));
+  return event;
 }
 
 }  // namespace
@@ -67,8 +87,10 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   if (left != nullptr) lacks = co_await lacking(left->id);
   const SomeFiles& alone = lacks.alone;
   std::vector<LostDeleted> deleted;
-  if (!links_->peer(request.server()) && may_alone_hold_deleted(*catalogue_, request.server())) {
-    deleted = co_await deleted_only_on(env_, catalogue_, links_, request.server());
+  const ServerLinks::LoneAside lone_aside = links_->lone_aside(request.server());
+  if (!links_->peer(request.server()) &&
+      (!lone_aside.empty() || may_alone_hold_deleted(*catalogue_, request.server()))) {
+    deleted = co_await deleted_only_on(env_, catalogue_, links_, request.server(), &lacks.unhinted);
   }
   SomeFiles unborn;
   if (!links_->peer(request.server())) unborn = co_await unborn_at(request.server());
@@ -158,15 +180,32 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
                                "announced; start it with that disk, or give them up with REPLACE {0} --force",
                                request.server(), named(unborn)));
   }
+  std::vector<wire::Event> lost;
+  SomeFiles aside;
+  for (const auto& [file, version] : lone_aside) {
+    const auto node = catalogue_->node(file);
+    if (!node || pair == nullptr || node->pair != pair->id) continue;
+    aside.add(file);
+    lost.push_back(lost_aside_event(file, catalogue_->last_path(file), version, request.server()));
+  }
+  if (aside.count > 0 && !request.force()) {
+    co_return fail(
+        Code::kConflict,
+        fmt::format(
+            "{0}: its disk alone has versions of {1}, which could not be copied at its return; start it "
+            "when that disk can be read, or give them up with REPLACE {0} --force",
+            request.server(), named(aside)));
+  }
+  for (const LostDeleted& one : deleted) lost.push_back(lost_event(one, request.server()));
   // No job tells of these later, so they are named ahead of the command, or with it.
   wire::Command command;
-  for (const LostDeleted& one : deleted) {
+  for (wire::Event& one : lost) {
     if (command.events_size() == kLostInCommand) {
       command.mutable_add_events();
       wire::Command some = std::exchange(command, {});
       CO_RETURN_IF_ERROR(co_await proposer_->propose(std::move(some)));
     }
-    *command.add_events() = lost_event(one, request.server());
+    *command.add_events() = std::move(one);
   }
   *command.mutable_request() = request.request();
   command.set_user(user);
@@ -177,6 +216,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   event->set_text(request.server() + " is to be replaced: start it with an empty folder");
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
+  links_->set_lone_aside(request.server(), {});
   // With the acting primary here it is known at once what is lost; else with its return.
   const auto [now, acts, rests] = catalogue_->halves(outcome->pair());
   if (acts != nullptr && acts->name == other_name && failover_->monitor().serving(now->name)) {
@@ -204,6 +244,11 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
     text += text.empty() ? "" : "; ";
     text += fmt::format("the last version of {} is lost: EVENTS names them",
                         counted(deleted.size(), "deleted file"));
+  }
+  if (aside.count > 0) {
+    text += text.empty() ? "" : "; ";
+    text +=
+        fmt::format("what it had set aside of {} is lost: EVENTS names them", counted(aside.count, "file"));
   }
   if (unannounced) {
     text += text.empty() ? "" : "; ";
@@ -244,9 +289,15 @@ Task<ClusterCalls::Lacking> ClusterCalls::lacking(ServerId half) {
     const std::vector<Job> page = co_await pages.next();
     if (page.empty()) co_return found;
     const std::set<FileId> unreadable = co_await with_lost_hints(half, &page);
+    // What a half has not taken before it began to act, it gets from its partner or never.
+    const Server* server = catalogue_->server(half);
+    const Pair* pair = server == nullptr ? nullptr : catalogue_->half(server->name).pair;
+    const bool acts = pair != nullptr && pair->acting == half && failover_->monitor().serving(pair->name);
     for (const Job& job : page) {
+      const bool unhinted = acts || unreadable.contains(job.object);
+      if (unhinted && job.kind == JobKind::kDelete) found.unhinted.insert(job.object);
       if (!job.to || job.kind == JobKind::kDelete) continue;
-      if (unreadable.contains(job.object) || catalogue_->held_with_hints(half, job.object, false) < job.to) {
+      if (unhinted || catalogue_->held_with_hints(half, job.object, false) < job.to) {
         found.alone.add(job.object);
         continue;
       }

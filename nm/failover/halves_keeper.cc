@@ -1,6 +1,7 @@
 #include "nm/failover/halves_keeper.h"
 
 #include <algorithm>
+#include <set>
 #include <iterator>
 #include <set>
 
@@ -33,6 +34,18 @@ wire::Command halves_differ(const std::string& pair, const std::string& half, co
   event->set_server(half);
   event->set_text("the halves of " + pair + " differ " + how + "; " + half + " is compared file by file and filled");
   return command;
+}
+
+ServerLinks::LoneAside only_in(const AsideFiles& these, const AsideFiles& those) {
+  ServerLinks::LoneAside alone;
+  for (const auto& [file, versions] : these) {
+    std::set<Version> rest(versions.begin(), versions.end());
+    if (const auto shared = those.find(file); shared != those.end()) {
+      for (const Version version : shared->second) rest.erase(version);
+    }
+    if (!rest.empty()) alone[FileId{file}] = *rest.rbegin();
+  }
+  return alone;
 }
 
 }  // namespace
@@ -177,22 +190,40 @@ Task<void> HalvesKeeper::compare_aside(std::string name) {
   if (acting == nullptr || other == nullptr) co_return;
   const std::string acting_name = acting->name, half = other->name;
   const bool damaged = links_->told_of_damage(acting_name) || links_->told_of_damage(half);
-  if (damaged) were_damaged_.insert(name);
-  if (damaged || !were_damaged_.contains(name)) co_return;
-  if (!acting->in_sync || !other->in_sync || !failover_->monitor().serving(name)) co_return;
+  Aside* known = &aside_[name];  // Only this task changes them.
+  known->were_damaged |= damaged;
+  if (!known->were_damaged && links_->lone_aside(acting_name).empty() && links_->lone_aside(half).empty()) co_return;
+  const ServerLink *first = links_->find(acting_name), *second = links_->find(half);
+  if (!first || !second || !acting->in_sync || !other->in_sync || !failover_->monitor().serving(name)) {
+    known->listed_with = {};
+    co_return;
+  }
+  const auto &one = first->last_heartbeat, &two = second->last_heartbeat;
+  const std::array<uint64_t, 5> told{one.incarnation(), two.incarnation(), one.divergent(), two.divergent(), damaged};
+  if (one.incarnation() == 0 || two.incarnation() == 0 || told == known->listed_with) co_return;
   const Incarnation incarnation = other->incarnation;
   const Epoch epoch = pair->epoch;
-  auto here = co_await list_aside(links_, acting_name);
-  auto there = co_await list_aside(links_, half);
+  Result<AsideFiles> here, there;
+  if (one.divergent() + two.divergent() > 0) {
+    here = co_await list_aside(links_, acting_name);
+    there = co_await list_aside(links_, half);
+  }
   const Pair* now = catalogue_->pair(name);
   if (!here || !there || now == nullptr || now->epoch != epoch) co_return;
+  links_->set_lone_aside(acting_name, only_in(*here, *there));
+  links_->set_lone_aside(half, only_in(*there, *here));
+  known->listed_with = told;
+  if (damaged || !known->were_damaged) co_return;
   // Of a deleted file, one half may have in its line what the other has beside its own.
-  AsideFiles differing;
-  std::ranges::set_symmetric_difference(*here, *there, std::inserter(differing, differing.end()));
-  if (std::ranges::any_of(differing, [this](const auto& one) { return catalogue_->node(FileId{one.first}).has_value(); })) {
+  const auto is_here = [&](const auto& lone) {
+    const auto node = catalogue_->node(lone.first);
+    return node && node->pair == now->id;
+  };
+  if (std::ranges::any_of(links_->lone_aside(acting_name), is_here) || std::ranges::any_of(links_->lone_aside(half), is_here)) {
+    known->listed_with = {};
     if (!co_await failover_->compare_anew(half, incarnation, halves_differ(name, half, "in what is set aside"))) co_return;
   }
-  were_damaged_.erase(name);
+  known->were_damaged = false;
 }
 
 Task<void> HalvesKeeper::run() {

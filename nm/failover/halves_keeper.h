@@ -6,8 +6,8 @@
 // compared file by file and filled, as one that returns.
 #pragma once
 
+#include <array>
 #include <map>
-#include <set>
 #include <string>
 
 #include "common/env/env.h"
@@ -52,7 +52,11 @@ class HalvesKeeper {
   ServerLinks* links_;
   FailoverDriver* failover_;
   std::map<std::string, Compared> compared_;
-  std::set<std::string> were_damaged_;  // Pairs, since what they have set aside was last compared.
+  struct Aside {
+    bool were_damaged = true;  // Since the halves were last evened out. Of the time before this leader nothing is known.
+    std::array<uint64_t, 5> listed_with{};  // What their heartbeats said when they were last listed.
+  };
+  std::map<std::string, Aside> aside_;  // By pair.
 };
 
 }  // namespace understudy

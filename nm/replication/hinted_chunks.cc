@@ -52,6 +52,18 @@ Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
   co_return std::move(chunk.bytes);
 }
 
+Task<Status> HintedChunks::verify(ChunkRefs refs, uint32_t level) {
+  for (const ChunkRefInfo& ref : refs) {
+    if (!places_.contains(ref.hash)) continue;
+    CO_ASSIGN_OR_RETURN(const Bytes bytes, co_await chunk(ref, level));
+    places_.erase(ref.hash);  // A list may name it again.
+    if (level == 0) continue;
+    CO_ASSIGN_OR_RETURN(ChunkRefs below, parse_list(bytes, level - 1));
+    CO_RETURN_IF_ERROR(co_await verify(std::move(below), level - 1));
+  }
+  co_return Status{};
+}
+
 Task<Result<wire::VersionRecord>> HintWriter::record_before(wire::VersionRecord version) {
   const bool leaves_room = version.size_bytes() <= (budget_ - std::min(budget_, bytes_)) / 2;
   const bool whole = std::exchange(next_whole_, false) || (puts_whole_ && version.kind() == wire::CHANGE_PUT);

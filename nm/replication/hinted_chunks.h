@@ -29,6 +29,8 @@ class HintedChunks final : public ChunkSource {
   void add(HintReader* store, bool sync, const wire::HintRecord& hint);
   // NOT_FOUND: the target was taken to have it.
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override;
+  // Reads all that the hints keep of these, and below them, and forgets it.
+  Task<Status> verify(ChunkRefs refs, uint32_t level);
 
  private:
   struct Place {

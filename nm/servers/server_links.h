@@ -51,6 +51,7 @@ class ServerLinks {
   void clear() {
     links_.clear();
     turned_away_.clear();
+    lone_aside_.clear();
   }
   ServerLink* find(const std::string& server) {
     auto at = links_.find(server);
@@ -93,6 +94,13 @@ class ServerLinks {
   bool told_of_damage(const std::string& server) const {
     return damaged_.contains(server) && damaged_.at(server);
   }
+  // Of each file the newest version that it has set aside and its partner has not, as last compared.
+  using LoneAside = std::map<FileId, Version>;
+  void set_lone_aside(const std::string& server, LoneAside versions) { lone_aside_[server] = std::move(versions); }
+  const LoneAside& lone_aside(const std::string& server) const {
+    static const LoneAside kNone;
+    return lone_aside_.contains(server) ? lone_aside_.at(server) : kNone;
+  }
   // It knows of names that the name nodes lack. True: that is news.
   bool turn_away(const std::string& server, Instant now) { return turned_away_.insert_or_assign(server, now).second; }
   // When each was last.
@@ -101,6 +109,7 @@ class ServerLinks {
  private:
   std::map<std::string, Instant> turned_away_;
   std::map<std::string, bool> damaged_;
+  std::map<std::string, LoneAside> lone_aside_;
   std::map<std::string, ServerLink> links_;
 };
 
