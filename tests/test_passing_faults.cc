@@ -555,6 +555,42 @@ TEST_F(NotRescued, AlsoUnderANameNodeThatNeverHeardOfTheDamage) {
   expect_all_on_the_backup();
 }
 
+TEST_F(NotRescued, IsNotHeldAgainstADiskThatCameJustLongEnough) {
+  end("ss1");
+  read_again("ss1");
+  cluster_.start("ss1", kServer);
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->server("ss1")->in_sync; }, 1min));
+  end("ss1");
+  perform("REPLACE ss1");
+  for (const auto& [path, content] : files_) EXPECT_TRUE(read("alice", path) == content) << path;
+}
+
+TEST_F(PassingFaults, WhatEachHalfDeletedByItselfIsNotReplacedUnasked) {
+  put("/f", "old");
+  perform("WAIT");
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 200'000});
+  const Bytes content = some_bytes(1, 900'000);
+  put("/f", content);
+  run_for(100ms);
+  perform("DELETE /f");
+  end("ss1");
+  world_.net().clear_link("nm", "ss1_backup");
+  run_for(10s);
+  const auto come_and_go = [&](const std::string& line) {
+    cluster_.start("ss1", kServer);
+    run_for(20s);
+    perform(line);
+    perform("WAIT");
+    ASSERT_TRUE(cluster_.stop("ss1"));
+    run_for(5s);
+  };
+  come_and_go("STATUS");
+  EXPECT_THAT(answer_to("REPLACE ss1"), HasSubstr("1 deleted file (/f)"));
+  come_and_go("UNDELETE /f");
+  perform("REPLACE ss1");
+  EXPECT_TRUE(read("bob", "/f") == content);
+}
+
 TEST_F(NotRescued, IsNotReplacedUnasked) {
   end("ss1");
   EXPECT_THAT(answer_to("REPLACE ss1"), HasSubstr("its disk alone has versions of 3 files"));

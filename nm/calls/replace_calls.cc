@@ -10,6 +10,7 @@
 #include "common/env/side_by_side.h"
 #include "nm/calls/cluster_calls.h"
 #include "nm/calls/deleted_versions.h"
+#include "nm/calls/lone_aside.h"
 #include "nm/calls/unsettled_pages.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
@@ -33,13 +34,13 @@ bool may_hold_files(const Catalogue& catalogue, const Server& server) {
          (catalogue.contents_known(server.id) || got_something || server.store_id.empty());
 }
 
-// The other half has all that was deleted, unless this one failed as acting primary, or that one was never
-// filled.
-bool may_alone_hold_deleted(const Catalogue& catalogue, const std::string& name) {
+// By the log the other half has all that was deleted, unless this one failed as acting primary, or that one
+// was never filled. What an earlier failover has left on one disk, only the other half can tell.
+bool may_alone_hold_deleted(const Catalogue& catalogue, const std::string& name, bool other_tells) {
   const auto [server, pair, other, acting] = catalogue.half(name);
   if (pair == nullptr || !may_hold_files(catalogue, *server)) return false;
-  return server->may_have_unannounced || acting == server || other == nullptr || other->replaced ||
-         !catalogue.contents_known(other->id);
+  return other_tells || server->may_have_unannounced || acting == server || other == nullptr ||
+         other->replaced || !catalogue.contents_known(other->id);
 }
 
 std::string named_deleted(const std::vector<LostDeleted>& files) {
@@ -65,15 +66,6 @@ Task<void> note_if_lost(HintPlaces* places, Hint hint, std::set<FileId>* files) 
   if (!whole && whole.error().code != Code::kUnavailable) files->insert(hint.object);
 }
 
-wire::Event lost_aside_event(FileId file, const std::string& path, Version version,
-                             const std::string& server) {
-  wire::Event event = lost_event({file, path, version}, server);
-  event.set_text(
-      fmt::format("{}: version {} was set aside on the earlier disk of {} alone, and is lost with it",
-                  printable(path), version.to_string(), server));
-  return event;
-}
-
 }  // namespace
 
 Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest request, std::string user,
@@ -84,12 +76,16 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   // Versions that wait for the other half, and that only this one has.
   const Server* left = links_->peer(request.server()) ? nullptr : catalogue_->half(request.server()).partner;
   Lacking lacks;
-  if (left != nullptr) lacks = co_await lacking(left->id);
+  ServerLinks::LoneAside lone_aside;
+  const std::string left_name = left == nullptr ? "" : left->name;
+  if (left != nullptr) {
+    lacks = co_await lacking(left->id);
+    lone_aside = co_await still_lone_aside(&env_.executor, links_, request.server(), left_name);
+  }
   const SomeFiles& alone = lacks.alone;
   std::vector<LostDeleted> deleted;
-  const ServerLinks::LoneAside lone_aside = links_->lone_aside(request.server());
-  if (!links_->peer(request.server()) &&
-      (!lone_aside.empty() || may_alone_hold_deleted(*catalogue_, request.server()))) {
+  const bool other_tells = links_->peer(left_name) != nullptr;
+  if (!links_->peer(request.server()) && may_alone_hold_deleted(*catalogue_, request.server(), other_tells)) {
     deleted = co_await deleted_only_on(env_, catalogue_, links_, request.server(), &lacks.unhinted);
   }
   SomeFiles unborn;
@@ -182,11 +178,12 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   }
   std::vector<wire::Event> lost;
   SomeFiles aside;
-  for (const auto& [file, version] : lone_aside) {
+  for (const auto& [file, versions] : lone_aside) {
     const auto node = catalogue_->node(file);
     if (!node || pair == nullptr || node->pair != pair->id) continue;
     aside.add(file);
-    lost.push_back(lost_aside_event(file, catalogue_->last_path(file), version, request.server()));
+    for (const Version version : versions)
+      lost.push_back(lost_aside_event(file, catalogue_->last_path(file), version, request.server()));
   }
   if (aside.count > 0 && !request.force()) {
     co_return fail(

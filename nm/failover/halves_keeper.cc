@@ -2,8 +2,6 @@
 
 #include <algorithm>
 #include <set>
-#include <iterator>
-#include <set>
 
 #include "common/base/log.h"
 #include "common/base/no_partner.h"
@@ -43,7 +41,7 @@ ServerLinks::LoneAside only_in(const AsideFiles& these, const AsideFiles& those)
     if (const auto shared = those.find(file); shared != those.end()) {
       for (const Version version : shared->second) rest.erase(version);
     }
-    if (!rest.empty()) alone[FileId{file}] = *rest.rbegin();
+    if (!rest.empty()) alone[FileId{file}] = std::move(rest);
   }
   return alone;
 }

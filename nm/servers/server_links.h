@@ -4,6 +4,7 @@
 
 #include <map>
 #include <memory>
+#include <set>
 #include <string>
 
 #include "common/base/types.h"
@@ -94,8 +95,8 @@ class ServerLinks {
   bool told_of_damage(const std::string& server) const {
     return damaged_.contains(server) && damaged_.at(server);
   }
-  // Of each file the newest version that it has set aside and its partner has not, as last compared.
-  using LoneAside = std::map<FileId, Version>;
+  // What it has set aside and its partner has not, as last compared.
+  using LoneAside = std::map<FileId, std::set<Version>>;
   void set_lone_aside(const std::string& server, LoneAside versions) { lone_aside_[server] = std::move(versions); }
   const LoneAside& lone_aside(const std::string& server) const {
     static const LoneAside kNone;
