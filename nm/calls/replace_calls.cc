@@ -291,7 +291,8 @@ Task<ClusterCalls::Lacking> ClusterCalls::lacking(ServerId half) {
     const Pair* pair = server == nullptr ? nullptr : catalogue_->half(server->name).pair;
     const bool acts = pair != nullptr && pair->acting == half && failover_->monitor().serving(pair->name);
     for (const Job& job : page) {
-      const bool unhinted = acts || unreadable.contains(job.object);
+      const auto still = catalogue_->job(half, job.object);  // It may have taken them while they were read.
+      const bool unhinted = still && still->to && (acts || unreadable.contains(job.object));
       if (unhinted && job.kind == JobKind::kDelete) found.unhinted.insert(job.object);
       if (!job.to || job.kind == JobKind::kDelete) continue;
       if (unhinted || catalogue_->held_with_hints(half, job.object, false) < job.to) {
