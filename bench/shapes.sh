@@ -46,7 +46,7 @@ for user in joiner loner; do
   understudy -q ADDACCESS -R /tree $user
 done
 seq -f 'ADDGROUP g%.0f joiner' 200 | understudy -q
-view_as loner
+view_as loner && view_as joiner  # A first log-in is slow on purpose.
 for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds view_as joiner >>"$folder/groups.ours"
   milliseconds view_as loner >>"$folder/groups.baseline"
