@@ -12,7 +12,7 @@ after_unblocking() { dd "$1=nonblock" count=0 status=none && understudy "${@:2}"
 slowly() { dd bs=128 status=none; }
 puts_all() { slowly <big | after_unblocking iflag PUT - /big; }
 reads_all() { after_unblocking oflag READ /big | slowly | cmp - big; }
-prints_all() { after_unblocking oflag -q <commands | dd bs=1 status=none | cmp - <(understudy -q <commands); }
+prints_all() { understudy -q <commands >whole && after_unblocking oflag -q <commands | dd bs=1 status=none | cmp - whole; }
 check 'PUT waits for a non-blocking pipe' puts_all
 check 'so does READ' reads_all
 check 'and so do lines of results' prints_all
@@ -20,8 +20,9 @@ check 'and so do lines of results' prints_all
 said=$(understudy STATUS 2>&1 >/dev/full)
 check 'results that find no room are a failure' [ "$?" = 1 ]
 check 'with its cause' [ "$said" = 'error: NO_SPACE: standard output takes no more: No space left on device' ]
-printf '%s\n' 'INFO /big' 'DELETE /big' | understudy -q >/dev/full 2>&1
-check 'a script ends there' understudy INFO /big
+printf '%s\n' 'INFO /big' 'DELETE /big' | understudy -q >/dev/full 2>said
+check 'a script says so too' grep 'standard output takes no more' said
+check 'and ends there' understudy INFO /big
 understudy --version >/dev/full 2>&1
 check 'also without a cluster' [ "$?" = 1 ]
 check 'a reader that has had enough gets no complaint' [ -z "$({ understudy -q <commands | head -n 1 >/dev/null; } 2>&1)" ]
