@@ -720,7 +720,7 @@ Task<void> NameNode::serve(std::unique_ptr<Connection> connection) {
   std::shared_ptr<Peer> peer = session.peer;
   co_await peer->run();
   if (!session.server.empty()) failover_->connection_lost(session.server, peer.get());
-  if (session.member != raft::kNobody && members_->left(session.member, peer.get())) raft_->lost(session.member);
+  if (session.member != raft::kNobody && members_->left(session.member, peer.get())) roles_.spawn(see_whether_lost(session.member));
   co_await peer->join_handlers();  // They use the session, and its peer.
   latest_.left(peer.get());
   session.peer.reset();

@@ -286,6 +286,7 @@ class NameNode : public Proposer {
   Status check_member_file() const;
   Task<Status> follow_authority();
   Task<void> keep_authority();
+  Task<void> see_whether_lost(raft::MemberId member);
   Task<void> keep_levels();
   Task<void> let_go_of_hints();
 

@@ -271,6 +271,14 @@ Task<void> NameNode::keep_role() {
   }
 }
 
+// Its connection has ended. That also happens to a leader that is well: a firewall resets it, or the
+// authority of its certificates ends.
+Task<void> NameNode::see_whether_lost(raft::MemberId member) {
+  if (member != raft_->raft().leader()) co_return;
+  if (authority_) (void)co_await follow_authority();  // What does not go is told by keep_authority().
+  if (!co_await members_->can_dial(member)) raft_->lost(member);
+}
+
 void NameNode::meet_members() {
   auto members = name_node_members(raft_->raft().membership());
   std::erase_if(members, [this](const NameNodeMember& member) { return member.id == me_.id; });

@@ -144,6 +144,23 @@ TEST_F(LeadMoverTest, ALineThatIsWholeAgainIsNotBlamed) {
   EXPECT_EQ(changes_of_leader(), 0u);
 }
 
+TEST_F(LeadMoverTest, ALeaderWhoseConnectionsAreResetStays) {
+  begin();
+  for (int i = 0; i < 20; ++i) {
+    for (const char* follower : {"nm2", "nm3"}) world_.net().cut("nm", follower);
+    world_.run_for(1005ms);  // At another point between two heartbeats each time.
+  }
+  EXPECT_EQ(term(), first_term_);
+}
+
+TEST_F(LeadMoverTest, ALeaderWhoseProcessHasEndedIsNotWaitedFor) {
+  begin();
+  const auto* follower = cluster_.name_nodes().at("nm2")->log();
+  world_.kill(*world_.find_process("nm"));
+  EXPECT_TRUE(
+      world_.run_until([&] { return follower->term() > first_term_; }, raft::Settings().election / 2));
+}
+
 TEST_F(LeadMoverTest, ThoseThatHangOrAreGoneMoveNothing) {
   begin();
   world_.pause(*world_.find_process("ss1"));
