@@ -8,6 +8,15 @@ export XDG_CONFIG_HOME=$folder/config
 field() { sed -n "s/.*\"$1\":\"\\{0,1\\}\\([^,\"}]*\\).*/\\1/p"; }
 leader() { understudy --json NAMENODES | grep '"leader":true' | field name; }
 leads_other_than() { local now; now=$(leader) && [ -n "$now" ] && [ "$now" != "$1" ]; }
+# led_by NAME COMMAND…: on a busy machine an election can come at any time. Only then does the command get another try.
+led_by() {
+  for _ in 1 2 3; do
+    understudy NAMENODES --lead "$1" || return 1
+    "${@:2}" && return
+    leads_other_than "$1" || return 1
+  done
+  return 1
+}
 # So many vote, and have answered the leader just now.
 voting() { [ "$(understudy --json NAMENODES | grep '"votes":true' | grep -cE '"silent_ms":[0-9]{1,3}[,}]')" = "$1" ]; }
 
@@ -64,11 +73,11 @@ check "no storage server was failed over for it" [ -z "$(understudy EVENTS | gre
 check "nm3 is to lead" understudy NAMENODES --lead nm3
 greetings() { cat "$cluster"/nm[12]/audit | grep -c ' user=[^ ]* HELLO'; }
 greets_nm3_only() { local before; before=$(greetings) && understudy -q READ /file >/dev/null && [ "$(greetings)" = "$before" ]; }
-check "a client that has met the leader greets no other name node" until_true 10 greets_nm3_only
+check "a client that has met the leader greets no other name node" led_by nm3 until_true 10 greets_nm3_only
 
 # ---- What only the leader can do is not lost at another one.
 follower_refuses() { UNDERSTUDY_NEW_PASSWORD=for-a-moment "$bin/understudy-nm" --data "$cluster/nm2" --set-password admin 2>&1 | grep '^error: INVALID: this name node does not lead'; }
-check "a password is refused by one that follows" follower_refuses
+check "a password is refused by one that follows" led_by nm3 follower_refuses
 check "and does not wait there" until_true 10 test ! -e "$cluster/nm2/new-password"
 "$bin/understudy-ss" --name far --backup-of ss1 --data "$folder/far" --nm "$(cat "$cluster/nm2/address")" --join-token "$cluster/nm3/join-token" \
   >"$folder/output.far" 2>&1 </dev/null &
@@ -88,18 +97,16 @@ check "with them it does" understudy up
 check "all three vote" until_true 30 voting 3
 
 # ---- One that keeps a promised hint is not locked out.
-check "nm3 leads again" understudy NAMENODES --lead nm3
 end_by TERM ss1_backup
-check "it keeps a sync write" eval 'understudy --durability sync CREATE /hinted 2>&1 | grep "also on nm3"'
+check "nm3 keeps a sync write" led_by nm3 eval 'understudy --durability sync CREATE "/hinted-$(now_ms)" 2>&1 | grep "also on nm3"'
 end_by TERM nm3
 check "a new authority while it is away" understudy ROTATEAUTHORITY
 check "the old one stays for it" eval 'grep "nm3 is away, and keeps" <(understudy ROTATEAUTHORITY --finish 2>&1)'
 check "until it is back" eval 'understudy up && until_true 30 voting 3 && until_true 20 understudy ROTATEAUTHORITY --finish'
 
 # ---- The first one is taken out, and all are stopped: it has to wait for the others.
-check "nm2 is to lead" understudy NAMENODES --lead nm2
 pid=$(pid_of nm1)
-check "nm1 is taken out" understudy NAMENODES --remove nm1
+check "nm1 is taken out" led_by nm2 understudy NAMENODES --remove nm1
 check "its process ends" until_true 30 ended "$pid"
 check "a new authority without it" eval 'understudy ROTATEAUTHORITY && until_true 20 understudy ROTATEAUTHORITY --finish'
 check "is believed by the cluster's client" understudy READ /file
@@ -136,10 +143,9 @@ check "all start, though the first one's is damaged" understudy up
 check "all three vote" until_true 30 voting 3
 
 # ---- And back to one.
-check "nm1 is to lead" understudy NAMENODES --lead nm1
 for victim in nm2 nm3; do
   pid=$(pid_of $victim)
-  check "$victim is taken out" understudy NAMENODES --remove $victim
+  check "$victim is taken out" led_by nm1 understudy NAMENODES --remove $victim
   check "its process ends" until_true 30 ended "$pid"
 done
 check "one is left" [ "$(understudy --json NAMENODES | wc -l)" = 1 ]
