@@ -268,6 +268,23 @@ inline Task<void> listener_closed(EnvWorld* world) {
   EXPECT_TRUE(!later && later.error().code == Code::kUnavailable);
 }
 
+inline Task<void> accept_given_up(EnvWorld* world) {
+  auto listener = world->env(1).net.listen(world->listen_address(1));
+  CO_ASSERT_OK(listener);
+  (void)(*listener)->accept();
+  auto waiting = (*listener)->accept();
+  auto near = co_await world->env(0).net.connect((*listener)->local(), 5s);
+  CO_ASSERT_OK(near);
+  auto written = co_await (*near)->write({Bytes("1")});
+  CO_ASSERT_OK(written);
+  // Whoever has missed the first gets this one, and does not wait for ever.
+  auto second = co_await world->env(0).net.connect((*listener)->local(), 100ms);
+  if (second) (*second)->close();
+  auto far = co_await waiting;
+  CO_ASSERT_OK(far);
+  EXPECT_EQ(co_await read_bytes(far->get(), 1), "1");
+}
+
 inline Task<void> file_positions(EnvWorld* world) {
   Disk& disk = world->env(0).disk;
   std::string path = world->folder() + "/file";
@@ -595,6 +612,7 @@ TEST_P(EnvConformance, EndOfStreamFollowsTheLastByte) { run(env_conformance::end
 TEST_P(EnvConformance, CloseBreaksBothSides) { run(env_conformance::close_breaks); }
 TEST_P(EnvConformance, ConnectingFailsInTimeAndInWords) { run(env_conformance::connecting_fails); }
 TEST_P(EnvConformance, ClosingAListenerEndsItsWaiter) { run(env_conformance::listener_closed); }
+TEST_P(EnvConformance, AnAcceptThatWasGivenUpTakesNobody) { run(env_conformance::accept_given_up); }
 TEST_P(EnvConformance, FilesAreReadAndWrittenAtPositions) { run(env_conformance::file_positions); }
 TEST_P(EnvConformance, FilesTakeManyPieces) { run(env_conformance::file_large); }
 TEST_P(EnvConformance, FilesAreWrittenPastThePageCache) { run(env_conformance::file_past_cache); }

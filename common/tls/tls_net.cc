@@ -22,6 +22,10 @@ class TlsNet::TlsListener final : public Listener {
     for (auto& waiter : waiters_) waiter.try_set(fail(Code::kUnavailable, "listener on " + raw_->local() + " closed"));
   }
   Future<Result<std::unique_ptr<Connection>>> accept() override {
+    // Whoever has stopped waiting leaves its place to the next, or a caller would be hung up on.
+    for (auto& waiter : waiters_) {
+      if (waiter.is_abandoned()) return (waiter = Promise<Result<std::unique_ptr<Connection>>>(env_.executor)).future();
+    }
     auto future = waiters_.emplace_back(env_.executor).future();
     tasks_.spawn(accept_one());
     return future;
@@ -139,7 +143,7 @@ void TlsNet::close_outdated() {
   std::vector<TlsConnection*> outdated;
   for (TlsConnection* connection : connections_) {
     const TlsEngine* engine = connection->engine();
-    if (!engine || !engine->established() || engine->identity().role == PeerIdentity::Role::kNone) continue;
+    if (connection->broken_ || !engine || !engine->established() || engine->identity().role == PeerIdentity::Role::kNone) continue;
     if (!credentials_->believes(engine->authority())) outdated.push_back(connection);
   }
   for (TlsConnection* connection : outdated) {

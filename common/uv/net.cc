@@ -436,6 +436,7 @@ class Acceptor final : public HandleOwner {
   }
 
   void match() {
+    std::erase_if(waiters_, [](const auto& waiter) { return waiter.is_abandoned(); });
     while (waiting_callers_ && !waiters_.empty()) {
       auto* fresh = new Stream(loop_, buffer_);
       // libuv holds one accepted caller back, and reports the next only after it is fetched.
