@@ -31,7 +31,7 @@ Task<void> run_peer(std::shared_ptr<Peer> peer) { co_await peer->run(); }
 
 }  // namespace
 
-Enrollment::Enrollment(Env& env, EnrollmentOptions options, TlsNet* tls) : env_(env), options_(std::move(options)), tls_(tls) {}
+Enrollment::Enrollment(Env& env, EnrollmentOptions options, TlsNet* tls) : env_(env), options_(std::move(options)), tls_(tls), asking_(env.executor, 1) {}
 
 Task<Status> Enrollment::begin(std::string cluster_id) {
   Status loaded = co_await load();
@@ -122,18 +122,11 @@ Task<Result<std::optional<JoinToken>>> Enrollment::read_token() {
 
 Task<Enrollment::Joining> Enrollment::join_anywhere(JoinToken token, std::string cluster_id) {
   const bool has_certificate = generation_ != 0;
-  const TlsMaterial before = tls_->credentials()->material();
   Joining all{.other_authority = true};
   // Each may add the one that leads.
   for (size_t next = 0; next < options_.name_nodes.size(); ++next) {
-    joining_ = true;
-    ++shown_;
     Joining one = co_await join(options_.name_nodes[next], token, cluster_id);
-    joining_ = false;
-    if (one.status) co_return one;
-    // Nobody else is locked out meanwhile.
-    if (has_certificate) (void)tls_->credentials()->set(before);
-    if (one.refused) co_return one;
+    if (one.status || one.refused) co_return one;
     if (all.status || one.other_authority) all.status = std::move(one.status);
     all.other_authority = all.other_authority && one.other_authority;
   }
@@ -149,12 +142,14 @@ Task<Enrollment::Joining> Enrollment::join(Address address, JoinToken token, std
     const bool passing = !status && (status.error().code == Code::kUnavailable || status.error().code == Code::kNoSpace);
     return Joining{.status = status, .refused = !status && !passing};
   };
-  // Nothing is shown yet, and nobody believed but the authority that the token names.
+  // This connection alone shows nothing, and believes nobody but the authority that the token names.
   TlsMaterial nobody;
   nobody.fingerprints.push_back(token.authority);
-  if (Status set = tls_->credentials()->set(std::move(nobody)); !set) co_return ended(std::move(set));
+  TlsCredentials credentials;
+  TlsNet tls(env_, &credentials);
+  if (Status set = credentials.set(std::move(nobody)); !set) co_return ended(std::move(set));
   if (Status made = co_await make_first_key(); !made) co_return ended(std::move(made));
-  auto connection = co_await tls_->connect(address, kTimeout);
+  auto connection = co_await tls.connect(address, kTimeout);
   if (connection) co_return ended(co_await join_over(*std::move(connection), std::move(address), std::move(token), std::move(cluster_id)));
   if (connection.error().code != Code::kUnauthenticated) co_return ended(std::unexpected(connection.error()));
   co_return Joining{.status = std::unexpected(connection.error()), .other_authority = true};
@@ -201,6 +196,8 @@ Task<void> Enrollment::rejoin_if_told(std::string cluster_id) {
 }
 
 Task<Status> Enrollment::ask(Peer* name_node, Bytes private_key, std::optional<JoinToken> token) {
+  co_await asking_.acquire(1);
+  SemaphoreTurn turn(&asking_);
   wire::EnrollRequest request;
   request.set_server(options_.name);
   CO_ASSIGN_OR_RETURN(*request.mutable_request(), make_certificate_request(private_key));

@@ -10,6 +10,7 @@
 #include <vector>
 
 #include "common/env/env.h"
+#include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/tls/join_token.h"
 #include "common/tls/tls_credentials.h"
@@ -29,7 +30,7 @@ struct EnrollmentOptions {
 
 class Enrollment {
  public:
-  // `tls` outlives it.
+  // `tls` outlives it; `env` has the network below that.
   Enrollment(Env& env, EnrollmentOptions options, TlsNet* tls);
 
   // Ends when there is a certificate that can be shown. Waits for a name node if it must; an error is for
@@ -45,10 +46,6 @@ class Enrollment {
   // Of the authorities that it has on its disk.
   uint64_t generation() const { return generation_; }
   bool due() const;
-  // While it joins, this server shows no certificate: nobody is to dial and say who it is.
-  bool joining() const { return joining_; }
-  // Changes with what this server shows.
-  uint64_t shown() const { return shown_; }
   // Closes connections to whoever is believed no more.
   void close_outdated();
 
@@ -61,7 +58,7 @@ class Enrollment {
 
   Task<Status> load();
   Task<Result<std::optional<JoinToken>>> read_token();
-  // Asks each name node once. A server that has a certificate still has it when this fails.
+  // Asks each name node once.
   Task<Joining> join_anywhere(JoinToken token, std::string cluster_id);
   Task<Joining> join(Address address, JoinToken token, std::string cluster_id);
   Task<Status> make_first_key();
@@ -74,6 +71,7 @@ class Enrollment {
   Env& env_;
   EnrollmentOptions options_;
   TlsNet* tls_;
+  Semaphore asking_;  // A renewal and a join write the same file.
   Bytes private_key_;
   Bytes next_key_;  // Of a renewal that has not reached the disk.
   Renewal renewal_;
@@ -81,8 +79,6 @@ class Enrollment {
   uint64_t generation_ = 0;
   uint64_t generation_heard_ = 0;
   Instant try_again_at_{};
-  bool joining_ = false;
-  uint64_t shown_ = 0;
   std::string outdated_token_;  // Its id: no name node has its authority.
   std::string rejoin_refused_;  // Why, as was said last.
 };

@@ -186,9 +186,6 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
   lost_ = false;
   register_again_ = false;
   Connected connected(this);
-  const Enrollment* enrollment = state_->options.enrollment;
-  while (enrollment && enrollment->joining()) co_await sleep_for(state_->env, kRegisterAgainMin);
-  const uint64_t shown = enrollment ? enrollment->shown() : 0;
   wire::HelloRequest hello = greeting();
   hello.set_hears_leadership(true);
   auto connected_to = co_await state_->env.net.connect(address, kNameNodeTimeout);
@@ -212,10 +209,7 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
     heard(told);
   }
   watch_.watch(greeted->has_leadership() ? name_nodes_ : std::vector<Address>(), address);
-  Status known = co_await register_here(peer_.get());
-  // Dialled while this server joined another authority, it may have shown nothing, and was nobody.
-  if (!known && enrollment && enrollment->shown() != shown) co_return std::unexpected(Error{Code::kUnavailable, known.error().message});
-  CO_RETURN_IF_ERROR(known);
+  CO_RETURN_IF_ERROR(co_await register_here(peer_.get()));
   attempts_failed_ = 0;
   connected.tasks.spawn(send_heartbeats(peer_.get()));
   if (state_->options.enrollment) connected.tasks.spawn(keep_certificate(peer_.get()));
