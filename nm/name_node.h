@@ -125,7 +125,7 @@ struct NameNodeOptions {
   DurabilitySettings durability;
   size_t clients_max = 8000;  // Connections at once.
   uint32_t names_at_once = 2048;  // Folders and links that are queued for a server with an empty folder.
-  TlsNet* tls = nullptr;      // What the Env's network is; nullptr: no certificates (--insecure, the simulator).
+  TlsNet* tls = nullptr;      // What the Env's network is; nullptr: no certificates (--insecure, most simulations).
   Duration certificate_lifetime = std::chrono::hours(30 * 24);  // Of servers.
   bool balances_by_itself = true;   // A pair that joins gets its share of the files without being asked for.
   uint64_t resync_bytes_per_s = 0;  // To a half that is not in sync; 0: no limit.

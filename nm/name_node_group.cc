@@ -13,6 +13,7 @@
 #include "common/env/wait_until.h"
 #include "common/tls/tls_net.h"
 #include "common/wire/name_nodes.pb.h"
+#include "common/wire/trust.pb.h"
 #include "nm/access/authority.h"
 #include "nm/calls/group_calls.h"
 #include "nm/catalogue/catalogue.h"
@@ -436,6 +437,11 @@ Task<Result<Reply>> NameNode::from_member(raft::MemberId from, uint16_t type, By
     case wire::CONTACTS: {
       CO_ASSIGN_OR_RETURN(auto request, parse_message<wire::ContactsRequest>(message));
       co_return co_await contacts_->answer(std::move(request));
+    }
+    case wire::AUTHORITY: {
+      wire::AuthorityReply stored;
+      if (authority_ && authority_->is_stored()) stored.set_trust_generation(authority_->generation());
+      co_return make_reply(stored);
     }
     case wire::DISK_NEWS: {
       CO_ASSIGN_OR_RETURN(auto news, parse_message<wire::DiskNewsRequest>(message));

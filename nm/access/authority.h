@@ -53,6 +53,7 @@ class ClusterAuthority {
   const std::vector<Bytes>& fingerprints() const { return fingerprints_; }
   // Differs whenever believed() does; never 0.
   uint64_t generation() const;
+  bool is_stored() const { return stored_; }
   bool replacing() const { return !previous_.empty(); }
 
   // As authority.pem has it.

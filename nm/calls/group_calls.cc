@@ -11,6 +11,7 @@
 #include "common/env/env_util.h"
 #include "common/env/wait_until.h"
 #include "common/wire/peer.h"
+#include "nm/calls/stored_authority.h"
 #include "nm/calls/trust_calls.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue/given_up.h"
@@ -448,8 +449,17 @@ Task<Result<wire::RotateAuthorityReply>> GroupCalls::rotate_authority(wire::Rota
                                           " is away, and keeps acknowledged versions for a storage server; "
                                           "start it, or give --force at the risk of locking it out");
     }
+    if (trust_->replacing())
+      CO_RETURN_IF_ERROR(co_await check_authority_is_stored(env_, links_, members(), trust_->generation()));
   }
-  co_return co_await trust_->rotate(std::move(request), std::move(user));
+  std::string warning;
+  for (const NameNodeMember& member : members()) {
+    if (request.finish() && member.id != facts_.self.id && !links_->answers(member.id))
+      warning += "; " + member.name() + " is away, and has to join anew if it has missed ROTATEAUTHORITY";
+  }
+  CO_ASSIGN_OR_RETURN(auto reply, co_await trust_->rotate(std::move(request), std::move(user)));
+  reply.mutable_text()->append(warning);
+  co_return reply;
 }
 
 Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNodesRequest request,

@@ -59,6 +59,7 @@ class TrustCalls {
   // certificate that looks well for as long as it lasts. `store_id`, as it says, only chooses the advice.
   Status check_key(const PeerIdentity& identity, const std::string& store_id);
   uint64_t generation() const { return authority_->generation(); }
+  bool replacing() const { return authority_->replacing(); }
   // Which authorities a server has on its disk, by its heartbeat.
   void heard(const std::string& server, uint64_t generation) { generations_[server] = generation; }
   // What STATUS tells of a server's certificate.
