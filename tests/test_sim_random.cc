@@ -99,7 +99,7 @@ TEST(Campaign, NothingPromisedIsBroken) {
   uint64_t count = is_set("SEED") ? 1 : from_environment("SEEDS", 8);
   for (uint64_t seed = first; seed < first + count; ++seed) {
     const PlanOptions options{.moves = is_set("MOVES"), .disks = is_set("DISKS"), .turns = is_set("TURNS"), .copies = is_set("COPIES"),
-                              .lines = is_set("NARROW")};
+                              .lines = is_set("NARROW"), .tls = is_set("TLS")};
     expect_unbroken("seed-" + std::to_string(seed), plan_run(seed, options), &totals);
   }
   totals.print();
@@ -109,6 +109,15 @@ TEST(Campaign, HalvesFailInTurn) {
   if (is_set("SEED") || is_set("SCRIPT") || is_set("FIRST")) GTEST_SKIP();
   Totals totals;
   for (uint64_t seed : {1, 2}) expect_unbroken("turns-" + std::to_string(seed), plan_run(seed, {.turns = true}), &totals);
+}
+
+TEST(Campaign, WithCertificatesItGoesAlikeEachTime) {
+  if (is_set("SEED") || is_set("SCRIPT") || is_set("FIRST")) GTEST_SKIP();
+  const RunScript script = plan_run(1, {.pairs = 1, .tls = true});
+  const RunReport report = play_apart(script);
+  EXPECT_TRUE(report.violations.empty()) << report.to_string();
+  EXPECT_TRUE(report.faults.contains("authority"));
+  EXPECT_EQ(play_apart(script).trace_hash, report.trace_hash);
 }
 
 // Each broke something once; docs/hacking.md says how one comes here.

@@ -1,10 +1,14 @@
 #include "tests/sim/cluster.h"
 
 #include "common/base/log.h"
+#include "common/tls/certificates.h"
+#include "common/tls/tls_net.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/name_node.h"
+#include "ss/links/enrollment.h"
 #include "ss/storage_server.h"
 #include "tests/sim/script.h"
+#include "tests/sim/sim_certificates.h"
 
 namespace understudy::sim {
 namespace {
@@ -59,7 +63,8 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
                                             "--retain-versions",
                                             "--retain-age", "--retain-deleted", "--durability", "--replication-path",
                                             "--hints", "--hint-interval", "--hint-ttl", "--hint-bytes", "--session-life",
-                                            "--capability-life", "--key-life", "--log-segment-size", "--snapshot-entries", "--scrub-interval", "--resync-rate", "--move-rate", "--compress", "--reserve", "--join", "--alone", "--clients"}));
+                                            "--capability-life", "--key-life", "--log-segment-size", "--snapshot-entries", "--scrub-interval", "--resync-rate", "--move-rate", "--compress", "--reserve", "--join", "--alone", "--clients",
+                                            "--certificate-lifetime"}));
   NameNodeOptions options;
   options.folder = arguments.text("--data", "/data");
   options.listen = name + kNameNodePort;
@@ -102,6 +107,7 @@ Result<NameNodeOptions> name_node_options(const std::string& name, const std::ve
   options.identity.first_password = Cluster::password_of(kAdmin);
   ASSIGN_OR_RETURN(options.identity.session_life, parse_duration(arguments.text("--session-life", "12h")));
   ASSIGN_OR_RETURN(options.identity.capability_life, parse_duration(arguments.text("--capability-life", "60s")));
+  ASSIGN_OR_RETURN(options.certificate_lifetime, parse_duration(arguments.text("--certificate-lifetime", "720h")));
   ASSIGN_OR_RETURN(options.identity.key_life, parse_duration(arguments.text("--key-life", "24h")));
   return options;
 }
@@ -166,8 +172,14 @@ class Cluster::Running {
   Server* server_;
 };
 
+Cluster::Cluster(SimWorld& world) : world_(world) {}
+
 Cluster::~Cluster() {
   for (auto& process : world_.processes()) world_.kill(*process);
+}
+
+void Cluster::use_certificates() {
+  certificates_ = std::make_unique<SimCertificates>(world_, [this] { return leader(); });
 }
 
 Result<SimMain> Cluster::program(const std::string& name, const std::vector<std::string>& arguments) {
@@ -201,7 +213,16 @@ std::vector<Address> Cluster::name_node_addresses() const {
 }
 
 Task<void> Cluster::run_name_node(Env& env, Cluster* cluster, std::string name, std::vector<std::string> arguments) {
-  NameNode node(env, *name_node_options(name, arguments));
+  NameNodeOptions options = *name_node_options(name, arguments);
+  TlsCredentials credentials;
+  TlsNet tls(env, &credentials);
+  Env secured = tls.env();
+  if (cluster->certificates_) {
+    options.tls = &tls;
+    options.join_token_file = SimCertificates::kTokenFile;
+    if (!options.join.empty()) co_await cluster->certificates_->bring_token(env, "name-node-token", name);
+  }
+  NameNode node(cluster->certificates_ ? secured : env, options);
   Running running(&cluster->name_nodes_, name, &node);
   Status ended = co_await node.run();
   if (!ended) log_error("has ended: " + ended.error().to_string());
@@ -211,7 +232,18 @@ Task<void> Cluster::run_name_node(Env& env, Cluster* cluster, std::string name, 
 Task<void> Cluster::run_storage_server(Env& env, Cluster* cluster, std::string name,
                                        std::vector<std::string> arguments) {
   Answers answers(name, &cluster->watch_);
-  StorageServer server(env, *storage_server_options(name, arguments, cluster->name_node_addresses()));
+  StorageServerOptions options = *storage_server_options(name, arguments, cluster->name_node_addresses());
+  TlsCredentials credentials;
+  TlsNet tls(env, &credentials);
+  Env secured = tls.env();
+  Enrollment enrollment(env, {name, options.folder, options.name_nodes, SimCertificates::kTokenFile}, &tls);
+  if (cluster->certificates_) {
+    options.enrollment = &enrollment;
+    // Who has joined keeps its first token: a fresh one would hide that it is locked out.
+    if (!cluster->world_.host(name).disk.peek(options.folder + "/server.pem").value_or("").contains(kPemCertificate))
+      co_await cluster->certificates_->bring_token(env, "join-token", name);
+  }
+  StorageServer server(cluster->certificates_ ? secured : env, options);
   if (cluster->watch_) server.set_observer(&answers);
   Running running(&cluster->servers_, name, &server);
   co_await server.run();
@@ -284,7 +316,7 @@ SimClient& Cluster::client(const std::string& name) {
     options.sync = name.starts_with("sync-") || sync_clients_.contains(name);
     if (name.starts_with("any-")) options.read_from = client::ReadFrom::kAny;  // --read-from
     if (name.starts_with("backup-")) options.read_from = client::ReadFrom::kBackup;
-    clients_[name] = std::make_unique<SimClient>(world_, name, std::move(options));
+    clients_[name] = std::make_unique<SimClient>(world_, name, std::move(options), certificates_ ? certificates_->of_clients() : nullptr);
   }
   return *clients_[name];
 }

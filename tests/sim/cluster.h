@@ -24,12 +24,17 @@ class StorageServer;
 
 namespace understudy::sim {
 
+class SimCertificates;
+
 class Cluster {
  public:
-  explicit Cluster(SimWorld& world) : world_(world) {}
+  explicit Cluster(SimWorld& world);
   // Kills everything that runs in its world.
   ~Cluster();
   Cluster(const Cluster&) = delete;
+
+  // Real TLS instead of the identities of hosts. Before anything is started.
+  void use_certificates();
 
   // What "start NAME ARGUMENT..." runs (at first its host gets the identity of that server, unless it has one): `nm` is the first name node, `nm2` and
   // the like are further ones, which join it, every other name is a storage server. Arguments as the programs take them: --data DIR (/data),
@@ -83,6 +88,7 @@ class Cluster {
   std::vector<Address> name_node_addresses() const;
 
   SimWorld& world_;
+  std::unique_ptr<SimCertificates> certificates_;
   AnswerWatch watch_;
   std::map<std::string, NameNode*> name_nodes_;
   std::map<std::string, StorageServer*> servers_;

@@ -49,6 +49,7 @@ RunFaults::RunFaults(Cluster& cluster, const Scene& scene, RunRecord* record, st
     : cluster_(cluster), scene_(scene), record_(record), servers_(server_names(scene)), steps_(std::move(steps)) {
   set_name_node_arguments(render_duration(scene_.heartbeat));
   cluster_.world().net().record_streams();
+  if (scene_.certificates > 0s) cluster_.use_certificates();
 }
 
 void RunFaults::set_name_node_arguments(const std::string& heartbeat) {
@@ -84,6 +85,7 @@ void RunFaults::start(const std::string& name) {
 RunFaults::Words RunFaults::arguments_of(const std::string& name) {
   if (!name.starts_with("nm")) return {};
   Words arguments = name_node_arguments_;
+  if (scene_.certificates > 0s) arguments.insert(arguments.end(), {"--certificate-lifetime", render_duration(scene_.certificates)});
   if (scene_.name_nodes == 1) return arguments;
   // So that who was away for some seconds gets the whole catalogue.
   arguments.insert(arguments.end(), {"--snapshot-entries", "100"});
@@ -93,6 +95,19 @@ RunFaults::Words RunFaults::arguments_of(const std::string& name) {
   }
   if (name != "nm" || renewed_.contains(name)) arguments.insert(arguments.end(), {"--join", others});
   return arguments;
+}
+
+// A name node that is away during both steps has to join anew, so the operator waits for those.
+bool RunFaults::strike_authority(const Words& words) {
+  if (words[0] != "authority" || (rotation_ != nullptr && !rotation_->ended())) return false;
+  std::set<std::optional<Bytes>> stored;
+  for (const std::string& name : servers_) {
+    if (name.starts_with("nm")) stored.insert(host(name).disk.peek("/data/authority.pem", /*durable=*/true));
+  }
+  const bool finish = words[1] == "finish";
+  if (finish && stored.size() > 1) return false;
+  rotation_ = &cluster_.client("operator").begin(finish ? "ROTATEAUTHORITY --finish" : "ROTATEAUTHORITY");
+  return true;
 }
 
 bool RunFaults::strike_group(const Words& words) {
@@ -167,7 +182,7 @@ bool RunFaults::strike(const Words& words) {
   auto at = std::ranges::find(words, "for");
   Duration time = at == words.end() ? 1s : time_of(*(at + 1));
   return strike_process(words, time) || strike_net(words, time) || strike_disk(words, time) || strike_planned(words) ||
-         strike_group(words);
+         strike_group(words) || strike_authority(words);
 }
 
 // Who is not heard may be taken for failed while the other half's machine is lost: then nobody holds everything,

@@ -60,6 +60,7 @@ class RunFaults {
   bool strike_disk(const Words& words, Duration time);
   void start(const std::string& name);
   bool strike_planned(const Words& words);
+  bool strike_authority(const Words& words);
   bool strike_group(const Words& words);
   static Task<void> change_group(client::Session* session, Words words);
   Words arguments_of(const std::string& name);
@@ -95,6 +96,7 @@ class RunFaults {
   std::multimap<Instant, std::function<void()>> repairs_;
   std::map<std::string, bool> lost_disks_;  // And whether REPLACE was said: no new one is begun before.
   std::set<std::string> renewed_;           // Name nodes that were taken out.
+  const CommandRun* rotation_ = nullptr;    // The last ROTATEAUTHORITY.
   std::map<std::string, uint64_t> counts_;
 };
 

@@ -212,6 +212,12 @@ class FaultPlan {
       steps->insert(later, {-1, at, {random_.one_in(2) ? "lead" : "take-out", any_name_node()}});
     }
   }
+  void rotate_authority(std::vector<Step>* steps) {
+    for (Duration at = pause(); at < scene_.faulty_for; at += pause()) {
+      auto later = std::ranges::find_if(*steps, [at](const Step& step) { return step.client < 0 && step.time > at; });
+      steps->insert(later, {-1, at, {"authority", random_.one_in(2) ? "new" : "finish"}});
+    }
+  }
   void trouble_disks(std::vector<Step>* steps) {
     for (Duration at = pause(); at < scene_.faulty_for; at += 3 * pause()) {
       std::vector<std::string> words = {"unreadable", any_storage(), text(random_.next() >> 20), "for", time(500ms, 8s)};
@@ -488,6 +494,10 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   if (scene.name_nodes > 1 && !options.real && !group.one_in(3)) FaultPlan(scene, {}, group).change_group(&script.steps);
   if (options.disks) FaultPlan(scene, {}, SimRandom(seed).split("disks")).trouble_disks(&script.steps);
   if (options.lines) FaultPlan(scene, {}, SimRandom(seed).split("lines")).narrow_lines(&script.steps);
+  if (options.tls) {
+    scene.certificates = group.one_in(2) ? 10s : 720h;
+    FaultPlan(scene, {}, SimRandom(seed).split("authority")).rotate_authority(&script.steps);
+  }
   if (options.copies) add_old_copies(&script, SimRandom(seed).split("copies"));
   // As the text says it, so that both are played alike.
   auto whole = [](Duration time) { return std::chrono::floor<std::chrono::milliseconds>(time); };

@@ -15,6 +15,7 @@ struct PlanOptions {
   bool turns = false;     // The halves fail in turn, each with versions of its own, of files that are seldom touched.
   bool copies = false;    // Old copies of halves are put back, after retention has dropped the records of what they hold.
   bool lines = false;     // The lines between storage servers and name nodes are narrow for a while.
+  bool tls = false;       // All speak TLS, certificates are renewed, and the authority is replaced again and again.
 };
 
 RunScript plan_run(uint64_t seed, const PlanOptions& options = {});

@@ -51,6 +51,8 @@ Status set_scene(Scene& scene, const std::vector<std::string>& words) {
       scene.path = value;
     } else if (key == "hints") {
       scene.hints = value;
+    } else if (key == "certificates") {
+      ASSIGN_OR_RETURN(scene.certificates, parse_duration(value));
     } else if (key == "hint-ttl") {
       ASSIGN_OR_RETURN(scene.hint_ttl, parse_duration(value));
     } else if (key == "hint-bytes") {
@@ -90,6 +92,7 @@ std::string render(const RunScript& script) {
   auto add = [&text](const std::string& key, const std::string& value, const std::string& otherwise) {
     if (value != otherwise) text += " " + key + "=" + value;
   };
+  add("certificates", render_duration(scene.certificates), render_duration(usual.certificates));
   add("hints", scene.hints, usual.hints);
   add("hint-ttl", render_duration(scene.hint_ttl), render_duration(usual.hint_ttl));
   add("hint-bytes", std::to_string(scene.hint_bytes), std::to_string(usual.hint_bytes));

@@ -36,6 +36,7 @@ struct Scene {
   uint64_t retain = 100;             // --retain-versions
   uint32_t sync_clients = 0;         // The first clients: they ask for sync with every write.
   uint32_t name_nodes = 1;           // nm, and nm2 and on, which join it.
+  Duration certificates{};           // How long they last; 0: no TLS.
   uint32_t guests = 0;               // The last clients: users who have what they are given.
 };
 

@@ -2,6 +2,7 @@
 
 #include "client/shell/shell.h"
 #include "client/terminal/output.h"
+#include "common/tls/tls_net.h"
 
 namespace understudy::sim {
 
@@ -33,7 +34,8 @@ Task<Status> CommandRun::write_result(Env&, Bytes bytes) {
   co_return Status{};
 }
 
-SimClient::SimClient(SimWorld& world, const std::string& name, client::SessionOptions options) : world_(world) {
+SimClient::SimClient(SimWorld& world, const std::string& name, client::SessionOptions options, TlsCredentials* credentials)
+    : world_(world), credentials_(credentials) {
   process_ = &world.start(world.host(name), name, [this, options](Env& env) { return live(env, this, options); });
 }
 
@@ -43,7 +45,9 @@ client::Session& SimClient::session() {
 }
 
 Task<void> SimClient::live(Env& env, SimClient* self, client::SessionOptions options) {
-  Living living(env, std::move(options));
+  TlsNet tls(env, self->credentials_);
+  Env secured = tls.env();
+  Living living(self->credentials_ != nullptr ? secured : env, std::move(options));
   self->living_ = &living;
   Promise<Unit> never(env.executor);
   auto future = never.future();

@@ -12,6 +12,7 @@
 #include "client/session/session.h"
 #include "client/terminal/console.h"
 #include "common/env/sync.h"
+#include "common/tls/tls_credentials.h"
 #include "tests/sim/sim_world.h"
 
 namespace understudy::sim {
@@ -48,8 +49,8 @@ class CommandRun final : public client::Console {
 
 class SimClient {
  public:
-  // Starts its process, on a host of its name.
-  SimClient(SimWorld& world, const std::string& name, client::SessionOptions options);
+  // Starts its process, on a host of its name. With `credentials`, which outlive that, its session speaks TLS.
+  SimClient(SimWorld& world, const std::string& name, client::SessionOptions options, TlsCredentials* credentials = nullptr);
   SimClient(const SimClient&) = delete;
 
   SimProcess& process() { return *process_; }
@@ -90,6 +91,7 @@ class SimClient {
   }
 
   SimWorld& world_;
+  TlsCredentials* credentials_;
   SimProcess* process_ = nullptr;
   Living* living_ = nullptr;
   std::string folder_ = "/";

@@ -50,7 +50,7 @@ struct SimHost {
   const std::string machine;
   const uint32_t number;
   // What its processes prove to whoever they talk to, from the next connection on: a client's
-  // nothing, unless a test says otherwise (act_as). There is no TLS here.
+  // nothing, unless a test says otherwise (act_as). With real TLS (sim_certificates.h) it does not count.
   PeerIdentity identity{.secured = true};
   uint32_t boots = 1;
   bool powered = true;

@@ -1,0 +1,122 @@
+// ROTATEAUTHORITY on a simulated cluster with real TLS and three name nodes: nobody is disturbed or locked
+// out by it.
+#include <gmock/gmock.h>
+
+#include "common/tls/tls_net.h"
+#include "nm/name_node.h"
+#include "nm/raft/raft_node.h"
+#include "ss/storage_server.h"
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+using ::testing::HasSubstr;
+
+class NewAuthority : public OnePair {
+ protected:
+  NewAuthority() {
+    cluster_.use_certificates();
+    start();
+    for (const char* name : {"nm2", "nm3"}) {
+      cluster_.start(name);
+      world_.run_for(5s);
+    }
+    perform("CREATE /f");
+  }
+  const raft::Raft& raft_of(const std::string& name) { return cluster_.name_nodes().at(name)->log()->raft(); }
+  uint64_t term() { return cluster_.name_nodes().at("nm")->log()->term(); }
+  void first_step() {
+    perform("ROTATEAUTHORITY");
+    world_.run_for(15s);
+  }
+  std::string refusal(const std::string& line) {
+    CommandRun& run = cluster_.client("alice").begin(line);
+    EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 60s));
+    EXPECT_NE(run.status(), 0) << run.output();
+    return run.output();
+  }
+  bool follows(const std::string& name) {
+    perform("CREATEFOLDER /" + std::to_string(++folders_));
+    const uint64_t last = raft_of(cluster_.leader()).log().last_index();
+    return world_.run_until([&] { return raft_of(name).log().last_index() >= last; }, 60s);
+  }
+
+  int folders_ = 0;
+};
+
+TEST_F(NewAuthority, TheLeaderStays) {
+  const uint64_t before = term();
+  for (int i = 0; i < 10; ++i) {
+    first_step();
+    world_.run_for(i * 10ms);  // At another point between two heartbeats each time.
+    perform("ROTATEAUTHORITY --finish");
+    world_.run_for(15s);
+  }
+  EXPECT_EQ(term(), before);
+}
+
+TEST_F(NewAuthority, AlsoIfTheSecondStepComesAtOnce) {
+  const uint64_t before = term();
+  for (int i = 0; i < 10; ++i) {
+    perform("ROTATEAUTHORITY");
+    world_.run_for(25ms);
+    perform("ROTATEAUTHORITY --finish --force");
+    world_.run_for(2s + i * 50ms);
+  }
+  EXPECT_EQ(term(), before);
+}
+
+TEST_F(NewAuthority, TheOldOneStaysForANameNodeThatIsBehind) {
+  world_.host("nm3").disk.set_quota(0);
+  for (int i = 0; i < 100; ++i) perform("CREATEFOLDER /" + std::string(200, 'a') + std::to_string(i));
+  first_step();
+  EXPECT_THAT(refusal("ROTATEAUTHORITY --finish"), HasSubstr("nm3 has not stored"));
+  world_.kill(*world_.find_process("nm3"));
+  world_.host("nm3").disk.set_quota(std::nullopt);
+  cluster_.start("nm3");
+  world_.run_for(5s);
+  ASSERT_TRUE(follows("nm3"));
+  perform("ROTATEAUTHORITY --finish");
+  EXPECT_TRUE(follows("nm3"));
+}
+
+TEST_F(NewAuthority, AFullDiskThatHasItIsNoHindrance) {
+  first_step();
+  world_.host("nm3").disk.set_quota(0);
+  EXPECT_THAT(perform("ROTATEAUTHORITY --finish"), testing::Not(HasSubstr("nm3")));
+}
+
+TEST_F(NewAuthority, OneThatIsAwayIsNamed) {
+  world_.kill(*world_.find_process("nm3"));
+  first_step();
+  EXPECT_THAT(perform("ROTATEAUTHORITY --finish"), HasSubstr("nm3 is away"));
+}
+
+Task<int> failed_handshakes(Env& env, Address address) {
+  TlsCredentials credentials;
+  TlsMaterial anybody;
+  anybody.believe_first = true;
+  EXPECT_TRUE(credentials.set(std::move(anybody)));
+  TlsNet tls(env, &credentials);
+  int failed = 0;
+  for (int i = 0; i < 30; ++i) {
+    failed += !co_await tls.connect(address, 1s);
+    co_await sleep_for(env, 1s);
+  }
+  co_return failed;
+}
+
+// It cannot tell that the token is old while one name node is silent.
+TEST_F(NewAuthority, AServerThatTriesItsOldTokenStillShowsItsCertificate) {
+  first_step();
+  perform("ROTATEAUTHORITY --finish");
+  world_.run_for(15s);
+  world_.power_cut(world_.host("nm"));
+  world_.kill(*world_.find_process("nm3"));
+  SimClient& alice = cluster_.client("alice");
+  EXPECT_EQ(alice.await(failed_handshakes(alice.env(), cluster_.server("ss1")->address()), 90s), 0);
+}
+
+}  // namespace
+}  // namespace understudy::sim
