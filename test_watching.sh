@@ -85,10 +85,15 @@ check "the partner goes on" kill -CONT "$(pid_of ss1_backup)"
 check "all starts again" understudy up
 check "with the file" understudy READ /readme
 
+# Only the leader tells of the name nodes, and on a busy machine an election can come at any time.
+leader() { understudy NAMENODES | awk '$3 == "leads" { print $1 }'; }
+leaders_metric_is() { metric_is "$(leader)" "$@"; }
+all_vote() { [ "$(understudy --json NAMENODES | grep -c '"votes":true')" = 3 ]; }
 check "two name nodes join" understudy up --name-nodes 3
-check "and count as up" until_true 30 metric_is nm1 'name_node_up{name_node="nm3"}' 1
+check "and count as up" until_true 30 leaders_metric_is 'name_node_up{name_node="nm3"}' 1
+check "all vote, so any one may die" until_true 30 all_vote
 check "one is killed" end_by KILL nm3
-check "the metrics say so" until_true 30 metric_is nm1 'name_node_up{name_node="nm3"}' 0
+check "the metrics say so" until_true 30 leaders_metric_is 'name_node_up{name_node="nm3"}' 0
 
 nm=$bin/understudy-nm
 check "metrics for everybody are to be asked for" refused --metrics-public "$nm" --data "$folder/new" --listen 127.0.0.1:0 --metrics 0.0.0.0:0
