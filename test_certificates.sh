@@ -94,6 +94,14 @@ first=$(sha256sum <"$cluster/ss1/server.pem")
 renewed() { [ "$(sha256sum <"$cluster/ss1/server.pem")" != "$first" ]; }
 check 'a file' eval 'echo one | understudy PUT - /one'
 check 'a certificate renews itself' until_true 20 renewed
+# NAME OPTION…: a client that is connected to the name node before the first step, and dials a storage server after the second.
+long_lived() {
+  { echo WHOAMI && until_true 120 test -e "$folder/finished" && echo READ /one; } | "$cli" --nm "$at" "${@:2}" >"$folder/$1.said" 2>&1 &
+  until_true 30 test -s "$folder/$1.said"
+}
+cp "$cluster/nm1/ca.pem" "$folder/both.pem"
+long_lived by-file --ca "$folder/both.pem"
+long_lived by-memory
 check 'a new authority' understudy ROTATEAUTHORITY
 cp "$cluster/nm1/ca.pem" "$folder/both.pem"
 check 'who trusted at first sight hears of it' "$cli" --nm "$at" STATUS
@@ -109,6 +117,9 @@ check 'neither is remembered' grep -qx "$fingerprint" "$folder"/asleep/understud
 check 'with --trust-first it is needed once' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" --trust-first --ca "$cluster/nm1/ca.pem" STATUS
 check 'and no more' env XDG_CONFIG_HOME="$folder/asleep" "$cli" --nm "$at" STATUS
 check 'both halves are there' until_true 30 both_in_sync
+check 'and show the new authority alone' until_true 30 eval '[ "$(cat "$cluster"/ss1{,_backup}/server.pem | grep -c "BEGIN CERTIFICATE")" = 4 ]'
+: >"$folder/finished"
+for who in by-file by-memory; do check "a running client learns it $who" until_true 20 grep -qx one "$folder/$who.said"; done
 check 'the file is' [ "$(understudy READ /one)" = one ]
 check 'and another goes in' eval 'echo two | understudy PUT - /two'
 check 'to both halves' understudy WAIT 20

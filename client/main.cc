@@ -110,6 +110,7 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   SessionOptions session_options = *std::move(entered);
   session_options.timeout = options.timeout;
   session_options.on_authorities = [net](std::vector<Bytes> fingerprints) { net->follow(std::move(fingerprints)); };
+  session_options.believes_anew = [net] { return net->read_again(); };
   KnownNameNodes known(options.name_nodes);
   session_options.name_nodes = known.all();
   session_options.on_name_nodes = [&known](std::vector<Address> all) { known.heard(std::move(all)); };

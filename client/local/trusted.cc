@@ -52,6 +52,19 @@ Result<TlsMaterial> from_word(const std::string& word) {
   return material;
 }
 
+Result<TlsMaterial> from_remembered(const std::string& file) {
+  ASSIGN_OR_RETURN(std::string text, read_text(file));
+  TlsMaterial material;
+  std::istringstream lines(text);
+  for (std::string line; std::getline(lines, line);) {
+    auto fingerprint = parse_fingerprint(line);
+    if (!fingerprint) return fail(Code::kInvalid, file + ": " + fingerprint.error().message);
+    material.fingerprints.push_back(*std::move(fingerprint));
+  }
+  if (material.fingerprints.empty()) return fail(Code::kInvalid, file + ": is empty; remove it, and say --trust-first again");
+  return material;
+}
+
 // Every name node has the file, but the first one's disk may be gone, and any may have missed a new authority.
 Result<TlsMaterial> of_local_cluster(const std::string& local) {
   auto material = from_file(folder_of_last_leader(local) + "/ca.pem");
@@ -70,25 +83,23 @@ Result<Trusted> whom_to_trust(const ClientOptions& options, const std::string& l
   if (word.empty() && options.data.empty() && variable) word = variable;
   if (!word.empty()) {
     ASSIGN_OR_RETURN(trusted.material, from_word(word));
+    // A pipe can be read once.
+    if (std::error_code ignored; fs::is_regular_file(word, ignored)) trusted.read_again = [word] { return from_word(word); };
     trusted.is_unproven = options.trust_first && local.empty();
     if (trusted.is_unproven) trusted.remember_in = remembered_file(options.name_nodes.front());
     return trusted;
   }
   if (!local.empty()) {
     ASSIGN_OR_RETURN(trusted.material, of_local_cluster(local));
+    trusted.read_again = [local] { return of_local_cluster(local); };
     return trusted;
   }
   const Address& name_node = options.name_nodes.front();
   std::string file = remembered_file(name_node);
   trusted.remember_in = file;
-  if (auto text = read_text(file)) {
-    std::istringstream lines(*text);
-    for (std::string line; std::getline(lines, line);) {
-      auto fingerprint = parse_fingerprint(line);
-      if (!fingerprint) return fail(Code::kInvalid, file + ": " + fingerprint.error().message);
-      trusted.material.fingerprints.push_back(*std::move(fingerprint));
-    }
-    if (trusted.material.fingerprints.empty()) return fail(Code::kInvalid, file + ": is empty; remove it, and say --trust-first again");
+  trusted.read_again = [file] { return from_remembered(file); };
+  if (auto material = from_remembered(file); material || material.error().code != Code::kNotFound) {
+    ASSIGN_OR_RETURN(trusted.material, std::move(material));
     return trusted;
   }
   if (!options.trust_first) {
@@ -114,7 +125,19 @@ Status ClientNet::set(const ClientOptions& options, const std::string& local) {
   is_unproven_ = trusted.is_unproven;
   if (!is_unproven_) remembered_ = trusted.material.fingerprints;
   std::ranges::sort(remembered_);
+  read_again_ = std::move(trusted.read_again);
+  read_ = trusted.material;
   return credentials_.set(std::move(trusted.material));
+}
+
+bool ClientNet::read_again() {
+  const auto now = read_again_ ? read_again_() : read_;
+  const bool differs = now && (now->authorities != read_.authorities || now->fingerprints != read_.fingerprints);
+  if (!differs || !credentials_.set(*now)) return was_replaced_;
+  read_ = *now;
+  remembered_ = read_.fingerprints;
+  std::ranges::sort(remembered_);
+  return was_replaced_ = true;
 }
 
 void ClientNet::follow(std::vector<Bytes> fingerprints) {

@@ -1,7 +1,8 @@
 // Whom the client believes to be the cluster: --ca, the folder of a local cluster, or what was
-// remembered when the user said --trust-first. Blocking; used before the loop runs.
+// remembered when the user said --trust-first. Blocking; used before the loop runs, and when a server is not believed.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
@@ -17,6 +18,7 @@ struct Trusted {
   // Where what is remembered stands, or with --trust-first will. Empty: the user has no such place.
   std::optional<std::string> remember_in;
   bool is_unproven = false;  // Of --ca with --trust-first: it is remembered once a name node has shown it.
+  std::function<Result<TlsMaterial>()> read_again;  // Empty: it is from no file that may change.
 };
 
 // `local`: the folder of the local cluster whose name nodes these are; empty: given by address.
@@ -32,6 +34,8 @@ class ClientNet {
   Status set(const ClientOptions& options, const std::string& local);
   // A name node that is believed says whom to believe: what is remembered follows it when the authority changes.
   void follow(std::vector<Bytes> fingerprints);
+  // The file that says whom to believe may have been replaced since the start. True: it has, now or earlier.
+  bool read_again();
   // What is to be remembered and was not: a line about it for the user; else empty.
   Result<std::string> remember_whom_it_met();
 
@@ -43,6 +47,9 @@ class ClientNet {
   bool insecure_ = false;
   std::optional<std::string> remember_in_;
   bool is_unproven_ = false;
+  std::function<Result<TlsMaterial>()> read_again_;
+  TlsMaterial read_;  // Last.
+  bool was_replaced_ = false;
   std::vector<Bytes> remembered_;  // Fingerprints, sorted.
 };
 

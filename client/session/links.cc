@@ -113,6 +113,8 @@ Task<Links::Loss> Links::lost(Address address, uint64_t connection, uint64_t ses
 Task<void> Links::dial(std::shared_ptr<Link> link) {
   auto connecting = env_.net.connect(link->address, kDialTimeout);
   auto connection = co_await connecting;
+  if (!connection && connection.error().code == Code::kUnauthenticated && believes_anew_ && believes_anew_())
+    connection = co_await env_.net.connect(link->address, kDialTimeout);
   bool name_node = std::ranges::find(name_nodes_, link->address) != name_nodes_.end();
   auto role = name_node ? PeerIdentity::Role::kNameNode : PeerIdentity::Role::kStorageServer;
   if (!connection) {
@@ -231,7 +233,7 @@ Task<Result<std::shared_ptr<Peer>>> Links::reach(wire::Endpoint server) {
     const PeerIdentity& identity = (*peer)->identity();
     const bool named = identity.may_be(PeerIdentity::Role::kStorageServer, server.server());
     other = {Code::kUnavailable, server.address() + ": is not " + printable(server.server()) +
-                                     (named ? " any more; its place was taken" : " but " + printable(identity.name) + ", by its certificate")};
+                                     (named ? kHasAnotherKey : " but " + printable(identity.name) + ", by its certificate")};
     (*peer)->close();
   }
   co_return std::unexpected(std::move(other));

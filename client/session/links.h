@@ -19,6 +19,9 @@
 
 namespace understudy::client {
 
+// Ends the refusal of a server whose key is not in its endpoint. It may only have renewed it.
+inline constexpr char kHasAnotherKey[] = " any more; its place was taken";
+
 // How a call ended.
 struct CallOutcome {
   Result<Reply> result;
@@ -65,6 +68,7 @@ class Links : private PeerHandler {
   // There is another one than those that were given.
   void add_name_node(const Address& address) { name_nodes_.push_back(address); }
   void on_authorities(std::function<void(std::vector<Bytes>)> hear) { on_authorities_ = std::move(hear); }
+  void on_distrust(std::function<bool()> believes_anew) { believes_anew_ = std::move(believes_anew); }
   // Another number for each connection; 0: there is none.
   uint64_t connection_to(const Address& address) const;
   // Until that connection to it is gone, or it has said that the session of a sentence is over there, or its
@@ -96,6 +100,7 @@ class Links : private PeerHandler {
   Bytes token_;
   std::function<void(Duration)> on_token_left_;
   std::function<void(std::vector<Bytes>)> on_authorities_;
+  std::function<bool()> believes_anew_;
   std::function<void(const Address&, const wire::Leadership&)> on_leadership_;
   std::map<Address, std::shared_ptr<Link>> links_;
   std::map<uint64_t, std::string> ended_;  // Not of a link: it counts at other servers too.

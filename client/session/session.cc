@@ -60,6 +60,7 @@ Session::Session(Env& env, SessionOptions options)
       halves_(&awake_, &options_, &links_, &locations_, &seen_),
       dropping_(env.executor) {
   links_.on_authorities(options_.on_authorities);
+  links_.on_distrust(options_.believes_anew);
   name_nodes_.on_known(options_.on_name_nodes);
 }
 

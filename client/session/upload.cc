@@ -181,7 +181,8 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     Error error = std::move(outcome.result.error());
     // Its time was over when it came there: this process slept, or all is slow.
     const bool expired = error.code == Code::kUnauthenticated;
-    if (expired && request.capability() == staging->location.capability()) {
+    const bool outdated = expired || error.message.ends_with(kHasAnotherKey);
+    if (outdated && request.capability() == staging->location.capability()) {
       staging->capability_until = {};
       locations_->doubt(path, error.code);
     }
