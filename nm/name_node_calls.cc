@@ -195,7 +195,7 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::EVENTS, Asker::kUser, by<&ClusterCalls::events>},
     {wire::WAIT, Asker::kUser, by<&ClusterCalls::wait>},
     {wire::EXPLAIN, Asker::kNames, by<&NameNode::explain>},
-    {wire::LOCKS, Asker::kUser, by<&ClusterCalls::locks>},
+    {wire::LOCKS, Asker::kUser, with_servers_heard<&ClusterCalls::locks>},
     {wire::PROMOTE, Asker::kAdministrator, by<&ForcedPromotion::promote>},
     {wire::MOVE_PRIMARY, Asker::kAdministrator, with_servers_heard<&ClusterCalls::move_primary>},
     {wire::REPLACE, Asker::kAdministrator, with_servers_heard<&ClusterCalls::replace>},
@@ -418,7 +418,7 @@ Task<Result<wire::ChangeReply>> NameNode::rotate_keys(wire::RotateKeysRequest re
 Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterRequest request, Session* session) {
   if (session->role != wire::HelloRequest::STORAGE_SERVER) co_return fail(Code::kDenied, "only storage servers register");
   const std::string server = request.server();
-  const PeerIdentity& identity = session->peer->identity();
+  const PeerIdentity identity = session->identity();
   if (!identity.may_be(PeerIdentity::Role::kStorageServer, server)) co_return fail(Code::kDenied, not_who_it_says(identity, server));
   CO_RETURN_IF_ERROR(co_await check_newest(server, session->peer.get(), request));
   if (trust_) CO_RETURN_IF_ERROR(trust_->check_key(identity, request.store_id()));
@@ -471,10 +471,12 @@ Task<Result<wire::SideHeartbeatReply>> NameNode::side_heartbeat(wire::SideHeartb
   const PeerIdentity& identity = session->peer->identity();
   if (!identity.may_be(PeerIdentity::Role::kStorageServer, request.server()))
     co_return fail(Code::kDenied, printable(request.server()) + " has not proven to be that server");
-  if (trust_) CO_RETURN_IF_ERROR(trust_->check_key(identity, {}));
+  // Keys are renewed over the other connection.
+  if (trust_ && session->beats_for != request.incarnation()) CO_RETURN_IF_ERROR(trust_->check_key(identity, {}));
   CO_RETURN_IF_ERROR(co_await raft_->barrier());
   auto reply = failover_->handle_heartbeat(request);
   if (!reply) co_return reply;
+  session->beats_for = request.incarnation();
   session->peer->leave_crowd();
   // Any call may be waiting for that server, and its client would take this name node for silent.
   if (links_.line_is_full(request.server(), env_.clock.now())) {

@@ -41,6 +41,7 @@ class NameNode::Session : public PeerHandler {
   std::string server;  // Once registered.
   Bytes body;          // Of the call that is being dispatched.
   std::string new_key;  // Of the certificate that it got over this connection; the one that it showed first is older.
+  std::optional<uint64_t> beats_for;  // The incarnation whose side heartbeats have counted over it.
 
  private:
   NameNode* node_;

@@ -153,6 +153,14 @@ TEST_F(LeadMoverTest, ALeaderWhoseConnectionsAreResetStays) {
   EXPECT_EQ(term(), first_term_);
 }
 
+TEST_F(LeadMoverTest, ANewLeaderWaitsForTheServersToListTheirLocks) {
+  begin();
+  for (const char* half : {"ss1", "ss1_backup"})
+    world_.net().set_link("nm2", half, {.latency_min = 50ms, .latency_max = 50ms});
+  perform("NAMENODES --lead nm2");
+  perform("LOCKS");
+}
+
 TEST_F(LeadMoverTest, ALeaderWhoseProcessHasEndedIsNotWaitedFor) {
   begin();
   const auto* follower = cluster_.name_nodes().at("nm2")->log();
