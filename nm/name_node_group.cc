@@ -190,8 +190,11 @@ Task<Status> NameNode::go_on_alone() {
 Task<Status> NameNode::follow_authority() {
   auto known = catalogue_->authority();
   if (!known) co_return Status{};
-  if (has_others() || authority_->leads_to(known->content))
+  // The catalogue of one that joins, or has lost its power, may be older than its authority.pem. With an
+  // authority that has ended it would never hear the rest.
+  if (authority_->leads_to(known->content) || (has_others() && raft_->raft().has_caught_up()))
     co_return co_await authority_->adopt(std::move(known->content));
+  if (has_others()) co_return Status{};
   // A newer authority.pem was put into an older copy of the folder. The log takes it once a storage server
   // has believed it.
   if (!vouched_for_) co_return Status{};

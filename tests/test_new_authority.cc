@@ -30,6 +30,15 @@ class NewAuthority : public OnePair {
     perform("ROTATEAUTHORITY");
     world_.run_for(15s);
   }
+  void both_steps() {
+    first_step();
+    perform("ROTATEAUTHORITY --finish");
+    world_.run_for(1s);
+  }
+  void make_folders(int count) {
+    for (int i = 0; i < count; ++i)
+      perform("CREATEFOLDER /" + std::string(200, 'a') + std::to_string(++folders_));
+  }
   std::string refusal(const std::string& line) {
     CommandRun& run = cluster_.client("alice").begin(line);
     EXPECT_TRUE(world_.run_until([&] { return run.ended(); }, 60s));
@@ -37,7 +46,7 @@ class NewAuthority : public OnePair {
     return run.output();
   }
   bool follows(const std::string& name) {
-    perform("CREATEFOLDER /" + std::to_string(++folders_));
+    make_folders(1);
     const uint64_t last = raft_of(cluster_.leader()).log().last_index();
     return world_.run_until([&] { return raft_of(name).log().last_index() >= last; }, 60s);
   }
@@ -69,7 +78,7 @@ TEST_F(NewAuthority, AlsoIfTheSecondStepComesAtOnce) {
 
 TEST_F(NewAuthority, TheOldOneStaysForANameNodeThatIsBehind) {
   world_.host("nm3").disk.set_quota(0);
-  for (int i = 0; i < 100; ++i) perform("CREATEFOLDER /" + std::string(200, 'a') + std::to_string(i));
+  make_folders(100);
   first_step();
   EXPECT_THAT(refusal("ROTATEAUTHORITY --finish"), HasSubstr("nm3 has not stored"));
   world_.kill(*world_.find_process("nm3"));
@@ -93,6 +102,40 @@ TEST_F(NewAuthority, OneThatIsAwayIsNamed) {
   EXPECT_THAT(perform("ROTATEAUTHORITY --finish"), HasSubstr("nm3 is away"));
 }
 
+TEST_F(NewAuthority, OneThatHasMissedItComesBackWithAnothersFile) {
+  both_steps();
+  ASSERT_TRUE(cluster_.stop("nm3"));
+  world_.run_for(5s);
+  both_steps();
+  world_.host("nm3").disk.put("/data/authority.pem",
+                              world_.host("nm").disk.peek("/data/authority.pem").value_or(""));
+  cluster_.start("nm3");
+  world_.run_for(5s);
+  EXPECT_TRUE(follows("nm3"));
+}
+
+TEST_F(NewAuthority, OneThatJoinsDoesNotTakeAnEndedOneFromTheLog) {
+  both_steps();
+  make_folders(600);
+  both_steps();
+  world_.net().set_link("nm", "nm4", {.bytes_per_second = 50'000});
+  cluster_.start("nm4");
+  world_.run_for(20s);
+  EXPECT_TRUE(follows("nm4"));
+}
+
+TEST_F(NewAuthority, NorOneWhoseCatalogueAPowerCutHasSetBack) {
+  both_steps();
+  ASSERT_TRUE(cluster_.stop("nm3"));
+  world_.run_for(5s);
+  cluster_.start("nm3");
+  both_steps();
+  world_.power_cut(world_.host("nm3"));
+  cluster_.start("nm3");
+  world_.run_for(5s);
+  EXPECT_TRUE(follows("nm3"));
+}
+
 Task<int> failed_handshakes(Env& env, Address address) {
   TlsCredentials credentials;
   TlsMaterial anybody;
@@ -109,8 +152,7 @@ Task<int> failed_handshakes(Env& env, Address address) {
 
 // It cannot tell that the token is old while one name node is silent.
 TEST_F(NewAuthority, AServerThatTriesItsOldTokenStillShowsItsCertificate) {
-  first_step();
-  perform("ROTATEAUTHORITY --finish");
+  both_steps();
   world_.run_for(15s);
   world_.power_cut(world_.host("nm"));
   world_.kill(*world_.find_process("nm3"));

@@ -455,7 +455,8 @@ Task<Result<wire::RotateAuthorityReply>> GroupCalls::rotate_authority(wire::Rota
   std::string warning;
   for (const NameNodeMember& member : members()) {
     if (request.finish() && member.id != facts_.self.id && !links_->answers(member.id))
-      warning += "; " + member.name() + " is away, and has to join anew if it has missed ROTATEAUTHORITY";
+      warning += "; " + member.name() +
+                 " is away, and needs another name node's authority.pem if it has missed both steps";
   }
   CO_ASSIGN_OR_RETURN(auto reply, co_await trust_->rotate(std::move(request), std::move(user)));
   reply.mutable_text()->append(warning);

@@ -29,7 +29,7 @@ Task<Status> check_authority_is_stored(Env& env, MemberLinks* links, std::vector
         co_return fail(Code::kConflict,
                        member.name() +
                            " has not stored the new authority yet; let it catch up, make room on its "
-                           "disk, or give --force and let it join anew");
+                           "disk, or give --force at the risk of locking it out");
       }
       co_await sleep_for(env, kAuthorityAskedEvery);
     }

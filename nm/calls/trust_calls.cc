@@ -261,7 +261,7 @@ Result<ClusterAuthority::Content> TrustCalls::end_of_replacement(bool force) {
   const auto left = without_new_certificate();
   if (left.empty() || force) return authority_->without_previous();
   return fail(Code::kConflict, left.front() + (left.size() > 1 ? fmt::format(" and {} more have", left.size() - 1) : " has") +
-                                   " no certificate by the new authority yet; start it, or give --force and let it join anew");
+                                   " no certificate by the new authority yet; start it, wait some seconds if it runs, or give --force and let it join anew");
 }
 
 // Through the log: a key signs only once a majority of the name nodes has it, and a repeat gets its answer from there.

@@ -509,6 +509,9 @@ void Raft::on(const Message& message, Append& append) {
   }
   verified_ = std::max(verified_, previous + append.entries.size());
   commit_ = std::max(commit_, std::min(append.commit, verified_));
+  // A leader knows all that is committed only with an entry of its own.
+  if (caught_up_at_ == kNever && append.commit == commit_ && log_.term_at(commit_) == vote_.term)
+    caught_up_at_ = commit_;
   if (refused_ && refused_->previous_index <= verified_) refused_.reset();
   if (append.entries.empty() || verified_ <= durable_) answer_due_ = true;
 }

@@ -187,6 +187,8 @@ class Raft {
   bool leads() const { return leads_; }  // As in Leadership.
   uint64_t last_index() const { return log_.last_index(); }
   uint64_t commit_index() const { return commit_; }
+  // It has applied all that was committed at some time since it was made.
+  bool has_caught_up() const { return leads_ || applied_ >= caught_up_at_; }
   uint64_t applied_index() const { return applied_; }
   const Membership& membership() const { return log_.membership(); }
   const Log& log() const { return log_; }
@@ -307,6 +309,7 @@ class Raft {
   Room room_ = Room::kEnough;
 
   uint64_t commit_ = 0;
+  uint64_t caught_up_at_ = kNever;
   uint64_t applied_ = 0;
   uint64_t snapshot_index_ = 0;
   std::optional<TakeSnapshot> taking_;
