@@ -32,6 +32,6 @@ touch many/a-name-that-is-long-enough-to-fill-a-pipe-soon-{1..6000}
 check 'six pages of names' understudy PUT -r many /many
 understudy VIEWFOLDER /many | head -n 1 >/dev/null
 understudy down >/dev/null 2>&1
-pages=$(tail -n 10 "$cluster/nm1/audit" | grep -c 'LIST_FOLDER .*/many')
+pages=$(grep -c 'LIST_FOLDER .*/many' "$cluster/nm1/audit")
 check 'are not all fetched for such a reader' [ "$pages" -ge 1 -a "$pages" -le 4 ]
 finish
