@@ -167,4 +167,5 @@ until_true 30 ended $late
 late --listen 0.0.0.0:0
 check "it joins once more, and votes" until_true 20 voting 2
 check "and is known by an address that others reach" [ -z "$(understudy --json NAMENODES | grep -F '"0.0.0.0')" ]
+kill -KILL $late  # Until it is let in, it has no pid file.
 finish

@@ -161,6 +161,17 @@ TEST_F(LeadMoverTest, ANewLeaderWaitsForTheServersToListTheirLocks) {
   perform("LOCKS");
 }
 
+TEST_F(LeadMoverTest, OneThatWasHeldUpOnceIsNotTooSlowToLead) {
+  begin();
+  SimProcess& held = *world_.find_process("nm3");
+  world_.pause(held);
+  perform("NAMENODES --lead nm2");
+  world_.run_for(500ms);
+  world_.resume(held);
+  world_.run_for(500ms);
+  perform("NAMENODES --lead nm3");
+}
+
 TEST_F(LeadMoverTest, ALeaderWhoseProcessHasEndedIsNotWaitedFor) {
   begin();
   const auto* follower = cluster_.name_nodes().at("nm2")->log();

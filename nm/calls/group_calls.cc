@@ -32,11 +32,24 @@ constexpr Duration kGoneAfter = 3s;
 constexpr Duration kRollCallWithin = 1s;
 constexpr Duration kAwayToldAfter = 10s;  // A restart is not worth a message.
 constexpr Duration kSyncTooSlowToLead = 300ms;
+constexpr int kTimingsOfSlowDisk = 2;
 constexpr uint32_t kAuthorityMax = 64 << 10;
 constexpr size_t kNameNodesMax = 7;
 
 int64_t whole_ms(Duration duration) {
   return std::chrono::duration_cast<std::chrono::milliseconds>(duration).count();
+}
+
+bool is_too_slow_to_lead(const raft::Raft& raft, raft::MemberId member,
+                         const std::set<raft::MemberId>& there) {
+  const auto all = raft.progress();
+  const auto is_slow = [&](const auto& one) {
+    return one.member.id == member && one.pace.disk_delay() > kSyncTooSlowToLead;
+  };
+  const auto is_quick = [&](const auto& one) {
+    return there.contains(one.member.id) && one.pace.disk_delay() == 0s;
+  };
+  return std::ranges::any_of(all, is_slow) && 2 * std::ranges::count_if(all, is_quick) > std::ssize(all);
 }
 
 // It keeps hints for a half whose partner's disk is gone, or promised ones for a half whose partner is away.
@@ -293,6 +306,15 @@ Task<void> GroupCalls::tell_time() {
   (void)co_await proposer_->propose(std::move(nothing));
 }
 
+Task<void> GroupCalls::time_disk_of(raft::MemberId member) {
+  co_await tell_time();
+  const uint64_t entry = raft_->raft().log().last_index();
+  const auto lacks_it = [&](const auto& one) { return one.member.id == member && one.match < entry; };
+  const Instant end = env_.clock.now() + kRollCallWithin;
+  while (std::ranges::any_of(raft_->raft().progress(), lacks_it) && env_.clock.now() < end)
+    co_await wait_until(env_, {&raft_->stepped()}, end);
+}
+
 Task<void> GroupCalls::run() {
   co_await forget_lost_hints();  // Who led before may have ended in the middle of it.
   while (true) {
@@ -506,15 +528,11 @@ Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNode
   if (is_low(wanted.id) && !is_low(facts_.self.id))
     co_return fail(Code::kNoSpace,
                    name + ": its disk is full, so it would pass the lead on at once; make room");
-  const auto is_slow = [&](const auto& one) {
-    return one.member.id == wanted.id && one.pace.disk_delay() > kSyncTooSlowToLead;
-  };
-  const auto is_quick = [&](const auto& one) {
-    return there.contains(one.member.id) && one.pace.disk_delay() == 0s;
-  };
-  if (std::ranges::any_of(all, is_slow) && 2 * std::ranges::count_if(all, is_quick) > std::ssize(all)) {
-    co_await tell_time();  // An entry, by which its disk is timed for the next try.
-    co_return fail(Code::kConflict, name + ": its disk is so slow that it would pass the lead on at once");
+  // What is known of its disk may be one stall.
+  for (int timings = 0; is_too_slow_to_lead(raft_->raft(), wanted.id, there); ++timings) {
+    if (timings == kTimingsOfSlowDisk)
+      co_return fail(Code::kConflict, name + ": its disk is so slow that it would pass the lead on at once");
+    co_await time_disk_of(wanted.id);
   }
   auto handing_over = raft_->transfer(wanted.id, /*chosen=*/true);
   CO_RETURN_IF_ERROR(co_await handing_over);

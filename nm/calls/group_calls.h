@@ -73,6 +73,7 @@ class GroupCalls {
   Task<void> tell_who_is_away();
   Task<void> tell_of_disks();
   Task<void> tell_time();
+  Task<void> time_disk_of(raft::MemberId member);
 
   Env& env_;
   GroupFacts facts_;
