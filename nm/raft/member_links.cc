@@ -80,6 +80,8 @@ Task<void> MemberLinks::keep(std::shared_ptr<Link> link) {
     auto connecting = env_.net.connect(link->dialled, kMemberDialTimeout);
     auto connection = co_await connecting;
     if (!connection) answered.erase(link->dialled);
+    if (!connection && connection.error().code == Code::kUnauthenticated)
+      distrust(link.get(), connection.error());
     // It may only have been down when its own address was tried, so that gets another try first.
     if (connection && link->dialled != link->member.address && answered.insert(link->dialled).second) {
       next = 0;
@@ -103,6 +105,15 @@ Task<void> MemberLinks::keep(std::shared_ptr<Link> link) {
     co_await pause;
     again = std::min(again * 2, link->met_another ? kDialRefusedMax : kDialAgainMax);
   }
+}
+
+void MemberLinks::distrust(Link* link, const Error& why) {
+  link->met_another = true;
+  if (link->dialled != link->member.address || std::exchange(link->refusal, why.message) == why.message)
+    return;
+  log_warning(
+      link->member.name() + " at " + why.message +
+      "; if that one or this one has missed a ROTATEAUTHORITY, start it with the leader's authority.pem");
 }
 
 Task<void> MemberLinks::greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> peer) {

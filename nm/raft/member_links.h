@@ -83,6 +83,7 @@ class MemberLinks final : private PeerHandler {
   std::shared_ptr<Peer> peer(raft::MemberId member) const;
   std::vector<Address> addresses_of(const NameNodeMember& member) const;
   Task<void> keep(std::shared_ptr<Link> link);
+  static void distrust(Link* link, const Error& why);
   Task<void> greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> peer);
 
   Env& env_;
