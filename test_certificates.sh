@@ -96,7 +96,8 @@ check 'a file' eval 'echo one | understudy PUT - /one'
 check 'a certificate renews itself' until_true 20 renewed
 # NAME OPTION…: a client that is connected to the name node before the first step, and dials a storage server after the second.
 long_lived() {
-  { echo WHOAMI && until_true 120 test -e "$folder/finished" && echo READ /one; } | "$cli" --nm "$at" "${@:2}" >"$folder/$1.said" 2>&1 &
+  { echo WHOAMI && until_true 120 eval '[ -e "$folder/finished" ] || ended $$' && ! ended $$ && echo READ /one; } |
+    "$cli" --nm "$at" "${@:2}" >"$folder/$1.said" 2>&1 &
   until_true 30 test -s "$folder/$1.said"
 }
 cp "$cluster/nm1/ca.pem" "$folder/both.pem"

@@ -133,7 +133,10 @@ Status ClientNet::set(const ClientOptions& options, const std::string& local) {
 bool ClientNet::read_again() {
   const auto now = read_again_ ? read_again_() : read_;
   const bool differs = now && (now->authorities != read_.authorities || now->fingerprints != read_.fingerprints);
-  if (!differs || !credentials_.set(*now)) return was_replaced_;
+  if (!differs) return was_replaced_;
+  TlsMaterial material = *now;
+  std::erase_if(material.fingerprints, [this](const Bytes& one) { return ended_.contains(one); });
+  if ((material.authorities.empty() && material.fingerprints.empty()) || !credentials_.set(std::move(material))) return was_replaced_;
   read_ = *now;
   remembered_ = read_.fingerprints;
   std::ranges::sort(remembered_);
@@ -145,6 +148,8 @@ void ClientNet::follow(std::vector<Bytes> fingerprints) {
   is_unproven_ = false;
   TlsMaterial material = credentials_.material();
   if (!material.believe_first && material.fingerprints == fingerprints) return;
+  ended_.insert(material.fingerprints.begin(), material.fingerprints.end());
+  for (const Bytes& fingerprint : fingerprints) ended_.erase(fingerprint);
   material.believe_first = false;
   material.fingerprints = std::move(fingerprints);
   (void)credentials_.set(std::move(material));  // What it says is damaged changes nothing.

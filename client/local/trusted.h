@@ -4,6 +4,7 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,7 @@ class ClientNet {
   bool is_unproven_ = false;
   std::function<Result<TlsMaterial>()> read_again_;
   TlsMaterial read_;  // Last.
+  std::set<Bytes> ended_;  // As a name node has said; the file may still have them.
   bool was_replaced_ = false;
   std::vector<Bytes> remembered_;  // Fingerprints, sorted.
 };
