@@ -38,6 +38,7 @@ constexpr char kRemovedNote[] = "/removed";  // Its folder is of no more use.
 constexpr char kIfNoMajority[] = "; if no majority is left, first start the remaining one with --alone";
 constexpr Duration kFetchAgainMax = std::chrono::seconds(30);
 constexpr Duration kLookAtHintsEvery = std::chrono::seconds(5);
+constexpr Duration kProcessEndsWithin = std::chrono::milliseconds(200);
 constexpr Duration kLookAtAuthorityEvery = std::chrono::milliseconds(500);
 constexpr Duration kLookAtLevelsEvery = std::chrono::seconds(1);
 constexpr Duration kAskIfMemberEvery = std::chrono::seconds(2);
@@ -192,7 +193,8 @@ Task<Status> NameNode::follow_authority() {
   if (!known) co_return Status{};
   // The catalogue of one that joins, or has lost its power, may be older than its authority.pem. With an
   // authority that has ended it would never hear the rest.
-  if (authority_->leads_to(known->content) || (has_others() && raft_->raft().has_caught_up()))
+  const bool catalogue_counts = raft_->raft().has_caught_up() || authority_->was_put_in();
+  if (authority_->leads_to(known->content) || (has_others() && catalogue_counts))
     co_return co_await authority_->adopt(std::move(known->content));
   if (has_others()) co_return Status{};
   // A newer authority.pem was put into an older copy of the folder. The log takes it once a storage server
@@ -280,7 +282,13 @@ Task<void> NameNode::keep_role() {
 Task<void> NameNode::see_whether_lost(raft::MemberId member) {
   if (member != raft_->raft().leader()) co_return;
   if (authority_) (void)co_await follow_authority();  // What does not go is told by keep_authority().
-  if (!co_await members_->can_dial(member)) raft_->lost(member);
+  // Without a handshake the kernel answers, also for a process that is ending.
+  const Instant sure_at = env_.clock.now() + (options_.tls ? Duration{} : kProcessEndsWithin);
+  while (co_await members_->can_dial(member)) {
+    if (env_.clock.now() >= sure_at) co_return;
+    co_await sleep_for(env_, kProcessEndsWithin / 10);
+  }
+  raft_->lost(member);
 }
 
 void NameNode::meet_members() {

@@ -175,6 +175,9 @@ TEST_F(LeadMoverTest, OneThatWasHeldUpOnceIsNotTooSlowToLead) {
 TEST_F(LeadMoverTest, ALeaderWhoseProcessHasEndedIsNotWaitedFor) {
   begin();
   const auto* follower = cluster_.name_nodes().at("nm2")->log();
+  // The kernel may close its listener last.
+  for (const char* name : {"nm2", "nm3"}) world_.net().cut("nm", name);
+  world_.run_for(5ms);
   world_.kill(*world_.find_process("nm"));
   EXPECT_TRUE(
       world_.run_until([&] { return follower->term() > first_term_; }, raft::Settings().election / 2));

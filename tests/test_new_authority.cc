@@ -102,13 +102,24 @@ TEST_F(NewAuthority, OneThatIsAwayIsNamed) {
   EXPECT_THAT(perform("ROTATEAUTHORITY --finish"), HasSubstr("nm3 is away"));
 }
 
-TEST_F(NewAuthority, OneThatHasMissedItComesBackWithAnothersFile) {
+TEST_F(NewAuthority, OneThatHasMissedItComesBackWithAnothersFiles) {
   both_steps();
   ASSERT_TRUE(cluster_.stop("nm3"));
   world_.run_for(5s);
   both_steps();
-  world_.host("nm3").disk.put("/data/authority.pem",
-                              world_.host("nm").disk.peek("/data/authority.pem").value_or(""));
+  for (const char* file : {"/data/authority.pem", "/data/ca.pem"})
+    world_.host("nm3").disk.put(file, world_.host("nm").disk.peek(file).value_or(""));
+  cluster_.start("nm3");
+  world_.run_for(5s);
+  EXPECT_TRUE(follows("nm3"));
+}
+
+TEST_F(NewAuthority, AnOldCopyOfTheKeyGivesWayToTheCatalogue) {
+  const Bytes copy = world_.host("nm3").disk.peek("/data/authority.pem").value_or("");
+  both_steps();
+  ASSERT_TRUE(cluster_.stop("nm3"));
+  world_.run_for(5s);
+  world_.host("nm3").disk.put("/data/authority.pem", copy);
   cluster_.start("nm3");
   world_.run_for(5s);
   EXPECT_TRUE(follows("nm3"));

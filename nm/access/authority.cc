@@ -57,6 +57,8 @@ Task<Status> ClusterAuthority::load_or_make() {
   if (!text) co_return std::unexpected(text.error());
   CO_RETURN_IF_ERROR(co_await take(*std::move(text), std::move(path)));
   stored_ = true;
+  const auto shown = co_await read_small_file(env_, options_.folder + kPublicFile, kFileSizeMax);
+  put_in_ = shown && std::ranges::none_of(believed(), [&](const Bytes& one) { return shown->contains(to_pem(kPemCertificate, one)); });
   // Whoever changed the one file last may have died before the other.
   co_return co_await show_believed();
 }
@@ -109,7 +111,7 @@ Task<Status> ClusterAuthority::adopt(Bytes pem) {
   if (pem == pem_ && stored_) co_return Status{};
   if (pem != pem_) {
     CO_RETURN_IF_ERROR(co_await take(std::move(pem), path));
-    stored_ = made_here_ = false;
+    stored_ = made_here_ = put_in_ = false;
   }
   CO_RETURN_IF_ERROR(co_await replace_small_file(env_, path, pem_, kSecretFileMode));
   CO_RETURN_IF_ERROR(co_await show_believed());

@@ -54,6 +54,8 @@ class ClusterAuthority {
   // Differs whenever believed() does; never 0.
   uint64_t generation() const;
   bool is_stored() const { return stored_; }
+  // ca.pem knew nothing of it at the start: somebody has put a copy there, of whatever age.
+  bool was_put_in() const { return put_in_; }
   bool replacing() const { return !previous_.empty(); }
 
   // As authority.pem has it.
@@ -91,6 +93,7 @@ class ClusterAuthority {
   TlsCredentials* credentials_;
   Signer signer_;
   Bytes pem_;
+  bool put_in_ = false;
   bool stored_ = false;  // The folder has it.
   bool made_here_ = false;  // At this start, and nothing was adopted since.
   Semaphore adopting_;

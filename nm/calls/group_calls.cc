@@ -457,7 +457,7 @@ Task<Status> GroupCalls::take_out(NameNodeMember member, bool force) {
   }
 }
 
-// A name node that has missed a new authority comes back only with an empty folder.
+// A name node that has missed a new authority does not come back by itself.
 Task<Result<wire::RotateAuthorityReply>> GroupCalls::rotate_authority(wire::RotateAuthorityRequest request,
                                                                       std::string user) {
   if (trust_ == nullptr) co_return without_certificates();
@@ -478,7 +478,7 @@ Task<Result<wire::RotateAuthorityReply>> GroupCalls::rotate_authority(wire::Rota
   for (const NameNodeMember& member : members()) {
     if (request.finish() && member.id != facts_.self.id && !links_->answers(member.id))
       warning += "; " + member.name() +
-                 " is away, and needs another name node's authority.pem if it has missed both steps";
+                 " is away, and needs the leader's authority.pem and ca.pem if it has missed both steps";
   }
   CO_ASSIGN_OR_RETURN(auto reply, co_await trust_->rotate(std::move(request), std::move(user)));
   reply.mutable_text()->append(warning);

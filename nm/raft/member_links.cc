@@ -111,9 +111,9 @@ void MemberLinks::distrust(Link* link, const Error& why) {
   link->met_another = true;
   if (link->dialled != link->member.address || std::exchange(link->refusal, why.message) == why.message)
     return;
-  log_warning(
-      link->member.name() + " at " + why.message +
-      "; if that one or this one has missed a ROTATEAUTHORITY, start it with the leader's authority.pem");
+  log_warning(link->member.name() + " at " + why.message +
+              "; if that one or this one has missed a ROTATEAUTHORITY, start it with the leader's "
+              "authority.pem and ca.pem");
 }
 
 Task<void> MemberLinks::greet(std::shared_ptr<Link> link, std::shared_ptr<Peer> peer) {

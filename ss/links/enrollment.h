@@ -2,7 +2,7 @@
 // renewed over the connection to the name node from then on.
 //
 // server.pem (0600) has the key, its certificate, and the authorities to believe. Not there in
-// a cluster that runs with --insecure, nor in the simulator.
+// a cluster that runs with --insecure, nor in most simulations.
 #pragma once
 
 #include <optional>

@@ -55,7 +55,7 @@ struct StorageServerOptions {
   Duration upload_idle_limit = std::chrono::minutes(10);
   Duration stop_limit = std::chrono::seconds(10);  // For draining, at a stop.
   Duration disk_limit = std::chrono::seconds(20);  // As DiskWatch has it; less than clients wait.
-  Enrollment* enrollment = nullptr;      // Outlives the server; nullptr: it shows no certificate (--insecure, the simulator).
+  Enrollment* enrollment = nullptr;      // Outlives the server; nullptr: it shows no certificate (--insecure, most simulations).
   ScrubOptions scrub;
   std::function<void(const Address&)> first_registered;  // At that name node. May be empty.
 };
