@@ -56,7 +56,7 @@ const std::vector<Names> kFloors = {
 const std::vector<std::pair<std::string, std::string>> kOwners = {
     {"sqlite3", "common/sqlite/[a-z_]*\\.cc|tests/sim/.*|tests/test_sim_vfs\\.cc"},
     {"uv.h", "common/uv/.*"},
-    {"openssl/", "common/base/chunk_hash\\.cc|common/crypto/.*|common/tls/[a-z_]*\\.(cc|h)|tests/test_wide_aes\\.cc|bench/peers/bare\\.(cc|h)"},
+    {"openssl/", "common/base/chunk_hash\\.cc|common/crypto/.*|common/tls/[a-z_]*\\.(cc|h)|tests/test_wide_aes\\.cc|tests/sim/sim_certificates\\.cc|bench/peers/bare\\.(cc|h)"},
     {"intel-ipsec-mb.h", "common/tls/wide_aes\\.cc"},
     {"xxhash.h", "common/base/checksum\\.cc"},
     {"zstd.h", "common/base/compression\\.cc"},
