@@ -36,7 +36,8 @@ check "a cluster with one name node starts" understudy up
 check "both halves are in sync" until_true 30 in_sync ss1 ss1_backup
 check "a file goes in" understudy PUT "${BASH_SOURCE[0]}" /file
 check "two name nodes join while it runs" understudy up --name-nodes 3
-check "all three vote" until_true 30 voting 3
+check "and vote when that is done" [ "$(understudy --json NAMENODES | grep -c '"votes":true')" = 3 ]
+check "all three answer" until_true 30 voting 3
 check "a folder for names" understudy CREATEFOLDER /n
 
 : >"$folder/writing"

@@ -52,17 +52,23 @@ std::string missing(const wire::StatusReply& status, uint32_t pairs) {
   return "";
 }
 
+// Until a name node that joins votes, the loss of another one may leave no majority.
+bool is_being_filled(const wire::NameNodeStatus& node, Duration waited) {
+  const auto silent = node.silent_ms() < 0 ? waited : std::chrono::milliseconds(node.silent_ms());
+  return !node.leader() && !node.votes() && silent < 10s;
+}
+
 bool has_somebody(const wire::PairStatus& pair) { return std::ranges::any_of(pair.members(), is_here); }
 
 }  // namespace
 
 Task<Status> wait_until_up(Env& env, Session* session, Awaited awaited, Duration timeout) {
-  const Instant limit = env.clock.now() + timeout;
+  const Instant began = env.clock.now(), limit = began + timeout;
   Instant hopeful_at = env.clock.now();
   for (bool may_see = true;;) {
     CO_ASSIGN_OR_RETURN(const bool registered, have_registered(awaited.data, awaited.started));
     std::string lacking = "not all storage servers are connected";
-    bool hopeful = true;
+    bool hopeful = true, filling = false;
     if (may_see) {
       auto asking = session->ask<wire::StatusReply>(wire::STATUS, {});
       auto reply = co_await asking;
@@ -76,6 +82,13 @@ Task<Status> wait_until_up(Env& env, Session* session, Awaited awaited, Duration
       if (!awaited.pairs && std::ranges::any_of(reply->pairs(), has_somebody)) co_return Status{};
       lacking = missing(*reply, pairs_in_service(awaited.data, awaited.pairs.value_or(0)));
       hopeful = std::ranges::none_of(reply->pairs(), needs_a_person);
+      filling = std::ranges::any_of(reply->name_nodes(), [&](const auto& node) {
+        return is_being_filled(node, env.clock.now() - began);
+      });
+    }
+    if (lacking.empty() && filling && !awaited.started.empty() && env.clock.now() < limit) {
+      co_await sleep_for(env, 20ms);
+      continue;
     }
     if (may_see ? lacking.empty() : registered) co_return Status{};
     if (hopeful) hopeful_at = env.clock.now();
