@@ -101,7 +101,9 @@ Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options) {
     if (asked) {
       next = asked->leader;
     } else if (const Code code = asked.error().code; code != Code::kUnavailable && code != Code::kNoSpace) {
-      co_return std::unexpected(asked.error());
+      const std::string& why = asked.error().message;
+      co_return fail(
+          code, why + (why.ends_with("not this cluster's") ? of_other_authority(options.token_file) : ""));
     } else if (std::exchange(told, asked.error().message) != told) {
       log_warning("no name node lets this one join, trying on: " + told);
     }

@@ -171,7 +171,7 @@ Task<void> StorageServer::enroll() {
 Task<void> StorageServer::watch_token() {
   for (;;) {
     co_await sleep_for(env_, kLookForToken);
-    if (!link_->registered()) co_await options_.enrollment->rejoin_if_told(state_->cluster_id);
+    if (!link_->registered()) co_await options_.enrollment->rejoin_if_told(state_->cluster_id, link_->name_nodes());
   }
 }
 

@@ -27,4 +27,9 @@ std::string join_token_text(const JoinToken& token);
 // INVALID, without a word of what stands in it.
 Result<JoinToken> parse_join_token(std::string_view text);
 
+// To follow the refusal of a name node that is not of the token's authority.
+inline std::string of_other_authority(const std::string& token_file) {
+  return "; " + token_file + " is another cluster's or from before a ROTATEAUTHORITY: copy the leader's anew";
+}
+
 }  // namespace understudy

@@ -18,6 +18,7 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr char kFile[] = "/server.pem";
+constexpr std::string_view kSpentToken = "spent token ";  // Its last line; readers of PEM pass over it.
 constexpr uint32_t kSecretMode = 0600;
 constexpr uint32_t kFileSizeMax = 64 << 10;
 constexpr uint32_t kTokenSizeMax = 4096;
@@ -38,7 +39,7 @@ Task<Status> Enrollment::begin(std::string cluster_id) {
   if (!loaded && loaded.error().code != Code::kNotFound) co_return loaded;
   CO_ASSIGN_OR_RETURN(auto token, co_await read_token());
   // A token of another authority than the one known: the cluster may have a new one, and the operator says so.
-  bool other_cluster = loaded && token && !tls_->credentials()->believes(token->authority);
+  bool other_cluster = loaded && token && leads_elsewhere(*token);
   // One that has expired is renewed over the connection, like any other: nobody is refused for what a clock says.
   if (loaded && !other_cluster) co_return Status();
   if (!loaded && !token) {
@@ -51,16 +52,25 @@ Task<Status> Enrollment::begin(std::string cluster_id) {
     if (joining.status || joining.refused) co_return joining.status;
     // The token may be the one that it first joined with, and older than its certificate. If not, rejoin_if_told() goes on.
     if (loaded) co_return Status();
-    if (joining.other_authority) co_return joining.status;
+    if (joining.other_authority) co_return fail(Code::kUnauthenticated, joining.status.error().message + of_other_authority(options_.token_file));
     if (!std::exchange(warned, true)) log_warning("no name node gives this server a certificate, trying on: " + joining.status.error().to_string());
     auto pause = sleep_for(env_, backoff);
     co_await pause;
   }
 }
 
+// A service is started with its first token for ever. That must not lead it back to an authority that has ended.
+bool Enrollment::leads_elsewhere(const JoinToken& token) const {
+  return token.id != spent_token_ && token.id != outdated_token_ && !tls_->credentials()->believes(token.authority);
+}
+
 Task<Status> Enrollment::load() {
   std::string path = options_.folder + kFile;
   CO_ASSIGN_OR_RETURN(Bytes text, co_await read_small_file(env_, path, kFileSizeMax));
+  if (const size_t line = text.rfind(kSpentToken); line != Bytes::npos) {
+    const size_t id = line + kSpentToken.size();
+    spent_token_ = text.substr(id, text.find_first_of("\r\n", id) - id);
+  }
   auto blocks = parse_pem(text);
   Bytes key;
   std::vector<Bytes> certificates;
@@ -178,15 +188,19 @@ Task<Status> Enrollment::join_over(std::unique_ptr<Connection> connection, Addre
   hello.set_cluster_id(std::move(cluster_id));
   auto greeted = co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello, kTimeout);
   if (!greeted) co_return std::unexpected(greeted.error());
-  const Address& leader = greeted->leadership().leader();
-  auto& known = options_.name_nodes;
-  if (!leader.empty() && !greeted->leadership().here() && known.size() < kAskedMax && std::ranges::count(known, leader) == 0) known.push_back(leader);
+  if (!greeted->leadership().here()) learn(greeted->leadership().leader());
   co_return co_await ask(peer.get(), private_key_, std::move(token));
 }
 
-Task<void> Enrollment::rejoin_if_told(std::string cluster_id) {
+void Enrollment::learn(const Address& name_node) {
+  auto& known = options_.name_nodes;
+  if (!name_node.empty() && known.size() < kAskedMax && std::ranges::count(known, name_node) == 0) known.push_back(name_node);
+}
+
+Task<void> Enrollment::rejoin_if_told(std::string cluster_id, std::vector<Address> name_nodes) {
   auto token = co_await read_token();
-  if (!token || !*token || (*token)->id == outdated_token_ || tls_->credentials()->believes((*token)->authority)) co_return;
+  if (!token || !*token || !leads_elsewhere(**token)) co_return;
+  for (const Address& address : name_nodes) learn(address);
   const Joining joining = co_await join_anywhere(**token, std::move(cluster_id));
   if (joining.status) co_return log_info("joined the cluster's new authority, as " + options_.token_file + " says");
   const Error& error = joining.status.error();
@@ -211,6 +225,7 @@ Task<Status> Enrollment::ask(Peer* name_node, Bytes private_key, std::optional<J
   std::string text = to_pem(kPemPrivateKey, private_key);
   for (const Bytes& certificate : certificates) text += to_pem(kPemCertificate, certificate);
   if (certificates.empty()) co_return fail(Code::kInternal, "the name node gave no certificate");
+  if (!spent_token_.empty()) text.append(kSpentToken).append(spent_token_).append("\n");
   CO_RETURN_IF_ERROR(co_await replace_small_file(env_, options_.folder + kFile, std::move(text), kSecretMode));
   CO_RETURN_IF_ERROR(use(std::move(private_key), std::move(certificates)));
   const std::chrono::milliseconds life(std::min<int64_t>(reply->lifetime_ms(), 1ll << 40));
@@ -239,6 +254,8 @@ Task<void> Enrollment::renew_if_due(Peer* name_node) {
 
 // A name has two keys at most. Each try for another one would push out the key that is on the disk.
 Task<Status> Enrollment::renew(Peer* name_node) {
+  if (const auto token = (co_await read_token()).value_or(std::nullopt); token && tls_->credentials()->believes(token->authority))
+    spent_token_ = token->id;
   if (next_key_.empty()) {
     CO_ASSIGN_OR_RETURN(next_key_, make_private_key());
   }

@@ -38,7 +38,7 @@ class Enrollment {
   Task<Status> begin(std::string cluster_id);
   // While no name node is in reach: whether the token file names another authority than those believed, as when the
   // cluster's was lost; then it joins again with it. The file is only looked at.
-  Task<void> rejoin_if_told(std::string cluster_id);
+  Task<void> rejoin_if_told(std::string cluster_id, std::vector<Address> name_nodes);
   // Over a registered connection, when it is time or the authorities changed.
   Task<void> renew_if_due(Peer* name_node);
   // Of a heartbeat's answer.
@@ -56,6 +56,8 @@ class Enrollment {
     bool other_authority = false;  // Who was asked is not of the token's.
   };
 
+  bool leads_elsewhere(const JoinToken& token) const;
+  void learn(const Address& name_node);
   Task<Status> load();
   Task<Result<std::optional<JoinToken>>> read_token();
   // Asks each name node once.
@@ -79,6 +81,7 @@ class Enrollment {
   uint64_t generation_ = 0;
   uint64_t generation_heard_ = 0;
   Instant try_again_at_{};
+  std::string spent_token_;     // Its id: this server has believed its authority.
   std::string outdated_token_;  // Its id: no name node has its authority.
   std::string rejoin_refused_;  // Why, as was said last.
 };

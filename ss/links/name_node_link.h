@@ -46,6 +46,7 @@ class NameNodeLink : public PeerHandler {
   // Asks for the other half to take over; when that is done or cannot be, a leave() is next.
   Task<Status> ask_for_hand_over(Duration limit);
   bool registered() const { return registered_; }
+  const std::vector<Address>& name_nodes() const { return name_nodes_; }
   bool disk_hangs() const { return disk_.stays_away(); }
   // By a heartbeat sent since then the other half can go on, has its files, and has all that this one has announced.
   bool is_spare(Instant since) const { return registered_ && spare_at_ >= since; }
