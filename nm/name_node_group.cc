@@ -96,6 +96,11 @@ Status NameNode::check_member_file() const {
 
 // One that it made by itself would be nobody else's. The log has the authority only once that was replaced.
 Task<Status> NameNode::make_up_for_authority() {
+  if (const auto known = catalogue_->authority()) {
+    CO_RETURN_IF_ERROR(co_await replace_small_file(env_, options_.folder + "/authority.pem", known->content,
+                                                   kSecretFileMode));
+    log_info("authority.pem was missing, and is taken from the catalogue");
+  }
   if (options_.alone || !has_others() || catalogue_->authority()) co_return co_await open_authority();
   co_return fail(Code::kNotFound,
                  options_.folder +
@@ -169,11 +174,14 @@ Task<Status> NameNode::go_on_alone() {
   for (const NameNodeMember& member : name_node_members(raft_->raft().membership())) {
     if (member.id == me_.id) continue;
     auto connecting = env_.net.connect(member.address, kOthersWithin);
-    if (!co_await connecting) continue;
-    co_return fail(Code::kConflict,
-                   fmt::format("{} is there, at {}: start without --alone, which is for when all others "
-                               "are lost, or stop that one first",
-                               member.name(), member.address));
+    const auto connection = co_await connecting;
+    // This one may have missed a new authority.
+    if (!connection && connection.error().code != Code::kUnauthenticated) continue;
+    co_return fail(
+        Code::kConflict,
+        fmt::format("{} is there, at {}: start without --alone, which is for when all others "
+                    "are lost, or stop that one first",
+                    connection ? member.name() : "a server with another authority", member.address));
   }
   log_warning(me_.name() +
               " goes on without the other name nodes; what only they had comes from the storage servers, as "
@@ -196,10 +204,14 @@ Task<Status> NameNode::follow_authority() {
   const bool catalogue_counts = raft_->raft().has_caught_up() || authority_->was_put_in();
   if (authority_->leads_to(known->content) || (has_others() && catalogue_counts))
     co_return co_await authority_->adopt(std::move(known->content));
-  if (has_others()) co_return Status{};
+  if (has_others() || !raft_->is_leader()) co_return Status{};
   // A newer authority.pem was put into an older copy of the folder. The log takes it once a storage server
   // has believed it.
-  if (!vouched_for_) co_return Status{};
+  if (!vouched_for_) {
+    co_return fail(Code::kConflict,
+                   "authority.pem differs from the catalogue's; if it is from before a ROTATEAUTHORITY, "
+                   "remove it and start again");
+  }
   wire::Command command;
   auto* set = command.mutable_set_authority();
   set->set_content(authority_->pem());

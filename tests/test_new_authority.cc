@@ -7,6 +7,7 @@
 #include "nm/raft/raft_node.h"
 #include "ss/storage_server.h"
 #include "tests/one_pair_fixture.h"
+#include "tests/sim/sim_certificates.h"
 
 namespace understudy::sim {
 namespace {
@@ -34,6 +35,13 @@ class NewAuthority : public OnePair {
     first_step();
     perform("ROTATEAUTHORITY --finish");
     world_.run_for(1s);
+  }
+  Bytes file_of(const std::string& host, const std::string& name) {
+    return world_.host(host).disk.peek("/data/" + name).value_or("");
+  }
+  void stop(const std::vector<std::string>& names) {
+    for (const std::string& name : names) EXPECT_TRUE(cluster_.stop(name));
+    world_.run_for(15s);
   }
   void make_folders(int count) {
     for (int i = 0; i < count; ++i)
@@ -104,8 +112,7 @@ TEST_F(NewAuthority, OneThatIsAwayIsNamed) {
 
 TEST_F(NewAuthority, OneThatHasMissedItComesBackWithAnothersFiles) {
   both_steps();
-  ASSERT_TRUE(cluster_.stop("nm3"));
-  world_.run_for(5s);
+  stop({"nm3"});
   both_steps();
   for (const char* file : {"/data/authority.pem", "/data/ca.pem"})
     world_.host("nm3").disk.put(file, world_.host("nm").disk.peek(file).value_or(""));
@@ -115,10 +122,9 @@ TEST_F(NewAuthority, OneThatHasMissedItComesBackWithAnothersFiles) {
 }
 
 TEST_F(NewAuthority, AnOldCopyOfTheKeyGivesWayToTheCatalogue) {
-  const Bytes copy = world_.host("nm3").disk.peek("/data/authority.pem").value_or("");
+  const Bytes copy = file_of("nm3", "authority.pem");
   both_steps();
-  ASSERT_TRUE(cluster_.stop("nm3"));
-  world_.run_for(5s);
+  stop({"nm3"});
   world_.host("nm3").disk.put("/data/authority.pem", copy);
   cluster_.start("nm3");
   world_.run_for(5s);
@@ -137,14 +143,56 @@ TEST_F(NewAuthority, OneThatJoinsDoesNotTakeAnEndedOneFromTheLog) {
 
 TEST_F(NewAuthority, NorOneWhoseCatalogueAPowerCutHasSetBack) {
   both_steps();
-  ASSERT_TRUE(cluster_.stop("nm3"));
-  world_.run_for(5s);
+  stop({"nm3"});
   cluster_.start("nm3");
   both_steps();
   world_.power_cut(world_.host("nm3"));
   cluster_.start("nm3");
   world_.run_for(5s);
   EXPECT_TRUE(follows("nm3"));
+}
+
+TEST_F(NewAuthority, AServersFirstTokenDoesNotLeadItBackToTheOldOne) {
+  for (const std::string name : {"nm2", "nm3"}) perform("NAMENODES --remove " + name);
+  const Bytes ended = file_of("nm", "authority.pem");
+  both_steps();
+  world_.run_for(15s);
+  stop({"ss1_backup", "nm"});
+  const Bytes both = file_of("ss1", "server.pem") + file_of("ss1_backup", "server.pem");
+  world_.host("nm").disk.put("/data/authority.pem", ended);
+  for (const char* name : {"nm", "ss1_backup"}) cluster_.start(name);
+  world_.run_for(15s);
+  EXPECT_TRUE(file_of("ss1", "server.pem") + file_of("ss1_backup", "server.pem") == both);
+}
+
+// It was given the address of the first name node only.
+TEST_F(NewAuthority, AServerThatHasMissedItJoinsAtAnyNameNode) {
+  stop({"ss1_backup"});
+  first_step();
+  perform("ROTATEAUTHORITY --finish --force");
+  stop({"nm"});
+  const Bytes before = file_of("ss1_backup", "server.pem");
+  world_.host("ss1_backup").disk.put(SimCertificates::kTokenFile, file_of(cluster_.leader(), "join-token"));
+  cluster_.start("ss1_backup", {"--nm", "nm"});
+  EXPECT_TRUE(world_.run_until([&] { return file_of("ss1_backup", "server.pem") != before; }, 15s));
+}
+
+TEST_F(NewAuthority, OneThatHasMissedItDoesNotGoOnAloneBesideTheOthers) {
+  stop({"nm3"});
+  both_steps();
+  cluster_.start("nm3", {"--alone", "yes"});
+  world_.run_for(5s);
+  const Status ended = cluster_.result("nm3").value_or(Status());
+  ASSERT_FALSE(ended);
+  EXPECT_THAT(ended.error().message, HasSubstr("start without --alone"));
+}
+
+TEST_F(NewAuthority, OneThatGoesOnAloneTakesALostKeyFromItsCatalogue) {
+  both_steps();
+  stop({"nm", "nm2", "nm3"});
+  ASSERT_TRUE(world_.start(world_.host("nm"), "rm").env().disk.remove("/data/authority.pem"));
+  cluster_.start("nm", {"--alone", "yes"});
+  perform("APPEND /f more");
 }
 
 Task<int> failed_handshakes(Env& env, Address address) {
@@ -163,8 +211,11 @@ Task<int> failed_handshakes(Env& env, Address address) {
 
 // It cannot tell that the token is old while one name node is silent.
 TEST_F(NewAuthority, AServerThatTriesItsOldTokenStillShowsItsCertificate) {
+  perform("REVOKETOKEN --all");
+  const Bytes unused = file_of("nm", "join-token");
   both_steps();
   world_.run_for(15s);
+  world_.host("ss1").disk.put(SimCertificates::kTokenFile, unused);
   world_.power_cut(world_.host("nm"));
   world_.kill(*world_.find_process("nm3"));
   SimClient& alice = cluster_.client("alice");
