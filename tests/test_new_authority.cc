@@ -29,7 +29,7 @@ class NewAuthority : public OnePair {
   uint64_t term() { return cluster_.name_nodes().at("nm")->log()->term(); }
   void first_step() {
     perform("ROTATEAUTHORITY");
-    world_.run_for(15s);
+    world_.run_for(3s);
   }
   void both_steps() {
     first_step();
@@ -68,7 +68,7 @@ TEST_F(NewAuthority, TheLeaderStays) {
     first_step();
     world_.run_for(i * 10ms);  // At another point between two heartbeats each time.
     perform("ROTATEAUTHORITY --finish");
-    world_.run_for(15s);
+    world_.run_for(3s);
   }
   EXPECT_EQ(term(), before);
 }
@@ -156,7 +156,7 @@ TEST_F(NewAuthority, AServersFirstTokenDoesNotLeadItBackToTheOldOne) {
   for (const std::string name : {"nm2", "nm3"}) perform("NAMENODES --remove " + name);
   const Bytes ended = file_of("nm", "authority.pem");
   both_steps();
-  world_.run_for(15s);
+  world_.run_for(2s);
   stop({"ss1_backup", "nm"});
   const Bytes both = file_of("ss1", "server.pem") + file_of("ss1_backup", "server.pem");
   world_.host("nm").disk.put("/data/authority.pem", ended);

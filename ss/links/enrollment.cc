@@ -249,7 +249,10 @@ Task<void> Enrollment::renew_if_due(Peer* name_node) {
   if (!due()) co_return;
   try_again_at_ = env_.clock.now() + try_again_after_;
   const Status renewed = co_await renew(name_node);
-  if (!renewed) log_warning("renewing the certificate: " + renewed.error().to_string());
+  if (!renewed) co_return log_warning("renewing the certificate: " + renewed.error().to_string());
+  // An authority that ends is believed until the next renewal.
+  generation_heard_ = 0;
+  try_again_at_ = std::min(try_again_at_, env_.clock.now() + kBackoffMax);
 }
 
 // A name has two keys at most. Each try for another one would push out the key that is on the disk.
