@@ -199,11 +199,14 @@ Task<Status> NameNode::go_on_alone() {
 Task<Status> NameNode::follow_authority() {
   auto known = catalogue_->authority();
   if (!known) co_return Status{};
+  if (authority_->leads_to(known->content)) co_return co_await authority_->adopt(std::move(known->content));
   // The catalogue of one that joins, or has lost its power, may be older than its authority.pem. With an
   // authority that has ended it would never hear the rest.
-  const bool catalogue_counts = raft_->raft().has_caught_up() || authority_->was_put_in();
-  if (authority_->leads_to(known->content) || (has_others() && catalogue_counts))
+  if (has_others() && (raft_->raft().has_caught_up() || authority_->was_put_in())) {
+    if (authority_->was_put_in())
+      log_warning("authority.pem gives way to the catalogue's; a newer one has to come with its ca.pem");
     co_return co_await authority_->adopt(std::move(known->content));
+  }
   if (has_others() || !raft_->is_leader()) co_return Status{};
   // A newer authority.pem was put into an older copy of the folder. The log takes it once a storage server
   // has believed it.

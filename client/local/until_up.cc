@@ -86,12 +86,12 @@ Task<Status> wait_until_up(Env& env, Session* session, Awaited awaited, Duration
         return is_being_filled(node, env.clock.now() - began);
       });
     }
+    if (hopeful) hopeful_at = env.clock.now();
     if (lacking.empty() && filling && !awaited.started.empty() && env.clock.now() < limit) {
       co_await sleep_for(env, 20ms);
       continue;
     }
     if (may_see ? lacking.empty() : registered) co_return Status{};
-    if (hopeful) hopeful_at = env.clock.now();
     if (env.clock.now() > limit || env.clock.now() > hopeful_at + 5s) {
       co_return fail(Code::kUnavailable,
                      "the servers run, but " + lacking + "; see STATUS, and the log in each server's folder");
