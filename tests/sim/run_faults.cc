@@ -97,7 +97,7 @@ RunFaults::Words RunFaults::arguments_of(const std::string& name) {
   return arguments;
 }
 
-// A name node that is away during both steps has to join anew, so the operator waits for those.
+// A name node that is away during both steps is locked out, so the operator waits for those.
 bool RunFaults::strike_authority(const Words& words) {
   if (words[0] != "authority" || (rotation_ != nullptr && !rotation_->ended())) return false;
   std::set<std::optional<Bytes>> stored;
