@@ -50,6 +50,19 @@ TEST(Options, what_is_not_built_is_refused_by_name) {
             (OptionValues{{"--heartbeat-interval", "5s"}}));
 }
 
+TEST(Options, stand_behind_up_and_its_like_too) {
+  using Words = std::vector<std::string>;
+  const auto options = parse_options({"up", "--json", "--data=a=b", "--timeout", "2s", "--insecure=force", "-q"});
+  ASSERT_TRUE(options);
+  EXPECT_TRUE(options->json && options->quiet);
+  EXPECT_EQ(options->timeout, std::chrono::seconds(2));
+  EXPECT_EQ(options->command, (Words{"up", "--data", "a=b", "--insecure=force"}));
+  EXPECT_EQ(parse_options({"inspect", "f", "--json"})->command, (Words{"inspect", "f"}));
+  EXPECT_EQ(parse_options({"SETUP", "--port=7"})->command, (Words{"setup", "--port", "7"}));
+  EXPECT_EQ(parse_options({"down", "--data", "-q"})->command, (Words{"down", "--data", "-q"}));
+  EXPECT_FALSE(parse_options({"up", "--timeout=soon"}));
+}
+
 TEST(Json, text_that_is_not_utf8_goes_in_base64) {
   Json object;
   object.text("a", "q\"\\\n\x01 é").text("b", "\xff\xfe").number("n", -3).truth("t", true).time("at", 0);

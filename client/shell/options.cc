@@ -57,6 +57,29 @@ std::expected<ClientOptions, Refusal> parse_again(const std::vector<std::string>
   return parse_options(arguments);
 }
 
+// Makes two words of --name=value, and finds the options that an act leaves to the program.
+Command split_act(std::vector<std::string>* words) {
+  Command found;
+  for (size_t i = 1; i < words->size(); ++i) {
+    const std::string word = (*words)[i];
+    const std::string name = word.substr(0, word.find('='));
+    const bool is_flag = name == "--json" || name == "-q";
+    if (!is_flag && (!name.starts_with("--") || name == "--insecure")) continue;
+    if (!is_flag && name != word) {
+      (*words)[i] = name;
+      words->insert(words->begin() + i + 1, word.substr(name.size() + 1));
+    }
+    const size_t first = i;
+    if (!is_flag && ++i == words->size()) break;
+    if (!is_flag && name != "--timeout") continue;
+    for (size_t at = first; at <= i; ++at) {
+      found.program.push_back((*words)[at]);
+      found.program_words.push_back(at);
+    }
+  }
+  return found;
+}
+
 }  // namespace
 
 std::span<const OptionSpec> global_options() { return kOptions; }
@@ -159,9 +182,13 @@ std::expected<ClientOptions, Refusal> parse_options(const std::vector<std::strin
   }
   options.command.assign(arguments.begin() + at, arguments.end());
   if (options.command.empty()) return options;
-  if (find_machine_act(options.command.front()) != nullptr) {
+  if (const MachineAct* act = find_machine_act(options.command.front())) {
     options.help |= std::ranges::count(options.command, "--help") > 0;
-    return options;
+    if (options.help) return options;
+    options.command.front() = act->name;
+    const Command found = split_act(&options.command);
+    if (found.program.empty()) return options;
+    return parse_again({arguments.begin(), arguments.begin() + at}, options.command, found);
   }
   std::vector<Word> words;
   for (const std::string& word : options.command) words.push_back({word, false});
