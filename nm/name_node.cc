@@ -479,6 +479,9 @@ Task<Status> NameNode::open() {
   if (!options_.rebuild_from.empty()) CO_RETURN_IF_ERROR(co_await rebuild(authority_.get()));
   CO_RETURN_IF_ERROR(co_await open_log());
   if (lost_authority) CO_RETURN_IF_ERROR(co_await make_up_for_authority());
+  // A copy has to be believed by the storage servers before it leads. What does not go is told by keep_authority().
+  if (auto known = catalogue_->authority(); known && authority_ && authority_->leads_to(known->content))
+    (void)co_await authority_->adopt(std::move(known->content));
   if (!fresh && !options_.join.empty() && raft_->raft().membership().empty()) {
     // It was let in and never got anything; where it listens may have changed since.
     CO_RETURN_IF_ERROR(co_await close_log());

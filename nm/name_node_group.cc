@@ -202,8 +202,10 @@ Task<Status> NameNode::follow_authority() {
   if (authority_->leads_to(known->content)) co_return co_await authority_->adopt(std::move(known->content));
   // The catalogue of one that joins, or has lost its power, may be older than its authority.pem. With an
   // authority that has ended it would never hear the rest.
-  if (has_others() && (raft_->raft().has_caught_up() || authority_->was_put_in())) {
-    if (authority_->was_put_in())
+  const bool is_later = authority_->is_later_than(known->content);
+  const bool may_be_old = authority_->was_put_in() && !is_later;
+  if (has_others() && (raft_->raft().has_caught_up() || may_be_old)) {
+    if (may_be_old)
       log_warning("authority.pem gives way to the catalogue's; a newer one has to come with its ca.pem");
     co_return co_await authority_->adopt(std::move(known->content));
   }
@@ -211,6 +213,7 @@ Task<Status> NameNode::follow_authority() {
   // A newer authority.pem was put into an older copy of the folder. The log takes it once a storage server
   // has believed it.
   if (!vouched_for_) {
+    if (is_later) co_return Status{};
     co_return fail(Code::kConflict,
                    "authority.pem differs from the catalogue's; if it is from before a ROTATEAUTHORITY, "
                    "remove it and start again");

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 
 #include "common/tls/tls_net.h"
+#include "nm/core/authority_name.h"
 #include "nm/name_node.h"
 #include "nm/raft/raft_node.h"
 #include "ss/storage_server.h"
@@ -121,6 +122,43 @@ TEST_F(NewAuthority, OneThatHasMissedItComesBackWithAnothersFiles) {
   EXPECT_TRUE(follows("nm3"));
 }
 
+TEST_F(NewAuthority, OrWithAnothersKeyAlone) {
+  both_steps();
+  stop({"nm3"});
+  both_steps();
+  world_.host("nm3").disk.put("/data/authority.pem", file_of("nm", "authority.pem"));
+  cluster_.start("nm3");
+  world_.run_for(5s);
+  EXPECT_TRUE(follows("nm3"));
+}
+
+TEST_F(NewAuthority, OldCopiesOfBothFilesUndoNothingAtTheOnlyNameNode) {
+  for (const std::string name : {"nm2", "nm3"}) perform("NAMENODES --remove " + name);
+  const Bytes ended = file_of("nm", "authority.pem"), shown = file_of("nm", "ca.pem");
+  both_steps();
+  both_steps();
+  const Bytes current = file_of("nm", "authority.pem");
+  stop({"nm"});
+  world_.host("nm").disk.put("/data/authority.pem", ended);
+  world_.host("nm").disk.put("/data/ca.pem", shown);
+  cluster_.start("nm");
+  perform("APPEND /f more");
+  EXPECT_TRUE(file_of("nm", "authority.pem") == current);
+}
+
+TEST(AuthorityName, TellsWhichOfOneLineCameLater) {
+  const std::string first = authority_name("aa", "");
+  std::string before = first;
+  for (int i = 0; i < 12; ++i) {
+    const std::string next = authority_name("bb", before);
+    EXPECT_TRUE(is_later_authority(next, before) && is_later_authority(next, first)) << next;
+    EXPECT_FALSE(is_later_authority(before, next) || is_later_authority(next, next)) << next;
+    before = next;
+  }
+  for (const char* other : {"cluster authority cc", "", "cluster authority bb ", "cluster authority bb 99"})
+    EXPECT_FALSE(is_later_authority(before, other) || is_later_authority(other, before)) << other;
+}
+
 TEST_F(NewAuthority, AnOldCopyOfTheKeyGivesWayToTheCatalogue) {
   const Bytes copy = file_of("nm3", "authority.pem");
   both_steps();
@@ -154,12 +192,12 @@ TEST_F(NewAuthority, NorOneWhoseCatalogueAPowerCutHasSetBack) {
 
 TEST_F(NewAuthority, AServersFirstTokenDoesNotLeadItBackToTheOldOne) {
   for (const std::string name : {"nm2", "nm3"}) perform("NAMENODES --remove " + name);
-  const Bytes ended = file_of("nm", "authority.pem");
+  ASSERT_TRUE(world_.host("nm").disk.copy("/data", "/ended"));
   both_steps();
   world_.run_for(2s);
   stop({"ss1_backup", "nm"});
   const Bytes both = file_of("ss1", "server.pem") + file_of("ss1_backup", "server.pem");
-  world_.host("nm").disk.put("/data/authority.pem", ended);
+  ASSERT_TRUE(world_.host("nm").disk.copy("/ended", "/data"));
   for (const char* name : {"nm", "ss1_backup"}) cluster_.start(name);
   world_.run_for(15s);
   EXPECT_TRUE(file_of("ss1", "server.pem") + file_of("ss1_backup", "server.pem") == both);
@@ -191,6 +229,15 @@ TEST_F(NewAuthority, OneThatGoesOnAloneTakesALostKeyFromItsCatalogue) {
   both_steps();
   stop({"nm", "nm2", "nm3"});
   ASSERT_TRUE(world_.start(world_.host("nm"), "rm").env().disk.remove("/data/authority.pem"));
+  cluster_.start("nm", {"--alone", "yes"});
+  perform("APPEND /f more");
+}
+
+TEST_F(NewAuthority, AlsoIfItsCertificateIsLostWithIt) {
+  both_steps();
+  stop({"nm", "nm2", "nm3"});
+  Disk& disk = world_.start(world_.host("nm"), "rm").env().disk;
+  ASSERT_TRUE(disk.remove("/data/authority.pem") && disk.remove("/data/ca.pem"));
   cluster_.start("nm", {"--alone", "yes"});
   perform("APPEND /f more");
 }

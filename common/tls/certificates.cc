@@ -223,6 +223,14 @@ Result<Bytes> make_authority_certificate(BytesView private_key, const std::strin
   return certificate_bytes(certificate.get());
 }
 
+std::string name_of_authority(BytesView der) {
+  const CertificatePointer certificate = certificate_of(der);
+  char name[ub_common_name + 1] = "";
+  if (certificate) X509_NAME_get_text_by_NID(X509_get_subject_name(certificate.get()), NID_commonName, name, sizeof name);
+  ERR_clear_error();
+  return name;
+}
+
 Result<Bytes> cross_sign(const Signer& signer, BytesView authority) {
   ASSIGN_OR_RETURN(LoadedSigner by, load(signer));
   CertificatePointer standing = certificate_of(authority);

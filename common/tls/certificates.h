@@ -6,7 +6,7 @@
 //
 // An authority outlives its certificate: that which is signed by the one before it (cross_sign)
 // has the same fingerprint. Pure but for the randomness of keys and serial numbers, which is
-// OpenSSL's own; nothing here is called in the simulator.
+// OpenSSL's own.
 #pragma once
 
 #include <string>
@@ -58,6 +58,8 @@ struct Signer {
 
 // Self-signed.
 Result<Bytes> make_authority_certificate(BytesView private_key, const std::string& name, Validity validity);
+// The name that it was made with; empty if it is no certificate.
+std::string name_of_authority(BytesView certificate);
 // `authority` (self-signed) once more, signed by another.
 Result<Bytes> cross_sign(const Signer& signer, BytesView authority);
 // For the key that signed `request`. INVALID for a name that cannot stand in a certificate.

@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/crypto/hmac.h"
 #include "common/env/env_util.h"
+#include "nm/core/authority_name.h"
 
 namespace understudy {
 namespace {
@@ -17,6 +18,12 @@ constexpr uint32_t kFileSizeMax = 64 << 10;
 // What ends an authority is ROTATEAUTHORITY: until then it holds, whatever a clock says.
 constexpr Validity kAlways = {WallTime(), WallTime(std::chrono::sys_days(std::chrono::year(9999) / 12 / 31))};
 constexpr Duration kClockSteps = std::chrono::minutes(10);
+
+// Of the one that signs.
+std::string name_in(BytesView pem) {
+  const auto certificates = parse_pem_certificates(pem);
+  return certificates ? name_of_authority(certificates->front()) : "";
+}
 
 }  // namespace
 
@@ -38,7 +45,7 @@ Result<Signer> ClusterAuthority::make_signer() const {
   Signer signer;
   ASSIGN_OR_RETURN(signer.private_key, make_private_key());
   // Names differ, so that a chain is never built through the wrong one.
-  std::string name = "cluster authority " + hex_of(random_bytes(4));
+  std::string name = authority_name(hex_of(random_bytes(4)), name_in(pem_));
   ASSIGN_OR_RETURN(signer.certificate,
                    make_authority_certificate(signer.private_key, name, kAlways));
   return signer;
@@ -98,11 +105,13 @@ Bytes ClusterAuthority::text_of(const Signer& signer, const std::vector<Bytes>& 
 }
 
 bool ClusterAuthority::leads_to(BytesView pem) const {
-  if (made_here_ || pem == pem_) return true;
+  if (made_here_ || pem == pem_ || is_later_authority(name_in(pem), name_in(pem_))) return true;
   if (replacing()) return pem == without_previous().pem;
   const bool same_key = pem.find(to_pem(kPemPrivateKey, signer_.private_key)) != BytesView::npos;
   return !same_key && pem.find(to_pem(kPemCertificate, signer_.certificate)) != BytesView::npos;
 }
+
+bool ClusterAuthority::is_later_than(BytesView pem) const { return is_later_authority(name_in(pem_), name_in(pem)); }
 
 Task<Status> ClusterAuthority::adopt(Bytes pem) {
   const std::string path = options_.folder + kKeyFile;

@@ -71,8 +71,10 @@ class ClusterAuthority {
   // disk's: it counts, and is to be given once more until the folder has it too.
   Task<Status> adopt(Bytes pem);
   const Bytes& pem() const { return pem_; }
-  // That one is this one or its next step, or this one was only made because the folder had none.
+  // That one is this one, its next step or a later one, or this one was only made because the folder had none.
   bool leads_to(BytesView pem) const;
+  // As far as their names tell (nm/core/authority_name.h).
+  bool is_later_than(BytesView pem) const;
   // The same wherever this authority signs: for what name nodes are to agree in without writing it down.
   Bytes secret_for(std::string_view purpose, std::string_view text) const;
 
