@@ -58,7 +58,7 @@ void NameNodes::hear(const Address& from, const wire::Leadership& told) {
   // What the one before was asked meanwhile is asked again.
   if (later && !led_.empty() && led_ != leader_) links_->hang_up(std::exchange(led_, {}));
   if (leader_.empty()) return;
-  led_ = leader_;
+  if (std::exchange(led_, leader_) != leader_) new_leader_.notify_all();
   if (addresses_.size() < kNameNodesMax) answering_ = place_of(leader_);
 }
 
@@ -167,6 +167,7 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
   Patience& waiting = before_outliving ? *before_outliving : own;
   waiting.progressed();
   std::string missing;
+  Address led = led_;
   for (int fresh_starts = 0;;) {
     // They know a request for an hour.
     if (waiting.sent_ago() > std::chrono::minutes(50)) co_return std::unexpected(waiting.too_long_ago());
@@ -195,8 +196,10 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     if (!missing.empty() && !outcome.sent) reason = missing;
     // Users know servers by their names, and this one by none.
     if (!outcome.sent) reason = "no name node: " + reason;
+    // A new leader is named a moment before it is ready.
+    if (std::exchange(led, led_) != led_) waiting.hurry();
     waiting.shares(links_->attempts(), "a name node");
-    auto going_on = waiting.again(std::move(reason));
+    auto going_on = waiting.again(std::move(reason), &new_leader_);
     if (!co_await going_on) co_return std::unexpected(waiting.error());
   }
 }

@@ -53,6 +53,7 @@ class NameNodes {
   Address leader_;  // As the one with the latest term says; empty: none is known.
   Address led_;     // The last one that was known.
   uint64_t term_ = 0;
+  Notifier new_leader_{env_.executor};
 };
 
 }  // namespace understudy::client

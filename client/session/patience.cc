@@ -23,7 +23,7 @@ Error given_up_alike(const Error& error, const std::string& other, const std::st
   return {Code::kUnavailable, text.append(reason).append(sent ? kMayYetHappen : kNothingWasChanged)};
 }
 
-Task<bool> Patience::again(std::string reason) {
+Task<bool> Patience::again(std::string reason, Notifier* news_outliving) {
   reason_ = std::move(reason);
   if (reason_ == kSecondCopyOnItsWay) {
     progressed();
@@ -35,12 +35,16 @@ Task<bool> Patience::again(std::string reason) {
   }
   Duration pause = backoff_.next();
   if (awake_->now() + pause > until_) co_return false;
-  auto slept = sleep_for(awake_->env(), pause);
-  co_await slept;
+  Env& env = awake_->env();
+  if (news_outliving != nullptr) {
+    co_await wait_until(env, news_outliving, env.clock.now() + pause);
+  } else {
+    co_await sleep_for(env, pause);
+  }
   // The first, quick attempts are each call's own, and so is the last.
   while (attempts_ != nullptr && pause >= attempts_->every() && awake_->now() + pause < until_ &&
          !attempts_->is_to_look(awaited_, tried_at_, awake_->now())) {
-    co_await sleep_for(awake_->env(), pause);
+    co_await sleep_for(env, pause);
   }
   tried_at_ = awake_->now();
   if (!sent_) attempt_at_ = Moment::now(awake_->env());

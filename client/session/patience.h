@@ -9,6 +9,7 @@
 #include "client/session/shared_looks.h"
 #include "common/base/result.h"
 #include "common/env/env.h"
+#include "common/env/sync.h"
 #include "common/env/task.h"
 
 namespace understudy::client {
@@ -93,8 +94,9 @@ class Patience {
   bool sent() const { return sent_; }
   // Servers do not know a request for ever. 0: no change was sent.
   Duration sent_ago() const { return change_ && sent_ ? attempt_at_.ago(awake_->env()) : Duration{}; }
-  // False once it is time to give up; waits a little before the next attempt.
-  Task<bool> again(std::string reason);
+  // False once it is time to give up; waits a little before the next attempt, or until there is news.
+  Task<bool> again(std::string reason, Notifier* news_outliving = nullptr);
+  void hurry() { backoff_ = {}; }
   // What the name node's refusal means for all that was tried before.
   Error because(Error refusal);
   // A storage server, or the way to it, refuses. What was sent before may be done all the same, at a

@@ -9,6 +9,7 @@
 #include "common/base/line_budget.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "common/env/wait_until.h"
 #include "common/wire/call.h"
 #include "ss/links/enrollment.h"
 #include "ss/links/second_copies.h"
@@ -82,6 +83,7 @@ Task<Error> NameNodeLink::run() {
   for (size_t turn = 0;;) {
     at_ = leader_.empty() ? name_nodes_[turn++ % name_nodes_.size()] : std::exchange(leader_, {});
     auto ended = co_await stay_connected(at_);
+    at_.clear();
     term_ = 0;
     if (!ended && !is_passing(ended.error().code)) co_return ended.error();
     if (ended) {
@@ -93,9 +95,16 @@ Task<Error> NameNodeLink::run() {
       backoff = std::min(backoff * 2, kRegisterAgainMax);  // They may name each other for a moment.
       if (ended) continue;
     }
-    co_await sleep_for(state_->env, leader_.empty() ? backoff : kRegisterAgainMin);
+    co_await until_new_leader(leader_.empty() ? backoff : kRegisterAgainMin);
     backoff = std::min(backoff * 2, kRegisterAgainMax);
   }
+}
+
+// A new leader changes no name before it has heard the storage servers.
+Task<void> NameNodeLink::until_new_leader(Duration at_most) {
+  const Instant end = state_->env.clock.now() + at_most;
+  const uint64_t term = term_named_;
+  while (term_named_ == term && state_->env.clock.now() < end) co_await wait_until(state_->env, {&changed_}, end);
 }
 
 Task<void> NameNodeLink::await_disk(bool* waiting) {
@@ -179,6 +188,7 @@ void NameNodeLink::heard(const wire::Leadership& told) {
   // The one that this server is registered at leads in term_: only a later one is another leader.
   if (told.leader().empty() || told.leader() == at_ || told.term() <= term_) return;
   leader_ = told.leader();
+  term_named_ = std::max(term_named_, told.term());
   wake(/*lost=*/true);
 }
 

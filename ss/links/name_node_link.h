@@ -65,6 +65,7 @@ class NameNodeLink : public PeerHandler {
   static Task<Result<Reply>> done();
   wire::HelloRequest greeting() const;
   // Whether the server may go on; the error is for good.
+  Task<void> until_new_leader(Duration at_most);
   Task<Status> stay_connected(Address address);
   Task<Status> register_here(Peer* peer);
   Task<void> announce(Peer* peer);
@@ -96,6 +97,7 @@ class NameNodeLink : public PeerHandler {
   Address at_;                       // The one that this server is connected to.
   Address leader_;                   // Another one leads: to that one next; empty: none is known.
   uint64_t term_ = 0;                // Of the leader that it is connected to.
+  uint64_t term_named_ = 0;          // The latest in which another one was said to lead.
   LeaderWatch watch_;
 
   std::unique_ptr<Peer> peer_;
