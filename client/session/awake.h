@@ -73,7 +73,7 @@ class Awake {
   std::string said_;
 };
 
-// Until `changed` is notified, or `at`.
+// Until `changed` is notified, or `at`. That wakes all who wait for it.
 Task<void> wait_until(Env& env, Notifier* changed, Instant at);
 
 }  // namespace understudy::client

@@ -1,6 +1,7 @@
 #include "client/session/patience.h"
 
 #include "common/base/path.h"
+#include "common/env/wait_until.h"
 #include "common/wire/convert.h"
 
 namespace understudy::client {
@@ -37,7 +38,7 @@ Task<bool> Patience::again(std::string reason, Notifier* news_outliving) {
   if (awake_->now() + pause > until_) co_return false;
   Env& env = awake_->env();
   if (news_outliving != nullptr) {
-    co_await wait_until(env, news_outliving, env.clock.now() + pause);
+    co_await understudy::wait_until(env, {news_outliving}, env.clock.now() + pause);
   } else {
     co_await sleep_for(env, pause);
   }
