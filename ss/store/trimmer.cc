@@ -397,10 +397,10 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     // to the pass through all files.
     const bool more = rows.size() == at_once && (held || footing.deleted || std::ranges::none_of(rows, &VersionRow::trimmed));
     rows_looked_at_ += static_cast<uint32_t>(rows.size());
-    std::vector<VersionRow> rescued;  // Their copies stand in the line, and they go with those of a deleted file.
+    std::vector<VersionRow> beside;  // They go only with a deleted file.
     for (const auto& row : rows) {
       if (held && row.aside && !row.trimmed) held->set_aside += row.new_bytes;
-      if (row.aside && row.rescued && !row.trimmed && !row.deleted()) rescued.push_back(row);
+      if (row.aside && !row.trimmed && !row.deleted()) beside.push_back(row);
     }
     std::erase_if(rows, [](const VersionRow& row) { return row.aside; });
     CO_ASSIGN_OR_RETURN(auto line, past_of(rows, &named));
@@ -417,14 +417,14 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
       is_over = is_expired(line[0].time_us, facts);
     }
     const auto is_left = [&](const VersionRow& row) { return !row.trimmed && row.version != footing.head; };
-    if (to_ask && (!rescued.empty() || std::ranges::any_of(rows, is_left))) {
+    if (to_ask && (!beside.empty() || std::ranges::any_of(rows, is_left))) {
       if (expired_.size() < kFilesAtOnceMax) expired_.insert(file);
       spans_.make_due(file);
     }
     RetentionPlan plan = choose_trims(line, facts, &passed);
-    for (size_t i = 0; is_over && i < rescued.size(); ++i) {
+    for (size_t i = 0; is_over && i < beside.size(); ++i) {
       plan.steps.push_back({.index = rows.size()});
-      rows.push_back(std::move(rescued[i]));
+      rows.push_back(std::move(beside[i]));
     }
     if (held) *held += {.bytes = plan.held, .due_us = plan.steps.empty() ? plan.due_us : kDueNow};
     deleted_bytes += plan.held.deleted;
