@@ -215,7 +215,8 @@ class NameNode : public Proposer {
   Task<void> serve(std::unique_ptr<Connection> connection);
   Task<Result<Reply>> dispatch(Session* session, uint16_t type, Bytes message);
   // Whose a call is. What nobody thought of is an administrator's.
-  enum class Asker : uint8_t { kAnybody, kUser, kNames, kAdministrator, kServer };  // kNames: a user, about names.
+  // kLeaver: a user whose token may have expired. kNames: a user, about names.
+  enum class Asker : uint8_t { kAnybody, kLeaver, kUser, kNames, kAdministrator, kServer };
   struct Calls;  // One row each: name_node_calls.cc.
   // Whether that connection may ask for such a call at all.
   Status admit(Session* session, Asker who);

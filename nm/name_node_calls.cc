@@ -205,7 +205,7 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::MOVE_PARTITION, Asker::kAdministrator, with_servers_heard<&PartitionMoves::move_partition>},
     // People.
     {wire::LOGIN, Asker::kAnybody, hashing<&NameNode::login>},
-    {wire::LOGOUT, Asker::kUser, by<&NameNode::logout>},
+    {wire::LOGOUT, Asker::kLeaver, by<&NameNode::logout>},
     {wire::WHO_AM_I, Asker::kUser, by<&NameNode::who_am_i>},
     {wire::LIST_USERS, Asker::kUser, by<&PeopleCalls::list_users>},
     {wire::ADD_USER, Asker::kAdministrator, hashing<&PeopleCalls::add_user>},
@@ -332,8 +332,10 @@ Task<Result<wire::HelloReply>> NameNode::hello(wire::HelloRequest request, Sessi
 // A token that does not hold is no reason to hang up: LOGIN comes next.
 void NameNode::recognise(Session* session) {
   if (session->token.empty() || !leading_) return;
-  auto caller = sessions_->caller(std::exchange(session->token, {}));
+  const Bytes token = std::exchange(session->token, {});
+  auto caller = sessions_->caller(token);
   if (!caller) {
+    session->lapsed = sessions_->bearer(token).value_or(Caller());
     session->token_refused = caller.error();
     return;
   }
@@ -348,6 +350,7 @@ Status NameNode::admit(Session* session, Asker who) {
   if (who == Asker::kServer) return is_client ? fail(Code::kDenied, "only storage servers may ask for that") : Status{};
   if (!is_client) return fail(Code::kDenied, "only clients may ask for that");
   recognise(session);
+  if (who == Asker::kLeaver && sessions_->may_live_on(session->leaver())) return {};
   if (session->caller.user.empty() && session->token_refused) return std::unexpected(*session->token_refused);
   RETURN_IF_ERROR(sessions_->check(&session->caller));
   if (who == Asker::kUser || who == Asker::kNames || catalogue_->is_administrator(session->caller.user)) return {};
@@ -368,9 +371,10 @@ Task<Result<wire::ChangeReply>> NameNode::set_password(wire::SetPasswordRequest 
 }
 
 Task<Result<wire::ChangeReply>> NameNode::logout(wire::LogoutRequest request, Session* session) {
-  const Caller caller = session->caller;
+  if (request.all()) CO_RETURN_IF_ERROR(admit(session, Asker::kUser));
+  const Caller caller = session->leaver();
   CO_ASSIGN_OR_RETURN(auto ended, co_await sessions_->end(caller, request.all()));
-  session->caller = {};
+  session->caller = session->lapsed = {};
   session->token_refused.reset();
   co_return co_await people_->session_over(std::move(ended), request.all() ? 0 : caller.session);
 }

@@ -38,6 +38,8 @@ class NameNode::Session : public PeerHandler {
   Bytes token;         // That a client showed and nobody looked at yet: this one did not lead.
   Caller caller;       // A client, once it is known.
   std::optional<Error> token_refused;  // Why not by the token that it showed.
+  Caller lapsed;                       // Whose that was: good for LOGOUT alone.
+  const Caller& leaver() const { return caller.user.empty() ? lapsed : caller; }
   std::string server;  // Once registered.
   Bytes body;          // Of the call that is being dispatched.
   std::string new_key;  // Of the certificate that it got over this connection; the one that it showed first is older.

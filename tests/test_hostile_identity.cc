@@ -242,6 +242,60 @@ TEST_F(HostileIdentity, TokensThatAreOver) {
   EXPECT_EQ(word(ask(third, wire::WHO_AM_I, wire::WhoAmIRequest())), "UNAUTHENTICATED");
 }
 
+TEST_F(HostileIdentity, AnExpiredTokenEndsItsSessionAndDoesNothingElse) {
+  start({"--session-life", "1h"});
+  for (const bool stays_connected : {true, false}) {
+    const std::string user = stays_connected ? "ann" : "ben";
+    ASSERT_TRUE(run(user, "WHOAMI"));
+    const Bytes early = token_of(user);
+    std::optional<Talk> idle;
+    if (stays_connected) idle.emplace(connect("nm:7400", early));
+    for (int i = 0; i < 2; ++i) {
+      world_.run_for(35min);
+      ASSERT_TRUE(run(user, "WHOAMI"));
+    }
+    if (!idle) idle.emplace(connect("nm:7400", early));
+    wire::LogoutRequest all;
+    all.set_all(true);
+    EXPECT_EQ(word(ask(*idle, wire::WHO_AM_I, wire::WhoAmIRequest())), "UNAUTHENTICATED");
+    EXPECT_EQ(word(ask(*idle, wire::LOGOUT, all)), "UNAUTHENTICATED");
+    EXPECT_EQ(connect("nm:7400", token_of(user)).hello.user(), user);
+    EXPECT_TRUE(ask(*idle, wire::LOGOUT, wire::LogoutRequest()));
+    EXPECT_EQ(refused_token(token_of(user)), "UNAUTHENTICATED");
+    Talk again = connect("nm:7400", early);
+    EXPECT_EQ(word(ask(again, wire::LOGOUT, wire::LogoutRequest())), "UNAUTHENTICATED");
+  }
+}
+
+struct OneToken : client::TokenKeeper {
+  void keep(const std::string&, const Bytes&) override {}
+  Bytes kept(const std::string&) override { return token; }
+  void choose(const std::string&) override {}
+  void password_changed(const std::string&) override {}
+  void forget(const std::string&) override {}
+  Bytes token;
+};
+
+TEST_F(HostileIdentity, AnIdleProgramGoesOnWithARenewalOfItsOwnSessionOnly) {
+  start({"--session-life", "1h"});
+  SimClient& ann = cluster_.client("ann");
+  OneToken file;
+  client::SessionOptions options = ann.session().options();
+  options.password.clear();
+  options.keeper = &file;
+  client::Session idle(ann.env(), options);
+  for (int i = 0; i < 2; ++i) {
+    world_.run_for(35min);
+    ASSERT_TRUE(run("ann", "WHOAMI"));
+  }
+  const Bytes renewal = token_of("ann");
+  ASSERT_TRUE(ann.await(ann.session().login("ann", Cluster::password_of("ann")), 60s).value());
+  file.token = token_of("ann");
+  EXPECT_FALSE(ann.await(idle.read("/a.txt", {.length = 4}), 60s).value());
+  file.token = renewal;
+  EXPECT_TRUE(ann.await(idle.read("/a.txt", {.length = 4}), 60s).value());
+}
+
 TEST_F(HostileIdentity, AUsersTokenIsNoServersAndNoCapability) {
   start();
   const Bytes token = token_of("ann");

@@ -133,6 +133,13 @@ void Credentials::keep(const std::string& user, const Bytes& token) {
   });
 }
 
+Bytes Credentials::kept(const std::string& user) {
+  for (const Entry& entry : read().value_or(std::vector<Entry>())) {
+    if (entry.cluster == cluster_ && entry.user == user) return from_base64(entry.token);
+  }
+  return {};
+}
+
 void Credentials::choose(const std::string& user) {
   rewrite([&](std::vector<Entry>& entries) {
     std::erase_if(entries, [&](const Entry& entry) { return entry.cluster == cluster_ && entry.user == kNobody; });

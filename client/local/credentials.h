@@ -36,6 +36,7 @@ class Credentials final : public TokenKeeper {
   Result<Login> find(const std::string& user);
 
   void keep(const std::string& user, const Bytes& token) override;
+  Bytes kept(const std::string& user) override;
   void choose(const std::string& user) override;
   void password_changed(const std::string& user) override;
   void forget(const std::string& user) override;

@@ -12,6 +12,15 @@ constexpr Duration kUsualLife = std::chrono::hours(12);
 // The name node says when it is one's turn to log in; so many times --timeout at the most.
 constexpr int kTurnsMax = 4;
 
+// Its text is in the open, behind the key's id and the MAC.
+std::optional<wire::SessionToken> text_of_token(const Bytes& token) {
+  constexpr size_t kSignatureSize = 4 + 32;
+  wire::SessionToken text;
+  if (token.size() < kSignatureSize || !text.ParseFromString(token.substr(kSignatureSize)))
+    return std::nullopt;
+  return text;
+}
+
 }  // namespace
 
 Account::Account(Env& env, SessionOptions* options, Links* links, NameNodes* name_nodes,
@@ -33,15 +42,13 @@ Account::Account(Env& env, SessionOptions* options, Links* links, NameNodes* nam
 void Account::take_token(const Bytes& token) {
   options_->token = token;
   links_->set_token(token);
-  // Its text is in the open, behind the key's id and the MAC.
-  constexpr size_t kSignatureSize = 4 + 32;
-  wire::SessionToken session;
   renew_at_us_ = INT64_MAX;
-  if (token.size() < kSignatureSize || !session.ParseFromString(token.substr(kSignatureSize))) return;
+  const auto session = text_of_token(token);
+  if (!session) return;
   const auto life = std::chrono::duration_cast<std::chrono::microseconds>(
-      session.left_ms() > 0 ? bounded_ms(session.left_ms()) : kUsualLife);
+      session->left_ms() > 0 ? bounded_ms(session->left_ms()) : kUsualLife);
   renew_before_us_ = (life - life / kRenewAfterOneIn).count();
-  renew_at_us_ = std::max<int64_t>(session.expires_us(), 0) - renew_before_us_;
+  renew_at_us_ = std::max<int64_t>(session->expires_us(), 0) - renew_before_us_;
 }
 
 Task<Status> Account::enter(wire::LoginRequest request) {
@@ -145,6 +152,22 @@ Task<Status> Account::replace_token(Bytes refused) {
   co_return replaced_;
 }
 
+// Another program of the user may have kept this session alive. A later log-in is not taken over.
+Task<Status> Account::follow_renewal(Bytes refused, Error refusal) {
+  co_await replacing_.acquire(1);
+  const SemaphoreTurn turn(&replacing_);
+  const auto own = text_of_token(refused);
+  const auto is_renewal = [&own](const Bytes& token) {
+    const auto other = text_of_token(token);
+    return own && other && other->session() == own->session() && other->expires_us() > own->expires_us();
+  };
+  if (is_renewal(options_->token)) co_return Status{};
+  wire::LoginRequest request;
+  if (options_->keeper) request.set_token(options_->keeper->kept(options_->user));
+  if (!is_renewal(request.token())) co_return std::unexpected(std::move(refusal));
+  co_return co_await enter(std::move(request));
+}
+
 Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience) {
   auto renewing = renew_in_time();
   co_await renewing;
@@ -163,6 +186,13 @@ Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience
     if (!logged_in) co_return std::unexpected(waiting.unless_sent(logged_in.error()));
     auto again = name_nodes_->ask(type, std::move(request), patience, &waiting);
     answer = co_await again;
+  } else if (is_refused()) {
+    const Status renewed = co_await follow_renewal(std::move(token), answer.error());
+    if (renewed) {
+      answer = co_await name_nodes_->ask(type, std::move(request), patience, &waiting);
+    } else if (renewed.error().code != Code::kUnauthenticated) {
+      co_return std::unexpected(waiting.unless_sent(renewed.error()));
+    }
   }
   // The session is looked at before a first answer is looked for.
   if (is_refused() && !refusal_will_do)

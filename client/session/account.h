@@ -40,6 +40,7 @@ class Account {
   void take_token(const Bytes& token);
   Task<Status> enter(wire::LoginRequest request);
   Task<Status> replace_token(Bytes refused);
+  Task<Status> follow_renewal(Bytes refused, Error refusal);
   int64_t now_us() const { return env_.clock.wall().time_since_epoch().count(); }
 
   Env& env_;

@@ -19,6 +19,8 @@ class TokenKeeper {
   virtual ~TokenKeeper() = default;
   // A log-in, or a renewal.
   virtual void keep(const std::string& user, const Bytes& token) = 0;
+  // The newest one, which another program may have put there; empty: none.
+  virtual Bytes kept(const std::string& /*user*/) { return {}; }
   // LOGIN: who the commands to come are by, unless they say so.
   virtual void choose(const std::string& user) = 0;
   virtual void password_changed(const std::string& user) = 0;

@@ -88,17 +88,26 @@ wire::LoginReply Sessions::welcome(const Caller& caller) {
   return reply;
 }
 
-Result<Caller> Sessions::caller(BytesView token) {
+Result<Caller> Sessions::bearer(BytesView token) {
   look_at_keys();
   auto message = keys_.open(token);
   wire::SessionToken session;
   if (!message || !session.ParseFromArray(message->data(), static_cast<int>(message->size()))) {
     return fail(Code::kUnauthenticated, "the session's token is not of this cluster, or long over; log in again: LOGIN name");
   }
-  Caller caller{.user = session.user(), .user_generation = session.user_generation(), .expires_us = session.expires_us(),
+  return Caller{.user = session.user(), .user_generation = session.user_generation(), .expires_us = session.expires_us(),
                 .session = session.session()};
+}
+
+Result<Caller> Sessions::caller(BytesView token) {
+  ASSIGN_OR_RETURN(Caller caller, bearer(token));
   RETURN_IF_ERROR(check(&caller));
   return caller;
+}
+
+bool Sessions::may_live_on(Caller caller) {
+  caller.expires_us = INT64_MAX;
+  return check(&caller).has_value();
 }
 
 Status Sessions::check(Caller* caller) {

@@ -62,6 +62,10 @@ class Sessions {
   Task<Result<wire::LoginReply>> login(wire::LoginRequest request, LoginFrom from);
   // UNAUTHENTICATED: expired, forged, or over.
   Result<Caller> caller(BytesView token);
+  // Whom it was given to, whether it holds or not. UNAUTHENTICATED: forged, or its key is gone.
+  Result<Caller> bearer(BytesView token);
+  // Nobody has ended that session, so a renewal of its token may hold.
+  bool may_live_on(Caller caller);
   // No token of the caller's session holds any more, or of any of the caller's sessions.
   Task<Result<wire::CommandOutcome>> end(Caller caller, bool all);
   // Whether it still holds, which it may not a moment later.
