@@ -458,5 +458,24 @@ TEST_F(SyncRace, ADiskThatIsPulledOutDeletesNothing) {
   EXPECT_EQ(does("READ /t/a"), "/in/a");
 }
 
+TEST_F(SyncRace, ALocalFileThatIsSavedWhileItsDownloadRunsIsKept) {
+  does("PUT -r /in /t");
+  file("/out/a", "old");
+  for (const char* half : {"ss1", "ss1_backup"}) slow_down(half);
+  auto& syncing = cluster_.client("alice").begin("SYNC --back /t /out");
+  world_.run_for(300ms);
+  for (const char* path : {"/out/a", "/out/b"}) file(path, "my edit");
+  ASSERT_TRUE(disk().rename("/in/sub/c", "/out/sub/c"));  // As another run would have brought it.
+  until_ended(syncing);
+  EXPECT_EQ(syncing.status(), 1);
+  EXPECT_THAT(syncing.output(), Not(HasSubstr("/out/sub/c")));
+  for (const std::string path : {"/out/a", "/out/b"}) {
+    EXPECT_EQ(world_.host("alice").disk.peek(path), "my edit");
+    EXPECT_THAT(syncing.output(), HasSubstr(path + ": was changed here"));
+  }
+  does("SYNC --back /t /out");
+  EXPECT_EQ(world_.host("alice").disk.peek("/out/a"), "/in/a");
+}
+
 }  // namespace
 }  // namespace understudy::sim

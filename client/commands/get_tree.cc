@@ -177,11 +177,24 @@ FileOnBothSides both_sides(const Place& place, const wire::Entry& entry, bool lo
           .lost = lost};
 }
 
+// It is neither as `before`, nor what has come, which another run may have brought too.
+bool was_saved_since(const Place& place, const std::string& name, const Result<FileInfo>& before,
+                     const TreeEntry& come) {
+  const auto now = place.folder->info(name);
+  if (!now || now->kind != FileInfo::Kind::kFile) return false;
+  const auto is_like = [&](const TreeEntry& other) {
+    const Difference differs = difference(other, entry_of(place.traits.completed(*now, other.attributes)));
+    return differs == Difference::kNone || differs == Difference::kAttributes;
+  };
+  return !is_like(come) && !(before && is_like(entry_of(*before)));
+}
+
 // `lost`: by the listing, its newest version is.
 Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry,
                       bool lost) {
   const std::string& name = entry.name();
   if (!options.remove) CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
+  const auto before = place->folder->info(name);
   LateSink sink(place.get(), name);
   const std::string remote = join_remote(place->remote, name);
   auto downloading = download_listed(tree->shell, remote, listed_file(entry), &sink);
@@ -214,6 +227,11 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   if (downloaded->version == listed && entry.has_mode() && modified && modified->us != entry.modified_us())
     modified = attributes_of(entry).modified;
   CO_ASSIGN_OR_RETURN(auto* file, co_await sink.file());
+  if (was_saved_since(*place, name, before,
+                      {FileInfo::Kind::kFile, downloaded->size_bytes, downloaded->attributes, {}})) {
+    co_return fail(Code::kConflict,
+                   "was changed here while the store's file came, and is kept; another run replaces it");
+  }
   if (options.remove) remove_folder_in_the_way(tree, *place, name);
   const Status finished = file->finish(downloaded->attributes);
   if (!file->is_in_place()) co_return finished;
