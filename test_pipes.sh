@@ -26,6 +26,9 @@ check 'and ends there' understudy INFO /big
 understudy --version >/dev/full 2>&1
 check 'also without a cluster' [ "$?" = 1 ]
 check 'a reader that has had enough gets no complaint' [ -z "$({ understudy -q <commands | head -n 1 >/dev/null; } 2>&1)" ]
+follows_no_more() { timeout 60 "$bin/understudy" --data "$cluster" EVENTS --follow | head -n 1; [ "${PIPESTATUS[0]}" = 0 ]; }
+understudy WAIT 2>/dev/null
+check 'and EVENTS --follow ends with it, also if nothing happens' follows_no_more
 
 mkdir many
 touch many/a-name-that-is-long-enough-to-fill-a-pipe-soon-{1..6000}

@@ -412,7 +412,7 @@ Task<Status> run_events(Shell* shell, Command command) {
     }
     if (!shell->out.flush()) break;
     if (reply.more()) continue;
-    if (!follow) break;
+    if (!follow || shell->out.console().reader_has_left()) break;
     request.set_wait(true);
     request.set_wait_ms(5000);
   }

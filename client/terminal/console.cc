@@ -94,6 +94,11 @@ class ProcessConsole final : public Console {
 
   Status output_state() const override { return output_; }
 
+  bool reader_has_left() const override {
+    pollfd output{.fd = descriptor(Stream::kOutput), .events = 0, .revents = 0};
+    return poll(&output, 1, 0) > 0;
+  }
+
   Task<Status> write_result(Env& env, Bytes bytes) override {
     auto work = std::make_shared<Work>();
     work->bytes = std::move(bytes);

@@ -23,6 +23,8 @@ class Console {
   virtual bool write(Stream stream, std::string_view text) = 0;
   // Why the output took no more of those, unless its reader has only gone, as `head` does.
   virtual Status output_state() const { return {}; }
+  // Of the output; without a write to it.
+  virtual bool reader_has_left() const { return false; }
   // To the output, of any size.
   virtual Task<Status> write_result(Env& env, Bytes bytes) = 0;
   virtual bool on_terminal(Stream stream) const = 0;
