@@ -353,9 +353,24 @@ void FailoverDriver::move_wanted(const std::string& pair) {
   perform(monitor_.move_wanted(pair, env_.clock.now()));
 }
 
+// As when the halves are started anew in turn. Without that one in sync nobody could act. False: there was nothing to wait for.
+Task<bool> FailoverDriver::until_partner_has_returned(std::string name) {
+  constexpr Duration kLookAgain = std::chrono::milliseconds(100);
+  for (bool waited = false;; waited = true) {
+    const auto [server, pair, partner, acting] = catalogue_->half(name);
+    const bool returns = partner != nullptr && !partner->in_sync && links_->peer(partner->name);
+    if (!returns || acting != server || !links_->peer(name)) co_return waited;
+    co_await wait_until(env_, {&changed_}, env_.clock.now() + kLookAgain);
+  }
+}
+
 Task<void> FailoverDriver::hand_over_before_stop(std::string name, Incarnation incarnation) {
   perform(monitor_.stopping(name, incarnation, env_.clock.now()));
   co_await until_servers_are_heard();
+  if (co_await until_partner_has_returned(name)) {
+    update_facts();
+    perform(monitor_.stopping(name, incarnation, env_.clock.now()));
+  }
   for (std::optional<uint64_t> taken_before;;) {
     const auto [server, pair, partner, acting] = catalogue_->half(name);
     if (pair == nullptr || server->incarnation != incarnation) co_return;

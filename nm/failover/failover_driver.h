@@ -115,6 +115,7 @@ class FailoverDriver {
   Task<void> hold_back(std::string server, Incarnation incarnation);
   Task<void> serve(Effect effect);
   Task<void> resync(Effect effect);
+  Task<bool> until_partner_has_returned(std::string server);
   Task<void> hand_over(Effect effect);
   Task<Status> drain_for(Effect effect);
   void put_off(const Effect& effect, const Error& why);
