@@ -228,6 +228,7 @@ Task<void> StorageServer::expire_edits() {
 Task<void> StorageServer::expire_uploads() {
   for (;;) {
     co_await sleep_for(env_, kUploadsLookedAtEvery);
+    if (!link_->registered()) state_->uploads.excuse_silence();
     state_->uploads.expire(env_.clock.now());
   }
 }

@@ -1,6 +1,7 @@
 // Uploads and downloads that take long or pause, while their file is moved, replaced or deleted.
 #include <list>
 
+#include "common/wire/trees.pb.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -44,6 +45,11 @@ class LongTransfers : public OnePair {
     return run.output();
   }
   std::string output_of(const std::string& line) { return finish(cluster_.client("alice").begin(line)); }
+  void let_name_node_hang(Duration time) {
+    world_.pause(*world_.find_process("nm"));
+    world_.run_for(time);
+    world_.resume(*world_.find_process("nm"));
+  }
   // The content, or else the error.
   Bytes download(const std::string& path, Duration pause, const std::function<void()>& meanwhile) {
     SimClient& bob = cluster_.client("bob");
@@ -94,6 +100,43 @@ TEST_F(LongTransfers, ASlowReaderKeepsItsVersion) {
               }) == content_);
   world_.run_for(10min);
   EXPECT_TRUE(output_of("READ /f --version 65.1").starts_with("error: NOT_FOUND"));
+}
+
+TEST_F(LongTransfers, AlsoWhileTheNameNodeHangs) {
+  start({}, {"--retain-versions", "1"});
+  store("/f");
+  EXPECT_TRUE(download("/f", 10min, [&] {
+                for (const char* text : {"one", "two", "three"}) put("/f", text);
+                world_.run_for(5s);
+                let_name_node_hang(5min);
+              }) == content_);
+}
+
+TEST_F(LongTransfers, APausedUploadKeepsItsChunksWhileTheNameNodeHangs) {
+  start();
+  CommandRun& run = begin_upload("/f");
+  run.type(content_);
+  world_.run_for(2s);
+  const int64_t staged = answers_[wire::STAGE];
+  let_name_node_hang(20min);
+  world_.run_for(1min);
+  answers_.clear();
+  EXPECT_TRUE(finish(run).contains("put /f")) << run.output();
+  EXPECT_LT(answers_[wire::STAGE] + answers_[wire::STAGE_KNOWN], staged);
+}
+
+TEST_F(LongTransfers, AnUploadWhoseNewNameWasDeletedInTheMiddleMakesItAnew) {
+  start();
+  for (const Duration pause : {8s, 70s}) {
+    CommandRun& run = begin_upload("/f");
+    perform("DELETE /f");
+    world_.run_for(pause);
+    run.type(content_);
+    EXPECT_TRUE(finish(run).contains("put /f")) << run.output();
+    EXPECT_TRUE(output_of("READ /f") == content_ + content_);
+    perform("DELETE /f");
+    world_.run_for(5s);
+  }
 }
 
 TEST_F(LongTransfers, AnUploadStaysWithItsFile) {

@@ -313,6 +313,10 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
     if (begun != 0) located = co_await locations_->follow(&path, begun, wire::RIGHT_WRITE);
     if (!located && located.error().code == Code::kNotFound) {
       path = given;
+      if (std::exchange(begun, 0) != 0 && !options_.append && !patience.sent()) {
+        create = wire::LocateRequest::IF_MISSING;
+        create_request = numbers_->next();
+      }
       located = co_await locations_->find(path, create, create_request, wire::RIGHT_WRITE);
     }
     if (!located && patience.outslept_name(located.error()) && !options_.append) {

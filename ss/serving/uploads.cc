@@ -91,6 +91,10 @@ void Uploads::give_up(FileId file) {
     at->second.given_up = true;
 }
 
+void Uploads::excuse_silence() {
+  if (!uploads_.empty()) excused_until_ = env_.clock.now() + kLately;
+}
+
 void Uploads::expire(Instant now) {
   if (uploads_.empty()) return;
   // Those that are coming in may well need as much again.
@@ -98,7 +102,7 @@ void Uploads::expire(Instant now) {
   for (const auto& [key, upload] : uploads_) coming += now - upload.last_used <= kStragglersFor ? upload.chunks.bytes() : 0;
   const bool room_is_wanted = store_->room_bytes() <= coming;
   for (auto at = uploads_.begin(); at != uploads_.end();) {
-    Duration limit = idle_limit_;
+    Duration limit = now < excused_until_ ? Duration::max() : idle_limit_;
     if (room_is_wanted) limit = std::min(limit, kLately);
     if (at->second.given_up) limit = kStragglersFor;
     if (now - at->second.last_used < limit) {

@@ -60,6 +60,8 @@ class Uploads {
   void give_up(FileId file);
   // Drops those idle for too long. That is soon if they were given up, or if others need their room.
   void expire(Instant now);
+  // Writers need the name node for their signs of life, and it is away: no upload counts as idle for a while.
+  void excuse_silence();
   // Whether much has come of a file of that partition, and some of it lately.
   bool has_long_one(uint32_t partition) const;
   // When the oldest of that kind began, in any partition.
@@ -81,6 +83,7 @@ class Uploads {
   Env& env_;
   FileStore* store_;
   Duration idle_limit_;
+  Instant excused_until_{};
   std::map<Key, Upload> uploads_;
   TaskGroup unpinning_;
 };

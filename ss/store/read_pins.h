@@ -35,6 +35,13 @@ class ReadPins {
   void renew_moving(FileId file, Version version) {
     if (is_moving(file, version)) moving_[file].until = env_.clock.now() + kPinned;
   }
+  // Readers need the name node for their signs of life, and it is away.
+  void renew_all() {
+    const Instant now = env_.clock.now();
+    for (auto& [version, until] : pins_) {
+      if (until >= now) until = now + kPinned;
+    }
+  }
   // It was purged: that is done for its space, and nobody can go on reading it.
   void forget(FileId file) {
     moving_.erase(file);
