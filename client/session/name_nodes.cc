@@ -25,6 +25,12 @@ constexpr int kFreshStartsMax = 5;
 // What a name node says of the others tells more than their silence.
 bool names_the_missing(const std::string& refusal) { return refusal.starts_with("no majority"); }
 
+// Its greeting says who leads, and it tells when that changes.
+Task<void> listen_to(Links* links_outliving, Address name_node) {
+  auto reaching = links_outliving->reach(std::move(name_node));
+  (void)co_await reaching;
+}
+
 }  // namespace
 
 NameNodes::NameNodes(Awake* awake, Links* links, std::vector<Address> addresses, Duration timeout)
@@ -47,6 +53,8 @@ void NameNodes::hear(const Address& from, const wire::Leadership& told) {
   for (const std::string& address : told.name_nodes()) {
     if (addresses_.size() < kNameNodesMax) place_of(address);
   }
+  followers_.erase(from);
+  if (!told.here()) followers_.insert(from);
   if (told.term() >= term_) leader_ = told.here() ? from : told.leader();
   if (on_known_) {
     std::vector<Address> all(told.name_nodes().begin(), told.name_nodes().end());
@@ -65,12 +73,20 @@ void NameNodes::hear(const Address& from, const wire::Leadership& told) {
 Task<void> NameNodes::look_elsewhere(Address asked) {
   auto silence = sleep_for(env_, kSilentLeader);
   co_await silence;
-  for (size_t i = 0; i < addresses_.size(); ++i) {
-    if (addresses_[i] == asked) continue;
-    auto reaching =
-        links_->reach(addresses_[i]);  // Its greeting says who leads, and it tells when that changes.
-    (void)co_await reaching;
+  TaskGroup greeting(env_.executor);
+  for (const Address& other : std::vector(addresses_)) {
+    if (other != asked) greeting.spawn(listen_to(links_, other));
   }
+  // A follower that is well refuses at once.
+  while (followers_.contains(asked)) {
+    if (leader_ != asked && links_->connected_to(leader_)) {
+      answering_ = place_of(leader_);
+      co_return links_->hang_up(asked);
+    }
+    if (!leader_.empty()) greeting.spawn(listen_to(links_, leader_));
+    co_await sleep_for(env_, kDialMore);
+  }
+  co_await greeting.join();
 }
 
 struct NameNodes::Search {
@@ -166,7 +182,7 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
   Patience own = patience_for(type);
   Patience& waiting = before_outliving ? *before_outliving : own;
   waiting.progressed();
-  std::string missing;
+  std::string missing, of_leader;
   Address led = led_;
   for (int fresh_starts = 0;;) {
     // They know a request for an hour.
@@ -189,8 +205,10 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     if (outcome.sent && code != Code::kStaleEpoch && code != Code::kMoved) waiting.was_sent();
     std::string reason = std::move(outcome.result.error().message);
     if (names_the_missing(reason)) missing = reason;
-    if (code == Code::kMoved && !leader_.empty() && reason.ends_with(leader_) &&
-        !links_->connected_to(leader_))
+    if (outcome.sent && code != Code::kMoved) of_leader = reason;
+    const bool refers = code == Code::kMoved && !leader_.empty() && reason.ends_with(leader_);
+    if (refers && links_->connected_to(leader_) && !of_leader.empty()) reason = of_leader;
+    if (refers && !links_->connected_to(leader_))
       reason += ", which " + std::string(links_->is_crowded(leader_) ? kTakesNoMoreClients
                                                                      : "cannot be reached from here");
     if (!missing.empty() && !outcome.sent) reason = missing;

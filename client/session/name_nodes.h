@@ -5,6 +5,7 @@
 #pragma once
 
 #include <functional>
+#include <set>
 #include <vector>
 
 #include "client/session/awake.h"
@@ -25,6 +26,7 @@ class NameNodes {
   // `before_outliving`: of a caller that may ask for the same once more; it knows what was sent.
   Task<Result<Reply>> ask(uint16_t type, Bytes request, Duration patience,
                           Patience* before_outliving = nullptr);
+  void set_timeout(Duration timeout) { timeout_ = timeout; }
   Patience patience_for(uint16_t type) const;
   // One attempt, at the one that answers. `hang_up`: if it says nothing, over a new connection the next time.
   Task<CallOutcome> ask_once(uint16_t type, Bytes request, Duration timeout, bool hang_up = false);
@@ -52,6 +54,8 @@ class NameNodes {
   std::function<void(std::vector<Address>)> on_known_;
   Address leader_;  // As the one with the latest term says; empty: none is known.
   Address led_;     // The last one that was known.
+  // By their own word. The leader may have more addresses than the one that the others name.
+  std::set<Address> followers_;
   uint64_t term_ = 0;
   Notifier new_leader_{env_.executor};
 };

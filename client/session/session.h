@@ -101,6 +101,7 @@ class Session {
     options_.read_from = read_from;
     options_.sync = sync;
     options_.timeout = timeout;
+    name_nodes_.set_timeout(timeout);
   }
   // For the request field of a change.
   wire::RequestNumber next_request() { return numbers_.next(); }

@@ -198,7 +198,8 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
     if (right_wanted(request) == Right::kWrite) hold_writers_while_draining(reply.mutable_location());
     co_return reply;
   }
-  if (found && found->kind == NodeKind::kFile && place_of(*found).newest_absent()) {
+  if (found && found->kind == NodeKind::kFile && place_of(*found).newest_absent() &&
+      !catalogue_->first_answer(from_wire(request.request()), user)) {
     co_return fail(Code::kUnavailable, request.path() + ": there may be one, on the half that is away; wait for it");
   }
   wire::Command command;

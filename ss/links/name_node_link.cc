@@ -24,6 +24,9 @@ constexpr Duration kRegisterAgainMax = 500ms;
 constexpr Duration kAgainMin = 100ms;
 constexpr Duration kAgainMax = 2s;
 constexpr Duration kNameNodeTimeout = 2s;
+constexpr Duration kSilentNameNode = 300ms;
+// A name node that was there a moment ago is likely to be starting anew, and everybody waits for this server then.
+constexpr Duration kRestartsWithin = 30s;
 constexpr Duration kRegisterTimeout = 10s;
 constexpr uint32_t kHeartbeatsInFlightMax = 8;
 constexpr Duration kLookAtCertificate = 500ms;
@@ -95,6 +98,8 @@ Task<Error> NameNodeLink::run() {
       backoff = std::min(backoff * 2, kRegisterAgainMax);  // They may name each other for a moment.
       if (ended) continue;
     }
+    const bool restarts = nobody_there_ && ever_registered_ && state_->env.clock.now() < registered_until_ + kRestartsWithin;
+    if (restarts) backoff = std::min(backoff, kAgainMin);
     co_await until_new_leader(leader_.empty() ? backoff : kRegisterAgainMin);
     backoff = std::min(backoff * 2, kRegisterAgainMax);
   }
@@ -192,13 +197,11 @@ void NameNodeLink::heard(const wire::Leadership& told) {
   wake(/*lost=*/true);
 }
 
-Task<Status> NameNodeLink::stay_connected(Address address) {
-  lost_ = false;
-  register_again_ = false;
-  Connected connected(this);
+Task<Result<wire::HelloReply>> NameNodeLink::dial(Address address, Connected* connected) {
   wire::HelloRequest hello = greeting();
   hello.set_hears_leadership(true);
   auto connected_to = co_await state_->env.net.connect(address, kNameNodeTimeout);
+  nobody_there_ = !connected_to && connected_to.error().code == Code::kUnavailable;
   if (!connected_to) co_return std::unexpected(for_now(connected_to.error()));
   auto connection = *std::move(connected_to);
   if (!connection->identity().may_be(PeerIdentity::Role::kNameNode)) {
@@ -206,9 +209,42 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
   }
   peer_ = std::make_unique<Peer>(state_->env, std::move(connection), this,
                                  PeerOptions{.handled_bytes_max = ServerState::kNameNodeBytesMax, .observer = state_->observer, .compresses = state_->options.compress != false});
-  connected.tasks.spawn(peer_->run());
+  connected->tasks.spawn(peer_->run());
   auto greeted = co_await call<wire::HelloReply>(peer_.get(), wire::HELLO, hello, kNameNodeTimeout);
   if (!greeted) co_return std::unexpected(for_now(greeted.error()));
+  co_return greeted;
+}
+
+Task<void> NameNodeLink::dial_into(Address address, Connected* connected, std::optional<Result<wire::HelloReply>>* greeted) {
+  *greeted = co_await dial(std::move(address), connected);
+  changed_.notify_all();
+}
+
+// One that is silent may hang, or its machine is off.
+Task<Result<wire::HelloReply>> NameNodeLink::dial_unless_another_leads(Address address, Connected* connected) {
+  Env& env = state_->env;
+  std::optional<Result<wire::HelloReply>> greeted;
+  TaskGroup dialling(env.executor);
+  dialling.spawn(dial_into(address, connected, &greeted));
+  const Instant silent_at = env.clock.now() + kSilentNameNode;
+  while (!greeted && env.clock.now() < silent_at) co_await wait_until(env, {&changed_}, silent_at);
+  for (const Address& other : std::vector(name_nodes_)) {
+    if (!greeted && !group_.empty() && other != address) watch_.add(other);
+  }
+  while (!greeted && leader_.empty()) {
+    auto changed = changed_.wait();
+    co_await changed;
+  }
+  if (!greeted) co_return fail(Code::kUnavailable, address + " does not answer, and another one leads");
+  co_return *std::move(greeted);
+}
+
+Task<Status> NameNodeLink::stay_connected(Address address) {
+  lost_ = false;
+  register_again_ = false;
+  Connected connected(this);
+  const auto greeted = co_await dial_unless_another_leads(address, &connected);
+  if (!greeted) co_return std::unexpected(greeted.error());
   if (const wire::Leadership& told = greeted->leadership(); greeted->has_leadership()) {
     if (!told.here()) {
       heard(told);
@@ -227,7 +263,8 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
   Duration again_after = kAgainMin;
   while (!lost_ && !peer_->closed()) {
     if (!registered_) {
-      co_await sleep_for(state_->env, again_after);
+      co_await until_new_leader(again_after);
+      if (lost_) break;
       again_after = std::min(again_after * 2, kAgainMax);
       auto again = co_await register_here(peer_.get());
       if (!again && !is_passing(again.error().code)) co_return again;

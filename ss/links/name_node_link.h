@@ -64,8 +64,12 @@ class NameNodeLink : public PeerHandler {
   Task<void> remember_name_nodes();
   static Task<Result<Reply>> done();
   wire::HelloRequest greeting() const;
-  // Whether the server may go on; the error is for good.
   Task<void> until_new_leader(Duration at_most);
+  // The pointers outlive them.
+  Task<Result<wire::HelloReply>> dial(Address address, Connected* connected);
+  Task<void> dial_into(Address address, Connected* connected, std::optional<Result<wire::HelloReply>>* greeted);
+  Task<Result<wire::HelloReply>> dial_unless_another_leads(Address address, Connected* connected);
+  // Whether the server may go on; the error is for good.
   Task<Status> stay_connected(Address address);
   Task<Status> register_here(Peer* peer);
   Task<void> announce(Peer* peer);
@@ -104,10 +108,11 @@ class NameNodeLink : public PeerHandler {
   bool registered_ = false;
   Instant registered_until_{};
   bool ever_registered_ = false;
+  bool nobody_there_ = false;    // At the address that was dialled last.
   std::set<Address> strangers_;  // Where no name node of this cluster answered.
   bool lost_ = false;             // The connection is of no more use.
   bool register_again_ = false;
-  Notifier changed_;              // One of the two above, or group_.
+  Notifier changed_;              // One of the two above, or group_; or a dial has ended.
   std::optional<Promise<Unit>> heartbeat_due_;
   uint32_t heartbeats_in_flight_ = 0;
   Instant answered_upto_{};       // When the last one was sent that is answered.

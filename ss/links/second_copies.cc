@@ -130,6 +130,7 @@ Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, std:
   answer.outcomes.assign(reply->outcomes().begin(), reply->outcomes().end());
   answer.holder = reply->holder();
   answer.other_half = !reply->hinted();
+  if (reply->hinted()) route_.set_direct(false);  // The next heartbeat would tell that it has failed.
   answer.holder_lsn = Lsn{reply->holder_lsn()};
   co_return answer;
 }
