@@ -189,12 +189,11 @@ bool was_saved_since(const Place& place, const std::string& name, const Result<F
   return !is_like(come) && !(before && is_like(entry_of(*before)));
 }
 
-// `lost`: by the listing, its newest version is.
+// `lost`: by the listing, its newest version is. `before`: the local file that it is to replace.
 Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry,
-                      bool lost) {
+                      bool lost, Result<FileInfo> before) {
   const std::string& name = entry.name();
   if (!options.remove) CO_RETURN_IF_ERROR(clear_the_way(*place->folder, name));
-  const auto before = place->folder->info(name);
   LateSink sink(place.get(), name);
   const std::string remote = join_remote(place->remote, name);
   auto downloading = download_listed(tree->shell, remote, listed_file(entry), &sink);
@@ -277,7 +276,7 @@ Task<Status> get_if_other(Tree* tree, SyncOptions options, std::shared_ptr<Place
       co_return Status{};
     }
   }
-  auto getting = get_file(tree, options, place, entry, lost);
+  auto getting = get_file(tree, options, place, entry, lost, std::move(here));
   co_return co_await getting;
 }
 
@@ -366,7 +365,7 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
         auto getting = ask ? get_if_other(tree, options, place, entry, lost)
-                           : get_file(tree, options, place, entry, lost);
+                           : get_file(tree, options, place, entry, lost, place->folder->info(name));
         if (settled->but.contains(entry.pair()))
           getting = unless_pair_is_away(tree, entry.pair(), std::move(getting));
         auto spawning = tree->spawn_read(local, std::move(getting), entry.size_bytes());

@@ -42,6 +42,7 @@ struct Links::Link {
   Notifier changed;
   std::set<uint64_t> sessions_over;  // As its server told over this connection.
   Instant greeted_at{}, pinged_at{};
+  Duration dialled_in{};
   Instant crowded_until{};  // So long it is left alone: each attempt takes a handshake, and one of its last places.
 };
 
@@ -95,6 +96,10 @@ std::optional<std::string> Links::take_ended(uint64_t session) {
   return found ? std::optional(std::move(found.mapped())) : std::nullopt;
 }
 
+Duration Links::round_trip_max(const Address& address) const {
+  return connected_to(address) ? links_.at(address)->dialled_in : Duration{};
+}
+
 uint64_t Links::connection_to(const Address& address) const {
   return connected_to(address) ? links_.at(address)->connection : 0;
 }
@@ -111,8 +116,10 @@ Task<Links::Loss> Links::lost(Address address, uint64_t connection, uint64_t ses
 }
 
 Task<void> Links::dial(std::shared_ptr<Link> link) {
+  const Instant began = env_.clock.now();
   auto connecting = env_.net.connect(link->address, kDialTimeout);
   auto connection = co_await connecting;
+  link->dialled_in = env_.clock.now() - began;
   if (!connection && connection.error().code == Code::kUnauthenticated && believes_anew_ && believes_anew_())
     connection = co_await env_.net.connect(link->address, kDialTimeout);
   bool name_node = std::ranges::find(name_nodes_, link->address) != name_nodes_.end();

@@ -69,6 +69,8 @@ class Links : private PeerHandler {
   void add_name_node(const Address& address) { name_nodes_.push_back(address); }
   void on_authorities(std::function<void(std::vector<Bytes>)> hear) { on_authorities_ = std::move(hear); }
   void on_distrust(std::function<bool()> believes_anew) { believes_anew_ = std::move(believes_anew); }
+  // As long as its connection took to make; 0: there is none.
+  Duration round_trip_max(const Address& address) const;
   // Another number for each connection; 0: there is none.
   uint64_t connection_to(const Address& address) const;
   // Until that connection to it is gone, or it has said that the session of a sentence is over there, or its

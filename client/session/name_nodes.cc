@@ -78,6 +78,7 @@ Task<void> NameNodes::look_elsewhere(Address asked) {
     if (other != asked) greeting.spawn(listen_to(links_, other));
   }
   // A follower that is well refuses at once.
+  co_await sleep_for(env_, links_->round_trip_max(asked));
   while (followers_.contains(asked)) {
     if (leader_ != asked && links_->connected_to(leader_)) {
       answering_ = place_of(leader_);
