@@ -228,7 +228,11 @@ Task<void> StorageServer::expire_edits() {
 Task<void> StorageServer::expire_uploads() {
   for (;;) {
     co_await sleep_for(env_, kUploadsLookedAtEvery);
-    if (!link_->registered()) state_->uploads.excuse_silence();
+    // Paused transfers need the name node for their signs of life.
+    if (!link_->registered()) {
+      state_->uploads.excuse_silence();
+      state_->store->excuse_readers();
+    }
     state_->uploads.expire(env_.clock.now());
   }
 }

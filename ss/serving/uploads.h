@@ -60,7 +60,7 @@ class Uploads {
   void give_up(FileId file);
   // Drops those idle for too long. That is soon if they were given up, or if others need their room.
   void expire(Instant now);
-  // Writers need the name node for their signs of life, and it is away: no upload counts as idle for a while.
+  // For a while none is dropped only for being idle.
   void excuse_silence();
   // Whether much has come of a file of that partition, and some of it lately.
   bool has_long_one(uint32_t partition) const;

@@ -136,6 +136,7 @@ class StoreEngine final : public FileStore {
   void names_settled(uint64_t upto) override { trimmer_.names_settled(upto); }
   wire::SpaceReport space() override;
   uint64_t room_bytes() override { return core_.room_bytes(); }
+  void excuse_readers() override { read_pins_.renew_all(); }
 
   Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request) override {
     return source_.fetch(std::move(request));

@@ -249,6 +249,8 @@ class FileStore {
   virtual wire::SpaceReport space() = 0;
   // For new content; 0 while that is refused.
   virtual uint64_t room_bytes() = 0;
+  // Versions that are being read stay, as if each reader had just given a sign of life.
+  virtual void excuse_readers() = 0;
 
   // ---- Announcing
   // Originated, durable versions that were not set aside, from position `from` on, in log order.

@@ -35,7 +35,6 @@ class ReadPins {
   void renew_moving(FileId file, Version version) {
     if (is_moving(file, version)) moving_[file].until = env_.clock.now() + kPinned;
   }
-  // Readers need the name node for their signs of life, and it is away.
   void renew_all() {
     const Instant now = env_.clock.now();
     for (auto& [version, until] : pins_) {

@@ -100,7 +100,6 @@ Task<void> Trimmer::keep() {
     if (next) {
       next_step = env_.clock.now() + kTrimEvery;
       to_look_at_.merge(later_);
-      if (is_cut_off()) read_pins_.renew_all();
     }
     auto more = co_await trim_due();
     if (more && next) {
@@ -114,8 +113,6 @@ Task<void> Trimmer::keep() {
     }
   }
 }
-
-bool Trimmer::is_cut_off() const { return told_at_ && env_.clock.now() > *told_at_ + kCutOffAfter; }
 
 bool Trimmer::turn_is_over() {
   taken_ += 1 + rows_looked_at_ / kRowsLikeAFile;
@@ -240,7 +237,7 @@ Task<Result<bool>> Trimmer::free_some_chunks() {
   if (staged_at_ == kNoFile) {
     if (now < next_round_) co_return false;
     next_round_ = now + kTrimEvery;
-    const bool cut_off = !replicated_.acts && is_cut_off();
+    const bool cut_off = !replicated_.acts && told_at_ && now > *told_at_ + kCutOffAfter;
     std::set<FileId> stalled = core_.pins().forget_idle(now);
     if (cut_off) chunk_freer_.keep_unfinished(std::move(stalled));
     chunk_freer_.give_up_unfinished_if_due(/*awaits_partner=*/cut_off || (!replicated_.acts && !core_.in_step()));

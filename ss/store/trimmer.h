@@ -53,7 +53,6 @@ class Trimmer {
   Task<Status> look_at_span(std::vector<FileId> files);
   Task<Status> forget_names();
   bool turn_is_over();
-  bool is_cut_off() const;
   bool is_unannounced(const VersionRow& version) const;
   int64_t by_wall_clock(int64_t time_us);
   int64_t start_us() const;
