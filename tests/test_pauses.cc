@@ -72,6 +72,18 @@ TEST_F(ThreeNameNodes, TheLeadersReasonIsToldWhoeverWasAskedLast) {
   }
 }
 
+TEST_F(ThreeNameNodes, AFollowerThatIsFarAwayIsNotTakenToHang) {
+  ASSERT_TRUE(make_name());
+  fail_over();
+  for (const char* name : {"nm2", "nm3"})
+    world_.net().set_link("alice", name, {.latency_min = 250ms, .latency_max = 250ms});
+  for (const std::string timeout : {"3s", "3.3s", "3.6s", "4s"}) {
+    CommandRun& run = cluster_.client("alice").begin("CREATE /f --timeout " + timeout);
+    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10s));
+    EXPECT_TRUE(run.output().contains("there may be one")) << run.output();
+  }
+}
+
 TEST_F(ThreeNameNodes, ARepeatedCreateIsNotHeldUpByItsOwnName) {
   ASSERT_TRUE(make_name());
   fail_over();
@@ -137,6 +149,35 @@ TEST_F(Pauses, APrimaryThatStopsWaitsForAPartnerThatHasJustReturned) {
   ASSERT_TRUE(world_.run_until([&] { return cluster_.result("ss1").has_value(); }, 2s));
   perform("APPEND /f two");
   EXPECT_EQ(read("bob", "/f"), "onetwo");
+}
+
+TEST_F(Pauses, APrimaryThatStopsWithItsNameNodeTakesNoMoreWrites) {
+  start();
+  put("/f", "one");
+  perform("WAIT");
+  world_.kill(*world_.find_process("nm"));
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  world_.run_for(10ms);
+  CommandRun& run = cluster_.client("alice").begin("APPEND /f two");
+  world_.run_for(5s);
+  cluster_.start("nm");
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 30s));
+  perform("APPEND /f three");
+  EXPECT_EQ(read("bob", "/f"), "onetwothree");
+}
+
+TEST_F(Pauses, AndWaitsForItIfItHasSomethingToAnnounce) {
+  start();
+  put("/f", "one");
+  perform("WAIT");
+  world_.kill(*world_.find_process("nm"));
+  perform("APPEND /f two");
+  world_.run_for(3s);
+  ASSERT_TRUE(cluster_.stop("ss1"));
+  world_.run_for(1s);
+  cluster_.start("nm");
+  perform("APPEND /f three");
+  EXPECT_EQ(read("bob", "/f"), "onetwothree");
 }
 
 }  // namespace

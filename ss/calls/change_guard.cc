@@ -23,6 +23,7 @@ bool is_passing(Code code) {
 
 Task<Result<VersionInfo>> ChangeGuard::run(Asked asked, Writers writers, Task<Result<VersionInfo>> change) {
   state_->put_off.begin(asked.file);
+  if (state_->stops_unheard) co_return fail(Code::kMoved, "this server is stopping");
   CO_RETURN_IF_ERROR(state_->fence.check_change(asked.epoch, state_->env.clock.now()));
   CO_RETURN_IF_ERROR(state_->partitions.fence().check_here(asked.file));
   while (state_->partitions.fence().is_held(asked.file)) {

@@ -202,6 +202,8 @@ void Announcer::hurry() {
   hurried_.notify_all();
 }
 
+bool Announcer::may_have_more() const { return std::max(looked_through_, confirmed_) < state_->store->durable_lsn(); }
+
 Task<Status> Announcer::flush() {
   hurry();
   const Lsn upto = awaited_;

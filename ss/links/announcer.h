@@ -28,6 +28,7 @@ class Announcer {
   // What REGISTER's answer says.
   void go_on_after(Lsn confirmed);
   Lsn confirmed() const { return confirmed_; }
+  bool may_have_more() const;
 
   // Announces over `peer` until that fails: then register again.
   Task<void> run(Peer* peer, Duration call_timeout);

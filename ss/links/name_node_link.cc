@@ -193,6 +193,7 @@ void NameNodeLink::heard(const wire::Leadership& told) {
   // The one that this server is registered at leads in term_: only a later one is another leader.
   if (told.leader().empty() || told.leader() == at_ || told.term() <= term_) return;
   leader_ = told.leader();
+  leader_answers_ |= told.here();
   term_named_ = std::max(term_named_, told.term());
   wake(/*lost=*/true);
 }
@@ -231,7 +232,7 @@ Task<Result<wire::HelloReply>> NameNodeLink::dial_unless_another_leads(Address a
   for (const Address& other : std::vector(name_nodes_)) {
     if (!greeted && !group_.empty() && other != address) watch_.add(other);
   }
-  while (!greeted && leader_.empty()) {
+  while (!greeted && !leader_answers_) {
     auto changed = changed_.wait();
     co_await changed;
   }
@@ -240,8 +241,7 @@ Task<Result<wire::HelloReply>> NameNodeLink::dial_unless_another_leads(Address a
 }
 
 Task<Status> NameNodeLink::stay_connected(Address address) {
-  lost_ = false;
-  register_again_ = false;
+  lost_ = register_again_ = leader_answers_ = false;
   Connected connected(this);
   const auto greeted = co_await dial_unless_another_leads(address, &connected);
   if (!greeted) co_return std::unexpected(greeted.error());
@@ -252,6 +252,11 @@ Task<Status> NameNodeLink::stay_connected(Address address) {
       co_return fail(Code::kUnavailable, address + " does not lead");
     }
     term_ = told.term();
+    // The others may have named this one by another address meanwhile.
+    if (term_ >= term_named_) {
+      leader_.clear();
+      lost_ = false;
+    }
     heard(told);
   }
   watch_.watch(greeted->has_leadership() ? name_nodes_ : std::vector<Address>(), address);
@@ -366,6 +371,7 @@ Task<Status> NameNodeLink::register_here(Peer* peer) {
   if (reply.disk_told_full()) state_->store->was_told_full();
   announcer_->go_on_after(Lsn{reply.announced_lsn()});
   registered_ = true;
+  state_->stops_unheard = false;
   if (reply.takes_side_heartbeats() && !side_) side_.emplace(state_->env, at_, greeting(), side_heartbeat_request());
   second_copies_->set_name_node(peer);
   state_->sync_writes->wake();
@@ -558,18 +564,22 @@ Task<Status> NameNodeLink::leave() { return say_goodbye(false, 2s); }
 
 void NameNodeLink::end_registration() {
   if (std::exchange(registered_, false)) registered_until_ = state_->env.clock.now();
+  state_->stops_unheard = stops_;
 }
 
 // The name node may be starting anew, or another one taking the lead.
 Task<Status> NameNodeLink::ask_for_hand_over(Duration limit) {
   constexpr Duration kLeaderWithin = std::chrono::seconds(2), kLookAgain = std::chrono::milliseconds(20);
   Env& env = state_->env;
+  const Instant needed_at = announcer_->may_have_more() ? env.clock.now() : Instant{};
+  stops_ = true;
+  state_->stops_unheard = !registered_;
   for (const Instant end = env.clock.now() + limit;;) {
     Status done = co_await say_goodbye(true, end - env.clock.now());
     if (done || (done.error().code != Code::kUnavailable && done.error().code != Code::kMoved)) co_return done;
     auto pause = sleep_for(env, kLookAgain);
     co_await pause;
-    if (env.clock.now() >= (registered_ ? end : std::min(end, registered_until_ + kLeaderWithin))) co_return done;
+    if (env.clock.now() >= (registered_ ? end : std::min(end, std::max(registered_until_, needed_at) + kLeaderWithin))) co_return done;
   }
 }
 

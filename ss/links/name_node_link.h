@@ -100,6 +100,7 @@ class NameNodeLink : public PeerHandler {
   std::string remembered_;           // What the folder has of that.
   Address at_;                       // The one that this server is connected to.
   Address leader_;                   // Another one leads: to that one next; empty: none is known.
+  bool leader_answers_ = false;      // It said so itself.
   uint64_t term_ = 0;                // Of the leader that it is connected to.
   uint64_t term_named_ = 0;          // The latest in which another one was said to lead.
   LeaderWatch watch_;
@@ -108,6 +109,7 @@ class NameNodeLink : public PeerHandler {
   bool registered_ = false;
   Instant registered_until_{};
   bool ever_registered_ = false;
+  bool stops_ = false;
   bool nobody_there_ = false;    // At the address that was dialled last.
   std::set<Address> strangers_;  // Where no name node of this cluster answered.
   bool lost_ = false;             // The connection is of no more use.

@@ -113,6 +113,7 @@ struct ServerState {
   Semaphore staging;
 
   bool stopping = false;  // No new epoch is taken.
+  bool stops_unheard = false;  // It is to stop, and has no name node: a change would stay on this disk.
   RequestObserver* observer = nullptr;
 
   // APPLY and SET_ASIDE under way: a new epoch begins behind them.
