@@ -2,6 +2,7 @@
 // out by it.
 #include <gmock/gmock.h>
 
+#include "common/tls/certificates.h"
 #include "common/tls/tls_net.h"
 #include "nm/core/authority_name.h"
 #include "nm/name_node.h"
@@ -192,12 +193,16 @@ TEST_F(NewAuthority, NorOneWhoseCatalogueAPowerCutHasSetBack) {
 
 TEST_F(NewAuthority, AServersFirstTokenDoesNotLeadItBackToTheOldOne) {
   for (const std::string name : {"nm2", "nm3"}) perform("NAMENODES --remove " + name);
-  ASSERT_TRUE(world_.host("nm").disk.copy("/data", "/ended"));
+  // Under a name by which the name node cannot tell that it has ended.
+  const Bytes key = parse_pem(file_of("nm", "authority.pem"))->front().content;
+  const auto certificate =
+      make_authority_certificate(key, "cluster authority 0", {WallTime(), WallTime(1'000'000h)});
+  const Bytes ended = to_pem(kPemPrivateKey, key) + to_pem(kPemCertificate, certificate.value());
   both_steps();
   world_.run_for(2s);
   stop({"ss1_backup", "nm"});
   const Bytes both = file_of("ss1", "server.pem") + file_of("ss1_backup", "server.pem");
-  ASSERT_TRUE(world_.host("nm").disk.copy("/ended", "/data"));
+  world_.host("nm").disk.put("/data/authority.pem", ended);
   for (const char* name : {"nm", "ss1_backup"}) cluster_.start(name);
   world_.run_for(15s);
   EXPECT_TRUE(file_of("ss1", "server.pem") + file_of("ss1_backup", "server.pem") == both);
