@@ -506,9 +506,11 @@ Task<Result<wire::KeptFilesReply>> NameNode::kept_files(wire::KeptFilesRequest r
   // A disk that is too full for forgetting takes no UNDELETE either, and may be waiting for this very room.
   const bool full = !more && more.error().code == Code::kNoSpace;
   CO_RETURN_IF_ERROR(co_await raft_->barrier());
+  // That one may know of an UNDELETE, and would not bring the file's past.
+  const bool awaits_partner = std::ranges::count(catalogue_->awaited().servers, catalogue_->half(session->server).partner) > 0;
   wire::KeptFilesReply reply;
   for (const uint64_t id : request.file_ids()) {
-    if (catalogue_->node(FileId{id}) || (!full && catalogue_->deleted_node(FileId{id}))) reply.add_file_ids(id);
+    if (catalogue_->node(FileId{id}) || (!full && (awaits_partner || catalogue_->deleted_node(FileId{id})))) reply.add_file_ids(id);
   }
   reply.set_behind(reply.file_ids_size() > 0 && more.value_or(!full));
   co_return reply;

@@ -1,4 +1,4 @@
-// Versions that were set aside stay as long as their file can come back, and give their space back then.
+// Versions that were set aside stay until their file is purged, and give their space back then.
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -18,6 +18,8 @@ class AsideSpace : public OnePair {
     run("ss1_backup");
     perform("PROMOTE ss1 --force");
     put("/f", "two");
+    perform("CHECKPOINT /f mine");
+    put("/f", "three");
     run("ss1");
     perform("DELETE /f");
     world_.run_for(5s);
@@ -59,9 +61,25 @@ TEST_F(AsideSpace, StaysForAnUndelete) {
   EXPECT_TRUE(perform("READ /f --version " + aside_) == big_);
 }
 
-TEST_F(AsideSpace, GoesWhenTheFileHasExpired) {
+TEST_F(AsideSpace, TimeAloneDoesNotTakeIt) {
   world_.run_for(15min);
-  EXPECT_EQ(halves_that_hold_it(), 0);
+  EXPECT_EQ(halves_that_hold_it(), 2);
+}
+
+TEST_F(AsideSpace, StaysLikeACheckpointWhileOnlyALateHalfKnowsOfTheUndelete) {
+  kill("ss1");
+  perform("UNDELETE /f");
+  kill("ss1_backup");
+  kill("nm");
+  cluster_.start("nm", {"--data", "/new", "--rebuild-from-servers", "ss1", "--rebuild-without", "ss1_backup",
+                        "--retain-deleted", "10m"});
+  run("ss1");
+  world_.run_for(15min);
+  run("ss1_backup");
+  kill("ss1_backup");
+  EXPECT_EQ(perform("VIEWCHECKPOINT /f mine"), "two");
+  EXPECT_TRUE(perform("READ /f --version " + aside_) == big_);
+  run("ss1_backup");
 }
 
 TEST_F(AsideSpace, GoesByPurgeAlsoAtAHalfThatWasAway) {

@@ -377,9 +377,10 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
   CO_ASSIGN_OR_RETURN(const auto object, core_.index().object(file));
   const auto head = object ? object->head : std::nullopt;
   Footing footing{.head = head ? head->version : Version{}, .deleted = head && head->deleted()};
+  const bool is_purged = footing.deleted && head->time_us == kPurgedUs;
   // Its turn comes in a moment, and then all of it goes.
-  if (!held && footing.deleted && head->time_us == kPurgedUs && is_unannounced(*head)) co_return look_again(file);
-  if (footing.deleted && head->time_us == kPurgedUs) read_pins_.forget(file);
+  if (!held && is_purged && is_unannounced(*head)) co_return look_again(file);
+  if (is_purged) read_pins_.forget(file);
   bool is_over = false;  // The file cannot come back.
   uint64_t deleted_bytes = 0;
   bool to_ask = false;
@@ -397,10 +398,12 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     // to the pass through all files.
     const bool more = rows.size() == at_once && (held || footing.deleted || std::ranges::none_of(rows, &VersionRow::trimmed));
     rows_looked_at_ += static_cast<uint32_t>(rows.size());
-    std::vector<VersionRow> beside;  // They go only with a deleted file.
+    // Those that go with a deleted file. Rescued ones have copies in the line. The others need a purge: a name node
+    // that was set back may take a live file for expired, and no comparison would bring them again.
+    std::vector<VersionRow> beside;
     for (const auto& row : rows) {
       if (held && row.aside && !row.trimmed) held->set_aside += row.new_bytes;
-      if (row.aside && !row.trimmed && !row.deleted()) beside.push_back(row);
+      if (row.aside && (row.rescued || is_purged) && !row.trimmed && !row.deleted()) beside.push_back(row);
     }
     std::erase_if(rows, [](const VersionRow& row) { return row.aside; });
     CO_ASSIGN_OR_RETURN(auto line, past_of(rows, &named));
