@@ -37,6 +37,11 @@ class ThreeNameNodes : public Pauses {
     return alice.await(alice.session().ask<wire::LocateReply>(wire::LOCATE, request.SerializeAsString()), 60s)
         .value();
   }
+  void expect_leaders_reason(const std::string& timeout) {
+    CommandRun& run = cluster_.client("alice").begin("CREATE /f --timeout " + timeout);
+    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10s));
+    EXPECT_TRUE(run.output().contains("there may be one, on the half that is away")) << run.output();
+  }
   void fail_over() {
     world_.kill(*world_.find_process("ss1"));
     world_.run_for(5s);
@@ -65,11 +70,7 @@ TEST_F(ThreeNameNodes, NobodySleepsThroughTheNewsOfALeader) {
 TEST_F(ThreeNameNodes, TheLeadersReasonIsToldWhoeverWasAskedLast) {
   ASSERT_TRUE(make_name());
   fail_over();
-  for (const std::string timeout : {"500ms", "600ms", "700ms", "800ms"}) {
-    CommandRun& run = cluster_.client("alice").begin("CREATE /f --timeout " + timeout);
-    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 5s));
-    EXPECT_TRUE(run.output().contains("there may be one, on the half that is away")) << run.output();
-  }
+  for (const char* timeout : {"500ms", "600ms", "700ms", "800ms"}) expect_leaders_reason(timeout);
 }
 
 TEST_F(ThreeNameNodes, AFollowerThatIsFarAwayIsNotTakenToHang) {
@@ -77,11 +78,7 @@ TEST_F(ThreeNameNodes, AFollowerThatIsFarAwayIsNotTakenToHang) {
   fail_over();
   for (const char* name : {"nm2", "nm3"})
     world_.net().set_link("alice", name, {.latency_min = 250ms, .latency_max = 250ms});
-  for (const std::string timeout : {"3s", "3.3s", "3.6s", "4s"}) {
-    CommandRun& run = cluster_.client("alice").begin("CREATE /f --timeout " + timeout);
-    ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 10s));
-    EXPECT_TRUE(run.output().contains("there may be one")) << run.output();
-  }
+  for (const char* timeout : {"3s", "3.3s", "3.6s", "4s"}) expect_leaders_reason(timeout);
 }
 
 TEST_F(ThreeNameNodes, ARepeatedCreateIsNotHeldUpByItsOwnName) {
