@@ -177,5 +177,27 @@ TEST_F(Pauses, AndWaitsForItIfItHasSomethingToAnnounce) {
   EXPECT_EQ(read("bob", "/f"), "onetwothree");
 }
 
+Task<void> keep_appending(SimClient* writer, std::string path) {
+  for (;;) {
+    (void)co_await writer->session().append(path, "more");
+    co_await sleep_for(writer->env(), writer->env().random.next() % 30 * 1ms);
+  }
+}
+
+TEST_F(Pauses, AHintAtTheLastMomentDoesNotPutOffAReturn) {
+  start();
+  put("/f", "first");
+  SimClient& writer = cluster_.client("sync-bob");
+  writer.spawn(keep_appending(&writer, "/f"));
+  const auto in_sync = [this] { return cluster_.catalogue()->server("ss1_backup")->in_sync; };
+  for (int i = 0; i < 40; ++i) {
+    world_.kill(*world_.find_process("ss1_backup"));
+    ASSERT_TRUE(world_.run_until([&] { return !in_sync(); }, 10s));
+    world_.run_for(100ms);
+    cluster_.start("ss1_backup");
+    ASSERT_TRUE(world_.run_until(in_sync, 900ms)) << i;
+  }
+}
+
 }  // namespace
 }  // namespace understudy::sim

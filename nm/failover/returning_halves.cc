@@ -165,15 +165,18 @@ Task<Status> ReturningHalves::fill(std::string name, Incarnation incarnation, Wa
 Task<Status> ReturningHalves::note_in_sync(std::string name, Incarnation incarnation, size_t unfit) {
   const auto [server, pair, partner, acting] = catalogue_->half(name);
   if (pair == nullptr) co_return fail(Code::kInternal, name + " has no pair");
-  const std::string pair_name = pair->name;
-  CO_RETURN_IF_ERROR(co_await until_hints_are_gone(server->id));
+  const ServerId id = server->id;
   wire::Command command;
   command.mutable_member_in_sync()->set_server(name);
   command.mutable_member_in_sync()->set_incarnation(incarnation);
-  *command.add_events() = in_sync_event(pair_name, name, unfit);
-  auto outcome = co_await proposer_->propose(std::move(command));
-  if (!outcome) co_return std::unexpected(outcome.error());
-  co_return Status{};
+  *command.add_events() = in_sync_event(pair->name, name, unfit);
+  // No hints are begun any more, but some may be on their way into the log.
+  for (bool first = true;; first = false) {
+    CO_RETURN_IF_ERROR(co_await until_hints_are_gone(id));
+    auto outcome = co_await proposer_->propose(command);
+    if (outcome) co_return Status{};
+    if (!first || outcome.error().code != Code::kUnavailable) co_return std::unexpected(outcome.error());
+  }
 }
 
 // A version that neither half has, and whose hint goes onto nothing, is told as lost. Its job is then
