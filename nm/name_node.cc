@@ -564,7 +564,7 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(balancer_->run());
   begin_to_watch_events(led_until_us);
   tasks_.spawn(keep_house());
-  tasks_.spawn(trash_->run());
+  tasks_.spawn(keep_trash());
   tasks_.spawn(group_->run());
   tasks_.spawn(lead_mover_->run());
   tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, troubles_->is_full(me_.name())));
@@ -698,6 +698,15 @@ Task<void> NameNode::keep_house() {
     co_await capabilities_->keep_house();
     co_await read_notes_->keep_house();
   }
+}
+
+// What an older copy of the folder has as removed may have been brought back.
+Task<void> NameNode::keep_trash() {
+  while (!vouched_for()) {
+    auto heard = vouched_.wait();
+    co_await heard;
+  }
+  co_await trash_->run();
 }
 
 Task<void> NameNode::accept() {

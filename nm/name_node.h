@@ -237,6 +237,7 @@ class NameNode : public Proposer {
   Task<Result<wire::HeartbeatReply>> heartbeat(wire::HeartbeatRequest request, Session* session);
   Task<Result<wire::SideHeartbeatReply>> side_heartbeat(wire::SideHeartbeatRequest request, Session* session);
   Task<Result<wire::KeptFilesReply>> kept_files(wire::KeptFilesRequest request, Session* session);
+  Task<Result<wire::KeptFilesReply>> own_files(wire::KeptFilesRequest request, Session* session);
   Task<Result<wire::SettledNamesReply>> settled_names(wire::SettledNamesRequest request, Session* session);
   Task<Result<wire::AnnounceReply>> announce(wire::AnnounceRequest request, Session* session, ToldContents contents);
   Task<Result<wire::Done>> pass_chunk(wire::PassChunkRequest request, Session* session, Bytes chunk);
@@ -245,6 +246,7 @@ class NameNode : public Proposer {
   Task<Result<Reply>> report_damage(wire::ReportDamageRequest request, Session* session);
   Task<Result<wire::Done>> leave(wire::LeaveRequest request, Session* session);
   Task<void> keep_house();
+  Task<void> keep_trash();
   Task<void> tell_reserve(bool drawn);
   void begin_to_watch_events(int64_t led_until_us);
   void watch_events();

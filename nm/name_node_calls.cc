@@ -60,6 +60,13 @@ LoginFrom login_from(std::weak_ptr<Peer> peer) {
           }};
 }
 
+Status check_question(const wire::KeptFilesRequest& request, const std::string& server) {
+  constexpr int kFilesMax = 1024;
+  if (server.empty()) return fail(Code::kUnavailable, "register first");
+  if (request.file_ids_size() > kFilesMax) return fail(Code::kInvalid, "too many files in one question");
+  return {};
+}
+
 }  // namespace
 
 Status NameNode::Session::speaks_for(const std::string& name) const {
@@ -237,6 +244,7 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::SIDE_HEARTBEAT, Asker::kServer, by<&NameNode::side_heartbeat>},
     {wire::SETTLED_NAMES, Asker::kServer, by<&NameNode::settled_names>},
     {wire::KEPT_FILES, Asker::kServer, by<&NameNode::kept_files>},
+    {wire::OWN_FILES, Asker::kServer, by<&NameNode::own_files>},
     {wire::ANNOUNCE, Asker::kServer, announce},
     {wire::PASS_CHUNK, Asker::kServer, pass_chunk},
     {wire::REPLICATE, Asker::kServer, by<&NameNode::replicate>},
@@ -498,9 +506,8 @@ Task<Result<wire::SettledNamesReply>> NameNode::settled_names(wire::SettledNames
 }
 
 Task<Result<wire::KeptFilesReply>> NameNode::kept_files(wire::KeptFilesRequest request, Session* session) {
-  constexpr int kFilesMax = 1024, kRoundsMax = 8;
-  if (session->server.empty()) co_return fail(Code::kUnavailable, "register first");
-  if (request.file_ids_size() > kFilesMax) co_return fail(Code::kInvalid, "too many files in one question");
+  constexpr int kRoundsMax = 8;
+  CO_RETURN_IF_ERROR(check_question(request, session->server));
   Result<bool> more = true;
   for (int round = 0; round < kRoundsMax && more.value_or(false); ++round) more = co_await names_->forget_expired();
   // A disk that is too full for forgetting takes no UNDELETE either, and may be waiting for this very room.
@@ -510,9 +517,22 @@ Task<Result<wire::KeptFilesReply>> NameNode::kept_files(wire::KeptFilesRequest r
   const bool awaits_partner = std::ranges::count(catalogue_->awaited().servers, catalogue_->half(session->server).partner) > 0;
   wire::KeptFilesReply reply;
   for (const uint64_t id : request.file_ids()) {
-    if (catalogue_->node(FileId{id}) || (!full && (awaits_partner || catalogue_->deleted_node(FileId{id})))) reply.add_file_ids(id);
+    if (catalogue_->node(FileId{id}) || awaits_partner || (!full && catalogue_->deleted_node(FileId{id}))) reply.add_file_ids(id);
   }
   reply.set_behind(reply.file_ids_size() > 0 && more.value_or(!full));
+  co_return reply;
+}
+
+Task<Result<wire::KeptFilesReply>> NameNode::own_files(wire::KeptFilesRequest request, Session* session) {
+  CO_RETURN_IF_ERROR(check_question(request, session->server));
+  CO_RETURN_IF_ERROR(co_await raft_->barrier());
+  const Pair* pair = catalogue_->half(session->server).pair;
+  wire::KeptFilesReply reply;
+  for (const uint64_t id : request.file_ids()) {
+    auto node = catalogue_->node(FileId{id});
+    if (!node) node = catalogue_->deleted_node(FileId{id});
+    if (node && pair != nullptr && node->pair == pair->id) reply.add_file_ids(id);
+  }
   co_return reply;
 }
 

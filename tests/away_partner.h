@@ -15,6 +15,7 @@ class AwayPartner : public Partner {
   Task<Result<wire::FetchedFile>> past(FileId, Version, Version) override { co_return away(); }
   Task<Result<wire::NameRecord>> name(FileId) override { co_return away(); }
   Task<Result<Kept>> kept(std::vector<FileId>) override { co_return Kept{}; }
+  Task<Result<std::set<FileId>>> own(std::vector<FileId>) override { co_return away(); }
   void report(wire::Event event) override {
     kinds.push_back(event.kind());
     told.push_back(event.kind() + ": " + event.text());

@@ -83,7 +83,7 @@ Task<Status> TrashCalls::forget_folders(std::vector<FileId> folders) {
 Task<bool> TrashCalls::empty_some() {
   if (auto oldest = catalogue_->oldest_removed_us(); oldest && retention_.deleted.count() >= 0) {
     const int64_t over_us = catalogue_->age_now_us(*oldest) - retention_.deleted.count() * 1000;
-    auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce, catalogue_->awaited().upto_us);
+    auto over = catalogue_->removed_folders(over_us, "", kFoldersAtOnce, catalogue_->expiry_spares_upto_us());
     if (!over.empty()) (void)co_await forget_folders(std::move(over));
   }
   if (no_room_since_) passed_.reset();

@@ -340,11 +340,16 @@ bool NamespaceCalls::has_expired(const std::string& path) {
 
 Task<Result<bool>> NamespaceCalls::forget_expired() {
   if (retention_.deleted.count() < 0) co_return false;
-  const auto oldest = catalogue_->oldest_deleted_us();
+  // An awaited server's partner keeps the contents of all deleted files, and PURGE finds them by these names alone.
+  if (!catalogue_->awaited().servers.empty()) co_return false;
+  const int64_t after_us = catalogue_->expiry_spares_upto_us();
+  if (after_us != INT64_MIN && !proposer_->all_know(kLevelOfSparedDeleted)) co_return false;
+  const auto oldest = catalogue_->oldest_deleted_us(after_us);
   if (!oldest) co_return false;
   const int64_t before_us = catalogue_->age_now_us(*oldest) - retention_.deleted.count() * 1000;
   if (*oldest >= before_us) co_return false;
   wire::Command command;
+  if (after_us != INT64_MIN) command.mutable_forget_deleted()->set_after_us(after_us);
   command.mutable_forget_deleted()->set_before_us(before_us);
   command.mutable_forget_deleted()->set_limit(kAtOnce);
   CO_ASSIGN_OR_RETURN(const auto forgotten, co_await proposer_->propose(std::move(command)));

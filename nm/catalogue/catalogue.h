@@ -231,7 +231,7 @@ class Catalogue {
   std::string deleted_path(FileId id) { return answered(store_->deleted_path(id)); }
   // Its path, or the one that it had when it was deleted or removed with a folder; empty: none is known.
   std::string last_path(FileId id);
-  std::optional<int64_t> oldest_deleted_us() { return answered(store_->oldest_deleted_us()); }
+  std::optional<int64_t> oldest_deleted_us(int64_t after_us) { return answered(store_->oldest_deleted_us(after_us)); }
 
   // ---- People. An empty name is the name node itself, which may do everything.
   bool is_administrator(std::string_view name);
@@ -378,6 +378,8 @@ class Catalogue {
     int64_t upto_us = INT64_MIN;  // Before everything, if nobody is awaited.
   };
   Awaited awaited() const;
+  // That time, or that of a leap since which a server has not come: this folder may be an older copy unnoticed.
+  int64_t expiry_spares_upto_us() const;
   // Whoever has such a file has it from another copy.
   bool never_gave(FileId id) const;
   // Somebody can tell.

@@ -135,7 +135,8 @@ void Catalogue::undelete_end(const wire::UndeleteEnd& command, Change& change) {
 }
 
 void Catalogue::forget_deleted(const wire::ForgetDeleted& command, Change& change) {
-  const std::vector<FileId> forgotten = store_->forget_deleted(command.before_us(), command.limit());
+  const int64_t after_us = command.has_after_us() ? command.after_us() : INT64_MIN;
+  const std::vector<FileId> forgotten = store_->forget_deleted(after_us, command.before_us(), command.limit());
   for (FileId id : forgotten) {
     for (const Job& job : store_->jobs_of(id)) end_hints(job.target, id, job.to);
   }

@@ -160,6 +160,7 @@ void Catalogue::register_known(Server& server, const wire::RegisterServer& comma
     }
   }
   server.failed = false;
+  server.missed_leap_us = 0;
   server.incarnation = request.incarnation();
   server.address = request.address();
   server.machine = request.machine();
@@ -205,6 +206,7 @@ void Catalogue::take_store(Server& server, const wire::RegisterServer& command, 
   store_->set_unfilled(server.id, true);
   server.failed = false;
   server.replaced = false;
+  server.missed_leap_us = 0;
   server.announced_lsn = kNoLsn;
   server.confirmed_lsn = kNoLsn;
   if (command.ends_absence() && was_not_listed(server.name)) store_->put_listed(server.id, {});

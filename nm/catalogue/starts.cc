@@ -101,6 +101,14 @@ Catalogue::Awaited Catalogue::awaited() const {
   return awaited;
 }
 
+int64_t Catalogue::expiry_spares_upto_us() const {
+  int64_t upto_us = awaited().upto_us;
+  for (const auto& [id, server] : store_->servers) {
+    if (server.missed_leap_us != 0 && !server.replaced) upto_us = std::max(upto_us, server.missed_leap_us);
+  }
+  return upto_us;
+}
+
 // Messages that stand one behind the other are read as one, so only those of users who changed are made anew.
 Bytes Catalogue::user_marks() {
   constexpr uint32_t kPage = 1000;
@@ -147,6 +155,10 @@ bool Catalogue::has_servers() const {
 
 Status Catalogue::leap_to(uint64_t index) {
   RETURN_IF_ERROR(begin_if_needed());
+  // Only the first counts, or nothing would expire at a machine that is started each day without its partner.
+  for (auto& [id, server] : store_->servers) {
+    if (server.missed_leap_us == 0) server.missed_leap_us = time_us();
+  }
   // The last start ends here: a mark beyond it is of what this folder lacks.
   store_->put_start({.first_index = applied_index() + 1, .start = index});
   store_->cluster.applied_index = index;

@@ -151,6 +151,8 @@ const char* const kSteps[] = {
     "ALTER TABLE deleted ADD COLUMN apart INTEGER NOT NULL DEFAULT 0;"
     "ALTER TABLE deleted ADD COLUMN missed_epoch INTEGER NOT NULL DEFAULT 0;"
     "ALTER TABLE deleted ADD COLUMN missed_counter INTEGER NOT NULL DEFAULT 0",
+    // 21: who was missing at a leap.
+    "ALTER TABLE servers ADD COLUMN missed_leap_us INTEGER NOT NULL DEFAULT 0",
 };
 constexpr uint64_t kFormat = 1 + std::size(kSteps);
 
@@ -340,7 +342,7 @@ Status CatalogueStore::load() {
 
   auto server = db_->statement(
       "SELECT id, name, pair, is_backup, store_id, incarnation, address, machine, pid, pid_start_time, in_sync, failed, "
-      "replaced, announced_lsn, confirmed_lsn, unannounced FROM servers");
+      "replaced, announced_lsn, confirmed_lsn, unannounced, missed_leap_us FROM servers");
   while (step(server)) {
     ServerId id{server.column_uint64(0)};
     servers[id] = {.id = id,
@@ -358,7 +360,8 @@ Status CatalogueStore::load() {
                    .replaced = server.column_uint64(12) != 0,
                    .announced_lsn = Lsn{server.column_uint64(13)},
                    .confirmed_lsn = Lsn{server.column_uint64(14)},
-                   .may_have_unannounced = server.column_uint64(15) != 0};
+                   .may_have_unannounced = server.column_uint64(15) != 0,
+                   .missed_leap_us = static_cast<int64_t>(server.column_uint64(16))};
   }
   auto pair = db_->statement(
       "SELECT id, name, home, backup, acting, epoch, files, bytes, preferred, lost_disk, lost_us, lost_before, "
@@ -429,12 +432,12 @@ void CatalogueStore::write_back() {
   for (const auto& [id, server] : servers) {
     auto stored = stored_servers_.find(id);
     if (stored != stored_servers_.end() && stored->second == server) continue;
-    auto put = db_->statement("INSERT OR REPLACE INTO servers VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16)");
+    auto put = db_->statement("INSERT OR REPLACE INTO servers VALUES(?1,?2,?3,?4,?5,?6,?7,?8,?9,?10,?11,?12,?13,?14,?15,?16,?17)");
     put.bind(number(id)).bind_text(server.name).bind(number(server.pair)).bind(uint64_t{server.is_backup});
     put.bind_text(server.store_id).bind(server.incarnation).bind_text(server.address).bind_text(server.machine);
     put.bind(server.pid).bind(server.pid_start_time).bind(uint64_t{server.in_sync}).bind(uint64_t{server.failed});
     put.bind(uint64_t{server.replaced}).bind(number(server.announced_lsn)).bind(number(server.confirmed_lsn));
-    put.bind(uint64_t{server.may_have_unannounced});
+    put.bind(uint64_t{server.may_have_unannounced}).bind(static_cast<uint64_t>(server.missed_leap_us));
     run(put);
   }
   for (const auto& [id, pair] : pairs) {

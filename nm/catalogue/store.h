@@ -204,9 +204,9 @@ class CatalogueStore {
   std::vector<DeletedFile> deleted(int64_t after_us, FileId after_id, std::string_view owner, uint32_t limit);
   // The same of all that was at, below or above a path, if that is fewer than `limit` and can be found quickly.
   std::optional<std::vector<DeletedFile>> deleted_around(const std::string& path, uint32_t limit);
-  std::optional<int64_t> oldest_deleted_us();
+  std::optional<int64_t> oldest_deleted_us(int64_t after_us);
   std::optional<int64_t> oldest_removed_us();  // Of the folders that can come back.
-  std::vector<FileId> forget_deleted(int64_t before_us, uint32_t limit);
+  std::vector<FileId> forget_deleted(int64_t after_us, int64_t before_us, uint32_t limit);
   // It is forgotten for good; false: it is none of them.
   bool erase_deleted(FileId id);
 

@@ -183,19 +183,21 @@ std::optional<std::vector<DeletedFile>> CatalogueStore::deleted_around(const std
   return found;
 }
 
-std::optional<int64_t> CatalogueStore::oldest_deleted_us() {
+std::optional<int64_t> CatalogueStore::oldest_deleted_us(int64_t after_us) {
   if (!deletions_.empty()) settle();
-  auto find = db_->statement("SELECT deleted_us FROM deleted WHERE " BURIED "ORDER BY deleted_us LIMIT 1");
+  auto find = db_->statement("SELECT deleted_us FROM deleted WHERE deleted_us > ?1 AND " BURIED
+                             "ORDER BY deleted_us LIMIT 1");
+  find.bind(static_cast<uint64_t>(after_us));
   if (!step(find)) return std::nullopt;
   return static_cast<int64_t>(find.column_uint64(0));
 }
 
-std::vector<FileId> CatalogueStore::forget_deleted(int64_t before_us, uint32_t limit) {
+std::vector<FileId> CatalogueStore::forget_deleted(int64_t after_us, int64_t before_us, uint32_t limit) {
   std::vector<FileId> ids;
   {
-    auto find = settled("SELECT id FROM deleted WHERE deleted_us < ?1 AND " BURIED
+    auto find = settled("SELECT id FROM deleted WHERE deleted_us < ?1 AND deleted_us > ?3 AND " BURIED
                         "ORDER BY deleted_us, id LIMIT ?2");
-    find.bind(static_cast<uint64_t>(before_us)).bind(uint64_t{limit});
+    find.bind(static_cast<uint64_t>(before_us)).bind(uint64_t{limit}).bind(static_cast<uint64_t>(after_us));
     while (step(find)) ids.push_back(FileId{find.column_uint64(0)});
   }
   for (FileId id : ids) erase_deleted(id);

@@ -114,6 +114,7 @@ struct Server {
   Lsn announced_lsn = kNoLsn;   // Of the store id; everything up to here was announced.
   Lsn confirmed_lsn = kNoLsn;   // Of the store id; it said that its log was durable up to here.
   bool may_have_unannounced = false;  // It failed as acting primary: its disk may have what nobody has heard of.
+  int64_t missed_leap_us = 0;   // Log time at the first leap since it last registered, or 0.
   bool operator==(const Server&) const = default;
 };
 

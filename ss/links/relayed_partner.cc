@@ -73,13 +73,20 @@ Task<Result<wire::NameRecord>> RelayedPartner::name(FileId object) {
   co_return std::move(*answer.mutable_name());
 }
 
-Task<Result<Partner::Kept>> RelayedPartner::kept(std::vector<FileId> deleted) {
+Task<Result<Partner::Kept>> RelayedPartner::kept(std::vector<FileId> deleted) { return ask_which(wire::KEPT_FILES, std::move(deleted)); }
+
+Task<Result<std::set<FileId>>> RelayedPartner::own(std::vector<FileId> files) {
+  CO_ASSIGN_OR_RETURN(Kept own, co_await ask_which(wire::OWN_FILES, std::move(files)));
+  co_return std::move(own.files);
+}
+
+Task<Result<Partner::Kept>> RelayedPartner::ask_which(uint16_t type, std::vector<FileId> files) {
   wire::KeptFilesRequest request;
-  for (const FileId file : deleted) request.add_file_ids(number(file));
-  auto asking = link_->ask(wire::KEPT_FILES, request.SerializeAsString(), kFetchTimeout);
+  for (const FileId file : files) request.add_file_ids(number(file));
+  auto asking = link_->ask(type, request.SerializeAsString(), kFetchTimeout);
   auto reply = co_await asking;
   Kept kept;
-  // A name node of before takes a call that it does not know for an administrator's. With it the time alone decides.
+  // A name node of before takes a call that it does not know for an administrator's. With it this server decides alone.
   if (!reply && reply.error().code == Code::kDenied) co_return kept;
   if (!reply) co_return fail(Code::kUnavailable, reply.error().message);
   CO_ASSIGN_OR_RETURN(auto answer, parse_message<wire::KeptFilesReply>(reply->message));

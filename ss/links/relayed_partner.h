@@ -20,12 +20,14 @@ class RelayedPartner final : public Partner {
   Task<Result<wire::FetchedFile>> past(FileId file, Version from, Version to) override;
   Task<Result<wire::NameRecord>> name(FileId object) override;
   Task<Result<Kept>> kept(std::vector<FileId> deleted) override;
+  Task<Result<std::set<FileId>>> own(std::vector<FileId> files) override;
   void report(wire::Event event) override;
 
   // Sends reports until destroyed.
   Task<void> run();
 
  private:
+  Task<Result<Kept>> ask_which(uint16_t type, std::vector<FileId> files);
   Task<Result<Reply>> fetch(wire::PartnerFetchRequest request);
 
   ServerState* state_;

@@ -119,15 +119,24 @@ Status MovedFiles::check_no_old_copy(FileId file) {
   return fail(Code::kUnavailable, name_of(file) + ": an old copy is here, and is yet to go");
 }
 
+// A log that has lost records may have lost that a move has arrived, or that a partition was let go of before
+// it came back.
+Task<Result<std::set<FileId>>> MovedFiles::own_after_all(std::vector<FileId> files) {
+  if (files.empty() || !core_.damage_at_start().past_lost) co_return std::set<FileId>();
+  if (!core_.partner()) co_return fail(Code::kUnavailable, "no name node is in reach");
+  co_return co_await core_.partner()->own(std::move(files));
+}
+
 // All files of these partitions that came with that move; 0: that were the pair's.
 Task<Status> MovedFiles::drop_files(std::vector<uint32_t> partitions, uint64_t arriving) {
   std::vector<Future<Status>> under_way;
   for (FileId after = kNoFile; !partitions.empty();) {
     CO_ASSIGN_OR_RETURN(auto files,
                         core_.index().files_of_partition(partitions.back(), arriving, after, kMovedAtOnce));
+    CO_ASSIGN_OR_RETURN(const auto staying, co_await own_after_all(files));
     for (FileId file : files) {
       after = file;
-      CO_RETURN_IF_ERROR(co_await drop_file(file, &under_way));
+      if (!staying.contains(file)) CO_RETURN_IF_ERROR(co_await drop_file(file, &under_way));
     }
     if (files.size() < kMovedAtOnce) {
       partitions.pop_back();

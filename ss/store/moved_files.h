@@ -30,6 +30,7 @@ class MovedFiles {
   bool is_over(uint64_t move) const;
   Task<Status> end_arrivals(wire::PartitionOrders orders);
   Task<Status> let_go(wire::PartitionOrders orders);
+  Task<Result<std::set<FileId>>> own_after_all(std::vector<FileId> files);
   Task<Status> drop_files(std::vector<uint32_t> partitions, uint64_t arriving);
   Task<Status> drop_file(FileId file, std::vector<Future<Status>>* under_way);
 

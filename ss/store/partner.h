@@ -31,6 +31,8 @@ class Partner {
     bool for_now = false;  // Some of them only for a moment.
   };
   virtual Task<Result<Kept>> kept(std::vector<FileId> deleted) = 0;
+  // And which of these (as many) belong to this pair, deleted or not.
+  virtual Task<Result<std::set<FileId>>> own(std::vector<FileId> files) = 0;
   // For EVENTS; kept until the name node has it, while the process lives.
   virtual void report(wire::Event event) = 0;
 };
