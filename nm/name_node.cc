@@ -549,9 +549,9 @@ Task<Status> NameNode::lead() {
   moves_ = std::make_unique<PartitionMoves>(env_, options_.move_bytes_per_s, options_.durability.direct, catalogue_.get(), this, &links_, failover_.get());
   balancer_ = std::make_unique<Balancer>(env_, options_.balances_by_itself, catalogue_.get(), this, &links_, failover_.get(), moves_.get());
   cluster_ = std::make_unique<ClusterCalls>(env_, NameNodeFacts{me_.number, address_, options_.folder, options_.durability}, catalogue_.get(), this, &links_,
-                                            failover_.get(), names_.get(), hint_places_.get());
+                                            failover_.get(), names_.get(), hint_places_.get(), &changing_members_);
   group_ = std::make_unique<GroupCalls>(env_, GroupFacts{me_, shown_address(), options_.folder}, catalogue_.get(), raft_.get(), this, trust_.get(), troubles_.get(),
-                                        members_.get());
+                                        members_.get(), &changing_members_);
   address_checks_ = std::make_unique<AddressChecks>(env_, catalogue_.get(), this, &links_);
   stopped_servers_ = std::make_unique<StoppedServers>(env_, catalogue_.get(), this, troubles_.get());
   failover_->begin();

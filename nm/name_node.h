@@ -145,6 +145,7 @@ struct NameNodeOptions {
   uint64_t log_segment_size = 16 << 20;  // Of the Raft log; of hints half of it.
   uint64_t snapshot_entries = 10'000;    // After so many entries a snapshot is taken.
   std::optional<uint64_t> reserve_bytes = 0;  // Of a SpaceReserve; not set: what suits the disk.
+  std::vector<std::string> private_folders;  // They go when this process ends.
   Duration stop_limit{};  // So long does a stop wait for requests under way to be answered.
 };
 
@@ -327,6 +328,8 @@ class NameNode : public Proposer {
   KnownLevels levels_{env_, options_.folder};
   uint32_t level_in_use_ = 0;  // It never falls: a command may have been made before an older program came.
   Semaphore opening_hints_;
+  // REPLACE, and joins and removals of name nodes: what each may do depends on who is left by the one before.
+  Semaphore changing_members_{env_.executor, 1};
   bool copy_noticed_ = false;   // Names are to be taken over from the storage servers before anything goes on.
   std::string noticed_by_;      // The server that knows more: it is waited for, known or not.
   bool vouched_for_ = false;

@@ -606,7 +606,9 @@ void Balancer::describe(wire::StatusReply* status) const {
     left_ms = std::max(left_ms, move.left_ms());
   }
   status->set_balance_bytes_left(left.bytes);
-  status->set_balance_waits_for(waits_for_);
+  status->set_balance_waits_for(proposer_->all_know(kLevelOfMoves)
+                                    ? waits_for_
+                                    : "a name node that is away or has an older program; see NAMENODES");
   auto work = [](ToMove some) { return static_cast<double>(some.bytes + some.moves * kBytesOfAMove); };
   if (work(left) < work(began_left_)) {
     const double elapsed = std::chrono::duration<double, std::milli>(env_.clock.now() - began_).count();

@@ -44,9 +44,10 @@ int64_t milliseconds_of(Duration duration) {
 }  // namespace
 
 ClusterCalls::ClusterCalls(Env& env, const NameNodeFacts& facts, Catalogue* catalogue, Proposer* proposer,
-                           ServerLinks* links, FailoverDriver* failover, NamespaceCalls* names, HintPlaces* hints)
+                           ServerLinks* links, FailoverDriver* failover, NamespaceCalls* names, HintPlaces* hints, Semaphore* changing_members)
     : env_(env), facts_(facts), catalogue_(catalogue), proposer_(proposer), links_(links), failover_(failover), names_(names),
-      hints_(hints), waits_no_more_(env.executor) {}
+      hints_(hints),
+      changing_members_(changing_members), waits_no_more_(env.executor) {}
 
 wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& server) {
   wire::MemberStatus status;

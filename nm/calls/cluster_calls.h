@@ -36,7 +36,7 @@ class ClusterCalls {
  public:
   // All pointers outlive it.
   ClusterCalls(Env& env, const NameNodeFacts& facts, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-               FailoverDriver* failover, NamespaceCalls* names, HintPlaces* hints);
+               FailoverDriver* failover, NamespaceCalls* names, HintPlaces* hints, Semaphore* changing_members);
 
   Task<wire::StatusReply> status();
   // As far as the name node knows without asking anybody: what an acting primary has not announced yet is not in it.
@@ -150,6 +150,7 @@ class ClusterCalls {
   FailoverDriver* failover_;
   NamespaceCalls* names_;
   HintPlaces* hints_;
+  Semaphore* changing_members_;
   QueueWalks walks_{env_, catalogue_};
   std::map<uint64_t, Waiter> waiters_;  // By token.
   bool waits_ = true;

@@ -65,7 +65,8 @@ bool may_keep_only_copies(Catalogue& catalogue, raft::MemberId member) {
 }  // namespace
 
 GroupCalls::GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-                       TrustCalls* trust, ToldTroubles* troubles, MemberLinks* links)
+                       TrustCalls* trust, ToldTroubles* troubles, MemberLinks* links,
+                       Semaphore* changing_members)
     : env_(env),
       facts_(std::move(facts)),
       catalogue_(catalogue),
@@ -75,7 +76,7 @@ GroupCalls::GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNod
       troubles_(troubles),
       links_(links),
       leads_since_(env.clock.now()),
-      joining_(env.executor, 1) {}
+      changing_members_(changing_members) {}
 
 std::vector<NameNodeMember> GroupCalls::members() const {
   return name_node_members(raft_->raft().membership());
@@ -162,8 +163,8 @@ Task<Result<wire::JoinNameNodesReply>> GroupCalls::join(wire::JoinNameNodesReque
   there.reset();
   if (address.empty() || address.size() > 300 || address.find(' ') != address.npos)
     co_return fail(Code::kInvalid, "it names no address");
-  co_await joining_.acquire(1);
-  SemaphoreTurn turn(&joining_);
+  co_await changing_members_->acquire(1);
+  SemaphoreTurn turn(changing_members_);
   // So far nobody had to reach this one.
   auto known = members();
   auto self = std::ranges::find(known, facts_.self.id, &NameNodeMember::id);
@@ -488,6 +489,11 @@ Task<Result<wire::RotateAuthorityReply>> GroupCalls::rotate_authority(wire::Rota
 Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNodesRequest request,
                                                             std::string) {
   const std::string& name = request.remove().empty() ? request.lead() : request.remove();
+  std::optional<SemaphoreTurn> turn;
+  if (!request.remove().empty()) {
+    co_await changing_members_->acquire(1);
+    turn.emplace(changing_members_);
+  }
   const auto known = members();
   auto member = std::ranges::find(known, name, [](const NameNodeMember& one) { return one.name(); });
   if (member == known.end()) {

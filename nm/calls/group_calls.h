@@ -38,7 +38,7 @@ class GroupCalls {
  public:
   // All pointers outlive it. `trust`: nullptr without certificates.
   GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-             TrustCalls* trust, ToldTroubles* troubles, MemberLinks* links);
+             TrustCalls* trust, ToldTroubles* troubles, MemberLinks* links, Semaphore* changing_members);
 
   // Makes voters of those that have everything, and tells who is away.
   Task<void> run();
@@ -84,7 +84,7 @@ class GroupCalls {
   ToldTroubles* troubles_;
   MemberLinks* links_;
   Instant leads_since_;
-  Semaphore joining_;  // One after the other: each gets a number that is free.
+  Semaphore* changing_members_;
   std::map<raft::MemberId, Address> moved_;
   std::map<raft::MemberId, bool> away_;  // As was told, and whether its fork was.
   bool somebody_came_ = false;

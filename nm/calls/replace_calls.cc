@@ -73,6 +73,8 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   // A repeat would count only what is yet to be named.
   TaskGroup telling(env_.executor);
   telling.spawn(Progress::all_the_time(env_, progress));
+  co_await changing_members_->acquire(1);
+  const SemaphoreTurn turn(changing_members_);
   // Versions that wait for the other half, and that only this one has.
   const Server* left = links_->peer(request.server()) ? nullptr : catalogue_->half(request.server()).partner;
   Lacking lacks;
@@ -90,7 +92,8 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   }
   SomeFiles unborn;
   if (!links_->peer(request.server())) unborn = co_await unborn_at(request.server());
-  if (links_->peer(request.server())) {
+  auto replacing = links_->begin(ServerLinks::Change::kReplacement, request.server());
+  if (!replacing || links_->peer(request.server())) {
     co_return fail(Code::kConflict,
                    request.server() + " is connected and well; stop it first if its place is to be taken");
   }
@@ -214,6 +217,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   auto outcome = co_await proposer_->propose(std::move(command));
   if (!outcome) co_return std::unexpected(outcome.error());
   links_->set_lone_aside(request.server(), {});
+  replacing.reset();
   // With the acting primary here it is known at once what is lost; else with its return.
   const auto [now, acts, rests] = catalogue_->halves(outcome->pair());
   if (acts != nullptr && acts->name == other_name && failover_->monitor().serving(now->name)) {

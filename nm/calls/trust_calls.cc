@@ -112,6 +112,10 @@ Task<Result<wire::EnrollReply>> TrustCalls::enroll(wire::EnrollRequest request, 
   const bool has_token = has_own_token || token_holds("", request.token_id(), request.token_secret());
   // With the key before, its last renewal never reached its disk.
   if (!known.key.empty() && key != known.key && key != known.previous && !shows_its_key && !has_own_token) {
+    if (catalogue_->server(server) == nullptr) {
+      co_return fail(Code::kUnauthenticated,
+                     fmt::format("{0} has a key already, of a start that never registered; use the token of JOINTOKEN --for {0}", server));
+    }
     co_return fail(Code::kUnauthenticated,
                    fmt::format("{0} has a key already, and this is another; start it with its own data folder (is its disk mounted?). If "
                                "the folder has its files but not that key, use the token of JOINTOKEN --for {0}; if they are gone, REPLACE {0}", server));
@@ -194,8 +198,10 @@ Task<Result<wire::IssueTokenReply>> TrustCalls::issue_token(wire::IssueTokenRequ
   if (lifetime < kTokenLifetimeMin || lifetime > kTokenLifetimeMax) co_return fail(Code::kInvalid, "a join token lasts 10 s to a year");
   std::string kind;
   if (!request.server().empty()) {
-    if (catalogue_->server(request.server()) == nullptr) co_return fail(Code::kNotFound, printable(request.server()) + ": no such server");
-    kind = instead_of_key(request.server(), catalogue_->server_key(request.server()).value_or(ServerKeyRow{}));
+    const ServerKeyRow known = catalogue_->server_key(request.server()).value_or(ServerKeyRow{});
+    if (catalogue_->server(request.server()) == nullptr && known.key.empty())
+      co_return fail(Code::kNotFound, printable(request.server()) + ": no such server");
+    kind = instead_of_key(request.server(), known);
   }
   const RequestId id = from_wire(request.request());
   if (catalogue_->join_tokens().size() >= kTokensMax && !catalogue_->first_answer(id, user)) {

@@ -107,7 +107,18 @@ class ServerLinks {
   // When each was last.
   const std::map<std::string, Instant>& turned_away() const { return turned_away_; }
 
+  // Both are judged by the catalogue, so they exclude each other until they are applied. One lasts while its result
+  // lives; null: the other one is under way.
+  enum class Change : bool { kRegistration, kReplacement };
+  [[nodiscard]] std::shared_ptr<const Change> begin(Change change, const std::string& server) {
+    std::erase_if(changes_, [](const auto& one) { return one.second.expired(); });
+    auto under_way = changes_[server].lock();
+    if (!under_way) changes_[server] = under_way = std::make_shared<Change>(change);
+    return *under_way == change ? under_way : nullptr;
+  }
+
  private:
+  std::map<std::string, std::weak_ptr<const Change>> changes_;
   std::map<std::string, Instant> turned_away_;
   std::map<std::string, bool> damaged_;
   std::map<std::string, LoneAside> lone_aside_;
