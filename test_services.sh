@@ -105,6 +105,30 @@ check "a port in use is named" refused "cannot listen on ${taken%:*}:" "$bin/und
 check "and no settings stay" test ! -e "$folder/four/etc/understudy/nm.conf"
 check "a backup's set-up asks for its partner" grep -q -e '--name ss2$' <("$bin/understudy" setup --root "$folder/four" --address 127.0.0.1 --port 0 --name ss2_backup 2>&1)
 check "half a command is refused" refused 'use: understudy join' "$bin/understudy" join 127.0.0.1:1
+# Five tries within ten seconds would be the last, and systemd waits one second between two.
+tries_slowly() {
+  local began
+  began=$(now_ms)
+  ! (SYSTEMD_EXEC_PID=$BASHPID exec "$bin/understudy-nm" --data "$folder/late" --listen "$taken") && [ $(($(now_ms) - began)) -gt 1500 ]
+}
+check "a service that cannot listen yet is not given up" tries_slowly
+if [ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null; then
+  cluster=$folder/confined
+  mkdir "$folder"/{systemd-private-1,tmp}
+  check "a name node has a folder of its own, as by PrivateTmp" \
+    unshare -m sh -c 'mount --bind "$0/systemd-private-1" "$0/tmp" && "$@"' "$folder" "$bin/understudy" up --data "$cluster"
+  check "and makes no copy there" refused 'emptied when it stops' understudy BACKUP "$folder/tmp/copy"
+  check "but beside it" understudy BACKUP "$folder/tmp-copy"
+  end_by TERM ss1_backup
+  chown -R nobody "$cluster/ss1_backup"
+  chmod a+x "$folder" "$cluster"
+  if runuser -u nobody -- test -w "$cluster/ss1_backup"; then
+    check "root makes an index anew" "$bin/understudy-ss" --rebuild-index --data "$cluster/ss1_backup"
+    check "for the folder's owner" test -z "$(find "$cluster/ss1_backup" ! -user nobody)"
+  fi
+else
+  skip "a private folder: it needs root"
+fi
 if command -v systemd-analyze >/dev/null; then
   check "the units are made" units
   check "systemd takes them" verified

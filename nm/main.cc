@@ -25,6 +25,7 @@
 #include "common/uv/command.h"
 #include "common/uv/copied_folder.h"
 #include "common/uv/server_process.h"
+#include "common/uv/service.h"
 #include "common/uv/uv_runtime.h"
 #include "common/wire/audit.h"
 #include "common/wire/request_metrics.h"
@@ -140,6 +141,7 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   options.balances_by_itself = flags.balance == "auto";
   ASSIGN_OR_RETURN(options.stop_limit, parse_stop_timeout(flags));
   options.folder = flags.data;
+  options.private_folders = private_folders();
   options.clients_max = share_descriptors().clients;
   options.listen = flags.listen;
   ASSIGN_OR_RETURN(options.advertise, parse_advertise(flags.advertise));
@@ -254,16 +256,9 @@ Result<std::string> ask_for_password(const std::string& user) {
   return password;
 }
 
-// The name node could not read what root leaves in its folder.
-Status act_as_owner(const std::string& folder) {
-  struct stat owner{};
-  if (geteuid() != 0 || stat((folder + "/catalogue.db").c_str(), &owner) != 0 || seteuid(owner.st_uid) == 0) return {};
-  return fail(Code::kDenied, folder + ": is another user's; run this as that user");
-}
-
 Task<void> set_password(UvRuntime* runtime, Flags flags, Result<std::string>* said) {
   *said = ask_for_password(flags.set_password);
-  if (const Status owner = act_as_owner(flags.data); !owner) *said = std::unexpected(owner.error());
+  if (const Status owner = act_as_owner(flags.data, "catalogue.db"); !owner) *said = std::unexpected(owner.error());
   if (!*said) co_return;
   auto leaving = leave_password(runtime->env(), flags.data, flags.set_password, **said);
   *said = co_await leaving;

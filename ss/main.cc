@@ -129,6 +129,8 @@ Task<void> rebuild_index(UvRuntime* runtime, std::string folder, Status* ended) 
     *ended = fail(Code::kInvalid, folder + ": has no file 'store': not a storage server's folder");
     co_return;
   }
+  *ended = act_as_owner(folder, "store");
+  if (!*ended) co_return;
   FileStoreOptions options;
   options.folder = folder;
   options.rebuild_index = true;

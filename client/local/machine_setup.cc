@@ -199,6 +199,8 @@ class Machine {
       std::error_code error;
       fs::remove(note, error);
     }
+    if (systemctl({"--quiet", "is-failed", unit})) (void)systemctl({"--quiet", "reset-failed", unit});
+    const bool was_enabled = systemctl({"--quiet", "is-enabled", unit}).has_value();
     RETURN_IF_ERROR(systemctl({"--quiet", "--now", "enable", unit}));
     for (StartPatience patience(data() / name); patience.lasts();) {
       std::string address = first_line_of(note);
@@ -206,8 +208,11 @@ class Machine {
       if (!systemctl({"--quiet", "is-active", unit})) break;
       std::this_thread::sleep_for(50ms);
     }
-    (void)systemctl({"--quiet", "--now", "disable", unit});
-    return fail(Code::kUnavailable, unit + " does not start; see: journalctl -u " + unit);
+    // The journal has only why a server has ended.
+    const bool waits = systemctl({"--quiet", "is-active", unit}).has_value();
+    if (!was_enabled) (void)systemctl({"--quiet", "--now", "disable", unit});
+    return fail(Code::kUnavailable, unit + " does not start; see: " +
+                                        (waits ? (data() / name / "log").string() : "journalctl -u " + unit));
   }
 
   Status own(const fs::path& path, mode_t mode) {

@@ -14,6 +14,7 @@
 #include "common/base/amounts.h"
 #include "common/base/version.h"
 #include "common/env/env_util.h"
+#include "common/uv/service.h"
 #include "common/uv/torn_line.h"
 
 namespace understudy {
@@ -134,12 +135,23 @@ Status write_note(const std::string& folder, const std::string& name, const std:
 
 void remove_note(const std::string& folder, const std::string& name) { unlink((folder + "/" + name).c_str()); }
 
+Status act_as_owner(const std::string& folder, const std::string& file) {
+  struct stat owner{};
+  if (geteuid() != 0 || stat((folder + "/" + file).c_str(), &owner) != 0 || seteuid(owner.st_uid) == 0) return {};
+  return fail(Code::kDenied, folder + ": is another user's; run this as that user");
+}
+
 int fail_server(const Error& error) {
   const bool read_only = error.message.contains(std::strerror(EROFS));
   const char* then = read_only ? "; mend that disk, or copy the data folder to another one (cp -a) and start there" : "";
-  std::fprintf(stderr, "error: %s%s\n", error.to_string().c_str(), then);
+  const char* confined = read_only && is_service() ? "; outside /var/lib/understudy a service needs ReadWritePaths=" : "";
+  std::fprintf(stderr, "error: %s%s%s\n", error.to_string().c_str(), then, confined);
   log_error("ends: " + error.to_string());
   log_flush();
+  // systemd gives up after five starts in ten seconds. That is not for what may pass, such as an address that comes late at boot.
+  constexpr auto kShortestTry = std::chrono::seconds(2);
+  const auto left = std::chrono::ceil<std::chrono::seconds>(kBegan + kShortestTry - std::chrono::steady_clock::now());
+  if (error.code == Code::kUnavailable && is_service() && left.count() > 0) sleep(static_cast<unsigned>(left.count()));
   return 1;
 }
 

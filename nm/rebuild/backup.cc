@@ -3,7 +3,9 @@
 #include <fmt/chrono.h>
 #include <fmt/format.h>
 
+#include <cerrno>
 #include <charconv>
+#include <cstring>
 
 #include "common/base/path.h"
 #include "common/env/aside.h"
@@ -110,6 +112,14 @@ Task<Status> fill(Env& env, Catalogue* catalogue, std::string data_folder, std::
 
 Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder order) {
   const std::string& data_folder = order.data_folder;
+  const std::string plain = resolve_path("/", order.to).value_or(order.to);
+  for (const std::string& folder : order.private_folders) {
+    if (!plain.starts_with(folder + "/")) continue;
+    co_return fail(
+        Code::kInvalid,
+        printable(order.to) + ": the name node's service has a " + folder +
+            " of its own, which is emptied when it stops; leave the path out, and copy the result");
+  }
   if (order.to.empty()) CO_RETURN_IF_ERROR(co_await make_folder_durably_aside(env, data_folder + "/backups"));
   CO_ASSIGN_OR_RETURN(const std::string to, place_for(env, data_folder, order.to));
   if (env.disk.info(to)) co_return co_await made_before(env, to, order.request);
@@ -132,7 +142,11 @@ Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder or
     remove_part(env, part);
     // The name node that led before may have finished meanwhile.
     if (auto made = co_await made_before(env, to, order.request)) co_return made;
-    co_return fail(filled.error().code, printable(to) + ": no copy was made: " + filled.error().message);
+    const bool confined =
+        !order.private_folders.empty() && filled.error().message.contains(std::strerror(EROFS));
+    co_return fail(filled.error().code,
+                   printable(to) + ": no copy was made: " + filled.error().message +
+                       (confined ? "; a service writes only where its unit's ReadWritePaths= allows" : ""));
   }
   CO_RETURN_IF_ERROR(co_await sync_folder_aside(env, folder_of(to)));
   co_return Backup{to, size_of(env, to + "/catalogue.db"), index};

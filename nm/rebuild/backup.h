@@ -7,6 +7,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/base/types.h"
 #include "common/env/env.h"
@@ -21,6 +22,7 @@ struct BackupOrder {
   std::string data_folder;
   std::string to;
   RequestId request;
+  std::vector<std::string> private_folders{};  // No copy would last there.
 };
 
 struct Backup {
