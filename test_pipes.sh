@@ -30,6 +30,23 @@ follows_no_more() { timeout 60 "$bin/understudy" --data "$cluster" EVENTS --foll
 understudy WAIT 2>/dev/null
 check 'and EVENTS --follow ends with it, also if nothing happens' follows_no_more
 
+# long COMMAND…: more than is kept in memory, then that command, then the rest.
+long() { for n in 1 2 3 4 5; do echo $n && cat big; done && "$@" >&2 && cat big; }
+outlasts() { long end_by KILL ss1 | understudy PUT --spool spool - /long && understudy READ /long | cmp - <(long true); }
+mkdir spool
+if [ "$(df -B1G --output=avail . | tail -n 1)" -ge 3 ]; then
+  check 'a long pipe outlasts its server' outlasts
+  check 'and leaves nothing behind' rmdir spool
+else
+  skip 'a long pipe: no room for a spool'
+fi
+if [ "$(stat -f -c %T /dev/shm)" = tmpfs ]; then
+  long true | TMPDIR=/dev/shm understudy PUT - /long 2>said
+  check 'a pipe goes on without a spool' [ "$?" = 0 ]
+  check 'which is not to fill the memory' grep 'is in memory' said
+fi
+check 'a spool that is named has to be there' grep 'NOT_FOUND: --spool: missing' <(echo | understudy APPEND /big - --spool missing 2>&1)
+
 mkdir many
 touch many/a-name-that-is-long-enough-to-fill-a-pipe-soon-{1..6000}
 check 'six pages of names' understudy PUT -r many /many

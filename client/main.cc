@@ -118,6 +118,7 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   session_options.sync = options.sync;
   Session session(env, session_options);
   Shell shell(env, &session, out);
+  if (const char* folder = std::getenv("TMPDIR"); folder && *folder) shell.spool_folder = folder;
   const bool interactive = options.command.empty() && isatty(0);
   bool ending = false;
   TaskGroup commands(env.executor);

@@ -5,7 +5,7 @@
 #include <map>
 #include <set>
 
-#include "client/files/local_io.h"
+#include "client/files/input_source.h"
 #include "client/session/sentence_edit.h"
 #include "client/session/session.h"
 #include "common/base/chunk_hash.h"

@@ -281,10 +281,25 @@ TEST_F(LongTransfers, AnUploadWhoseFileWasDeletedMakesItAnew) {
   EXPECT_TRUE(output_of("READ /f") == content_ + content_);
 }
 
+TEST_F(LongTransfers, ALongPipeOutlastsAFailover) {
+  start();
+  put("/f", "old");
+  SimClient& alice = cluster_.client("alice");
+  ASSERT_TRUE(alice.env().disk.make_folder("/var/tmp"));
+  CommandRun& run = alice.begin("APPEND /f -");
+  const Bytes first = some_bytes(2, 5'000'000) + Bytes(75 << 20, '\0') + content_;
+  run.type(first);
+  world_.run_for(10s);
+  world_.kill(*world_.find_process("ss1"));
+  run.type(content_);
+  EXPECT_TRUE(finish(run).starts_with("appended to /f")) << run.output();
+  EXPECT_TRUE(output_of("READ /f") == "old" + first + content_);
+}
+
 TEST_F(LongTransfers, APipeThatCannotBeReadAgainSaysWhyItHadTo) {
   start();
   put("/f", "old");
-  CommandRun& run = begin_upload("/f");
+  CommandRun& run = begin_upload("/f --spool off");
   for (int n = 0; n < 13; ++n) run.type(content_);
   world_.run_for(10s);
   perform("DELETE /f");

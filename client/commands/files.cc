@@ -1,6 +1,7 @@
 // CREATE, READ, PUT, GET, APPEND, DELETE.
 #include "client/commands/commands.h"
 #include "client/commands/many_names.h"
+#include "client/files/input_source.h"
 #include "client/files/source_tree.h"
 #include "common/base/chunk_hash.h"
 
@@ -15,6 +16,23 @@ Status check_input_free(const Shell* shell, std::string_view command) {
   if (shell->mode == Shell::Mode::kOneShot) return {};
   return fail(Code::kInvalid, std::string(command) + " cannot read standard input here, the commands come from it; "
                                                      "use it one-shot, or name a file");
+}
+
+Status check_no_spool(const Command& command) {
+  return command.has("--spool") ? fail(Code::kInvalid, "--spool keeps standard input; use it with -") : Status{};
+}
+
+Task<Result<wire::VersionReply>> upload_input(Shell* shell, std::optional<std::string> spool_folder, std::string path, UploadOptions options) {
+  if (spool_folder == "") co_return fail(Code::kInvalid, "--spool needs a folder, or off");
+  std::unique_ptr<Spool> spool;
+  if (spool_folder != "off") {
+    spool = std::make_unique<Spool>(shell->env, spool_folder.value_or(shell->spool_folder), [shell](const std::string& why) {
+      shell->out.note("note: no copy of standard input is kept (" + why + "), so a failover would end this upload; see --spool");
+    });
+    if (Status open = spool_folder ? spool->open() : Status{}; !open) co_return fail(open.error().code, "--spool: " + open.error().message);
+  }
+  InputSource source(&shell->input, std::move(spool));
+  co_return co_await shell->session.upload(std::move(path), &source, std::move(options));
 }
 
 }  // namespace
@@ -111,6 +129,7 @@ Task<Status> run_read(Shell* shell, Command command) {
 Task<Status> run_put(Shell* shell, Command command) {
   std::string local = command.arguments[0];
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[1]));
+  if (local != "-" || command.has("-r")) CO_RETURN_IF_ERROR(check_no_spool(command));
   if (command.has("-r")) {
     auto putting = put_tree(shell, local, path, {.checksum = command.has("--checksum")});
     co_return co_await putting;
@@ -121,13 +140,12 @@ Task<Status> run_put(Shell* shell, Command command) {
   UploadOptions options;
   options.progress = [&bar, shell](uint64_t done) { bar.show(done, shell->env.clock.now()); };
   bool changed = false;
-  InputSource input(&shell->input);
   if (local == "-") {
     CO_RETURN_IF_ERROR(check_input_free(shell, "PUT -"));
   } else if (auto info = shell->env.disk.info(local)) {
     bar.set_total(info->size_bytes);
   }
-  auto uploading = local == "-" ? shell->session.upload(path, &input, options)
+  auto uploading = local == "-" ? upload_input(shell, command.value("--spool"), path, options)
                                 : put_local_file(shell, local, path, options, /*of_tree=*/nullptr, &changed);
   auto reply = co_await uploading;
   if (!reply && reply.error().code == Code::kIsFolder && local != "-") {
@@ -219,12 +237,12 @@ Task<Status> run_append(Shell* shell, Command command) {
   if (command.arguments.size() == 2 && command.arguments[1] == "-") {
     CO_RETURN_IF_ERROR(check_input_free(shell, "APPEND f -"));
     if (command.has("--encoding")) co_return fail(Code::kInvalid, "APPEND f - takes bytes as they are, in no encoding");
-    InputSource source(&shell->input);
     UploadOptions options;
     options.append = true;
-    auto appending = shell->session.upload(path, &source, options);
+    auto appending = upload_input(shell, command.value("--spool"), path, options);
     reply = co_await appending;
   } else {
+    CO_RETURN_IF_ERROR(check_no_spool(command));
     Bytes text;
     for (size_t i = 1; i < command.arguments.size(); ++i) text += (i > 1 ? " " : "") + command.arguments[i];
     if (text.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than 1 MiB of text; use APPEND f -");

@@ -2,6 +2,7 @@
 
 #include <fmt/format.h>
 
+#include <deque>
 #include <utility>
 
 #include "common/base/path.h"
@@ -67,38 +68,6 @@ Task<Result<std::optional<std::string>>> StandardInput::next_line() {
     if (!piece) co_return std::unexpected(std::move(piece).error());
     ended_ = piece->empty();
     buffer_ += *piece;
-  }
-}
-
-Task<Result<Bytes>> InputSource::read(uint64_t offset, uint32_t size) {
-  if (offset < kept_from_) {
-    co_return fail(Code::kUnavailable,
-                   "standard input cannot be read again; nothing was changed, try again");
-  }
-  for (; kept_from_ + kBlockSize + kKeptBehind <= std::min(offset, kept_to_); kept_from_ += kBlockSize) kept_.pop_front();
-  while (!ended_ && kept_to_ < offset + size) {
-    auto reading = input_->read();
-    auto piece = co_await reading;
-    if (!piece) co_return piece;
-    ended_ = piece->empty();
-    keep(*piece);
-  }
-  const uint64_t end = std::clamp(kept_to_, offset, offset + size);
-  Bytes bytes;
-  bytes.reserve(end - offset);
-  for (uint64_t at = offset; at < end; at = offset + bytes.size()) {
-    bytes.append(kept_[(at - kept_from_) / kBlockSize], at % kBlockSize, end - at);
-  }
-  co_return bytes;
-}
-
-void InputSource::keep(BytesView piece) {
-  while (!piece.empty()) {
-    if (kept_to_ % kBlockSize == 0) kept_.emplace_back().reserve(kBlockSize);
-    const BytesView fits = piece.substr(0, kBlockSize - kept_.back().size());
-    kept_.back() += fits;
-    kept_to_ += fits.size();
-    piece.remove_prefix(fits.size());
   }
 }
 

@@ -1,7 +1,6 @@
 // The client's own side of a transfer: local files, standard input and output.
 #pragma once
 
-#include <deque>
 #include <memory>
 #include <optional>
 #include <string>
@@ -27,24 +26,6 @@ class StandardInput {
   Console& console_;
   Bytes buffer_;
   size_t at_ = 0;  // What stands before it in buffer_ was taken already.
-  bool ended_ = false;
-};
-
-// Standard input as an upload: it goes back as far as the last chunks are kept.
-class InputSource : public Source {
- public:
-  explicit InputSource(StandardInput* input) : input_(input) {}
-  Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override;
-
- private:
-  static constexpr size_t kKeptBehind = 64 << 20;
-  static constexpr size_t kBlockSize = 1 << 20;
-  void keep(BytesView piece);
-
-  StandardInput* input_;
-  std::deque<Bytes> kept_;  // Whole blocks, but for the last.
-  uint64_t kept_from_ = 0;
-  uint64_t kept_to_ = 0;
   bool ended_ = false;
 };
 

@@ -11,6 +11,7 @@ namespace {
 using enum CommandId;
 using enum ArgumentKind;
 constexpr uint8_t kAny = 255;
+constexpr OptionSpec kSpool{"--spool", "DIR|off", "with -: where a long input is kept for a failover; default $TMPDIR or /var/tmp"};
 
 const std::vector<CommandSpec>& table() {
   static const std::vector<CommandSpec> commands = {
@@ -22,7 +23,7 @@ const std::vector<CommandSpec>& table() {
       {kStream, "STREAM", "STREAM f", "word by word, 0.1 s apart, from the last committed version", 1, 1, {kPath}, {}},
       {kPut, "PUT", "PUT [-r] local|- f", "any bytes as one new version, into f if that is a folder; - is standard input", 2, 2,
        {kLocalPath, kPath}, {{"-r", "", "a whole folder, merged into the path"},
-        {"--checksum", "", "with -r: compares contents, where else size and time decide"}}},
+        {"--checksum", "", "with -r: compares contents, where else size and time decide"}, kSpool}},
       {kGet, "GET", "GET [-r] f local|-", "the way back; - is standard output", 2, 2, {kPath, kLocalPath},
        {{"-r", "", "a whole folder"}}},
       {kSync, "SYNC", "SYNC [--delete [--renames]] [--dry-run] [--checksum] local path | SYNC --back ... path local",
@@ -33,7 +34,7 @@ const std::vector<CommandSpec>& table() {
         {"--checksum", "", "compares contents, where else size and time decide"},
         {"--back", "", "from the store, which then stands first, to the local folder"}}},
       {kAppend, "APPEND", "APPEND [--encoding NAME] f text...|-", "the words joined by one blank, without a newline; - is standard input",
-       2, kAny, {kPath, kText}, {{"--encoding", "NAME", "of a file that is not in UTF-8: windows-1252, ..."}}, true},
+       2, kAny, {kPath, kText}, {{"--encoding", "NAME", "of a file that is not in UTF-8: windows-1252, ..."}, kSpool}, true},
       {kDelete, "DELETE", "DELETE [--skip-missing] f...", "removes files", 1, kAny, {kPath},
        {{"--skip-missing", "", "a name that is not there is no error"}}},
       {kUndelete, "UNDELETE", "UNDELETE f|d | UNDELETE -r [--since TIME] [--dry-run] d",

@@ -58,6 +58,7 @@ class Shell {
   StandardInput input;
   Mode mode = Mode::kOneShot;
   std::string folder = "/";
+  std::string spool_folder = "/var/tmp";
   bool exiting = false;
 
   // What a path typed by the user means.

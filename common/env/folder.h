@@ -57,6 +57,7 @@ class Folder {
   virtual Status set_attributes(const Attributes& attributes) = 0;  // Of the folder itself.
   virtual uint64_t device() = 0;                                    // Tells file systems apart.
   virtual FileSystem file_system() = 0;
+  virtual bool is_in_memory() { return false; }
 };
 
 class Folders {

@@ -3,7 +3,6 @@
 #include <openssl/crypto.h>
 
 #include <algorithm>
-#include <cstdlib>
 #include <cstring>
 
 #include "common/tls/certificates.h"
@@ -17,19 +16,6 @@ constexpr unsigned char kProtocol[] = "\x0cunderstudy/1";
 constexpr size_t kProtocolSize = sizeof kProtocol - 1;
 constexpr long kPeerCertificatesBytesMax = 12 << 10;
 constexpr int kChainMax = 4;
-
-// AES-GCM only where the processor does it: ChaCha20 is several times faster elsewhere.
-bool has_aes() {
-#if defined(__x86_64__)
-  return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul");
-#elif defined(__aarch64__)
-  const char* found = OPENSSL_info(OPENSSL_INFO_CPU_SETTINGS);
-  const char* bits = found ? std::strstr(found, "armcap=") : nullptr;
-  return bits && (std::strtoul(bits + std::strlen("armcap="), nullptr, 16) & 1 << 2) != 0;
-#else
-  return false;
-#endif
-}
 
 int choose_protocol(SSL*, const unsigned char** out, unsigned char* out_size, const unsigned char* in,
                     unsigned in_size, void*) {

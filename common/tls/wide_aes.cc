@@ -1,6 +1,22 @@
 #include "common/tls/wide_aes.h"
 
+#include <openssl/crypto.h>
 #include <openssl/opensslv.h>
+
+#include <cstdlib>
+#include <cstring>
+
+bool understudy::has_aes() {
+#if defined(__x86_64__)
+  return __builtin_cpu_supports("aes") && __builtin_cpu_supports("pclmul");
+#elif defined(__aarch64__)
+  const char* found = OPENSSL_info(OPENSSL_INFO_CPU_SETTINGS);
+  const char* bits = found ? std::strstr(found, "armcap=") : nullptr;
+  return bits && (std::strtoul(bits + std::strlen("armcap="), nullptr, 16) & 1 << 2) != 0;
+#else
+  return false;
+#endif
+}
 
 #if !defined(__x86_64__) || OPENSSL_VERSION_PREREQ(3, 1) || !__has_include(<intel-ipsec-mb.h>)
 
@@ -11,12 +27,10 @@ const char* understudy::wide_aes_properties() { return nullptr; }
 #include <intel-ipsec-mb.h>
 #include <openssl/core_dispatch.h>
 #include <openssl/core_names.h>
-#include <openssl/crypto.h>
 #include <openssl/evp.h>
 #include <openssl/params.h>
 #include <openssl/provider.h>
 
-#include <cstring>
 #include <type_traits>
 #include <utility>
 

@@ -5,6 +5,9 @@
 
 namespace understudy {
 
+// Whether the processor does AES-GCM at all. ChaCha20 is several times faster elsewhere.
+bool has_aes();
+
 // The properties by which OpenSSL prefers that code, for SSL_CTX_new_ex() and EVP_CIPHER_fetch(). nullptr
 // where the processor or the build lacks it, or OpenSSL needs no help. It does what TLS 1.3 asks of a cipher
 // and refuses the rest.

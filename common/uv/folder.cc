@@ -165,6 +165,13 @@ class UvFolder final : public Folder {
     }
   }
 
+  bool is_in_memory() override {
+    struct statfs about;
+    if (fstatfs(folder_.number, &about) != 0) return false;
+    const auto type = static_cast<uint32_t>(about.f_type);
+    return type == TMPFS_MAGIC || type == RAMFS_MAGIC;
+  }
+
  private:
   std::string path_of(const std::string& name) const {
     if (name == ".") return folder_.path;
