@@ -46,6 +46,7 @@ if [ "$(stat -f -c %T /dev/shm)" = tmpfs ]; then
   check 'which is not to fill the memory' grep 'is in memory' said
 fi
 check 'a spool that is named has to be there' grep 'NOT_FOUND: --spool: missing' <(echo | understudy APPEND /big - --spool missing 2>&1)
+check 'and is not taken for text' grep 'INVALID: --spool' <(echo | understudy APPEND /big --spool off - 2>&1)
 
 mkdir many
 touch many/a-name-that-is-long-enough-to-fill-a-pipe-soon-{1..6000}

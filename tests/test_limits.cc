@@ -25,7 +25,7 @@ const std::map<std::string, Constant> kLimits = {
     {"the text of an APPEND", {"common/base/chunk_cutter.h", "kChunkSizeMax"}},
     {"a line of a script", {"client/files/local_io.cc", "kLineSizeMax"}},
     {"words in a line", {"client/shell/grammar.cc", "kWordsMax"}},
-    {"what `PUT -` goes back after a failover", {"client/files/local_io.h", "kKeptBehind"}},
+    {"what `PUT -` goes back without a spool", {"client/files/input_source.h", "kKeptBehind"}},
     {"a sentence that is opened", {"ss/core/document.h", "kSentenceSizeMax"}},
     {"a file that a sentence is opened of", {"ss/core/document.h", "kDocumentSizeMax"}},
     {"sentences open at one server", {"ss/documents/edit_sessions.h", "kSessionsMax"}},

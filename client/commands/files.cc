@@ -26,8 +26,9 @@ Task<Result<wire::VersionReply>> upload_input(Shell* shell, std::optional<std::s
   if (spool_folder == "") co_return fail(Code::kInvalid, "--spool needs a folder, or off");
   std::unique_ptr<Spool> spool;
   if (spool_folder != "off") {
-    spool = std::make_unique<Spool>(shell->env, spool_folder.value_or(shell->spool_folder), [shell](const std::string& why) {
-      shell->out.note("note: no copy of standard input is kept (" + why + "), so a failover would end this upload; see --spool");
+    spool = std::make_unique<Spool>(shell->env, spool_folder.value_or(shell->spool_folder), [shell, named = spool_folder.has_value()](const std::string& why) {
+      const std::string text = "note: no copy of standard input is kept (" + why + "), so a failover would end this upload; see --spool";
+      named ? shell->out.urgent_note(text) : shell->out.note(text);
     });
     if (Status open = spool_folder ? spool->open() : Status{}; !open) co_return fail(open.error().code, "--spool: " + open.error().message);
   }
@@ -243,6 +244,8 @@ Task<Status> run_append(Shell* shell, Command command) {
     reply = co_await appending;
   } else {
     CO_RETURN_IF_ERROR(check_no_spool(command));
+    if (command.arguments[1].starts_with("--spool") && command.arguments.back() == "-")
+      co_return fail(Code::kInvalid, "--spool stands before the file or behind the -; to append these words, quote them as one");
     Bytes text;
     for (size_t i = 1; i < command.arguments.size(); ++i) text += (i > 1 ? " " : "") + command.arguments[i];
     if (text.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than 1 MiB of text; use APPEND f -");

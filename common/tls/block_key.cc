@@ -2,13 +2,14 @@
 
 #include <cstring>
 
-#include "common/crypto/hmac.h"
 #include "common/tls/openssl_handles.h"
 #include "common/tls/wide_aes.h"
 
 namespace understudy {
 
-BlockKey::BlockKey(Random& random) : key_(random_bytes(random, EVP_MAX_KEY_LENGTH)) {}
+BlockKey::BlockKey(Random& random) {
+  for (unsigned char& byte : key_) byte = static_cast<unsigned char>(random.next());
+}
 
 bool BlockKey::seal(uint64_t number, Bytes* block, Tag* tag) const { return run(true, number, block, tag); }
 
@@ -25,7 +26,7 @@ bool BlockKey::run(bool seals, uint64_t number, Bytes* block, Tag* tag) const {
   int size = 0;
   // The nonce is its header too, because the wide cipher takes no text without one.
   return cipher != nullptr && context != nullptr &&
-         EVP_CipherInit_ex(context, cipher, nullptr, unsigned_data(key_), nonce, seals) == 1 &&
+         EVP_CipherInit_ex(context, cipher, nullptr, key_.data(), nonce, seals) == 1 &&
          (seals || EVP_CIPHER_CTX_ctrl(context, EVP_CTRL_AEAD_SET_TAG, sizeof *tag, tag->data()) == 1) &&
          EVP_CipherUpdate(context, nullptr, &size, nonce, sizeof nonce) == 1 &&
          EVP_CipherUpdate(context, bytes, &size, bytes, static_cast<int>(block->size())) == 1 &&

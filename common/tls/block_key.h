@@ -23,7 +23,7 @@ class BlockKey {
  private:
   bool run(bool seals, uint64_t number, Bytes* block, Tag* tag) const;
 
-  Bytes key_;
+  std::array<unsigned char, 32> key_{};  // AES takes half of it.
 };
 
 }  // namespace understudy
