@@ -125,6 +125,8 @@ if [ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null; then
   if runuser -u nobody -- test -w "$cluster/ss1_backup"; then
     check "root makes an index anew" "$bin/understudy-ss" --rebuild-index --data "$cluster/ss1_backup"
     check "for the folder's owner" test -z "$(find "$cluster/ss1_backup" ! -user nobody)"
+    chmod go-x "$cluster"
+    check "also where that one cannot get" "$bin/understudy-ss" --rebuild-index --data "$cluster/ss1_backup"
   fi
 else
   skip "a private folder: it needs root"

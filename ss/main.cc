@@ -129,8 +129,7 @@ Task<void> rebuild_index(UvRuntime* runtime, std::string folder, Status* ended) 
     *ended = fail(Code::kInvalid, folder + ": has no file 'store': not a storage server's folder");
     co_return;
   }
-  *ended = act_as_owner(folder, "store");
-  if (!*ended) co_return;
+  if (!act_as_owner(folder, "store")) std::fprintf(stderr, "warning: the new files will be root's; give them to the folder's owner with chown -R\n");
   FileStoreOptions options;
   options.folder = folder;
   options.rebuild_index = true;

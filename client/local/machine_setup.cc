@@ -171,6 +171,7 @@ class Machine {
     auto address = has_systemd() ? start_unit(name, unit) : start_here(name, config_file);
     std::error_code error;
     if (!address && is_new) fs::remove(config_file, error);
+    if (!address && !is_new) address.error().message += "; its settings are those of " + config_file.string();
     return address;
   }
   void stop(const std::string& name, const std::string& unit) {
@@ -203,8 +204,7 @@ class Machine {
     const bool was_enabled = systemctl({"--quiet", "is-enabled", unit}).has_value();
     RETURN_IF_ERROR(systemctl({"--quiet", "--now", "enable", unit}));
     for (StartPatience patience(data() / name); patience.lasts();) {
-      std::string address = first_line_of(note);
-      if (!address.empty()) return address;
+      if (auto address = address_of_running((data() / name).string(), name)) return *std::move(address);
       if (!systemctl({"--quiet", "is-active", unit})) break;
       std::this_thread::sleep_for(50ms);
     }
