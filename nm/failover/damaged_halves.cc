@@ -6,6 +6,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/hint_delivery.h"
 #include "nm/replication/missing_versions.h"
+#include "nm/servers/partition_orders.h"
 #include "nm/servers/server_calls.h"
 
 namespace understudy {
@@ -85,6 +86,12 @@ Task<Result<bool>> DamagedHalves::has_newest_promised(std::string server) {
 
 // What fails is tried again by the next one.
 Task<void> DamagedHalves::step(std::string server, Incarnation incarnation) {
+  // Until then it may list none of the files that came by a move.
+  if (!catalogue_->places().empty() && find(server, incarnation)->files_awaited == 0) {
+    const Status ordered = co_await order_partitions(catalogue_, links_, server);
+    if (find(server, incarnation) == nullptr || (!ordered && ordered.error().code == Code::kUnavailable))
+      co_return;
+  }
   const Held held = *find(server, incarnation);
   if (held.may_be_whole) {
     const auto whole = co_await has_newest_promised(server);

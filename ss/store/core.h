@@ -51,6 +51,10 @@ struct OpeningDamage {
   bool past_lost = false;
   // The last attempt at that failed, and not because the other half was away.
   bool past_out_of_reach = false;
+  // What was lost may have told which files came by moves, and the name node's orders have not been followed
+  // since.
+  bool moves_in_doubt = false;
+  bool asks_about_moves = false;  // The log is to keep `past_lost` until that has ended.
 
   bool seeks_past() const { return past_lost && !past_out_of_reach; }
 };

@@ -41,7 +41,9 @@ Task<Status> MovedFiles::follow(wire::PartitionOrders orders) {
   co_await turn_.acquire(1);
   SemaphoreTurn turn(&turn_);
   CO_RETURN_IF_ERROR(co_await let_go(orders));
-  co_return co_await end_arrivals(std::move(orders));
+  CO_RETURN_IF_ERROR(co_await end_arrivals(std::move(orders)));
+  core_.damage_at_start().moves_in_doubt = core_.damage_at_start().asks_about_moves = false;
+  co_return Status{};
 }
 
 bool MovedFiles::is_over(uint64_t move) const {
@@ -122,7 +124,9 @@ Status MovedFiles::check_no_old_copy(FileId file) {
 // A log that has lost records may have lost that a move has arrived, or that a partition was let go of before
 // it came back.
 Task<Result<std::set<FileId>>> MovedFiles::own_after_all(std::vector<FileId> files) {
-  if (files.empty() || !core_.damage_at_start().past_lost) co_return std::set<FileId>();
+  auto& damage = core_.damage_at_start();
+  if (files.empty() || !(damage.past_lost || damage.moves_in_doubt)) co_return std::set<FileId>();
+  damage.asks_about_moves = true;
   if (!core_.partner()) co_return fail(Code::kUnavailable, "no name node is in reach");
   co_return co_await core_.partner()->own(std::move(files));
 }

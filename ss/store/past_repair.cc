@@ -22,13 +22,14 @@ std::unexpected<Error> no_partner() { return fail(Code::kUnavailable, "no partne
 
 Task<void> PastRepair::keep() {
   const std::string lost(StoreCore::kPastLost);
+  core_.damage_at_start().moves_in_doubt = true;
   // The log is to know it too.
   (void)co_await core_.set_state(lost, "yes");
   while (core_.damage_at_start().past_lost && !core_.failure()) {
     auto pause = sleep_for(env_, kLookEvery);
     co_await pause;
     // Before, either half may lack what it is about to get.
-    if (!core_.partner() || !core_.in_step()) continue;
+    if (!core_.partner() || !core_.in_step() || core_.damage_at_start().asks_about_moves) continue;
     auto brought = co_await bring_lost_past();
     if (brought) brought = co_await core_.set_state(lost, "");
     core_.damage_at_start().past_lost = !brought;
