@@ -516,8 +516,11 @@ Task<Result<wire::KeptFilesReply>> NameNode::kept_files(wire::KeptFilesRequest r
   // That one may know of an UNDELETE, and would not bring the file's past.
   const bool awaits_partner = std::ranges::count(catalogue_->awaited().servers, catalogue_->half(session->server).partner) > 0;
   wire::KeptFilesReply reply;
+  const int64_t kept_upto_us = full ? catalogue_->expiry_spares_upto_us() : INT64_MAX;
   for (const uint64_t id : request.file_ids()) {
-    if (catalogue_->node(FileId{id}) || awaits_partner || (!full && catalogue_->deleted_node(FileId{id}))) reply.add_file_ids(id);
+    const FileId file{id};
+    const bool may_come_back = catalogue_->deleted_node(file) && catalogue_->deletion(file).value_or(DeletedFile{}).deleted_us <= kept_upto_us;
+    if (catalogue_->node(file) || may_come_back || (awaits_partner && !catalogue_->gave_since_restore(file))) reply.add_file_ids(id);
   }
   reply.set_behind(reply.file_ids_size() > 0 && more.value_or(!full));
   co_return reply;

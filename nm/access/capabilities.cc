@@ -129,6 +129,8 @@ Task<Result<wire::CommandOutcome>> Capabilities::rotate(std::string user, wire::
 }
 
 Task<void> Capabilities::keep_house() {
+  co_await renewing_.acquire(1);
+  const SemaphoreTurn turn(&renewing_);
   wire::Command command;
   auto look_at = [&](const std::string& pair, int64_t life_us) {
     auto keys = catalogue_->keys(pair);

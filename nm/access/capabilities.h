@@ -10,6 +10,7 @@
 #include "common/base/log_once.h"
 #include "common/crypto/key_ring.h"
 #include "common/env/env.h"
+#include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/identity.pb.h"
 #include "common/wire/understudy.pb.h"
@@ -63,6 +64,7 @@ class Capabilities {
   Proposer* proposer_;
   ServerLinks* links_;
   std::map<std::string, PairKeys> pairs_;
+  Semaphore renewing_{env_.executor, 1};  // Two new keys at once would end all that the old one has signed.
   LogOnce new_keys_{"no new keys for sessions and capabilities"};
 };
 

@@ -88,6 +88,9 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
       command.mutable_remove_link()->set_path(change.remove().path());
     } else {
       command.mutable_remove_intent()->set_path(change.remove().path());
+      // A change that is on its way into the log may make that path lead out of the tree.
+      if (request.tree().id() != 0 && proposer_->all_know(kLevelOfSameNodes))
+        command.mutable_remove_intent()->set_only_id(found ? number(found->id) : 0);
     }
     *together.mutable_together()->add_commands() = std::move(command);
   }

@@ -487,10 +487,12 @@ Task<Result<wire::RotateAuthorityReply>> GroupCalls::rotate_authority(wire::Rota
 }
 
 Task<Result<wire::ChangeNameNodesReply>> GroupCalls::change(wire::ChangeNameNodesRequest request,
-                                                            std::string) {
+                                                            Progress progress) {
   const std::string& name = request.remove().empty() ? request.lead() : request.remove();
   std::optional<SemaphoreTurn> turn;
   if (!request.remove().empty()) {
+    TaskGroup telling(env_.executor);
+    telling.spawn(Progress::all_the_time(env_, std::move(progress)));
     co_await changing_members_->acquire(1);
     turn.emplace(changing_members_);
   }

@@ -12,6 +12,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/name_nodes.pb.h"
+#include "common/wire/progress.h"
 #include "common/wire/trust.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
@@ -48,7 +49,7 @@ class GroupCalls {
   Task<Result<wire::JoinNameNodesReply>> join(wire::JoinNameNodesRequest request, std::weak_ptr<Peer> peer);
   Result<wire::Done> still_member(const wire::StillMemberRequest& request, const PeerIdentity& asker);
   wire::ListNameNodesReply list(const wire::ListNameNodesRequest& request);
-  Task<Result<wire::ChangeNameNodesReply>> change(wire::ChangeNameNodesRequest request, std::string user);
+  Task<Result<wire::ChangeNameNodesReply>> change(wire::ChangeNameNodesRequest request, Progress progress);
   Task<Result<wire::RotateAuthorityReply>> rotate_authority(wire::RotateAuthorityRequest request,
                                                             std::string user);
   // What if the one that leads dies now, for EXPLAIN.

@@ -320,13 +320,14 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::remove(wire::RemoveRequest reque
     auto* removal = command.mutable_remove_folder();
     removal->set_path(request.path());
     removal->set_recursive(request.recursive());
+    removal->set_keep(request.recursive() && retention_.deleted.count() != 0);  // Also one that is just coming there.
     const bool is_folder = found && found->kind == NodeKind::kFolder;
     if (is_folder && request.recursive()) {
       // What somebody makes in it meanwhile goes with it.
       auto weighing = weigh(env_, catalogue_, found->id, catalogue_->is_administrator(user) ? "" : user, progress);
       CO_ASSIGN_OR_RETURN(Weighed tree, co_await weighing);
       // A large one is kept for a moment in any case: only then is it counted, and emptying keeps pace by that count.
-      removal->set_keep(retention_.deleted.count() != 0 || tree.size.files > kHouseworkAtOnce);
+      if (tree.size.files > kHouseworkAtOnce) removal->set_keep(true);
       removal->set_files(tree.size.files);
       removal->set_folders(tree.size.folders);
       removal->set_bytes(tree.size.bytes);

@@ -241,6 +241,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest req
   wire::Command command;
   command.mutable_set_owner()->set_path(request.path());
   command.mutable_set_owner()->set_owner(request.owner());
+  if (request.recursive() && proposer_->all_know(kLevelOfSameNodes)) command.mutable_set_owner()->set_top(there ? number(there->id) : 0);
   CO_ASSIGN_OR_RETURN(auto outcome, co_await change(std::move(command), request.request(), user));
   count += outcome.count();
   gives.reset();
@@ -272,6 +273,7 @@ Task<Result<uint64_t>> PeopleCalls::give_all_in(FileId top, std::string from, st
     auto* step = command.mutable_set_owner();
     step->set_owner(to);
     step->set_from(from);
+    if (proposer_->all_know(kLevelOfSameNodes)) step->set_top(number(top));
     for (const auto& found : tree.next(kGivenAtOnce)) {
       if (found.node.owner == from) step->add_objects(number(found.node.id));
     }

@@ -99,6 +99,9 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   }
   const auto [server, pair, other, acting] = catalogue_->half(request.server());
   const std::string other_name = other == nullptr ? "" : other->name;
+  // It may come with an empty or an older folder. STALE_EPOCH: the client asks again.
+  auto counting_on = links_->begin(ServerLinks::Change::kReplacement, other_name);
+  if (!counting_on) co_return fail(Code::kStaleEpoch, other_name + " is just registering");
   if (links_->turned_away().contains(request.server()) && !request.force()) {
     co_return fail(Code::kConflict, fmt::format("{0}: its disk may have names that the name nodes lack (see "
                                                 "EVENTS); take them over with --alone, or give "
@@ -218,6 +221,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   if (!outcome) co_return std::unexpected(outcome.error());
   links_->set_lone_aside(request.server(), {});
   replacing.reset();
+  counting_on.reset();
   // With the acting primary here it is known at once what is lost; else with its return.
   const auto [now, acts, rests] = catalogue_->halves(outcome->pair());
   if (acts != nullptr && acts->name == other_name && failover_->monitor().serving(now->name)) {

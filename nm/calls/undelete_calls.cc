@@ -340,8 +340,6 @@ bool NamespaceCalls::has_expired(const std::string& path) {
 
 Task<Result<bool>> NamespaceCalls::forget_expired() {
   if (retention_.deleted.count() < 0) co_return false;
-  // An awaited server's partner keeps the contents of all deleted files, and PURGE finds them by these names alone.
-  if (!catalogue_->awaited().servers.empty()) co_return false;
   const int64_t after_us = catalogue_->expiry_spares_upto_us();
   if (after_us != INT64_MIN && !proposer_->all_know(kLevelOfSparedDeleted)) co_return false;
   const auto oldest = catalogue_->oldest_deleted_us(after_us);

@@ -380,6 +380,8 @@ class Catalogue {
   Awaited awaited() const;
   // That time, or that of a leap since which a server has not come: this folder may be an older copy unnoticed.
   int64_t expiry_spares_upto_us() const;
+  // No server that is awaited can know such a file.
+  bool gave_since_restore(FileId id) const;
   // Whoever has such a file has it from another copy.
   bool never_gave(FileId id) const;
   // Somebody can tell.

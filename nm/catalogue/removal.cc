@@ -23,6 +23,8 @@ void Catalogue::remove_intent(const wire::RemoveIntent& command, Change& change)
   }
   if (there->kind == NodeKind::kLink) return change.refuse(Code::kInvalid, printable(path) + ": is a link");
   if (auto may = check_right(*there, path, change.user, Right::kOwn); !may) return change.refuse(may.error());
+  if (command.has_only_id() && number(there->id) != command.only_id())
+    return change.refuse(Code::kConflict, printable(path) + ": another file has that name by now");
   Node node = *there;
   if (node.state != NodeState::kDeleting) {
     node.state = NodeState::kDeleting;

@@ -362,10 +362,12 @@ void Catalogue::set_owner(const wire::SetOwner& command, Change& change) {
     return change.refuse(Code::kNotFound, to + ": no such user; LIST shows them");
   if (auto stays = check_not_leaving(command.owner()); !stays) return change.refuse(stays.error());
   std::vector<Node> nodes;
+  const FileId top{command.top()};
   if (command.objects().empty()) {
-    auto found = place(command.path(), false);
+    auto found = place(top == kNoFile ? command.path() : path_of(top).value_or(command.path()), false);
     if (!found) return change.refuse(found.error());
-    if (!found->there) return change.refuse(no_such(command.path()));
+    if (!found->there || (command.has_top() && found->there->id != top))
+      return change.refuse(no_such(command.path()));
     if (found->there->id == kRootFolder)
       return change.refuse(Code::kInvalid, "the root belongs to the administrators, for good");
     if (auto may = check_right(*found->there, command.path(), change.user, Right::kOwn); !may)
@@ -374,6 +376,7 @@ void Catalogue::set_owner(const wire::SetOwner& command, Change& change) {
   }
   for (uint64_t id : command.objects()) {
     auto node = store_->node(FileId{id});
+    if (command.has_top() && !is_under(FileId{id}, top)) continue;
     if (node && node->owner == command.from() && right_of(*node, change.user) == Right::kOwn)
       nodes.push_back(*std::move(node));
   }

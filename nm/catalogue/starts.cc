@@ -149,6 +149,13 @@ bool Catalogue::never_gave(FileId id) const {
   });
 }
 
+// A restore forgets where the starts before it began to count.
+bool Catalogue::gave_since_restore(FileId id) const {
+  const auto first = std::ranges::find_if(store_->starts, &StartRow::objects_from);
+  return first != store_->starts.end() && (number(id) & kObjectCountMask) >= first->objects_from &&
+         !never_gave(id);
+}
+
 bool Catalogue::has_servers() const {
   return std::ranges::any_of(store_->servers, [](const auto& one) { return !one.second.store_id.empty(); });
 }

@@ -32,6 +32,7 @@ inline constexpr uint32_t kLevelOfComparedTargets = 14;  // AddHints.compared.
 inline constexpr uint32_t kLevelOfNotedSetBacks = 15;    // RegisterServer.notes_set_back.
 inline constexpr uint32_t kLevelOfMovesInto = 15;        // MoveNode.only_into.
 inline constexpr uint32_t kLevelOfSparedDeleted = 16;    // ForgetDeleted.after_us.
+inline constexpr uint32_t kLevelOfSameNodes = 16;        // SetOwner.top, RemoveIntent.only_id.
 inline constexpr uint32_t kCommandLevel = kLevelOfSparedDeleted;
 
 }  // namespace understudy

@@ -153,7 +153,7 @@ Task<Result<wire::RegisterReply>> Registration::take(std::weak_ptr<Peer> connect
   const std::string& name = request.server();
   CO_RETURN_IF_ERROR(check_newest(request, connection_number));
   const auto registering = links_->begin(ServerLinks::Change::kRegistration, name);
-  if (!registering) co_return fail(Code::kUnavailable, name + " is just being replaced");
+  if (!registering) co_return fail(Code::kUnavailable, "a half of its pair is just being replaced");
   CO_RETURN_IF_ERROR(co_await no_other_runs(request));
   failover_->note_damage(name, request.damaged() ? request.incarnation() : 0);
   CO_ASSIGN_OR_RETURN(const auto outcome, co_await into_log(request, connection_number));

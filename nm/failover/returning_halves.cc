@@ -175,7 +175,7 @@ Task<Status> ReturningHalves::note_in_sync(std::string name, Incarnation incarna
     CO_RETURN_IF_ERROR(co_await until_hints_are_gone(id));
     auto outcome = co_await proposer_->propose(command);
     if (outcome) co_return Status{};
-    if (!first || outcome.error().code != Code::kUnavailable) co_return std::unexpected(outcome.error());
+    if (!first || catalogue_->hint_totals(id).sync_hints == 0) co_return std::unexpected(outcome.error());
   }
 }
 
