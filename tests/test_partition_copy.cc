@@ -227,11 +227,11 @@ TEST_F(PartitionCopies, BringAFileThatTakesLongerThanChunksAreKept) {
   EXPECT_EQ(move("ss2", 0s), "ss2");
 }
 
-// What came from a pipe cannot be sent again.
+// Without a spool, what came from a pipe cannot be sent again.
 TEST_F(PartitionCopies, WaitForALongUpload) {
   begin({}, 8);
   const Bytes content = noise(68 << 20, 2);
-  CommandRun& upload = cluster_.client("alice").begin("PUT - /a");
+  CommandRun& upload = cluster_.client("alice").begin("PUT --spool off - /a");
   upload.type(content);
   world_.run_for(5s);
   EXPECT_EQ(move("ss2", 3s), "ss1");
@@ -245,7 +245,7 @@ TEST_F(PartitionCopies, WaitForALongUpload) {
 TEST_F(PartitionCopies, DoNotBreakALongUploadToTheirTarget) {
   begin({}, 8);
   EXPECT_EQ(move("ss2", 1min), "ss2");
-  CommandRun& upload = cluster_.client("alice").begin("PUT - /b");
+  CommandRun& upload = cluster_.client("alice").begin("PUT --spool off - /b");
   upload.type(noise(68 << 20, 2));
   world_.run_for(5s);
   EXPECT_EQ(move("ss1", 1min), "ss1");  // Which begins another epoch for it.

@@ -144,7 +144,9 @@ TEST_F(TreeListsTest, AnothersFileInAFolderIsItsOwnersOnceItIsMoved) {
 
 // The formats that were on disks before: a catalogue of theirs is this one without what came since.
 TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
+  const std::string before_21 = "ALTER TABLE servers DROP COLUMN missed_leap_us; PRAGMA user_version=20;";
   const std::string before_20 =
+      before_21 +
       "ALTER TABLE deleted DROP COLUMN missed_epoch; ALTER TABLE deleted DROP COLUMN missed_counter;"
       "ALTER TABLE deleted DROP COLUMN apart_epoch; ALTER TABLE deleted DROP COLUMN apart_counter; ALTER "
       "TABLE deleted DROP COLUMN apart;"
@@ -194,8 +196,8 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
   removed->mutable_version()->set_counter(2);
   apply(removal);
   const Rights before = rights();
-  for (const std::string& back : {before_20, before_19, before_18, before_16, before_16 + before_14,
-                                  before_16 + before_14 + before_12}) {
+  for (const std::string& back : {before_21, before_20, before_19, before_18, before_16,
+                                  before_16 + before_14, before_16 + before_14 + before_12}) {
     ASSERT_TRUE(catalogue_->commit());
     catalogue_.reset();
     {
