@@ -87,10 +87,12 @@ Task<Result<bool>> DamagedHalves::has_newest_promised(std::string server) {
 // What fails is tried again by the next one.
 Task<void> DamagedHalves::step(std::string server, Incarnation incarnation) {
   // Until then it may list none of the files that came by a move.
-  if (!catalogue_->places().empty() && find(server, incarnation)->files_awaited == 0) {
+  if (!catalogue_->places().empty() && !find(server, incarnation)->fits_partitions) {
     const Status ordered = co_await order_partitions(catalogue_, links_, server);
     if (find(server, incarnation) == nullptr || (!ordered && ordered.error().code == Code::kUnavailable))
       co_return;
+    held_[server].fits_partitions = ordered.has_value();
+    if (ordered) held_[server].files_awaited = 0;  // They may have been counted on a full disk.
   }
   const Held held = *find(server, incarnation);
   if (held.may_be_whole) {

@@ -51,6 +51,7 @@ class DamagedHalves {
   struct Held {
     Incarnation incarnation = 0;
     uint64_t files_awaited = 0;
+    bool fits_partitions = false;
     bool in_vain = false;
     bool may_be_whole = false;  // It has told of no damage, and is yet to be asked for what was promised.
     std::set<Code> told{};      // Why it does not get its partner's hints.
