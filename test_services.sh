@@ -112,6 +112,9 @@ tries_slowly() {
   ! (SYSTEMD_EXEC_PID=$BASHPID exec "$bin/understudy-nm" --data "$folder/late" --listen "$taken") && [ $(($(now_ms) - began)) -gt 1500 ]
 }
 check "a service that cannot listen yet is not given up" tries_slowly
+echo 1 >"$folder/late/pid"
+"$bin/understudy-nm" --data "$folder/late" --listen "$taken" 2>/dev/null
+check "nor taken for running by the pid of an earlier boot" test ! -e "$folder/late/pid"
 if [ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null; then
   cluster=$folder/confined
   mkdir "$folder"/{systemd-private-1,tmp}
@@ -121,11 +124,11 @@ if [ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null; then
   check "but beside it" understudy BACKUP "$folder/tmp-copy"
   end_by TERM ss1_backup
   chown -R nobody "$cluster/ss1_backup"
-  chmod a+x "$folder" "$cluster"
+  chmod a+rx "$folder" "$cluster"
   if runuser -u nobody -- test -w "$cluster/ss1_backup"; then
     check "root makes an index anew" "$bin/understudy-ss" --rebuild-index --data "$cluster/ss1_backup"
     check "for the folder's owner" test -z "$(find "$cluster/ss1_backup" ! -user nobody)"
-    chmod go-x "$cluster"
+    chmod 711 "$cluster"
     check "also where that one cannot get" "$bin/understudy-ss" --rebuild-index --data "$cluster/ss1_backup"
   fi
 else

@@ -193,6 +193,7 @@ Task<void> serve(UvRuntime* runtime, NameNodeOptions options, Flags flags, Statu
   // The log is opened once the folder is ours: a refused start leaves no trace in it.
   *ended = sync_copied_folder(options.folder, "catalogue.db");
   if (*ended) *ended = node.claim_folder();
+  if (*ended) remove_note(options.folder, "pid");  // After a reboot it may be this process's by chance.
   if (*ended) *ended = check_free(runtime->env(), options.listen);
   if (*ended) *ended = open_server_log(flags);
   if (!*ended) co_return;

@@ -3,6 +3,7 @@
 #include <google/protobuf/stubs/logging.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cstdio>
@@ -73,6 +74,7 @@ Task<void> run_server(UvRuntime* runtime, const Arguments* arguments, Status* en
   StorageServer server(secured ? env : runtime->env(), options);
   *ended = sync_copied_folder(options.folder, "store");
   if (*ended) *ended = co_await server.open();
+  if (*ended) remove_note(options.folder, "pid");  // After a reboot it may be this process's by chance.
   if (*ended) *ended = check_free(runtime->env(), options.listen);
   if (*ended) *ended = open_server_log(arguments->flags);
   if (!*ended) co_return;
@@ -129,14 +131,19 @@ Task<void> rebuild_index(UvRuntime* runtime, std::string folder, Status* ended) 
     *ended = fail(Code::kInvalid, folder + ": has no file 'store': not a storage server's folder");
     co_return;
   }
-  if (!act_as_owner(folder, "store")) std::fprintf(stderr, "warning: the new files will be root's; give them to the folder's owner with chown -R\n");
   FileStoreOptions options;
   options.folder = folder;
   options.rebuild_index = true;
   // What the server that belongs here keeps, and no more.
   auto reserve = runtime->env().disk.info(folder + "/reserve");
   options.reserve_bytes = reserve ? reserve->size_bytes : 0;
-  auto store = co_await FileStore::open(runtime->env(), std::move(options));
+  (void)act_as_owner(folder, "store");
+  auto store = co_await FileStore::open(runtime->env(), options);
+  // Its owner may get there by another path, as in a container.
+  if (!store && store.error().code == Code::kDenied && geteuid() != getuid() && seteuid(getuid()) == 0) {
+    std::fprintf(stderr, "warning: the new files will be root's; give them to the folder's owner with chown -R\n");
+    store = co_await FileStore::open(runtime->env(), options);
+  }
   if (!store) {
     *ended = std::unexpected(store.error());
     co_return;

@@ -137,11 +137,8 @@ void remove_note(const std::string& folder, const std::string& name) { unlink((f
 
 Status act_as_owner(const std::string& folder, const std::string& file) {
   struct stat owner{};
-  if (geteuid() != 0 || stat((folder + "/" + file).c_str(), &owner) != 0) return {};
-  if (seteuid(owner.st_uid) != 0) return fail(Code::kDenied, folder + ": is another user's; run this as that user");
-  if (stat((folder + "/" + file).c_str(), &owner) == 0) return {};
-  CHECK(seteuid(0) == 0);
-  return fail(Code::kDenied, folder + ": its owner cannot reach it by that path");
+  if (geteuid() != 0 || stat((folder + "/" + file).c_str(), &owner) != 0 || seteuid(owner.st_uid) == 0) return {};
+  return fail(Code::kDenied, folder + ": is another user's; run this as that user");
 }
 
 int fail_server(const Error& error) {

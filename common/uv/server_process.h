@@ -66,7 +66,7 @@ Result<std::unique_ptr<LineSink>> open_audit_file(const ServerFlags& flags);
 Status write_note(const std::string& folder, const std::string& name, const std::string& line);
 void remove_note(const std::string& folder, const std::string& name);
 
-// For root, whose files the server could not read: from now on it acts as the owner of that file in the folder. After an error it is still root.
+// For root, whose files the server could not read: from now on it acts as the owner of that file in the folder.
 Status act_as_owner(const std::string& folder, const std::string& file);
 
 // A clear last line on standard error and in the log; the exit status: 1.

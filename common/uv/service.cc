@@ -21,7 +21,6 @@ std::vector<std::string> private_folders() {
     std::istringstream(line) >> id >> parent >> device >> source >> folder;
     if (source.contains("/systemd-private-")) folders.push_back(std::move(folder));
   }
-  if (!folders.empty()) folders.emplace_back("/dev/shm");  // RemoveIPC.
   return folders;
 }
 
