@@ -1,4 +1,5 @@
-// Hashing side by side gives what OpenSSL gives, and chunks are gathered only while a worker is busy.
+// Hashing side by side gives what OpenSSL gives, and chunks are gathered only while a worker is busy, or
+// in a long stream.
 #include <gtest/gtest.h>
 #include <sys/mman.h>
 
@@ -13,6 +14,8 @@
 
 namespace understudy {
 namespace {
+
+using namespace std::chrono_literals;
 
 void expect_as_openssl(const std::vector<BytesView>& messages) {
   std::vector<ChunkHash> expected;
@@ -44,6 +47,26 @@ TEST(HashInLanes, AnyNumberOfAnyLength) {
     expect_as_openssl(messages);
   }
   expect_as_openssl({BytesView(bytes).substr(1, kChunkSizeMax), BytesView(bytes).substr(0, kChunkSizeMax)});
+}
+
+// Beside seven of two blocks it stops behind its second one, which for some is the first of their padding.
+TEST(HashInLanes, AMessageGoesOnWhereItStopped) {
+  const Bytes bytes = some_bytes(4, 400);
+  for (const LaneCode code : lane_codes_here()) {
+    for (size_t size = 120; size < bytes.size(); ++size) {
+      const BytesView message = BytesView(bytes).substr(0, size);
+      std::array<LaneProgress, kHashLanes> progress;
+      std::vector<InLanes> all;
+      for (LaneProgress& one : progress)
+        all.push_back({all.empty() ? message : message.substr(0, 100), &one});
+      go_on_in_lanes(code, all, /*busy_min=*/2);
+      ASSERT_EQ(progress[1].hash, chunk_hash(message.substr(0, 100)));
+      ASSERT_FALSE(progress[0].hash) << size;
+      ASSERT_EQ(progress[0].taken_bytes, 128u);
+      go_on_in_lanes(code, {all[0]}, /*busy_min=*/1);
+      ASSERT_EQ(progress[0].hash, chunk_hash(message)) << size;
+    }
+  }
 }
 
 TEST(HashInLanes, NothingBehindAMessageIsRead) {
@@ -98,6 +121,23 @@ class Hashing : public testing::Test {
     workers_->finish_first();
     world_.run_for(std::chrono::milliseconds(1));
   }
+  // Chunks of 128 to 576 KiB, with workers that are done at once. The most that were left waiting.
+  size_t stream(size_t chunks, Duration apart) {
+    size_t left_max = 0;
+    for (size_t i = 0; i < chunks; ++i) {
+      ask(kChunkSizeMin + (answers_.size() * 5 % 8 << 16));
+      work_through();
+      left_max = std::max(left_max, answers_.size() - answered());
+      world_.run_for(apart);
+    }
+    return left_max;
+  }
+  void work_through() {
+    for (; workers_->given() > 0; ++worked_) {
+      workers_->finish_first();
+      world_.run_for(std::chrono::microseconds(10));
+    }
+  }
   size_t answered() const {
     return std::ranges::count_if(answers_, &Future<std::vector<HashedChunk>>::ready);
   }
@@ -118,6 +158,7 @@ class Hashing : public testing::Test {
   std::optional<OneByOneWorkers> workers_;
   std::optional<Env> env_;
   std::optional<ChunkHasher> hasher_;
+  size_t worked_ = 0;
   std::vector<Bytes> contents_;
   std::vector<Future<std::vector<HashedChunk>>> answers_;
 };
@@ -166,6 +207,63 @@ TEST_F(Hashing, FullLanesGetAnotherWorker) {
     finish_first();
     EXPECT_EQ(answered(), expected);
   }
+}
+
+// Of stream().
+constexpr size_t kChunksBeforeStream = ChunkHasher::kStreamBytes / (352 << 10);
+
+TEST_F(Hashing, InAStreamLanesAreFilledAndTheRestWaitsAMomentOnly) {
+  begin(kHashLanes);
+  EXPECT_EQ(stream(kChunksBeforeStream - 2, 1ms), 0u);
+  stream(20, 1ms);
+  worked_ = 0;
+  EXPECT_EQ(stream(60, 1ms), kHashLanes - 1);
+  EXPECT_LE(worked_, 60u / 3);
+  ASSERT_LT(answered(), answers_.size());
+  world_.run_for(ChunkHasher::kFillWithin);
+  work_through();
+  ASSERT_EQ(answered(), answers_.size());
+  world_.run_for(ChunkHasher::kRest);
+  EXPECT_EQ(stream(10, 1ms), 0u) << "the stream is over";
+  for (size_t i = 0; i < answers_.size(); ++i) EXPECT_EQ(expect_own_answer(i), 1u);
+}
+
+TEST_F(Hashing, WhoCannotFillTheLanesSeldomWaits) {
+  begin(kHashLanes);
+  stream(kChunksBeforeStream, 1ms);
+  size_t waits = 0;
+  for (int i = 0; i < 100; ++i) {
+    waits += stream(1, ChunkHasher::kFillWithin) > 0;
+    work_through();
+    ASSERT_EQ(answered(), answers_.size());
+  }
+  EXPECT_LE(waits, 3u);
+}
+
+TEST_F(Hashing, ATrickleDoesNotDrawTheWaitOut) {
+  begin(kHashLanes);
+  stream(kChunksBeforeStream + 2, 1ms);
+  const size_t before = answers_.size();
+  ASSERT_LT(answered(), before);
+  stream(2, ChunkHasher::kFillWithin * 3 / 5);
+  work_through();
+  EXPECT_GE(answered(), before);
+}
+
+TEST_F(Hashing, WithoutLanesNothingWaits) {
+  begin(1);
+  EXPECT_EQ(stream(kChunksBeforeStream + 10, 1ms), 0u);
+}
+
+TEST_F(Hashing, WhatIsToBeCutWaitsForNoStream) {
+  begin(kHashLanes);
+  stream(kChunksBeforeStream + 20, 1ms);
+  ASSERT_LT(answered(), answers_.size());
+  ask(900'000, /*whole=*/false);
+  work_through();
+  ASSERT_EQ(answered(), answers_.size());
+  for (size_t i = 0; i + 1 < answers_.size(); ++i) expect_own_answer(i);
+  EXPECT_GT(expect_own_answer(answers_.size() - 1), 1u);
 }
 
 TEST_F(Hashing, WithoutLanesEachHasItsOwnWorker) {

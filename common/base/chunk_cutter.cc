@@ -33,33 +33,27 @@ constexpr size_t kHashedBytes = 64;
 
 constexpr uint64_t roll(uint64_t hash, unsigned char byte) { return (hash << 1) + kGear[byte]; }
 
-// The first cut in the kLanes * kLaneBytes bytes at `bytes`, else 0; `hash` is that of what stands before them.
-size_t find_cut_in_lanes(const unsigned char* bytes, uint64_t mask, uint64_t& hash) {
+// Goes over the kLanes * kLaneBytes bytes at `bytes`, unless there is a cut in them; `hash` is that of what stands before.
+bool passes_in_lanes(const unsigned char* bytes, uint64_t mask, uint64_t& hash) {
   std::array<uint64_t, kLanes> hashes{hash};
   for (size_t lane = 1; lane < kLanes; ++lane) {
     for (size_t at = lane * kLaneBytes - kHashedBytes; at < lane * kLaneBytes; ++at) hashes[lane] = roll(hashes[lane], bytes[at]);
   }
-  size_t cut = 0;
+#pragma unroll 8
   for (size_t at = 0; at < kLaneBytes; ++at) {
-    for (size_t lane = 0; lane < kLanes; ++lane) hashes[lane] = roll(hashes[lane], bytes[lane * kLaneBytes + at]);
-    // The mask is of the highest bits.
-    if (*std::ranges::min_element(hashes) > ~mask) [[likely]] continue;
     for (size_t lane = 0; lane < kLanes; ++lane) {
-      const size_t here = lane * kLaneBytes + at + 1;
-      if ((hashes[lane] & mask) == 0 && (cut == 0 || here < cut)) cut = here;
+      hashes[lane] = roll(hashes[lane], bytes[lane * kLaneBytes + at]);
+      if ((hashes[lane] & mask) == 0) [[unlikely]] return false;
     }
-    if (cut == at + 1) return cut;
   }
   hash = hashes[kLanes - 1];
-  return cut;
+  return true;
 }
 
 // The first cut in [from, to), else `to` + 1.
 size_t find_cut(const unsigned char* bytes, size_t from, size_t to, uint64_t mask, uint64_t& hash) {
   size_t at = from;
-  for (; to - at >= kLanes * kLaneBytes; at += kLanes * kLaneBytes) {
-    if (size_t cut = find_cut_in_lanes(bytes + at, mask, hash)) return at + cut;
-  }
+  while (to - at >= kLanes * kLaneBytes && passes_in_lanes(bytes + at, mask, hash)) at += kLanes * kLaneBytes;
   for (; at < to; ++at) {
     hash = roll(hash, bytes[at]);
     if ((hash & mask) == 0) return at + 1;

@@ -8,7 +8,6 @@
 #include <array>
 #include <bit>
 #include <cstring>
-#include <numeric>
 
 namespace understudy {
 namespace {
@@ -119,7 +118,7 @@ void take_by(LaneCode code, LaneStates& states, const LaneInputs& inputs, size_t
 // What is left of the message in one lane: its whole blocks where they stand, then its padded end.
 class LaneMessage {
  public:
-  void begin(BytesView message) {
+  void begin(BytesView message, uint64_t taken_bytes) {
     const size_t odd = message.size() % kShaBlock;
     whole_ = message.substr(0, message.size() - odd);
     padded_.fill(0);
@@ -128,6 +127,9 @@ class LaneMessage {
     const uint64_t bits = std::byteswap(uint64_t{message.size()} * 8);
     end_ = {padded_.data(), odd + 1 + sizeof bits <= kShaBlock ? kShaBlock : 2 * kShaBlock};
     std::memcpy(padded_.data() + end_.size() - sizeof bits, &bits, sizeof bits);
+    const uint64_t of_whole = std::min<uint64_t>(taken_bytes, whole_.size());
+    whole_.remove_prefix(of_whole);
+    end_.remove_prefix(taken_bytes - of_whole);
   }
   // Blocks that stand one behind the other; empty at the end.
   BytesView& next() { return whole_.empty() ? end_ : whole_; }
@@ -136,6 +138,11 @@ class LaneMessage {
   BytesView whole_, end_;
   std::array<char, 2 * kShaBlock> padded_;
 };
+
+ChunkHash hash_of_state(std::array<uint32_t, 8> state) {
+  for (uint32_t& word : state) word = std::byteswap(word);
+  return {std::bit_cast<decltype(ChunkHash::bytes)>(state)};
+}
 
 // Unoptimized, lanes are far slower than the library.
 bool lanes_are_faster() {
@@ -159,47 +166,58 @@ std::vector<LaneCode> lane_codes_here() {
   return codes;
 }
 
-std::vector<ChunkHash> hash_in_lanes(LaneCode code, std::span<const BytesView> messages) {
+void go_on_in_lanes(LaneCode code, std::vector<InLanes> messages, size_t busy_min) {
   // The longest are begun first, so that the lanes end at about the same time.
-  std::vector<size_t> waiting(messages.size());
-  std::iota(waiting.begin(), waiting.end(), 0);
-  std::ranges::sort(waiting, {}, [&](size_t index) { return messages[index].size(); });
-
-  std::vector<ChunkHash> hashes(messages.size());
+  std::ranges::sort(messages, {}, [](const InLanes& one) {
+    return one.message.size() - std::min<uint64_t>(one.progress->taken_bytes, one.message.size());
+  });
   std::array<LaneMessage, kHashLanes> lanes;
-  std::array<ChunkHash*, kHashLanes> results{};  // Null: the lane is idle.
+  std::array<LaneProgress*, kHashLanes> progress{};  // Null: the lane is idle.
   LaneStates states{};
   while (true) {
     BytesView shortest;
+    size_t busy = 0;
     for (size_t lane = 0; lane < kHashLanes; ++lane) {
-      if (results[lane] == nullptr && !waiting.empty()) {
-        lanes[lane].begin(messages[waiting.back()]);
-        results[lane] = &hashes[waiting.back()];
-        waiting.pop_back();
-        for (size_t i = 0; i < states.size(); ++i) states[i][lane] = kShaBeginning[i];
+      if (progress[lane] == nullptr && !messages.empty()) {
+        LaneProgress* next = progress[lane] = messages.back().progress;
+        lanes[lane].begin(messages.back().message, next->taken_bytes);
+        messages.pop_back();
+        if (next->taken_bytes == 0) next->state = kShaBeginning;
+        for (size_t i = 0; i < states.size(); ++i) states[i][lane] = next->state[i];
       }
-      if (results[lane] != nullptr && (shortest.empty() || lanes[lane].next().size() < shortest.size()))
-        shortest = lanes[lane].next();
+      if (progress[lane] == nullptr) continue;
+      if (busy++ == 0 || lanes[lane].next().size() < shortest.size()) shortest = lanes[lane].next();
     }
-    if (shortest.empty()) return hashes;
+    if (busy == 0 || busy < busy_min) return;
 
     // An idle lane reads along with another.
     LaneInputs inputs;
     for (size_t lane = 0; lane < kHashLanes; ++lane)
-      inputs[lane] = results[lane] != nullptr ? lanes[lane].next().data() : shortest.data();
+      inputs[lane] = progress[lane] != nullptr ? lanes[lane].next().data() : shortest.data();
     take_by(code, states, inputs, shortest.size() / kShaBlock);
 
     for (size_t lane = 0; lane < kHashLanes; ++lane) {
-      if (results[lane] == nullptr) continue;
+      if (progress[lane] == nullptr) continue;
+      progress[lane]->taken_bytes += shortest.size();
+      for (size_t i = 0; i < states.size(); ++i) progress[lane]->state[i] = states[i][lane];
       lanes[lane].next().remove_prefix(shortest.size());
       if (!lanes[lane].next().empty()) continue;
-      for (size_t i = 0; i < states.size(); ++i) {
-        const uint32_t word = std::byteswap(uint32_t{states[i][lane]});
-        std::memcpy(results[lane]->bytes.data() + i * sizeof word, &word, sizeof word);
-      }
-      results[lane] = nullptr;
+      progress[lane]->hash = hash_of_state(progress[lane]->state);
+      progress[lane] = nullptr;
     }
   }
+}
+
+std::vector<ChunkHash> hash_in_lanes(LaneCode code, std::span<const BytesView> messages) {
+  std::vector<LaneProgress> progress(messages.size());
+  std::vector<InLanes> all;
+  all.reserve(messages.size());
+  for (size_t i = 0; i < messages.size(); ++i) all.push_back({messages[i], &progress[i]});
+  go_on_in_lanes(code, std::move(all), /*busy_min=*/1);
+  std::vector<ChunkHash> hashes;
+  hashes.reserve(messages.size());
+  for (const LaneProgress& one : progress) hashes.push_back(*one.hash);
+  return hashes;
 }
 
 size_t hash_lanes_here() { return lanes_are_faster() ? kHashLanes : 1; }

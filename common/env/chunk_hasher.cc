@@ -1,5 +1,7 @@
 #include "common/env/chunk_hasher.h"
 
+#include <algorithm>
+
 #include "common/base/checksum.h"
 #include "common/base/chunk_cutter.h"
 #include "common/base/sha256_lanes.h"
@@ -8,51 +10,67 @@ namespace understudy {
 namespace {
 
 constexpr size_t kHashedOnTheLoopMax = 64 << 10;
+// To stop at the first idle lane would wake a worker for each chunk.
+constexpr size_t kBusyLanesMin = kHashLanes - 2;
 
 }  // namespace
 
+struct ChunkHasher::Content {
+  Bytes bytes;
+  bool whole = false;
+  bool of_stream = false;  // Only a whole one.
+  LaneProgress progress;
+  std::vector<HashedChunk> chunks;  // Once it is hashed.
+
+  void add_chunk(BytesView piece, const ChunkHash& hash) {
+    const uint64_t sum = checksum(piece);
+    chunks.push_back({piece.size() == bytes.size() ? std::move(bytes) : Bytes(piece), hash, sum});
+  }
+};
+
 // Shared with a worker, so that whoever waits may be cancelled.
 struct ChunkHasher::Batch {
-  struct Content {
-    Bytes bytes;
-    bool whole = false;
-    std::vector<HashedChunk> chunks;
-  };
   std::vector<Content> contents;
   size_t expected_chunks = 0;
+  bool leaves_a_rest = false;
 
   void run() {
+    std::vector<InLanes> in_lanes;
     std::vector<BytesView> pieces;
+    std::vector<Content*> owners;  // Of the pieces.
+    const auto is_begun = [](const Content& content) { return content.progress.taken_bytes > 0; };
+    const bool by_lanes = leaves_a_rest || std::ranges::any_of(contents, is_begun);
     for (Content& content : contents) {
+      if (by_lanes && content.whole) {
+        in_lanes.push_back({content.bytes, &content.progress});
+        continue;
+      }
       for (BytesView rest = content.bytes; !rest.empty(); rest.remove_prefix(pieces.back().size())) {
         pieces.push_back(rest.substr(0, content.whole ? rest.size() : cut_chunk(rest)));
-        content.chunks.emplace_back();
+        owners.push_back(&content);
       }
     }
     const std::vector<ChunkHash> hashes = chunk_hashes(pieces);
-    size_t index = 0;
+    for (size_t i = 0; i < pieces.size(); ++i) owners[i]->add_chunk(pieces[i], hashes[i]);
+    if (!by_lanes) return;
+    go_on_in_lanes(lane_codes_here().back(), std::move(in_lanes), leaves_a_rest ? kBusyLanesMin : 1);
     for (Content& content : contents) {
-      for (HashedChunk& chunk : content.chunks) {
-        chunk.hash = hashes[index];
-        chunk.checksum = checksum(pieces[index]);
-        chunk.bytes = content.chunks.size() == 1 ? std::move(content.bytes) : Bytes(pieces[index]);
-        ++index;
-      }
+      if (content.progress.hash) content.add_chunk(content.bytes, *content.progress.hash);
     }
   }
 };
 
 Future<std::vector<HashedChunk>> ChunkHasher::hash(Bytes content, bool whole) {
-  auto answer = add(std::move(content), whole);
-  if (at_work_ == 0 && waiting_) hand_over();
+  auto answer = add({.bytes = std::move(content), .whole = whole, .of_stream = whole});
+  go_on();
   return answer;
 }
 
 Task<std::vector<HashedChunk>> ChunkHasher::hash_each(std::vector<Bytes> chunks) {
   std::vector<Future<std::vector<HashedChunk>>> answers;
   answers.reserve(chunks.size());
-  for (Bytes& chunk : chunks) answers.push_back(add(std::move(chunk), /*whole=*/true));
-  if (at_work_ == 0 && waiting_) hand_over();
+  for (Bytes& chunk : chunks) answers.push_back(add({.bytes = std::move(chunk), .whole = true}));
+  go_on();
   std::vector<HashedChunk> all;
   for (auto& answer : answers) {
     auto one = co_await answer;
@@ -61,31 +79,74 @@ Task<std::vector<HashedChunk>> ChunkHasher::hash_each(std::vector<Bytes> chunks)
   co_return all;
 }
 
-Future<std::vector<HashedChunk>> ChunkHasher::add(Bytes content, bool whole) {
-  if (content.size() <= kHashedOnTheLoopMax) {
+Future<std::vector<HashedChunk>> ChunkHasher::add(Content content) {
+  if (content.bytes.size() <= kHashedOnTheLoopMax) {
     Batch here;
-    here.contents.push_back({std::move(content), whole});
+    here.contents.push_back(std::move(content));
     here.run();
     return ready_future(env_.executor, std::move(here.contents[0].chunks));
   }
+  if (content.of_stream) {
+    const Instant now = env_.clock.now();
+    if (now >= std::exchange(last_came_, now) + kRest) streamed_bytes_ = 0;
+    streamed_bytes_ = std::min(streamed_bytes_ + content.bytes.size(), 2 * kStreamBytes);
+  }
+  const Answer answer(env_.executor);
+  put_in_line(std::move(content), answer);
+  if (lanes_are_full()) hand_over();
+  return answer.future();
+}
+
+void ChunkHasher::put_in_line(Content content, Answer answer) {
   if (!waiting_) waiting_ = std::make_shared<Batch>();
-  waiting_->expected_chunks += whole ? 1 : 1 + content.size() / kChunkSizeWanted;
-  waiting_->contents.push_back({std::move(content), whole});
-  auto answer = answers_.emplace_back(env_.executor).future();
-  if (waiting_->expected_chunks >= lanes_) hand_over();
-  return answer;
+  waiting_->expected_chunks += content.whole ? 1 : 1 + content.bytes.size() / kChunkSizeWanted;
+  waiting_->contents.push_back(std::move(content));
+  answers_.push_back(std::move(answer));
+}
+
+bool ChunkHasher::lanes_are_full() const { return waiting_->expected_chunks >= lanes_; }
+
+bool ChunkHasher::may_wait() const {
+  return lanes_ == kHashLanes && streamed_bytes_ >= kStreamBytes &&
+         std::ranges::all_of(waiting_->contents, &Content::of_stream);
+}
+
+void ChunkHasher::go_on() {
+  if (!waiting_ || (at_work_ > 0 && !lanes_are_full())) return;
+  if (lanes_are_full() || !may_wait()) return hand_over();
+  if (!waits_until_) waits_until_ = env_.clock.now() + kFillWithin;
+  if (!std::exchange(timer_runs_, true)) tasks_.spawn(end_vain_waits());
 }
 
 void ChunkHasher::hand_over() {
   ++at_work_;
-  workers_.spawn(work_on(std::exchange(waiting_, nullptr), std::exchange(answers_, {})));
+  waits_until_.reset();
+  waiting_->leaves_a_rest = lanes_are_full() && may_wait();
+  tasks_.spawn(work_on(std::exchange(waiting_, nullptr), std::exchange(answers_, {})));
 }
 
-Task<void> ChunkHasher::work_on(std::shared_ptr<Batch> batch, Answers answers) {
+Task<void> ChunkHasher::work_on(std::shared_ptr<Batch> batch, std::vector<Answer> answers) {
   auto worked = env_.workers.run([batch] { batch->run(); });
   co_await worked;
-  for (size_t i = 0; i < answers.size(); ++i) answers[i].set(std::move(batch->contents[i].chunks));
-  if (--at_work_ == 0 && waiting_) hand_over();
+  for (size_t i = 0; i < answers.size(); ++i) {
+    Content& content = batch->contents[i];
+    if (content.chunks.empty()) {
+      put_in_line(std::move(content), answers[i]);
+    } else {
+      answers[i].set(std::move(content.chunks));
+    }
+  }
+  --at_work_;
+  go_on();
+}
+
+Task<void> ChunkHasher::end_vain_waits() {
+  while (waits_until_ && env_.clock.now() < *waits_until_)
+    co_await sleep_for(env_, *waits_until_ - env_.clock.now());
+  timer_runs_ = false;
+  if (!waits_until_) co_return;
+  streamed_bytes_ -= std::min(streamed_bytes_, kVainBytes);
+  hand_over();
 }
 
 }  // namespace understudy
