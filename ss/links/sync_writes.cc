@@ -293,7 +293,7 @@ Task<void> SyncWrites::run() {
     Epoch epoch = fence_->serving();
     const bool rest = std::exchange(took, false);
     if (epoch != kNoEpoch) {
-      if (small_pushes_ == 0 || (small_pushes_ < budget_.bytes / kFullPushBytes && pushed_in_ == epoch)) {
+      if (small_pushes_ == 0 || (pushed_in_ == epoch && (fits_a_full_push() || turn_beside(0)))) {
         std::vector<FileId> batch = take_small(rest);
         took = !batch.empty();
         small_pushes_ += took;
@@ -328,12 +328,29 @@ std::vector<FileId> SyncWrites::take_small(bool rest) {
   while (count < due.size() && !is_full()) bytes += std::min(std::get<File*>(due[count++])->size_bytes, kInlineSizeMax);
   backlog_ = is_full() || (backlog_ && small_pushes_ > 0);
   std::vector<FileId> batch;
-  if (small_pushes_ > 0 && !is_full() && !rest) return batch;
+  if (count == 0) return batch;
+  if (small_pushes_ > 0 && !(fits_a_full_push() && (is_full() || rest))) {
+    const auto turn = turn_beside(bytes);
+    if (!turn) return batch;
+    if (*turn > now) {
+      if (std::exchange(paced_until_, *turn) != *turn) tasks_.spawn(wake_after(*turn - now));
+      return batch;
+    }
+  }
   for (const auto& [at, id, file] : std::span(due).first(count)) {
     file->pushing = true;
     batch.push_back(id);
   }
   return batch;
+}
+
+bool SyncWrites::fits_a_full_push() const { return small_pushes_ < budget_.bytes / kFullPushBytes; }
+
+// Of a push that is not full. Beside a tree single writes go with that; hints that are under way together are not
+// weighed together.
+std::optional<Instant> SyncWrites::turn_beside(uint64_t bytes) const {
+  if (backlog_ || !holders_->is_other_half()) return std::nullopt;
+  return pace_.next(small_pushes_, bytes);
 }
 
 std::optional<FileId> SyncWrites::take_big() {
@@ -474,8 +491,16 @@ Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool al
   uint64_t bytes = 0;
   for (const auto& version : versions) bytes += version.ByteSizeLong();
   const Instant sent = env_.clock.now();
+  if (!alone) {
+    pace_.left(sent, bytes);
+    work_.notify_all();
+  }
   auto answer = co_await holders_->hold(epoch, std::move(versions));
-  if (!alone) budget_.carried(bytes, env_.clock.now() - sent, answer && backlog_);
+  if (!alone) {
+    const Duration took = env_.clock.now() - sent;
+    budget_.carried(bytes, took, answer && backlog_);
+    pace_.ended(sent + took, bytes, answer && answer->other_half ? std::optional(took) : std::nullopt);
+  }
   if (fence_->serving() != epoch) co_return;
   if (answer && answer->outcomes.size() != count) answer = fail(Code::kInternal, "an answer with other versions");
   for (const Pushed& one : pushed) {

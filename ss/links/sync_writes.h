@@ -8,9 +8,9 @@
 // held twice yet, readers here are given the one before, and every further change of
 // the file waits for it too, whatever its own durability is.
 //
-// One push of small versions is under way at a time and takes all that wait, parents
-// first. Big ones go beside it, and so do further pushes that are full: those of a tree keep both
-// lines and the second holder's disk busy at once. A file is in one push at most. A push that fails
+// A push of small versions takes all that wait, parents first. The next one waits for its answer, unless the
+// other half takes long (ss/core/push_pace.h). Big ones go beside them, and so do pushes that are full: those of
+// a tree keep both lines and the second holder's disk busy at once. A file is in one push at most. A push that fails
 // is tried again until the epoch ends.
 // Nothing here survives a restart but the flag in the version records: resume() finds
 // what may not be held twice.
@@ -27,6 +27,7 @@
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
+#include "ss/core/push_pace.h"
 #include "ss/store/file_gates.h"
 #include "ss/store/file_store.h"
 
@@ -176,6 +177,8 @@ class SyncWrites {
   void close_if_settled(FileId file);
   Task<Status> until_held(FileId file, Version version, Epoch epoch, Duration limit);
   std::vector<FileId> take_small(bool rest);
+  bool fits_a_full_push() const;
+  std::optional<Instant> turn_beside(uint64_t bytes) const;
   std::optional<FileId> take_big();
   Task<void> push(Epoch epoch, std::vector<FileId> files, bool alone);
   Task<void> push_big(Epoch epoch, FileId file);
@@ -203,6 +206,8 @@ class SyncWrites {
   Epoch pushed_in_ = kNoEpoch;  // all in this epoch.
   bool backlog_ = false;
   LineBudget budget_;         // Of all of them.
+  PushPace pace_;
+  Instant paced_until_{};     // run() is woken then.
   std::multiset<uint64_t> big_pushes_;  // Their sizes.
   uint64_t big_bytes_ = 0;
   std::map<FileId, std::pair<Version, Instant>> hinted_;  // Up to where, and when that was confirmed.
