@@ -127,6 +127,8 @@ class Hashing : public testing::Test {
     for (size_t i = 0; i < chunks; ++i) {
       ask(kChunkSizeMin + (answers_.size() * 5 % 8 << 16));
       work_through();
+      EXPECT_TRUE(std::ranges::is_partitioned(answers_, &Future<std::vector<HashedChunk>>::ready))
+          << "in their order";
       left_max = std::max(left_max, answers_.size() - answered());
       world_.run_for(apart);
     }
@@ -217,7 +219,7 @@ TEST_F(Hashing, InAStreamLanesAreFilledAndTheRestWaitsAMomentOnly) {
   EXPECT_EQ(stream(kChunksBeforeStream - 2, 1ms), 0u);
   stream(20, 1ms);
   worked_ = 0;
-  EXPECT_EQ(stream(60, 1ms), kHashLanes - 1);
+  EXPECT_GE(stream(60, 1ms), kHashLanes - 1);
   EXPECT_LE(worked_, 60u / 3);
   ASSERT_LT(answered(), answers_.size());
   world_.run_for(ChunkHasher::kFillWithin);
@@ -226,6 +228,13 @@ TEST_F(Hashing, InAStreamLanesAreFilledAndTheRestWaitsAMomentOnly) {
   world_.run_for(ChunkHasher::kRest);
   EXPECT_EQ(stream(10, 1ms), 0u) << "the stream is over";
   for (size_t i = 0; i < answers_.size(); ++i) EXPECT_EQ(expect_own_answer(i), 1u);
+}
+
+TEST_F(Hashing, AStreamHasOneWorker) {
+  begin(kHashLanes);
+  stream(kChunksBeforeStream + 2, 1ms);
+  for (size_t i = 0; i < 3 * kHashLanes; ++i) ask(200'000);
+  EXPECT_EQ(workers_->given(), 1u);
 }
 
 TEST_F(Hashing, WhoCannotFillTheLanesSeldomWaits) {

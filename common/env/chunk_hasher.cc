@@ -22,6 +22,7 @@ struct ChunkHasher::Content {
   LaneProgress progress;
   std::vector<HashedChunk> chunks;  // Once it is hashed.
 
+  bool is_hashed() const { return !chunks.empty(); }
   void add_chunk(BytesView piece, const ChunkHash& hash) {
     const uint64_t sum = checksum(piece);
     chunks.push_back({piece.size() == bytes.size() ? std::move(bytes) : Bytes(piece), hash, sum});
@@ -41,6 +42,7 @@ struct ChunkHasher::Batch {
     const auto is_begun = [](const Content& content) { return content.progress.taken_bytes > 0; };
     const bool by_lanes = leaves_a_rest || std::ranges::any_of(contents, is_begun);
     for (Content& content : contents) {
+      if (content.is_hashed()) continue;
       if (by_lanes && content.whole) {
         in_lanes.push_back({content.bytes, &content.progress});
         continue;
@@ -55,7 +57,8 @@ struct ChunkHasher::Batch {
     if (!by_lanes) return;
     go_on_in_lanes(lane_codes_here().back(), std::move(in_lanes), leaves_a_rest ? kBusyLanesMin : 1);
     for (Content& content : contents) {
-      if (content.progress.hash) content.add_chunk(content.bytes, *content.progress.hash);
+      if (content.progress.hash && !content.is_hashed())
+        content.add_chunk(content.bytes, *content.progress.hash);
     }
   }
 };
@@ -93,13 +96,14 @@ Future<std::vector<HashedChunk>> ChunkHasher::add(Content content) {
   }
   const Answer answer(env_.executor);
   put_in_line(std::move(content), answer);
-  if (lanes_are_full()) hand_over();
+  if (lanes_are_full()) go_on();
   return answer.future();
 }
 
 void ChunkHasher::put_in_line(Content content, Answer answer) {
   if (!waiting_) waiting_ = std::make_shared<Batch>();
-  waiting_->expected_chunks += content.whole ? 1 : 1 + content.bytes.size() / kChunkSizeWanted;
+  if (!content.is_hashed())
+    waiting_->expected_chunks += content.whole ? 1 : 1 + content.bytes.size() / kChunkSizeWanted;
   waiting_->contents.push_back(std::move(content));
   answers_.push_back(std::move(answer));
 }
@@ -111,8 +115,9 @@ bool ChunkHasher::may_wait() const {
          std::ranges::all_of(waiting_->contents, &Content::of_stream);
 }
 
+// A stream has one worker, so that it keeps its order.
 void ChunkHasher::go_on() {
-  if (!waiting_ || (at_work_ > 0 && !lanes_are_full())) return;
+  if (!waiting_ || (at_work_ > 0 && (!lanes_are_full() || may_wait()))) return;
   if (lanes_are_full() || !may_wait()) return hand_over();
   if (!waits_until_) waits_until_ = env_.clock.now() + kFillWithin;
   if (!std::exchange(timer_runs_, true)) tasks_.spawn(end_vain_waits());
@@ -125,17 +130,18 @@ void ChunkHasher::hand_over() {
   tasks_.spawn(work_on(std::exchange(waiting_, nullptr), std::exchange(answers_, {})));
 }
 
+// No chunk passes an earlier one of its batch: they are stored as they are answered, and those that stand in
+// their file's order are read from the disk together.
 Task<void> ChunkHasher::work_on(std::shared_ptr<Batch> batch, std::vector<Answer> answers) {
   auto worked = env_.workers.run([batch] { batch->run(); });
   co_await worked;
-  for (size_t i = 0; i < answers.size(); ++i) {
-    Content& content = batch->contents[i];
-    if (content.chunks.empty()) {
-      put_in_line(std::move(content), answers[i]);
-    } else {
-      answers[i].set(std::move(content.chunks));
-    }
-  }
+  size_t i = 0;
+  for (; i < answers.size() && batch->contents[i].is_hashed(); ++i)
+    answers[i].set(std::move(batch->contents[i].chunks));
+  const std::shared_ptr<Batch> later = std::exchange(waiting_, nullptr);
+  const std::vector<Answer> later_answers = std::exchange(answers_, {});
+  for (; i < answers.size(); ++i) put_in_line(std::move(batch->contents[i]), answers[i]);
+  for (i = 0; i < later_answers.size(); ++i) put_in_line(std::move(later->contents[i]), later_answers[i]);
   --at_work_;
   go_on();
 }
