@@ -98,6 +98,32 @@ class FarWriters : public SlowLines, public testing::WithParamInterface<std::str
       world_.run_for(apart);
     }
   }
+  Task<void> append(Written line) {
+    const Instant began = world_.now();
+    auto appending = cluster_.client("alice").session().append(line.path, line.content);
+    const auto done = co_await appending;
+    line.took = world_.now() - began;
+    if (done) written_.push_back(std::move(line));
+  }
+  // To one file, which has so many bytes before.
+  void append_lines(int lines, size_t bytes) {
+    SimClient& alice = cluster_.client("alice");
+    ASSERT_TRUE(alice.await(alice.session().put("/log", some_bytes(1, bytes), {}), 10s));
+    for (int i = 0; i < lines; ++i) {
+      alice.spawn(append({"/log", fmt::format("line {}\n", i)}));
+      world_.run_for(kTrip / 20);
+    }
+  }
+  void expect_appended_once() {
+    SimClient& bob = cluster_.client("bob");
+    const auto read = bob.await(bob.session().read("/log", {.length = 1 << 20}), 30s);
+    ASSERT_TRUE(read && *read);
+    const Bytes& log = (*read)->bytes;
+    for (const Written& line : written_) {
+      EXPECT_TRUE(log.contains(line.content)) << line.content;
+      EXPECT_EQ(log.find(line.content), log.rfind(line.content)) << line.content;
+    }
+  }
   void expect_written() {
     SimClient& bob = cluster_.client("bob");
     for (const Written& file : written_) {
@@ -147,6 +173,38 @@ TEST_P(FarWriters, AllEndWhenTheOtherHalfLosesItsPowerAmidThem) {
   cluster_.start("ss1_backup");
   world_.run_for(30s);
   expect_written();
+}
+
+TEST_P(FarWriters, ThoseOfOneFileTakeOneTripToo) {
+  for (const size_t bytes : {1000, 300'000}) {
+    written_.clear();
+    append_lines(100, bytes);
+    world_.run_for(1s);
+    ASSERT_EQ(written_.size(), 100u);
+    for (const Written& line : written_) EXPECT_LT(line.took, kTrip * 3 / 2) << bytes << ", " << line.content;
+    expect_appended_once();
+  }
+}
+
+TEST_P(FarWriters, WhatWasAcknowledgedOfOneFileOutlastsThePrimary) {
+  append_lines(100, 300'000);
+  cluster_.client("alice").break_off();
+  world_.power_cut(world_.host("ss1"));
+  world_.run_for(10s);
+  EXPECT_GT(written_.size(), 60u);
+  expect_appended_once();
+}
+
+TEST_P(FarWriters, ThoseOfOneFileEndWhenTheOtherHalfLosesItsPowerAmidThem) {
+  append_lines(100, 300'000);
+  world_.power_cut(world_.host("ss1_backup"));
+  world_.run_for(20s);
+  EXPECT_EQ(written_.size(), 100u);
+  world_.power_cut(world_.host("ss1"));
+  world_.power_on(world_.host("ss1_backup"));
+  cluster_.start("ss1_backup");
+  world_.run_for(30s);
+  expect_appended_once();
 }
 
 INSTANTIATE_TEST_SUITE_P(By, FarWriters, testing::Values("relay", "direct"));

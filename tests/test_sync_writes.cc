@@ -13,19 +13,22 @@ using namespace std::chrono_literals;
 
 class ToldHolders : public SecondHolders {
  public:
-  explicit ToldHolders(Executor& executor) : allowed_changed(executor) {}
+  explicit ToldHolders(Env& env) : allowed_changed(env.executor), env_(env) {}
+  bool is_other_half() const override { return !trips.empty(); }
   Status possible() const override {
     if (refusal.empty()) return {};
     return fail(Code::kUnavailable, refusal);
   }
-  Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) override {
+  Task<Result<Answer>> hold(Epoch epoch, Load load) override {
+    const Trip trip = trips.empty() ? Trip() : trips[std::min<size_t>(calls, trips.size() - 1)];
     ++calls;
+    if (trip.there > 0s) co_await sleep_for(env_, trip.there);
     while (!allowed && !std::exchange(allowed_once, false)) {
       auto changed = allowed_changed.wait();
       co_await changed;
     }
     Answer answer{.outcomes = {}, .holder = "ss1_backup", .other_half = true};
-    for (const auto& version : versions) {
+    for (const auto& version : load.versions) {
       wire::ApplyOutcome& outcome = answer.outcomes.emplace_back();
       Version& head = heads[version.file_id()];
       *outcome.mutable_head() = to_wire(head);
@@ -38,6 +41,8 @@ class ToldHolders : public SecondHolders {
         head = from_wire(version.version());
       }
     }
+    if (trip.back > 0s) co_await sleep_for(env_, trip.back);
+    if (trip.answer_is_lost) co_return fail(Code::kUnavailable, "no answer");
     co_return answer;
   }
   void allow(bool now) {
@@ -55,6 +60,15 @@ class ToldHolders : public SecondHolders {
   Notifier allowed_changed;
   std::map<uint64_t, Version> heads;  // What the second holder has.
   int calls = 0;
+  struct Trip {
+    Duration there{};
+    Duration back{};
+    bool answer_is_lost = false;
+  };
+  std::vector<Trip> trips;  // Of each call to a half that is far; the last is that of all further ones.
+
+ private:
+  Env& env_;
 };
 
 class SyncWritesTest : public testing::Test {
@@ -68,7 +82,7 @@ class SyncWritesTest : public testing::Test {
   }
   void serve(uint64_t epoch) {
     Env& env = world_.find_process("store")->env();
-    if (!holders_) holders_ = std::make_unique<ToldHolders>(env.executor);
+    if (!holders_) holders_ = std::make_unique<ToldHolders>(env);
     ss_.epoch = epoch;
     ASSERT_TRUE(fence_.begin_serve(Epoch{epoch}));
     if (!writes_) {
@@ -88,7 +102,7 @@ class SyncWritesTest : public testing::Test {
     holders_.reset();
     ASSERT_TRUE(ss_.open());
     fence_ = EpochFence(kNoEpoch, kNoEpoch);
-    holders_ = std::make_unique<ToldHolders>(world_.find_process("store")->env().executor);
+    holders_ = std::make_unique<ToldHolders>(world_.find_process("store")->env());
     holders_->heads = heads;
     holders_->allow(false);
     serve(4);
@@ -229,6 +243,62 @@ TEST_F(SyncWritesTest, WhatRetentionTookWasSettled) {
   holders_->allow(true);
   world_.run_for(1s);
   EXPECT_EQ(readable(1), "newest");
+}
+
+// Each write begins 100 ms after the one before.
+class FollowingPushesTest : public SyncWritesTest {
+ protected:
+  static constexpr ToldHolders::Trip kUsual{200ms, 200ms};
+  // Of the calls behind that for version 3.1.
+  void go_on_with(std::vector<ToldHolders::Trip> trips) {
+    trips.insert(trips.begin(), kUsual);
+    trips.push_back(kUsual);
+    holders_->trips = std::move(trips);
+    ASSERT_EQ(put(1, "one", true), "3.1 on ss1_backup");
+  }
+  std::shared_ptr<Waiting> begin_checkpoint() {
+    Change change = ss_.change(1, 0);
+    change.sync = true;
+    change.tag = "kept";
+    auto waiting = std::make_shared<Waiting>();
+    ss_.spawn(wait_for(waiting, writes_->carry(FileId{1}, Epoch{3}, true, ss_->checkpoint(std::move(change)))));
+    world_.run_for(100ms);
+    return waiting;
+  }
+};
+
+TEST_F(FollowingPushesTest, ACheckpointThatIsConfirmedFirstHidesNoContent) {
+  go_on_with({{.there = 10ms, .back = 1s}, {.there = 10ms, .back = 200ms}});
+  auto two = begin(1, "two", true);
+  auto checkpoint = begin_checkpoint();
+  auto three = begin(1, "three", true);
+  ASSERT_TRUE(world_.run_until([&] { return two->answer.has_value(); }, 5s));
+  EXPECT_EQ(readable(1), "3.2");
+  world_.run_for(5s);
+  EXPECT_TRUE(checkpoint->answer);
+  EXPECT_EQ(three->answer, "3.4 on ss1_backup");
+}
+
+TEST_F(FollowingPushesTest, WritersWhoNeverPauseGoOnAfterOneWasOvertakenOrLost) {
+  go_on_with({{.there = 350ms}, kUsual, kUsual, kUsual, kUsual, {200ms, 200ms, /*answer_is_lost=*/true}});
+  std::vector<std::shared_ptr<Waiting>> writes;
+  for (int i = 0; i < 40; ++i) writes.push_back(begin(1, std::to_string(i), true));
+  EXPECT_EQ(writes[34]->answer, "3.36 on ss1_backup");
+  world_.run_for(1s);
+  EXPECT_EQ(holders_->heads[1], (Version{Epoch{3}, 41}));
+  EXPECT_EQ(writes_->waiting(), 0u);
+}
+
+TEST_F(FollowingPushesTest, ThoseOfAnEpochThatIsOverCountInNoOther) {
+  go_on_with({{.there = 10ms, .back = 1s}, {.there = 10ms, .back = 1s}});
+  begin(1, "two", true);
+  begin(1, "three", true);
+  ASSERT_EQ(holders_->calls, 3);
+  serve(4);
+  auto four = begin(1, "four", true);
+  world_.run_for(3s);
+  EXPECT_EQ(four->answer, "4.1 on ss1_backup");
+  EXPECT_EQ(writes_->waiting(), 0u);
 }
 
 TEST_F(SyncWritesTest, AnEpochThatEndsLeavesTheOutcomeUnknown) {

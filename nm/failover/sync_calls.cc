@@ -56,9 +56,10 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
   const Instant end = env_.clock.now() + kPatience;
   const Epoch epoch{request.epoch()};
   const std::string source = request.server();
-  std::vector<wire::VersionRecord> versions(std::move_iterator(request.mutable_versions()->begin()),
-                                            std::move_iterator(request.mutable_versions()->end()));
-  request.clear_versions();
+  wire::ApplyRequest apply;
+  apply.set_epoch(number(epoch));
+  for (auto& version : *request.mutable_versions()) *apply.add_items()->mutable_version() = std::move(version);
+  if (request.has_enclosed()) *apply.mutable_enclosed() = std::move(*request.mutable_enclosed());
   while (true) {
     const auto [server, pair, other, acting] = catalogue_->half(source);
     if (pair == nullptr || pair->acting != server->id || pair->epoch != epoch || server->incarnation != request.incarnation()) {
@@ -68,14 +69,17 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
     const std::string target = other->name;
     Result<wire::ReplicateReply> reply = fail(Code::kUnavailable, target + " does not answer");
     if (other->in_sync) {
-      if (links_->peer(target)) reply = co_await relay(source, target, epoch, pair->name, versions);
+      apply.set_pair(pair->name);
+      if (links_->peer(target)) reply = co_await relay(source, target, &apply);
     } else if (!failover_->returning().is_finishing(target)) {
       if (auto possible = hints_back_up(*server, *other); !possible) {
         co_return fail(Code::kUnavailable, target + " is not in sync, and " + possible.error().message);
       }
       // Without versions it only asks how much room there is.
-      if (versions.empty() || is_second_machine(*server, *other)) {
-        reply = co_await hint(source, target, epoch, versions);
+      if (apply.items().empty() || is_second_machine(*server, *other)) {
+        std::vector<wire::VersionRecord> versions;
+        for (const auto& item : apply.items()) versions.push_back(item.version());
+        reply = co_await hint(source, target, epoch, std::move(versions), apply.has_enclosed());
       } else {
         lead_elsewhere_();  // The storage server asks that one again.
       }
@@ -94,19 +98,19 @@ Task<Status> SyncCalls::carry_big(std::string source, std::string target, wire::
   return failover_->worker(target)->carry_big(std::move(source), std::move(version));
 }
 
-Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::string target, Epoch epoch, std::string pair,
-                                                    std::vector<wire::VersionRecord> versions) {
-  wire::ApplyRequest apply;
-  apply.set_epoch(number(epoch));
-  apply.set_pair(pair);
-  if (std::ranges::any_of(versions, is_big)) {
-    auto carrying = carry_all(&env_.executor, versions_in(versions), std::bind_front(&SyncCalls::carry_big, this, source, target));
+Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::string target, const wire::ApplyRequest* apply) {
+  const Epoch epoch{apply->epoch()};
+  std::vector<const wire::VersionRecord*> big;
+  for (const auto& item : apply->items()) {
+    if (is_big(item.version())) big.push_back(&item.version());
+  }
+  if (!big.empty() && !apply->has_enclosed()) {
+    auto carrying = carry_all(&env_.executor, std::move(big), std::bind_front(&SyncCalls::carry_big, this, source, target));
     const Status chunks = co_await carrying;
     if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, epoch, chunks.error().message);
     if (!chunks) co_return std::unexpected(chunks.error());
   }
-  for (auto& version : versions) *apply.add_items()->mutable_version() = std::move(version);
-  auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, apply);
+  auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, *apply);
   if (!applied) {
     Code code = applied.error().code;
     if (code == Code::kNoSpace || code == Code::kCorrupt || code == Code::kInternal) {
@@ -146,7 +150,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::set_behind(std::string target, Epo
 }
 
 Task<Result<wire::ReplicateReply>> SyncCalls::hint(std::string source, std::string target, Epoch epoch,
-                                                   std::vector<wire::VersionRecord> versions) {
+                                                   std::vector<wire::VersionRecord> versions, bool enclosed) {
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
   wire::ReplicateReply reply;
@@ -166,6 +170,9 @@ Task<Result<wire::ReplicateReply>> SyncCalls::hint(std::string source, std::stri
       const Status fit = check_hints_fit(catalogue_, server->pair, FileId{version.file_id()});
       outcome->set_outcome(fit ? wire::ApplyOutcome::NOT_ON_HEAD : wire::ApplyOutcome::REFUSED);
       outcome->set_text(fit ? "what " + target + " lacks before goes first" : fit.error().message);
+    } else if (enclosed && is_big(version)) {
+      // Its hint may need far more than the other half would have, and small writes wait for this answer.
+      outcome->set_outcome(wire::ApplyOutcome::CHUNK_MISSING);
     } else {
       outcome->set_outcome(wire::ApplyOutcome::APPLIED);
       behind = from_wire(version.version());

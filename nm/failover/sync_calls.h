@@ -52,10 +52,10 @@ class SyncCalls {
   // Whether this name node can keep such a hint, or one that could lead in its place.
   Status hints_back_up(const Server& source, const Server& target);
   Task<Status> carry_big(std::string source, std::string target, wire::VersionRecord version);
-  Task<Result<wire::ReplicateReply>> relay(std::string source, std::string target, Epoch epoch, std::string pair,
-                                           std::vector<wire::VersionRecord> versions);
+  // `apply` outlives it.
+  Task<Result<wire::ReplicateReply>> relay(std::string source, std::string target, const wire::ApplyRequest* apply);
   Task<Result<wire::ReplicateReply>> hint(std::string source, std::string target, Epoch epoch,
-                                          std::vector<wire::VersionRecord> versions);
+                                          std::vector<wire::VersionRecord> versions, bool enclosed);
   Task<Result<wire::ReplicateReply>> set_behind(std::string target, Epoch epoch, std::string why);
 
   Env& env_;

@@ -19,6 +19,7 @@
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
 #include "common/wire/durability.pb.h"
+#include "common/wire/pushed.h"
 
 namespace understudy {
 namespace {
@@ -37,6 +38,7 @@ constexpr auto kRestBehindPages = std::chrono::milliseconds(10);
 constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kPromisedEvery = std::chrono::seconds(1);
+constexpr auto kPushedFor = std::chrono::seconds(10);  // Then the batch is put together anew.
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
 bool is_big_batch(const std::vector<Job>& jobs) { return ReplicationWorker::is_big_job(jobs.front()); }
@@ -539,14 +541,21 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   }
   wire::FetchRequest fetch;
   fetch.set_bytes_max(batch_.bytes);
+  // Enclosed chunks go past carry_big(). With a long push the job goes along, so that it ends with it.
+  fetch.set_unless_pushed(std::ranges::any_of(jobs, [](const Job& job) { return job.bytes <= kSmallJobBytes; }));
   for (const Job& job : jobs) {
     auto* item = fetch.add_items();
     item->set_file_id(number(job.object));
     *item->mutable_from() = to_wire(job.from);
     *item->mutable_to() = to_wire(job.to);
   }
-  const Instant asked = env_.clock.now();
+  Instant asked = env_.clock.now();
   auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch);
+  for (const Instant until = asked + kPushedFor; fetched && is_all_pushed(*fetched) && asked < until;) {
+    co_await sleep_for(env_, kPushedYet);
+    asked = env_.clock.now();
+    fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch);
+  }
   const Duration fetching = env_.clock.now() - asked;
   if (!fetched) batch_.carried(batch_.bytes, fetching, false);
   if (!fetched) co_return false;
@@ -615,8 +624,9 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
     }
   }
   bool all = true, any = false;
-  std::vector<Job> misfits;
+  std::vector<Job> misfits, pushed;
   for (size_t i = 0; i < jobs.size(); ++i) {
+    if (fetched->files(static_cast<int>(i)).pushed()) pushed.push_back(jobs[i]);
     switch (carried[i]) {
       case Carried::kWhole:
       case Carried::kPart:
@@ -628,7 +638,12 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
       case Carried::kNotYet: all = false; break;
     }
   }
-  co_await repair_all(std::move(source), std::move(misfits));
+  co_await repair_all(source, std::move(misfits));
+  // In the next batch the job of a file that is written all the time would have a newer version to wait for.
+  if (!pushed.empty() && pushed.size() < jobs.size() && source == acting_half()) {
+    co_await commit_done();
+    co_return co_await carry_versions(std::move(source), std::move(pushed)) || any;
+  }
   // What did not fit into this fetch is taken again with the next batch.
   co_return all || any;
 }

@@ -223,7 +223,7 @@ Task<Result<Reply>> ClientCalls::handle(Peer* peer, uint16_t type, const Bytes& 
     case wire::STORE_CHUNK:
     case wire::APPLY:
       if (!client(peer).partner) return refuse(Code::kDenied, "only the other half of the pair may ask for this");
-      if (type == wire::APPLY) return replica_calls_->apply_pushed(message);
+      if (type == wire::APPLY) return replica_calls_->apply_call(message, /*pushed=*/true);
       return replica_calls_->handle(peer, type, message, std::move(body));
     case wire::FETCH_LENT: return replica_calls_->handle(peer, type, message, std::move(body));
     default: return refuse(Code::kInvalid, "a storage server does not take this call from a client");

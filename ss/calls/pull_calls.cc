@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/wire/convert.h"
+#include "common/wire/pushed.h"
 #include "ss/links/half_chunks.h"
 
 namespace understudy {
@@ -13,7 +14,6 @@ using namespace std::chrono_literals;
 constexpr Duration kFetchTimeout = 30s;
 // Then the name node is told how far it came, and asks for the rest: it waits no longer than for any other call.
 constexpr Duration kPullFor = 10s;
-constexpr Duration kPushedYet = 50ms;
 // A connection to another pair that nobody has used for so long is closed.
 constexpr Duration kSourceKept = 60s;
 
@@ -76,7 +76,7 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
   fetch.set_unless_pushed(apply.arriving() == 0);
   CO_ASSIGN_OR_RETURN(auto fetched, co_await link->fetch(request.source(), fetch, kFetchTimeout));
   // Answered at once, the name node would come with the same jobs again, and with no others.
-  while (!fetched.files().empty() && std::ranges::all_of(fetched.files(), &wire::FetchedFile::pushed) && state_->env.clock.now() < until) {
+  while (is_all_pushed(fetched) && state_->env.clock.now() < until) {
     const uint64_t hang_ups = link->hang_ups();
     co_await sleep_for(state_->env, kPushedYet);
     if (hang_ups != link->hang_ups()) break;

@@ -1,6 +1,7 @@
 #include "ss/calls/replica_calls.h"
 
 #include <algorithm>
+#include <map>
 
 #include "common/base/log.h"
 #include "common/base/path.h"
@@ -31,6 +32,32 @@ class Applying {
   ServerState* state_;
 };
 
+// What came with the versions of one APPLY, pinned for as long as that runs.
+class EnclosedChunks {
+ public:
+  explicit EnclosedChunks(ServerState* state) : state_(state) {}
+  EnclosedChunks(const EnclosedChunks&) = delete;
+  EnclosedChunks& operator=(const EnclosedChunks&) = delete;
+  ~EnclosedChunks() {
+    for (const auto& [file, chunks] : pinned_) state_->store->unpin(file, chunks);
+  }
+
+  // Why one is refused its sender hears when it sends that one by itself.
+  Task<void> store(wire::Enclosure enclosed) {
+    for (wire::EnclosedChunk& chunk : *enclosed.mutable_chunks()) {
+      const FileId file{chunk.file_id()};
+      ChunkHash hash;
+      if (state_->fence.lease_live(state_->env.clock.now()) || !parse_chunk_hash(chunk.hash(), hash)) co_return;
+      auto storing = state_->store->store_enclosed(file, hash, chunk.level(), std::move(*chunk.mutable_content()));
+      if (co_await storing) pinned_[file].push_back({hash});
+    }
+  }
+
+ private:
+  ServerState* state_;
+  std::map<FileId, ChunkRefs> pinned_;
+};
+
 }  // namespace
 
 Task<Result<Reply>> ReplicaCalls::handle(Peer* peer, uint16_t type, Bytes message, Bytes body) {
@@ -45,7 +72,7 @@ Task<Result<Reply>> ReplicaCalls::handle(Peer* peer, uint16_t type, Bytes messag
       return answered<wire::MissingChunksRequest>(store, &FileStore::missing_chunks, std::move(message));
     case wire::STORE_CHUNK:
       return with<wire::StoreChunkRequest>(this, &ReplicaCalls::store_chunk, message, body);
-    case wire::APPLY: return with<wire::ApplyRequest>(this, &ReplicaCalls::apply, message);
+    case wire::APPLY: return apply_call(message, /*pushed=*/false);
     case wire::PULL: return with<wire::PullRequest>(this, &ReplicaCalls::pull, message);
     case wire::SET_ASIDE: return with<wire::SetAsideRequest>(this, &ReplicaCalls::set_aside, message);
     case wire::KEEP_ASIDE: return with<wire::KeepAsideRequest>(this, &ReplicaCalls::keep_aside, message);
@@ -240,7 +267,14 @@ Task<Result<Reply>> ReplicaCalls::flush() {
   co_return make_reply(reply);
 }
 
-Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request) {
+Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request, bool pushed) {
+  // Before any check, which might not hold any more afterwards.
+  EnclosedChunks enclosed(state_);
+  if (request.has_enclosed()) co_await enclosed.store(std::move(*request.mutable_enclosed()));
+  // The other half may have given up and gone by way of the name node, and a file's partition may have left since.
+  for (const auto& item : request.items()) {
+    if (pushed && item.has_version()) CO_RETURN_IF_ERROR(state_->partitions.fence().check_here(FileId{item.version().file_id()}));
+  }
   // Names go to every server of the cluster, under no epoch of its own pair.
   bool versions = false;
   for (const auto& item : request.items()) versions |= item.has_version();
@@ -263,15 +297,10 @@ Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request) {
   co_return make_reply(reply);
 }
 
-// Its sender may have given up and gone by way of the name node, and a file's partition may have left since.
-Task<Result<Reply>> ReplicaCalls::apply_pushed(const Bytes& message) {
+Task<Result<Reply>> ReplicaCalls::apply_call(const Bytes& message, bool pushed) {
   wire::ApplyRequest request;
   if (!request.ParseFromString(message)) return refuse_damaged();
-  for (const auto& item : request.items()) {
-    const Status here = state_->partitions.fence().check_here(FileId{item.version().file_id()});
-    if (item.has_version() && !here) return refuse(here.error());
-  }
-  return apply(std::move(request));
+  return apply(std::move(request), pushed);
 }
 
 Task<Result<Reply>> ReplicaCalls::pull(wire::PullRequest request) {

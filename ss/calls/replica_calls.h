@@ -30,8 +30,8 @@ class ReplicaCalls : public PeerHandler {
 
   // Stops acknowledging, lets what is under way end, announces all, gives the lease back.
   Task<Status> drain(Epoch epoch);
-  // An APPLY of the other half.
-  Task<Result<Reply>> apply_pushed(const Bytes& message);
+  // `pushed`: by the other half.
+  Task<Result<Reply>> apply_call(const Bytes& message, bool pushed);
 
  private:
   Task<Result<Reply>> keep_mark(wire::KeepMarkRequest request);
@@ -44,7 +44,7 @@ class ReplicaCalls : public PeerHandler {
   Task<Result<Reply>> serve(wire::ServeRequest request);
   Task<Result<Reply>> drain_call(wire::DrainRequest request);
   Task<Result<Reply>> flush();
-  Task<Result<Reply>> apply(wire::ApplyRequest request);
+  Task<Result<Reply>> apply(wire::ApplyRequest request, bool pushed);
   Task<Result<Reply>> keep_aside(wire::KeepAsideRequest request);
   Task<Result<Reply>> pull(wire::PullRequest request);
   Task<Result<Reply>> set_aside(wire::SetAsideRequest request);

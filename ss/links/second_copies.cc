@@ -65,13 +65,13 @@ Status SecondCopies::possible() const {
   return {};
 }
 
-Task<Result<SecondHolders::Answer>> SecondCopies::hold(Epoch epoch, std::vector<wire::VersionRecord> versions) {
+Task<Result<SecondHolders::Answer>> SecondCopies::hold(Epoch epoch, Load load) {
   if (may_go_directly()) {
-    auto answer = co_await directly(epoch, versions);
+    auto answer = co_await directly(epoch, load);
     // Out of reach from here, the name node may reach it or know that it failed. What it refuses, that one settles.
     if (answer || answer.error().code == Code::kStaleEpoch || name_node_ == nullptr) co_return answer;
   }
-  co_return co_await by_name_node(epoch, std::move(versions));
+  co_return co_await by_name_node(epoch, std::move(load));
 }
 
 Task<Status> SecondCopies::push_chunks(wire::Endpoint other, wire::VersionRecord version) {
@@ -80,17 +80,20 @@ Task<Status> SecondCopies::push_chunks(wire::Endpoint other, wire::VersionRecord
   co_return co_await carry_chunks(&state_->env.executor, &from, &to, std::move(version), {.line = direct_->chunks()});
 }
 
-Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, std::vector<wire::VersionRecord> versions) {
+Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, Load load) {
   const wire::Endpoint other = route_.other();
   wire::ApplyRequest apply;
   apply.set_epoch(number(epoch));
   apply.set_pair(state_->pair);
-  if (std::ranges::any_of(versions, is_big)) {
-    auto carrying = carry_all(&state_->env.executor, versions_in(versions), std::bind_front(&SecondCopies::push_chunks, this, other));
+  if (load.enclosed) {
+    *apply.mutable_enclosed() = *std::move(load.enclosed);
+  } else if (std::ranges::any_of(load.versions, is_big)) {
+    auto carrying = carry_all(&state_->env.executor, versions_in(load.versions), std::bind_front(&SecondCopies::push_chunks, this, other));
     CO_RETURN_IF_ERROR(co_await carrying);
   }
-  for (auto& version : versions) *apply.add_items()->mutable_version() = std::move(version);
-  CO_ASSIGN_OR_RETURN(auto applied, co_await direct_->call<wire::ApplyReply>(other, wire::APPLY, std::move(apply), kDirectTimeout));
+  for (auto& version : load.versions) *apply.add_items()->mutable_version() = std::move(version);
+  const Duration timeout = apply.enclosed().chunks().empty() ? kDirectTimeout : kChunkTimeout;
+  CO_ASSIGN_OR_RETURN(auto applied, co_await direct_->call<wire::ApplyReply>(other, wire::APPLY, std::move(apply), timeout));
   Answer answer;
   answer.outcomes.assign(applied.outcomes().begin(), applied.outcomes().end());
   answer.holder = other.server();
@@ -121,9 +124,10 @@ Task<std::optional<SecondHolders::Holding>> SecondCopies::held(FileId file) {
   co_return Holding{from_wire(reply->held()), reply->room_bytes()};
 }
 
-Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, std::vector<wire::VersionRecord> versions) {
+Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, Load load) {
   wire::ReplicateRequest request;
-  for (auto& version : versions) *request.add_versions() = std::move(version);
+  for (auto& version : load.versions) *request.add_versions() = std::move(version);
+  if (load.enclosed) *request.mutable_enclosed() = *std::move(load.enclosed);
   auto reply = co_await replicate(epoch, std::move(request), kHoldTimeout);
   if (!reply) co_return std::unexpected(reply.error());
   Answer answer;

@@ -35,15 +35,15 @@ class SecondCopies : public SecondHolders {
   bool is_other_half() const override { return route_.in_sync(); }
   Status room_for(uint64_t new_bytes) const override;
   Task<std::optional<Holding>> held(FileId file) override;
-  Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) override;
+  Task<Result<Answer>> hold(Epoch epoch, Load load) override;
   // A new chunk, with its index in its upload.
   void staged(FileId file, uint64_t index, const ChunkHash& hash, BytesView bytes);
 
  private:
   bool may_go_directly() const { return route_.direct() && route_.in_sync() && !route_.other().address().empty(); }
   Task<Status> push_chunks(wire::Endpoint other, wire::VersionRecord version);
-  Task<Result<Answer>> directly(Epoch epoch, std::vector<wire::VersionRecord> versions);
-  Task<Result<Answer>> by_name_node(Epoch epoch, std::vector<wire::VersionRecord> versions);
+  Task<Result<Answer>> directly(Epoch epoch, Load load);
+  Task<Result<Answer>> by_name_node(Epoch epoch, Load load);
   Task<Result<wire::ReplicateReply>> replicate(Epoch epoch, wire::ReplicateRequest request, Duration timeout);
   Task<void> ask_for_room();
   Task<void> send_ahead(FileId file, ChunkHash hash, Bytes bytes);

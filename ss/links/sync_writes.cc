@@ -1,8 +1,6 @@
 #include "ss/links/sync_writes.h"
 
 #include <algorithm>
-#include <span>
-#include <tuple>
 #include <utility>
 
 #include "common/base/log.h"
@@ -20,21 +18,12 @@ namespace {
 
 using namespace std::chrono_literals;
 
-constexpr size_t kFilesInPush = 256;
-constexpr uint64_t kPushBytes = 4 << 20;
-constexpr uint64_t kFullPushBytes = 512 << 10;
-constexpr ptrdiff_t kSinglesFirst = 4;  // In each push, ahead of trees: half of it at most.
-constexpr size_t kBigPushesAtOnce = 4;  // Whatever their sizes.
-constexpr uint64_t kPassingPart = 8;    // Beyond those, one goes that is at most such a part of the smallest.
-constexpr Duration kRetryMin = 10ms;
-constexpr Duration kRetryMax = 200ms;
 // Then the asker hears that the outcome is unknown, and may ask again.
 constexpr Duration kPatience = 10s;
 constexpr Duration kReaderPatience = 2s;
 // Not longer: to delete may be the only way to make room for a second copy.
 constexpr Duration kDeletionPatience = 2s;
 constexpr Duration kHeldLookedAtEvery = 500ms;
-constexpr size_t kHeldRememberedMax = 1 << 16;
 
 constexpr std::string_view kOvertaken = "outcome unknown: the file was deleted before a second machine confirmed the change";
 constexpr std::string_view kDamagedAlone = "a part of it is damaged (bring the other half back, or PUT the file anew)";
@@ -64,8 +53,7 @@ class SyncWrites::ChangeUnderWay {
 };
 
 SyncWrites::SyncWrites(Env& env, FileStore* store, EpochFence* fence, SecondHolders* holders)
-    : env_(env), store_(store), fence_(fence), holders_(holders), budget_(LineBudget::among_servers(kPushBytes)),
-      deletions_(env.executor), work_(env.executor), tasks_(env.executor) {}
+    : env_(env), store_(store), fence_(fence), holders_(holders), deletions_(env.executor), work_(env.executor), tasks_(env.executor) {}
 
 // What is durable now is what readers go on with.
 SyncWrites::File& SyncWrites::open(FileId file) {
@@ -119,7 +107,7 @@ Task<Result<VersionInfo>> SyncWrites::delete_behind(FileId file, Task<Result<Ver
 
 void SyncWrites::close_if_settled(FileId file) {
   auto at = files_.find(file);
-  if (at == files_.end() || at->second.changes > 0 || at->second.pushing || at->second.wanted > at->second.held) return;
+  if (at == files_.end() || at->second.changes > 0 || at->second.pushes > 0 || at->second.wanted > at->second.held) return;
   at->second.changed.notify_all();
   files_.erase(at);
 }
@@ -159,6 +147,7 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
   if (sync && done && done->version <= before && at->second.held >= done->version) {
     // Done before, as another request's repeat: who holds it by now is asked anew.
     at->second.held = at->second.from = done->parent;
+    at->second.lacks = Lacks::kNoChunks;
     work_.notify_all();
   }
   Version newest = at->second.wanted;
@@ -240,9 +229,14 @@ Result<std::optional<Version>> SyncWrites::kept_content(FileId file, Version ver
   return *content;
 }
 
-Status SyncWrites::resume(const PartitionFence& partitions) {
+void SyncWrites::forget_all() {
   files_.clear();
   held_by_other_.clear();
+  ++round_;
+}
+
+Status SyncWrites::resume(const PartitionFence& partitions) {
+  forget_all();
   ASSIGN_OR_RETURN(remembered_, store_->sync_settled());
   ASSIGN_OR_RETURN(auto versions, store_->sync_versions(remembered_));
   unremembered_ = !versions.empty();
@@ -268,6 +262,7 @@ Status SyncWrites::resume(const PartitionFence& partitions) {
     file.size_bytes = newest->size_bytes;
     file.bytes_to_send = 2 * newest->size_bytes;
     file.settled = remembered_;
+    file.lacks = Lacks::kUnknown;
   }
   if (!files_.empty()) log_info(std::to_string(files_.size()) + " files may have sync versions that one machine holds");
   return {};
@@ -276,8 +271,7 @@ Status SyncWrites::resume(const PartitionFence& partitions) {
 void SyncWrites::epoch_ended() {
   if (fence_->serving() != kNoEpoch) return;
   for (auto& [id, file] : files_) file.changed.notify_all();
-  files_.clear();
-  held_by_other_.clear();
+  forget_all();
 }
 
 void SyncWrites::is_one_of_many(FileId file) {
@@ -285,272 +279,6 @@ void SyncWrites::is_one_of_many(FileId file) {
 }
 
 void SyncWrites::wake() { work_.notify_all(); }
-
-Task<void> SyncWrites::run() {
-  tasks_.spawn(look_at_limits());
-  for (bool took = false;;) {
-    auto work = work_.wait();
-    Epoch epoch = fence_->serving();
-    const bool rest = std::exchange(took, false);
-    if (epoch != kNoEpoch) {
-      if (small_pushes_ == 0 || (pushed_in_ == epoch && (fits_a_full_push() || turn_beside(0)))) {
-        std::vector<FileId> batch = take_small(rest);
-        took = !batch.empty();
-        small_pushes_ += took;
-        pushed_in_ = epoch;
-        if (took) tasks_.spawn(push(epoch, std::move(batch), /*alone=*/false));
-      }
-      while (auto file = take_big()) tasks_.spawn(push_big(epoch, *file));
-    }
-    if (!took) co_await work;
-  }
-}
-
-bool SyncWrites::File::is_due(Instant now) const { return !pushing && wanted > held && now >= not_before; }
-bool SyncWrites::File::has_failed() const { return retry > kRetryMin; }
-
-// Those that have waited longest first: announcements go in the order of the log, and wait for them.
-// `rest`: of what a push has just been taken from.
-std::vector<FileId> SyncWrites::take_small(bool rest) {
-  std::vector<std::tuple<Lsn, FileId, File*>> due;
-  const Instant now = env_.clock.now();
-  for (auto& [id, file] : files_) {
-    if (!file.big && file.is_due(now)) due.emplace_back(file.wanted_at, id, &file);
-  }
-  std::ranges::sort(due);
-  auto front = due.begin();
-  for (auto at = front; at != due.end() && front - due.begin() < kSinglesFirst; ++at) {
-    if (!std::get<File*>(*at)->of_many) std::rotate(front++, at, at + 1);
-  }
-  size_t count = 0;
-  uint64_t bytes = 0;
-  auto is_full = [&] { return count == kFilesInPush || bytes >= kFullPushBytes; };
-  while (count < due.size() && !is_full()) bytes += std::min(std::get<File*>(due[count++])->size_bytes, kInlineSizeMax);
-  backlog_ = is_full() || (backlog_ && small_pushes_ > 0);
-  std::vector<FileId> batch;
-  if (count == 0) return batch;
-  if (small_pushes_ > 0 && !(fits_a_full_push() && (is_full() || rest))) {
-    const auto turn = turn_beside(bytes);
-    if (!turn) return batch;
-    if (*turn > now) {
-      if (std::exchange(paced_until_, *turn) != *turn) tasks_.spawn(wake_after(*turn - now));
-      return batch;
-    }
-  }
-  for (const auto& [at, id, file] : std::span(due).first(count)) {
-    file->pushing = true;
-    batch.push_back(id);
-  }
-  return batch;
-}
-
-bool SyncWrites::fits_a_full_push() const { return small_pushes_ < budget_.bytes / kFullPushBytes; }
-
-// Of a push that is not full. Beside a tree single writes go with that; hints that are under way together are not
-// weighed together.
-std::optional<Instant> SyncWrites::turn_beside(uint64_t bytes) const {
-  if (backlog_ || !holders_->is_other_half()) return std::nullopt;
-  return pace_.next(small_pushes_, bytes);
-}
-
-std::optional<FileId> SyncWrites::take_big() {
-  // Hints that are under way together are not weighed together.
-  const uint64_t budget = holders_->is_other_half() ? big_budget_.bytes : std::min(big_budget_.bytes, kPushBytes);
-  const bool full = big_pushes_.size() >= kBigPushesAtOnce && big_bytes_ >= budget;
-  const uint64_t bytes_max = full ? *big_pushes_.begin() / kPassingPart : UINT64_MAX;
-  if (bytes_max < kInlineSizeMax) return std::nullopt;
-  Instant now = env_.clock.now();
-  std::optional<FileId> oldest;
-  for (const auto& [id, file] : files_) {
-    if (file.big && file.push_bytes <= bytes_max && file.is_due(now) && (!oldest || file.wanted_at < files_.at(*oldest).wanted_at)) oldest = id;
-  }
-  if (oldest) files_.at(*oldest).pushing = true;
-  return oldest;
-}
-
-Task<void> SyncWrites::push(Epoch epoch, std::vector<FileId> files, bool alone) {
-  co_await push_once(epoch, files, alone);
-  for (FileId id : files) {
-    auto at = files_.find(id);
-    if (at == files_.end()) continue;
-    at->second.pushing = false;
-    at->second.changed.notify_all();
-    close_if_settled(id);
-  }
-  if (!alone) --small_pushes_;
-  work_.notify_all();
-}
-
-Task<void> SyncWrites::push_big(Epoch epoch, FileId file) {
-  const uint64_t size = files_.at(file).push_bytes;
-  const Instant began = env_.clock.now();
-  const auto counted = big_pushes_.insert(size);
-  big_bytes_ += size;
-  co_await push(epoch, {file}, /*alone=*/true);
-  const bool failed = files_.contains(file) && files_.at(file).has_failed();
-  big_budget_.carried(size, env_.clock.now() - began, !failed && big_bytes_ >= big_budget_.bytes / 2);
-  big_pushes_.erase(counted);
-  big_bytes_ -= size;
-  work_.notify_all();
-}
-
-bool SyncWrites::brings(FileId file, Version version) const {
-  return holders_->is_other_half() && held(file, version) == Held::kNotYet && !files_.at(file).has_failed();
-}
-
-void SyncWrites::chunk_leaves(FileId file, uint64_t bytes) {
-  auto at = files_.find(file);
-  if (at == files_.end() || at->second.bytes_to_send < bytes) return;
-  at->second.bytes_to_send -= bytes;
-  sent_at_ = at->second.sent_at = env_.clock.now();
-}
-
-// Tried again, a little later each time, until the file is deleted.
-void SyncWrites::put_off(FileId id, const std::string& why) {
-  why_ = why;
-  auto at = files_.find(id);
-  if (at == files_.end()) return;
-  File& file = at->second;
-  file.from = file.held;
-  if (is_deleted(id)) return file.give_up();
-  file.not_before = env_.clock.now() + file.retry;
-  tasks_.spawn(wake_after(file.retry));
-  file.retry = std::min<Duration>(file.retry * 2, kRetryMax);
-}
-
-Task<void> SyncWrites::wake_after(Duration delay) {
-  auto pause = sleep_for(env_, delay);
-  co_await pause;
-  work_.notify_all();
-}
-
-// About. Of a file that has only grown it is what was added.
-uint64_t SyncWrites::bytes_to_push(const wire::FetchedFile& file) const {
-  uint64_t bytes = file.versions().rbegin()->size_bytes();
-  auto appends = [](const wire::VersionRecord& version) { return version.kind() == wire::CHANGE_APPEND; };
-  if (std::ranges::all_of(file.versions(), appends)) {
-    const auto before = store_->info(FileId{file.file_id()}, from_wire(file.versions(0).parent()));
-    if (before) bytes -= std::min(bytes, before->size_bytes);
-  }
-  return std::max(bytes, kInlineSizeMax);
-}
-
-// Of a version that was fetched without its content. Retention takes only what both halves have had.
-void SyncWrites::note_if_lost(FileId file, Version version) {
-  const auto at = files_.find(file);
-  const auto content = kept_content(file, version);
-  if (at != files_.end() && (!content || *content)) at->second.lost.insert(version);
-}
-
-Task<void> SyncWrites::push_once(Epoch epoch, std::vector<FileId> files, bool alone) {
-  wire::FetchRequest fetch;
-  // Files of which the second holder lacks many versions add more than was thought.
-  fetch.set_bytes_max(alone ? kPushBytes : std::max(backlog_ ? 0 : budget_.bytes, kFullPushBytes * 3 / 2));
-  for (FileId id : files) {
-    auto at = files_.find(id);
-    if (at == files_.end()) co_return;  // The epoch ended.
-    const File& file = at->second;
-    auto* item = fetch.add_items();
-    item->set_file_id(number(id));
-    *item->mutable_from() = to_wire(file.from);
-    *item->mutable_to() = to_wire(file.wanted);
-  }
-  auto fetched = co_await store_->fetch(std::move(fetch));
-  if (!fetched || fetched->files_size() != static_cast<int>(files.size())) {
-    for (FileId id : files) put_off(id, fetched ? "" : fetched.error().message);
-    co_return;
-  }
-  std::vector<wire::VersionRecord> versions;
-  std::vector<Pushed> pushed;
-  for (size_t i = 0; i < files.size(); ++i) {
-    wire::FetchedFile& file = *fetched->mutable_files(static_cast<int>(i));
-    if (file.versions_size() == 0) {
-      // Behind the bytes of the others; or what the second holder has is not in this line.
-      if (file.outcome() != wire::FetchedFile::NOT_YET) put_off(files[i], "the second holder has other versions of a file");
-      // Or retention took what these go onto: from the oldest that is left, and the answer says what is there.
-      if (auto at = files_.find(files[i]); at != files_.end() && file.outcome() == wire::FetchedFile::GONE) at->second.from = {};
-      continue;
-    }
-    if (!alone && std::ranges::any_of(file.versions(), is_big)) {
-      if (auto at = files_.find(files[i]); at != files_.end()) {
-        at->second.big = true;
-        at->second.push_bytes = bytes_to_push(file);
-      }
-      continue;
-    }
-    Pushed one{.file = files[i], .first = versions.size(), .versions = {}};
-    for (auto& version : *file.mutable_versions()) {
-      if (version.trimmed()) note_if_lost(files[i], from_wire(version.version()));
-      one.versions.push_back({from_wire(version.version()), version.kind() == wire::CHANGE_CHECKPOINT});
-      versions.push_back(std::move(version));
-    }
-    pushed.push_back(std::move(one));
-  }
-  if (versions.empty()) co_return;
-  const size_t count = versions.size();
-  uint64_t bytes = 0;
-  for (const auto& version : versions) bytes += version.ByteSizeLong();
-  const Instant sent = env_.clock.now();
-  if (!alone) {
-    pace_.left(sent, bytes);
-    work_.notify_all();
-  }
-  auto answer = co_await holders_->hold(epoch, std::move(versions));
-  if (!alone) {
-    const Duration took = env_.clock.now() - sent;
-    budget_.carried(bytes, took, answer && backlog_);
-    pace_.ended(sent + took, bytes, answer && answer->other_half ? std::optional(took) : std::nullopt);
-  }
-  if (fence_->serving() != epoch) co_return;
-  if (answer && answer->outcomes.size() != count) answer = fail(Code::kInternal, "an answer with other versions");
-  for (const Pushed& one : pushed) {
-    if (answer) {
-      take_answer(one, *answer);
-    } else {
-      put_off(one.file, answer.error().message);
-    }
-  }
-}
-
-void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& answer) {
-  auto at = files_.find(pushed.file);
-  if (at == files_.end()) return;
-  File& file = at->second;
-  // The name node keeps no hint of a file that it has removed, and confirms it all the same.
-  if (!answer.other_half && is_deleted(pushed.file)) return file.give_up();
-  for (size_t i = 0; i < pushed.versions.size(); ++i) {
-    const wire::ApplyOutcome& outcome = answer.outcomes[pushed.first + i];
-    if (outcome.outcome() == wire::ApplyOutcome::NOT_ON_HEAD) {
-      // It lacks some before: those go first.
-      Version head = from_wire(outcome.head());
-      if (head == file.from) return put_off(pushed.file, outcome.text());
-      file.from = head;
-      return;
-    }
-    if (outcome.outcome() != wire::ApplyOutcome::APPLIED && outcome.outcome() != wire::ApplyOutcome::ALREADY) {
-      return put_off(pushed.file, outcome.text());
-    }
-    const auto& [version, checkpoint] = pushed.versions[i];
-    // A job may have brought it first.
-    if (outcome.outcome() == wire::ApplyOutcome::APPLIED || version > file.held) sent_at_ = file.sent_at = env_.clock.now();
-    file.from = version;
-    if (version <= file.held) continue;
-    file.held = version;
-    file.holder = answer.holder;
-    file.hinted = !answer.other_half;
-    if (!checkpoint) file.readable = std::max(file.readable, version);
-    if (answer.other_half) {
-      if (held_by_other_.size() >= kHeldRememberedMax) held_by_other_.clear();
-      held_by_other_[pushed.file] = {version, answer.holder_lsn};
-    } else {
-      held_by_other_.erase(pushed.file);
-      note_hinted(pushed.file, version);
-    }
-  }
-  file.retry = kRetryMin;
-  file.big = false;
-  file.wanted_at = store_->durable_lsn();
-}
 
 SyncWrites::Held SyncWrites::held(FileId file, Version version) const {
   if (auto at = held_by_other_.find(file); at != held_by_other_.end() && version <= at->second.version) return Held::kByOtherHalf;

@@ -10,8 +10,10 @@
 //
 // A push of small versions takes all that wait, parents first. The next one waits for its answer, unless the
 // other half takes long (ss/core/push_pace.h). Big ones go beside them, and so do pushes that are full: those of
-// a tree keep both lines and the second holder's disk busy at once. A file is in one push at most. A push that fails
-// is tried again until the epoch ends.
+// a tree keep both lines and the second holder's disk busy at once. A push that fails is tried again until the epoch ends.
+// Few new chunks are enclosed (ss/store/enclosure.h), and versions with very few count as small.
+// A file's next small push to the other half may follow one that is under way. Its answer counts only if all before it
+// were confirmed, so versions come to be held in their order. Else the file rests until it is in no push.
 // Nothing here survives a restart but the flag in the version records: resume() finds
 // what may not be held twice.
 #pragma once
@@ -27,6 +29,7 @@
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
+#include "ss/core/enclosed_room.h"
 #include "ss/core/push_pace.h"
 #include "ss/store/file_gates.h"
 #include "ss/store/file_store.h"
@@ -61,8 +64,12 @@ class SecondHolders {
   };
   // Nothing: not known.
   virtual Task<std::optional<Holding>> held(FileId) { co_return std::nullopt; }
-  // Parents first. UNAVAILABLE, or a refusal of all of it.
-  virtual Task<Result<Answer>> hold(Epoch epoch, std::vector<wire::VersionRecord> versions) = 0;
+  struct Load {
+    std::vector<wire::VersionRecord> versions;  // Parents first.
+    std::optional<wire::Enclosure> enclosed;    // With it the other half is given no other chunks.
+  };
+  // UNAVAILABLE, or a refusal of all of it.
+  virtual Task<Result<Answer>> hold(Epoch epoch, Load load) = 0;
 };
 
 class SyncWrites {
@@ -128,6 +135,9 @@ class SyncWrites {
   bool has_backlog() const { return backlog_; }
 
  private:
+  static constexpr uint64_t kPushBytes = 4 << 20;
+
+  enum class Lacks : uint8_t { kNewChunks, kNoChunks, kUnknown };
   struct File {
     explicit File(Executor& executor) : changed(executor) {}
     bool is_due(Instant now) const;
@@ -148,7 +158,10 @@ class SyncWrites {
     Lsn settled = kNoLsn;   // What is sync and below is held twice,
     Version settled_with;   // as was seen when this was held.
     bool of_many = false;
-    bool pushing = false;
+    uint32_t pushes = 0;    // Under way.
+    Version sent;           // The newest in them, if a further one may follow.
+    bool out_of_step = false;  // One of them was not confirmed, so none follows.
+    Lacks lacks = Lacks::kNewChunks;  // The other half, as far as can be guessed.
     bool big = false;       // Its versions do not travel with others,
     uint64_t push_bytes = 0;  // and are about so much.
     Instant not_before{};   // No push before.
@@ -161,8 +174,16 @@ class SyncWrites {
   // Versions of one file in a push, and which of them are checkpoints.
   struct Pushed {
     FileId file = kNoFile;
+    Version onto;
+    bool follows = false;  // Another push, which brings `onto`.
     size_t first = 0;
-    std::vector<std::pair<Version, bool>> versions;
+    std::vector<std::pair<Version, bool>> versions{};
+  };
+  struct Push {
+    Epoch epoch = kNoEpoch;
+    uint64_t round = 0;  // round_ when it began.
+    bool alone = false;  // Of one big file.
+    std::vector<Pushed> files{};
   };
 
   File& open(FileId file);
@@ -176,15 +197,20 @@ class SyncWrites {
   bool is_deleted(FileId file) const;
   void close_if_settled(FileId file);
   Task<Status> until_held(FileId file, Version version, Epoch epoch, Duration limit);
-  std::vector<FileId> take_small(bool rest);
+  void forget_all();
+  Pushed take(FileId file);
+  std::vector<Pushed> take_small(bool rest);
   bool fits_a_full_push() const;
   std::optional<Instant> turn_beside(uint64_t bytes) const;
   std::optional<FileId> take_big();
-  Task<void> push(Epoch epoch, std::vector<FileId> files, bool alone);
-  Task<void> push_big(Epoch epoch, FileId file);
+  Task<void> run_push(Push push);
+  Task<void> push_big(Push push);
   uint64_t bytes_to_push(const wire::FetchedFile& file) const;
-  Task<void> push_once(Epoch epoch, std::vector<FileId> files, bool alone);
-  void take_answer(const Pushed& pushed, const SecondHolders::Answer& answer);
+  // The pointers outlive the task.
+  Task<SecondHolders::Load> load(Push* push);
+  Task<bool> enclose(const Push* push, const wire::FetchedFile* fetched, SecondHolders::Load* load);
+  Task<void> send(Push* push, SecondHolders::Load load);
+  void take_answer(const Pushed& pushed, const SecondHolders::Answer& answer, bool enclosed);
   void put_off(FileId file, const std::string& why);
   Task<void> wake_after(Duration delay);
   Task<void> look_at_limits();
@@ -195,6 +221,7 @@ class SyncWrites {
   EpochFence* fence_;
   SecondHolders* holders_;
   std::map<FileId, File> files_;
+  uint64_t round_ = 0;  // How often they were all forgotten.
   // Up to which version the other half holds a file in this epoch, until that is announced.
   struct HeldByOther {
     Version version;
@@ -205,8 +232,9 @@ class SyncWrites {
   size_t small_pushes_ = 0;   // Under way,
   Epoch pushed_in_ = kNoEpoch;  // all in this epoch.
   bool backlog_ = false;
-  LineBudget budget_;         // Of all of them.
+  LineBudget budget_ = LineBudget::among_servers(kPushBytes);  // Of all of them.
   PushPace pace_;
+  EnclosedRoom enclosed_;     // Of big pushes.
   Instant paced_until_{};     // run() is woken then.
   std::multiset<uint64_t> big_pushes_;  // Their sizes.
   uint64_t big_bytes_ = 0;

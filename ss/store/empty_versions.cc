@@ -34,7 +34,7 @@ class Way final : public ChunkSource, public ChunkTarget {
     co_return std::vector<uint32_t>(missing.missing().begin(), missing.missing().end());
   }
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
-    return target_->store_chunk(file_, ref.hash, level, std::move(bytes));
+    return target_->store_chunk(file_, ref.hash, level, std::move(bytes), /*enclosed=*/false);
   }
 
  private:

@@ -62,17 +62,14 @@ Task<Status> StoreEngine::start() {
   co_return Status{};
 }
 
-Task<Result<VersionInfo>> StoreEngine::let_in(FileId file, Task<Result<VersionInfo>> change) {
-  if (!trimmer_.chunk_freer().holds_back(file)) return change;
-  return let_in_later(file, std::move(change));
-}
-
-Task<Result<VersionInfo>> StoreEngine::let_in_later(FileId file, Task<Result<VersionInfo>> change) {
-  if (ChunkFreer& freer = trimmer_.chunk_freer(); freer.holds_back(file)) {
-    auto let_in = freer.let_in();
-    co_await let_in;
+Task<Result<wire::ApplyReply>> StoreEngine::apply(wire::ApplyRequest request) {
+  if (request.anew_size() > 0 || request.arriving() != 0) return apply_moved(std::move(request));
+  // Pushes that follow each other leave no quiet moment either.
+  for (const auto& item : request.items()) {
+    const FileId file{item.version().file_id()};
+    if (item.has_version() && trimmer_.chunk_freer().holds_back(file)) return let_in_later(file, target_.apply(std::move(request)));
   }
-  co_return co_await change;
+  return target_.apply(std::move(request));
 }
 
 void StoreEngine::set_partner(Partner* partner) {

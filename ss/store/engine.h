@@ -16,6 +16,7 @@
 #include <vector>
 
 #include "ss/store/changes.h"
+#include "ss/store/enclosure.h"
 #include "ss/store/inventory.h"
 #include "ss/store/moved_files.h"
 #include "ss/store/past_repair.h"
@@ -144,16 +145,20 @@ class StoreEngine final : public FileStore {
   Task<Result<Bytes>> fetch_chunk(wire::FetchChunkRequest request) override {
     return source_.fetch_chunk(std::move(request));
   }
+  Task<std::optional<wire::Enclosure>> enclose(const wire::FetchedFile* fetched,
+                                               uint64_t bytes_max) override {
+    return enclose_new_chunks(&core_, &contents_, fetched, bytes_max);
+  }
   Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request) override {
     return target_.missing_chunks(std::move(request));
   }
   Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) override {
-    return target_.store_chunk(file, hash, level, std::move(content));
+    return target_.store_chunk(file, hash, level, std::move(content), /*enclosed=*/false);
   }
-  Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) override {
-    const bool moves = request.anew_size() > 0 || request.arriving() != 0;
-    return moves ? apply_moved(std::move(request)) : target_.apply(std::move(request));
+  Task<Status> store_enclosed(FileId file, ChunkHash hash, uint32_t level, Bytes content) override {
+    return let_in(file, target_.store_chunk(file, hash, level, std::move(content), /*enclosed=*/true));
   }
+  Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) override;
   Task<Result<wire::SetAsideReply>> set_aside(wire::SetAsideRequest request) override {
     return target_.set_aside(std::move(request));
   }
@@ -195,8 +200,19 @@ class StoreEngine final : public FileStore {
 
  private:
   // A change begins when ChunkFreer does not hold its file back.
-  Task<Result<VersionInfo>> let_in(FileId file, Task<Result<VersionInfo>> change);
-  Task<Result<VersionInfo>> let_in_later(FileId file, Task<Result<VersionInfo>> change);
+  template <class T>
+  Task<T> let_in(FileId file, Task<T> change) {
+    if (!trimmer_.chunk_freer().holds_back(file)) return change;
+    return let_in_later(file, std::move(change));
+  }
+  template <class T>
+  Task<T> let_in_later(FileId file, Task<T> change) {
+    if (ChunkFreer& freer = trimmer_.chunk_freer(); freer.holds_back(file)) {
+      auto let_in = freer.let_in();
+      co_await let_in;
+    }
+    co_return co_await change;
+  }
   Task<Result<wire::ApplyReply>> apply_moved(wire::ApplyRequest request);
   Task<void> watch_room();
   void tell_room();

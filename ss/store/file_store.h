@@ -268,9 +268,14 @@ class FileStore {
   // ---- The name node's calls; messages as the wire has them.
   virtual Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request) = 0;
   virtual Task<Result<Bytes>> fetch_chunk(wire::FetchChunkRequest request) = 0;
+  // Of fetched versions, which outlive the call: the chunks that were stored here after what the first goes onto. Nothing if
+  // they are more than so many bytes, or cannot be read.
+  virtual Task<std::optional<wire::Enclosure>> enclose(const wire::FetchedFile* fetched, uint64_t bytes_max) = 0;
   virtual Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request) = 0;
   // `level` above 0: a list chunk. UNAVAILABLE unless all that it names is here.
   virtual Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;
+  // The same of one that came with its version: pinned until unpin, where the other is kept for a while.
+  virtual Task<Status> store_enclosed(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;
   virtual Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) = 0;  // Remembers the epoch.
   virtual Task<Result<wire::DigestReply>> digest(wire::DigestRequest request) = 0;
   virtual Task<Result<wire::ListPartitionReply>> list_partition(wire::ListPartitionRequest request) = 0;

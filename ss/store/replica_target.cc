@@ -39,12 +39,12 @@ Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::Missi
   co_return reply;
 }
 
-// Its sender saw them here, but what no version names is freed after a pause, a restart or another version of
-// the file. Whoever finds the list later takes them for granted.
+// Its sender saw or expects them here, but what no version names is freed after a pause, a restart or another
+// version of the file. Whoever finds the list later takes them for granted.
 Status ReplicaTarget::hold_all_under(FileId file, BytesView list, uint32_t level) {
   ASSIGN_OR_RETURN(ChunkRefs named, parse_list(list, level - 1));
   for (const ChunkRefInfo& ref : named) {
-    ASSIGN_OR_RETURN(const auto place, contents_.place_of(file, ref.hash));
+    ASSIGN_OR_RETURN(const auto place, contents_.whole_place_of(file, ref.hash));
     if (!place)
       return fail(Code::kUnavailable, name_of(file) + ": chunk " + ref.hash.to_hex() + " has to come again");
   }
@@ -81,7 +81,8 @@ Status ReplicaTarget::may_begin_again(FileId file) {
                                           core_.options().folder, room >> 20));
 }
 
-Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) {
+Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content,
+                                        bool enclosed) {
   if (content.empty() || content.size() > kChunkSizeMax)
     co_return fail(Code::kInvalid, "a chunk has 1 byte to 1 MiB");
   CO_RETURN_IF_ERROR(has_room_for(file));
@@ -95,7 +96,11 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
   if (level > 0) CO_RETURN_IF_ERROR(hold_all_under(file, hashed[0].bytes, level));
   // Durable with its version at the latest, as in stage().
   CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0]), nullptr));
-  core_.pins().keep(file, hash, place, env_.clock.now());
+  if (enclosed) {
+    core_.pins().pin(file, hash, place);
+  } else {
+    core_.pins().keep(file, hash, place, env_.clock.now());
+  }
   co_return Status{};
 }
 

@@ -16,7 +16,7 @@ class ReplicaTarget {
 
   // As FileStore has them.
   Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request);
-  Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content);
+  Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content, bool enclosed);
   Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request);
   Task<Result<wire::SetAsideReply>> set_aside(wire::SetAsideRequest request);
   Task<Result<wire::KeepAsideReply>> keep_aside(wire::KeepAsideRequest request);
