@@ -140,13 +140,13 @@ TEST_P(EnclosureTest, WhatWentAheadIsNotEnclosed) {
   Bytes content = some_bytes(1, 10'000'000);
   put("/f", content);
   end(begin("WAIT"));
-  content.back() ^= 1;
+  content += some_bytes(2, 100'000);
   world_.run_for(1s);
   const uint64_t before = world_.net().bytes_delivered();
   put("/f", content);
   // From the client, and by each line of the way once.
   const uint64_t lines = GetParam() == "relay" ? 3 : 2;
-  EXPECT_LT(world_.net().bytes_delivered() - before, lines * last_chunk_size(content) + 100'000);
+  EXPECT_LT(world_.net().bytes_delivered() - before, lines * last_chunk_size(content) + 40'000);
   expect_whole_without_the_primary();
 }
 
@@ -156,23 +156,23 @@ TEST_P(EnclosureTest, ARevertThatBecomesALongHintHoldsUpNoSmallWrite) {
   put("/f", "short");
   end(begin("WAIT"));
   world_.net().set_link("ss1", "nm", {.bytes_per_second = 1'000'000});
-  world_.kill(*world_.find_process("ss1_backup"));
+  world_.power_cut(world_.host("ss1_backup"));
   const CommandRun& revert = begin("REVERT /t/f kept");
-  world_.run_for(1s);
+  world_.run_for(3s);
   EXPECT_LT(put("/small", "x"), 3s);
   EXPECT_FALSE(revert.ended());
   end(revert);
 }
 
 TEST_P(EnclosureTest, TheOtherHalfFreesTheChunksOfALogThatNeverRests) {
-  set_line({});
-  world_.host("ss1_backup").disk.set_latency({100us, 100us}, {20ms, 20ms}, {100us, 100us});
-  put("/log", some_bytes(1, 200'000));
-  keep_appending("/t/log", 8000, 4ms);
+  world_.host("ss1_backup").disk.set_latency({100us, 100us}, {40ms, 40ms}, {100us, 100us});
+  put("/log", some_bytes(1, 48 << 20));
+  keep_appending("/t/log", 3000, 8ms);
   const auto status = cluster_.status();
   ASSERT_TRUE(status);
   const auto& halves = status->pairs(0).members();
-  EXPECT_LT(halves[1].space().live(), 2 * halves[0].space().live());
+  EXPECT_GT(halves[0].space().reclaimable(), 4u << 20);
+  EXPECT_GT(halves[1].space().reclaimable(), halves[0].space().reclaimable() / 2);
 }
 
 TEST_P(EnclosureTest, NoPowerCutOfTheOtherHalfAmidItLosesIt) {

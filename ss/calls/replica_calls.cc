@@ -1,7 +1,6 @@
 #include "ss/calls/replica_calls.h"
 
 #include <algorithm>
-#include <map>
 
 #include "common/base/log.h"
 #include "common/base/path.h"
@@ -32,31 +31,15 @@ class Applying {
   ServerState* state_;
 };
 
-// What came with the versions of one APPLY, pinned for as long as that runs.
-class EnclosedChunks {
- public:
-  explicit EnclosedChunks(ServerState* state) : state_(state) {}
-  EnclosedChunks(const EnclosedChunks&) = delete;
-  EnclosedChunks& operator=(const EnclosedChunks&) = delete;
-  ~EnclosedChunks() {
-    for (const auto& [file, chunks] : pinned_) state_->store->unpin(file, chunks);
+// Why one is refused its sender hears when it sends that one by itself.
+Task<void> store_enclosed(ServerState* state, wire::Enclosure enclosed) {
+  for (wire::EnclosedChunk& chunk : *enclosed.mutable_chunks()) {
+    ChunkHash hash;
+    if (state->fence.lease_live(state->env.clock.now()) || !parse_chunk_hash(chunk.hash(), hash)) co_return;
+    auto storing = state->store->store_enclosed(FileId{chunk.file_id()}, hash, chunk.level(), std::move(*chunk.mutable_content()));
+    (void)co_await storing;
   }
-
-  // Why one is refused its sender hears when it sends that one by itself.
-  Task<void> store(wire::Enclosure enclosed) {
-    for (wire::EnclosedChunk& chunk : *enclosed.mutable_chunks()) {
-      const FileId file{chunk.file_id()};
-      ChunkHash hash;
-      if (state_->fence.lease_live(state_->env.clock.now()) || !parse_chunk_hash(chunk.hash(), hash)) co_return;
-      auto storing = state_->store->store_enclosed(file, hash, chunk.level(), std::move(*chunk.mutable_content()));
-      if (co_await storing) pinned_[file].push_back({hash});
-    }
-  }
-
- private:
-  ServerState* state_;
-  std::map<FileId, ChunkRefs> pinned_;
-};
+}
 
 }  // namespace
 
@@ -269,8 +252,7 @@ Task<Result<Reply>> ReplicaCalls::flush() {
 
 Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request, bool pushed) {
   // Before any check, which might not hold any more afterwards.
-  EnclosedChunks enclosed(state_);
-  if (request.has_enclosed()) co_await enclosed.store(std::move(*request.mutable_enclosed()));
+  if (request.has_enclosed()) co_await store_enclosed(state_, std::move(*request.mutable_enclosed()));
   // The other half may have given up and gone by way of the name node, and a file's partition may have left since.
   for (const auto& item : request.items()) {
     if (pushed && item.has_version()) CO_RETURN_IF_ERROR(state_->partitions.fence().check_here(FileId{item.version().file_id()}));

@@ -109,7 +109,8 @@ void StoreCore::version_done(const StoredVersionRef& version, const Status& stat
   append_ended(file);
   // A rescue has brought the chunks of the versions behind it too.
   const bool last = !version->record().more_follow() && version->record().kind() != wire::CHANGE_CHECKPOINT;
-  if (!status || !last || open_.contains(file)) return;
+  // Pushes that follow each other keep a file open for good.
+  if (!status || !last || (open_.contains(file) && version->local.originated())) return;
   // Clients go on writing to a file while a rescue brings the chunks of another version of it.
   const bool written_here = version->local.originated() && !version->deleted();
   if (written_here && pins_.was_kept_since(file, env_.clock.now() - kCarryPauseMax)) return;
