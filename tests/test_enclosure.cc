@@ -53,12 +53,7 @@ class EnclosureTest : public SlowLines, public testing::WithParamInterface<std::
     EXPECT_TRUE(done && *done);
     return world_.now() - began;
   }
-  // No append waits for another. They go on for a while when it returns.
-  void keep_appending(const std::string& path, int lines, Duration apart) {
-    SimClient& alice = cluster_.client("alice");
-    alice.spawn(append_again_and_again(&alice, path, apart));
-    world_.run_for(lines * apart);
-  }
+  // No append waits for another.
   static Task<void> append_again_and_again(SimClient* client, std::string path, Duration apart) {
     TaskGroup appends(client->env().executor);
     while (true) {
@@ -167,12 +162,18 @@ TEST_P(EnclosureTest, ARevertThatBecomesALongHintHoldsUpNoSmallWrite) {
 TEST_P(EnclosureTest, TheOtherHalfFreesTheChunksOfALogThatNeverRests) {
   world_.host("ss1_backup").disk.set_latency({100us, 100us}, {40ms, 40ms}, {100us, 100us});
   put("/log", some_bytes(1, 48 << 20));
-  keep_appending("/t/log", 3000, 8ms);
+  SimClient &alice = cluster_.client("alice"), &bob = cluster_.client("bob");
+  alice.spawn(append_again_and_again(&alice, "/t/log", 8ms));
+  // Beside async writes its versions are announced early, and jobs ask for their chunks.
+  for (int i = 0; i < 240; ++i) {
+    ASSERT_TRUE(bob.await(bob.session().put("/async", "x", {}), 10s));
+    world_.run_for(100ms);
+  }
   const auto status = cluster_.status();
   ASSERT_TRUE(status);
   const auto& halves = status->pairs(0).members();
   EXPECT_GT(halves[0].space().reclaimable(), 4u << 20);
-  EXPECT_GT(halves[1].space().reclaimable(), halves[0].space().reclaimable() / 2);
+  EXPECT_GT(halves[1].space().reclaimable(), halves[0].space().reclaimable() * 3 / 4);
 }
 
 TEST_P(EnclosureTest, NoPowerCutOfTheOtherHalfAmidItLosesIt) {

@@ -94,7 +94,7 @@ class FarWriters : public SlowLines, public testing::WithParamInterface<std::str
   // Begins so many, none of which waits for another.
   void write(int files, Duration apart) {
     for (int i = 0; i < files; ++i, ++begun_) {
-      cluster_.client("alice").spawn(put({fmt::format("/f{}", begun_), some_bytes(begun_, 1000)}));
+      cluster_.client("alice").spawn(put({fmt::format("/f{}", begun_), some_bytes(begun_, size_)}));
       world_.run_for(apart);
     }
   }
@@ -133,6 +133,7 @@ class FarWriters : public SlowLines, public testing::WithParamInterface<std::str
     }
   }
 
+  size_t size_ = 1000;  // Of a file.
   int begun_ = 0;
   std::vector<Written> written_;  // Acknowledged.
 };
@@ -144,6 +145,15 @@ TEST_P(FarWriters, EachTakesOneTripInAPushThatTheyShare) {
   ASSERT_EQ(written_.size(), 400u);
   for (const Written& file : written_) EXPECT_LT(file.took, kTrip * 3 / 2) << file.path;
   EXPECT_LT(answers_[wire::APPLY] - before, 200u);
+}
+
+TEST_P(FarWriters, NothingTravelsAgainAsAJob) {
+  const uint64_t before = world_.net().bytes_delivered();
+  size_ = 20'000;
+  write(50, kTrip / 2);
+  world_.run_for(1s);
+  const uint64_t lines = GetParam() == "relay" ? 3 : 2;  // From the client on.
+  EXPECT_LT(world_.net().bytes_delivered() - before, 50 * size_ * (2 * lines + 1) / 2);
 }
 
 TEST_P(FarWriters, TheLastOneWaitsForNoAnswerEither) {

@@ -28,6 +28,8 @@ class PushPace {
     return left_ + trip_ / parts;
   }
 
+  Duration trip() const { return trip_; }
+
   void left(Instant now, uint64_t bytes) {
     left_ = now;
     ++under_way_;

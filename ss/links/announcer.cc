@@ -18,6 +18,7 @@ namespace {
 constexpr Duration kHeldWait = std::chrono::milliseconds(50);
 // A tree would travel twice, on a line that is full of it.
 constexpr Duration kBacklogHeldWait = std::chrono::seconds(5);
+constexpr int kHeldTrips = 2;  // So would everything, on a long one.
 constexpr Duration kHeldSoon = std::chrono::milliseconds(2);
 constexpr Duration kSpaceRetry = std::chrono::milliseconds(250);
 constexpr uint64_t kBacklogBytesMax = 8 << 20;
@@ -152,9 +153,9 @@ SyncWrites::Held Announcer::held(const wire::AnnounceItem& item) const {
 size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
   Instant now = state_->env.clock.now();
   auto is_async = [this](const auto& item) { return held(item) == SyncWrites::Held::kNo; };
-  const bool patient = state_->sync_writes->has_backlog() && awaited_ <= std::max(looked_through_, confirmed_) &&
-                       std::ranges::none_of(items, is_async);
-  const Duration wait = patient ? kBacklogHeldWait : kHeldWait;
+  const Duration needed = state_->sync_writes->has_backlog() ? kBacklogHeldWait : std::min(kHeldTrips * state_->sync_writes->trip(), kBacklogHeldWait);
+  const bool patient = needed > kHeldWait && awaited_ <= std::max(looked_through_, confirmed_) && std::ranges::none_of(items, is_async);
+  const Duration wait = patient ? needed : kHeldWait;
   for (size_t i = 0; i < items.size(); ++i) {
     const auto how = held(items[i]);
     items[i].set_held(how == SyncWrites::Held::kByOtherHalf);

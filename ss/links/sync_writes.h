@@ -133,6 +133,8 @@ class SyncWrites {
   size_t waiting() const { return files_.size(); }
   // More has come than one push takes, and not all of it is held yet.
   bool has_backlog() const { return backlog_; }
+  // The quickest lately, of a small push to the other half.
+  Duration trip() const { return pace_.trip(); }
 
  private:
   static constexpr uint64_t kPushBytes = 4 << 20;
