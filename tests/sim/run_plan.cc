@@ -242,6 +242,19 @@ class FaultPlan {
     }
   }
 
+  // Again and again, because the end of another fault makes a line good.
+  void lengthen_lines(std::vector<Step>* steps) {
+    for (Duration at = 1ms; at < scene_.faulty_for; at += 3s) {
+      const std::string delay = time(10ms, 80ms);
+      auto later = std::ranges::find_if(*steps, [at](const Step& step) { return step.client < 0 && step.time > at; });
+      for (const std::string& pair : pair_names(scene_)) {
+        for (const std::string& name : servers_) {
+          if (name.starts_with("nm") || name == pair) later = steps->insert(later, {-1, at, {"delay", name, pair + "_backup", delay, "for", "2990ms"}});
+        }
+      }
+    }
+  }
+
   // One half is cut off from the name nodes, goes on for a moment, and dies. So does the other one, a while after it has taken over.
   void take_turns(const std::string& pair, std::vector<Step>* steps) {
     const Duration timeout = 3 * scene_.heartbeat;
@@ -474,6 +487,13 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
     works.insert(works.end(), {Work::kPast, Work::kPast, Work::kDeleted, Work::kDeleted});
     std::erase(works, Work::kBatches);
   }
+  if (options.far) {
+    scene.durability = "sync";
+    scene.clients = static_cast<uint32_t>(6 + random.below(6));
+    pause_max = 2 * kPauseMax;
+    works.insert(works.end(), 2 * works.size(), Work::kShared);
+    works.insert(works.end(), {Work::kPast, Work::kPast, Work::kContested, Work::kDocuments});
+  }
   if (std::ranges::find(works, Work::kAccess) != works.end()) {
     scene.guests = static_cast<uint32_t>(1 + random.below(2));
     scene.clients += scene.guests;
@@ -494,6 +514,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   if (scene.name_nodes > 1 && !options.real && !group.one_in(3)) FaultPlan(scene, {}, group).change_group(&script.steps);
   if (options.disks) FaultPlan(scene, {}, SimRandom(seed).split("disks")).trouble_disks(&script.steps);
   if (options.lines) FaultPlan(scene, {}, SimRandom(seed).split("lines")).narrow_lines(&script.steps);
+  if (options.far) FaultPlan(scene, {}, SimRandom(seed).split("far")).lengthen_lines(&script.steps);
   if (options.tls) {
     scene.certificates = group.one_in(2) ? 10s : 720h;
     FaultPlan(scene, {}, SimRandom(seed).split("authority")).rotate_authority(&script.steps);

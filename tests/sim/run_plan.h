@@ -15,6 +15,7 @@ struct PlanOptions {
   bool turns = false;     // The halves fail in turn, each with versions of its own, of files that are seldom touched.
   bool copies = false;    // Old copies of halves are put back, after retention has dropped the records of what they hold.
   bool lines = false;     // The lines between storage servers and name nodes are narrow for a while.
+  bool far = false;       // The backups are far, and many write with sync to the same few files.
   bool tls = false;       // All speak TLS, certificates are renewed, and the authority is replaced again and again.
 };
 
