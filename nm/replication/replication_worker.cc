@@ -39,6 +39,7 @@ constexpr size_t kRefusedInTurn = 4096;
 constexpr auto kDirectAgainAfter = std::chrono::seconds(5);
 constexpr auto kPromisedEvery = std::chrono::seconds(1);
 constexpr auto kPushedFor = std::chrono::seconds(10);  // Then the batch is put together anew.
+constexpr auto kRestPushedFor = std::chrono::seconds(1);  // The other files of its batch wait meanwhile.
 constexpr auto kRetryAfter = std::chrono::milliseconds(200);
 
 bool is_big_batch(const std::vector<Job>& jobs) { return ReplicationWorker::is_big_job(jobs.front()); }
@@ -522,7 +523,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
 }
 
 // False: nothing more can be done now.
-Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job> jobs) {
+Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job> jobs, bool rest) {
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
   if (pair == nullptr) co_return false;
   uint64_t epoch = number(pair->epoch);
@@ -551,7 +552,8 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   }
   Instant asked = env_.clock.now();
   auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch);
-  for (const Instant until = asked + kPushedFor; fetched && is_all_pushed(*fetched) && asked < until;) {
+  auto is_pushed = [&] { return rest ? std::ranges::any_of(fetched->files(), &wire::FetchedFile::pushed) : is_all_pushed(*fetched); };
+  for (const Instant until = asked + (rest ? kRestPushedFor : kPushedFor); fetched && is_pushed() && asked < until;) {
     co_await sleep_for(env_, kPushedYet);
     asked = env_.clock.now();
     fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch);
@@ -640,9 +642,9 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   }
   co_await repair_all(source, std::move(misfits));
   // In the next batch the job of a file that is written all the time would have a newer version to wait for.
-  if (!pushed.empty() && pushed.size() < jobs.size() && source == acting_half()) {
+  if (!rest && !pushed.empty() && pushed.size() < jobs.size() && source == acting_half()) {
     co_await commit_done();
-    co_return co_await carry_versions(std::move(source), std::move(pushed)) || any;
+    co_return co_await carry_versions(std::move(source), std::move(pushed), /*rest=*/true) || any;
   }
   // What did not fit into this fetch is taken again with the next batch.
   co_return all || any;

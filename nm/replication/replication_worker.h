@@ -104,7 +104,8 @@ class ReplicationWorker {
   std::string acting_half() const;
   std::vector<Job> without_hopeless(std::vector<Job> jobs);
   Task<void> carry(Intake* intake, std::vector<Job> jobs);
-  Task<bool> carry_versions(std::string source, std::vector<Job> jobs);
+  // `rest`: those of a batch whose versions pushes were bringing.
+  Task<bool> carry_versions(std::string source, std::vector<Job> jobs, bool rest = false);
   Task<bool> pull_versions(std::string source, std::vector<Job> jobs, bool* unreachable);
   Task<Result<std::vector<Job>>> carry_hinted(std::vector<Job> jobs);
   Task<std::vector<Job>> without_needed_copies(std::vector<Job> jobs);

@@ -18,7 +18,8 @@ namespace {
 constexpr Duration kHeldWait = std::chrono::milliseconds(50);
 // A tree would travel twice, on a line that is full of it.
 constexpr Duration kBacklogHeldWait = std::chrono::seconds(5);
-constexpr int kHeldTrips = 2;  // So would everything, on a long one.
+// So would everything on a long line, unless it has two trips.
+constexpr Duration kFarHeldWaitMax = std::chrono::seconds(1);
 constexpr Duration kHeldSoon = std::chrono::milliseconds(2);
 constexpr Duration kSpaceRetry = std::chrono::milliseconds(250);
 constexpr uint64_t kBacklogBytesMax = 8 << 20;
@@ -153,14 +154,15 @@ SyncWrites::Held Announcer::held(const wire::AnnounceItem& item) const {
 size_t Announcer::mark_held(std::vector<wire::AnnounceItem>& items) {
   Instant now = state_->env.clock.now();
   auto is_async = [this](const auto& item) { return held(item) == SyncWrites::Held::kNo; };
-  const Duration needed = state_->sync_writes->has_backlog() ? kBacklogHeldWait : std::min(kHeldTrips * state_->sync_writes->trip(), kBacklogHeldWait);
+  const bool backlog = state_->sync_writes->has_backlog();
+  const Duration needed = backlog ? kBacklogHeldWait : std::min(2 * state_->sync_writes->trip(), kFarHeldWaitMax);
   const bool patient = needed > kHeldWait && awaited_ <= std::max(looked_through_, confirmed_) && std::ranges::none_of(items, is_async);
   const Duration wait = patient ? needed : kHeldWait;
   for (size_t i = 0; i < items.size(); ++i) {
     const auto how = held(items[i]);
     items[i].set_held(how == SyncWrites::Held::kByOtherHalf);
     if (how != SyncWrites::Held::kNotYet) continue;
-    if (Lsn{items[i].lsn()} > waits_upto_ || (patient && i > 0)) {
+    if (Lsn{items[i].lsn()} > waits_upto_ || (patient && backlog && i > 0)) {
       waits_upto_ = Lsn{items.back().lsn()};
       waits_since_ = now;
     }
