@@ -54,8 +54,8 @@ class Encloser {
  private:
   Task<void> read_into(wire::EnclosedChunk* chunk, ChunkRefInfo ref) {
     auto bytes = co_await contents_->read_chunk_here(file_, ref, Through::kForCopy);
-    if (bytes) chunk->set_content(*std::move(bytes));
     unreadable_ = unreadable_ || !bytes;
+    if (bytes) chunk->set_content(*std::move(bytes));
   }
 
   Contents* contents_;
