@@ -1,4 +1,4 @@
-// A job leaves the versions that a sync write is bringing to that, and asks again until they are there.
+// A job does not carry versions that a push is bringing. It asks again until the push has ended.
 #pragma once
 
 #include <algorithm>

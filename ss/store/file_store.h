@@ -274,7 +274,7 @@ class FileStore {
   virtual Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request) = 0;
   // `level` above 0: a list chunk. UNAVAILABLE unless all that it names is here.
   virtual Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;
-  // The same of one that came with its version: it is not kept for that, which follows at once or finds it missing.
+  // The same of an enclosed chunk. It is not pinned: if it is freed before its version is applied, that is a CHUNK_MISSING.
   virtual Task<Status> store_enclosed(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;
   virtual Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) = 0;  // Remembers the epoch.
   virtual Task<Result<wire::DigestReply>> digest(wire::DigestRequest request) = 0;
