@@ -4,7 +4,8 @@
 # (`, N skipped`) over all their cases. Fails if one failed or nothing ran.
 #
 # OUT: the build's folder, for logs.  BIN: where the programs are, for drills.  ONLY: patterns of names to run.
-# TEST_SECONDS: the limit for each (default 900; sanitizers make it slower: 3600), four times that for the style check.
+# TEST_SECONDS: the limit for each (default 900; sanitizers make it slower: 3600), four times that for the style check
+# and twice for the stories.
 # JOBS: how many at a time, of each of the two kinds below.
 set -uo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
@@ -57,6 +58,8 @@ run_one() {
   log=$RESULTS/$name.log
   # The first time on a machine, clang-tidy reads for about as long as the compiler does.
   [ "$name" != test_style.sh ] || local TEST_SECONDS=$((4 * TEST_SECONDS))
+  # Several hundred tests in one.
+  [ "$name" != test_cluster_scripts ] || local TEST_SECONDS=$((2 * TEST_SECONDS))
   local folder
   folder=$(mktemp -d "${TMPDIR:-/tmp}/understudy-test.XXXXXX")
   case $test in
