@@ -176,23 +176,28 @@ TEST_P(EnclosureTest, TheOtherHalfFreesTheChunksOfALogThatNeverRests) {
   EXPECT_GT(halves[1].space().reclaimable(), halves[0].space().reclaimable() * 3 / 4);
 }
 
+// The primary is gone before the other half is back, so it cannot make up for an answer that came too early.
 TEST_P(EnclosureTest, NoPowerCutOfTheOtherHalfAmidItLosesIt) {
-  SimHost& backup = world_.host("ss1_backup");
-  for (uint64_t place = 1;; ++place) {
+  const std::string acting = "ss1", other = "ss1_backup";
+  world_.host(other).disk.set_latency({100us, 100us}, {100ms, 100ms}, {100us, 100us});
+  uint64_t place = 1;
+  for (bool was_cut = true; was_cut; ++place) {
     const std::string name = fmt::format("/f{}", place);
     const CommandRun& putting = begin_with("PUT /local /t" + name, tree_[name] = some_bytes(place, 400'000));
-    backup.disk.cut_power_at(place);
+    world_.host(other).disk.cut_power_at(place);
     end(putting);
-    const bool was_cut = cluster_.server("ss1_backup") == nullptr;
-    backup.disk.cut_power_at(0);
-    if (!was_cut) world_.power_cut(backup);
-    world_.power_on(backup);
-    cluster_.start("ss1_backup");
-    world_.run_for(20s);
-    if (!was_cut) break;
+    was_cut = cluster_.server(other) == nullptr;
+    world_.host(other).disk.cut_power_at(0);
+    if (!was_cut) world_.power_cut(world_.host(other));
+    world_.power_cut(world_.host(acting));
+    for (const std::string& half : {other, acting}) {
+      world_.power_on(world_.host(half));
+      cluster_.start(half);
+      world_.run_for(20s);
+      get_tree();
+    }
   }
-  EXPECT_GT(tree_.size(), 2u);
-  expect_whole_without_the_primary();
+  EXPECT_GT(place, 3u);
 }
 
 INSTANTIATE_TEST_SUITE_P(By, EnclosureTest, testing::Values("relay", "direct"));
