@@ -186,6 +186,102 @@ TEST_F(AppendsToAStore, OneThatCanBeReadAgainIsNotGivenUp) {
   EXPECT_FALSE(ss_.await(ss_->fetch(request)).value().files(0).versions(1).trimmed());
 }
 
+// What is enclosed of the versions behind `from`, as a job asks for them.
+class EnclosedAppends : public AppendsToAStore {
+ protected:
+  wire::FetchedFile fetch(Version from, uint64_t bytes_max = 1 << 20) {
+    wire::FetchRequest request;
+    request.set_bytes_max(bytes_max);
+    request.add_items()->set_file_id(1);
+    *request.mutable_items(0)->mutable_from() = to_wire(from);
+    wire::FetchedFile file = ss_.await(ss_->fetch(request)).value().files(0);
+    EXPECT_TRUE(ss_.await(enclose(ss_.operator->(), &file, bytes_max)));
+    return file;
+  }
+  static Task<Status> enclose(FileStore* store, wire::FetchedFile* file, uint64_t bytes_max) {
+    co_await store->enclose_few(std::vector(1, file), bytes_max);
+    co_return Status{};
+  }
+  static constexpr Version kFirst{Epoch{3}, 1};
+};
+
+TEST_F(EnclosedAppends, ALineCostsLessThanAKiBAndAHalf) {
+  ss_.put(1, some_bytes(1, 200'000));
+  for (int n = 0; n < 500; ++n) ss_.append(1, line(n));
+  const wire::FetchedFile file = fetch(kFirst);
+  ASSERT_EQ(file.enclosed().chunks_size(), 500);
+  EXPECT_LT(file.enclosed().ByteSizeLong(), 500u * 1536);
+}
+
+TEST_F(EnclosedAppends, NotOfADocumentNorBeyondTheirRoomNorSyncNorWhereOneIsDamaged) {
+  ss_.put(1, some_bytes(1, 100'000));
+  EXPECT_FALSE(fetch({}).has_enclosed());
+  const Bytes piece = some_bytes(2, 50'000);
+  ss_.append(1, piece);
+  EXPECT_TRUE(fetch(kFirst).has_enclosed());
+  EXPECT_FALSE(fetch(kFirst, 40'000).has_enclosed());
+  Change sync = ss_.change(1);
+  sync.sync = true;
+  ASSERT_TRUE(ss_.await(ss_->append(sync, line(0))));
+  EXPECT_FALSE(fetch({Epoch{3}, 2}).has_enclosed());
+  const std::string log = "/data/segments/0000000000000000.log";
+  ASSERT_TRUE(ss_.disk().flip_bit(log, ss_.disk().peek(log)->find(piece)));
+  EXPECT_FALSE(fetch(kFirst).has_enclosed());
+}
+
+// Else who asks sees no reason to ask for more.
+TEST_F(EnclosedAppends, AFetchIsAsLongOnTheLineAsWasAskedFor) {
+  ss_.upload(1, some_bytes(1, 10 << 20), false, /*by_content=*/true);
+  for (int n = 0; n < 1000; ++n) ss_.append(1, line(n));
+  wire::FetchedFile file = fetch(kFirst, 512 << 10);
+  file.clear_enclosed();
+  EXPECT_NEAR(file.ByteSizeLong(), 512 << 10, 10'000);
+  EXPECT_LT(fetch(kFirst, 4 << 20).versions_size(), 1000) << "in memory they take 6 MB";
+}
+
+// It comes when the file's chunks have been listed, while the versions that came meanwhile are read.
+TEST_F(EnclosedAppends, OneWhoseVersionNeverComesIsFreed) {
+  const Bytes content = some_bytes(1, 100'000), orphan = line(0);
+  ss_.put(1, content);
+  for (int n = 0; n < 300; ++n) ss_.checkpoint(1, fmt::format("tag{}", n));
+  const wire::FetchedFile file = fetch({});
+  wire::ApplyRequest first, others;
+  for (const auto& version : file.versions())
+    *(first.items().empty() ? first : others).add_items()->mutable_version() = version;
+  StoreOnHost other(world_, "other");
+  ASSERT_TRUE(other.open());
+  other->set_retention({});
+  other.disk().set_latency({1ms, 1ms}, {1ms, 1ms}, {2s, 2s});
+  ASSERT_TRUE(other.await(other->store_enclosed(FileId{1}, chunk_hash(content), 0, content)));
+  ASSERT_TRUE(other.await(other->apply(first)));
+  world_.run_for(2s);
+  ASSERT_TRUE(other.await(other->apply(others)));
+  other.disk().set_latency({1ms, 1ms}, {1ms, 1ms}, {10ms, 10ms});
+  world_.run_for(2s);
+  ASSERT_TRUE(other.await(other->store_enclosed(FileId{1}, chunk_hash(orphan), 0, orphan)));
+  world_.run_for(2min);
+  EXPECT_FALSE(other.engine().index().chunk(FileId{1}, chunk_hash(orphan)).value());
+  EXPECT_TRUE(other.get(1) == content);
+  other.kill();
+}
+
+// Those that the version before it names are not looked for again.
+TEST_F(EnclosedAppends, EachVersionOfARequestNeedsItsOwnChunks) {
+  ss_.put(1, some_bytes(1, 100'000));
+  for (int n = 0; n < 2; ++n) ss_.append(1, line(n));
+  const wire::FetchedFile file = fetch({});
+  StoreOnHost other(world_, "other");
+  ASSERT_TRUE(other.open());
+  for (const Bytes& chunk : {some_bytes(1, 100'000), line(0)})
+    ASSERT_TRUE(other.await(other->store_enclosed(FileId{1}, chunk_hash(chunk), 0, chunk)));
+  wire::ApplyRequest request;
+  for (const auto& version : file.versions()) *request.add_items()->mutable_version() = version;
+  const wire::ApplyReply reply = other.await(other->apply(request)).value();
+  EXPECT_EQ(reply.outcomes(1).outcome(), wire::ApplyOutcome::APPLIED);
+  EXPECT_EQ(reply.outcomes(2).outcome(), wire::ApplyOutcome::CHUNK_MISSING);
+  other.kill();
+}
+
 // The replication path, the durability, and whether the file has list chunks.
 class AppendsToAPair : public OnePair,
                        public testing::WithParamInterface<std::tuple<std::string, std::string, bool>> {

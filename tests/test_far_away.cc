@@ -420,6 +420,27 @@ TEST_P(FarPair, AsyncWritesBecomeHintsInFewRoundTrips) {
   EXPECT_LT(hint_tree(kLong) / kTrip, 90);
 }
 
+TEST_P(FarPair, AsyncAppendsBecomeHintsWithoutATripEach) {
+  make_tree(1, 200'000);
+  put_tree();
+  kill("ss1_backup");
+  world_.net().set_link("ss1", "nm", kLong);
+  answers_.clear();
+  for (int n = 0; n < 300; ++n) {
+    tree_["/f0"] += fmt::format("line{}", n);
+    CommandRun& append = begin("APPEND /t/f0 -");
+    append.type(fmt::format("line{}", n));
+    append.end_input();
+    end(append);
+  }
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->all_hints().hints == 300; }, 1min));
+  EXPECT_EQ(answers_[wire::FETCH_CHUNK], 0u);
+  kill("ss1");
+  cluster_.start("ss1_backup");
+  world_.run_for(20s);
+  get_tree();
+}
+
 TEST_P(FarUnderstudy, IsSentNoChunksOfAFileThatDidNotFit) {
   world_.host("ss1_backup").disk.leave_free(20 << 20);
   set_line({.bytes_per_second = 10'000'000});
@@ -454,7 +475,7 @@ TEST_P(FarPair, EmptyPartitionsWaitForNoTimer) {
 }
 
 TEST_P(FarPair, AFileWithALongPastIsHintedInPartsAndHoldsUpNoOther) {
-  make_tree(1, 10);
+  make_tree(1, 1000);
   kill("ss1_backup");
   for (int n = 0; n < 1000; ++n) end(begin("PUT /tree/f0 /busy"));
   end(begin("PUT /tree/f0 /behind"));

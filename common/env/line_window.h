@@ -43,6 +43,7 @@ class LineWindow {
   // Several can be taken in one turn: they go before those of later turns.
   uint64_t next_turn() { return ++turns_; }
   Task<std::unique_ptr<Share>> take(uint64_t bytes, uint64_t turn);
+  uint64_t budget_bytes() const { return budget_.bytes; }
   void let_all_in() { let_in(UINT64_MAX); }
 
  private:

@@ -12,10 +12,10 @@ namespace {
 
 // A list that is older than list chunks may be long.
 constexpr size_t kHashesAtOnce = 4096;
-// Of versions that go together.
-constexpr size_t kListsTogether = 32;
-// None of them is applied before all have come, also over a slow line.
-constexpr uint64_t kBytesTogether = 2 << 20;
+// Of versions that go together. Lists go past the line's window, so they are only a part of it.
+constexpr uint64_t kListBytesTogether = 100 << 10, kPartOfWindowForLists = 8;
+// None of them is applied before all have come: so much on a slow line, else so many of its windows.
+constexpr uint64_t kBytesTogether = 2 << 20, kWindowsTogether = 4;
 // An append writes about so much of the file's end again.
 constexpr uint64_t kTailBytes = 4 << 10;
 // So many small chunks of appends take one place in the window.
@@ -31,7 +31,7 @@ class Carrier {
     CO_ASSIGN_OR_RETURN(const ChunkRefs lacking, co_await missing(std::move(refs), level));
     Window window(*executor_, in_place * (level == 0 ? at_once_.chunks : level == 1 ? at_once_.lists : 1));
     for (const ChunkRefInfo& ref : lacking) {
-      const uint64_t slots = ref.size <= kSmallChunkMax ? 1 : in_place;
+      const uint64_t slots = std::min((ref.size + kSmallChunkMax - 1) / kSmallChunkMax, in_place);
       co_await window.slots.acquire(slots);
       if (!window.status) break;
       co_await target_->ready_for(ref.size);
@@ -52,8 +52,9 @@ class Carrier {
   Task<Status> similar_lists(ChunkRefs refs, uint32_t level) {
     if (level == 0) co_return co_await list(std::move(refs), level, kSmallInPlace);
     CO_ASSIGN_OR_RETURN(ChunkRefs lacking, co_await missing(std::move(refs), level));
-    for (size_t begin = 0; begin < lacking.size(); begin += kListsTogether) {
-      const auto some = std::span(lacking).subspan(begin, std::min(kListsTogether, lacking.size() - begin));
+    for (std::span<const ChunkRefInfo> rest = lacking; !rest.empty();) {
+      const auto some = first_lists(rest);
+      rest = rest.subspan(some.size());
       std::vector<Bytes> lists(some.size());
       Window window(*executor_, 0);
       for (size_t i = 0; i < some.size(); ++i)
@@ -73,6 +74,14 @@ class Carrier {
   }
 
  private:
+  std::span<const ChunkRefInfo> first_lists(std::span<const ChunkRefInfo> lists) const {
+    const uint64_t window = at_once_.line == nullptr ? 0 : at_once_.line->budget_bytes();
+    const uint64_t bytes_max = std::max(kListBytesTogether, window / kPartOfWindowForLists);
+    size_t count = 0;
+    for (uint64_t bytes = 0; count < lists.size() && bytes < bytes_max;) bytes += lists[count++].size;
+    return lists.first(count);
+  }
+
   static Result<ChunkRefs> named_by(const std::vector<Bytes>& lists, uint32_t level) {
     ChunkRefs named;
     for (const Bytes& list : lists) {
@@ -142,14 +151,14 @@ class Carrier {
 using Versions = std::span<const wire::VersionRecord*>;
 
 // How many from the first on can go together, once `carried` (may be null) has gone.
-size_t row_in(Versions versions, const wire::VersionRecord* carried) {
+size_t row_in(Versions versions, const wire::VersionRecord* carried, uint64_t bytes_max) {
   const wire::VersionRecord& first = *versions.front();
   size_t count = 1;
   for (uint64_t bytes = first.kind() == wire::CHANGE_APPEND ? 0 : bytes_to_carry(first, carried);
        count < versions.size(); ++count) {
     const wire::VersionRecord &before = *versions[count - 1], &next = *versions[count];
     bytes += bytes_to_carry(next, &before);
-    if (next.list_level() != before.list_level() || bytes > kBytesTogether) break;
+    if (next.list_level() != before.list_level() || bytes > bytes_max) break;
   }
   return count;
 }
@@ -174,7 +183,8 @@ struct CarriedFiles {
   Task<void> file(Versions versions, uint64_t weight) {
     const wire::VersionRecord* last = nullptr;
     for (bool together = true; !versions.empty();) {
-      const size_t count = together ? row_in(versions, last) : 1;
+      const uint64_t windows = line == nullptr ? 0 : kWindowsTogether * line->budget_bytes();
+      const size_t count = together ? row_in(versions, last, std::max(kBytesTogether, windows)) : 1;
       const wire::VersionRecord all = count > 1 ? as_one(versions.first(count)) : wire::VersionRecord();
       const wire::VersionRecord* next = count > 1 ? &all : versions.front();
       Status carried = reached;
@@ -194,6 +204,7 @@ struct CarriedFiles {
   }
 
   CarryVersion carry;
+  const LineWindow* line;
   Semaphore room;
   Status reached;
   NotCarried failed;
@@ -216,9 +227,10 @@ uint64_t bytes_to_carry(const wire::VersionRecord& version, const wire::VersionR
 }
 
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
-                             CarryVersion carry) {
+                             CarryVersion carry, const LineWindow* line) {
   std::erase_if(versions, [](const auto* version) { return !is_big(*version); });
-  CarriedFiles files{.carry = std::move(carry), .room = Semaphore(*executor, CarriedFiles::kBytesAtOnce)};
+  CarriedFiles files{
+      .carry = std::move(carry), .line = line, .room = Semaphore(*executor, CarriedFiles::kBytesAtOnce)};
   TaskGroup tasks(*executor);
   for (auto first = versions.begin(), end = first; first != versions.end(); first = end) {
     uint64_t weight = CarriedFiles::kFileBytesMin;
@@ -253,9 +265,16 @@ std::vector<const wire::VersionRecord*> versions_in(const std::vector<wire::Vers
 std::vector<const wire::VersionRecord*> versions_in(const wire::FetchReply& fetched) {
   std::vector<const wire::VersionRecord*> versions;
   for (const auto& file : fetched.files()) {
+    if (file.has_enclosed()) continue;
     for (const auto& version : file.versions()) versions.push_back(&version);
   }
   return versions;
+}
+
+void move_enclosed(wire::FetchedFile* from, wire::ApplyRequest* to) {
+  if (!from->has_enclosed()) return;
+  for (auto& chunk : *from->mutable_enclosed()->mutable_chunks())
+    *to->mutable_enclosed()->add_chunks() = std::move(chunk);
 }
 
 Result<ChunkRefs> chunks_of(const wire::VersionRecord& version) {

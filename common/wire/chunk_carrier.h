@@ -80,12 +80,15 @@ using NotCarried = std::map<const wire::VersionRecord*, Error>;  // Never iterat
 //
 // Versions in a row that add little, as appends do, would take several round trips each. So `carry` is first
 // given one record with the chunks of them all. Only if that fails do they go one by one, to tell which.
+// `line`: the one that `carry` uses; the more it takes, the longer the rows.
 Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::VersionRecord*> versions,
-                             CarryVersion carry);
+                             CarryVersion carry, const LineWindow* line = nullptr);
 // The error of the first that fails.
 Task<Status> carry_all(Executor* executor, std::vector<const wire::VersionRecord*> versions,
                        CarryVersion carry);
 std::vector<const wire::VersionRecord*> versions_in(const std::vector<wire::VersionRecord>& versions);
+// Without those whose chunks are enclosed.
 std::vector<const wire::VersionRecord*> versions_in(const wire::FetchReply& fetched);
+void move_enclosed(wire::FetchedFile* from, wire::ApplyRequest* to);
 
 }  // namespace understudy

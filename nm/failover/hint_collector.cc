@@ -113,6 +113,7 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
     item->set_file_id(number(job.object));
     *item->mutable_from() = to_wire(have);
     *item->mutable_to() = to_wire(job.to);
+    item->set_enclose(true);
     batch.jobs.push_back(job);
     batch.bytes += job.bytes;
     if (batch.bytes >= enough) break;
@@ -147,13 +148,14 @@ std::vector<HintCollector::Chosen> HintCollector::in_parts(Chosen all, uint64_t 
 
 // How many hints are new, or the first error.
 Task<Result<uint64_t>> HintCollector::keep(std::string target, std::string source, Epoch epoch, Chosen chosen,
-                                           LineWindow* line_outliving) {
+                                           LineWindow* line_outliving,
+                                           const ChunksAtHand* at_hand_outliving) {
   std::vector<Chosen> parts = in_parts(std::move(chosen), keeper_->room_for_expiring());
   std::vector<Result<uint64_t>> kept(parts.size());
   std::vector<Task<void>> keeping;
   for (size_t i = 0; i < parts.size(); ++i) {
     auto one = keeper_->keep(target, source, epoch, /*sync=*/false, std::move(parts[i].versions),
-                             std::move(parts[i].lsns), line_outliving);
+                             std::move(parts[i].lsns), line_outliving, at_hand_outliving);
     keeping.push_back(result_into(std::move(one), &kept[i]));
   }
   co_await side_by_side(&env_.executor, std::move(keeping), kPartsAtOnce);
@@ -201,6 +203,7 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
     auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, batch.fetch);
     if (!fetched || fetched->files_size() != batch.fetch.items_size()) co_return false;
     line.carried(fetched->ByteSizeLong(), env_.clock.now() - asked, fetched->ByteSizeLong() >= line.bytes);
+    const ChunksAtHand at_hand(&*fetched);
     Chosen chosen;
     bool in_part = false;
     // A job counts only bytes that are new to its file, while a hint has all that the version before lacks.
@@ -233,7 +236,7 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
       continue;
     }
     const bool has_chunks = std::ranges::any_of(chosen.versions, is_big);
-    auto kept = co_await keep(target, source, epoch, std::move(chosen), &chunks);
+    auto kept = co_await keep(target, source, epoch, std::move(chosen), &chunks, &at_hand);
     if (has_chunks) line.carried(batch.bytes, env_.clock.now() - asked, batch.bytes >= line.bytes);
     if (!kept) {
       log_info("hints for " + target + " are not kept now: " + kept.error().to_string());

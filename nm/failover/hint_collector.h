@@ -14,6 +14,7 @@
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/types.h"
 #include "nm/failover/durability_settings.h"
+#include "nm/replication/chunks_at_hand.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -59,7 +60,7 @@ class HintCollector {
   };
   static std::vector<Chosen> in_parts(Chosen all, uint64_t room);
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, Chosen chosen,
-                              LineWindow* line_outliving);
+                              LineWindow* line_outliving, const ChunksAtHand* at_hand_outliving);
   Batch choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes);
   Task<bool> collect_for_pair(PairId pair, Sizes sizes);
   Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);

@@ -344,7 +344,8 @@ bool HintKeeper::is_to_be_whole(const std::string& target, const wire::VersionRe
 }
 
 Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, Epoch epoch, bool sync,
-                                        std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns, LineWindow* shared_line) {
+                                        std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns, LineWindow* shared_line,
+                                        const ChunksAtHand* at_hand) {
   // A storage server asks again while a long hint is being stored. A second attempt would only take the line from the first.
   std::erase_if(being_promised_, [](const auto& one) { return one.second.expired(); });
   const auto this_attempt = std::make_shared<Unit>();
@@ -387,6 +388,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   LineWindow line(env_, kFetched);
   HintWriter chunks(&env_.executor, store_, links_, source, sync, room);
   chunks.fetch_over(shared_line != nullptr ? shared_line : &line);
+  chunks.look_first_in(at_hand);
   if (sync) chunks.when_disk_is_short([this] { return free_the_disk(); });
   if (sync && (links_->told_of_damage(target) || links_->told_of_damage(source))) chunks.keep_puts_whole();
   const auto is_wanted = [this, target, sync] { return sync ? !is_in_sync(*catalogue_, target) : is_collected_for(target); };

@@ -45,10 +45,10 @@ class HintKeeper {
 
   // Stores versions for a target and has them listed under the epoch of `source`, parents first;
   // their chunks come from there. CONFLICT: the target is in sync. NO_SPACE or
-  // UNAVAILABLE: nothing is promised. `shared_line`: with other calls, which it outlives.
+  // UNAVAILABLE: nothing is promised. `shared_line`: with other calls. It and `at_hand` outlive them.
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, bool sync,
                               std::vector<wire::VersionRecord> versions, std::vector<Lsn> lsns,
-                              LineWindow* shared_line = nullptr);
+                              LineWindow* shared_line = nullptr, const ChunksAtHand* at_hand = nullptr);
   // On a narrow line that is one chunk: heartbeats and small writes stand behind it.
   static constexpr LineBudget kFetched{1, 1, 8 << 20, std::chrono::milliseconds(100)};
   // What the next promised hint of that file has to go onto.

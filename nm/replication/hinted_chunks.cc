@@ -11,11 +11,13 @@ namespace {
 
 constexpr size_t kListsRemembered = 16;
 
-// Notes which chunk its source cannot read.
+// Notes which chunk its source cannot read. `at_hand` may be null.
 class Watched final : public ChunkSource {
  public:
-  Watched(ChunkSource* source, std::optional<ChunkHash>* unreadable) : source_(source), unreadable_(unreadable) {}
+  Watched(ChunkSource* source, const ChunksAtHand::OfFile* at_hand, std::optional<ChunkHash>* unreadable)
+      : source_(source), at_hand_(at_hand), unreadable_(unreadable) {}
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override {
+    if (at_hand_ != nullptr && at_hand_->contains(ref.hash.view())) co_return at_hand_->find(ref.hash.view())->second;
     auto bytes = co_await source_->chunk(ref, level);
     const Code why = bytes ? Code{} : bytes.error().code;
     if (why == Code::kCorrupt || why == Code::kNotFound) *unreadable_ = ref.hash;
@@ -24,6 +26,7 @@ class Watched final : public ChunkSource {
 
  private:
   ChunkSource* source_;
+  const ChunksAtHand::OfFile* at_hand_;
   std::optional<ChunkHash>* unreadable_;
 };
 
@@ -100,8 +103,11 @@ Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   CO_ASSIGN_OR_RETURN(const ChunkRefs top_before, chunks_of(before_.record));
   for (const ChunkRefInfo& ref : top_before) before_.chunks[before_.level].emplace(ref.hash, ref);
   ServerChunks from(links_, source_, version);
-  Watched watched(&from, &unreadable_);
-  CO_RETURN_IF_ERROR(co_await carry_chunks(executor_, &watched, this, version, at_once_));
+  const ChunksAtHand::OfFile* at_hand = at_hand_ == nullptr ? nullptr : at_hand_->of(file_id_);
+  Watched watched(&from, at_hand, &unreadable_);
+  // What does not travel says nothing of the line.
+  const ChunksAtOnce at_once = at_hand == nullptr ? at_once_ : ChunksAtOnce{.chunks = 1, .lists = 1};
+  CO_RETURN_IF_ERROR(co_await carry_chunks(executor_, &watched, this, version, at_once));
   CO_ASSIGN_OR_RETURN(const ChunkRefs top, chunks_of(version));
   std::vector<Lsn> places;
   places.reserve(top.size());

@@ -13,6 +13,7 @@
 
 #include "common/wire/chunk_carrier.h"
 #include "common/wire/durability.pb.h"
+#include "nm/replication/chunks_at_hand.h"
 #include "nm/replication/hint_store.h"
 #include "nm/replication/left_chunks.h"
 #include "nm/servers/server_links.h"
@@ -52,6 +53,8 @@ class HintWriter final : private ChunkTarget {
 
   // Chunks then come several at once, as far as this lets them. It outlives the writer.
   void fetch_over(LineWindow* line) { at_once_ = {.lists = 1, .line = line}; }
+  // May be null. It outlives the writer.
+  void look_first_in(const ChunksAtHand* at_hand) { at_hand_ = at_hand; }
   // Awaited before a chunk is refused for it.
   void when_disk_is_short(std::function<Task<void>()> make_room) { make_room_ = std::move(make_room); }
   // Asked before each chunk is stored; UNAVAILABLE once it says no.
@@ -102,6 +105,7 @@ class HintWriter final : private ChunkTarget {
   uint64_t budget_;
   Semaphore storing_;
   ChunksAtOnce at_once_{.chunks = 1, .lists = 1};
+  const ChunksAtHand* at_hand_ = nullptr;
   std::function<Task<void>()> make_room_;
   std::function<bool()> wanted_;
   uint64_t bytes_ = 0;

@@ -22,9 +22,10 @@ constexpr Duration kLongPull = std::chrono::seconds(1);
 constexpr uint32_t kFilesInListing = 2000;
 constexpr size_t kFilesCopiedAtOnce = 256;
 constexpr int kAttemptsToCopy = 8;  // Of files that change all the time.
+// On the line. Small versions take several times that in memory.
 constexpr uint64_t kFetchedByAll = 16 << 20;
 constexpr uint64_t kFetchedAtLeast = 16 << 10;
-// As a storage server counts the records of its first version and its deletion.
+// At most, as a storage server counts the records of its first version and its deletion.
 constexpr uint64_t kFetchedOfDeleted = 2 << 10;
 constexpr uint32_t kAsideInListing = 1000;
 

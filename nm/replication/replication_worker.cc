@@ -329,6 +329,7 @@ wire::JobDone ReplicationWorker::as_done(const Job& job) {
 
 void ReplicationWorker::done(const Job& job, bool partial) {
   if (job.to) refused_.taken(job.object);
+  if (job.to) lack_more_.erase(job.object);
   done_.push_back(as_done(job));
   done_.back().set_partial(partial);
 }
@@ -355,9 +356,13 @@ Task<void> ReplicationWorker::commit_done() {
   if (!outcome && outcome.error().code == Code::kNoSpace) co_await sleep_for(env_, std::chrono::seconds(1));
 }
 
-Task<void> ReplicationWorker::pace(uint64_t bytes) {
+bool ReplicationWorker::is_limited() const {
   const Server* server = catalogue_->server(target_);
-  if (server != nullptr && !server->in_sync) co_await resync_rate_.take(bytes);
+  return server != nullptr && !server->in_sync && resync_rate_.limited();
+}
+
+Task<void> ReplicationWorker::pace(uint64_t bytes) {
+  if (is_limited()) co_await resync_rate_.take(bytes);
 }
 
 // A hint goes on when the acting primary fails, and whoever is to make the target act then waits for its end. Promised
@@ -459,6 +464,16 @@ Task<Result<std::vector<Job>>> ReplicationWorker::carry_hinted(std::vector<Job> 
   co_return rest;
 }
 
+// Nothing is enclosed that may well be refused, or is to come slowly.
+wire::FetchItem ReplicationWorker::as_item(const Job& job) const {
+  wire::FetchItem item;
+  item.set_file_id(number(job.object));
+  *item.mutable_from() = to_wire(job.from);
+  *item.mutable_to() = to_wire(job.to);
+  item.set_enclose(!lack_more_.contains(job.object) && !refused_.has(job.object) && !is_limited());
+  return item;
+}
+
 // The direct path. `unreachable`: the target cannot fetch these from the source, nothing was done.
 Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job> jobs, bool* unreachable) {
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
@@ -469,12 +484,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
   pull.set_epoch(number(pair->epoch));
   pull.set_pair(pair->name);
   pull.set_bytes_max(kBatchBytes);
-  for (const Job& job : jobs) {
-    auto* item = pull.add_items();
-    item->set_file_id(number(job.object));
-    *item->mutable_from() = to_wire(job.from);
-    *item->mutable_to() = to_wire(job.to);
-  }
+  for (const Job& job : jobs) *pull.add_items() = as_item(job);
   const RefusedJobs::Attempt began = attempt();
   auto pulled = co_await call_server<wire::PullReply>(links_, target_, wire::PULL, pull);
   if (!pulled) {
@@ -511,12 +521,14 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
       progress = true;
       continue;
     }
-    if (!upto) continue;
-    Job brought = jobs[i];
-    const bool partial = upto != brought.to;
-    if (partial) cut_job(&brought, upto, file.part());
-    done(brought, partial);
-    progress = true;
+    if (upto) {
+      Job brought = jobs[i];
+      const bool partial = upto != brought.to;
+      if (partial) cut_job(&brought, upto, file.part());
+      done(brought, partial);
+      progress = true;
+    }
+    if (file.applied().outcome() == wire::ApplyOutcome::CHUNK_MISSING) progress |= lack_more_.insert(jobs[i].object).second;
   }
   co_await repair_all(std::move(source), std::move(misfits));
   co_return progress;
@@ -528,11 +540,10 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   if (pair == nullptr) co_return false;
   uint64_t epoch = number(pair->epoch);
   const std::string pair_name = pair->name;
-  // What is to come slowly comes by way of here, where it is counted.
-  const bool limited = resync_rate_.limited() && !server->in_sync;
   const ServerLink* from = links_->find(source);
   const bool is_expected = from != nullptr && from->partner_told == target_;
-  if (direct_ && !limited && is_expected && env_.clock.now() >= relay_until_) {
+  // What is to come slowly comes by way of here, where it is counted.
+  if (direct_ && !is_limited() && is_expected && env_.clock.now() >= relay_until_) {
     bool unreachable = false;
     bool pulled = co_await pull_versions(source, jobs, &unreachable);
     if (!unreachable) co_return pulled;
@@ -544,12 +555,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   fetch.set_bytes_max(batch_.bytes);
   // Enclosed chunks go past carry_big(). With a long push the job goes along, so that it ends with it.
   fetch.set_unless_pushed(std::ranges::any_of(jobs, [](const Job& job) { return job.bytes <= kSmallJobBytes; }));
-  for (const Job& job : jobs) {
-    auto* item = fetch.add_items();
-    item->set_file_id(number(job.object));
-    *item->mutable_from() = to_wire(job.from);
-    *item->mutable_to() = to_wire(job.to);
-  }
+  for (const Job& job : jobs) *fetch.add_items() = as_item(job);
   Instant asked = env_.clock.now();
   auto fetched = co_await call_server<wire::FetchReply>(links_, source, wire::FETCH, fetch);
   auto is_pushed = [&] { return rest ? std::ranges::any_of(fetched->files(), &wire::FetchedFile::pushed) : is_all_pushed(*fetched); };
@@ -573,7 +579,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   std::vector<std::string> why(jobs.size());
   const RefusedJobs::Attempt began = attempt();
   std::vector<Carried> carried(jobs.size(), Carried::kNotYet);
-  const NotCarried failed = co_await carry_files(&env_.executor, versions_in(*fetched), std::bind_front(&ReplicationWorker::carry_big, this, source));
+  const NotCarried failed = co_await carry_files(&env_.executor, versions_in(*fetched), std::bind_front(&ReplicationWorker::carry_big, this, source), &chunks_);
   for (size_t i = 0; i < jobs.size(); ++i) {
     wire::FetchedFile& file = *fetched->mutable_files(static_cast<int>(i));
     if (file.set_aside()) file.set_outcome(wire::FetchedFile::NOT_A_DESCENDANT);
@@ -587,6 +593,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
     } else {
       carried[i] = Carried::kWhole;
     }
+    move_enclosed(&file, &apply);
     for (auto& version : *file.mutable_versions()) {
       if (const auto at = failed.find(&version); at != failed.end()) {
         if (at->second.code == Code::kUnavailable) co_return false;
@@ -614,7 +621,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
       const auto& outcome = applied->outcomes(k);
       Carried& at = carried[job_of_item[static_cast<size_t>(k)]];
       if (outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY) continue;
-      if (at == Carried::kRefused) continue;  // What stands behind it fits nowhere.
+      if (at == Carried::kRefused || at == Carried::kNotYet) continue;  // What stands behind it fits nowhere.
       if (outcome.outcome() == wire::ApplyOutcome::REFUSED) {
         at = Carried::kRefused;
         why[job_of_item[static_cast<size_t>(k)]] = outcome.text();
@@ -637,7 +644,10 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
         break;
       case Carried::kMisfit: misfits.push_back(jobs[i]); break;
       case Carried::kRefused: refuse(jobs[i], why[i], began); break;
-      case Carried::kNotYet: all = false; break;
+      case Carried::kNotYet:
+        all = false;
+        if (fetched->files(static_cast<int>(i)).has_enclosed()) any |= lack_more_.insert(jobs[i].object).second;
+        break;
     }
   }
   co_await repair_all(source, std::move(misfits));
@@ -700,8 +710,8 @@ class ReplicationWorker::Receiving final : public ServerChunks {
 
   // A promised hint may have taken the place of one that was on its way, whose rest is fetched now.
   Task<void> ready_for(uint64_t bytes) override {
+    if (!worker_->is_limited()) co_return;
     const Server* server = worker_->catalogue_->server(worker_->target_);
-    if (server == nullptr || server->in_sync || !worker_->resync_rate_.limited()) co_return;
     if (!worker_->catalogue_->last_promised(server->id, file_)) co_await worker_->pace(bytes);
   }
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {

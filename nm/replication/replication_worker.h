@@ -104,6 +104,8 @@ class ReplicationWorker {
   std::string acting_half() const;
   std::vector<Job> without_hopeless(std::vector<Job> jobs);
   Task<void> carry(Intake* intake, std::vector<Job> jobs);
+  wire::FetchItem as_item(const Job& job) const;
+  bool is_limited() const;
   // `rest`: those of a batch whose versions pushes were bringing.
   Task<bool> carry_versions(std::string source, std::vector<Job> jobs, bool rest = false);
   Task<bool> pull_versions(std::string source, std::vector<Job> jobs, bool* unreachable);
@@ -165,6 +167,8 @@ class ReplicationWorker {
     uint64_t lsn = 0;
   } confirmed_;
   RefusedJobs refused_;
+  // The target lacked more than was enclosed. It is asked what it lacks, until a job of that file gets on.
+  std::set<FileId> lack_more_;
   // The big file that was refused and tried again last. They go one at a time: together none might fit.
   FileId tried_again_ = kNoFile;
   LineWindow chunks_;

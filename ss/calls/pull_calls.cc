@@ -14,6 +14,7 @@ using namespace std::chrono_literals;
 constexpr Duration kFetchTimeout = 30s;
 // Then the name node is told how far it came, and asks for the rest: it waits no longer than for any other call.
 constexpr Duration kPullFor = 10s;
+constexpr Duration kChunksForMin = 5s;  // Behind a slow fetch, if that leaves time for the answer.
 // A connection to another pair that nobody has used for so long is closed.
 constexpr Duration kSourceKept = 60s;
 
@@ -82,8 +83,9 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     if (hang_ups != link->hang_ups()) break;
     CO_ASSIGN_OR_RETURN(fetched, co_await link->fetch(request.source(), fetch, kFetchTimeout));
   }
+  const Instant chunks_until = std::clamp(state_->env.clock.now() + kChunksForMin, until, until + kPullFor);
   const NotCarried failed = co_await carry_files(&state_->env.executor, versions_in(fetched),
-                                                 std::bind_front(&PullCalls::pull_chunks, this, link, request.source(), until));
+                                                 std::bind_front(&PullCalls::pull_chunks, this, link, request.source(), chunks_until), link->chunks());
   wire::PullReply reply;
   std::vector<int> file_of_item;
   for (auto& file : *fetched.mutable_files()) {
@@ -96,9 +98,10 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     pulled->set_fetched(file.outcome());
     if (file.has_part()) *pulled->mutable_part() = file.part();
     if (named != nullptr) named->push_back(0);
+    move_enclosed(&file, &apply);
     for (auto& version : *file.mutable_versions()) {
       if (const auto at = failed.find(&version); at != failed.end()) {
-        if (at->second.code != Code::kUnavailable || state_->env.clock.now() < until) co_return std::unexpected(at->second);
+        if (at->second.code != Code::kUnavailable || state_->env.clock.now() < chunks_until) co_return std::unexpected(at->second);
         pulled->set_fetched(wire::FetchedFile::NOT_YET);
         pulled->clear_part();
         break;
@@ -109,6 +112,7 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     }
   }
   if (apply.items_size() == 0 && apply.anew_size() == 0) co_return reply;
+  if (apply.has_enclosed()) co_await store_enclosed(state_, std::move(*apply.mutable_enclosed()));
   std::vector<wire::VersionNumber> versions;
   for (const auto& item : apply.items()) versions.push_back(item.version().version());
   CO_ASSIGN_OR_RETURN(auto applied, co_await state_->store->apply(std::move(apply)));

@@ -8,12 +8,15 @@
 #include "ss/calls/pull_calls.h"
 #include "ss/core/ahead_window.h"
 #include "ss/core/purge.h"
+#include "ss/links/half_chunks.h"
 #include "ss/links/sync_writes.h"
 
 namespace understudy {
 namespace {
 
 constexpr Duration kStatFor = std::chrono::seconds(1);
+// A reply with enclosed chunks goes beyond bytes_max by those of its last version: the end of a log, joined.
+constexpr uint64_t kEnclosingReplyMax = 4 << 20, kBeyondBytesMax = 384 << 10;
 constexpr int kInTurn = 32;  // Files of a long list, before others have their turn.
 
 // Counts one APPLY or SET_ASIDE while it runs, also when it is cancelled.
@@ -30,16 +33,6 @@ class Applying {
  private:
   ServerState* state_;
 };
-
-// Why one is refused its sender hears when it sends that one by itself.
-Task<void> store_enclosed(ServerState* state, wire::Enclosure enclosed) {
-  for (wire::EnclosedChunk& chunk : *enclosed.mutable_chunks()) {
-    ChunkHash hash;
-    if (state->fence.lease_live(state->env.clock.now()) || !parse_chunk_hash(chunk.hash(), hash)) co_return;
-    auto storing = state->store->store_enclosed(FileId{chunk.file_id()}, hash, chunk.level(), std::move(*chunk.mutable_content()));
-    (void)co_await storing;
-  }
-}
 
 }  // namespace
 
@@ -326,14 +319,25 @@ Task<Result<Reply>> ReplicaCalls::store_chunk(wire::StoreChunkRequest request, B
 }
 
 Task<Result<Reply>> ReplicaCalls::fetch(wire::FetchRequest request) {
-  const bool unless_pushed = request.unless_pushed();
-  CO_ASSIGN_OR_RETURN(wire::FetchReply reply, co_await state_->store->fetch(std::move(request)));
-  for (auto& file : *reply.mutable_files()) {
-    if (!unless_pushed || std::ranges::none_of(file.versions(), is_big)) continue;
-    if (!state_->sync_writes->brings(FileId{file.file_id()}, from_wire(file.versions().rbegin()->version()))) continue;
-    file.clear_versions();
-    file.set_outcome(wire::FetchedFile::NOT_YET);
-    file.set_pushed(true);
+  CO_ASSIGN_OR_RETURN(wire::FetchReply reply, co_await state_->store->fetch(request));
+  std::vector<wire::FetchedFile*> enclosing;
+  for (int i = 0; i < reply.files_size(); ++i) {
+    wire::FetchedFile& file = *reply.mutable_files(i);
+    if (std::ranges::none_of(file.versions(), is_big)) continue;
+    const Version last = from_wire(file.versions().rbegin()->version());
+    if (request.unless_pushed() && state_->sync_writes->brings(FileId{file.file_id()}, last)) {
+      file.clear_versions();
+      file.set_outcome(wire::FetchedFile::NOT_YET);
+      file.set_pushed(true);
+    } else if (request.items(i).enclose()) {
+      enclosing.push_back(&file);
+    }
+  }
+  if (enclosing.empty()) co_return make_reply(reply);
+  const uint64_t room = std::min(request.bytes_max(), kEnclosingReplyMax) + kBeyondBytesMax;
+  co_await state_->store->enclose_few(std::move(enclosing), room - std::min<uint64_t>(room, reply.ByteSizeLong()));
+  for (const auto& file : reply.files()) {
+    for (const auto& chunk : file.enclosed().chunks()) state_->sync_writes->chunk_leaves(FileId{file.file_id()}, chunk.content().size());
   }
   co_return make_reply(reply);
 }

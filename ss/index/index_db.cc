@@ -161,8 +161,8 @@ Status IndexDb::apply(const IndexRecord& record) {
 }
 
 Status IndexDb::apply_rows(const IndexRecord& record) {
-  // A version changes its own file only.
-  if (!std::holds_alternative<VersionRow>(record.row)) looked_up_.fill(std::nullopt);
+  // A version changes its own file only, and a chunk none.
+  if (!std::holds_alternative<VersionRow>(record.row) && !std::holds_alternative<ChunkRow>(record.row)) looked_up_.fill(std::nullopt);
   struct Changing {
     bool& flag;
     explicit Changing(bool& f) : flag(f) { flag = true; }
@@ -253,7 +253,7 @@ Status IndexDb::apply_version(const VersionRow& row) {
 
 Status IndexDb::apply_chunk(const ChunkRow& row) {
   RETURN_IF_ERROR(note_staged(row.file, row.lsn));
-  return statement("INSERT OR REPLACE INTO chunks VALUES(?1, ?2, ?3, ?4)")
+  return db_->statement("INSERT OR REPLACE INTO chunks VALUES(?1, ?2, ?3, ?4)")
       .bind(number(row.file))
       .bind_blob(row.hash.view())
       .bind(number(row.lsn))
@@ -262,7 +262,7 @@ Status IndexDb::apply_chunk(const ChunkRow& row) {
 }
 
 Result<std::optional<ChunkRow>> IndexDb::chunk(FileId file, const ChunkHash& hash) {
-  auto find = statement("SELECT lsn, size FROM chunks WHERE file_id = ?1 AND hash = ?2");
+  auto find = db_->statement("SELECT lsn, size FROM chunks WHERE file_id = ?1 AND hash = ?2");
   find.bind(number(file)).bind_blob(hash.view());
   ASSIGN_OR_RETURN(bool found, find.step());
   if (!found) return std::nullopt;

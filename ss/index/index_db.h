@@ -188,7 +188,7 @@ class IndexDb {
   // Files whose chunks from that position on may belong to no version: they came since end_staged(). It is
   // kNoLsn once versions have gone, and behind a start.
   const std::map<FileId, Lsn>& staged() const { return staged_; }
-  Status end_staged(FileId file);
+  Status end_staged(FileId file, std::optional<Lsn> but_from = {});
   // Bytes of the log in [base, end) that are known to be dead, about; forgotten once they are given back.
   Result<uint64_t> dead_bytes(Lsn base, Lsn end);
   Status clear_dead(Lsn base, Lsn end, uint64_t bytes);  // So many of them.

@@ -238,10 +238,14 @@ Status IndexDb::note_staged(FileId file, Lsn from) {
   const auto [at, fresh] = staged_.try_emplace(file, from);
   at->second = std::min(at->second, from);
   if (!fresh) return {};
-  return statement("INSERT OR IGNORE INTO staged VALUES(?1)").bind(number(file)).run();
+  return db_->statement("INSERT OR IGNORE INTO staged VALUES(?1)").bind(number(file)).run();
 }
 
-Status IndexDb::end_staged(FileId file) {
+Status IndexDb::end_staged(FileId file, std::optional<Lsn> but_from) {
+  if (const auto at = staged_.find(file); but_from && at != staged_.end()) {
+    at->second = *but_from;
+    return {};
+  }
   RETURN_IF_ERROR(begin_if_needed());
   staged_.erase(file);
   return statement("DELETE FROM staged WHERE file_id = ?1").bind(number(file)).run();

@@ -150,7 +150,7 @@ void strip_content(wire::VersionRecord& version) {
 Bytes version_head(const wire::LocalVersion& local, size_t body_size) {
   constexpr size_t kLongerThanTheMark = 64;
   Bytes head = local.SerializeAsString();
-  if (body_size > kLongerThanTheMark) return head;
+  if (body_size + sizeof(ChunkHash) * static_cast<size_t>(local.version().chunks_size()) > kLongerThanTheMark) return head;
   wire::LocalVersion left = local;
   strip_content(*left.mutable_version());
   const uint64_t needed = record_size(left.ByteSizeLong());

@@ -3,6 +3,15 @@
 #include "ss/links/sync_writes.h"
 
 namespace understudy {
+namespace {
+
+Task<void> store_one(FileStore* store, ChunkHash hash, wire::EnclosedChunk* chunk) {
+  auto storing = store->store_enclosed(FileId{chunk->file_id()}, hash, chunk->level(),
+                                       std::move(*chunk->mutable_content()));
+  (void)co_await storing;
+}
+
+}  // namespace
 
 Task<Result<Reply>> OtherHalfChunks::ask(wire::MessageType type, Bytes message, Bytes body) {
   if (env_.clock.now() >= until_) co_return fail(Code::kUnavailable, "the rest comes later");
@@ -30,6 +39,18 @@ Task<Result<std::vector<uint32_t>>> OwnChunks::missing(ChunkRefs list, uint32_t)
 
 Task<Status> OwnChunks::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   return state_->store->store_chunk(FileId{file_id_}, ref.hash, level, std::move(bytes));
+}
+
+// Side by side, so that they are hashed together. A list stands behind what it names.
+Task<void> store_enclosed(ServerState* state, wire::Enclosure enclosed) {
+  TaskGroup storing(state->env.executor);
+  for (wire::EnclosedChunk& chunk : *enclosed.mutable_chunks()) {
+    if (chunk.level() > 0) co_await storing.join();
+    ChunkHash hash;
+    if (state->fence.lease_live(state->env.clock.now()) || !parse_chunk_hash(chunk.hash(), hash)) break;
+    storing.spawn(store_one(state->store, hash, &chunk));
+  }
+  co_await storing.join();
 }
 
 }  // namespace understudy

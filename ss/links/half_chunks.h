@@ -49,4 +49,7 @@ class OwnChunks final : public ChunkSource, public ChunkTarget {
   wire::VersionNumber version_;
 };
 
+// As far as they can be stored. Why one is refused its sender hears when it sends that one by itself.
+Task<void> store_enclosed(ServerState* state, wire::Enclosure enclosed);
+
 }  // namespace understudy

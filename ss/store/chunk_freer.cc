@@ -46,6 +46,10 @@ void ChunkFreer::note_version(const VersionRow& version) {
   if (version.file == walk_.file && version.size_bytes > 0) walk_.fresh.push_back(version.lsn);
 }
 
+void ChunkFreer::note_chunk(const ChunkRow& chunk) {
+  if (chunk.file == walk_.file && !walk_.fresh_chunks_from) walk_.fresh_chunks_from = chunk.lsn;
+}
+
 void ChunkFreer::note_list(FileId file, ChunkRefs named, uint32_t level) {
   if (file == walk_.file) walk_.fresh_lists.emplace_back(std::move(named), level);
 }
@@ -151,7 +155,7 @@ Task<Status> ChunkFreer::look_and_free(FileId file, std::vector<Future<Status>>*
     // From here to the append nothing waits.
     if (!quiet || core_.pins().may_need_others(file) || core_.failure()) co_return Status{};
     if (none && (core_.pins().holds(file) || staged_from(file) < from)) co_return Status{};
-    if (none) co_return core_.index().end_staged(file);
+    if (none) co_return core_.index().end_staged(file, walk_.fresh_chunks_from);
     wire::TrimRecord record;
     record.set_file_id(number(file));
     for (; at < unnamed.size() && record.chunks_size() < kChunksInRecord; ++at) {

@@ -5,6 +5,7 @@
 
 #include <deque>
 #include <map>
+#include <optional>
 #include <set>
 #include <vector>
 
@@ -34,8 +35,9 @@ class ChunkFreer {
   Future<Unit> let_in() { return let_in_.wait(); }
   // Versions of the file lose their content.
   void note_trim(FileId file);
-  // A version became durable.
+  // Each became durable.
   void note_version(const VersionRow& version);
+  void note_chunk(const ChunkRow& chunk);
   // A list chunk came that names these: they stay, because it is not among those that the walk frees first.
   void note_list(FileId file, ChunkRefs named, uint32_t level);
 
@@ -61,6 +63,7 @@ class ChunkFreer {
     size_t versions = 0;  // That were read.
     std::deque<Lsn> fresh;
     std::deque<std::pair<ChunkRefs, uint32_t>> fresh_lists;
+    std::optional<Lsn> fresh_chunks_from;  // Their versions may never come.
     size_t unread() const { return fresh.size() + fresh_lists.size(); }
   };
 

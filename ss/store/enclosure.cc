@@ -1,23 +1,54 @@
 #include "ss/store/enclosure.h"
 
+#include <algorithm>
 #include <set>
 #include <vector>
 
+#include "common/env/aside.h"
 #include "common/wire/chunk_carrier.h"
 #include "common/wire/convert.h"
 
 namespace understudy {
 namespace {
 
-constexpr uint64_t kBytesBesideEnclosed = 64;  // Of a chunk in its message, at most.
+constexpr uint64_t kBytesBesideEnclosed = 64;               // Of a chunk in its message, at most.
+constexpr uint64_t kFewBytes = 128 << 10;                   // An edit stays below it.
+constexpr Duration kChoosingMax = std::chrono::seconds(1);  // Lists may have to come from a busy disk.
+constexpr uint32_t kFilesInTurn = 16;
 
 // Nothing is repaired here: who meets damage leaves it to the carrier.
 class Encloser {
  public:
-  Encloser(Contents* contents, FileId file, Lsn from, uint64_t bytes_max)
-      : contents_(contents), file_(file), from_(from), room_(bytes_max) {}
+  Encloser(StoreCore* core, Contents* contents, const wire::FetchedFile* fetched, uint64_t bytes_max)
+      : core_(core), contents_(contents), fetched_(fetched), file_{fetched->file_id()}, room_(bytes_max) {}
 
-  // Those of `refs` and under them that stand at `from` or behind. Only lists are read yet.
+  // False: they do not fit. Only lists are read yet.
+  Task<bool> choose() {
+    const auto onto = core_->index().version(file_, from_wire(fetched_->versions(0).parent()));
+    if (onto && *onto) from_ = (*onto)->lsn;
+    ChunkRefs before;
+    for (const wire::VersionRecord& version : fetched_->versions()) {
+      if (!is_big(version)) continue;
+      auto top = chunks_of(version);
+      if (!top) co_return false;
+      ChunkRefs others(std::ranges::mismatch(*top, before).in1, top->end());
+      if (!co_await add(std::move(others), version.list_level())) co_return false;
+      before = *std::move(top);
+    }
+    co_return true;
+  }
+  uint64_t room() const { return room_; }
+
+  Task<std::optional<wire::Enclosure>> read() {
+    TaskGroup reads(core_->env().executor);
+    for (const auto& [at, ref] : unread_) reads.spawn(read_chunk(enclosure_.mutable_chunks(at), ref));
+    co_await reads.join();
+    if (unreadable_) co_return std::nullopt;
+    co_return std::move(enclosure_);
+  }
+
+ private:
+  // Those of `refs` and under them that stand at from_ or behind.
   Task<bool> add(ChunkRefs refs, uint32_t level) {
     for (const ChunkRefInfo& ref : refs) {
       if (!seen_.insert(ref.hash).second) continue;
@@ -38,50 +69,68 @@ class Encloser {
       chunk->set_hash(Bytes(ref.hash.view()));
       chunk->set_level(level);
       chunk->set_content(*std::move(list));
-      if (level == 0) unread_.emplace_back(chunk, ref);
+      if (level == 0) unread_.emplace_back(enclosure_.chunks_size() - 1, ref);
     }
     co_return true;
   }
 
-  Task<std::optional<wire::Enclosure>> read(Executor* executor) {
-    TaskGroup reads(*executor);
-    for (const auto& [chunk, ref] : unread_) reads.spawn(read_into(chunk, ref));
-    co_await reads.join();
-    if (unreadable_) co_return std::nullopt;
-    co_return std::move(enclosure_);
-  }
-
- private:
-  Task<void> read_into(wire::EnclosedChunk* chunk, ChunkRefInfo ref) {
+  Task<void> read_chunk(wire::EnclosedChunk* chunk, ChunkRefInfo ref) {
     auto bytes = co_await contents_->read_chunk_here(file_, ref, Through::kForCopy);
     unreadable_ = unreadable_ || !bytes;
     if (bytes) chunk->set_content(*std::move(bytes));
   }
 
+  StoreCore* core_;
   Contents* contents_;
+  const wire::FetchedFile* fetched_;
   FileId file_;
-  Lsn from_;
+  Lsn from_ = kNoLsn;
   uint64_t room_;
   std::set<ChunkHash> seen_;
   wire::Enclosure enclosure_;
-  std::vector<std::pair<wire::EnclosedChunk*, ChunkRefInfo>> unread_;
+  std::vector<std::pair<int, ChunkRefInfo>> unread_;
   bool unreadable_ = false;
 };
 
+Task<void> read_into(Encloser encloser, wire::FetchedFile* fetched) {
+  if (auto chunks = co_await encloser.read()) *fetched->mutable_enclosed() = *std::move(chunks);
+}
+
 }  // namespace
+
+// Whole documents gain nothing: many are carried at once anyway, and in a message they are copied more often.
+// The chunks of a sync version have probably come with its push.
+uint64_t few_bytes_for(const wire::VersionRecord& version) {
+  const bool is_part = version.kind() == wire::CHANGE_APPEND || version.kind() == wire::CHANGE_EDIT;
+  return is_part && version.durability() != wire::DURABILITY_SYNC ? kFewBytes : 0;
+}
 
 Task<std::optional<wire::Enclosure>> enclose_new_chunks(StoreCore* core, Contents* contents,
                                                         const wire::FetchedFile* fetched,
                                                         uint64_t bytes_max) {
-  const FileId file{fetched->file_id()};
-  const auto onto = core->index().version(file, from_wire(fetched->versions(0).parent()));
-  Encloser encloser(contents, file, onto && *onto ? (*onto)->lsn : kNoLsn, bytes_max);
-  for (const wire::VersionRecord& version : fetched->versions()) {
-    if (!is_big(version)) continue;
-    auto top = chunks_of(version);
-    if (!top || !co_await encloser.add(*std::move(top), version.list_level())) co_return std::nullopt;
+  Encloser encloser(core, contents, fetched, bytes_max);
+  if (!co_await encloser.choose()) co_return std::nullopt;
+  co_return co_await encloser.read();
+}
+
+Task<void> enclose_few_chunks(StoreCore* core, Contents* contents, std::vector<wire::FetchedFile*> files,
+                              uint64_t bytes_max) {
+  Env& env = core->env();
+  const Instant until = env.clock.now() + kChoosingMax;
+  Turns turns(env, kFilesInTurn);
+  TaskGroup reads(env.executor);
+  for (wire::FetchedFile* fetched : files) {
+    if (turns.is_over()) co_await turns.others();
+    if (env.clock.now() >= until) break;
+    uint64_t room = 0;
+    for (const auto& version : fetched->versions()) room += few_bytes_for(version);
+    room = std::min(room, bytes_max);
+    Encloser encloser(core, contents, fetched, room);
+    if (!co_await encloser.choose()) continue;
+    bytes_max -= room - encloser.room();
+    reads.spawn(read_into(std::move(encloser), fetched));
   }
-  co_return co_await encloser.read(&core->env().executor);
+  co_await reads.join();
 }
 
 }  // namespace understudy

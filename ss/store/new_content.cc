@@ -12,7 +12,7 @@ namespace {
 
 // Of a file that grows by little: smaller chunks at its end are written again with what
 // comes behind them, so that there are never many.
-constexpr uint32_t kTailChunkMin = 4 << 10;
+constexpr uint32_t kTailChunkMin = 1 << 10;
 constexpr int kChecksInTurns = 3;
 
 }  // namespace

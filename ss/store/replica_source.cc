@@ -3,7 +3,9 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <utility>
 
+#include "ss/store/enclosure.h"
 #include "ss/store/repair.h"
 
 namespace understudy {
@@ -23,6 +25,13 @@ constexpr uint64_t kFetchBytesMax = 4 << 20;
 // only while retention takes the older ones.
 constexpr uint64_t kPartBytes = 16 << 20;
 constexpr size_t kLinksAtOnce = 256;  // Of a file's history, looked up in a row.
+
+// Who asks measures `bytes_max` on its line. In memory a small version takes several times as much, and all
+// together no more than kFetchBytesMax.
+uint64_t share_of(uint64_t bytes_max, const StoredVersion& version) {
+  return std::max<uint64_t>(version.record().ByteSizeLong() + version.inline_content.size(),
+                            version.memory_bytes() * bytes_max / kFetchBytesMax);
+}
 
 // Of a version whose record is damaged.
 StoredVersionRef without_content(const VersionRow& row) {
@@ -219,8 +228,14 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   CO_ASSIGN_OR_RETURN(StoredVersionRef version, std::move(loaded));
   row.trimmed = row.trimmed || given_up;
   const bool header = row.trimmed || fetching->headers_only;
-  fetching->bytes_used +=
-      header ? 1024 + 48 * static_cast<uint64_t>(version->record().chunks_size()) : version->memory_bytes();
+  fetching->bytes_used += header ? 1024 + 48 * static_cast<uint64_t>(version->record().chunks_size())
+                                 : share_of(fetching->bytes_max, *version);
+  if (auto& chunks = fetching->enclosing; chunks && !header && !version->is_inline()) {
+    chunks->bytes += row.new_bytes;
+    chunks->few_bytes += few_bytes_for(version->record());
+    if (chunks->bytes <= chunks->few_bytes)
+      fetching->bytes_used += chunks->bytes - std::exchange(chunks->counted_bytes, chunks->bytes);
+  }
   auto* record = fetched->add_versions();
   *record = fetching->headers_only ? version->record() : version->to_wire();
   if (row.trimmed) {
@@ -256,6 +271,7 @@ Task<Result<wire::FetchReply>> ReplicaSource::fetch(wire::FetchRequest request) 
     if (for_copy && before >= began + kFetchTimeMax) fetching.bytes_max = 0;
     fetching.alone = item.alone() && !item.for_copy();
     fetching.moves = for_copy && (item.for_copy() || !from_wire(item.to()));
+    fetching.enclosing = item.enclose() ? std::optional(Enclosing{}) : std::nullopt;
     auto file = co_await fetch_file(item, &fetching);
     const Instant now = env_.clock.now();
     const bool goes_on = now < began + kFetchTimeMax && fetching.bytes_used < fetching.bytes_max;

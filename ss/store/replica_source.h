@@ -22,6 +22,12 @@ class ReplicaSource {
   Task<Result<Bytes>> fetch_chunk(wire::FetchChunkRequest request);
 
  private:
+  // Of one file's new chunks, which count towards the reply while they are few enough to be enclosed.
+  struct Enclosing {
+    uint64_t bytes = 0;
+    uint64_t few_bytes = 0;
+    uint64_t counted_bytes = 0;
+  };
   // How one FETCH is to be answered, and how much its answer has taken by now.
   struct Fetching {
     bool for_repair = false;
@@ -31,6 +37,7 @@ class ReplicaSource {
     uint64_t bytes_max = 0;
     uint64_t bytes_used = 0;
     std::map<Lsn, StoredVersionRef> ahead{};  // Read before their turn.
+    std::optional<Enclosing> enclosing;
   };
   // The pointers outlive the task.
   Task<Result<wire::FetchedFile>> fetch_file(wire::FetchItem item, Fetching* fetching);

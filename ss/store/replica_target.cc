@@ -15,6 +15,11 @@ namespace {
 constexpr size_t kSetAsideAtOnce = 64;   // Files; the content that each goes back to is in memory.
 constexpr uint64_t kMoreRoom = 1 << 20;  // What comes and goes on any disk is none.
 
+bool names_at(const wire::VersionRecord& version, int at, const wire::ChunkRef& chunk) {
+  return at < version.chunks_size() && version.chunks(at).hash() == chunk.hash() &&
+         version.chunks(at).size() == chunk.size();
+}
+
 }  // namespace
 
 // What is here is also kept findable until the versions that name it come.
@@ -102,7 +107,8 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
 
 // Appends the version if it fits; does not wait for it to be durable.
 Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecord record, uint64_t arriving,
-                                                              Leaving leaving, Place place) {
+                                                              Leaving leaving, Place place,
+                                                              StoredVersionRef* before) {
   const FileId file{record.file_id()};
   const Version wanted = from_wire(record.version());
   Version parent = from_wire(record.parent());
@@ -144,11 +150,14 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     co_return outcome;
   }
   uint64_t size = stored->inline_content.size(), new_bytes = size;
+  const bool follows = before != nullptr && *before && *before == head.loaded;
   // Under a list chunk that is here everything is.
-  for (const auto& chunk : record.chunks()) {
+  for (int i = 0; i < record.chunks_size(); ++i) {
     ChunkRefInfo ref;
-    if (!chunk_ref_from_wire(chunk, record.list_level(), ref))
+    if (!chunk_ref_from_wire(record.chunks(i), record.list_level(), ref))
       co_return fail(Code::kInvalid, "no chunk of a list");
+    size += ref.file_bytes();
+    if (follows && names_at(head.loaded->record(), i, record.chunks(i))) continue;
     CO_ASSIGN_OR_RETURN(auto here, contents_.whole_place_of(file, ref.hash));
     if (!here) CO_RETURN_IF_ERROR(core_.last_chunks_fitted());
     if (!here || here->size != ref.size) {
@@ -156,7 +165,6 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
       outcome.set_text(name_of(file) + ": chunk " + ref.hash.to_hex() + " is not here");
       co_return outcome;
     }
-    size += ref.file_bytes();
     if (here->lsn > head.lsn) new_bytes += ref.size;
   }
   if ((size != record.size_bytes() && !(size == 0 && record.trimmed())) ||
@@ -171,6 +179,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
     (void)core_.append_beside(stored);
   } else {
     core_.append_version(stored);
+    if (before != nullptr) *before = stored;
   }
   if (fills) {
     // Else an index that is made anew would find the empty one, once this one has gone.
@@ -244,6 +253,7 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
   for (const auto& item : request.items()) {
     if (item.version().chunks_size() > 0) big.insert(FileId{item.version().file_id()});
   }
+  StoredVersionRef before;
   for (auto& item : *request.mutable_items()) {
     if (item.has_version()) {
       if (item.version().kind() == wire::CHANGE_CHECKPOINT && !item.version().trimmed())
@@ -251,7 +261,7 @@ Task<Result<wire::ApplyReply>> ReplicaTarget::apply(wire::ApplyRequest request) 
       const auto leaves = leaving.find(item.version().file_id());
       auto outcome = co_await apply_version(std::move(*item.mutable_version()), request.arriving(),
                                             leaves == leaving.end() ? Leaving::kNo : leaves->second,
-                                            request.of_line() ? Place::kOfLine : Place::kOnHead);
+                                            request.of_line() ? Place::kOfLine : Place::kOnHead, &before);
       if (outcome) {
         *reply.add_outcomes() = *std::move(outcome);
       } else {

@@ -34,8 +34,10 @@ class ReplicaTarget {
   enum class Place : uint8_t { kOnHead, kOfLine, kOfEmpty };
   // `checkpoint` outlives the call.
   Task<void> fill_head_by(const wire::VersionRecord* checkpoint, uint64_t arriving);
+  // `before`: the one that the same request has appended last, whose chunks were looked for; then this one.
   Task<Result<wire::ApplyOutcome>> apply_version(wire::VersionRecord version, uint64_t arriving,
-                                                 Leaving leaving, Place place);
+                                                 Leaving leaving, Place place,
+                                                 StoredVersionRef* before = nullptr);
   Task<Result<std::string>> name_at(Lsn lsn);
   Result<std::vector<Version>> newer_than(FileId file, Version keep);
   Task<Result<wire::SetAsideDone>> set_aside_file(wire::SetAsideItem item);

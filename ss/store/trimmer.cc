@@ -61,6 +61,7 @@ void Trimmer::set_limits(Replicated replicated, Lsn announced) {
 void Trimmer::note_record(const IndexRecord& record) {
   if (!retention_) return;
   if (const auto* version = std::get_if<VersionRow>(&record.row)) note_version(*version);
+  if (const auto* chunk = std::get_if<ChunkRow>(&record.row)) chunk_freer_.note_chunk(*chunk);
   if (const auto* aside = std::get_if<AsideRow>(&record.row)) spans_.make_due(aside->file);
   if (const auto* trim = std::get_if<TrimRow>(&record.row)) spans_.make_due(trim->file);
   const auto* name = std::get_if<NameRow>(&record.row);
