@@ -441,6 +441,18 @@ TEST_P(FarPair, AsyncAppendsBecomeHintsWithoutATripEach) {
   get_tree();
 }
 
+TEST_P(FarPair, TheHintsOfALongLogComeInGrowingParts) {
+  make_tree(1, 200'000);
+  put_tree();
+  kill("ss1_backup");
+  SimClient& alice = cluster_.client("alice");
+  for (int n = 0; n < 200; ++n)
+    ASSERT_TRUE(*alice.await(alice.session().append("/t/f0", some_bytes(n, 40'000)), 10s));
+  answers_.clear();
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->all_hints().hints == 200; }, 1min));
+  EXPECT_LT(answers_[wire::FETCH], 20u) << "two for each part";
+}
+
 TEST_P(FarUnderstudy, IsSentNoChunksOfAFileThatDidNotFit) {
   world_.host("ss1_backup").disk.leave_free(20 << 20);
   set_line({.bytes_per_second = 10'000'000});

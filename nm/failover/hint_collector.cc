@@ -23,6 +23,7 @@ constexpr uint64_t kFetchBytes = 4 << 20;
 constexpr size_t kPartsAtOnce = 64;
 constexpr uint64_t kSmallHintBytes = 64 << 10;  // Where such a one does not fit, the room counts as used up.
 constexpr Duration kTurnMax = std::chrono::seconds(10);  // And the batch that is under way then.
+constexpr Duration kLineKnownFor = std::chrono::seconds(1);
 constexpr Duration kRoundsLookedAtEvery = std::chrono::milliseconds(100);
 
 // With the version before it.
@@ -179,6 +180,8 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
   auto [after, upto] = resumed ? resumed.mapped() : Round{.upto = catalogue_->last_job_sequence()};
   const Instant makes_way_at = env_.clock.now() + kTurnMax;
   LineBudget line = LineBudget::among_servers(kFetchBytes);
+  if (const auto left = lines_.extract({target, sizes}); left && env_.clock.now() < left.mapped().until)
+    line = left.mapped().budget;
   LineWindow chunks(env_, HintKeeper::kFetched);
   bool has_big = !resumed.empty();  // Perhaps among those before.
   for (bool ends = false; !ends;) {
@@ -235,14 +238,18 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
       ends |= for_records < kSmallHintBytes;
       continue;
     }
-    const bool has_chunks = std::ranges::any_of(chosen.versions, is_big);
+    const bool fetches_chunks = std::ranges::any_of(chosen.versions, [&](const auto& one) {
+      return is_big(one) && at_hand.of(one.file_id()) == nullptr;
+    });
     auto kept = co_await keep(target, source, epoch, std::move(chosen), &chunks, &at_hand);
-    if (has_chunks) line.carried(batch.bytes, env_.clock.now() - asked, batch.bytes >= line.bytes);
+    if (fetches_chunks) line.carried(batch.bytes, env_.clock.now() - asked, batch.bytes >= line.bytes);
     if (!kept) {
       log_info("hints for " + target + " are not kept now: " + kept.error().to_string());
       co_return has_big;
     }
     left_a_rest_ |= in_part && *kept > 0;
+    if (in_part && !fetches_chunks)
+      lines_.insert_or_assign({target, sizes}, LeftLine{line, env_.clock.now() + kLineKnownFor});
     if (ends || sizes == Sizes::kAll || env_.clock.now() < makes_way_at) continue;
     interrupted_[{target, sizes}] = {after, upto};
     left_a_rest_ = true;

@@ -58,6 +58,11 @@ class HintCollector {
     uint64_t after = 0;  // The last job that was looked at.
     uint64_t upto = 0;   // While others write, there may always be more.
   };
+  // A round takes one answer of a long past, so the next goes on with its budget.
+  struct LeftLine {
+    LineBudget budget;
+    Instant until;
+  };
   static std::vector<Chosen> in_parts(Chosen all, uint64_t room);
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, Chosen chosen,
                               LineWindow* line_outliving, const ChunksAtHand* at_hand_outliving);
@@ -75,6 +80,7 @@ class HintCollector {
   std::set<std::string> budget_told_;  // Once for each absence.
   // Rounds that have made way for other pairs, and for small files, by their targets.
   std::map<std::pair<std::string, Sizes>, Round> interrupted_;
+  std::map<std::pair<std::string, Sizes>, LeftLine> lines_;
   bool left_a_rest_ = false;  // Of those, or of a file with many new versions: the next round begins at once.
   Semaphore collecting_;      // One at a time: each counts on all the room that is left.
 };
