@@ -225,7 +225,10 @@ Task<Status> ChunkFreer::note_named_in_new(size_t at_most) {
 // What the version at that place names, list chunks too.
 Task<Status> ChunkFreer::note_named_in_version(Lsn lsn) {
   CO_ASSIGN_OR_RETURN(StoredVersionRef version, co_await contents_.load(lsn, 0));
-  co_return co_await note_named(version->file(), version->top(), version->list_level());
+  // The versions of a log differ only at their ends.
+  const ChunkRefs before = std::exchange(walk_.last_top, version->top());
+  ChunkRefs others(std::ranges::mismatch(walk_.last_top, before).in1, walk_.last_top.end());
+  co_return co_await note_named(version->file(), std::move(others), version->list_level());
 }
 
 // These, and all under them.

@@ -60,7 +60,8 @@ class ChunkFreer {
   struct Walk {
     FileId file = kNoFile;
     std::set<ChunkHash> named;
-    size_t versions = 0;  // That were read.
+    size_t versions = 0;  // That were read,
+    ChunkRefs last_top;   // and the list of the last one.
     std::deque<Lsn> fresh;
     std::deque<std::pair<ChunkRefs, uint32_t>> fresh_lists;
     std::optional<Lsn> fresh_chunks_from;  // Their versions may never come.
