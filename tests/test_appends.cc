@@ -199,7 +199,7 @@ class EnclosedAppends : public AppendsToAStore {
     return file;
   }
   static Task<Status> enclose(FileStore* store, wire::FetchedFile* file, uint64_t bytes_max) {
-    co_await store->enclose_few(std::vector(1, file), bytes_max);
+    co_await store->enclose_few(std::vector(1, file), bytes_max, /*moves=*/false);
     co_return Status{};
   }
   static constexpr Version kFirst{Epoch{3}, 1};

@@ -235,9 +235,8 @@ Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::Version
   for (auto first = versions.begin(), end = first; first != versions.end(); first = end) {
     uint64_t weight = CarriedFiles::kFileBytesMin;
     for (; end != versions.end() && (*end)->file_id() == (*first)->file_id(); ++end) {
-      // Most of these leave their file as it was.
-      const bool little = (*end)->kind() == wire::CHANGE_APPEND || (*end)->kind() == wire::CHANGE_EDIT;
-      weight = std::max(weight, std::min((*end)->size_bytes(), little ? kChunkSizeMax : UINT64_MAX));
+      const uint64_t bytes_max = changes_a_part(**end) ? kChunkSizeMax : UINT64_MAX;
+      weight = std::max(weight, std::min((*end)->size_bytes(), bytes_max));
     }
     co_await files.room.acquire(weight);
     tasks.spawn(files.file({first, end}, weight));

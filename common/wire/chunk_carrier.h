@@ -69,6 +69,11 @@ struct ChunksAtOnce {
 Task<Status> carry_chunks(Executor* executor, ChunkSource* source, ChunkTarget* target,
                           wire::VersionRecord version, ChunksAtOnce at_once = {});
 
+// As a rule it shares nearly all chunks with the version before.
+inline bool changes_a_part(const wire::VersionRecord& version) {
+  return version.kind() == wire::CHANGE_APPEND || version.kind() == wire::CHANGE_EDIT;
+}
+
 // About so much at most has to be carried for a big version, once `before` (may be null) has been.
 uint64_t bytes_to_carry(const wire::VersionRecord& version, const wire::VersionRecord* before);
 

@@ -28,9 +28,7 @@ constexpr Duration kRoundsLookedAtEvery = std::chrono::milliseconds(100);
 
 // With the version before it.
 bool may_share_nothing(const wire::VersionRecord& version) {
-  const wire::ChangeKind kind = version.kind();
-  return is_big(version) && kind != wire::CHANGE_APPEND && kind != wire::CHANGE_EDIT &&
-         kind != wire::CHANGE_CHECKPOINT;
+  return is_big(version) && !changes_a_part(version) && version.kind() != wire::CHANGE_CHECKPOINT;
 }
 
 uint64_t bytes_at_most(const wire::FetchReply& fetched) {

@@ -9,6 +9,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue/given_up.h"
 #include "nm/core/command_level.h"
+#include "nm/core/move_rounds.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/old_copies.h"
 #include "nm/replication/queue_jobs.h"
@@ -22,9 +23,6 @@ namespace {
 constexpr Duration kTryAgainMin = std::chrono::milliseconds(50);
 constexpr Duration kOrderedInPassing = std::chrono::milliseconds(200);
 constexpr Duration kTryAgainMax = std::chrono::seconds(2);
-// So few are copied while their writers wait.
-constexpr uint64_t kFewChanges = 16;
-constexpr int kRoundsMax = 20;
 constexpr Duration kUsersWaitMax = std::chrono::seconds(3);
 constexpr int kSlownessMax = 4;
 // What was begun and cannot go on for so long is given up: perhaps there is another place.
@@ -184,9 +182,10 @@ Task<Status> PartitionMover::copy_and_switch(PartitionMove move) {
     }
   } ended{this};
   CO_RETURN_IF_ERROR(co_await copy_->run());
-  for (int rounds = 0; rounds < kRoundsMax; ++rounds) {
+  for (MoveRounds rounds;;) {
+    const Instant began = env_.clock.now();
     CO_ASSIGN_OR_RETURN(const uint64_t changed, co_await copy_->catch_up(/*hurry=*/false));
-    if (changed <= kFewChanges) break;
+    if (!rounds.wants_another(changed, env_.clock.now() - began)) break;
   }
   CO_RETURN_IF_ERROR(co_await confirm_arrived(move.to));
   // A later primary of the source may lack what was copied, and have something else.

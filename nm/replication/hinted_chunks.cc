@@ -106,8 +106,7 @@ Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   const ChunksAtHand::OfFile* at_hand = at_hand_ == nullptr ? nullptr : at_hand_->of(file_id_);
   Watched watched(&from, at_hand, &unreadable_);
   // What does not travel says nothing of the line. Other versions may need many older chunks.
-  const bool is_part = version.kind() == wire::CHANGE_APPEND || version.kind() == wire::CHANGE_EDIT;
-  const ChunksAtOnce at_once = at_hand != nullptr && is_part ? ChunksAtOnce{.chunks = 1, .lists = 1} : at_once_;
+  const ChunksAtOnce at_once = at_hand != nullptr && changes_a_part(version) ? ChunksAtOnce{.chunks = 1, .lists = 1} : at_once_;
   CO_RETURN_IF_ERROR(co_await carry_chunks(executor_, &watched, this, version, at_once));
   CO_ASSIGN_OR_RETURN(const ChunkRefs top, chunks_of(version));
   std::vector<Lsn> places;

@@ -113,7 +113,8 @@ Task<Status> PartitionCopy::compare() {
       const HalvesPlan plan =
           compare_halves(half_view(file), known == there.files.end() ? HalfView{} : half_view(known->second));
       if (!plan.set_aside && !plan.job && !plan.metadata) continue;
-      auto [at, fresh] = wanted.try_emplace(id, Wanted{.file = FileId{id}, .from = from_wire(file.head())});
+      const Version head = from_wire(file.head());
+      auto [at, fresh] = wanted.try_emplace(id, Wanted{.file = FileId{id}, .from = head, .listed = head});
       if (plan.job) at->second.from = std::min(at->second.from, plan.from);
       at->second.anew |= plan.set_aside;
       at->second.name |= plan.metadata;
@@ -144,10 +145,12 @@ Task<Status> PartitionCopy::look_at_other_half(const Listing* here) {
 
 Task<Result<uint64_t>> PartitionCopy::catch_up(bool hurry) {
   hurry_ = hurry;
+  lack_more_.clear();
   CO_ASSIGN_OR_RETURN(Listing changed, co_await list(source_, 0, std::max<uint64_t>(looked_upto_, 1)));
   std::vector<Wanted> wanted;
   for (const auto& [id, file] : changed.files) {
-    if (have_[id] != from_wire(file.head())) wanted.push_back({.file = FileId{id}, .from = have_[id]});
+    const Version head = from_wire(file.head());
+    if (have_[id] != head) wanted.push_back({.file = FileId{id}, .from = have_[id], .listed = head});
   }
   const uint64_t count = wanted.size();
   CO_RETURN_IF_ERROR(co_await bring_all(std::move(wanted)));
@@ -198,6 +201,27 @@ Status PartitionCopy::check_room() const {
   return {};
 }
 
+PartitionCopy::Wanted PartitionCopy::anew(const Wanted& file) {
+  return {.file = file.file, .anew = true, .name = true, .listed = file.listed};
+}
+
+// A round that ran after a file that is written as fast as it travels would never end.
+bool PartitionCopy::is_left_to_next_round(const Wanted& file) const {
+  return !hurry_ && file.listed && file.from >= file.listed;
+}
+
+// Not what is to come slowly: that is paced chunk by chunk.
+bool PartitionCopy::encloses(const Wanted& file) const {
+  return file.from && !lack_more_.contains(file.file) && (hurry_ || !pace_->limited());
+}
+
+// What was asked for did not go onto what a target has. All comes again, unless only a guess may be at fault.
+PartitionCopy::Wanted PartitionCopy::after_misfit(const Wanted& file) {
+  if (!encloses(file)) return anew(file);
+  lack_more_.insert(file.file);
+  return file;
+}
+
 // As much of these as goes in one call; what is left of them stays.
 Task<Status> PartitionCopy::bring(std::vector<Wanted>* wanted) {
   CO_RETURN_IF_ERROR(may_go_on());
@@ -215,7 +239,7 @@ Task<Status> PartitionCopy::bring(std::vector<Wanted>* wanted) {
 Task<Status> PartitionCopy::pull(std::vector<Wanted>* wanted) {
   std::vector<PartitionPull::Item> items;
   for (const Wanted& file : *wanted)
-    items.push_back({.file = file.file, .from = file.from, .anew = file.anew});
+    items.push_back({.file = file.file, .from = file.from, .anew = file.anew, .enclose = encloses(file)});
   const Instant asked = env_.clock.now();
   CO_ASSIGN_OR_RETURN(const auto pulled, co_await pull_.pull(std::move(items)));
   wire::ApplyRequest names;
@@ -227,13 +251,13 @@ Task<Status> PartitionCopy::pull(std::vector<Wanted>* wanted) {
     const bool in_part = got.fetched == wire::FetchedFile::NOT_YET;
     const bool gone = !in_part && got.fetched != wire::FetchedFile::OK;
     if (got.misfits || (gone && file.from)) {
-      left.push_back({.file = file.file, .from = {}, .anew = true, .name = true});
+      left.push_back(gone ? anew(file) : after_misfit(file));
       continue;
     }
     if (got.upto) file.from = got.upto;
     if (got.upto || !in_part) file.anew = false;
     have_[number(file.file)] = file.from;
-    if (in_part) {
+    if (in_part && !(got.upto && is_left_to_next_round(file))) {
       // Chunks alone may take all the time of a call. What cannot be read is left out at once.
       comes_in_parts_ |= got.upto || env_.clock.now() - asked > kLongPull;
       left.push_back(file);
@@ -243,7 +267,7 @@ Task<Status> PartitionCopy::pull(std::vector<Wanted>* wanted) {
     add_name(file.file, file.name ? 0 : named, &names);
   }
   std::set<uint64_t> misfits;
-  CO_RETURN_IF_ERROR(co_await apply(std::move(names), &misfits));
+  CO_RETURN_IF_ERROR(co_await apply(std::move(names), {}, &misfits));
   *wanted = std::move(left);
   co_return Status{};
 }
@@ -261,6 +285,7 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
     auto* item = fetch.add_items();
     item->set_file_id(number(file.file));
     *item->mutable_from() = to_wire(file.from);  // Up to the newest.
+    item->set_enclose(encloses(file));
   }
   auto share = co_await line()->take(fetch_.bytes);
   const Instant asked = env_.clock.now();
@@ -276,6 +301,7 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
   apply.set_arriving(move_.begun);
   std::vector<Wanted> left;
   std::map<uint64_t, Wanted> came;  // If it fits: what is left of each.
+  Enclosures enclosed;
   for (size_t i = 0; i < wanted->size(); ++i) {
     Wanted file = (*wanted)[i];
     auto& got = *fetched.mutable_files(static_cast<int>(i));
@@ -293,19 +319,21 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
     }
     if (file.anew) apply.add_anew(number(file.file));
     file.anew = false;
+    if (got.has_enclosed()) enclosed[number(file.file)] = std::move(*got.mutable_enclosed());
     uint64_t named = UINT64_MAX;  // Nothing of its name is to be told.
     for (auto& version : *got.mutable_versions()) {
       file.from = from_wire(version.version());
       named = version.name().meta_version();
       *apply.add_items()->mutable_version() = std::move(version);
     }
-    if (!in_part) add_name(file.file, file.name ? 0 : named, &apply);
-    file.name = file.name && in_part;
+    const bool goes_on = in_part && !is_left_to_next_round(file);
+    if (!goes_on) add_name(file.file, file.name ? 0 : named, &apply);
+    file.name = file.name && goes_on;
     came[number(file.file)] = file;
-    if (in_part) left.push_back(file);
+    if (goes_on) left.push_back(file);
   }
   std::set<uint64_t> misfits;
-  CO_RETURN_IF_ERROR(co_await this->apply(std::move(apply), &misfits));
+  CO_RETURN_IF_ERROR(co_await this->apply(std::move(apply), std::move(enclosed), &misfits));
   fetch_.carried(size, slowest_, size > fetch_.bytes / 2);
   for (const auto& [id, file] : came) {
     if (!misfits.contains(id)) {
@@ -314,7 +342,7 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
       continue;
     }
     std::erase_if(left, [&](const Wanted& one) { return one.file == file.file; });
-    left.push_back({.file = file.file, .from = {}, .anew = true, .name = true});
+    left.push_back(after_misfit(*std::ranges::find(*wanted, file.file, &Wanted::file)));
   }
   *wanted = std::move(left);
   co_return Status{};
@@ -346,9 +374,12 @@ Task<void> PartitionCopy::apply_at(std::string target, const wire::ApplyRequest*
   slowest_ = std::max(slowest_, env_.clock.now() - sent);
 }
 
-Task<Status> PartitionCopy::apply_part(wire::ApplyRequest request, std::set<uint64_t>* misfits) {
+Task<Status> PartitionCopy::apply_part(wire::ApplyRequest request, const Enclosures* enclosed,
+                                       std::set<uint64_t>* misfits) {
   std::vector<const wire::VersionRecord*> versions;
-  for (const auto& item : request.items()) versions.push_back(&item.version());
+  for (const auto& item : request.items()) {
+    if (!enclosed->contains(item.version().file_id())) versions.push_back(&item.version());
+  }
   auto carrying = carry_all(&env_.executor, std::move(versions),
                             std::bind_front(&PartitionCopy::carry_chunks_from, this, source_));
   CO_RETURN_IF_ERROR(co_await carrying);
@@ -369,11 +400,13 @@ Task<Status> PartitionCopy::apply_part(wire::ApplyRequest request, std::set<uint
       if (!fits) misfits->insert(request.items(k).version().file_id());
     }
   }
+  for (const auto& chunk : request.enclosed().chunks()) progress_.relayed_bytes += chunk.content().size();
   co_return Status{};
 }
 
 // In parts, each version soon behind its chunks: a server does not keep those for long that no version names.
-Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>* misfits) {
+Task<Status> PartitionCopy::apply(wire::ApplyRequest request, Enclosures enclosed,
+                                  std::set<uint64_t>* misfits) {
   if (request.items_size() == 0 && request.anew_size() == 0) co_return Status{};
   if (!hurry_) co_await pace_->take(targets_.size() * request.ByteSizeLong(), move_.from, move_.to);
   wire::VersionRecord before;
@@ -385,7 +418,11 @@ Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>
          ++at) {
       auto& item = *request.mutable_items(at);
       name_bytes += item.name().ByteSizeLong();
-      if (is_big(item.version())) {
+      if (const auto chunks = enclosed.find(item.version().file_id()); chunks != enclosed.end()) {
+        for (auto& chunk : *chunks->second.mutable_chunks())
+          *part.mutable_enclosed()->add_chunks() = std::move(chunk);
+        chunks->second.Clear();
+      } else if (is_big(item.version())) {
         const uint64_t more = bytes_to_carry(item.version(), &before);
         if (bytes > 0 && bytes + more > kCopiedBytes) break;
         bytes += more;
@@ -393,7 +430,7 @@ Task<Status> PartitionCopy::apply(wire::ApplyRequest request, std::set<uint64_t>
       }
       *part.add_items() = std::move(item);
     }
-    CO_RETURN_IF_ERROR(co_await apply_part(std::move(part), misfits));
+    CO_RETURN_IF_ERROR(co_await apply_part(std::move(part), &enclosed, misfits));
   }
   co_return Status{};
 }

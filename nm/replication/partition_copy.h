@@ -49,7 +49,7 @@ class PartitionCopy {
         direct_(direct && !pace->limited()),
         pull_(env, move, source_, catalogue, links) {}
 
-  // All that differs.
+  // All that differs. Of what is written meanwhile it may bring a part; so may catch_up() without hurry.
   Task<Status> run();
   // What has changed since the last look: so many files. hurry: users wait for it.
   Task<Result<uint64_t>> catch_up(bool hurry);
@@ -64,13 +64,19 @@ class PartitionCopy {
     Version from;       // All targets have that one; none: nothing.
     bool anew = false;  // What some target has of it does not fit.
     bool name = false;  // Its name is newer at the source.
+    Version listed;     // The newest one at the last look.
   };
+  using Enclosures = std::map<uint64_t, wire::Enclosure>;  // By file.
   struct Listing {
     std::map<uint64_t, wire::FileDigest> files;
     uint64_t lsn = 0;
   };
   class Receiving;
   LineWindow* line() { return pace_->line(move_.from, move_.to, hurry_); }
+  static Wanted anew(const Wanted& file);
+  bool is_left_to_next_round(const Wanted& file) const;
+  bool encloses(const Wanted& file) const;
+  Wanted after_misfit(const Wanted& file);
   Task<Status> why_stuck(Wanted file);
   // UNAVAILABLE: the move was given up.
   Status may_go_on() const;
@@ -84,8 +90,9 @@ class PartitionCopy {
   Task<Status> relay(std::vector<Wanted>* wanted);
   Task<Status> pull(std::vector<Wanted>* wanted);
   Task<Status> carry_chunks_from(std::string source, wire::VersionRecord version);
-  Task<Status> apply(wire::ApplyRequest request, std::set<uint64_t>* misfits);
-  Task<Status> apply_part(wire::ApplyRequest request, std::set<uint64_t>* misfits);
+  Task<Status> apply(wire::ApplyRequest request, Enclosures enclosed, std::set<uint64_t>* misfits);
+  Task<Status> apply_part(wire::ApplyRequest request, const Enclosures* enclosed,
+                          std::set<uint64_t>* misfits);
   Task<void> apply_at(std::string target, const wire::ApplyRequest* request, Result<wire::ApplyReply>* reply);
   Task<Status> bring_aside();
   // A version that is gone by now is an error for kWhole alone. kWhatIsLeft: in the end, without its content.
@@ -113,6 +120,8 @@ class PartitionCopy {
   uint64_t looked_upto_ = 0;  // In the source's log.
   std::map<uint64_t, Version> have_;  // What both halves of the target have of each file.
   std::vector<Wanted> differing_;
+  std::set<FileId>
+      lack_more_;         // Perhaps, than was enclosed. In this round the targets are asked what they lack.
   std::string other_;     // The source's other half, if it has one,
   VersionRecords apart_;  // and what that alone has.
   CopyProgress progress_;

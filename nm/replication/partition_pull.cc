@@ -79,6 +79,7 @@ Task<Status> PartitionPull::pull_to(std::string target, std::string source, std:
     auto* item = request.add_items();
     item->set_file_id(number(one.file));
     *item->mutable_from() = to_wire(one.from);  // Up to the newest.
+    item->set_enclose(one.enclose);
     if (one.anew) request.add_anew(number(one.file));
   }
   const auto type = static_cast<wire::MessageType>(wire::PULL_PARTITION);

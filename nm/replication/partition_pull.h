@@ -25,8 +25,9 @@ class PartitionPull {
 
   struct Item {
     FileId file = kNoFile;
-    Version from;       // Both have that one; none: nothing.
-    bool anew = false;  // What they have of it goes first.
+    Version from;          // Both have that one; none: nothing.
+    bool anew = false;     // What they have of it goes first.
+    bool enclose = false;  // As in a FETCH.
   };
   // What both have behind it.
   struct Pulled {

@@ -112,7 +112,7 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
     }
   }
   if (apply.items_size() == 0 && apply.anew_size() == 0) co_return reply;
-  if (apply.has_enclosed()) co_await store_enclosed(state_, std::move(*apply.mutable_enclosed()));
+  co_await store_enclosed(state_, &apply);
   std::vector<wire::VersionNumber> versions;
   for (const auto& item : apply.items()) versions.push_back(item.version().version());
   CO_ASSIGN_OR_RETURN(auto applied, co_await state_->store->apply(std::move(apply)));

@@ -245,7 +245,7 @@ Task<Result<Reply>> ReplicaCalls::flush() {
 
 Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request, bool pushed) {
   // Before any check, which might not hold any more afterwards.
-  if (request.has_enclosed()) co_await store_enclosed(state_, std::move(*request.mutable_enclosed()));
+  co_await store_enclosed(state_, &request);
   // The other half may have given up and gone by way of the name node, and a file's partition may have left since.
   for (const auto& item : request.items()) {
     if (pushed && item.has_version()) CO_RETURN_IF_ERROR(state_->partitions.fence().check_here(FileId{item.version().file_id()}));
@@ -335,7 +335,8 @@ Task<Result<Reply>> ReplicaCalls::fetch(wire::FetchRequest request) {
   }
   if (enclosing.empty()) co_return make_reply(reply);
   const uint64_t room = std::min(request.bytes_max(), kEnclosingReplyMax) + kBeyondBytesMax;
-  co_await state_->store->enclose_few(std::move(enclosing), room - std::min<uint64_t>(room, reply.ByteSizeLong()));
+  const bool moves = !from_wire(request.items(0).to());  // Only a move asks for all up to the newest.
+  co_await state_->store->enclose_few(std::move(enclosing), room - std::min<uint64_t>(room, reply.ByteSizeLong()), moves);
   for (const auto& file : reply.files()) {
     for (const auto& chunk : file.enclosed().chunks()) state_->sync_writes->chunk_leaves(FileId{file.file_id()}, chunk.content().size());
   }

@@ -11,6 +11,12 @@ Task<void> store_one(FileStore* store, ChunkHash hash, wire::EnclosedChunk* chun
   (void)co_await storing;
 }
 
+// An acting primary takes only those of a move.
+bool takes_chunks(ServerState* state, uint64_t arriving) {
+  if (arriving != 0) return state->partitions.fence().check_arriving(arriving).has_value();
+  return !state->fence.lease_live(state->env.clock.now());
+}
+
 }  // namespace
 
 Task<Result<Reply>> OtherHalfChunks::ask(wire::MessageType type, Bytes message, Bytes body) {
@@ -42,12 +48,14 @@ Task<Status> OwnChunks::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
 }
 
 // Side by side, so that they are hashed together. A list stands behind what it names.
-Task<void> store_enclosed(ServerState* state, wire::Enclosure enclosed) {
+Task<void> store_enclosed(ServerState* state, wire::ApplyRequest* request) {
+  if (!request->has_enclosed()) co_return;
+  wire::Enclosure enclosed = std::move(*request->mutable_enclosed());
   TaskGroup storing(state->env.executor);
   for (wire::EnclosedChunk& chunk : *enclosed.mutable_chunks()) {
     if (chunk.level() > 0) co_await storing.join();
     ChunkHash hash;
-    if (state->fence.lease_live(state->env.clock.now()) || !parse_chunk_hash(chunk.hash(), hash)) break;
+    if (!takes_chunks(state, request->arriving()) || !parse_chunk_hash(chunk.hash(), hash)) break;
     storing.spawn(store_one(state->store, hash, &chunk));
   }
   co_await storing.join();

@@ -50,6 +50,7 @@ class OwnChunks final : public ChunkSource, public ChunkTarget {
 };
 
 // As far as they can be stored. Why one is refused its sender hears when it sends that one by itself.
-Task<void> store_enclosed(ServerState* state, wire::Enclosure enclosed);
+// They are taken out of the request, which outlives the task.
+Task<void> store_enclosed(ServerState* state, wire::ApplyRequest* request);
 
 }  // namespace understudy

@@ -92,6 +92,12 @@ class Encloser {
   bool unreadable_ = false;
 };
 
+// In a move that one has probably gone without its content, so that older chunks are lacking too.
+bool goes_onto_trimmed(StoreCore* core, const wire::FetchedFile& fetched) {
+  const auto onto = core->index().version(FileId{fetched.file_id()}, from_wire(fetched.versions(0).parent()));
+  return onto && *onto && (*onto)->trimmed;
+}
+
 Task<void> read_into(Encloser encloser, wire::FetchedFile* fetched) {
   if (auto chunks = co_await encloser.read()) *fetched->mutable_enclosed() = *std::move(chunks);
 }
@@ -99,10 +105,9 @@ Task<void> read_into(Encloser encloser, wire::FetchedFile* fetched) {
 }  // namespace
 
 // Whole documents gain nothing: many are carried at once anyway, and in a message they are copied more often.
-// The chunks of a sync version have probably come with its push.
-uint64_t few_bytes_for(const wire::VersionRecord& version) {
-  const bool is_part = version.kind() == wire::CHANGE_APPEND || version.kind() == wire::CHANGE_EDIT;
-  return is_part && version.durability() != wire::DURABILITY_SYNC ? kFewBytes : 0;
+// The chunks of a sync version have probably come to the other half with its push.
+uint64_t few_bytes_for(const wire::VersionRecord& version, bool moves) {
+  return changes_a_part(version) && (moves || version.durability() != wire::DURABILITY_SYNC) ? kFewBytes : 0;
 }
 
 Task<std::optional<wire::Enclosure>> enclose_new_chunks(StoreCore* core, Contents* contents,
@@ -114,7 +119,7 @@ Task<std::optional<wire::Enclosure>> enclose_new_chunks(StoreCore* core, Content
 }
 
 Task<void> enclose_few_chunks(StoreCore* core, Contents* contents, std::vector<wire::FetchedFile*> files,
-                              uint64_t bytes_max) {
+                              uint64_t bytes_max, bool moves) {
   Env& env = core->env();
   const Instant until = env.clock.now() + kChoosingMax;
   Turns turns(env, kFilesInTurn);
@@ -122,8 +127,9 @@ Task<void> enclose_few_chunks(StoreCore* core, Contents* contents, std::vector<w
   for (wire::FetchedFile* fetched : files) {
     if (turns.is_over()) co_await turns.others();
     if (env.clock.now() >= until) break;
+    if (moves && goes_onto_trimmed(core, *fetched)) continue;
     uint64_t room = 0;
-    for (const auto& version : fetched->versions()) room += few_bytes_for(version);
+    for (const auto& version : fetched->versions()) room += few_bytes_for(version, moves);
     room = std::min(room, bytes_max);
     Encloser encloser(core, contents, fetched, room);
     if (!co_await encloser.choose()) continue;

@@ -10,13 +10,13 @@
 
 namespace understudy {
 
-// So many bytes of new chunks may be enclosed for it in a job, on the average.
-uint64_t few_bytes_for(const wire::VersionRecord& version);
+// So many bytes of new chunks may be enclosed for it, on the average. `moves`: it goes to another pair.
+uint64_t few_bytes_for(const wire::VersionRecord& version, bool moves);
 
 // As FileStore has them. The pointers outlive the calls.
 Task<std::optional<wire::Enclosure>> enclose_new_chunks(StoreCore* core, Contents* contents,
                                                         const wire::FetchedFile* fetched, uint64_t bytes_max);
 Task<void> enclose_few_chunks(StoreCore* core, Contents* contents, std::vector<wire::FetchedFile*> files,
-                              uint64_t bytes_max);
+                              uint64_t bytes_max, bool moves);
 
 }  // namespace understudy

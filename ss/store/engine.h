@@ -149,8 +149,8 @@ class StoreEngine final : public FileStore {
                                                uint64_t bytes_max) override {
     return enclose_new_chunks(&core_, &contents_, fetched, bytes_max);
   }
-  Task<void> enclose_few(std::vector<wire::FetchedFile*> files, uint64_t bytes_max) override {
-    return enclose_few_chunks(&core_, &contents_, std::move(files), bytes_max);
+  Task<void> enclose_few(std::vector<wire::FetchedFile*> files, uint64_t bytes_max, bool moves) override {
+    return enclose_few_chunks(&core_, &contents_, std::move(files), bytes_max, moves);
   }
   Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request) override {
     return target_.missing_chunks(std::move(request));

@@ -271,8 +271,8 @@ class FileStore {
   // Of fetched versions, which outlive the call: the chunks that were stored here after what the first goes onto. Nothing if
   // they are more than so many bytes, or cannot be read.
   virtual Task<std::optional<wire::Enclosure>> enclose(const wire::FetchedFile* fetched, uint64_t bytes_max) = 0;
-  // Puts them into each of those files whose versions add little, up to so many bytes in all.
-  virtual Task<void> enclose_few(std::vector<wire::FetchedFile*> files, uint64_t bytes_max) = 0;
+  // Puts them into each of those files whose versions add little, up to so many bytes in all. `moves`: they go to another pair.
+  virtual Task<void> enclose_few(std::vector<wire::FetchedFile*> files, uint64_t bytes_max, bool moves) = 0;
   virtual Task<Result<wire::MissingChunksReply>> missing_chunks(wire::MissingChunksRequest request) = 0;
   // `level` above 0: a list chunk. UNAVAILABLE unless all that it names is here.
   virtual Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;

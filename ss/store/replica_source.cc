@@ -228,11 +228,11 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   CO_ASSIGN_OR_RETURN(StoredVersionRef version, std::move(loaded));
   row.trimmed = row.trimmed || given_up;
   const bool header = row.trimmed || fetching->headers_only;
-  fetching->bytes_used += header ? 1024 + 48 * static_cast<uint64_t>(version->record().chunks_size())
-                                 : share_of(fetching->bytes_max, *version);
+  const uint64_t listed = row.trimmed ? 0 : static_cast<uint64_t>(version->record().chunks_size());
+  fetching->bytes_used += header ? 1024 + 48 * listed : share_of(fetching->bytes_max, *version);
   if (auto& chunks = fetching->enclosing; chunks && !header && !version->is_inline()) {
     chunks->bytes += row.new_bytes;
-    chunks->few_bytes += few_bytes_for(version->record());
+    chunks->few_bytes += few_bytes_for(version->record(), fetching->moves);
     if (chunks->bytes <= chunks->few_bytes)
       fetching->bytes_used += chunks->bytes - std::exchange(chunks->counted_bytes, chunks->bytes);
   }
@@ -240,6 +240,7 @@ Task<Status> ReplicaSource::add_fetched(VersionRow row, std::optional<Version> o
   *record = fetching->headers_only ? version->record() : version->to_wire();
   if (row.trimmed) {
     strip_content(*record);
+    *record = wire::VersionRecord(*record);  // What was cleared has kept its memory.
     record->set_given_up(given_up);
     record->set_edit_record(version->record().edit_record());  // An open sentence is found again by it.
   }
