@@ -143,6 +143,18 @@ dd if=/dev/zero of="$cluster/nm1/catalogue.db" bs=512 count=1 conv=notrunc statu
 check "all start, though the first one's is damaged" understudy up
 check "all three vote" until_true 30 voting 3
 
+# ---- One in the middle is taken out.
+pid=$(pid_of nm2)
+last=$(<"$cluster/nm3/address")
+check "nm2 is taken out" led_by nm1 understudy NAMENODES --remove nm2
+check "its process ends" until_true 30 ended "$pid"
+check "the others run" understudy up
+rm -r "${cluster:?}/nm2"
+check "a start without its folder" eval 'understudy down && understudy up'
+check "brings no new one" [ ! -e "$cluster/nm2" ]
+check "and leaves the last one its address" grep -F "{\"name\":\"nm3\",\"address\":\"$last\"}" "$cluster/cluster.json"
+check "one that is asked for fills the gap" eval 'understudy up --name-nodes 3 && until_true 30 voting 3'
+
 # ---- And back to one.
 for victim in nm2 nm3; do
   pid=$(pid_of $victim)

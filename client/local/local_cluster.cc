@@ -201,13 +201,11 @@ Result<Address> start_server(const std::string& data, const std::string& name, s
   return fail(Code::kUnavailable, name + " does not listen; see " + (folder / "log").string());
 }
 
-Status write_description(const std::string& folder, const std::vector<Address>& name_nodes, const std::vector<std::string>& storage_servers,
+Status write_description(const std::string& folder, const NameNodePlaces& name_nodes, const std::vector<std::string>& storage_servers,
                          const std::string& ca) {
   const fs::path data = folder;
   std::vector<Json> nodes;
-  for (const Address& address : name_nodes) {
-    nodes.push_back(Json().text("name", "nm" + std::to_string(nodes.size() + 1)).text("address", address));
-  }
+  for (const auto& [number, address] : name_nodes) nodes.push_back(Json().text("name", "nm" + std::to_string(number)).text("address", address));
   Json description;
   description.count("format", 1).list("name_nodes", nodes).texts("storage_servers", storage_servers);
   if (!ca.empty()) description.text("ca", ca);
@@ -269,6 +267,22 @@ fs::path absolute_folder(const std::string& data) {
   return error ? fs::absolute(data) : folder;
 }
 
+// From DIR/cluster.json. One without such a name as `up` gives has the next number.
+NameNodePlaces described_name_nodes(const fs::path& data) {
+  constexpr std::string_view kName = "\"name\":\"nm", kAddress = "\"address\":\"";
+  const std::string text = text_of(data / "cluster.json");
+  NameNodePlaces places;
+  uint32_t number = 0;
+  for (size_t from = 0, at = 0; (at = text.find(kAddress, from)) != text.npos; from = at) {
+    const size_t name = text.find(kName, from);
+    const int named = name < at && number > 0 ? std::atoi(text.c_str() + name + kName.size()) : 0;
+    number = std::max(number + 1, static_cast<uint32_t>(std::max(named, 0)));
+    at += kAddress.size();
+    places[number] = text.substr(at, text.find('"', at) - at);
+  }
+  return places;
+}
+
 }  // namespace
 
 std::string default_data_folder() {
@@ -280,14 +294,8 @@ std::string default_data_folder() {
 }
 
 Result<std::vector<Address>> read_name_nodes(const std::string& data) {
-  std::string text = text_of(fs::path(data) / "cluster.json");
   std::vector<Address> addresses;
-  // Of all that `up` wrote only the addresses matter here.
-  constexpr std::string_view kField = "\"address\":\"";
-  for (size_t at = 0; (at = text.find(kField, at)) != text.npos;) {
-    at += kField.size();
-    addresses.push_back(text.substr(at, text.find('"', at) - at));
-  }
+  for (auto& [number, address] : described_name_nodes(data)) addresses.push_back(std::move(address));
   if (addresses.empty()) {
     return fail(Code::kNotFound, "no cluster in " + data + "; start one with understudy up --data " + data +
                                      ", or give --nm HOST:PORT");
@@ -358,9 +366,11 @@ void wait_for_token(const fs::path& data, fs::file_time_type started) {
 
 enum class Further : bool { kAll, kMembers };
 
-// nm2 and on, beside the first one. `known`: where they were, in order.
-Status start_further_name_nodes(const fs::path& data, const UpOptions& options, const OptionValues& wanted, const std::vector<Address>& known,
-                                Further which, StartedCluster* cluster) {
+// nm2 and on, beside the first one. Tells where they are.
+Result<NameNodePlaces> start_further_name_nodes(const fs::path& data, const UpOptions& options, const OptionValues& wanted, Further which,
+                                                StartedCluster* cluster) {
+  const NameNodePlaces known = described_name_nodes(data);
+  NameNodePlaces places;
   uint32_t count = std::max(options.name_nodes, 1u);
   for (const std::string& folder : server_folders(data)) {
     if (folder.starts_with("nm")) count = std::max(count, static_cast<uint32_t>(std::atoi(folder.c_str() + 2)));
@@ -370,12 +380,12 @@ Status start_further_name_nodes(const fs::path& data, const UpOptions& options, 
     const fs::path folder = data / name;
     std::error_code error;
     if (which == Further::kMembers && (has_file(folder, "removed") || !has_file(folder, "catalogue.db"))) continue;
-    if (fs::exists(folder / "removed", error)) {
+    if (has_file(folder, "removed") || (!known.empty() && !known.contains(number) && !has_file(data, name))) {
       if (number > options.name_nodes) continue;
       fs::remove_all(folder, error);
     }
     if (running_server(folder, kNameNodeProgram)) {
-      cluster->name_nodes.push_back(first_line_of(folder / "address"));
+      cluster->name_nodes.push_back(places[number] = first_line_of(folder / "address"));
       continue;
     }
     std::vector<std::string> arguments;
@@ -384,18 +394,18 @@ Status start_further_name_nodes(const fs::path& data, const UpOptions& options, 
     }
     // A member tells the others of a new address. An empty folder takes the place of the one that had the old address.
     RETURN_IF_ERROR(wait_for_folder(folder));
-    const bool stays = known.size() >= number && (!has_file(folder, "catalogue.db") || can_listen_on(known[number - 1]));
-    arguments.insert(arguments.end(), {"--join", join_addresses(cluster->name_nodes), "--listen", stays ? known[number - 1] : "127.0.0.1:0"});
+    const bool stays = known.contains(number) && (!has_file(folder, "catalogue.db") || can_listen_on(known.at(number)));
+    arguments.insert(arguments.end(), {"--join", join_addresses(cluster->name_nodes), "--listen", stays ? known.at(number) : "127.0.0.1:0"});
     if (options.insecure.empty()) {
       arguments.insert(arguments.end(), {"--join-token", newest_token(data, "name-node-token").string()});
     } else {
       arguments.push_back(options.insecure);
     }
     ASSIGN_OR_RETURN(Address address, start_server(folder.string(), name, std::move(arguments)));
-    cluster->name_nodes.push_back(std::move(address));
+    cluster->name_nodes.push_back(places[number] = std::move(address));
     cluster->started.push_back(name);
   }
-  return {};
+  return places;
 }
 
 Status start_storage_servers(const fs::path& data, const UpOptions& options, const std::vector<std::string>& names, StartedCluster* cluster) {
@@ -460,7 +470,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     if ((removed || !had_catalogue) && !(rebuilds && alone) && known && known->size() > 1) {
       const auto started = fs::file_time_type::clock::now();
       cluster.name_nodes = {known->front()};
-      RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, *known, Further::kMembers, &cluster));
+      RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, Further::kMembers, &cluster));
       const bool token_due = !cluster.started.empty() || (cluster.name_nodes.size() > 1 && !fs::exists(newest_token(data, "name-node-token"), error));
       if (token_due && options.insecure.empty()) wait_for_token(data, started);
       if (removed) {
@@ -487,7 +497,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     // It gets a whole catalogue from the others.
     if (!address && address.error().message.contains("CORRUPT") && others.empty() && !alone && known) {
       cluster.name_nodes = {known->front()};
-      RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, *known, Further::kMembers, &cluster));
+      RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, Further::kMembers, &cluster));
       if (!cluster.started.empty()) address = start_at(at);
     }
     if (!address && known && some_run && !wanted.contains("--listen") && !can_listen_on(known->front())) {
@@ -507,11 +517,12 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
     RETURN_IF_ERROR(start_storage_servers(data, options, of_before, &cluster));
     wait_for_names(cluster.name_nodes, cluster.started);
   }
-  RETURN_IF_ERROR(start_further_name_nodes(data, options, wanted, known.value_or(std::vector<Address>()), Further::kAll, &cluster));
+  ASSIGN_OR_RETURN(NameNodePlaces described, start_further_name_nodes(data, options, wanted, Further::kAll, &cluster));
+  described[1] = cluster.name_nodes.front();
   // A last name node whose folder is gone may still be a member: a new one takes its place only at its address.
-  std::vector<Address> described = cluster.name_nodes;
-  while (known && !alone && described.size() < known->size() && !has_file(data, "nm" + std::to_string(described.size() + 1)))
-    described.push_back((*known)[described.size()]);
+  for (const auto& [number, address] : described_name_nodes(data)) {
+    if (!alone && !has_file(data, "nm" + std::to_string(number))) described.emplace(number, address);
+  }
   RETURN_IF_ERROR(write_description(data.string(), described, names));
   RETURN_IF_ERROR(start_storage_servers(data, options, names, &cluster));
   return cluster;

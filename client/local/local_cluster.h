@@ -77,8 +77,10 @@ Result<Address> start_server(const std::string& folder, const std::string& name,
 bool stop_server(const std::string& folder, const std::string& name, Duration patience);
 // Where the server of that folder listens, if it runs.
 std::optional<Address> address_of_running(const std::string& folder, const std::string& name);
+// By the numbers of their folders. One that was taken out leaves a gap.
+using NameNodePlaces = std::map<uint32_t, Address>;
 // DIR/cluster.json, by which clients find the cluster. `ca`: whom to believe, where the folder does not tell.
-Status write_description(const std::string& data, const std::vector<Address>& name_nodes, const std::vector<std::string>& storage_servers,
+Status write_description(const std::string& data, const NameNodePlaces& name_nodes, const std::vector<std::string>& storage_servers,
                          const std::string& ca = {});
 
 }  // namespace understudy::client

@@ -310,8 +310,9 @@ Result<MachineSetUp> set_up(const Wanted& wanted) {
                                server_port + "\n" + metrics_line(port == 0 ? 0 : port + 1);
   RETURN_IF_ERROR(
       machine.start(wanted.name, server_file, settings, "understudy-ss@" + wanted.name + ".service"));
-  RETURN_IF_ERROR(write_description(machine.data().string(), {name_node}, {wanted.name}));
-  RETURN_IF_ERROR(write_description(machine.config().string(), {name_node}, {wanted.name}, ca_word(token)));
+  RETURN_IF_ERROR(write_description(machine.data().string(), {{1, name_node}}, {wanted.name}));
+  RETURN_IF_ERROR(
+      write_description(machine.config().string(), {{1, name_node}}, {wanted.name}, ca_word(token)));
 
   MachineSetUp done{.started = {"nm1", wanted.name}, .name_node = name_node};
   done.join = join_line(name_node, token, wanted.name);
@@ -373,7 +374,7 @@ Result<std::string> describe_joined(Machine& machine, const Wanted& wanted) {
   const fs::path file = machine.config() / "cluster.json";
   const std::string ca = ca_word(wanted.token);
   if (is_missing(file)) {
-    RETURN_IF_ERROR(write_description(machine.config().string(), {wanted.name_node}, {wanted.name}, ca));
+    RETURN_IF_ERROR(write_description(machine.config().string(), {{1, wanted.name_node}}, {wanted.name}, ca));
     return "";
   }
   std::string description = text_of(file);
