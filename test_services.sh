@@ -121,6 +121,9 @@ if [ "$(id -u)" = 0 ] && unshare -m true 2>/dev/null; then
   check "a name node has a folder of its own, as by PrivateTmp" \
     unshare -m sh -c 'mount --bind "$0/systemd-private-1" "$0/tmp" && "$@"' "$folder" "$bin/understudy" up --data "$cluster"
   check "and makes no copy there" refused 'emptied when it stops' understudy BACKUP "$folder/tmp/copy"
+  ln -s tmp "$folder/to-tmp"
+  check "nor by way of a link" refused 'emptied when it stops' understudy BACKUP "$folder/to-tmp/copy"
+  check "nor in shared memory" refused 'emptied when it stops' understudy BACKUP "/dev/shm/$(basename "$folder")"
   check "but beside it" understudy BACKUP "$folder/tmp-copy"
   end_by TERM ss1_backup
   chown -R nobody "$cluster/ss1_backup"

@@ -142,6 +142,7 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   ASSIGN_OR_RETURN(options.stop_limit, parse_stop_timeout(flags));
   options.folder = flags.data;
   options.private_folders = private_folders();
+  if (!options.private_folders.empty()) options.behind_links = behind_links;
   options.clients_max = share_descriptors().clients;
   options.listen = flags.listen;
   ASSIGN_OR_RETURN(options.advertise, parse_advertise(flags.advertise));

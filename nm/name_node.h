@@ -146,6 +146,7 @@ struct NameNodeOptions {
   uint64_t snapshot_entries = 10'000;    // After so many entries a snapshot is taken.
   std::optional<uint64_t> reserve_bytes = 0;  // Of a SpaceReserve; not set: what suits the disk.
   std::vector<std::string> private_folders;  // They go when this process ends.
+  std::function<std::string(const std::string&)> behind_links;  // Of a path; set where there are private folders.
   Duration stop_limit{};  // So long does a stop wait for requests under way to be answered.
 };
 

@@ -188,9 +188,10 @@ Task<Result<wire::BackupReply>> NameNode::backup(wire::BackupRequest request, st
   SemaphoreTurn turn(&backing_up_);
   const RequestId id = from_wire(request.request());
   if (id && last_backup_.first == id) co_return last_backup_.second;
-  CO_ASSIGN_OR_RETURN(const Backup made, co_await write_backup(env_, catalogue_.get(),
-                                                               {me_.name(), options_.folder, request.folder(),
-                                                                id, options_.private_folders}));
+  CO_ASSIGN_OR_RETURN(const Backup made,
+                      co_await write_backup(env_, catalogue_.get(),
+                                            {me_.name(), options_.folder, request.folder(), id,
+                                             options_.private_folders, options_.behind_links}));
   wire::Command command;
   command.mutable_add_events();
   auto* event = command.add_events();

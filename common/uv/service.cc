@@ -3,6 +3,7 @@
 #include <unistd.h>
 
 #include <cstdlib>
+#include <filesystem>
 #include <fstream>
 #include <sstream>
 
@@ -21,7 +22,14 @@ std::vector<std::string> private_folders() {
     std::istringstream(line) >> id >> parent >> device >> source >> folder;
     if (source.contains("/systemd-private-")) folders.push_back(std::move(folder));
   }
+  if (!folders.empty()) folders.emplace_back("/dev/shm");  // The unit has RemoveIPC= beside PrivateTmp=.
   return folders;
+}
+
+std::string behind_links(const std::string& path) {
+  std::error_code error;
+  const std::filesystem::path real = std::filesystem::weakly_canonical(path, error);
+  return error ? path : real.string();
 }
 
 }  // namespace understudy

@@ -7,7 +7,9 @@
 namespace understudy {
 
 bool is_service();
-// Those that only this service sees, and that go with all in them when it stops.
+// Those that are emptied of this service's files when it stops.
 std::vector<std::string> private_folders();
+// An absolute path, with the links followed that are there.
+std::string behind_links(const std::string& path);
 
 }  // namespace understudy

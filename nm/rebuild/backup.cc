@@ -112,7 +112,7 @@ Task<Status> fill(Env& env, Catalogue* catalogue, std::string data_folder, std::
 
 Task<Result<Backup>> write_backup(Env& env, Catalogue* catalogue, BackupOrder order) {
   const std::string& data_folder = order.data_folder;
-  const std::string plain = resolve_path("/", order.to).value_or(order.to);
+  const std::string plain = order.behind_links ? order.behind_links(order.to) : order.to;
   for (const std::string& folder : order.private_folders) {
     if (!plain.starts_with(folder + "/")) continue;
     co_return fail(

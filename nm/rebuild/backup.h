@@ -6,6 +6,7 @@
 // copied: the servers have them.
 #pragma once
 
+#include <functional>
 #include <string>
 #include <vector>
 
@@ -23,6 +24,7 @@ struct BackupOrder {
   std::string to;
   RequestId request;
   std::vector<std::string> private_folders{};  // No copy would last there.
+  std::function<std::string(const std::string&)> behind_links{};
 };
 
 struct Backup {
