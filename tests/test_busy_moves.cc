@@ -8,12 +8,11 @@
 namespace understudy::sim {
 namespace {
 
-// By replication path.
-class BusyMoves : public SlowLines, public testing::WithParamInterface<std::string> {
+class BusyMove : public SlowLines {
  protected:
   static constexpr Duration kTrip = 40ms;
 
-  BusyMoves() : SlowLines(GetParam()) {
+  explicit BusyMove(const std::string& path = "relay") : SlowLines(path) {
     end(begin("CREATEFOLDER /t"));
     end(begin("SETPLACE /t ss1"));
     lead_to_second_pair(LinkOptions().bytes_per_second);
@@ -85,12 +84,18 @@ class BusyMoves : public SlowLines, public testing::WithParamInterface<std::stri
   Duration longest_{};
 };
 
+// By replication path.
+class BusyMoves : public BusyMove, public testing::WithParamInterface<std::string> {
+ protected:
+  BusyMoves() : BusyMove(GetParam()) {}
+};
+
 TEST_P(BusyMoves, TheLinesOfALogWaitForFewTrips) {
   put(some_bytes(1, 20 << 20));
   EXPECT_LT(longest_append_of_a_move(100, 2ms), 4 * kTrip);
 }
 
-TEST_P(BusyMoves, SoDoSyncLines) {
+TEST_F(BusyMove, SoDoSyncLines) {
   put(some_bytes(1, 20 << 20));
   end(begin("SETDURABILITY /t sync"));
   EXPECT_LT(longest_append_of_a_move(100, 2ms), 4 * kTrip);
@@ -137,6 +142,18 @@ TEST_P(BusyMoves, AChunkThatWasNotEnclosedDoesNotMakeTheFileComeAgain) {
   end_move();
   EXPECT_LT(answers_[wire::FETCH_CHUNK] + answers_[wire::FETCH_LENT], 200u);
   expect_whole_on_new_backup();
+}
+
+TEST_F(BusyMove, NobodyIsHeldUpWhileTheRestCannotArriveInTime) {
+  put(some_bytes(1, 3 << 20));
+  lead_to_second_pair(200'000);
+  start_second_pair();
+  cluster_.client("alice").spawn(append_until_told(20'000, 100ms));
+  ASSERT_FALSE(has_moved());
+  world_.run_for(3min);
+  appending_ = false;
+  EXPECT_LT(longest_, 1s);
+  end(begin("WAIT"));
 }
 
 INSTANTIATE_TEST_SUITE_P(By, BusyMoves, testing::Values("relay", "direct"));

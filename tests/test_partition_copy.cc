@@ -331,7 +331,8 @@ TEST_F(PartitionCopies, OfOneBigFileDecideWhenAPairWillHaveRetired) {
 }
 
 TEST_F(PartitionCopies, AreNotWaitedForMuchLongerThan3s) {
-  begin({"--heartbeat-interval", "20s"}, 8 << 20);
+  // With a rate the time of a round does not tell that the rest will be late.
+  begin({"--heartbeat-interval", "20s", "--move-rate", "100000000"}, 8 << 20);
   slow_down({"ss2", "ss2_backup"});
   EXPECT_EQ(move("ss2", 0s), "ss1");
   const uint64_t last = 6;

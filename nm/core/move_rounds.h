@@ -10,13 +10,17 @@ namespace understudy {
 
 class MoveRounds {
  public:
+  // Behind a longer round the writers would be held up in vain.
+  explicit MoveRounds(Duration hopeful_max) : hopeful_max_(hopeful_max) {}
+
   // Behind a round that brought so many files.
   bool wants_another(uint64_t changed, Duration took) {
     const bool grows = took / 3 * 2 > shortest_;
     no_shorter_ = took < shortest_ / 10 * 9 ? 0 : no_shorter_ + 1;
     shortest_ = std::min(shortest_, took);
     if (changed == 0 || ++rounds_ == kRoundsMax) return false;
-    return changed > kFewChanges || (took > kHardlyFelt && !grows && no_shorter_ < kNoShorterMax);
+    if (changed > kFewChanges || took > hopeful_max_) return true;
+    return took > kHardlyFelt && !grows && no_shorter_ < kNoShorterMax;
   }
 
  private:
@@ -25,6 +29,7 @@ class MoveRounds {
   static constexpr int kNoShorterMax = 2;  // In a row. A single one may be bad luck.
   static constexpr Duration kHardlyFelt = std::chrono::milliseconds(20);
 
+  Duration hopeful_max_;
   Duration shortest_ = Duration::max();
   int no_shorter_ = 0;
   int rounds_ = 0;

@@ -145,7 +145,7 @@ Task<Status> PartitionCopy::look_at_other_half(const Listing* here) {
 
 Task<Result<uint64_t>> PartitionCopy::catch_up(bool hurry) {
   hurry_ = hurry;
-  lack_more_.clear();
+  if (!hurry) lack_more_.clear();
   CO_ASSIGN_OR_RETURN(Listing changed, co_await list(source_, 0, std::max<uint64_t>(looked_upto_, 1)));
   std::vector<Wanted> wanted;
   for (const auto& [id, file] : changed.files) {
@@ -342,7 +342,8 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
       continue;
     }
     std::erase_if(left, [&](const Wanted& one) { return one.file == file.file; });
-    left.push_back(after_misfit(*std::ranges::find(*wanted, file.file, &Wanted::file)));
+    // First, so that the next call gets on with it and does not make another wrong guess.
+    left.insert(left.begin(), after_misfit(*std::ranges::find(*wanted, file.file, &Wanted::file)));
   }
   *wanted = std::move(left);
   co_return Status{};

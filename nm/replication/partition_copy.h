@@ -120,10 +120,9 @@ class PartitionCopy {
   uint64_t looked_upto_ = 0;  // In the source's log.
   std::map<uint64_t, Version> have_;  // What both halves of the target have of each file.
   std::vector<Wanted> differing_;
-  std::set<FileId>
-      lack_more_;         // Perhaps, than was enclosed. In this round the targets are asked what they lack.
-  std::string other_;     // The source's other half, if it has one,
-  VersionRecords apart_;  // and what that alone has.
+  std::set<FileId> lack_more_;  // Perhaps, than was enclosed. The targets are asked what they lack.
+  std::string other_;           // The source's other half, if it has one,
+  VersionRecords apart_;        // and what that alone has.
   CopyProgress progress_;
 };
 
