@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # A pair retires while eight clients append to a log on it, and the other pair is DELAY_MS (default 20) away. One JSON line for each of the
-# SIZES of an append (default "100 20000"): how long the writers waited at the switch, also as a ratio to a round trip, and how often they
-# were held up in vain. bench/lines/machines.sh has more settings.
+# SIZES of an append (default "100 20000"): how long the writers waited at the switch, also as a ratio to a round trip, and whether they
+# were held up in vain before. bench/lines/machines.sh has more settings.
 set -euo pipefail
 export FAR=3 NAME_NODE_ON=1
 if [ -z "${SIZE:-}" ]; then
@@ -24,5 +24,5 @@ kill "$writers" && wait "$writers" || [ $? = 143 ]
 [ $status = 0 ] || { echo "ss1 has not retired" >&2; exit 1; }
 awk -v size="$SIZE" -v trip=$((2 * ${DELAY_MS:-20})) '
   /its writers waited/ && $(NF - 1) > longest { longest = $(NF - 1) }
-  /more has changed than users can wait for/ { ++in_vain }
-  END { printf "{\"op\":\"busy-move\",\"size\":%d,\"waited_ms\":%d,\"in_vain\":%d,\"ratio\":%.1f}\n", size, longest, in_vain, longest / trip }' "$cluster/nm1/log"
+  /more has changed than users can wait for/ { in_vain = 1 }
+  END { printf "{\"op\":\"busy-move\",\"size\":%d,\"waited_ms\":%d,\"in_vain\":%s,\"ratio\":%.1f}\n", size, longest, in_vain ? "true" : "false", longest / trip }' "$cluster/nm1/log"

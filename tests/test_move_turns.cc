@@ -62,11 +62,11 @@ TEST(MoveTurns, OneOfThatPartitionIsInTheWay) {
 }
 
 // How many rounds are made, if each brings so many files and takes so much of the time of the one before.
-int rounds_made(Duration first, uint64_t changed, double part) {
+int rounds_made(Duration first, uint64_t changed, double part, bool slowed = false) {
   MoveRounds rounds(std::chrono::minutes(1));
   int made = 1;
   for (std::chrono::duration<double> took = first;
-       rounds.wants_another(changed, std::chrono::duration_cast<Duration>(took)); took *= part)
+       rounds.wants_another(changed, std::chrono::duration_cast<Duration>(took), slowed); took *= part)
     ++made;
   return made;
 }
@@ -80,6 +80,7 @@ TEST(MoveRounds, GoOnWhileTheyGetShorterAndWouldBeFelt) {
 
 TEST(MoveRounds, GoOnWhileNobodyCouldWaitForOne) {
   EXPECT_EQ(rounds_made(std::chrono::seconds(100), 1, 0.92), 8);
+  EXPECT_EQ(rounds_made(std::chrono::seconds(100), 1, 2, /*slowed=*/true), 2);
 }
 
 TEST(MoveRounds, EndAlthoughManyFilesKeepChanging) {

@@ -13,13 +13,13 @@ class MoveRounds {
   // Behind a longer round the writers would be held up in vain.
   explicit MoveRounds(Duration hopeful_max) : hopeful_max_(hopeful_max) {}
 
-  // Behind a round that brought so many files.
-  bool wants_another(uint64_t changed, Duration took) {
+  // Behind a round that brought so many files. `slowed`: on purpose, which what writers wait for is not.
+  bool wants_another(uint64_t changed, Duration took, bool slowed) {
     const bool grows = took / 3 * 2 > shortest_;
     no_shorter_ = took < shortest_ / 10 * 9 ? 0 : no_shorter_ + 1;
     shortest_ = std::min(shortest_, took);
     if (changed == 0 || ++rounds_ == kRoundsMax) return false;
-    if (changed > kFewChanges || took > hopeful_max_) return true;
+    if (changed > kFewChanges || (took > hopeful_max_ && !slowed)) return true;
     return took > kHardlyFelt && !grows && no_shorter_ < kNoShorterMax;
   }
 

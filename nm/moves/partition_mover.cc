@@ -182,11 +182,10 @@ Task<Status> PartitionMover::copy_and_switch(PartitionMove move) {
     }
   } ended{this};
   CO_RETURN_IF_ERROR(co_await copy_->run());
-  // What writers wait for is faster than a round: it gives way to nothing, and keeps no rate.
-  for (MoveRounds rounds(pace_->limited() ? Duration::max() : 3 * slowness_ * kUsersWaitMax);;) {
+  for (MoveRounds rounds(3 * slowness_ * kUsersWaitMax);;) {
     const Instant began = env_.clock.now();
     CO_ASSIGN_OR_RETURN(const uint64_t changed, co_await copy_->catch_up(/*hurry=*/false));
-    if (!rounds.wants_another(changed, env_.clock.now() - began)) break;
+    if (!rounds.wants_another(changed, env_.clock.now() - began, pace_->has_slowed_since(began))) break;
   }
   CO_RETURN_IF_ERROR(co_await confirm_arrived(move.to));
   // A later primary of the source may lack what was copied, and have something else.

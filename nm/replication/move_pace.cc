@@ -32,6 +32,7 @@ LineWindow* MovePace::line(PairId from, PairId to, bool hurry) {
 Task<void> MovePace::take(uint64_t bytes, PairId from, PairId to) {
   const Instant end = env_.clock.now() + kGivesWayFor;
   while (env_.clock.now() < end && (users_wait(from) || users_wait(to))) {
+    gave_way_at_ = env_.clock.now();
     auto fewer = wait_until(env_, {&catalogue_->applied()}, end);
     co_await fewer;
   }

@@ -21,6 +21,8 @@ class MovePace {
   MovePace(Env& env, Catalogue* catalogue, uint64_t bytes_per_s)
       : env_(env), catalogue_(catalogue), rate_(env, bytes_per_s) {}
   bool limited() const { return rate_.limited(); }
+  // Any move, by the rate or for users.
+  bool has_slowed_since(Instant since) const { return limited() || gave_way_at_ >= since; }
 
   // Waits until so many bytes more may go from the one pair to the other.
   Task<void> take(uint64_t bytes, PairId from, PairId to);
@@ -34,6 +36,7 @@ class MovePace {
   Env& env_;
   Catalogue* catalogue_;
   ByteRate rate_;
+  Instant gave_way_at_{};
   std::map<std::tuple<PairId, PairId, bool>, LineWindow> lines_;
 };
 
