@@ -113,7 +113,7 @@ TEST_P(BusyMoves, EndAlthoughTheFileIsWrittenAsFastAsItTravels) {
   EXPECT_LT(longest_append_of_a_move(GetParam() == "relay" ? 10'000 : 16'000, 25ms), 3500ms);
 }
 
-TEST_P(BusyMoves, VersionsThatRetentionHasEmptiedGoManyAtOnce) {
+TEST_P(BusyMoves, TrimmedVersionsGoManyAtOnce) {
   put(some_bytes(1, 20 << 20));
   for (int n = 0; n < 2000; ++n) append(fmt::format("line {}\n", n));
   start_second_pair();
@@ -150,7 +150,9 @@ TEST_F(BusyMove, NobodyIsHeldUpWhileTheRestCannotArriveInTime) {
   start_second_pair();
   cluster_.client("alice").spawn(append_until_told(20'000, 100ms));
   ASSERT_FALSE(has_moved());
+  answers_.clear();
   world_.run_for(3min);
+  EXPECT_GT(answers_[wire::STORE_CHUNK], 0u) << "the move is under way";
   appending_ = false;
   EXPECT_LT(longest_, 1s);
   end(begin("WAIT"));

@@ -9,7 +9,7 @@ namespace understudy {
 bool is_service();
 // Those that are emptied of this service's files when it stops.
 std::vector<std::string> private_folders();
-// An absolute path, with the links followed that are there.
+// Where a path leads. Its end need not exist.
 std::string behind_links(const std::string& path);
 
 }  // namespace understudy

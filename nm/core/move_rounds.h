@@ -10,10 +10,11 @@ namespace understudy {
 
 class MoveRounds {
  public:
-  // Behind a longer round the writers would be held up in vain.
+  // After a longer round the writers would be held up in vain.
   explicit MoveRounds(Duration hopeful_max) : hopeful_max_(hopeful_max) {}
 
-  // Behind a round that brought so many files. `slowed`: on purpose, which what writers wait for is not.
+  // After a round that brought so many files. `slowed`: it kept a rate or gave way, so the rest would be
+  // quicker.
   bool wants_another(uint64_t changed, Duration took, bool slowed) {
     const bool grows = took / 3 * 2 > shortest_;
     no_shorter_ = took < shortest_ / 10 * 9 ? 0 : no_shorter_ + 1;

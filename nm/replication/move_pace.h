@@ -21,7 +21,7 @@ class MovePace {
   MovePace(Env& env, Catalogue* catalogue, uint64_t bytes_per_s)
       : env_(env), catalogue_(catalogue), rate_(env, bytes_per_s) {}
   bool limited() const { return rate_.limited(); }
-  // Any move, by the rate or for users.
+  // Whether any move has had to keep the rate, or to give way to second copies.
   bool has_slowed_since(Instant since) const { return limited() || gave_way_at_ >= since; }
 
   // Waits until so many bytes more may go from the one pair to the other.
