@@ -78,6 +78,36 @@ TEST_F(CatalogueCost, HintsOfOneFileExpireAsCheaplyAsTheyCame) {
   EXPECT_EQ(hints(), 999u);
 }
 
+TEST_F(CatalogueCost, PromisedHintsAreFoundAmongManyThatExpire) {
+  const uint64_t e = make_pair(), f = file_far_ahead(e);
+  const ServerId target = server("ss1_backup").id;
+  const int64_t promised_us = ++now_us_;
+  done(hints_of(f, e, 2, 2, true));
+  ++now_us_;
+  done(hints_of(f, e, 3, kMany, false));
+  const uint64_t keeper = catalogue_->hint_keepers().at(0);
+  const auto look = [&] {
+    EXPECT_EQ(catalogue_->newest_promised(target, 10).size(), 1u);
+    EXPECT_EQ(catalogue_->oldest_hint_us(target), promised_us);
+    EXPECT_TRUE(catalogue_->keeps_hints_for(keeper, target, /*promised=*/true));
+  };
+  EXPECT_LT(cost(look), kMany / 4);
+  done(confirmed(f, e, 2, /*partial=*/true));
+  EXPECT_EQ(catalogue_->oldest_hint_us(target), promised_us + 1);
+  EXPECT_LT(cost([&] { EXPECT_FALSE(catalogue_->keeps_hints_for(keeper, target, true)); }), kMany / 4);
+}
+
+TEST_F(CatalogueCost, AJobWhoseHintsWereDroppedIsLookedAtAgain) {
+  const uint64_t e = make_pair(), f = file_far_ahead(e);
+  const ServerId target = server("ss1_backup").id;
+  done(hints_of(f, e, 2, kMany, false));
+  catalogue_->hinted_stretches(target).note(0, catalogue_->last_job_sequence());
+  Command drop;
+  drop.mutable_drop_hints()->set_name_node(catalogue_->hint_keepers().at(0));
+  ASSERT_EQ(done(drop).count(), kMany - 1);
+  EXPECT_EQ(catalogue_->hinted_stretches(target).skip(0, 0), 0u);
+}
+
 TEST_F(CatalogueCost, AFullDiskDoesNotCountTheHintsAgain) {
   const uint64_t e = make_pair(), f = file_far_ahead(e);
   done(hints_of(f, e, 2, kMany - 1, false));

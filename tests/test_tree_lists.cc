@@ -144,7 +144,12 @@ TEST_F(TreeListsTest, AnothersFileInAFolderIsItsOwnersOnceItIsMoved) {
 
 // The formats that were on disks before: a catalogue of theirs is this one without what came since.
 TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
-  const std::string before_21 = "ALTER TABLE servers DROP COLUMN missed_leap_us; PRAGMA user_version=20;";
+  const std::string before_22 =
+      "DROP INDEX hints_promised; CREATE INDEX hints_by_age ON hints(target, created_us);"
+      "DROP INDEX hints_by_place; CREATE INDEX hints_by_place ON hints(name_node, sync, first_lsn);"
+      "PRAGMA user_version=21;";
+  const std::string before_21 =
+      before_22 + "ALTER TABLE servers DROP COLUMN missed_leap_us; PRAGMA user_version=20;";
   const std::string before_20 =
       before_21 +
       "ALTER TABLE deleted DROP COLUMN missed_epoch; ALTER TABLE deleted DROP COLUMN missed_counter;"
@@ -196,7 +201,7 @@ TEST_F(TreeListsTest, EarlierCataloguesOpenWhole) {
   removed->mutable_version()->set_counter(2);
   apply(removal);
   const Rights before = rights();
-  for (const std::string& back : {before_21, before_20, before_19, before_18, before_16,
+  for (const std::string& back : {before_22, before_21, before_20, before_19, before_18, before_16,
                                   before_16 + before_14, before_16 + before_14 + before_12}) {
     ASSERT_TRUE(catalogue_->commit());
     catalogue_.reset();

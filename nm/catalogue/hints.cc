@@ -162,6 +162,7 @@ uint64_t Catalogue::drop_hints_from(const std::vector<Hint>& first, bool promise
       store_->erase_hint(hint);
       ++dropped;
     }
+    if (const auto job = store_->job(old.target, old.object)) store_->forget_hinted(*job);
   }
   return dropped;
 }

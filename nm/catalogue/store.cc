@@ -153,6 +153,11 @@ const char* const kSteps[] = {
     "ALTER TABLE deleted ADD COLUMN missed_counter INTEGER NOT NULL DEFAULT 0",
     // 21: who was missing at a leap.
     "ALTER TABLE servers ADD COLUMN missed_leap_us INTEGER NOT NULL DEFAULT 0",
+    // 22: the promised hints, among all that expire; where hints stand, without a look at their rows.
+    "DROP INDEX hints_by_age;"
+    "CREATE INDEX hints_promised ON hints(target, created_us) WHERE sync = 1;"
+    "DROP INDEX hints_by_place;"
+    "CREATE INDEX hints_by_place ON hints(name_node, sync, first_lsn, lsn)",
 };
 constexpr uint64_t kFormat = 1 + std::size(kSteps);
 
@@ -287,6 +292,7 @@ Status CatalogueStore::reload() {
   for (auto& [id, server] : servers) server.id = kNoServer;
   for (auto& [id, pair] : pairs) pair.id = PairId{};
   retired_stores.clear();
+  hinted_stretches.clear();
   RETURN_IF_ERROR(load());
   std::erase_if(servers, [](const auto& one) { return one.second.id == kNoServer; });
   std::erase_if(pairs, [](const auto& one) { return one.second.id == PairId{}; });
@@ -743,6 +749,7 @@ void CatalogueStore::count_job(const Job& job, int by) {
 
 void CatalogueStore::put_job(const std::optional<Job>& old, const Job& job) {
   jobs_.put(job, /*is_new=*/!old);
+  forget_hinted(job);
   if (old) count_job(*old, -1);
   count_job(job, 1);
 }
@@ -752,7 +759,12 @@ void CatalogueStore::erase_job(const Job& job) {
   count_job(job, -1);
 }
 
+void CatalogueStore::forget_hinted(const Job& job) {
+  if (auto queue = hinted_stretches.find(job.target); queue != hinted_stretches.end()) queue->second.forget(job.sequence);
+}
+
 void CatalogueStore::restart_jobs(ServerId target) {
+  hinted_stretches.erase(target);
   auto update = settled("UPDATE jobs SET from_epoch = 0, from_counter = 0 WHERE target = ?1 AND (from_epoch != 0 OR from_counter != 0)");
   update.bind(number(target));
   run(update);

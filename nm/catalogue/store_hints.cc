@@ -54,6 +54,7 @@ void CatalogueStore::set_durability(FileId folder, uint8_t durability) {
 
 void CatalogueStore::set_unfilled(ServerId server, bool now) {
   if (unfilled.contains(server) == now) return;
+  hinted_stretches.erase(server);
   auto change = db_->statement(now ? "INSERT INTO unfilled VALUES(?1)" : "DELETE FROM unfilled WHERE server = ?1");
   change.bind(number(server));
   run(change);
@@ -119,13 +120,16 @@ std::vector<uint64_t> CatalogueStore::hint_keepers() {
 }
 
 bool CatalogueStore::keeps_hints_for(uint64_t name_node, ServerId target, bool promised) {
-  auto find = db_->statement("SELECT 1 FROM hints WHERE target = ?1 AND name_node = ?2 AND sync >= ?3 LIMIT 1");
-  find.bind(number(target)).bind(name_node).bind(uint64_t{promised});
+  auto find = db_->statement(promised ? "SELECT 1 FROM hints INDEXED BY hints_by_place WHERE target = ?1 AND name_node = ?2 AND sync = 1 LIMIT 1"
+                                      : "SELECT 1 FROM hints WHERE target = ?1 AND name_node = ?2 LIMIT 1");
+  find.bind(number(target)).bind(name_node);
   return step(find);
 }
 
 int64_t CatalogueStore::oldest_hint_us(ServerId target) {
-  auto find = db_->statement("SELECT min(created_us) FROM hints WHERE target = ?1");
+  auto find = db_->statement(
+      "SELECT min(oldest) FROM (SELECT min(created_us) AS oldest FROM hints WHERE target = ?1 AND sync = 0 "
+      "UNION ALL SELECT min(created_us) FROM hints WHERE target = ?1 AND sync = 1)");
   find.bind(number(target));
   return step(find) ? static_cast<int64_t>(find.column_uint64(0)) : 0;
 }

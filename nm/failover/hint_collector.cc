@@ -66,6 +66,12 @@ Task<void> HintCollector::run() {
   }
 }
 
+void HintCollector::is_back(const std::string& target) {
+  budget_told_.erase(target);
+  for (const Sizes sizes : {Sizes::kSmall, Sizes::kBig}) interrupted_.erase({target, sizes});
+  if (const Server* server = catalogue_->server(target)) catalogue_->hinted_stretches(server->id) = {};
+}
+
 Task<bool> HintCollector::collect_for_pair(PairId id, Sizes sizes) {
   const auto [pair, acting, other] = catalogue_->halves(id);
   if (acting == nullptr || other == nullptr || keeper_->is_unable(*pair, *acting)) co_return false;
@@ -91,10 +97,12 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
     batch.upto = job.sequence;
     // What waits for longer than a hint lives comes by resync.
     if (!job.to || job.kind == JobKind::kDelete || job.created_us < keeper_->oldest_kept_us()) continue;
-    if (keeper_->is_being_promised(job.object)) continue;
-    const bool big = job.bytes > kFetchBytes;
+    if (keeper_->is_being_promised(job.object)) {
+      batch.has_wanted = true;
+      continue;
+    }
+    const bool big = job.bytes > kFetchBytes, has_turn = sizes != (big ? Sizes::kSmall : Sizes::kBig);
     batch.has_big |= big;
-    if (sizes == (big ? Sizes::kSmall : Sizes::kBig)) continue;
     const Version have = catalogue_->held_with_hints(job.target, job.object, /*promised=*/false);
     if (have >= job.to) continue;
     uint64_t bytes = job.bytes;
@@ -102,11 +110,13 @@ HintCollector::Batch HintCollector::choose_batch(const std::vector<Job>& page, u
       for (const Hint& hint : catalogue_->hints(job.target, job.object)) bytes -= std::min(bytes, hint.bytes);
     }
     if (bytes > room) {
-      batch.has_unfit = true;
-      batch.is_last = bytes <= kSmallHintBytes;
+      batch.unfit_bytes = std::min(batch.unfit_bytes, bytes);
+      batch.is_last = has_turn && bytes <= kSmallHintBytes;
       if (batch.is_last) break;
       continue;
     }
+    batch.has_wanted = true;
+    if (!has_turn) continue;
     room -= bytes;
     auto* item = batch.fetch.add_items();
     item->set_file_id(number(job.object));
@@ -185,14 +195,20 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
   for (bool ends = false; !ends;) {
     auto turn = yield_now(env_);
     co_await turn;
+    // A clock that was far ahead has made all jobs seem too old.
+    if (std::exchange(oldest_kept_us_[id], keeper_->oldest_kept_us()) > keeper_->oldest_kept_us())
+      catalogue_->hinted_stretches(id) = {};
+    after = catalogue_->hinted_stretches(id).skip(after, keeper_->room_for_expiring());
     const std::vector<Job> page = catalogue_->jobs(id, after, kJobsInHintPage);
     if (!keeper_->is_collected_for(target)) co_return false;
     if (page.empty() || after >= upto) co_return has_big;
     Batch batch = choose_batch(page, line.bytes, sizes);
+    if (!batch.has_wanted && !batch.is_last)
+      catalogue_->hinted_stretches(id).note(after, batch.upto, batch.unfit_bytes);
     after = batch.upto;
     ends = batch.is_last;
     has_big |= batch.has_big;
-    if (batch.has_unfit && budget_told_.insert(target).second) {
+    if (batch.unfit_bytes != HintedStretches::kLacksNothing && budget_told_.insert(target).second) {
       log_warning(
           fmt::format("a hint for {} would take more than --hint-bytes leaves, or the disk can spare; what "
                       "does not fit comes by resync",

@@ -13,6 +13,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/types.h"
+#include "nm/core/hinted_stretches.h"
 #include "nm/failover/durability_settings.h"
 #include "nm/replication/chunks_at_hand.h"
 #include "nm/servers/server_links.h"
@@ -34,21 +35,19 @@ class HintCollector {
   Task<void> run();
   // One round for that half, now.
   Task<void> collect_all(std::string target, std::string source, Epoch epoch);
-  void is_back(const std::string& target) {
-    budget_told_.erase(target);
-    for (const Sizes sizes : {Sizes::kSmall, Sizes::kBig}) interrupted_.erase({target, sizes});
-  }
+  void is_back(const std::string& target);
 
  private:
   enum class Sizes : uint8_t { kSmall, kBig, kAll };  // Of jobs. Small ones get their hints first.
   struct Batch {
     wire::FetchRequest fetch;
-    std::vector<Job> jobs;  // Of its items.
-    uint64_t bytes = 0;     // Of these jobs.
-    uint64_t upto = 0;      // The last job that was looked at.
-    bool has_big = false;   // Among those that were looked at.
-    bool has_unfit = false;
-    bool is_last = false;  // Not even a small file fits behind it.
+    std::vector<Job> jobs;    // Of its items.
+    uint64_t bytes = 0;       // Of these jobs.
+    uint64_t upto = 0;        // The last job that was looked at.
+    bool has_big = false;     // Among those that were looked at.
+    bool has_wanted = false;  // For which there is room, now or in a later batch.
+    uint64_t unfit_bytes = HintedStretches::kLacksNothing;  // Of the smallest for which there is none.
+    bool is_last = false;                                   // Not even a small file fits behind it.
   };
   struct Chosen {
     std::vector<wire::VersionRecord> versions;  // File by file, parents first.
@@ -81,6 +80,7 @@ class HintCollector {
   // Rounds that have made way for other pairs, and for small files, by their targets.
   std::map<std::pair<std::string, Sizes>, Round> interrupted_;
   std::map<std::pair<std::string, Sizes>, LeftLine> lines_;
+  std::map<ServerId, int64_t> oldest_kept_us_;  // When their queues were last looked at.
   bool left_a_rest_ = false;  // Of those, or of a file with many new versions: the next round begins at once.
   Semaphore collecting_;      // One at a time: each counts on all the room that is left.
 };
