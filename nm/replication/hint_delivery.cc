@@ -21,6 +21,7 @@ namespace {
 
 constexpr uint64_t kBytesAtOnce = 4 << 20;
 constexpr uint32_t kJobsAtOnce = 256;
+constexpr size_t kPagesAtOnce = 2;  // Of a restore: one is read or ended here while the target writes the other.
 constexpr size_t kHintsReadAtOnce = 32;
 constexpr uint64_t kRecordBytesGuess = 64 << 10;  // The rest of a larger hint is in chunks.
 // Of one call of bring().
@@ -257,6 +258,7 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
 
 // Whether all are there that keep something that was promised to `kept_for`.
 Status HintDelivery::check_keepers(ServerId kept_for, const std::vector<Job>& jobs) {
+  if (catalogue_->hint_totals(kept_for).sync_hints == 0) return {};
   for (const Job& job : jobs) {
     for (const Hint& hint : catalogue_->hints(kept_for, job.object)) {
       if (hint.sync) RETURN_IF_ERROR(places_->check_there(hint.name_node));
@@ -348,6 +350,30 @@ Task<Status> HintDelivery::restore(std::string target, bool by_force) {
   co_return restored;
 }
 
+Task<Status> HintDelivery::restore_page(std::string target, ServerId id, std::vector<Job> page, Passing passing, Restored* restored) {
+  // Of a deleted file what was promised two machines, so that it can be undeleted.
+  auto nothing = [&](const Job& job) { return job.kind == JobKind::kDelete && !catalogue_->has_hints(id, job.object); };
+  std::erase_if(page, [&](const Job& job) { return !job.to || nothing(job); });
+  if (restored->keepers) restored->keepers = check_keepers(id, page);
+  while (!page.empty() && restored->went) {
+    CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, page, passing));
+    for (size_t i = 0; i < page.size(); ++i) restored->all &= done[i].goes_on || done[i].upto == page[i].to || page[i].kind == JobKind::kDelete;
+    if (restored->keepers) restored->keepers = none_left_out(done);
+    CO_RETURN_IF_ERROR(co_await end_jobs(target, page, done));
+    page = going_on(std::move(page), done);
+  }
+  co_return Status{};
+}
+
+Task<void> HintDelivery::restore_pages(std::string target, ServerId id, JobPages* pages, Passing passing, Restored* restored) {
+  while (restored->went) {
+    std::vector<Job> page = co_await pages->next();
+    if (page.empty()) break;
+    const Status went = co_await restore_page(target, id, std::move(page), passing, restored);
+    if (restored->went) restored->went = went;
+  }
+}
+
 Task<Status> HintDelivery::try_to_restore(std::string target, bool by_force) {
   const Server* server = catalogue_->server(target);
   if (server == nullptr) co_return fail(Code::kUnavailable, target + " is unknown");
@@ -355,27 +381,14 @@ Task<Status> HintDelivery::try_to_restore(std::string target, bool by_force) {
   const Server* partner = catalogue_->half(target).partner;
   const bool never_returns = partner == nullptr || partner->replaced || !catalogue_->contents_known(partner->id);
   const Passing passing = never_returns ? Passing::kAll : by_force ? Passing::kPromisedToo : Passing::kContents;
-  bool all = true;
-  Status keepers;  // Whether all are there that keep something that was promised.
-  for (JobPages pages(env_, catalogue_, id);;) {
-    std::vector<Job> page = co_await pages.next();
-    if (page.empty()) break;
-    // Of a deleted file what was promised two machines, so that it can be undeleted.
-    auto nothing = [&](const Job& job) { return job.kind == JobKind::kDelete && !catalogue_->has_hints(id, job.object); };
-    std::erase_if(page, [&](const Job& job) { return !job.to || nothing(job); });
-    if (page.empty()) continue;
-    if (keepers) keepers = check_keepers(id, page);
-    while (!page.empty()) {
-      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, page, passing));
-      for (size_t i = 0; i < page.size(); ++i) {
-        all = all && (done[i].goes_on || done[i].upto == page[i].to || page[i].kind == JobKind::kDelete);
-      }
-      if (keepers) keepers = none_left_out(done);
-      CO_RETURN_IF_ERROR(co_await end_jobs(target, page, done));
-      page = going_on(std::move(page), done);
-    }
-  }
-  CO_RETURN_IF_ERROR(keepers);
+  JobPages queue(env_, catalogue_, id);
+  Restored restored;
+  TaskGroup restoring(env_.executor);
+  for (size_t i = 0; i < kPagesAtOnce; ++i) restoring.spawn(restore_pages(target, id, &queue, passing, &restored));
+  co_await restoring.join();
+  CO_RETURN_IF_ERROR(restored.went);
+  CO_RETURN_IF_ERROR(restored.keepers);
+  bool all = restored.all;
   // More may have been queued behind a page meanwhile.
   for (JobPages pages(env_, catalogue_, id); all;) {
     const std::vector<Job> page = co_await pages.next();

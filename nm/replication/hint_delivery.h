@@ -31,6 +31,7 @@ namespace understudy {
 class Catalogue;
 class HintedChunks;
 class HintPlaces;
+class JobPages;
 
 class HintDelivery {
  public:
@@ -121,6 +122,13 @@ class HintDelivery {
   Task<Result<bool>> make_way(std::string target, ServerId id, Job job, Version head, Passing passing);
   Task<Result<bool>> partner_has_lost(std::string target, ServerId id, Job job);
   Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Passing passing);
+  struct Restored {
+    bool all = true;
+    Status keepers;  // Whether all are there that keep something that was promised.
+    Status went;
+  };
+  Task<Status> restore_page(std::string target, ServerId id, std::vector<Job> page, Passing passing, Restored* restored);
+  Task<void> restore_pages(std::string target, ServerId id, JobPages* pages, Passing passing, Restored* restored);
   Task<Status> try_to_restore(std::string target, bool by_force);
   Task<Status> try_what_partner_lost(std::string target);
   // `other`: the partner; empty if its disk is given up.
