@@ -85,6 +85,14 @@ TEST(CompareHalves, DeletedOnBothIsEqualWhateverTheTombstone) {
   EXPECT_FALSE(plan.job || plan.set_aside);
 }
 
+TEST(CompareHalves, ANameThatComesWithTheHeadIsNotBroughtApart) {
+  HalfView source = Half({V(1, 2), V(1, 1)}, 7);
+  source.head_has_name = true;
+  EXPECT_FALSE(compare_halves(source, HalfView{}).metadata);
+  EXPECT_FALSE(compare_halves(source, Half({V(1, 1)}, 5)).metadata);
+  EXPECT_TRUE(compare_halves(source, Half({V(1, 2), V(1, 1)}, 5)).metadata);  // The head does not travel.
+}
+
 TEST(CompareHalves, OlderNameGetsTheName) {
   auto plan = compare_halves(Half({V(1, 1)}, 7), Half({V(1, 1)}, 5));
   EXPECT_TRUE(plan.metadata);

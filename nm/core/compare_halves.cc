@@ -48,6 +48,7 @@ HalvesPlan compare_halves(const HalfView& source, const HalfView& target) {
     plan.job = true;
     plan.from = common;
     plan.to = source_head;
+    if (source.head_has_name) plan.metadata = false;
   }
   return plan;
 }

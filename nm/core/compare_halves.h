@@ -17,6 +17,7 @@ struct HalfView {
   Version head;
   uint64_t meta_version = 0;
   std::vector<Version> ancestors;
+  bool head_has_name = false;  // That of `meta_version`.
 };
 
 bool is_in_line(const HalfView& half, Version version);
@@ -24,10 +25,10 @@ bool is_in_line(const HalfView& half, Version version);
 struct HalvesPlan {
   bool set_aside = false;   // The target's head goes back to `keep` first; what is behind it diverged.
   Version keep;             // None: it keeps nothing of this file.
-  bool job = false;         // Versions (from, to] and the name go to the target.
+  bool job = false;         // Versions (from, to] go to the target.
   Version from;
   Version to;
-  bool metadata = false;    // The target's name is older.
+  bool metadata = false;    // The target's name is older, and those versions do not bring it.
 };
 
 // The acting primary's view decides; what only the target has is set aside, never

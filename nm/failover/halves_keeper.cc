@@ -93,9 +93,18 @@ Task<Result<Reply>> HalvesKeeper::report_damage(wire::ReportDamageRequest reques
   if (request.events_size() > kEventsMax) co_return fail(Code::kInvalid, "too many events at once");
   wire::Command command;
   command.mutable_add_events();
-  const Pair* pair = catalogue_->half(request.server()).pair;
+  const auto [server, pair, partner, acting] = catalogue_->half(request.server());
   for (auto& event : *request.mutable_events()) {
     if (std::ranges::find(kReported, event.kind()) == std::end(kReported)) continue;
+    // A version that cannot be read reaches the other half without the name that it was to bring.
+    const bool is_of_version = event.kind() == "damaged" && event.has_version() && partner != nullptr;
+    if (const auto file = is_of_version ? catalogue_->node(FileId{event.file_id()}) : std::nullopt) {
+      command.mutable_add_jobs()->set_target(partner->name);
+      wire::NewJob* name = command.mutable_add_jobs()->add_items();
+      name->set_object_id(event.file_id());
+      name->set_kind(wire::JOB_METADATA);
+      name->set_meta_version(file->meta_version);
+    }
     event.set_server(request.server());
     if (pair != nullptr) event.set_pair(pair->name);
     auto path = event.file_id() == 0 ? std::nullopt : std::optional(catalogue_->path_of(FileId{event.file_id()}));

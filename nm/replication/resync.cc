@@ -41,6 +41,12 @@ HalfView view_of(const std::map<uint64_t, wire::FileDigest>& files, uint64_t id)
   return at == files.end() ? HalfView{} : half_view(at->second);
 }
 
+// Then there is nothing to add to it. After a long absence that holds for nearly all files that differ.
+bool does_it_all(const Job& queued, const HalvesPlan& plan, const HalfView& source) {
+  if (!plan.job || plan.set_aside || source.deleted != (queued.kind == JobKind::kDelete)) return false;
+  return queued.from == plan.from && queued.to == plan.to && (!plan.metadata || queued.meta_version >= source.meta_version);
+}
+
 // While it lives, no job is carried to the target: its heads are being set.
 struct Paused {
   ReplicationWorker* worker;
@@ -135,13 +141,10 @@ bool Resync::is_filling(Incarnation incarnation) const {
 }
 
 // Its partition has left, or what is here of it is an old copy, and the halves are yet to let go of it.
-bool Resync::is_another_pairs(FileId id, const HalfView& source, const HalfView& target) {
-  if (!source.head && !target.head) return false;
-  const auto [server, pair, partner, acting] = catalogue_->half(target_);
-  if (pair == nullptr) return false;
-  if (!catalogue_->places().holds(pair->id, partition_of(id)) || catalogue_->is_elsewhere(id, pair->id)) return true;
-  const auto job = catalogue_->job(server->id, id);
-  return job && is_old_copy(*job);
+bool Resync::is_another_pairs(FileId id, PairId pair, const InLog& in_log) {
+  const auto& [node, queued] = in_log;
+  if (!catalogue_->places().holds(pair, partition_of(id)) || (queued && is_old_copy(*queued))) return true;
+  return node ? node->kind == NodeKind::kFile && node->pair != pair : catalogue_->is_elsewhere(id, pair);
 }
 
 Task<Status> Resync::compare(std::string source) {
@@ -231,7 +234,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   jobs.mutable_add_jobs()->set_target(target_);
   std::vector<Rescue::Ahead> ahead;
   std::map<uint64_t, wire::SetAsideDone> diverged;  // As far as the views name versions.
-  auto one = [&](uint64_t id, const HalfView& source_view, const HalfView& target_view, const HalvesPlan& plan) {
+  auto one = [&](uint64_t id, const InLog& in_log, const HalfView& source_view, const HalfView& target_view, const HalvesPlan& plan) {
     if (plan.set_aside) {
       auto* item = aside.add_items();
       item->set_file_id(id);
@@ -251,6 +254,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       tombstones_.push_back({FileId{id}, plan.to, source_view.meta_version});
       return;
     }
+    if (in_log.job && does_it_all(*in_log.job, plan, source_view)) return;
     auto* job = jobs.mutable_add_jobs()->add_items();
     job->set_object_id(id);
     job->set_kind(source_view.deleted ? wire::JOB_DELETE : wire::JOB_SYNC);
@@ -258,8 +262,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       *job->mutable_from() = to_wire(plan.from);
       *job->mutable_to() = to_wire(plan.to);
       // What was announced is queued with its bytes.
-      auto node = catalogue_->node(FileId{id});
-      if (node && !source_view.deleted && !catalogue_->job(target, FileId{id})) job->set_bytes(node->size_bytes);
+      if (in_log.node && !source_view.deleted && !in_log.job) job->set_bytes(in_log.node->size_bytes);
     }
     if (plan.metadata) job->set_meta_version(source_view.meta_version);
   };
@@ -282,7 +285,10 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       left_.erase(FileId{id});
     }
     HalfView source_view = view_of(*here, id), target_view = view_of(*there, id);
-    if (is_another_pairs(FileId{id}, source_view, target_view)) {
+    const bool has_versions = source_view.head || target_view.head;
+    const InLog in_log = has_versions ? InLog{catalogue_->node(FileId{id}), catalogue_->job(target, FileId{id})} : InLog{};
+    const std::optional<Node>& node = in_log.node;
+    if (has_versions && is_another_pairs(FileId{id}, pair_id, in_log)) {
       // A half lets go of a partition once, so a copy that reached it later would stay for good.
       const PartitionPlace place = catalogue_->places().place(pair_id, partition_of(FileId{id}));
       if (place.left != 0 && place.let_go == place.left && !(source_view.head && target_view.head))
@@ -290,24 +296,25 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       continue;
     }
     // A deletion that the log has stands, although the acting primary is yet to hear of it.
-    if (target_view.deleted && !catalogue_->node(FileId{id})) {
+    if (target_view.deleted && !node) {
       if (const auto lost = lost_of_deleted(FileId{id}, source_view, target_view)) lost_deleted.push_back(*lost);
       continue;
     }
+    // The source may be yet to get a name that the target's earlier disk has got.
+    if (node && node->meta_version > source_view.meta_version) source_view.head_has_name = false;
     const HalvesPlan plan = compare_halves(source_view, target_view);
     // Where the target went on from that very tombstone, the rescue brings the file back.
     if (source_view.deleted && (plan.job || !plan.set_aside)) {
-      const auto node = catalogue_->node(FileId{id});
       if (node && node->state == NodeState::kLive && node->announced > source_view.head) came_back.push_back(FileId{id});
     }
     if (big_ones == BigOnes::kLast && may_be_left(FileId{id}, source_view, target_view, plan)) {
       left_.insert(FileId{id});
-      one(id, source_view, target_view, {.metadata = plan.metadata});
+      one(id, in_log, source_view, target_view, {.metadata = plan.metadata});
     } else if (big_ones == BigOnes::kLast && plan.set_aside && bytes_to_rescue(FileId{id}, target_view.head) > kRescuedLastBytes) {
       if (here->contains(id)) last_here_[id] = here->at(id);
       last_there_[id] = there->at(id);
     } else {
-      one(id, source_view, target_view, plan);
+      one(id, in_log, source_view, target_view, plan);
     }
   }
   CO_RETURN_IF_ERROR(co_await undelete_at_source(source, std::move(came_back)));

@@ -16,6 +16,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/catalogue/types.h"
 #include "nm/core/compare_halves.h"
 #include "nm/replication/backlog.h"
 #include "nm/replication/rescue.h"
@@ -27,7 +28,6 @@ namespace understudy {
 
 class Catalogue;
 class ReplicationWorker;
-struct Node;
 
 struct ResyncProgress {
   bool compared = false;     // What only the target had has come back, but for big files.
@@ -83,7 +83,12 @@ class Resync {
   Task<Status> queue_tombstones();
   bool may_be_left(FileId id, const HalfView& source, const HalfView& target, const HalvesPlan& plan);
   Status check_goes_on();
-  bool is_another_pairs(FileId id, const HalfView& source, const HalfView& target);
+  // What the catalogue has of a file that a half has listed.
+  struct InLog {
+    std::optional<Node> node;
+    std::optional<Job> job;  // For the target.
+  };
+  bool is_another_pairs(FileId id, PairId pair, const InLog& in_log);
   Task<Status> compare_partitions(std::string source, std::vector<uint32_t> partitions);
   using Listed = std::map<uint64_t, wire::FileDigest>;
   // Big files that are to be rescued wait for all others, and then hold none of them up.

@@ -42,6 +42,7 @@ Task<Result<R>> call_server(ServerLinks* links, const std::string& server, wire:
 
 inline HalfView half_view(const wire::FileDigest& d) {
   HalfView half{.present = true, .deleted = d.deleted(), .head = from_wire(d.head()), .meta_version = d.meta_version()};
+  half.head_has_name = d.head_has_name();
   for (const auto& v : d.recent()) half.ancestors.push_back(from_wire(v));
   return half;
 }

@@ -92,6 +92,8 @@ Result<wire::FileDigest> Inventory::listed(const ObjectRow& object) {
   if (!object.head) return file;
   *file.mutable_head() = to_wire(object.head->version);
   file.set_deleted(object.head->deleted());
+  file.set_head_has_name(!file.deleted() && !object.head->trimmed && object.name_lsn == object.head->lsn);
+  if (!object.head->parent) return file;
   ASSIGN_OR_RETURN(auto recent, core_.index().ancestors(object.id, object.head->version, kAncestorsMax));
   for (Version version : recent) *file.add_recent() = to_wire(version);
   return file;
