@@ -39,12 +39,17 @@ TEST_F(DamageBeforeCopy, TheNameReachesTheOtherHalfWithoutItsVersion) {
     const size_t at = Bytes(inode->content).find("rots");
     if (at != Bytes::npos) ASSERT_TRUE(disk.flip_bit("/data/segments/" + name, at));
   }
-  cluster_.start("ss1_backup", {});
-  world_.run_for(40s);
-  ASSERT_TRUE(cluster_.catalogue()->server("ss1_backup")->in_sync);
-  ASSERT_EQ(read("bob", "/f"), "CORRUPT");
-  const auto here = cluster_.digest("ss1"), there = cluster_.digest("ss1_backup");
-  EXPECT_TRUE(std::ranges::equal(here->partitions(), there->partitions()));
+  for (const char* which : {"its first disk", "a new one"}) {
+    cluster_.start("ss1_backup", {});
+    world_.run_for(40s);
+    ASSERT_TRUE(cluster_.catalogue()->server("ss1_backup")->in_sync) << which;
+    ASSERT_EQ(read("bob", "/f"), "CORRUPT");
+    const auto here = cluster_.digest("ss1"), there = cluster_.digest("ss1_backup");
+    EXPECT_TRUE(std::ranges::equal(here->partitions(), there->partitions())) << which;
+    world_.kill(*world_.find_process("ss1_backup"));
+    world_.host("ss1_backup").disk.replace();
+    world_.run_for(1min);
+  }
 }
 
 }  // namespace

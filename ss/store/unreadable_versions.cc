@@ -25,7 +25,10 @@ void UnreadableVersions::note(FileId file, Version version, std::optional<ChunkH
   if (!version) return;  // It was asked for several, and is asked for each again.
   const Instant now = env_.clock.now();
   Unreadable& one = unreadable_[{file, version}];
-  if (one.first == Instant{} || now - one.last > kAskedAgainWithin) one.first = now;
+  if (one.first == Instant{} || now - one.last > kAskedAgainWithin) {
+    one.first = now;
+    one.told = false;  // It may be for another disk, which gets the file's name by that event.
+  }
   one.last = now;
   one.chunk = chunk;
   if (read_fault_.may_pass(why, now)) one.spared_until = now + kGiveUpAfter;
