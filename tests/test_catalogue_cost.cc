@@ -101,11 +101,11 @@ TEST_F(CatalogueCost, AJobWhoseHintsWereDroppedIsLookedAtAgain) {
   const uint64_t e = make_pair(), f = file_far_ahead(e);
   const ServerId target = server("ss1_backup").id;
   done(hints_of(f, e, 2, kMany, false));
-  catalogue_->hinted_stretches(target).note(0, catalogue_->last_job_sequence());
+  catalogue_->hinted_ranges(target).note(0, catalogue_->last_job_sequence());
   Command drop;
   drop.mutable_drop_hints()->set_name_node(catalogue_->hint_keepers().at(0));
   ASSERT_EQ(done(drop).count(), kMany - 1);
-  EXPECT_EQ(catalogue_->hinted_stretches(target).skip(0, 0), 0u);
+  EXPECT_EQ(catalogue_->hinted_ranges(target).skip(0, 0), 0u);
 }
 
 TEST_F(CatalogueCost, AFullDiskDoesNotCountTheHintsAgain) {

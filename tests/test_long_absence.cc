@@ -55,7 +55,7 @@ TEST_F(LongAbsence, JobsThatHaveTheirHintsAreNotReadAgain) {
   EXPECT_LT(statements_in(90s), idle + kFiles / 2);
 }
 
-TEST_F(LongAbsence, NorAreJobsThatThereIsNoRoomFor) {
+TEST_F(LongAbsence, JobsWhoseHintsDoNotFitAreNotReadAgain) {
   start({}, {"--hint-bytes", "50000"});
   lose_the_backup();
   const uint64_t idle = statements_in(90s);
@@ -96,14 +96,14 @@ TEST_F(LongAbsence, TheComparisonDoesNotQueueAgainWhatIsQueued) {
   put_tree();
   const FileId last = catalogue().find("/tree/5/2999")->id;
   cluster_.start("ss1_backup", {});
-  bool was_looked_up = false;
+  bool was_queued_again = false;
   const auto is_back = [&] {
     const auto job = catalogue().job(backup().id, last);
-    was_looked_up |= job && job->kind == JobKind::kSync;
+    was_queued_again |= job && job->kind == JobKind::kSync;
     return backup().in_sync;
   };
   ASSERT_TRUE(world_.run_until(is_back, 2min));
-  EXPECT_FALSE(was_looked_up);
+  EXPECT_FALSE(was_queued_again);
   expect_equal_halves();
 }
 

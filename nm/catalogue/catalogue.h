@@ -463,7 +463,7 @@ class Catalogue {
   HintTotals hint_totals(ServerId target) const;
   HintTotals all_hints() const;
   // Not to be kept across an await.
-  HintedStretches& hinted_stretches(ServerId target) { return store_->hinted_stretches[target]; }
+  HintedRanges& hinted_ranges(ServerId target) { return store_->hinted_ranges[target]; }
   int64_t oldest_hint_us(ServerId target) { return answered(store_->oldest_hint_us(target)); }
   std::vector<Hint> newest_promised(ServerId target, uint32_t limit) { return answered(store_->newest_promised(target, limit)); }
   bool has_hints_before(ServerId target, int64_t created_us) {

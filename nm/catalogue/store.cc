@@ -292,7 +292,7 @@ Status CatalogueStore::reload() {
   for (auto& [id, server] : servers) server.id = kNoServer;
   for (auto& [id, pair] : pairs) pair.id = PairId{};
   retired_stores.clear();
-  hinted_stretches.clear();
+  hinted_ranges.clear();
   RETURN_IF_ERROR(load());
   std::erase_if(servers, [](const auto& one) { return one.second.id == kNoServer; });
   std::erase_if(pairs, [](const auto& one) { return one.second.id == PairId{}; });
@@ -760,11 +760,11 @@ void CatalogueStore::erase_job(const Job& job) {
 }
 
 void CatalogueStore::forget_hinted(const Job& job) {
-  if (auto queue = hinted_stretches.find(job.target); queue != hinted_stretches.end()) queue->second.forget(job.sequence);
+  if (auto queue = hinted_ranges.find(job.target); queue != hinted_ranges.end()) queue->second.forget(job.sequence);
 }
 
 void CatalogueStore::restart_jobs(ServerId target) {
-  hinted_stretches.erase(target);
+  hinted_ranges.erase(target);
   auto update = settled("UPDATE jobs SET from_epoch = 0, from_counter = 0 WHERE target = ?1 AND (from_epoch != 0 OR from_counter != 0)");
   update.bind(number(target));
   run(update);

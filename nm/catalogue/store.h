@@ -26,7 +26,7 @@
 #include "nm/catalogue/partition_map.h"
 #include "nm/catalogue/types.h"
 #include "nm/catalogue/people_store.h"
-#include "nm/core/hinted_stretches.h"
+#include "nm/core/hinted_ranges.h"
 
 namespace understudy {
 
@@ -124,7 +124,7 @@ class CatalogueStore {
   std::set<ServerId> unfilled;                        // Lost what they had confirmed, and were not in sync since.
   std::map<FileId, LostVersion> lost;                 // put_lost() and erase_lost() change it.
   std::map<ServerId, HintTotals> hint_totals;
-  std::map<ServerId, HintedStretches> hinted_stretches;  // Only in memory, and no command's outcome depends on them.
+  std::map<ServerId, HintedRanges> hinted_ranges;  // Only in memory, and no command's outcome depends on them.
   std::map<ServerId, Lag> lags;                       // Without oldest_us.
   std::vector<StartRow> starts;                       // In order; put_start() adds one.
   std::map<ServerId, ListedRow> listed;               // put_listed() changes it.

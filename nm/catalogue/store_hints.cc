@@ -54,7 +54,7 @@ void CatalogueStore::set_durability(FileId folder, uint8_t durability) {
 
 void CatalogueStore::set_unfilled(ServerId server, bool now) {
   if (unfilled.contains(server) == now) return;
-  hinted_stretches.erase(server);
+  hinted_ranges.erase(server);
   auto change = db_->statement(now ? "INSERT INTO unfilled VALUES(?1)" : "DELETE FROM unfilled WHERE server = ?1");
   change.bind(number(server));
   run(change);

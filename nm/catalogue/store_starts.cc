@@ -81,7 +81,7 @@ void CatalogueStore::forget_server_key(const std::string& server) {
 void CatalogueStore::forget_jobs(ServerId target, bool hints_too) {
   settle();
   erase_owed_names(target);
-  hinted_stretches.erase(target);
+  hinted_ranges.erase(target);
   if (hints_too) {
     auto hints = db_->statement("DELETE FROM hints WHERE target = ?1");
     hints.bind(number(target));

@@ -69,7 +69,16 @@ Task<void> HintCollector::run() {
 void HintCollector::is_back(const std::string& target) {
   budget_told_.erase(target);
   for (const Sizes sizes : {Sizes::kSmall, Sizes::kBig}) interrupted_.erase({target, sizes});
-  if (const Server* server = catalogue_->server(target)) catalogue_->hinted_stretches(server->id) = {};
+  if (const Server* server = catalogue_->server(target)) catalogue_->hinted_ranges(server->id) = {};
+}
+
+// A clock that was far ahead, perhaps when this name node led before, has made all jobs seem too old.
+HintedRanges& HintCollector::hinted_ranges(ServerId target) {
+  HintedRanges& hinted = catalogue_->hinted_ranges(target);
+  const int64_t now = keeper_->oldest_kept_us();
+  int64_t& before = oldest_kept_us_.try_emplace(target, INT64_MAX).first->second;
+  if (std::exchange(before, now) > now) hinted = {};
+  return hinted;
 }
 
 Task<bool> HintCollector::collect_for_pair(PairId id, Sizes sizes) {
@@ -195,20 +204,16 @@ Task<bool> HintCollector::collect(std::string target, std::string source, Epoch 
   for (bool ends = false; !ends;) {
     auto turn = yield_now(env_);
     co_await turn;
-    // A clock that was far ahead has made all jobs seem too old.
-    if (std::exchange(oldest_kept_us_[id], keeper_->oldest_kept_us()) > keeper_->oldest_kept_us())
-      catalogue_->hinted_stretches(id) = {};
-    after = catalogue_->hinted_stretches(id).skip(after, keeper_->room_for_expiring());
+    after = hinted_ranges(id).skip(after, keeper_->room_for_expiring());
     const std::vector<Job> page = catalogue_->jobs(id, after, kJobsInHintPage);
     if (!keeper_->is_collected_for(target)) co_return false;
     if (page.empty() || after >= upto) co_return has_big;
     Batch batch = choose_batch(page, line.bytes, sizes);
-    if (!batch.has_wanted && !batch.is_last)
-      catalogue_->hinted_stretches(id).note(after, batch.upto, batch.unfit_bytes);
+    if (!batch.has_wanted && !batch.is_last) hinted_ranges(id).note(after, batch.upto, batch.unfit_bytes);
     after = batch.upto;
     ends = batch.is_last;
     has_big |= batch.has_big;
-    if (batch.unfit_bytes != HintedStretches::kLacksNothing && budget_told_.insert(target).second) {
+    if (batch.unfit_bytes != HintedRanges::kLacksNothing && budget_told_.insert(target).second) {
       log_warning(
           fmt::format("a hint for {} would take more than --hint-bytes leaves, or the disk can spare; what "
                       "does not fit comes by resync",

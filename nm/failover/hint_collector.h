@@ -13,7 +13,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/types.h"
-#include "nm/core/hinted_stretches.h"
+#include "nm/core/hinted_ranges.h"
 #include "nm/failover/durability_settings.h"
 #include "nm/replication/chunks_at_hand.h"
 #include "nm/servers/server_links.h"
@@ -41,13 +41,13 @@ class HintCollector {
   enum class Sizes : uint8_t { kSmall, kBig, kAll };  // Of jobs. Small ones get their hints first.
   struct Batch {
     wire::FetchRequest fetch;
-    std::vector<Job> jobs;    // Of its items.
-    uint64_t bytes = 0;       // Of these jobs.
-    uint64_t upto = 0;        // The last job that was looked at.
-    bool has_big = false;     // Among those that were looked at.
-    bool has_wanted = false;  // For which there is room, now or in a later batch.
-    uint64_t unfit_bytes = HintedStretches::kLacksNothing;  // Of the smallest for which there is none.
-    bool is_last = false;                                   // Not even a small file fits behind it.
+    std::vector<Job> jobs;                               // Of its items.
+    uint64_t bytes = 0;                                  // Of these jobs.
+    uint64_t upto = 0;                                   // The last job that was looked at.
+    bool has_big = false;                                // Among those that were looked at.
+    bool has_wanted = false;                             // For which there is room, now or in a later batch.
+    uint64_t unfit_bytes = HintedRanges::kLacksNothing;  // Of the smallest for which there is none.
+    bool is_last = false;                                // Not even a small file fits behind it.
   };
   struct Chosen {
     std::vector<wire::VersionRecord> versions;  // File by file, parents first.
@@ -65,6 +65,7 @@ class HintCollector {
   static std::vector<Chosen> in_parts(Chosen all, uint64_t room);
   Task<Result<uint64_t>> keep(std::string target, std::string source, Epoch epoch, Chosen chosen,
                               LineWindow* line_outliving, const ChunksAtHand* at_hand_outliving);
+  HintedRanges& hinted_ranges(ServerId target);
   Batch choose_batch(const std::vector<Job>& page, uint64_t enough, Sizes sizes);
   Task<bool> collect_for_pair(PairId pair, Sizes sizes);
   Task<bool> collect(std::string target, std::string source, Epoch epoch, Sizes sizes);

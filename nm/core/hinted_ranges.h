@@ -1,5 +1,5 @@
-// The stretches of one server's queue in which no job needs a hint, so that a round of hints reads only the
-// others. Whoever changes a job, or drops its hints, has to say so. To forget a stretch is always right.
+// The ranges of one server's queue in which no job needs a hint, so that a round of hints reads only the
+// others. Whoever changes a job, or drops its hints, has to say so. To forget a range is always right.
 #pragma once
 
 #include <cstdint>
@@ -7,7 +7,7 @@
 
 namespace understudy {
 
-class HintedStretches {
+class HintedRanges {
  public:
   static constexpr uint64_t kLacksNothing = UINT64_MAX;
 
@@ -19,11 +19,11 @@ class HintedStretches {
   uint64_t skip(uint64_t after, uint64_t room_bytes) const;
 
  private:
-  struct Stretch {
+  struct Range {
     uint64_t after = 0;
     uint64_t unfit_bytes = kLacksNothing;
   };
-  std::map<uint64_t, Stretch> stretches_;  // By their ends. No two overlap.
+  std::map<uint64_t, Range> ranges_;  // By their ends. No two overlap.
 };
 
 }  // namespace understudy
