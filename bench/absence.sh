@@ -7,11 +7,12 @@
 #   take-over: it returns while its partner is dead, and gets all from hints; until it acts.
 # BIN: where the programs are.
 set -euo pipefail
+shopt -s inherit_errexit
 . "$(dirname "${BASH_SOURCE[0]}")/files.sh"
 . "$(dirname "${BASH_SOURCE[0]}")/../scripts/drill.sh"
 cluster=$folder/cluster
 in_tree=10000
-trees=$((${FILES:-400000} / in_tree))
+trees=$(((${FILES:-400000} + in_tree - 1) / in_tree))
 trap 'stop_all; rm -rf "$folder"' EXIT
 
 put_trees() { for ((n = 0; n < trees; n++)); do echo "PUT -r $folder/tree /$n"; done | understudy -q; }
@@ -32,6 +33,11 @@ tell() { # NAME MILLISECONDS
   awk -v op="$1" -v ms="$2" -v stored="$stored_ms" -v files=$((trees * in_tree)) 'BEGIN {
     printf "{\"op\":\"%s\",\"files\":%d,\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.3f}\n", op, files, ms, stored, ms / stored }'
 }
+tell_time_until() { # NAME COMMAND…
+  local ms
+  ms=$(milliseconds until_true 3600 "${@:2}")
+  tell "$1" "$ms"
+}
 
 make_tree "$folder/tree" $in_tree 100
 be_away
@@ -40,15 +46,15 @@ before=$(processor_ms)
 sleep 30
 tell idle $(($(processor_ms) - before))
 kill -CONT "$(pid_of ss1_backup)"
-tell return "$(milliseconds until_true 3600 in_sync ss1_backup)"
+tell_time_until return in_sync ss1_backup
 
 end_by KILL ss1_backup
 rm -rf "$cluster/ss1_backup"
 understudy -q REPLACE ss1_backup >&2
 understudy up >&2
-tell new-disk "$(milliseconds until_true 3600 in_sync ss1_backup)"
+tell_time_until new-disk in_sync ss1_backup
 
 be_away
 end_by KILL ss1
 kill -CONT "$(pid_of ss1_backup)"
-tell take-over "$(milliseconds until_true 3600 pair_is ss1 acting_primary ss1_backup)"
+tell_time_until take-over pair_is ss1 acting_primary ss1_backup

@@ -26,7 +26,7 @@ server_pids() {
   while IFS= read -r -d '' file; do
     [ -s "$file" ] || continue
     read -r pid <"$file"
-    [[ $(readlink "/proc/$pid/exe") == "$bin"/* ]] && echo "$pid"
+    [[ $(readlink "/proc/$pid/exe") != "$bin"/* ]] || echo "$pid"
   done < <(find "$folder" -name pid -print0 2>/dev/null)
 }
 stop_all() {
