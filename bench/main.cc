@@ -26,7 +26,7 @@ namespace understudy::bench {
 namespace {
 
 const std::set<std::string> kStoreOperations = {"put",  "get",      "stat", "delete",  "read-once", "stat-once",
-                                                "overwrite-once", "big", "failover", "idle", "writers", "overwrite", "fill", "append"};
+                                                "overwrite-once", "big", "failover", "idle", "writers", "overwrite", "fill", "append", "edit"};
 const std::set<std::string> kEngineOperations = {"engine", "engine-big", "engine-fill", "engine-open"};
 constexpr const char* kScale = "scale";
 constexpr const char* kHashes = "hashes";
@@ -70,7 +70,8 @@ struct Baseline {
   double (*measure)(const Program&);
 };
 const std::map<std::string, Baseline> kBeside = {
-    {"put", {"plain", plain}}, {"get", {"loopback", loopback}}, {"append", {"appends", appends}}};
+    {"put", {"plain", plain}}, {"get", {"loopback", loopback}}, {"append", {"appends", appends}},
+    {"edit", {"appends", appends}}};
 
 struct CopySeconds {
   double copy_twice;
@@ -210,7 +211,7 @@ int main(int argc, char** argv) {
   uint32_t seconds = 5;
   bool insecure = false;
   CLI::App app("Measures a cluster: one JSON line for each measurement, and for the baseline and the ratio where there is one.");
-  app.add_option("operations", program.operations, "put overwrite append get stat delete read-once stat-once overwrite-once fill big failover idle writers; of the engine alone: engine engine-big engine-fill engine-open; baselines alone: plain loopback copy; hashes: SHA-256 of chunks; scale: a simulated cluster of many pairs")->required();
+  app.add_option("operations", program.operations, "put overwrite append edit get stat delete read-once stat-once overwrite-once fill big failover idle writers; of the engine alone: engine engine-big engine-fill engine-open; baselines alone: plain loopback copy; hashes: SHA-256 of chunks; scale: a simulated cluster of many pairs")->required();
   app.add_option("--pairs", program.scale.pairs, "scale: how many")->check(CLI::Range(2, 10'000))->capture_default_str();
   app.add_option("--all-files", program.scale.files, "scale: files in all of them")->capture_default_str();
   app.add_option("--data", program.options.cluster, "a local cluster's folder, as `understudy up --data` made it");
@@ -222,6 +223,8 @@ int main(int argc, char** argv) {
   app.add_option("--files", program.options.files, "files of each client that are there before")->check(CLI::Range(1, 1'000'000))->capture_default_str();
   app.add_option("--logs", program.options.logs, "append: how many files the clients share")->check(CLI::PositiveNumber)->capture_default_str();
   app.add_option("--log-mib", program.options.log_mib, "append: how long each is before")->capture_default_str();
+  app.add_option("--documents", program.options.documents, "edit: how many files the clients share")->check(CLI::PositiveNumber)->capture_default_str();
+  app.add_option("--sentences", program.options.sentences, "edit: how many each has, of 100 bytes")->check(CLI::Range(1, 40'000'000))->capture_default_str();
   app.add_option("--files-once", program.options.files_once, "read-once, stat-once: how many files, in all")->check(CLI::Range(1, 10'000'000))->capture_default_str();
   app.add_option("--heap", program.options.heap, "the folder that fill puts so many files into; read-once and stat-once take those");
   app.add_option("--filled", program.options.filled, "files that the heap has: fill goes on behind them; read-once and stat-once choose among all")->check(CLI::Range(0, 1'000'000'000));

@@ -8,6 +8,7 @@
 #include <utility>
 
 #include "bench/kernel_counts.h"
+#include "client/session/sentence_edit.h"
 #include "common/base/chunk_cutter.h"
 
 namespace understudy::bench {
@@ -33,6 +34,23 @@ class CountingSink final : public client::Sink {
 
  private:
   uint64_t size_bytes_ = 0;
+};
+
+class TextSource final : public client::Source {
+ public:
+  explicit TextSource(uint32_t sentences) {
+    constexpr uint32_t kLettersInSentence = 98;  // With its full stop and a blank, 100 bytes.
+    constexpr std::string_view kProse = "eeeettaaooiinnsshrdlcumwfgyp    ";
+    std::minstd_rand random(sentences);
+    for (uint32_t i = 0; i < sentences; ++i) {
+      for (uint32_t letter = 0; letter < kLettersInSentence; ++letter) text_ += kProse[random() % kProse.size()];
+      text_ += ". ";
+    }
+  }
+  Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override { co_return text_.substr(std::min<uint64_t>(offset, text_.size()), size); }
+
+ private:
+  Bytes text_;
 };
 
 double seconds_since(SteadyTime began) { return std::chrono::duration<double>(SteadyClock::now() - began).count(); }
@@ -65,6 +83,7 @@ std::unique_ptr<client::Session> Workloads::new_session() {
 
 std::string Workloads::path(Kind kind, uint32_t client, uint64_t n) const {
   if (kind == Kind::kAppend) return fmt::format("{}/log{}.{}", folder_, round_, client % options_.logs);
+  if (kind == Kind::kEdit) return fmt::format("{}/document{}.{}", folder_, round_, client % options_.documents);
   if (kind == Kind::kPut || kind == Kind::kDelete) return fmt::format("{}/c{}/r{}.{}", folder_, client, round_, n);
   return fmt::format("{}/c{}/f{}", folder_, client, n % options_.files);
 }
@@ -74,6 +93,16 @@ Bytes Workloads::fresh_content() {
   Bytes content = content_;
   const std::string mark = fmt::format("{:016x}", env_.random.next());
   return content.replace(0, mark.size(), mark, 0, content.size());
+}
+
+// A word goes into a sentence anywhere in the document, of those that no other client takes.
+Task<Status> Workloads::edit_once(uint32_t client, std::string document) {
+  const uint64_t sentence = env_.random.next() % (options_.sentences / options_.clients) * options_.clients + client;
+  client::SentenceEdit edit(sessions_[client].get(), std::move(document), sentence, [](const std::string&) {});
+  CO_RETURN_IF_ERROR(co_await edit.open());
+  CO_RETURN_IF_ERROR(co_await edit.insert({.word = 1, .content = "word"}));
+  CO_RETURN_IF_ERROR(co_await edit.commit());
+  co_return Status{};
 }
 
 Task<Status> Workloads::once(Kind kind, uint32_t client, uint64_t n) {
@@ -91,6 +120,8 @@ Task<Status> Workloads::once(Kind kind, uint32_t client, uint64_t n) {
       if (!reply) co_return std::unexpected(std::move(reply).error());
       break;
     }
+    case Kind::kEdit:
+      co_return co_await edit_once(client, std::move(where));
     case Kind::kGet: {
       auto answer = co_await session->read(std::move(where), {.length = options_.size_bytes});
       if (!answer) co_return std::unexpected(std::move(answer).error());
@@ -164,6 +195,17 @@ Task<Status> Workloads::make_logs() {
   co_return co_await wait_for_both();
 }
 
+Task<Status> Workloads::make_documents() {
+  if (options_.sentences < options_.clients) co_return fail(Code::kInvalid, "each client needs a sentence; raise --sentences");
+  TextSource text(options_.sentences);
+  for (uint32_t document = 0; document < std::min(options_.documents, options_.clients); ++document) {
+    CO_RETURN_IF_ERROR(co_await sessions_[0]->upload(path(Kind::kEdit, document, 0), &text, {}));
+    // Its server has counted its sentences.
+    CO_RETURN_IF_ERROR(co_await edit_once(0, path(Kind::kEdit, document, 0)));
+  }
+  co_return co_await wait_for_both();
+}
+
 Task<Status> Workloads::wait_for_both() {
   wire::WaitRequest request;
   request.set_wait_ms(10'000);
@@ -179,13 +221,14 @@ Task<Status> Workloads::wait_for_both() {
 Task<Status> Workloads::small(std::string operation) {
   const std::map<std::string, Kind> kinds = {
       {"put", Kind::kPut}, {"overwrite", Kind::kOverwrite}, {"get", Kind::kGet}, {"stat", Kind::kStat}, {"delete", Kind::kDelete},
-      {"append", Kind::kAppend}};
+      {"append", Kind::kAppend}, {"edit", Kind::kEdit}};
   const Kind kind = kinds.at(operation);
   auto prepared = co_await prepare();
   if (!prepared) co_return prepared;
   ++round_;
   uint64_t count = kNoCount;
   if (kind == Kind::kAppend) CO_RETURN_IF_ERROR(co_await make_logs());
+  if (kind == Kind::kEdit) CO_RETURN_IF_ERROR(co_await make_documents());
   if (kind == Kind::kDelete) {
     // As many files as can be deleted in the time, about; the measurement ends when they are gone.
     count = static_cast<uint64_t>(options_.time.count());
@@ -219,7 +262,7 @@ Task<Status> Workloads::small(std::string operation) {
   line.text("op", operation).number("clients", options_.clients).number("size", options_.size_bytes).recorder(recorder);
   line.processor(processor, recorder.operations());
   KernelCounts::now(options_.cluster).tell(turns, recorder.operations(), line);
-  if (kind == Kind::kPut || kind == Kind::kDelete || kind == Kind::kAppend) line.number("on_both_after_ms", on_both_after_ms, 1);
+  if (kind == Kind::kPut || kind == Kind::kDelete || kind == Kind::kAppend || kind == Kind::kEdit) line.number("on_both_after_ms", on_both_after_ms, 1);
   // Each async put is a job, and the last has ended by then.
   const double until_on_both_s = recorder.seconds() + on_both_after_ms / 1000;
   if (kind == Kind::kPut && !options_.sync) line.number("jobs_per_s", static_cast<double>(recorder.operations()) / until_on_both_s);

@@ -25,6 +25,8 @@ struct Options {
   uint32_t files = 10;         // Each client's, for what needs files that are there.
   uint32_t logs = 1;           // That the clients append to,
   uint32_t log_mib = 16;       // and how long each is before.
+  uint32_t documents = 1;      // That the clients edit,
+  uint32_t sentences = 10'000;  // and how long each is.
   uint32_t files_once = 20'000;  // In all, for what takes each once.
   std::string heap;            // Where those are, since a `fill`; empty: they are made first.
   uint32_t filled = 0;         // So many are there by earlier fills: the next goes on behind them, readers choose among them.
@@ -80,11 +82,13 @@ class Workloads {
  private:
   using Sessions = std::vector<std::shared_ptr<client::Session>>;  // Of each client.
   Sessions new_sessions();
-  enum class Kind : uint8_t { kPut, kOverwrite, kGet, kStat, kDelete, kAppend };
+  enum class Kind : uint8_t { kPut, kOverwrite, kGet, kStat, kDelete, kAppend, kEdit };
   std::unique_ptr<client::Session> new_session();
   std::string path(Kind kind, uint32_t client, uint64_t n) const;
   Bytes fresh_content();
   Task<Status> make_logs();
+  Task<Status> make_documents();
+  Task<Status> edit_once(uint32_t client, std::string document);
   Task<Status> once(Kind kind, uint32_t client, uint64_t n);
   // Until `until_`, or `count` operations.
   Task<void> client_loop(Kind kind, uint32_t client, uint64_t count, uint32_t rate, Recorder* recorder);
