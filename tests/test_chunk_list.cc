@@ -90,6 +90,34 @@ TEST_F(ChunkList, AnInsertionInTheMiddleSharesTheRest) {
   EXPECT_TRUE(walk(built.top, built.level) == all);
 }
 
+// Each time one chunk becomes three, as an edit cuts it.
+TEST_F(ChunkList, ListsThatAreRebuiltAgainAndAgainStayShortAndFew) {
+  ChunkRefs all = some_refs(1);
+  BuiltList built = build(all);
+  sim::SimRandom random(1);
+  for (size_t n = 0; n < 6000; ++n) {
+    std::vector<ListRest> rests;
+    size_t index = 0;
+    ChunkRefs entries = built.top;
+    for (uint32_t level = built.level;; --level) {
+      const auto at = entries.begin() + static_cast<ptrdiff_t>(random.next() % entries.size());
+      rests.insert(rests.begin(), {{entries.begin(), at}, {at + 1, entries.end()}});
+      for (const ChunkRefInfo& before : rests[0].before) index += before.file_bytes() / 1000;
+      if (level == 0) break;
+      entries = *parse_list(lists_.at(at->hash), level - 1);
+      ASSERT_GE(entries.size(), 32u);
+      ASSERT_LE(entries.size(), 64u);
+    }
+    const ChunkRefs pieces = some_refs(3, 1 + 3 * n);
+    all.insert(all.erase(all.begin() + static_cast<ptrdiff_t>(index)), pieces.begin(), pieces.end());
+    built = keep(rebuild_list(rests, pieces));
+    ASSERT_LE(built.top.size(), kTopListMax);
+    ASSERT_LE(fresh_, 2 * built.level + 1);
+  }
+  EXPECT_EQ(built.level, 2u);
+  EXPECT_TRUE(walk(built.top, built.level) == all);
+}
+
 TEST_F(ChunkList, NoListIsRefused) {
   Bytes good = build(some_refs(200)).lists[0].bytes;
   EXPECT_TRUE(parse_list(good, 0));

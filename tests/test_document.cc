@@ -182,6 +182,16 @@ TEST_F(DocumentTest, finding_streams_and_agrees_with_splitting) {
   EXPECT_EQ(short_one.finish().error().code, Code::kInvalid);
 }
 
+// Those far into a piece are found by counting first.
+TEST_F(DocumentTest, finding_agrees_with_splitting_in_long_pieces_of_any_bytes) {
+  const std::string_view bits[] = {"word", " ", "\r\n", ".", "?!", "。", "ö", "😀", "\xE3\x80", "\x82", "\xF0", "a b c d"};
+  for (uint64_t n = 1; file_.size() < 20'000; n = n * 48'271 % 2'147'483'647) file_ += bits[n % std::size(bits)];
+  const auto spans = split_sentences(file_);
+  for (size_t piece : {1500, 20'000}) {
+    for (size_t i = 0; i < spans.size(); ++i) ASSERT_EQ(find(i, piece).value().span, spans[i]) << i;
+  }
+}
+
 TEST_F(DocumentTest, bytes_outside_the_sentence_stay) {
   file_ = "\n\n One  two\tthree.\r\n\r\n  Four!\n";
   EXPECT_EQ(write(0, {{1, "and"}}), kDone);

@@ -75,7 +75,9 @@ class SentenceEditTest : public testing::Test {
   }
 
   static constexpr int kWriters = 50;
-  static std::string sentence(int i) { return "Sentence " + std::to_string(i) + (i % 3 == 0 ? "... " : i % 3 == 1 ? "?!\r\n\t" : ".\n\n "); }
+  std::string sentence(int i) const {
+    return "Sentence " + std::to_string(i) + std::string(padding_, 'x') + (i % 3 == 0 ? "... " : i % 3 == 1 ? "?!\r\n\t" : ".\n\n ");
+  }
   // Every other line ends its own sentence in the middle: the numbers of all behind it move.
   void check_text(const std::vector<Writer>& writers) {
     std::string expected;
@@ -110,6 +112,7 @@ class SentenceEditTest : public testing::Test {
     return world_.run_until([&] { return std::ranges::all_of(writers, [](const Writer& w) { return w.ended; }); }, 3min);
   }
 
+  size_t padding_ = 0;  // Of each sentence.
   SimWorld world_{7};
   Cluster cluster_{world_};
 };
@@ -119,13 +122,57 @@ TEST_F(SentenceEditTest, FiftyWritersOfOneFileLoseNothing) {
   for (auto& writer : writers) begin(&writer, 20ms);
   ASSERT_TRUE(run(writers));
   check_text(writers);
-  EXPECT_TRUE(cluster_.server("ss1")->state()->edits.none());
+  EXPECT_TRUE(cluster_.server("ss1")->state()->edits.is_at_rest());
+}
+
+TEST_F(SentenceEditTest, FiftyWritersShareSyncs) {
+  SimDisk& disk = world_.host("ss1").disk;
+  disk.set_latency({50us, 50us}, {20ms, 20ms}, {50us, 50us});
+  for (const size_t padding : {0, 5000}) {
+    padding_ = padding;
+    auto writers = fifty();
+    const uint64_t syncs = disk.calls(DiskCall::kSync);
+    for (auto& writer : writers) begin(&writer, 200ms);
+    ASSERT_TRUE(run(writers));
+    EXPECT_LT(disk.calls(DiskCall::kSync) - syncs, 20u) << padding;
+    check_text(writers);
+  }
+}
+
+// Those behind a refused version have gone onto it, or are about to.
+TEST_F(SentenceEditTest, OfFiftyWritersThoseWhomTheDiskRefusesChangeNothing) {
+  SimDisk& disk = world_.host("ss1").disk;
+  disk.set_latency({200us, 2ms}, {1ms, 3ms}, {50us, 1ms});
+  for (uint64_t write = 1; write <= 4; ++write) {
+    padding_ = write % 2 * 5000;
+    auto writers = fifty();
+    world_.run_for(1min);
+    for (auto& writer : writers) begin(&writer, 1s + 100us * writer.sentence);
+    world_.run_for(2900ms);
+    disk.fail_call(DiskCall::kWrite, write, Code::kNoSpace);
+    ASSERT_TRUE(run(writers));
+    ASSERT_FALSE(disk.failure_pending());
+    std::string expected;
+    int refused = 0;
+    for (const Writer& writer : writers) {
+      if (writer.status) expected += writer.word + "a " + writer.word + "b. ";
+      else EXPECT_EQ(writer.status.error().code, Code::kNoSpace) << writer.status.error().to_string();
+      refused += !writer.status;
+      expected += sentence(static_cast<int>(writer.sentence));
+    }
+    ASSERT_TRUE(read() == expected) << write;
+    EXPECT_GT(refused, 0) << write;
+    EXPECT_LT(refused, kWriters) << write;
+    world_.run_for(1min);
+    EXPECT_TRUE(cluster_.server("ss1")->state()->edits.is_at_rest());
+  }
 }
 
 TEST_F(SentenceEditTest, FiftyWritersGoOnBehindAFailover) {
   // At any time of their writing: while they open, type, or wait for the answer to ETIRW.
   for (Duration until_kill : {3ms, 45ms, 62ms, 64ms, 70ms}) {
     SCOPED_TRACE(until_kill.count());
+    padding_ = padding_ == 0 ? 5000 : 0;
     auto writers = fifty();
     const uint64_t epoch = cluster_.status()->pairs(0).epoch();
     for (auto& writer : writers) begin(&writer, 20ms);

@@ -2,6 +2,7 @@
 // does not touch.
 #include "ss/documents/text_index.h"
 
+#include "common/base/charset.h"
 #include "ss/documents/merge_sentence.h"
 #include "tests/store_fixture.h"
 
@@ -27,12 +28,10 @@ class TextIndexTest : public testing::Test {
     if (!sentence) return std::string(code_name(sentence.error().code));
     WriteSession writing(sentence->text);
     if (auto done = writing.insert(word, content); !done) return std::string(code_name(done.error().code));
-    auto base = store_->info(FileId{kFile}, {});
+    const Appended base = store_->newest_appended(FileId{kFile}).value();
     const SentencePlace place{ordinal, sentence->span, sentence->at_end, sentence->closed};
-    Change change = store_.change(kFile);
-    change.kind = wire::CHANGE_EDIT;
-    auto merged = store_.await(merge_sentence(store_.operator->(), change, *base, TextStyle(), place,
-                                              sentences_begun(sentence->text), writing));
+    auto merged = store_.await(merge_sentence(store_.operator->(), store_.change(kFile), base, TextStyle(), place,
+                                              sentences_begun(sentence->text), writing, [](Version, const Splice&) {}));
     return merged ? "done" : std::string(code_name(merged.error().code));
   }
   void expect_as(const Bytes& text) {
@@ -89,10 +88,46 @@ TEST_F(TextIndexTest, ABigDocumentIsReadOnceAndThenOnlyWhereItIsWritten) {
     // A sentence that stands right behind another one gets its blank.
     text.insert(span.offset, is_blank(text[span.offset - 1]) ? "In front, " : " In front, ");
     expect_as(text);
-    const uint64_t rewritten = i == 0 ? 2 << 20 : 256 << 10;
+    const uint64_t rewritten = i == 0 ? 2 << 20 : 24 << 10;
     EXPECT_LT(number(store_->durable_lsn()) - number(log), rewritten) << "edit " << i;
     EXPECT_LT(index_->bytes_scanned() - scanned, rewritten) << "edit " << i;
   }
+}
+
+// Chunks of a few bytes cut characters anywhere, also between lists and lists of lists.
+TEST_F(TextIndexTest, SentencesAreFoundThroughListsWhereverCharactersAreCut) {
+  Bytes text;
+  for (int i = 0; text.size() < 200'000; ++i) text += "Nr " + std::to_string(i) + (i % 3 == 0 ? " 😀😀。" : i % 3 == 1 ? " ö…！？\r\n" : " 文. ");
+  const auto spans = split_sentences(text);
+  for (const std::string encoding : {"UTF-8", "UTF-16LE", "UTF-16BE"}) {
+    SCOPED_TRACE(encoding);
+    auto saved = [&](const Bytes& some) { return convert_text(some, "UTF-8", encoding.c_str()).value(); };
+    const Bytes file = saved("\xEF\xBB\xBF" + text);
+    ChunkRefs chunks;
+    for (size_t at = 0; at < file.size(); at += chunks.back().size) {
+      const size_t size = at == 0 ? 8 : 1 + chunks.size() % 11;
+      chunks.push_back(store_.await(store_->stage(FileId{kFile}, file.substr(at, size))).value());
+    }
+    ASSERT_TRUE(store_.await(store_->commit(store_.change(kFile), chunks, /*append=*/false)));
+    ASSERT_EQ(store_.await(store_->top_list(FileId{kFile}, head()))->level, 2u);
+    const TextCounts counts = store_.await(index_->counts(FileId{kFile}, head())).value();
+    EXPECT_EQ(counts.sentences, spans.size());
+    EXPECT_EQ(counts.words, count_text(text).words);
+    EXPECT_EQ(counts.characters, count_text(text).characters);
+    for (size_t i = 0; i < spans.size(); i += 17) ASSERT_EQ(find(i).value().text, saved(text.substr(spans[i].offset, spans[i].size))) << i;
+  }
+}
+
+TEST_F(TextIndexTest, ThoseWhoWriteKeepNoVersionFromRetention) {
+  store_->set_retention({.versions = 2});
+  store_->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
+  store_.upload(kFile, long_text(3 << 20), false, /*by_content=*/true);
+  world_.run_for(std::chrono::minutes(5));
+  ASSERT_EQ(write(9000, 0, "In front,"), "done");
+  const Version written = head();
+  for (int i = 0; i < 10; ++i) ASSERT_EQ(write(9000 + i, 0, "In front,"), "done");
+  world_.run_for(std::chrono::minutes(1));
+  EXPECT_EQ(store_.get(kFile, written), "NOT_FOUND");
 }
 
 TEST_F(TextIndexTest, AnyEditOfAnySizeIsWhatAStringWouldBe) {

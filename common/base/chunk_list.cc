@@ -13,6 +13,8 @@ constexpr size_t kEntrySize = 44;
 
 // One entry in so many ends a list, on the average.
 constexpr uint8_t kEndMask = 63;
+// Of a list that edits write again and again.
+constexpr size_t kRebuiltSizeMax = 64;
 
 ListChunk make_list(const ChunkRefInfo* entries, size_t count, uint32_t level) {
   ListChunk list;
@@ -44,6 +46,18 @@ ChunkRefs cut_into_lists(const ChunkRefs& entries, uint32_t level, std::vector<L
   return above;
 }
 
+// The same into lists of equal lengths.
+ChunkRefs cut_evenly(const ChunkRefs& entries, uint32_t level, std::vector<ListChunk>* lists) {
+  const size_t count = (entries.size() + kRebuiltSizeMax - 1) / kRebuiltSizeMax;
+  ChunkRefs above;
+  for (size_t i = 0; i < count; ++i) {
+    const size_t begin = entries.size() * i / count, end = entries.size() * (i + 1) / count;
+    lists->push_back(make_list(&entries[begin], end - begin, level));
+    above.push_back(lists->back().ref);
+  }
+  return above;
+}
+
 }  // namespace
 
 BuiltList build_list(std::vector<ChunkRefs> spine, const ChunkRefs& added) {
@@ -63,6 +77,19 @@ BuiltList build_list(std::vector<ChunkRefs> spine, const ChunkRefs& added) {
     built.top.insert(built.top.end(), above.begin(), above.end());
   }
   return built;
+}
+
+BuiltList rebuild_list(std::vector<ListRest> rests, ChunkRefs chunks) {
+  BuiltList built{.top = std::move(chunks)};
+  for (;; ++built.level) {
+    if (built.level < rests.size()) {
+      const ListRest& rest = rests[built.level];
+      built.top.insert(built.top.begin(), rest.before.begin(), rest.before.end());
+      built.top.insert(built.top.end(), rest.behind.begin(), rest.behind.end());
+    }
+    if (built.level + 1 >= rests.size() && built.top.size() <= kTopListMax) return built;
+    built.top = cut_evenly(built.top, built.level, &built.lists);
+  }
 }
 
 uint64_t bytes_not_among(const ChunkRefs& chunks, const ChunkRefs& known) {

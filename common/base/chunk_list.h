@@ -49,6 +49,15 @@ struct BuiltList {
 // of it. A list from nothing: one empty spine.
 BuiltList build_list(std::vector<ChunkRefs> spine, const ChunkRefs& added);
 
+// What the lists of one level name in front of a run that is replaced, and behind it.
+struct ListRest {
+  ChunkRefs before, behind;
+};
+
+// Puts `chunks` in the place of that run. `rests[0]` is of the file's own chunks, the last one of the top. These lists are
+// cut by their lengths: by hashes, each edit could cut one more off, and none would ever be joined.
+BuiltList rebuild_list(std::vector<ListRest> rests, ChunkRefs chunks);
+
 // Of those `chunks` that are not among `known`, each counted once.
 uint64_t bytes_not_among(const ChunkRefs& chunks, const ChunkRefs& known);
 

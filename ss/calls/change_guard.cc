@@ -90,11 +90,13 @@ Task<Status> ChangeGuard::check_late_repeat(Asked asked) {
 Task<Result<VersionInfo>> ChangeGuard::in_turn(Asked asked, Writers writers,
                                                Task<Result<VersionInfo>> change) {
   if (asked.sent_ms_ago > kRepeatKnownMs) CO_RETURN_IF_ERROR(co_await check_late_repeat(asked));
-  if (asked.sync && (asked.keeps_content || writers == Writers::kAlone))
+  if (asked.sync && (asked.keeps_content || writers == Writers::kTheirs))
     CO_RETURN_IF_ERROR(co_await state_->sync_writes->check_base(asked.file, asked.request));
   if (asked.sync && !asked.deletes) CO_RETURN_IF_ERROR(co_await state_->sync_writes->weigh_past(asked.file));
   FileGates::Hold hold;
-  if (writers == Writers::kAlone || asked.goes_back) {
+  if (writers == Writers::kTheirs) {
+    hold = co_await state_->gates.enter(asked.file, FileGates::Party::kCommits);
+  } else if (asked.goes_back) {
     hold = co_await state_->gates.alone(asked.file);
   } else if (!state_->gates.try_share(asked.file, hold)) {
     hold = co_await state_->gates.share(asked.file);

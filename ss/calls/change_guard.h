@@ -26,7 +26,7 @@ class ChangeGuard {
   enum class Writers : uint8_t {
     kNone,    // It replaces all that they see: LOCKED while there are any.
     kBeside,  // It leaves their sentences as they are, or looks for itself.
-    kAlone,   // It is one of theirs: nobody else changes the file meanwhile.
+    kTheirs,  // It is one of their commits: nothing but those changes the file meanwhile.
   };
 
   struct Asked {

@@ -75,7 +75,7 @@ Task<Result<Reply>> ClientCalls::edit_commit(ConnectionId owner, wire::EditCommi
                 .taken_index = asker.taken_index,
                 .sync = request.durability() == wire::DURABILITY_SYNC};
   const ChangeGuard::Asked asked(change);
-  auto done = co_await changes_.run(asked, Writers::kAlone, state_->edits.commit(owner, std::move(request)));
+  auto done = co_await changes_.run(asked, Writers::kTheirs, state_->edits.commit(owner, std::move(request)));
   co_return version_reply(*state_, done);
 }
 

@@ -4,6 +4,8 @@
 #include <string>
 #include <utility>
 
+#include "ss/core/text_blocks.h"
+
 namespace understudy {
 
 std::vector<ByteSpan> split_words(BytesView text) {
@@ -72,8 +74,26 @@ bool SentenceFinder::feed(BytesView piece) {
   return scan(piece.substr(0, piece.size() - cut));
 }
 
+// Takes steps in which the sentence does not begin off the front, by counting, which is much quicker than a scan.
+void SentenceFinder::pass_over(BytesView& whole) {
+  constexpr size_t kStep = 1024;
+  while (phase_ == Phase::kSearching && encoding_ == Encoding::kUtf8 && whole.size() > kStep) {
+    BytesView rest = whole.substr(0, kStep - cut_at_end(encoding_, whole.substr(0, kStep)));
+    TextEnd end{.state = scanner_.state()};
+    TextTraits traits;
+    const uint64_t started = started_ + count_blocks(rest, end, traits).sentences;
+    if (started > wanted_) return;
+    const auto taken = static_cast<size_t>(rest.data() - whole.data());
+    started_ = started;
+    scanner_ = SentenceScanner(end.state);
+    position_ += taken;
+    whole.remove_prefix(taken);
+  }
+}
+
 // Of whole characters.
 bool SentenceFinder::scan(BytesView whole) {
+  pass_over(whole);
   while (!whole.empty()) {
     const Character character = first_character(encoding_, whole);
     const bool was_closing = scanner_.closing();

@@ -108,6 +108,7 @@ class SentenceFinder {
 
  private:
   enum class Phase : uint8_t { kSearching, kInside, kFound, kTooLong };
+  void pass_over(BytesView& whole);
   bool scan(BytesView whole);
 
   uint64_t wanted_;

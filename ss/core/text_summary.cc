@@ -118,6 +118,14 @@ PartSummary PartSummary::of(BytesView part, uint64_t offset, Encoding encoding) 
           .behind = Bytes(rest.substr(rest.size() - behind))};
 }
 
+void PartSummary::append(const PartSummary& next, Encoding encoding) {
+  (only_goes_on() ? before : behind) += next.before;
+  const size_t joint = behind.size() - (next.only_goes_on() ? cut_at_end(encoding, behind) : 0);
+  whole.append(TextSummary::of(BytesView(behind).substr(0, joint), encoding));
+  whole.append(next.whole);
+  behind.erase(0, joint).append(next.behind);
+}
+
 void TextScan::count(const TextSummary& text) {
   at_ = {at_.offset + text.bytes(), at_.sentences + text.sentences(at_.state), text.exit(at_.state)};
   whole_.append(text);
@@ -128,15 +136,12 @@ void TextScan::count_cut(size_t size) {
   cut_.erase(0, size);
 }
 
-ScanPoint TextScan::add(const PartSummary& part) {
+void TextScan::add(const PartSummary& part) {
   cut_ += part.before;
-  const bool goes_on = part.whole.bytes() == 0 && part.behind.empty();
   // Whatever stands behind it begins with a character.
-  count_cut(goes_on ? cut_.size() - cut_at_end(form_.encoding, cut_) : cut_.size());
-  const ScanPoint begin = at_;
+  if (!cut_.empty()) count_cut(part.only_goes_on() ? cut_.size() - cut_at_end(form_.encoding, cut_) : cut_.size());
   count(part.whole);
   cut_ += part.behind;
-  return begin;
 }
 
 void TextScan::end() { count_cut(cut_.size()); }

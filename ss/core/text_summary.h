@@ -52,8 +52,13 @@ struct PartSummary {
   static PartSummary of_first(BytesView part);
   static PartSummary of(BytesView part, uint64_t offset, Encoding encoding);
 
+  // `next` stands right behind it.
+  void append(const PartSummary& next, Encoding encoding);
+  // All of it may end a character from before.
+  bool only_goes_on() const { return whole.bytes() == 0 && behind.empty(); }
+
   TextForm form;  // Of the first part only.
-  Bytes before;   // At most three bytes each.
+  Bytes before;   // At most three bytes each, of one chunk.
   TextSummary whole;
   Bytes behind;
 };
@@ -62,12 +67,13 @@ struct PartSummary {
 class TextScan {
  public:
   explicit TextScan(TextForm form) : form_(form) { at_.offset = form.mark_size; }
-  // Returns from where on the rest can be scanned again.
-  ScanPoint add(const PartSummary& part);
+  void add(const PartSummary& part);
   void end();
 
   // Up to here all is counted.
   const ScanPoint& at() const { return at_; }
+  // What was added behind that: the beginning of a character.
+  const Bytes& cut() const { return cut_; }
   const TextSummary& whole() const { return whole_; }
   const TextForm& form() const { return form_; }
 

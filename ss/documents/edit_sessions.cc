@@ -40,7 +40,7 @@ Status follow_all(SentencePlace& place, const std::vector<TextStep>& steps) {
 
 EditSessions::EditSessions(Env& env, FileStore* store, FileGates* gates, EpochFence* fence, TextIndex* index,
                            Duration idle_limit)
-    : env_(env), store_(store), gates_(gates), fence_(fence), index_(index), locks_(idle_limit) {}
+    : env_(env), store_(store), gates_(gates), fence_(fence), index_(index), locks_(idle_limit), turns_(env.executor) {}
 
 // ---- Opening ------------------------------------------------------------------------
 
@@ -121,7 +121,8 @@ Task<Result<wire::EditOpenReply>> EditSessions::open(ConnectionId owner, wire::E
     looked_at = head.version;
     CO_RETURN_IF_ERROR(co_await index_->counts(file, head.version));
   }
-  auto hold = co_await gates_->alone(file);
+  const auto hold = co_await gates_->enter(file, FileGates::Party::kOpenings);
+  const auto turn = co_await turns_.alone(file);
   CO_RETURN_IF_ERROR(fence_->check_change(epoch, env_.clock.now()));
   if (auto before = sessions_.find(WriteId{request.session()});
       before != sessions_.end() && before->second.file == file && before->second.user == request.user()) {
@@ -218,11 +219,19 @@ void EditSessions::abort(ConnectionId owner, uint64_t session) {
 }
 
 Task<Result<VersionInfo>> EditSessions::commit(ConnectionId owner, wire::EditCommitRequest request) {
+  while (true) {
+    CO_ASSIGN_OR_RETURN(auto done, co_await commit_in_turn(owner, request));
+    if (done) co_return *std::move(done);
+  }
+}
+
+Task<Result<std::optional<VersionInfo>>> EditSessions::commit_in_turn(ConnectionId owner, wire::EditCommitRequest request) {
   WriteId id{request.session()};
   FileId file{request.file_id()};
   RequestId request_id = from_wire(request.request());
+  FileGates::Hold turn = co_await turns_.alone(file);
   // A repeat: the session went with the first one.
-  if (auto first = store_->answered(file, request_id)) co_return *first;
+  if (auto first = store_->answered(file, request_id)) co_return first;
   // A hand-over may have taken the session while this waited for its turn: its writer goes on elsewhere.
   CO_RETURN_IF_ERROR(fence_->check_change(Epoch{request.epoch()}, env_.clock.now()));
   CO_ASSIGN_OR_RETURN(Session * session, find(owner, request.session()));
@@ -231,12 +240,14 @@ Task<Result<VersionInfo>> EditSessions::commit(ConnectionId owner, wire::EditCom
   locks_.touch(id, env_.clock.now());
   const SentenceLock* lock = locks_.find(id);
   CHECK(lock != nullptr);  // Both end together.
-  SentencePlace place = lock->place;
   CO_ASSIGN_OR_RETURN(VersionInfo head, store_->info(file, {}));
   if (!session->writing.changed()) {
     end(id, {});
     co_return head;  // Nothing was written: no version, and nothing for UNDO.
   }
+  CO_ASSIGN_OR_RETURN(const Appended base, store_->newest_appended(file));
+  const std::optional<SentencePlace> place = pending_.place_in(file, base.version, id, lock->place);
+  if (!place) co_return fail(Code::kConflict, "this WRITE is being committed already");
   // The session may end while the file is read (its connection may close), so what
   // is needed of it is taken now.
   Change change{.file = file, .epoch = session->epoch, .request = request_id, .kind = wire::CHANGE_EDIT,
@@ -247,11 +258,25 @@ Task<Result<VersionInfo>> EditSessions::commit(ConnectionId owner, wire::EditCom
   const int64_t begun = session->begun;
   session = nullptr;
   lock = nullptr;
-  CO_ASSIGN_OR_RETURN(Merged merged, co_await merge_sentence(store_, std::move(change), std::move(head), style, place,
-                                                             begun, std::move(writing)));
-  end(id, {});
-  locks_.on_commit(file, merged.splice);
-  co_return std::move(merged.version);
+  bool is_appended = false;
+  auto appended = [&](Version version, const Splice& splice) {
+    is_appended = true;
+    pending_.appended(file, id, version, splice);
+    turn = {};
+  };
+  auto merging = merge_sentence(store_, std::move(change), base, style, *place, begun, std::move(writing), appended);
+  Result<VersionInfo> merged = co_await merging;
+  if (!merged) {
+    if (is_appended) pending_.refused(file, id);
+    const auto newest = store_->newest_appended(file);
+    if (!is_appended && newest && newest->version < base.version) co_return std::nullopt;
+    co_return std::unexpected(std::move(merged).error());
+  }
+  for (const PendingSplices::Commit& commit : pending_.durable(file, id)) {
+    end(commit.writer, {});
+    locks_.on_commit(file, commit.splice);
+  }
+  co_return *std::move(merged);
 }
 
 Status EditSessions::may_append(FileId file, BytesView beginning) const {

@@ -13,6 +13,7 @@
 
 #include "common/env/env.h"
 #include "ss/core/epoch_fence.h"
+#include "ss/core/pending_splices.h"
 #include "ss/core/sentence_locks.h"
 #include "ss/core/write_session.h"
 #include "ss/store/file_gates.h"
@@ -41,7 +42,7 @@ class EditSessions {
   Result<wire::EditInsertReply> insert(ConnectionId owner, const wire::EditInsertRequest& request);
   void abort(ConnectionId owner, uint64_t session);
   // Merges the session into the newest version and ends it; a refusal leaves it as it
-  // was. Assumes that nobody else changes the file meanwhile.
+  // was. Assumes that only other commits change the file meanwhile (FileGates::Party::kCommits).
   Task<Result<VersionInfo>> commit(ConnectionId owner, wire::EditCommitRequest request);
 
   // An APPEND made the version `done`. Those who write behind the last sentence learn its new number.
@@ -53,6 +54,8 @@ class EditSessions {
   // Whether may_append() has anything to say of the file.
   bool open_in(FileId file) const { return !locks_.may_replace(file).has_value(); }
   bool none() const { return sessions_.empty(); }
+  // For tests: nor is anything left of one.
+  bool is_at_rest() const { return none() && pending_.empty() && turns_.open() == 0; }
   bool has_sessions(ConnectionId owner) const { return owners_.contains(owner); }
 
   // Of all files, if none is given.
@@ -95,6 +98,8 @@ class EditSessions {
     Bytes text;
   };
   Result<Session*> find(ConnectionId owner, uint64_t session);
+  // Its turn is given back once its version is appended. Nothing: the disk has refused the one that it was to go onto.
+  Task<Result<std::optional<VersionInfo>>> commit_in_turn(ConnectionId owner, wire::EditCommitRequest request);
   Task<Result<Opened>> place_in(FileId file, Version head, uint64_t sentence);
   Task<Result<Opened>> place_again(VersionInfo head, wire::EditOpenRequest request);
   // `why`: for its writer, once; empty if there is nobody to tell.
@@ -111,6 +116,8 @@ class EditSessions {
   uint64_t text_bytes_ = 0;
   OnDropped on_dropped_;
   SentenceLocks locks_;
+  FileGates turns_;  // Of those who share a file's gate, one at a time reads and appends.
+  PendingSplices pending_;
   // Why sessions ended that their writers do not know the end of; the last few.
   static constexpr size_t kEndedMax = 1024;
   std::map<WriteId, std::string> ended_;

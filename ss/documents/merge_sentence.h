@@ -1,11 +1,7 @@
-// A written sentence put in its place in the newest version: a new version with one
-// run of its bytes replaced. What lies in chunks that the run does not touch is shared
-// with the version before, and a chunk that is written in is cut into small ones, so
-// that the next edit beside it costs little.
-//
-// Assumes that nobody else changes the file meanwhile (FileGates, alone); if
-// somebody does, the change is refused with CONFLICT.
+// A written sentence put in its place in the newest version: a new version with one run of its bytes replaced.
 #pragma once
+
+#include <functional>
 
 #include "common/base/result.h"
 #include "common/env/task.h"
@@ -15,17 +11,11 @@
 
 namespace understudy {
 
-struct Merged {
-  VersionInfo version;
-  Splice splice;
-};
-
-// `base`: the newest version, a text of that style, in which the sentence that began `begun_before`
-// (sentences_begun()) stands at `place`.
-Task<Result<Merged>> merge_sentence(FileStore* store, Change change, VersionInfo base, TextStyle style,
-                                    SentencePlace place, int64_t begun_before, WriteSession writing);
-
-// The sizes of the pieces that so many bytes are stored in, where somebody writes.
-std::vector<uint32_t> piece_sizes(uint64_t size_bytes);
+// `base`: the newest appended version, a text of that style, in which the sentence that began `begun_before`
+// (sentences_begun()) stands at `place`. CONFLICT if another one is the newest by then.
+// `appended` is told of the new version before that is durable.
+Task<Result<VersionInfo>> merge_sentence(FileStore* store, Change change, Appended base, TextStyle style,
+                                         SentencePlace place, int64_t begun_before, WriteSession writing,
+                                         std::function<void(Version, const Splice&)> appended);
 
 }  // namespace understudy

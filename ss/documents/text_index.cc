@@ -3,7 +3,7 @@
 #include <algorithm>
 #include <cstring>
 
-#include "common/env/aside.h"
+#include "common/base/chunk_cutter.h"
 
 namespace understudy {
 namespace {
@@ -13,6 +13,11 @@ constexpr size_t kScannedAtOnce = 64 << 10;
 // Of a turn. Small chunks that are in memory wait for nothing.
 constexpr uint32_t kStepsOfAChunk = 4, kBytesInAStep = 256;
 constexpr uint64_t kChunkEntryBytes = sizeof(PartSummary) + 160;
+// What edits have written since the last look. A walk that reads more has chunks read ahead, and its version kept.
+constexpr uint64_t kShortWalkBytes = 1 << 20;
+constexpr uint64_t kRunsOnBytes = 1 << 10;
+
+std::unexpected<Error> too_short() { return fail(Code::kCorrupt, "the file is shorter than its version says"); }
 
 // What a worker works on; shared, because whoever waits may be cancelled.
 struct Scanning {
@@ -90,55 +95,89 @@ TextIndex::ChunkKey::As TextIndex::as_of(const std::optional<TextForm>& form, ui
   return odd ? As::kUtf16BeOdd : As::kUtf16Be;
 }
 
-Task<Result<PartSummary>> TextIndex::summarize(FileId file, Version version, uint64_t offset, uint32_t size,
-                                               std::optional<TextForm> form) {
-  auto scanning = std::make_shared<Scanning>();
-  CO_ASSIGN_OR_RETURN(scanning->piece, co_await store_->read(file, version, offset, size));
-  if (scanning->piece.size() != size) co_return fail(Code::kCorrupt, "the file is shorter than its version says");
+Task<Result<PartSummary>> TextIndex::scan_bytes(Walk* walk, uint64_t offset, Bytes bytes) {
+  const size_t size = bytes.size();
+  auto scanning = std::make_shared<Scanning>(std::move(bytes));
   bytes_scanned_ += size;
-  auto scan = [scanning, offset, form] {
+  auto scan = [scanning, offset, form = walk->form] {
     scanning->summary = form ? PartSummary::of(scanning->piece, offset, form->encoding) : PartSummary::of_first(scanning->piece);
   };
-  if (size <= kScannedAtOnce) {
-    scan();
-  } else {
+  if (size > kScannedAtOnce) {
     auto scanned = env_.workers.run(scan);
     co_await scanned;
+  } else {
+    scan();
+    if (walk->turns.is_over(kStepsOfAChunk + static_cast<uint32_t>(size / kBytesInAStep))) co_await walk->turns.others();
   }
   co_return std::move(scanning->summary);
+}
+
+Task<Result<PartSummary>> TextIndex::scan_chunk(Walk* walk, Part chunk) {
+  walk->bytes_read += chunk.ref.size;
+  const bool is_long = chunk.ref.size > kScannedAtOnce || walk->bytes_read > kShortWalkBytes;
+  auto reading = is_long ? store_->read(walk->file, walk->version, chunk.offset, chunk.ref.size)
+                         : store_->read_chunk(walk->file, walk->version, chunk.ref);
+  CO_ASSIGN_OR_RETURN(Bytes bytes, co_await reading);
+  if (bytes.size() != chunk.ref.size) co_return too_short();
+  co_return co_await scan_bytes(walk, chunk.offset, std::move(bytes));
+}
+
+Task<Result<ChunkRefs>> TextIndex::entries_of(Walk* walk, Part list) {
+  CO_ASSIGN_OR_RETURN(const Bytes bytes, co_await store_->read_chunk(walk->file, walk->version, list.ref));
+  co_return parse_list(bytes, list.level - 1);
+}
+
+Task<Result<PartSummary>> TextIndex::add_up(Walk* walk, Part list) {
+  CO_ASSIGN_OR_RETURN(const ChunkRefs entries, co_await entries_of(walk, list));
+  std::optional<PartSummary> sum;
+  for (Part part{{}, list.level - 1, list.offset}; const ChunkRefInfo& entry : entries) {
+    part.ref = entry;
+    CO_ASSIGN_OR_RETURN(PartSummary next, co_await summary_of(walk, part));
+    if (sum) sum->append(next, walk->form->encoding);
+    else sum = std::move(next);
+    part.offset += entry.file_bytes();
+  }
+  co_return *std::move(sum);
+}
+
+Task<Result<PartSummary>> TextIndex::summary_of(Walk* walk, Part part) {
+  if (walk->turns.is_over(kStepsOfAChunk)) co_await walk->turns.others();
+  if (part.offset == 0) walk->form.reset();
+  const ChunkKey key{walk->file, part.ref.hash, as_of(walk->form, part.offset), part.level > 0};
+  PartSummary summary;
+  if (const PartSummary* known = chunks_.find(key)) {
+    summary = *known;
+  } else {
+    auto summing = part.level > 0 ? add_up(walk, part) : scan_chunk(walk, part);
+    CO_ASSIGN_OR_RETURN(summary, co_await summing);
+    chunks_.put(key, summary, kChunkEntryBytes + summary.before.size(), bytes_max_);
+  }
+  if (part.offset == 0) walk->form = summary.form;
+  co_return summary;
 }
 
 Task<Result<TextIndex::TextRef>> TextIndex::build(FileId file, Version version) {
   Building building(this, file);
   CO_ASSIGN_OR_RETURN(VersionInfo info, store_->info(file, version));
-  ChunkRefs chunks;
+  auto text = std::make_shared<Text>(Text{.version = version, .size_bytes = info.size_bytes});
   if (info.size_bytes > kInlineSizeMax) {
-    CO_ASSIGN_OR_RETURN(chunks, co_await store_->chunks(file, version));
+    CO_ASSIGN_OR_RETURN(text->top, co_await store_->top_list(file, version));
   }
-  // Inline: as long as a chunk may be, and not worth remembering but in `text`.
-  const bool is_inline = chunks.empty() && info.size_bytes > 0;
-  if (is_inline) chunks.push_back({{}, static_cast<uint32_t>(info.size_bytes)});
-  auto text = std::make_shared<Text>();
-  text->version = version;
+  Walk walk{file, version, Turns(env_, kChunksInTurn)};
   std::optional<TextScan> scan;
-  uint64_t offset = 0;
-  Turns turns(env_, kChunksInTurn);
-  for (const auto& chunk : chunks) {
-    const std::optional<TextForm> form = scan ? std::optional(scan->form()) : std::nullopt;
-    const ChunkKey key{file, chunk.hash, as_of(form, offset)};
-    PartSummary part;
-    uint32_t steps = kStepsOfAChunk;
-    if (const PartSummary* known = is_inline ? nullptr : chunks_.find(key)) {
-      part = *known;
-    } else {
-      CO_ASSIGN_OR_RETURN(part, co_await summarize(file, version, offset, chunk.size, form));
-      if (!is_inline) chunks_.put(key, part, kChunkEntryBytes, bytes_max_);
-      if (chunk.size <= kScannedAtOnce) steps += kStepsOfAChunk + chunk.size / kBytesInAStep;
-    }
-    if (!scan) scan.emplace(part.form);
-    offset += chunk.size;
-    text->parts.push_back({scan->add(part), offset});
-    if (turns.is_over(steps)) co_await turns.others();
+  if (text->top.entries.empty() && info.size_bytes > 0) {
+    // Inline: not worth remembering but in `text`.
+    CO_ASSIGN_OR_RETURN(Bytes bytes, co_await store_->read(file, version, 0, static_cast<uint32_t>(info.size_bytes)));
+    if (bytes.size() != info.size_bytes) co_return too_short();
+    CO_ASSIGN_OR_RETURN(const PartSummary all, co_await scan_bytes(&walk, 0, std::move(bytes)));
+    scan.emplace(all.form).add(all);
+  }
+  for (Part part{.level = text->top.level}; const ChunkRefInfo& entry : text->top.entries) {
+    part.ref = entry;
+    CO_ASSIGN_OR_RETURN(const PartSummary next, co_await summary_of(&walk, part));
+    if (!scan) scan.emplace(next.form);
+    scan->add(next);
+    part.offset += entry.file_bytes();
   }
   if (!scan) scan.emplace(TextForm());
   scan->end();
@@ -146,7 +185,7 @@ Task<Result<TextIndex::TextRef>> TextIndex::build(FileId file, Version version) 
   text->counts = scan->whole().counts();
   text->style = TextStyle(scan->form(), scan->whole().traits(), info.size_bytes);
   text->as_before = scan->form() == TextForm() && !scan->whole().traits().wide_closers;
-  texts_.put(file, text, sizeof(Text) + 160 + text->parts.size() * sizeof(Part), bytes_max_);
+  texts_.put(file, text, sizeof(Text) + 160 + text->top.entries.size() * sizeof(ChunkRefInfo), bytes_max_);
   co_return text;
 }
 
@@ -204,27 +243,53 @@ Task<Result<ScanPoint>> TextIndex::end(FileId file, Version version) {
   co_return text->end;
 }
 
+Task<Result<TextIndex::Part>> TextIndex::chunk_with(Walk* walk, TopList list, uint64_t ordinal, TextScan* scan) {
+  for (Part part{.level = list.level};; --part.level) {
+    for (const ChunkRefInfo& entry : list.entries) {
+      part.ref = entry;
+      if (&entry == &list.entries.back()) break;
+      CO_ASSIGN_OR_RETURN(const PartSummary summary, co_await summary_of(walk, part));
+      TextScan behind = *scan;
+      behind.add(summary);
+      if (behind.at().sentences > ordinal) break;
+      *scan = std::move(behind);
+      part.offset += entry.file_bytes();
+    }
+    if (part.level == 0) co_return part;
+    CO_ASSIGN_OR_RETURN(list.entries, co_await entries_of(walk, part));
+  }
+}
+
 Task<Result<Sentence>> TextIndex::find(FileId file, Version version, uint64_t ordinal) {
   CO_ASSIGN_OR_RETURN(TextRef text, co_await this->text(file, version));
-  const Encoding encoding = text->style.encoding();
-  if (ordinal >= text->end.sentences) co_return SentenceFinder(ordinal, text->end, encoding).finish();
-  // The last part in front of which not more than `ordinal` sentences have begun: it begins there.
-  auto behind = std::ranges::upper_bound(text->parts, ordinal, {}, [](const Part& part) { return part.begin.sentences; });
-  size_t i = static_cast<size_t>(behind - text->parts.begin()) - 1;
-  uint64_t begin = text->parts[i].begin.offset;
-  auto finding = std::make_shared<Finding>(Finding{SentenceFinder(ordinal, text->parts[i].begin, encoding), {}});
-  for (; finding->more && i < text->parts.size(); begin = text->parts[i++].end) {
-    const auto size = static_cast<uint32_t>(text->parts[i].end - begin);
-    if (size == 0) continue;
-    CO_ASSIGN_OR_RETURN(finding->piece, co_await store_->read(file, version, begin, size));
-    if (finding->piece.size() != size) co_return fail(Code::kCorrupt, "the file is shorter than its version says");
+  const TextForm form = text->style.form();
+  if (ordinal >= text->end.sentences) co_return SentenceFinder(ordinal, text->end, form.encoding).finish();
+  TextScan scan(form);
+  Part chunk{.ref = {.size = static_cast<uint32_t>(text->size_bytes)}};
+  const bool is_inline = text->top.entries.empty();
+  if (!is_inline) {
+    Walk walk{file, version, Turns(env_, kChunksInTurn), form};
+    CO_ASSIGN_OR_RETURN(chunk, co_await chunk_with(&walk, text->top, ordinal, &scan));
+  }
+  auto finding = std::make_shared<Finding>(Finding{SentenceFinder(ordinal, scan.at(), form.encoding), {}});
+  finding->more = finding->finder.feed(scan.cut());
+  // Few sentences run on behind their chunk, and most of those not far.
+  for (uint64_t at = chunk.offset, size = chunk.ref.size; finding->more && at < text->size_bytes;) {
+    auto reading = at == chunk.offset && !is_inline ? store_->read_chunk(file, version, chunk.ref)
+                                                    : store_->read(file, version, at, static_cast<uint32_t>(size));
+    CO_ASSIGN_OR_RETURN(finding->piece, co_await reading);
+    if (finding->piece.size() != size) co_return too_short();
+    if (at == 0) finding->piece.erase(0, form.mark_size);
     auto feed = [finding] { finding->more = finding->finder.feed(finding->piece); };
-    if (finding->piece.size() <= kScannedAtOnce) {
+    if (size <= kScannedAtOnce) {
       feed();
     } else {
       auto fed = env_.workers.run(feed);
       co_await fed;
     }
+    at += size;
+    const uint64_t beyond = at - chunk.offset - chunk.ref.size;
+    size = std::min(std::clamp<uint64_t>(4 * beyond, kRunsOnBytes, kChunkSizeMax), text->size_bytes - at);
   }
   co_return finding->finder.finish();
 }

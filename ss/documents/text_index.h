@@ -1,6 +1,6 @@
 // Which sentences stand where in the versions of files, without reading them again:
-// what every chunk contains is remembered by its hash, so a version costs only the
-// chunks that no version before it had, and finding a sentence reads about one.
+// what every chunk and list of chunks contains is remembered by its hash, so a version costs
+// only those that no version before it had, and finding a sentence reads about one of each level.
 //
 // Kept in memory, within bounds, by whoever is asked for sentences or words; built
 // when first needed (a server that has just become acting primary reads a document
@@ -14,6 +14,7 @@
 #include <unordered_set>
 #include <vector>
 
+#include "common/env/aside.h"
 #include "common/env/env.h"
 #include "common/env/sync.h"
 #include "ss/core/text_summary.h"
@@ -50,14 +51,10 @@ class TextIndex {
   uint64_t bytes_held() const { return chunks_.bytes + texts_.bytes + beginnings_.bytes; }
 
  private:
-  // A version as a row of scanned parts.
-  struct Part {
-    ScanPoint begin;   // Of its first whole character.
-    uint64_t end = 0;  // Of its bytes.
-  };
   struct Text {
     Version version;
-    std::vector<Part> parts;
+    uint64_t size_bytes = 0;
+    TopList top;
     ScanPoint end;
     TextCounts counts;
     TextStyle style;
@@ -83,21 +80,41 @@ class TextIndex {
     ChunkHash hash;
     // What was looked for: the form of a file that begins with it, or characters from there on.
     enum class As : uint8_t { kFirst, kUtf8, kUtf16Le, kUtf16LeOdd, kUtf16Be, kUtf16BeOdd } as = As::kFirst;
+    bool is_list = false;
     bool operator==(const ChunkKey&) const = default;
   };
   struct ChunkKeyHash {
     size_t operator()(const ChunkKey& key) const;
   };
   class Building;
+  // A look through some of a version. It outlives the tasks that it is given to.
+  struct Walk {
+    FileId file;
+    Version version;
+    Turns turns;
+    std::optional<TextForm> form = std::nullopt;  // None: the first chunk is yet to say it.
+    uint64_t bytes_read = 0;
+  };
+  // A chunk (level 0) or a list, and where its bytes begin in the file.
+  struct Part {
+    ChunkRefInfo ref;
+    uint32_t level = 0;
+    uint64_t offset = 0;
+  };
 
   Task<Result<TextRef>> text(FileId file, Version version);
   Task<Result<TextRef>> build(FileId file, Version version);
   // By the first bytes of a large file alone.
   Task<Result<TextStyle>> beginning(FileId file, Version version, uint64_t size_bytes);
   static ChunkKey::As as_of(const std::optional<TextForm>& form, uint64_t offset);
-  // `form`: of the file; none: it is the first part that says it.
-  Task<Result<PartSummary>> summarize(FileId file, Version version, uint64_t offset, uint32_t size,
-                                      std::optional<TextForm> form);
+  // Remembered, or read and remembered from now on.
+  Task<Result<PartSummary>> summary_of(Walk* walk, Part part);
+  Task<Result<PartSummary>> add_up(Walk* walk, Part list);
+  Task<Result<PartSummary>> scan_chunk(Walk* walk, Part chunk);
+  Task<Result<PartSummary>> scan_bytes(Walk* walk, uint64_t offset, Bytes bytes);
+  Task<Result<ChunkRefs>> entries_of(Walk* walk, Part list);
+  // The chunk in which that sentence begins; `scan` is led up to it.
+  Task<Result<Part>> chunk_with(Walk* walk, TopList list, uint64_t ordinal, TextScan* scan);
 
   Env& env_;
   FileStore* store_;

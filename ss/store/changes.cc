@@ -84,6 +84,7 @@ Result<StoredVersionRef> Changes::append_change(const Change& change, const Head
   version->local.set_new_bytes(new_bytes);
   version->inline_content = std::move(content.inline_content);
   core_.append_version(version);
+  if (content.appended) content.appended(version->version());
   return StoredVersionRef(version);
 }
 

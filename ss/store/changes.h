@@ -4,6 +4,7 @@
 //
 //   changes.cc       how any version is appended
 //   new_content.cc   bytes that users send: one chunk, uploads, appends
+//   edits.cc         a run of bytes is replaced
 //   past_content.cc  UNDO, UNDELETE, CHECKPOINT, REVERT, SET_MODE, and what comes back from the other half
 #pragma once
 
@@ -30,6 +31,8 @@ class Changes {
   // As FileStore has them.
   Task<Result<VersionInfo>> put(Change change, Bytes content);
   Task<Result<VersionInfo>> append(Change change, Bytes content);
+  Task<Result<VersionInfo>> edit(Change change, Edit edit);
+  Result<Appended> newest_appended(FileId file);
   Task<Result<VersionInfo>> remove(Change change);
   Task<Result<VersionInfo>> undo(Change change);
   Task<Result<VersionInfo>> undelete(Change change);
@@ -56,8 +59,9 @@ class Changes {
     uint64_t spine_bytes = 0;             // which is so much,
     ChunkRefs stored;                     // then these chunks, which stand in the log;
     std::vector<HashedChunk> fresh;       // then these, which may not.
-    std::optional<BuiltList> built;       // In place of the spine: all of it, in `spine_bytes`.
+    std::optional<BuiltList> built;       // In place of the spine: all of it; `spine_bytes` without `fresh`.
     uint64_t new_bytes = 0;               // So much of `stored` is new since the version before.
+    std::function<void(Version)> appended;  // As in Edit.
   };
 
   Status check_change(const Change& change, const Head& head);
@@ -75,6 +79,9 @@ class Changes {
   Task<Result<std::vector<ChunkRefs>>> spine_of(StoredVersionRef version);
   Task<Result<Content>> appended_content(StoredVersionRef before, Bytes content);
   Task<Result<Content>> typed_content(StoredVersionRef before, std::string encoding, Bytes text);
+  // `edit` and `record` outlive the task.
+  Task<Result<Content>> edited_content(StoredVersionRef before, const Edit* edit, Bytes* record);
+  Task<std::vector<HashedChunk>> pieces_of(FileId file, Bytes text, uint64_t written_end);
   // `chunks` outlives the task.
   Task<Result<uint64_t>> check_stored(FileId file, const ChunkRefs* chunks, StoredVersionRef before,
                                       bool in_turns);

@@ -55,6 +55,11 @@ class StoreEngine final : public FileStore {
     const FileId file = change.file;
     return let_in(file, changes_.append(std::move(change), std::move(content)));
   }
+  Task<Result<VersionInfo>> edit(Change change, Edit edit) override {
+    const FileId file = change.file;
+    return let_in(file, changes_.edit(std::move(change), std::move(edit)));
+  }
+  Result<Appended> newest_appended(FileId file) override { return changes_.newest_appended(file); }
   Task<Result<VersionInfo>> remove(Change change) override { return changes_.remove(std::move(change)); }
   Task<Result<VersionInfo>> undo(Change change) override { return changes_.undo(std::move(change)); }
   Task<Result<VersionInfo>> undelete(Change change) override { return changes_.undelete(std::move(change)); }
@@ -97,6 +102,10 @@ class StoreEngine final : public FileStore {
   Result<PlacedFolder> folder_below(FileId top, std::string_view way) override { return versions_.folder_below(top, way); }
   Task<Result<ChunkRefs>> chunks(FileId file, Version version) override {
     return versions_.chunks(file, version);
+  }
+  Task<Result<TopList>> top_list(FileId file, Version version) override { return reader_.top_list(file, version); }
+  Task<Result<Bytes>> read_chunk(FileId file, Version version, ChunkRefInfo chunk) override {
+    return reader_.read_chunk(file, version, chunk);
   }
   Task<Result<std::vector<TextStep>>> text_steps(FileId file, Version since) override {
     return versions_.text_steps(file, since);

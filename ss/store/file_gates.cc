@@ -1,77 +1,90 @@
 #include "ss/store/file_gates.h"
 
-namespace understudy {
+#include <optional>
 
-// Counts a waiter while its coroutine lives.
-class FileGates::Waiting {
+namespace understudy {
+namespace {
+
+bool is_of_sentences(FileGates::Party party) {
+  return party == FileGates::Party::kOpenings || party == FileGates::Party::kCommits;
+}
+
+}  // namespace
+
+// Stands in line until it has its hold, or its coroutine ends.
+class FileGates::Waiter {
  public:
-  Waiting(FileGates* gates, FileId file, bool alone) : gates_(gates), file_(file), alone_(alone) {
-    auto& gate = gates_->gates_[file_];
-    ++gate.waiting;
-    if (alone_) ++gate.waiting_alone;
+  Waiter(FileGates* gates, FileId file, Party party) : gates_(gates), file_(file), party_(party), turn_(*gates->executor_) {
+    auto& line = gates_->gates_.at(file_).line;
+    place_ = line.insert(line.end(), this);
   }
-  Waiting(const Waiting&) = delete;
-  Waiting& operator=(const Waiting&) = delete;
-  ~Waiting() {
-    auto& gate = gates_->gates_[file_];
-    --gate.waiting;
-    if (alone_) --gate.waiting_alone;
-    if (gate.changed) gate.changed->notify_all();
-    gates_->forget_if_unused(file_);
+  Waiter(const Waiter&) = delete;
+  Waiter& operator=(const Waiter&) = delete;
+  ~Waiter() {
+    if (hold_) return;
+    gates_->gates_.at(file_).line.erase(place_);
+    gates_->let_in(file_);
   }
+
+  Party party() const { return party_; }
+  Future<Unit> turn() { return turn_.future(); }
+  void give_hold() {
+    hold_ = Hold(gates_, file_);
+    turn_.try_set(Unit{});
+  }
+  Hold take_hold() { return *std::move(hold_); }
 
  private:
   FileGates* gates_;
   FileId file_;
-  bool alone_;
+  Party party_;
+  Promise<Unit> turn_;
+  std::list<Waiter*>::iterator place_;
+  std::optional<Hold> hold_;
 };
 
-bool FileGates::try_share(FileId file, Hold& hold) {
-  auto& gate = gates_[file];
-  if (gate.alone || gate.waiting_alone > 0) return false;
-  ++gate.sharing;
-  hold = Hold(this, file, false);
+bool FileGates::try_enter(FileId file, Party party, Hold& hold) {
+  Gate& gate = gates_[file];
+  if (!gate.line.empty() || !gate.takes(party)) return false;
+  gate.party = party;
+  ++gate.holders;
+  hold = Hold(this, file);
   return true;
 }
 
-Task<FileGates::Hold> FileGates::share(FileId file) {
-  Waiting waiting(this, file, false);
-  Hold hold;
-  while (!try_share(file, hold)) {
-    auto& gate = gates_[file];
-    if (!gate.changed) gate.changed = std::make_unique<Notifier>(*executor_);
-    auto changed = gate.changed->wait();
-    co_await changed;
-  }
-  co_return hold;
+Task<FileGates::Hold> FileGates::enter(FileId file, Party party) {
+  if (Hold hold; try_enter(file, party, hold)) co_return hold;
+  Waiter waiter(this, file, party);
+  auto turn = waiter.turn();
+  co_await turn;
+  co_return waiter.take_hold();
 }
 
-Task<FileGates::Hold> FileGates::alone(FileId file) {
-  Waiting waiting(this, file, true);
-  for (;;) {
-    auto& gate = gates_[file];
-    if (!gate.alone && gate.sharing == 0) {
-      gate.alone = true;
-      co_return Hold(this, file, true);
+void FileGates::release(FileId file) {
+  const auto at = gates_.find(file);
+  if (--at->second.holders > 0) return;
+  if (at->second.line.empty()) {
+    gates_.erase(at);
+  } else {
+    let_in(file);
+  }
+}
+
+void FileGates::let_in(FileId file) {
+  Gate& gate = gates_.at(file);
+  if (gate.line.empty() || !gate.takes(gate.line.front()->party())) return;
+  gate.party = gate.line.front()->party();
+  for (auto at = gate.line.begin(); at != gate.line.end();) {
+    if (gate.takes((*at)->party())) {
+      ++gate.holders;
+      (*at)->give_hold();
+      at = gate.line.erase(at);
+    } else if (is_of_sentences(gate.party) && is_of_sentences((*at)->party())) {
+      ++at;
+    } else {
+      break;
     }
-    if (!gate.changed) gate.changed = std::make_unique<Notifier>(*executor_);
-    auto changed = gate.changed->wait();
-    co_await changed;
   }
-}
-
-void FileGates::release(FileId file, bool alone) {
-  auto& gate = gates_[file];
-  if (alone) gate.alone = false;
-  else --gate.sharing;
-  if (gate.changed) gate.changed->notify_all();
-  forget_if_unused(file);
-}
-
-void FileGates::forget_if_unused(FileId file) {
-  auto at = gates_.find(file);
-  const auto& gate = at->second;
-  if (gate.sharing == 0 && gate.waiting == 0 && !gate.alone) gates_.erase(at);
 }
 
 }  // namespace understudy

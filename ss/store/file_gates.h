@@ -1,12 +1,10 @@
-// Who may change a file side by side: whole-content changes (PUT, APPEND, COMMIT,
-// DELETE) share a file's gate, for the engine orders them; UNDO, REVERT, opening a sentence
-// and committing one hold it alone, because they look at the newest version first and
-// act on what they saw. The store has gates of its own, at which appends take turns.
+// Who may change a file side by side. Those of one party share its gate; all others wait, in the order in which
+// they came. The store has gates of its own, at which appends take turns.
 //
 // A hold is given back by its destructor, also when its coroutine is cancelled.
 #pragma once
 
-#include <memory>
+#include <list>
 #include <unordered_map>
 #include <utility>
 
@@ -20,45 +18,52 @@ class FileGates {
  public:
   explicit FileGates(Executor& executor) : executor_(&executor) {}
 
+  enum class Party : uint8_t {
+    kAlone,    // UNDO, REVERT: they look at the newest version first, and act on what they saw.
+    kSharing,  // PUT, APPEND, COMMIT, DELETE: the engine orders them.
+    // Of sentences. These two pass each other to join their own party, so that many commits share a sync.
+    kOpenings,
+    kCommits,
+  };
+
   class Hold {
    public:
     Hold() = default;
-    Hold(Hold&& other) noexcept
-        : gates_(std::exchange(other.gates_, nullptr)), file_(other.file_), alone_(other.alone_) {}
+    Hold(Hold&& other) noexcept : gates_(std::exchange(other.gates_, nullptr)), file_(other.file_) {}
     Hold& operator=(Hold&& other) noexcept {
       std::swap(gates_, other.gates_);
       std::swap(file_, other.file_);
-      std::swap(alone_, other.alone_);
       return *this;
     }
-    ~Hold() { if (gates_) gates_->release(file_, alone_); }
+    ~Hold() { if (gates_) gates_->release(file_); }
 
    private:
     friend class FileGates;
-    Hold(FileGates* gates, FileId file, bool alone) : gates_(gates), file_(file), alone_(alone) {}
+    Hold(FileGates* gates, FileId file) : gates_(gates), file_(file) {}
     FileGates* gates_ = nullptr;
     FileId file_ = kNoFile;
-    bool alone_ = false;
   };
 
-  // The usual case, without a coroutine: false if somebody holds or awaits it alone.
-  [[nodiscard]] bool try_share(FileId file, Hold& hold);
-  Task<Hold> share(FileId file);
-  Task<Hold> alone(FileId file);
+  Task<Hold> enter(FileId file, Party party);
+  Task<Hold> share(FileId file) { return enter(file, Party::kSharing); }
+  Task<Hold> alone(FileId file) { return enter(file, Party::kAlone); }
+  // The usual case, without a coroutine: false if it would have to wait.
+  [[nodiscard]] bool try_share(FileId file, Hold& hold) { return try_enter(file, Party::kSharing, hold); }
   bool is_open(FileId file) const { return gates_.contains(file); }  // Somebody holds or awaits it.
   size_t open() const { return gates_.size(); }
 
  private:
+  class Waiter;
+  // It has a holder.
   struct Gate {
-    uint32_t sharing = 0;
-    uint32_t waiting = 0;        // For either; keeps the gate in the table.
-    uint32_t waiting_alone = 0;  // New sharers stand behind these.
-    bool alone = false;
-    std::unique_ptr<Notifier> changed;  // Made when somebody waits.
+    Party party = Party::kAlone;
+    uint32_t holders = 0;
+    std::list<Waiter*> line;
+    bool takes(Party next) const { return holders == 0 || (next == party && party != Party::kAlone); }
   };
-  class Waiting;
-  void release(FileId file, bool alone);
-  void forget_if_unused(FileId file);
+  bool try_enter(FileId file, Party party, Hold& hold);
+  void release(FileId file);
+  void let_in(FileId file);
 
   Executor* executor_;
   std::unordered_map<FileId, Gate> gates_;  // Never iterated.

@@ -57,6 +57,33 @@ struct Change {
   int64_t made_us = 0;       // Of what comes back: when it was made there.
 };
 
+// A run of bytes that is replaced.
+struct Edit {
+  static constexpr uint64_t kEdge = 4;  // Enough for a character.
+  struct Written {
+    Bytes content;
+    Bytes record;  // Change::edit_record.
+  };
+  uint64_t offset = 0;
+  uint64_t size = 0;
+  // Is given up to kEdge bytes from either side of the run. It may be asked more than once.
+  std::function<Result<Written>(BytesView before, BytesView behind)> write;
+  // The new version is not durable yet, but a further edit can go onto it.
+  std::function<void(Version)> appended;
+};
+
+// The newest appended version of a file, or checkpoint, durable or not.
+struct Appended {
+  Version version;
+  uint64_t size_bytes = 0;
+};
+
+// What a version's record names: its own chunks at level 0, else lists (common/base/chunk_list.h).
+struct TopList {
+  ChunkRefs entries;  // None if the content stands inline.
+  uint32_t level = 0;
+};
+
 // A file's versions from some time on.
 struct LineSince {
   // The one that was the newest then; none: there was none. Where its record has gone, or may have: a number
@@ -170,6 +197,9 @@ class FileStore {
   virtual Task<Status> begin_epoch(Epoch epoch) = 0;               // The EPOCH record, durable.
   virtual Task<Result<VersionInfo>> put(Change change, Bytes content) = 0;     // At most one chunk.
   virtual Task<Result<VersionInfo>> append(Change change, Bytes content) = 0;  // At most kChunkSizeMax.
+  // Onto change.expected, which newest_appended() has given; CONFLICT if that is not the newest any more.
+  virtual Task<Result<VersionInfo>> edit(Change change, Edit edit) = 0;
+  virtual Result<Appended> newest_appended(FileId file) = 0;
   virtual Task<Result<VersionInfo>> remove(Change change) = 0;     // A tombstone.
   // The content before the tombstone, as a new version; the newest if there is no tombstone.
   virtual Task<Result<VersionInfo>> undelete(Change change) = 0;
@@ -212,6 +242,9 @@ class FileStore {
   virtual Result<PlacedFolder> folder_below(FileId top, std::string_view way) = 0;
   // The file's own chunks. Empty if the content stands inline (up to 64 KiB).
   virtual Task<Result<ChunkRefs>> chunks(FileId file, Version version) = 0;
+  virtual Task<Result<TopList>> top_list(FileId file, Version version) = 0;
+  // A chunk or list of that version. Unlike read() it reads nothing ahead, and does not keep the version from retention.
+  virtual Task<Result<Bytes>> read_chunk(FileId file, Version version, ChunkRefInfo chunk) = 0;
   // The versions after `since`, up to the newest durable one, oldest first. NOT_FOUND: `since` is not
   // in the newest one's line, or further back than any edit lasts.
   virtual Task<Result<std::vector<TextStep>>> text_steps(FileId file, Version since) = 0;

@@ -46,6 +46,16 @@ Task<Result<ChunkRefs>> Reader::chunks_from(FileId file, Version version, uint64
   co_return std::move(run.chunks);
 }
 
+Task<Result<TopList>> Reader::top_list(FileId file, Version version) {
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await open(file, version, 0, UINT64_MAX));
+  co_return TopList{stored->top(), stored->list_level()};
+}
+
+Task<Result<Bytes>> Reader::read_chunk(FileId file, Version version, ChunkRefInfo chunk) {
+  CO_RETURN_IF_ERROR(co_await open(file, version, 0, UINT64_MAX));
+  co_return co_await contents_.read_chunk(file, chunk);
+}
+
 Task<Result<uint64_t>> Reader::hole_at(FileId file, Version version, uint64_t offset) {
   CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await open(file, version, offset, kChunkSizeMax));
   uint64_t end = offset;

@@ -14,6 +14,8 @@ class Reader {
   Task<Result<Bytes>> read(FileId file, Version version, uint64_t offset, uint32_t size);
   Task<Result<ChunkRefs>> chunks_from(FileId file, Version version, uint64_t offset);
   Task<Result<uint64_t>> hole_at(FileId file, Version version, uint64_t offset);
+  Task<Result<TopList>> top_list(FileId file, Version version);
+  Task<Result<Bytes>> read_chunk(FileId file, Version version, ChunkRefInfo chunk);
   const CacheCounts& cache_counts() const { return read_ahead_.counts(); }
 
  private:

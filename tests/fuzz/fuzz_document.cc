@@ -105,8 +105,8 @@ ScanPoint point_before(BytesView text, uint64_t ordinal, size_t piece_size, Enco
   ScanPoint point;
   TextScan scan({.encoding = encoding});
   for (size_t at = 0; at < text.size(); at += piece_size) {
-    const ScanPoint begin = scan.add(PartSummary::of(text.substr(at, piece_size), at, encoding));
-    if (begin.sentences <= ordinal) point = begin;
+    if (scan.at().sentences <= ordinal) point = scan.at();
+    scan.add(PartSummary::of(text.substr(at, piece_size), at, encoding));
   }
   scan.end();
   *counts = scan.whole().counts();

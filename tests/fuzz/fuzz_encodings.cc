@@ -12,8 +12,12 @@ namespace {
 void check(BytesView file, size_t piece_size) {
   const TextForm form = form_of(file);
   TextScan scan(form);
-  for (size_t at = form.mark_size; at < file.size(); at += piece_size) {
-    scan.add(PartSummary::of(file.substr(at, piece_size), at, form.encoding));
+  // In lists of one, two and three chunks.
+  for (size_t at = form.mark_size, lists = 0; at < file.size(); ++lists) {
+    PartSummary list = PartSummary::of(file.substr(at, piece_size), at, form.encoding);
+    for (size_t more = lists % 3; (at += piece_size) < file.size() && more > 0; --more)
+      list.append(PartSummary::of(file.substr(at, piece_size), at, form.encoding), form.encoding);
+    scan.add(list);
   }
   scan.end();
   const TextSummary whole = TextSummary::of(file.substr(form.mark_size), form.encoding);

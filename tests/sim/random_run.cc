@@ -286,7 +286,7 @@ class Run {
       StorageServer* server = name.starts_with("nm") ? nullptr : cluster_.server(name);
       if (server == nullptr || server->state() == nullptr) continue;
       const ServerState& state = *server->state();
-      if (!state.edits.none()) violated("left-behind", name + ": an editing session");
+      if (!state.edits.is_at_rest()) violated("left-behind", name + ": an editing session");
       if (state.gates.open() != 0) violated("left-behind", name + ": " + std::to_string(state.gates.open()) + " file gates");
       if (state.partitions.fence().holds_any()) violated("left-behind", name + ": a partition is held up");
       if (state.applies != 0) violated("left-behind", name + ": an APPLY under way");

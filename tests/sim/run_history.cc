@@ -28,7 +28,9 @@ Bytes padding(Token token, uint64_t size) {
   return bytes;
 }
 
-constexpr const char* kSentences[] = {"the first of four.", "a second one.", "then a third.", "last comes this."};
+constexpr const char* kSentences[] = {"the first of four", "a second one", "then a third", "last comes this"};
+// Of each sentence of every other document, so that it is stored in chunks.
+constexpr size_t kLongWord = 17'000;
 
 // What a document is without the words of edits, and these.
 std::optional<std::vector<Token>> tokens_of_document(BytesView content) {
@@ -70,7 +72,7 @@ Bytes append_content(Token token) { return "A" + std::to_string(token) + "\n"; }
 
 Bytes document_content(Token token) {
   Bytes content = "D" + std::to_string(token);
-  for (const char* sentence : kSentences) content += std::string(" ") + sentence;
+  for (const char* sentence : kSentences) content += std::string(" ") + sentence + Bytes(token % 2 * kLongWord, '_') + ".";
   return content;
 }
 
