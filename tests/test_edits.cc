@@ -1,4 +1,5 @@
 // A run of bytes replaced in a store's newest version: what that reads and writes, and what it builds on.
+#include "tests/away_partner.h"
 #include "tests/store_fixture.h"
 
 namespace understudy::sim {
@@ -89,6 +90,26 @@ TEST_F(EditsOfAStore, NoneBuildsOnAChunkThatHasRottedUnnoticed) {
   const std::string log = "/data/segments/0000000000000000.log";
   ASSERT_TRUE(ss_.disk().flip_bit(log, ss_.disk().peek(log)->find(old)));
   ASSERT_EQ(edit(15'000, 5, old), "3.3");
+  ASSERT_TRUE(ss_.reopen());
+  EXPECT_TRUE(ss_.get(1) == text_);
+}
+
+TEST_F(EditsOfAStore, NoneBuildsOnKnownDamageThatThePartnerCannotMend) {
+  store_in_chunks_of(10'000, 200'000);
+  const std::string log = "/data/segments/0000000000000000.log";
+  ASSERT_TRUE(ss_.disk().flip_bit(log, ss_.disk().peek(log)->find(text_.substr(155'000, 100))));
+  ASSERT_EQ(ss_.get(1), "CORRUPT");
+  EXPECT_EQ(edit(10, 0, "word"), "CORRUPT");
+
+  class Partner final : public AwayPartner {
+   public:
+    Task<Result<Bytes>> chunk(FileId, ChunkHash, Version) override { co_return bytes; }
+    Bytes bytes;
+  } partner;
+  partner.bytes = text_.substr(150'000, 10'000);
+  ss_->set_partner(&partner);
+  world_.run_for(1min);
+  EXPECT_EQ(edit(10, 0, "word"), "3.2");
   ASSERT_TRUE(ss_.reopen());
   EXPECT_TRUE(ss_.get(1) == text_);
 }

@@ -24,13 +24,15 @@ class TextIndexTest : public testing::Test {
   Result<Sentence> find(uint64_t ordinal) { return store_.await(index_->find(FileId{kFile}, head(), ordinal)); }
   // As a WRITE does it.
   std::string write(uint64_t ordinal, uint64_t word, Bytes content) {
+    EXPECT_TRUE(store_.await(index_->prepare(FileId{kFile}, head(), ordinal)));
+    const TextStyle style = store_.await(index_->style(FileId{kFile}, head(), store_->info(FileId{kFile}, {})->size_bytes)).value();
     auto sentence = find(ordinal);
     if (!sentence) return std::string(code_name(sentence.error().code));
     WriteSession writing(sentence->text);
     if (auto done = writing.insert(word, content); !done) return std::string(code_name(done.error().code));
     const Appended base = store_->newest_appended(FileId{kFile}).value();
     const SentencePlace place{ordinal, sentence->span, sentence->at_end, sentence->closed};
-    auto merged = store_.await(merge_sentence(store_.operator->(), store_.change(kFile), base, TextStyle(), place,
+    auto merged = store_.await(merge_sentence(store_.operator->(), store_.change(kFile), base, style, place,
                                               sentences_begun(sentence->text), writing, [](Version, const Splice&) {}));
     return merged ? "done" : std::string(code_name(merged.error().code));
   }
@@ -116,6 +118,22 @@ TEST_F(TextIndexTest, SentencesAreFoundThroughListsWhereverCharactersAreCut) {
     EXPECT_EQ(counts.characters, count_text(text).characters);
     for (size_t i = 0; i < spans.size(); i += 17) ASSERT_EQ(find(i).value().text, saved(text.substr(spans[i].offset, spans[i].size))) << i;
   }
+}
+
+// It remembers the lists, and few of the chunks under them.
+TEST_F(TextIndexTest, WhatIsForgottenIsScannedBeforeASentenceIsLookedFor) {
+  index_ = std::make_unique<TextIndex>(*env(), store_.operator->(), 80 << 10);
+  const Bytes text = long_text(2 << 20);
+  ChunkRefs chunks;
+  for (size_t at = 0; at < text.size(); at += 2000) chunks.push_back(store_.await(store_->stage(FileId{kFile}, text.substr(at, 2000))).value());
+  ASSERT_TRUE(store_.await(store_->commit(store_.change(kFile), chunks, /*append=*/false)));
+  ASSERT_TRUE(store_.await(index_->counts(FileId{kFile}, head())));
+  const uint64_t counted = index_->bytes_scanned();
+  ASSERT_TRUE(store_.await(index_->prepare(FileId{kFile}, head(), 3000)));
+  const uint64_t prepared = index_->bytes_scanned();
+  EXPECT_GT(prepared, counted);
+  ASSERT_TRUE(find(3000));
+  EXPECT_EQ(index_->bytes_scanned(), prepared);
 }
 
 TEST_F(TextIndexTest, ThoseWhoWriteKeepNoVersionFromRetention) {

@@ -4,8 +4,11 @@
 
 namespace understudy {
 
-void PendingSplices::appended(FileId file, WriteId writer, Version version, const Splice& splice) {
-  files_[file].push_back({writer, version, splice});
+PendingSplices::Ticket PendingSplices::appended(FileId file, WriteId writer, Version version,
+                                                const Splice& splice) {
+  const Ticket ticket{++tickets_};
+  files_[file].push_back({ticket, writer, version, splice});
+  return ticket;
 }
 
 std::optional<SentencePlace> PendingSplices::place_in(FileId file, Version newest, WriteId writer,
@@ -21,11 +24,11 @@ std::optional<SentencePlace> PendingSplices::place_in(FileId file, Version newes
   return locked;
 }
 
-std::vector<PendingSplices::Commit> PendingSplices::durable(FileId file, WriteId writer) {
+std::vector<PendingSplices::Commit> PendingSplices::durable(FileId file, Ticket ticket) {
   const auto at = files_.find(file);
   if (at == files_.end()) return {};
   auto& commits = at->second;
-  const auto own = std::ranges::find(commits, writer, &Commit::writer);
+  const auto own = std::ranges::find(commits, ticket, &Commit::ticket);
   if (own == commits.end()) return {};
   std::vector<Commit> done(commits.begin(), own + 1);
   commits.erase(commits.begin(), own + 1);
@@ -33,10 +36,10 @@ std::vector<PendingSplices::Commit> PendingSplices::durable(FileId file, WriteId
   return done;
 }
 
-void PendingSplices::refused(FileId file, WriteId writer) {
+void PendingSplices::refused(FileId file, Ticket ticket) {
   const auto at = files_.find(file);
   if (at == files_.end()) return;
-  std::erase_if(at->second, [writer](const Commit& commit) { return commit.writer == writer; });
+  std::erase_if(at->second, [ticket](const Commit& commit) { return commit.ticket == ticket; });
   if (at->second.empty()) files_.erase(at);
 }
 

@@ -119,7 +119,9 @@ Task<Result<wire::EditOpenReply>> EditSessions::open(ConnectionId owner, wire::E
       co_return fail(Code::kInvalid, "a file of more than 4 GiB is no document; use GET and PUT");
     }
     looked_at = head.version;
-    CO_RETURN_IF_ERROR(co_await index_->counts(file, head.version));
+    const Status looked = co_await index_->prepare(file, head.version, request.sentence());
+    // Retention may have taken that version meanwhile.
+    if (!looked && looked.error().code != Code::kNotFound) co_return std::unexpected(looked.error());
   }
   const auto hold = co_await gates_->enter(file, FileGates::Party::kOpenings);
   const auto turn = co_await turns_.alone(file);
@@ -258,21 +260,21 @@ Task<Result<std::optional<VersionInfo>>> EditSessions::commit_in_turn(Connection
   const int64_t begun = session->begun;
   session = nullptr;
   lock = nullptr;
-  bool is_appended = false;
+  std::optional<PendingSplices::Ticket> ticket;
   auto appended = [&](Version version, const Splice& splice) {
-    is_appended = true;
-    pending_.appended(file, id, version, splice);
+    ticket = pending_.appended(file, id, version, splice);
     turn = {};
   };
   auto merging = merge_sentence(store_, std::move(change), base, style, *place, begun, std::move(writing), appended);
   Result<VersionInfo> merged = co_await merging;
   if (!merged) {
-    if (is_appended) pending_.refused(file, id);
+    if (ticket) pending_.refused(file, *ticket);
     const auto newest = store_->newest_appended(file);
-    if (!is_appended && newest && newest->version < base.version) co_return std::nullopt;
+    if (!ticket && newest && newest->version < base.version) co_return std::nullopt;
     co_return std::unexpected(std::move(merged).error());
   }
-  for (const PendingSplices::Commit& commit : pending_.durable(file, id)) {
+  if (!ticket) co_return *std::move(merged);  // A repeat: the first one has moved the locks.
+  for (const PendingSplices::Commit& commit : pending_.durable(file, *ticket)) {
     end(commit.writer, {});
     locks_.on_commit(file, commit.splice);
   }

@@ -220,7 +220,9 @@ Task<Result<TextStyle>> TextIndex::beginning(FileId file, Version version, uint6
 }
 
 Task<Result<TextIndex::Description>> TextIndex::describe(FileId file, Version version, uint64_t size_bytes) {
-  if (size_bytes > kScannedAtOnce) {
+  const TextRef* known = texts_.find(file);
+  const bool is_text = known != nullptr && (*known)->version == version && !(*known)->style.is_binary();
+  if (size_bytes > kScannedAtOnce && !is_text) {
     CO_ASSIGN_OR_RETURN(const TextStyle style, co_await beginning(file, version, size_bytes));
     if (style.is_binary()) co_return Description{.style = style};
   }
@@ -258,6 +260,15 @@ Task<Result<TextIndex::Part>> TextIndex::chunk_with(Walk* walk, TopList list, ui
     if (part.level == 0) co_return part;
     CO_ASSIGN_OR_RETURN(list.entries, co_await entries_of(walk, part));
   }
+}
+
+Task<Status> TextIndex::prepare(FileId file, Version version, uint64_t ordinal) {
+  CO_ASSIGN_OR_RETURN(TextRef text, co_await this->text(file, version));
+  if (text->top.entries.empty()) co_return Status{};
+  TextScan scan(text->style.form());
+  Walk walk{file, version, Turns(env_, kChunksInTurn), text->style.form()};
+  CO_RETURN_IF_ERROR(co_await chunk_with(&walk, text->top, ordinal, &scan));
+  co_return Status{};
 }
 
 Task<Result<Sentence>> TextIndex::find(FileId file, Version version, uint64_t ordinal) {

@@ -43,6 +43,8 @@ class TextIndex {
   Task<Result<bool>> counted_as_before(FileId file, Version version);
   // How a scan of the whole version ends.
   Task<Result<ScanPoint>> end(FileId file, Version version);
+  // Scans what find() would have to, but for the sentence's own chunk.
+  Task<Status> prepare(FileId file, Version version, uint64_t ordinal);
   // As SentenceFinder::finish(); its text in the file's encoding.
   Task<Result<Sentence>> find(FileId file, Version version, uint64_t ordinal);
 

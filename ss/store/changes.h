@@ -31,7 +31,8 @@ class Changes {
   // As FileStore has them.
   Task<Result<VersionInfo>> put(Change change, Bytes content);
   Task<Result<VersionInfo>> append(Change change, Bytes content);
-  Task<Result<VersionInfo>> edit(Change change, Edit edit);
+  // `damage_is_known`: anywhere in the store.
+  Task<Result<VersionInfo>> edit(Change change, Edit edit, bool damage_is_known);
   Result<Appended> newest_appended(FileId file);
   Task<Result<VersionInfo>> remove(Change change);
   Task<Result<VersionInfo>> undo(Change change);

@@ -4,6 +4,8 @@
 
 #include <algorithm>
 
+#include "common/env/aside.h"
+
 namespace understudy {
 
 // Null if the file has no version.
@@ -147,6 +149,17 @@ Task<Result<ChunkRefs>> Contents::all_chunks(StoredVersionRef version) {
     }
     entries = std::move(below);
   }
+}
+
+Task<Status> Contents::mend_known_damage(StoredVersionRef version) {
+  CO_ASSIGN_OR_RETURN(const ChunkRefs chunks, co_await all_chunks(version));
+  Turns turns(core_.env(), kChunksInTurn);
+  for (const ChunkRefInfo& chunk : chunks) {
+    CO_ASSIGN_OR_RETURN(const auto place, whole_place_of(version->file(), chunk.hash));
+    if (!place) CO_RETURN_IF_ERROR(co_await read_chunk(version->file(), chunk));
+    if (turns.is_over()) co_await turns.others();
+  }
+  co_return Status{};
 }
 
 }  // namespace understudy

@@ -73,6 +73,8 @@ class Contents {
   Task<Result<ChunkRun>> chunk_run(StoredVersionRef version, uint64_t from, uint64_t to);
   // List chunks too.
   Task<Result<ChunkRefs>> all_chunks(StoredVersionRef version);
+  // Reads those of its chunks that are known as damaged or lost. Fails if the partner has not got one either.
+  Task<Status> mend_known_damage(StoredVersionRef version);
 
  private:
   StoreCore& core_;

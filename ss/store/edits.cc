@@ -48,7 +48,7 @@ Result<Appended> Changes::newest_appended(FileId file) {
   return Appended{head.version, head.loaded ? head.loaded->record().size_bytes() : head.size_bytes};
 }
 
-Task<Result<VersionInfo>> Changes::edit(Change change, Edit edit) {
+Task<Result<VersionInfo>> Changes::edit(Change change, Edit edit, bool damage_is_known) {
   change.kind = wire::CHANGE_EDIT;
   CO_RETURN_IF_ERROR(core_.has_room());
   while (true) {
@@ -57,10 +57,14 @@ Task<Result<VersionInfo>> Changes::edit(Change change, Edit edit) {
     if (!before || before->version() != change.expected)
       co_return fail(Code::kConflict, name_of(change.file) + ": was changed meanwhile");
     CO_RETURN_IF_ERROR(has_content(before));
+    Status whole;
+    if (damage_is_known) whole = co_await contents_.mend_known_damage(before);
     auto building = edited_content(before, &edit, &change.edit_record);
     Result<Content> content = co_await building;
+    co_await core_.log().room(StoreCore::kBufferedMax);
     CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
     if (!unchanged) continue;
+    CO_RETURN_IF_ERROR(whole);
     CO_RETURN_IF_ERROR(content);
     content->appended = std::move(edit.appended);
     co_return co_await submit(std::move(change), *std::move(content));
@@ -113,7 +117,6 @@ Task<std::vector<HashedChunk>> Changes::pieces_of(FileId file, Bytes text, uint6
     pieces.push_back(std::move(hashed[0]));
     if (turns.is_over(size)) co_await turns.others();
   }
-  co_await core_.log().room(StoreCore::kBufferedMax);
   co_return pieces;
 }
 

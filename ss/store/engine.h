@@ -57,7 +57,7 @@ class StoreEngine final : public FileStore {
   }
   Task<Result<VersionInfo>> edit(Change change, Edit edit) override {
     const FileId file = change.file;
-    return let_in(file, changes_.edit(std::move(change), std::move(edit)));
+    return let_in(file, changes_.edit(std::move(change), std::move(edit), scrubber_.status().damaged() > 0));
   }
   Result<Appended> newest_appended(FileId file) override { return changes_.newest_appended(file); }
   Task<Result<VersionInfo>> remove(Change change) override { return changes_.remove(std::move(change)); }
