@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Writes while the other half is far. One JSON line for each kind of sync write, with the median time of a write and its ratio to that of a small
-# put by a client who is alone: small puts by each number of CLIENTS (default "8 32"), appends by as many to one log, and puts of documents
-# of 200 KB by one. Then async appends of lines and of 20 KB: how long after the last one the other half has them all, as a ratio to
+# put by a client who is alone: small puts by each number of CLIENTS (default "8 32"), appends by as many to one log, their edits of one text
+# of 1 MB, and puts of documents of 200 KB by one. Then async appends of lines and of 20 KB: how long after the last one the other half has them all, as a ratio to
 # that time after async puts. SECONDS_EACH (default 3). bench/lines/machines.sh has more settings.
 set -euo pipefail
 export FAR=${FAR:-2}
@@ -24,6 +24,7 @@ measure() {
 for clients in ${CLIENTS:-8 32}; do
   measure far-half "$clients" put
   measure far-half-append "$clients" --size 100 append
+  measure far-half-edit "$clients" edit
 done
 measure far-half-document 1 --size 200000 put
 

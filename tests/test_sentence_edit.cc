@@ -7,6 +7,7 @@
 #include "client/session/sentence_edit.h"
 #include "ss/storage_server.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/some_bytes.h"
 
 namespace understudy::sim {
 namespace {
@@ -137,6 +138,36 @@ TEST_F(SentenceEditTest, FiftyWritersShareSyncs) {
     EXPECT_LT(disk.calls(DiskCall::kSync) - syncs, 20u) << padding;
     check_text(writers);
   }
+}
+
+// The first round cuts the text into so many pieces that it gets lists.
+TEST_F(SentenceEditTest, FiftySyncWritersOfALongTextShareTripsToAFarHalf) {
+  constexpr Duration kTrip = 60ms;
+  std::vector<Writer> writers = fifty();
+  Bytes text;
+  for (const Writer& writer : writers) {
+    for (const char byte : some_bytes(writer.sentence, 200'000)) text += static_cast<char>('a' + (byte & 15));
+    text += ". ";
+  }
+  for (int i = 0; i < 2 * kWriters; ++i) cluster_.ask_for_sync("writer" + std::to_string(i));
+  world_.host("owner").disk.put("/text", text);
+  const CommandRun& storing = user("owner").begin("PUT /text /doc");
+  ASSERT_TRUE(world_.run_until([&] { return storing.ended(); }, 1min));
+  ASSERT_EQ(storing.status(), 0);
+  auto all_write = [&] {
+    const Instant began = world_.now();
+    for (Writer& writer : writers) {
+      writer.ended = false;
+      begin(&writer, 1s);
+    }
+    EXPECT_TRUE(run(writers));
+    for (const Writer& writer : writers) EXPECT_TRUE(writer.status);
+    return world_.now() - began - 3s;
+  };
+  all_write();
+  for (const char* host : {"nm", "ss1"}) world_.net().set_link(host, "ss1_backup", {.latency_min = kTrip / 2, .latency_max = kTrip / 2});
+  for (Writer& writer : writers) writer.sentence = 2 * writer.sentence + 1;  // Each has put one in front.
+  EXPECT_LT(all_write() / kTrip, 40) << "a simulated connection carries 512 KiB in one";
 }
 
 // Those behind a refused version have gone onto it, or are about to.

@@ -4,6 +4,7 @@
 #include <set>
 #include <span>
 
+#include "common/base/chunk_cutter.h"
 #include "common/wire/call.h"
 #include "common/wire/convert.h"
 
@@ -150,14 +151,22 @@ class Carrier {
 
 using Versions = std::span<const wire::VersionRecord*>;
 
+// Of all that is under the lists that an edit has changed, about one chunk is new.
+uint64_t likely_bytes(const wire::VersionRecord& version, const wire::VersionRecord* before) {
+  const uint64_t at_most = bytes_to_carry(version, before);
+  if (version.kind() != wire::CHANGE_EDIT || before == nullptr) return at_most;
+  const uint64_t grown = version.size_bytes() - std::min(version.size_bytes(), before->size_bytes());
+  return std::min(at_most, grown + kChunkSizeWanted);
+}
+
 // How many from the first on can go together, once `carried` (may be null) has gone.
 size_t row_in(Versions versions, const wire::VersionRecord* carried, uint64_t bytes_max) {
   const wire::VersionRecord& first = *versions.front();
   size_t count = 1;
-  for (uint64_t bytes = first.kind() == wire::CHANGE_APPEND ? 0 : bytes_to_carry(first, carried);
-       count < versions.size(); ++count) {
+  for (uint64_t bytes = changes_a_part(first) ? 0 : bytes_to_carry(first, carried); count < versions.size();
+       ++count) {
     const wire::VersionRecord &before = *versions[count - 1], &next = *versions[count];
-    bytes += bytes_to_carry(next, &before);
+    bytes += likely_bytes(next, &before);
     if (next.list_level() != before.list_level() || bytes > bytes_max) break;
   }
   return count;
@@ -246,8 +255,8 @@ Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::Version
 }
 
 Task<Status> carry_all(Executor* executor, std::vector<const wire::VersionRecord*> versions,
-                       CarryVersion carry) {
-  const NotCarried failed = co_await carry_files(executor, versions, std::move(carry));
+                       CarryVersion carry, const LineWindow* line) {
+  const NotCarried failed = co_await carry_files(executor, versions, std::move(carry), line);
   for (const auto* version : versions) {
     if (failed.contains(version)) co_return std::unexpected(failed.at(version));
   }

@@ -90,7 +90,7 @@ Task<NotCarried> carry_files(Executor* executor, std::vector<const wire::Version
                              CarryVersion carry, const LineWindow* line = nullptr);
 // The error of the first that fails.
 Task<Status> carry_all(Executor* executor, std::vector<const wire::VersionRecord*> versions,
-                       CarryVersion carry);
+                       CarryVersion carry, const LineWindow* line = nullptr);
 std::vector<const wire::VersionRecord*> versions_in(const std::vector<wire::VersionRecord>& versions);
 // Without those whose chunks are enclosed.
 std::vector<const wire::VersionRecord*> versions_in(const wire::FetchReply& fetched);

@@ -105,7 +105,8 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
     if (is_big(item.version())) big.push_back(&item.version());
   }
   if (!big.empty() && !apply->has_enclosed()) {
-    auto carrying = carry_all(&env_.executor, std::move(big), std::bind_front(&SyncCalls::carry_big, this, source, target));
+    auto carrying = carry_all(&env_.executor, std::move(big), std::bind_front(&SyncCalls::carry_big, this, source, target),
+                              failover_->worker(target)->line());
     const Status chunks = co_await carrying;
     if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, epoch, chunks.error().message);
     if (!chunks) co_return std::unexpected(chunks.error());

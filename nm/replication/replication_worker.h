@@ -83,6 +83,7 @@ class ReplicationWorker {
   void set_resync_rate(uint64_t bytes_per_s) { resync_rate_.set(bytes_per_s); }
   // The chunks of a version that the target lacks, from the source.
   Task<Status> carry_big(std::string source, wire::VersionRecord version);
+  const LineWindow* line() const { return &chunks_; }  // That carry_big() uses.
 
  private:
   // Batches that take their jobs by one rule.

@@ -88,7 +88,8 @@ Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, Load loa
   if (load.enclosed) {
     *apply.mutable_enclosed() = *std::move(load.enclosed);
   } else if (std::ranges::any_of(load.versions, is_big)) {
-    auto carrying = carry_all(&state_->env.executor, versions_in(load.versions), std::bind_front(&SecondCopies::push_chunks, this, other));
+    auto carrying = carry_all(&state_->env.executor, versions_in(load.versions), std::bind_front(&SecondCopies::push_chunks, this, other),
+                              direct_->chunks());
     CO_RETURN_IF_ERROR(co_await carrying);
   }
   for (auto& version : load.versions) *apply.add_items()->mutable_version() = std::move(version);
