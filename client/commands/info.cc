@@ -4,6 +4,7 @@
 #include <algorithm>
 
 #include "client/commands/commands.h"
+#include "client/commands/copies.h"
 
 namespace understudy::client {
 namespace {
@@ -22,57 +23,11 @@ std::vector<std::string> tags_of(const wire::StatReply& stat) {
   return tags;
 }
 
-std::vector<std::string> divergent_versions(const wire::CopyStatus& copy) {
-  std::vector<std::string> versions;
-  for (const auto& version : copy.divergent()) versions.push_back(version_text(version));
-  return versions;
-}
-
 std::string durability_name(wire::Durability durability) { return durability == wire::DURABILITY_SYNC ? "sync" : "async"; }
 
 std::string durability_text(const wire::Location& location) {
   std::string from = location.durability_from();
   return durability_name(location.durability()) + (from.empty() ? " (the cluster's)" : " (set for " + printable_whole(from) + ")");
-}
-
-Json copy_object(const wire::CopyStatus& copy) {
-  Json object;
-  object.text("server", copy.server()).text("address", copy.address()).truth("reachable", copy.reachable());
-  object.truth("acting_primary", copy.acting_primary()).truth("in_sync", copy.in_sync());
-  object.truth("has_file", copy.has_file()).text("version", version_text(copy.head()));
-  object.count("size_bytes", copy.size_bytes()).truth("behind", copy.jobs() > 0);
-  object.number("behind_ms", copy.behind_ms()).count("behind_bytes", copy.behind_bytes());
-  object.texts("divergent", divergent_versions(copy));
-  return object;
-}
-
-std::string copy_line(const wire::CopyStatus& copy) {
-  std::string line = copy.server() + ": ";
-  if (!copy.reachable()) {
-    line += "not reachable";
-  } else {
-    line += copy.has_file() ? "version " + version_text(copy.head()) + ", " + format_size(copy.size_bytes())
-                            : "nothing of it yet";
-  }
-  if (copy.acting_primary()) line += ", acting primary";
-  if (copy.jobs() > 0) {
-    line += fmt::format(", {} behind for {}", format_size(copy.behind_bytes()), format_age(copy.behind_ms()));
-  } else if (copy.reachable() && !copy.acting_primary()) {
-    line += copy.in_sync() ? ", nothing behind" : ", being compared";
-  }
-  const auto aside = divergent_versions(copy);
-  if (aside.size() > 3) {
-    line += fmt::format(", set aside: {} versions from {} to {} (READ --version reads each)", aside.size(), aside.front(), aside.back());
-  } else {
-    for (const std::string& version : aside) line += ", set aside: " + version + " (READ --version reads it)";
-  }
-  return line;
-}
-
-std::vector<Json> copy_objects(const wire::ExplainReply& reply) {
-  std::vector<Json> copies;
-  for (const auto& copy : reply.copies()) copies.push_back(copy_object(copy));
-  return copies;
 }
 
 std::string_view access_name(uint32_t right) {
@@ -223,7 +178,7 @@ static Task<Status> show_info(Shell* shell, Command command, int looks_left) {
     line("read by", readers);
   }
   line("pair", location.pair());
-  for (const auto& copy : copies.copies()) line("copy", copy_line(copy));
+  for (const std::string& copy : copy_lines(copies)) line("copy", copy);
   line("durability", fmt::format("{}; version {}: {}", durability_text(location), version_text(stat.version()),
                                  durability_name(stat.durability())));
   if (is_missing) {
@@ -262,7 +217,7 @@ Task<Status> run_explain(Shell* shell, Command command) {
     shell->out.object(object);
     co_return Status{};
   }
-  for (const auto& copy : reply.copies()) shell->out.line(copy_line(copy));
+  for (const std::string& copy : copy_lines(reply)) shell->out.line(copy);
   shell->out.line("durability of a write: " + durability_text(reply.location()));
   for (const std::string& line : reply.lines()) shell->out.line(line);
   co_return Status{};
