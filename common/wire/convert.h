@@ -47,6 +47,11 @@ void put_attributes(Message& message, const Attributes& attributes) {
 // Whether its content is in chunks that travel on their own, before the record.
 inline bool is_big(const wire::VersionRecord& record) { return record.chunks_size() > 0 && record.inline_content().empty(); }
 
+// The target has that version now.
+inline bool is_taken(const wire::ApplyOutcome& outcome) {
+  return outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY;
+}
+
 // A message takes no further NameRecord beyond this: with its access list each may have most of a megabyte.
 inline constexpr size_t kNameBytesAtOnce = 1 << 20;
 

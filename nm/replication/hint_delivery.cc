@@ -42,10 +42,6 @@ class ThrottledChunks final : public ServerChunks {
   HintDelivery::Throttle throttle_;
 };
 
-bool taken(const wire::ApplyOutcome& outcome) {
-  return outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY;
-}
-
 Error keeper_is_away(const std::string& target) { return {Code::kUnavailable, "the name node that keeps hints for " + target + " is away"}; }
 
 Status none_refused(const std::string& target, const std::vector<HintDelivery::Done>& done, bool only_promised = false) {
@@ -234,7 +230,7 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     const wire::ApplyOutcome& outcome = applied->outcomes(i);
     Done& one = (*done)[wanted.job];
     if (cut_short == wanted.job) continue;
-    if (taken(outcome)) {
+    if (is_taken(outcome)) {
       if (outcome.outcome() == wire::ApplyOutcome::APPLIED) lines_.at(target).refused = false;
       one.upto = wanted.hint.version;
       one.log_end = applied->lsn();

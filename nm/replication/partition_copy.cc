@@ -396,9 +396,7 @@ Task<Status> PartitionCopy::apply_part(wire::ApplyRequest request, const Enclosu
       const auto& outcome = replies[i]->outcomes(k);
       if (outcome.outcome() == wire::ApplyOutcome::REFUSED)
         co_return fail(Code::kUnavailable, targets_[i] + ": " + outcome.text());
-      const bool fits = outcome.outcome() == wire::ApplyOutcome::APPLIED ||
-                        outcome.outcome() == wire::ApplyOutcome::ALREADY;
-      if (!fits) misfits->insert(request.items(k).version().file_id());
+      if (!is_taken(outcome)) misfits->insert(request.items(k).version().file_id());
     }
   }
   for (const auto& chunk : request.enclosed().chunks()) progress_.relayed_bytes += chunk.content().size();

@@ -14,10 +14,6 @@ namespace {
 constexpr uint64_t kPulledBytes = 4 << 20;  // In one call.
 constexpr Duration kPullAgainAfter = std::chrono::seconds(5);
 
-bool is_taken(const wire::ApplyOutcome& outcome) {
-  return outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY;
-}
-
 }  // namespace
 
 void PartitionPull::failed(const Error& why) {

@@ -15,6 +15,7 @@
 #include "nm/replication/old_copies.h"
 #include "nm/replication/purge_jobs.h"
 #include "nm/replication/queue_jobs.h"
+#include "nm/replication/relayed_parts.h"
 #include "nm/replication/rescue.h"
 #include "nm/servers/server_calls.h"
 #include "nm/servers/server_chunks.h"
@@ -51,6 +52,12 @@ void cut_job(Job* job, Version upto, const wire::FetchedPart& part) {
   job->to = upto;
   job->newest_lsn = Lsn{part.lsn()} < job->newest_lsn ? Lsn{part.lsn()} : kNoLsn;
   job->bytes = part.bytes();
+}
+
+Job rest_of(Job job, const Job& carried) {
+  job.from = carried.to;
+  job.bytes -= std::min(job.bytes, carried.bytes);
+  return job;
 }
 
 }  // namespace
@@ -179,7 +186,8 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
         job.to = Version{};
         job.bytes = 0;
       }
-      if (!batch.empty() && (bytes + job.bytes > std::min(job_bytes_.bytes, intake->job_bytes_max) || batch.size() == kJobsInBatch)) {
+      const bool is_too_much = bytes + job.bytes > std::min(job_bytes_.bytes, intake->job_bytes_max) || batch.size() == kJobsInBatch;
+      if (!batch.empty() && (is_too_much || long_jobs_.contains(job.object) || long_jobs_.contains(batch.front().object))) {
         if (goes_on) intake->after = batch.back().sequence;
         return batch;
       }
@@ -330,6 +338,7 @@ wire::JobDone ReplicationWorker::as_done(const Job& job) {
 void ReplicationWorker::done(const Job& job, bool partial) {
   if (job.to) refused_.taken(job.object);
   if (job.to) lack_more_.erase(job.object);
+  if (job.to) long_jobs_.erase(job.object);
   done_.push_back(as_done(job));
   done_.back().set_partial(partial);
 }
@@ -526,6 +535,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
       const bool partial = upto != brought.to;
       if (partial) cut_job(&brought, upto, file.part());
       done(brought, partial);
+      if (partial && std::ranges::count_if(pulled->files(), &wire::PulledFile::has_upto) == 1) long_jobs_.insert(brought.object);
       progress = true;
     }
     if (file.applied().outcome() == wire::ApplyOutcome::CHUNK_MISSING) progress |= lack_more_.insert(jobs[i].object).second;
@@ -539,6 +549,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   const auto [server, pair, partner, acting] = catalogue_->half(target_);
   if (pair == nullptr) co_return false;
   uint64_t epoch = number(pair->epoch);
+  const uint64_t doubts = doubts_;
   const std::string pair_name = pair->name;
   const ServerLink* from = links_->find(source);
   const bool is_expected = from != nullptr && from->partner_told == target_;
@@ -568,6 +579,8 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   if (!fetched) batch_.carried(batch_.bytes, fetching, false);
   if (!fetched) co_return false;
   if (fetched->files_size() != static_cast<int>(jobs.size())) co_return false;
+  auto in_parts = rest_in_parts(fetch, *fetched);
+  const Job first = jobs.front();
 
   wire::ApplyRequest apply;
   apply.set_epoch(epoch);
@@ -617,10 +630,11 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
     }
     if (!applied || applied->outcomes_size() != apply.items_size()) co_return false;
     confirm(applied->lsn());
+    if (!applied->keeps_order()) in_parts.reset();
     for (int k = 0; k < applied->outcomes_size(); ++k) {
       const auto& outcome = applied->outcomes(k);
       Carried& at = carried[job_of_item[static_cast<size_t>(k)]];
-      if (outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY) continue;
+      if (is_taken(outcome)) continue;
       if (at == Carried::kRefused || at == Carried::kNotYet) continue;  // What stands behind it fits nowhere.
       if (outcome.outcome() == wire::ApplyOutcome::REFUSED) {
         at = Carried::kRefused;
@@ -640,6 +654,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
       case Carried::kWhole:
       case Carried::kPart:
         done(jobs[i], carried[i] == Carried::kPart);
+        if (carried[i] == Carried::kPart && job_of_item.front() == i && job_of_item.back() == i) long_jobs_.insert(jobs[i].object);
         any = true;
         break;
       case Carried::kMisfit: misfits.push_back(jobs[i]); break;
@@ -650,6 +665,10 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
         break;
     }
   }
+  if (in_parts && carried.front() == Carried::kPart) {
+    RelayedParts ends(links_, {source, target_, pair_name, epoch}, std::bind_front(&ReplicationWorker::goes_on_in_parts, this, doubts));
+    co_await carry_rest(&ends, rest_of(first, jobs.front()), *std::move(in_parts));
+  }
   co_await repair_all(source, std::move(misfits));
   // In the next batch the job of a file that is written all the time would have a newer version to wait for.
   if (!rest && !pushed.empty() && pushed.size() < jobs.size() && source == acting_half()) {
@@ -658,6 +677,18 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   }
   // What did not fit into this fetch is taken again with the next batch.
   co_return all || any;
+}
+
+bool ReplicationWorker::goes_on_in_parts(uint64_t doubts) const { return paused_ == 0 && doubts == doubts_ && !is_limited(); }
+
+Task<void> ReplicationWorker::carry_rest(PartEnds* ends, Job job, RestInParts parts) {
+  const CarriedParts carried = co_await carry_parts(env_, ends, &chunks_, std::move(parts));
+  if (!carried.upto) co_return;
+  confirm(carried.target_lsn);
+  const bool partial = carried.upto != job.to;
+  if (partial) cut_job(&job, carried.upto, carried.part);
+  done(job, partial);
+  if (partial) long_jobs_.insert(job.object);
 }
 
 RefusedJobs::Attempt ReplicationWorker::attempt() const {

@@ -20,6 +20,7 @@
 #include "common/env/line_window.h"
 #include "common/env/sync.h"
 #include "common/env/task.h"
+#include "common/wire/part_carrier.h"
 #include "nm/catalogue/proposer.h"
 #include "nm/core/refused_jobs.h"
 #include "nm/replication/aside_teller.h"
@@ -109,6 +110,10 @@ class ReplicationWorker {
   bool is_limited() const;
   // `rest`: those of a batch whose versions pushes were bringing.
   Task<bool> carry_versions(std::string source, std::vector<Job> jobs, bool rest = false);
+  // Of a job whose first part has arrived. `ends` outlives it.
+  Task<void> carry_rest(PartEnds* ends, Job job, RestInParts parts);
+  // `doubts`: as they were when the first part was asked for.
+  bool goes_on_in_parts(uint64_t doubts) const;
   Task<bool> pull_versions(std::string source, std::vector<Job> jobs, bool* unreachable);
   Task<Result<std::vector<Job>>> carry_hinted(std::vector<Job> jobs);
   Task<std::vector<Job>> without_needed_copies(std::vector<Job> jobs);
@@ -170,6 +175,8 @@ class ReplicationWorker {
   RefusedJobs refused_;
   // The target lacked more than was enclosed. It is asked what it lacks, until a job of that file gets on.
   std::set<FileId> lack_more_;
+  // Each has filled a FETCH by itself, and has more. It gets a batch of its own, so that no other job waits for all its parts.
+  std::set<FileId> long_jobs_;
   // The big file that was refused and tried again last. They go one at a time: together none might fit.
   FileId tried_again_ = kNoFile;
   LineWindow chunks_;

@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/wire/convert.h"
+#include "common/wire/part_carrier.h"
 #include "common/wire/pushed.h"
 #include "ss/links/half_chunks.h"
 
@@ -17,6 +18,32 @@ constexpr Duration kPullFor = 10s;
 constexpr Duration kChunksForMin = 5s;  // Behind a slow fetch, if that leaves time for the answer.
 // A connection to another pair that nobody has used for so long is closed.
 constexpr Duration kSourceKept = 60s;
+
+class PulledParts final : public PartEnds {
+ public:
+  PulledParts(ServerState* state, DirectLink* link, wire::Endpoint source, Epoch epoch)
+      : state_(state), link_(link), source_(std::move(source)), epoch_(epoch) {}
+
+  Task<Result<wire::FetchReply>> fetch(wire::FetchRequest request) override {
+    if (!goes_on()) co_return fail(Code::kUnavailable, "connection lost: " + source_.address());
+    co_return co_await link_->fetch(source_, std::move(request), kFetchTimeout);
+  }
+  Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) override {
+    request.set_epoch(number(epoch_));
+    const FileGates::Hold turn = co_await turn_to_apply(state_, &request);
+    co_await store_enclosed(state_, &request);
+    if (!goes_on()) co_return fail(Code::kStaleEpoch, "another epoch has begun");
+    co_return co_await state_->store->apply(std::move(request));
+  }
+  bool goes_on() const override { return hang_ups_ == link_->hang_ups() && state_->fence.greatest_seen() == epoch_; }
+
+ private:
+  ServerState* state_;
+  DirectLink* link_;
+  wire::Endpoint source_;
+  Epoch epoch_;
+  uint64_t hang_ups_ = link_->hang_ups();
+};
 
 }  // namespace
 
@@ -71,6 +98,7 @@ Task<Status> PullCalls::pull_chunks(DirectLink* link, wire::Endpoint source, Ins
 Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullRequest request, wire::ApplyRequest apply,
                                                std::vector<uint64_t>* named) {
   const Instant until = state_->env.clock.now() + kPullFor;
+  PulledParts ends(state_, link, request.source(), Epoch{request.epoch()});
   wire::FetchRequest fetch;
   *fetch.mutable_items() = std::move(*request.mutable_items());
   fetch.set_bytes_max(request.bytes_max());
@@ -86,6 +114,7 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
   const Instant chunks_until = std::clamp(state_->env.clock.now() + kChunksForMin, until, until + kPullFor);
   const NotCarried failed = co_await carry_files(&state_->env.executor, versions_in(fetched),
                                                  std::bind_front(&PullCalls::pull_chunks, this, link, request.source(), chunks_until), link->chunks());
+  const auto rest = rest_in_parts(fetch, fetched);
   wire::PullReply reply;
   std::vector<int> file_of_item;
   for (auto& file : *fetched.mutable_files()) {
@@ -119,17 +148,22 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
   for (int i = 0; i < applied.outcomes_size(); ++i) {
     auto* pulled = reply.mutable_files(file_of_item[static_cast<size_t>(i)]);
     const auto& outcome = applied.outcomes(i);
-    const bool refused_before = pulled->has_applied() && pulled->applied().outcome() != wire::ApplyOutcome::APPLIED &&
-                                pulled->applied().outcome() != wire::ApplyOutcome::ALREADY;
+    const bool refused_before = pulled->has_applied() && !is_taken(pulled->applied());
     if (refused_before) continue;
     *pulled->mutable_applied() = outcome;
-    if (outcome.outcome() == wire::ApplyOutcome::APPLIED || outcome.outcome() == wire::ApplyOutcome::ALREADY) {
+    if (is_taken(outcome)) {
       *pulled->mutable_upto() = versions[static_cast<size_t>(i)];
     } else {
       pulled->clear_part();
     }
   }
   reply.set_lsn(applied.lsn());
+  if (!rest || !std::ranges::all_of(applied.outcomes(), is_taken) || state_->env.clock.now() >= until) co_return reply;
+  const CarriedParts more = co_await carry_parts(state_->env, &ends, link->chunks(), *rest);
+  if (!more.upto) co_return reply;
+  *reply.mutable_files(0)->mutable_upto() = to_wire(more.upto);
+  add_part(reply.mutable_files(0)->mutable_part(), more.part);
+  reply.set_lsn(more.target_lsn);
   co_return reply;
 }
 

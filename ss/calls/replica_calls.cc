@@ -244,6 +244,8 @@ Task<Result<Reply>> ReplicaCalls::flush() {
 }
 
 Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request, bool pushed) {
+  FileGates::Hold turn;
+  if (request.in_order()) turn = co_await turn_to_apply(state_, &request);
   // Before any check, which might not hold any more afterwards.
   co_await store_enclosed(state_, &request);
   // The other half may have given up and gone by way of the name node, and a file's partition may have left since.
@@ -269,6 +271,7 @@ Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request, bool pushed)
     request.set_epoch(0);
   }
   CO_ASSIGN_OR_RETURN(auto reply, co_await state_->store->apply(std::move(request)));
+  reply.set_keeps_order(true);
   co_return make_reply(reply);
 }
 

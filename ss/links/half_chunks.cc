@@ -47,6 +47,11 @@ Task<Status> OwnChunks::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   return state_->store->store_chunk(FileId{file_id_}, ref.hash, level, std::move(bytes));
 }
 
+Task<FileGates::Hold> turn_to_apply(ServerState* state, const wire::ApplyRequest* request) {
+  return state->parts.alone(request->items().empty() ? kNoFile
+                                                     : FileId{request->items(0).version().file_id()});
+}
+
 // Side by side, so that they are hashed together. A list stands behind what it names.
 Task<void> store_enclosed(ServerState* state, wire::ApplyRequest* request) {
   if (!request->has_enclosed()) co_return;

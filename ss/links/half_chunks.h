@@ -49,6 +49,9 @@ class OwnChunks final : public ChunkSource, public ChunkTarget {
   wire::VersionNumber version_;
 };
 
+// Of an APPLY `in_order`: once those of its file that asked before have given theirs back.
+Task<FileGates::Hold> turn_to_apply(ServerState* state, const wire::ApplyRequest* request);
+
 // As far as they can be stored. Why one is refused its sender hears when it sends that one by itself.
 // They are taken out of the request, which outlives the task.
 Task<void> store_enclosed(ServerState* state, wire::ApplyRequest* request);

@@ -80,6 +80,7 @@ struct ServerState {
         text_index(environment, file_store),
         edits(environment, file_store, &gates, &fence, &text_index, options.edit_idle_limit),
         staging(environment.executor, kStagingBytesMax),
+        parts(environment.executor),
         applies_ended(environment.executor),
         serving_changed(environment.executor),
         changes(environment.executor) {}
@@ -116,6 +117,7 @@ struct ServerState {
   bool stops_unheard = false;  // It is to stop, and has no name node: a change would stay on this disk.
   RequestObserver* observer = nullptr;
 
+  FileGates parts;  // At which the parts of a long history take turns.
   // APPLY and SET_ASIDE under way: a new epoch begins behind them.
   uint32_t applies = 0;
   Notifier applies_ended;

@@ -80,7 +80,6 @@ Task<Result<wire::FetchedFile>> ReplicaSource::fetch_file(wire::FetchItem item, 
     auto outcome = row->aside || fetching->for_repair ? fetch_back(from, *row, &fetched, fetching)
                                                       : fetch_line(from, *row, &fetched, fetching);
     CO_ASSIGN_OR_RETURN(auto ended, co_await outcome);
-    if (ended == wire::FetchedFile::OK) fetched.clear_part();
     // What was found stays good; whoever asks for the rest is told then.
     fetched.set_outcome(
         ended != wire::FetchedFile::OK && fetched.versions_size() > 0 ? wire::FetchedFile::NOT_YET : ended);
