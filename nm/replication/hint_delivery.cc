@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <span>
+#include <tuple>
 
 #include "common/base/log.h"
 #include "common/env/side_by_side.h"
@@ -22,8 +23,11 @@ namespace {
 constexpr uint64_t kBytesAtOnce = 4 << 20;
 constexpr uint32_t kJobsAtOnce = 256;
 constexpr size_t kPagesAtOnce = 2;  // Of a restore: one is read or ended here while the target writes the other.
-constexpr size_t kHintsReadAtOnce = 32;
+constexpr size_t kHintsReadAtOnce = 128;
 constexpr uint64_t kRecordBytesGuess = 64 << 10;  // The rest of a larger hint is in chunks.
+constexpr uint64_t kTopListBytesGuess = 4 << 10;  // No hint counts the names of chunks in its record.
+constexpr uint64_t kEnclosedHintMax = 512 << 10;
+constexpr Duration kEnclosesAgainAfter = std::chrono::seconds(10);
 // Of one call of bring().
 constexpr size_t kHintsInCall = 2048;
 constexpr uint64_t kHintBytesInCall = 32 << 20;
@@ -137,17 +141,28 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
       break;
     }
     std::vector<Read> read = co_await read_some(&left, &done, line);
+    CO_RETURN_IF_ERROR(co_await apply_enclosed(target, request, &read, &done, throttle));
     CO_RETURN_IF_ERROR(co_await apply(target, request, std::move(read), &done, throttle));
   }
   for (Done& one : done) one.goes_on = one.goes_on && !one.diverged;
   co_return done;
 }
 
-Task<void> HintDelivery::read_hint(Read* hint) { hint->record = co_await places_->record_of(hint->wanted.hint); }
+Task<void> HintDelivery::read_hint(Read* hint, bool with_chunks) {
+  const Hint& kept = hint->wanted.hint;
+  hint->record = co_await places_->record_of(kept);
+  if (!with_chunks || !hint->record || !is_big(hint->record->version())) co_return;
+  HintReader* keeper = places_->reader(kept.name_node);
+  if (keeper == nullptr) co_return;
+  HintedChunks chunks;
+  chunks.add(keeper, kept.sync, *hint->record);
+  hint->enclosed = co_await chunks.enclose(&hint->record->version(), kept.bytes);
+}
 
 Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done,
                                                               Line* line) {
   const uint64_t bytes_in_call = line->apply.bytes;
+  const uint64_t enclosed_max = line->refused || env_.clock.now() < line->encloses_from ? 0 : kEnclosedHintMax;
   std::vector<Read> read;
   uint64_t bytes = 0, in_call = 0;
   for (bool well = true; well && !wanted->empty() && bytes < kBytesAtOnce && in_call < bytes_in_call;) {
@@ -156,13 +171,13 @@ Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wa
       if (bytes >= kBytesAtOnce || about >= bytes_in_call) break;
       const Wanted& one = wanted->front();
       if ((*done)[one.job].diverged) continue;
-      read.push_back({one, {}});
+      read.push_back({.wanted = one});
       bytes += one.hint.bytes;
-      about += std::min<uint64_t>(one.hint.bytes, kRecordBytesGuess);
+      about += std::clamp(one.hint.bytes, kTopListBytesGuess, one.hint.bytes <= enclosed_max ? kEnclosedHintMax : kRecordBytesGuess);
     }
     const Instant began = env_.clock.now();
     TaskGroup reading(env_.executor);
-    for (size_t i = first; i < read.size(); ++i) reading.spawn(read_hint(&read[i]));
+    for (size_t i = first; i < read.size(); ++i) reading.spawn(read_hint(&read[i], read[i].wanted.hint.bytes <= enclosed_max));
     co_await reading.join();
     const bool quick = env_.clock.now() - began < line->apply.quick;
     const size_t count = read.size() - first;
@@ -170,6 +185,7 @@ Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wa
     for (size_t i = first; i < read.size(); ++i) {
       well = well && read[i].record;
       if (well) in_call += read[i].record->version().ByteSizeLong();
+      if (well && read[i].enclosed) in_call += read[i].enclosed->ByteSizeLong();
     }
   }
   co_return read;
@@ -182,12 +198,69 @@ Task<Status> HintDelivery::carry_hint(std::string target, std::map<uint64_t, Hin
   co_return co_await carry_chunks(&env_.executor, &files->at(version.file_id()), &to, version, at_once);
 }
 
+Task<Result<HintDelivery::Applied>> HintDelivery::send(std::string target, const wire::ApplyRequest* request, Throttle throttle) {
+  const uint64_t in_call = request->ByteSizeLong();
+  if (throttle) co_await throttle(kNoFile, in_call);
+  const Server* server = catalogue_->server(target);
+  const uint64_t incarnation = server == nullptr ? 0 : server->incarnation;
+  const Instant left = env_.clock.now();
+  auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, *request);
+  LineBudget& budget = lines_.at(target).apply;
+  budget.carried(in_call, env_.clock.now() - left, applied && in_call >= budget.bytes);
+  if (!applied) co_return std::unexpected(applied.error());
+  if (applied->outcomes_size() != request->items_size()) co_return fail(Code::kInternal, "an answer with other versions");
+  co_return Applied{*std::move(applied), incarnation};
+}
+
+void HintDelivery::note_taken(const std::string& target, const Hint& hint, const Applied& applied, int item, Done* done) {
+  if (applied.reply.outcomes(item).outcome() == wire::ApplyOutcome::APPLIED) lines_.at(target).refused = false;
+  done->upto = hint.version;
+  done->log_end = applied.reply.lsn();
+  done->incarnation = applied.incarnation;
+  done->bytes += hint.bytes;
+  ++delivered_[target].hints;
+  delivered_[target].bytes += hint.bytes;
+}
+
+Task<Status> HintDelivery::apply_enclosed(std::string target, wire::ApplyRequest request, std::vector<Read>* read,
+                                          std::vector<Done>* done, Throttle throttle) {
+  std::vector<Read*> sent;
+  std::optional<size_t> cut_short;  // A job.
+  for (Read& one : *read) {
+    if (!one.record || (is_big(one.record->version()) && !one.enclosed)) cut_short = one.wanted.job;
+    if (cut_short != one.wanted.job) sent.push_back(&one);
+  }
+  if (std::ranges::none_of(sent, [](const Read* one) { return one->enclosed.has_value(); })) co_return Status{};
+  for (Read* one : sent) {
+    request.add_items()->mutable_version()->Swap(one->record->mutable_version());
+    if (!one->enclosed) continue;
+    for (auto& chunk : *one->enclosed->mutable_chunks()) *request.mutable_enclosed()->add_chunks() = std::move(chunk);
+  }
+  const auto applied = co_await send(target, &request, std::move(throttle));
+  if (!applied && applied.error().code != Code::kNoSpace) co_return std::unexpected(applied.error());
+  cut_short.reset();
+  for (int i = 0; i < request.items_size(); ++i) {
+    Read& one = *sent[static_cast<size_t>(i)];
+    if (!applied || !is_taken(applied->reply.outcomes(i))) cut_short = one.wanted.job;
+    one.taken = cut_short != one.wanted.job;
+    if (one.taken) {
+      note_taken(target, one.wanted.hint, *applied, i, &(*done)[one.wanted.job]);
+    } else {
+      one.record->mutable_version()->Swap(request.mutable_items(i)->mutable_version());
+      lines_.at(target).encloses_from = env_.clock.now() + kEnclosesAgainAfter;
+    }
+  }
+  std::erase_if(*read, [](const Read& one) { return one.taken; });
+  co_return Status{};
+}
+
 Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done,
                                  Throttle throttle) {
   std::map<uint64_t, HintedChunks> files;
   std::vector<const wire::VersionRecord*> versions;
   std::optional<size_t> cut_short;  // A job.
-  for (const auto& [one, record] : read) {
+  for (const Read& hint : read) {
+    const auto& [one, record] = std::tie(hint.wanted, hint.record);
     if (cut_short == one.job) continue;
     HintReader* keeper = places_->reader(one.hint.name_node);
     if (keeper == nullptr || (!record && record.error().code == Code::kUnavailable)) co_return std::unexpected(keeper_is_away(target));
@@ -201,7 +274,8 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
   const NotCarried failed = co_await carry_files(&env_.executor, versions, std::bind_front(&HintDelivery::carry_hint, this, target, &files, throttle));
   std::vector<Wanted> sent;
   cut_short.reset();
-  for (auto& [one, record] : read) {
+  for (Read& hint : read) {
+    const auto& [one, record] = std::tie(hint.wanted, hint.record);
     if (cut_short == one.job) continue;
     if (!record || failed.contains(&record->version())) {
       const Error& why = record ? failed.at(&record->version()) : record.error();
@@ -214,30 +288,15 @@ Task<Status> HintDelivery::apply(std::string target, wire::ApplyRequest request,
     sent.push_back(one);
   }
   if (sent.empty()) co_return Status{};
-  const uint64_t in_call = request.ByteSizeLong();
-  if (throttle) co_await throttle(kNoFile, in_call);
-  const Server* server = catalogue_->server(target);
-  const uint64_t incarnation = server == nullptr ? 0 : server->incarnation;
-  const Instant left = env_.clock.now();
-  auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, request);
-  LineBudget& budget = lines_.at(target).apply;
-  budget.carried(in_call, env_.clock.now() - left, applied && in_call >= budget.bytes);
-  if (!applied) co_return std::unexpected(applied.error());
-  if (applied->outcomes_size() != request.items_size()) co_return fail(Code::kInternal, "an answer with other versions");
+  CO_ASSIGN_OR_RETURN(const Applied applied, co_await send(target, &request, throttle));
   cut_short.reset();
-  for (int i = 0; i < applied->outcomes_size(); ++i) {
+  for (int i = 0; i < request.items_size(); ++i) {
     const Wanted& wanted = sent[static_cast<size_t>(i)];
-    const wire::ApplyOutcome& outcome = applied->outcomes(i);
+    const wire::ApplyOutcome& outcome = applied.reply.outcomes(i);
     Done& one = (*done)[wanted.job];
     if (cut_short == wanted.job) continue;
     if (is_taken(outcome)) {
-      if (outcome.outcome() == wire::ApplyOutcome::APPLIED) lines_.at(target).refused = false;
-      one.upto = wanted.hint.version;
-      one.log_end = applied->lsn();
-      one.incarnation = incarnation;
-      one.bytes += wanted.hint.bytes;
-      ++delivered_[target].hints;
-      delivered_[target].bytes += wanted.hint.bytes;
+      note_taken(target, wanted.hint, applied, i, &one);
     } else {
       // A full disk refuses them all, again and again.
       const bool told = outcome.outcome() == wire::ApplyOutcome::REFUSED && std::exchange(lines_.at(target).refused, true);

@@ -11,6 +11,7 @@
 
 #include <functional>
 #include <map>
+#include <optional>
 #include <span>
 #include <string>
 #include <utility>
@@ -97,17 +98,30 @@ class HintDelivery {
     LineBudget apply = LineBudget::among_servers(4 << 20);
     size_t reads_at_once = 1;  // The line to their name node may be slow too.
     bool refused = false;      // One was, and none was applied since.
+    Instant encloses_from{};   // Chunks went in vain a moment before.
   };
   struct Read {
     Wanted wanted;
     Result<wire::HintRecord> record;
+    std::optional<wire::Enclosure> enclosed;  // All chunks that it keeps.
+    bool taken = false;
   };
   // Pointers outlive the call, here and below.
-  Task<void> read_hint(Read* hint);
+  Task<void> read_hint(Read* hint, bool with_chunks);
   // From the first on, for one APPLY. Those of jobs that have diverged are passed over.
   Task<std::vector<Read>> read_some(std::span<const Wanted>* wanted, const std::vector<Done>* done, Line* line);
   Task<Status> carry_hint(std::string target, std::map<uint64_t, HintedChunks>* files, Throttle throttle, wire::VersionRecord version);
+  // Sends with their chunks those that have them enclosed, and leaves in `read` all that the target has not taken so.
+  Task<Status> apply_enclosed(std::string target, wire::ApplyRequest request, std::vector<Read>* read, std::vector<Done>* done,
+                              Throttle throttle);
+  // Asks which chunks the target lacks, and finds out why it does not take one.
   Task<Status> apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done, Throttle throttle);
+  struct Applied {
+    wire::ApplyReply reply;
+    uint64_t incarnation = 0;  // Of the target.
+  };
+  Task<Result<Applied>> send(std::string target, const wire::ApplyRequest* request, Throttle throttle);
+  void note_taken(const std::string& target, const Hint& hint, const Applied& applied, int item, Done* done);
   std::vector<Hint> chain(ServerId target, const Job& job, size_t limit);
   std::vector<Hint> chain_by(ServerId target, const Job& job, size_t limit, Version promised);
   Status check_keepers(ServerId kept_for, const std::vector<Job>& jobs);

@@ -92,8 +92,8 @@ Task<Result<HintDelivery::Done>> HintDelivery::bring_first_whole(std::string tar
     if (hint.version <= job.from) continue;
     if (!hint.sync && (hint.version < promised || places_->reader(hint.name_node) == nullptr)) continue;
     CO_RETURN_IF_ERROR(places_->check_there(hint.name_node));
-    std::vector<Read> read = {{{0, hint}, {}}};
-    co_await read_hint(read.data());
+    std::vector<Read> read = {{.wanted = {0, hint}}};
+    co_await read_hint(read.data(), /*with_chunks=*/false);
     auto& record = read[0].record;
     if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
     const Pair* pair = catalogue_->half(target).pair;

@@ -55,16 +55,34 @@ Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
   co_return std::move(chunk.bytes);
 }
 
-Task<Status> HintedChunks::verify(ChunkRefs refs, uint32_t level) {
+Task<Status> HintedChunks::read_all(ChunkRefs refs, uint32_t level, Enclosing* into) {
   for (const ChunkRefInfo& ref : refs) {
     if (!places_.contains(ref.hash)) continue;
-    CO_ASSIGN_OR_RETURN(const Bytes bytes, co_await chunk(ref, level));
+    if (into != nullptr && ref.size > into->room) co_return fail(Code::kNoSpace, "too much to be enclosed");
+    if (into != nullptr) into->room -= ref.size;
+    CO_ASSIGN_OR_RETURN(Bytes bytes, co_await chunk(ref, level));
     places_.erase(ref.hash);  // A list may name it again.
-    if (level == 0) continue;
-    CO_ASSIGN_OR_RETURN(ChunkRefs below, parse_list(bytes, level - 1));
-    CO_RETURN_IF_ERROR(co_await verify(std::move(below), level - 1));
+    if (level > 0) {
+      CO_ASSIGN_OR_RETURN(ChunkRefs below, parse_list(bytes, level - 1));
+      CO_RETURN_IF_ERROR(co_await read_all(std::move(below), level - 1, into));
+    }
+    if (into == nullptr) continue;
+    wire::EnclosedChunk* enclosed = into->chunks.add_chunks();
+    enclosed->set_file_id(into->file_id);
+    enclosed->set_hash(Bytes(ref.hash.view()));
+    enclosed->set_level(level);
+    enclosed->set_content(std::move(bytes));
   }
   co_return Status{};
+}
+
+Task<Status> HintedChunks::verify(ChunkRefs refs, uint32_t level) { return read_all(std::move(refs), level, nullptr); }
+
+Task<std::optional<wire::Enclosure>> HintedChunks::enclose(const wire::VersionRecord* version, uint64_t bytes_max) {
+  auto top = chunks_of(*version);
+  Enclosing into{version->file_id(), bytes_max, {}};
+  if (!top || !co_await read_all(*std::move(top), version->list_level(), &into)) co_return std::nullopt;
+  co_return std::move(into.chunks);
 }
 
 Task<Result<wire::VersionRecord>> HintWriter::record_before(wire::VersionRecord version) {

@@ -32,6 +32,8 @@ class HintedChunks final : public ChunkSource {
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override;
   // Reads all that the hints keep of these, and below them, and forgets it.
   Task<Status> verify(ChunkRefs refs, uint32_t level);
+  // The same of a version that was added, which outlives it. Nothing: one cannot be read, or they are more than `bytes_max`.
+  Task<std::optional<wire::Enclosure>> enclose(const wire::VersionRecord* version, uint64_t bytes_max);
 
  private:
   struct Place {
@@ -39,6 +41,13 @@ class HintedChunks final : public ChunkSource {
     bool sync;
     Lsn lsn;
   };
+  struct Enclosing {
+    uint64_t file_id;
+    uint64_t room;
+    wire::Enclosure chunks;
+  };
+  // Each chunk once, lists behind what they name. `into` may be null.
+  Task<Status> read_all(ChunkRefs refs, uint32_t level, Enclosing* into);
   void note(const ChunkRefs& chunks, const google::protobuf::RepeatedField<uint64_t>& lsns, Place where);
 
   std::map<ChunkHash, Place> places_;  // As far as lists were read.
