@@ -344,6 +344,7 @@ void Peer::answered(Frame frame) {
   if (options_.allows_for_line) flow_.answered(node ? node.mapped().asked : AnswerFlow::Asked{}, env_.clock.now());
   if (!node) return;  // Late: nobody waits any more.
   Call& call = node.mapped();
+  shortest_trip_ = std::min(shortest_trip_.value_or(Duration::max()), env_.clock.now() - call.asked.at);
   env_.clock.cancel(call.timer);
   if (call.attempt) call.attempt->set_done(frame.kind != FrameKind::kError);
   if (frame.kind == FrameKind::kError) {

@@ -104,6 +104,8 @@ class Peer {
   // From now on the other end gets a PROGRESS now and then while a frame of its takes long to come.
   void tell_of_slow_frames() { tells_of_slow_frames_ = true; }
   const Address& address() const { return address_; }
+  // Of all calls that were answered; zero before the first.
+  Duration shortest_trip() const { return shortest_trip_.value_or(Duration{}); }
   // Hears nothing without `allows_for_line`.
   const AnswerFlow& flow() const { return flow_; }
   // Who the other end has proven to be.
@@ -183,6 +185,7 @@ class Peer {
   std::optional<Instant> half_frame_at_;  // When the frame that is coming began, or was last found slow.
   Instant moved_at_{};
   AnswerFlow flow_;
+  std::optional<Duration> shortest_trip_;
   std::optional<TimerId> frame_timer_;  // Until the Hello is there; later, until a frame that has begun is whole.
   Notifier to_write_;
   Notifier written_;

@@ -4,7 +4,7 @@
 // One worker for each server of the cluster. It takes jobs in order of queueing;
 // jobs of different objects are independent, so a few batches are under way at
 // once, and small jobs pass big ones. A job ends by JobsDone in the log; until then it is done again after any
-// failure, which its target answers with "already".
+// failure, which its target answers with "already". worker_versions.cc has the way of the versions.
 #pragma once
 
 #include <array>
@@ -22,6 +22,7 @@
 #include "common/env/task.h"
 #include "common/wire/part_carrier.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/core/batch_length.h"
 #include "nm/core/refused_jobs.h"
 #include "nm/replication/aside_teller.h"
 #include "nm/servers/server_links.h"
@@ -87,6 +88,11 @@ class ReplicationWorker {
   const LineWindow* line() const { return &chunks_; }  // That carry_big() uses.
 
  private:
+  static constexpr uint64_t kBatchBytes = 4 << 20;
+  static constexpr uint64_t kSmallJobBytes = 1 << 20;
+  // With their chunks. Each batch leaves a long line idle for some round trips.
+  static constexpr LineBudget kJobBytes{kBatchBytes, kBatchBytes, 16 << 20, std::chrono::seconds(1)};
+
   // Batches that take their jobs by one rule.
   struct Intake {
     bool may_find_more() const { return woken || after != 0; }
@@ -104,8 +110,11 @@ class ReplicationWorker {
   std::vector<Job> take_promised();
   Task<void> rest_from_promised();
   std::string acting_half() const;
+  Duration shortest_trip(const std::string& server) const;
   std::vector<Job> without_hopeless(std::vector<Job> jobs);
   Task<void> carry(Intake* intake, std::vector<Job> jobs);
+  // To the part that was carried, so that whoever waits for later versions goes on waiting.
+  static void cut_job(Job* job, Version upto, const wire::FetchedPart& part);
   wire::FetchItem as_item(const Job& job) const;
   bool is_limited() const;
   // `rest`: those of a batch whose versions pushes were bringing.
@@ -182,6 +191,7 @@ class ReplicationWorker {
   LineWindow chunks_;
   LineBudget batch_;      // Of one FETCH.
   LineBudget job_bytes_;  // Of the jobs of one batch.
+  BatchLength batch_length_;
   std::map<uint64_t, std::weak_ptr<Semaphore>> big_files_;  // Those whose chunks are being carried.
   TaskGroup tasks_;
 };

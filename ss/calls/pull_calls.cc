@@ -103,6 +103,7 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
   *fetch.mutable_items() = std::move(*request.mutable_items());
   fetch.set_bytes_max(request.bytes_max());
   fetch.set_unless_pushed(apply.arriving() == 0);
+  const uint64_t fetch_bytes = link->fetch_bytes();
   CO_ASSIGN_OR_RETURN(auto fetched, co_await link->fetch(request.source(), fetch, kFetchTimeout));
   // Answered at once, the name node would come with the same jobs again, and with no others.
   while (is_all_pushed(fetched) && state_->env.clock.now() < until) {
@@ -114,7 +115,8 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
   const Instant chunks_until = std::clamp(state_->env.clock.now() + kChunksForMin, until, until + kPullFor);
   const NotCarried failed = co_await carry_files(&state_->env.executor, versions_in(fetched),
                                                  std::bind_front(&PullCalls::pull_chunks, this, link, request.source(), chunks_until), link->chunks());
-  const auto rest = rest_in_parts(fetch, fetched);
+  // Not while answers grow: all parts would stay as short as the first.
+  const auto rest = link->fetch_bytes() > fetch_bytes ? std::nullopt : rest_in_parts(fetch, fetched);
   wire::PullReply reply;
   std::vector<int> file_of_item;
   for (auto& file : *fetched.mutable_files()) {

@@ -48,6 +48,7 @@ class DirectLink {
 
   // Of no more than the line brings soon: other calls wait behind its answer.
   Task<Result<wire::FetchReply>> fetch(wire::Endpoint other, wire::FetchRequest request, Duration timeout);
+  uint64_t fetch_bytes() const { return fetch_.bytes; }  // How much that is now.
   LineWindow* chunks() { return &chunks_; }
 
   // Whoever waits for an answer waits no longer.
