@@ -73,9 +73,11 @@ TEST_P(Backlogs, ThePartsOfALogDoNotWaitForEachOther) {
 TEST_P(Backlogs, AFileThatWasQueuedBehindALogDoesNotWaitForAllOfIt) {
   leave_a_log_behind(3000);
   put("/behind", some_bytes(2, 100'000));
+  ASSERT_TRUE(world_.run_until([&] { return job_of("/t/behind").has_value(); }, 1s));
   start();
   ASSERT_TRUE(world_.run_until([&] { return !job_of("/t/behind"); }, 1min));
-  EXPECT_TRUE(job_of("/t/log"));
+  ASSERT_TRUE(job_of("/t/log"));
+  EXPECT_LT(job_of("/t/log")->from.counter, 1000u);
 }
 
 // What the name node takes for confirmed is there after each of them.
@@ -113,6 +115,21 @@ TEST_P(Backlogs, ALogThatFitsOnlyInPartGoesOnWhenThereIsRoom) {
   world_.host("ss1_backup").disk.set_quota(std::nullopt);
   trips_until_it_has_all();
   expect_whole_on_backup();
+}
+
+TEST_P(Backlogs, HintsThatFitOnlyInPartStayUntilThereIsRoom) {
+  put("/log", some_bytes(1, 200'000));
+  leave();
+  append(800, 20'000);
+  wait_for_hints(800);
+  world_.kill(*world_.find_process("ss1"));
+  world_.host("ss1_backup").disk.leave_free(30 << 20);
+  start();
+  world_.run_for(30s);
+  EXPECT_GT(hints(), 0u);
+  world_.host("ss1_backup").disk.set_quota(std::nullopt);
+  trips_until_it_has_all();
+  get_tree();
 }
 
 TEST_P(Backlogs, HintsOfLinesComeWithTheirChunks) {

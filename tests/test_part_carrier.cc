@@ -109,9 +109,15 @@ TEST_F(PartCarrier, NoMoreThanTheLineTakes) {
 
 TEST_F(PartCarrier, VersionsThatGrowComeInShorterParts) {
   const RestInParts planned = rest();
-  halves_.fitting = 40;
+  halves_.fitting = 60;
   EXPECT_EQ(carry(planned).upto.counter, 1000u);
-  EXPECT_LT(halves_.fetches, 30u);
+  EXPECT_LE(halves_.fetches, 22u) << "24 if each took two";
+}
+
+TEST_F(PartCarrier, VersionsThatGrowVeryMuchEndItAtOnce) {
+  const RestInParts planned = rest();
+  halves_.fitting = 5;
+  EXPECT_EQ(carry(planned).upto.counter, 105u);
 }
 
 TEST_F(PartCarrier, ARefusedPartAndThoseBehindItDoNotCount) {

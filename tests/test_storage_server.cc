@@ -174,6 +174,29 @@ TEST_F(StorageServerTest, ABackupAppliesAndANewerEpochEndsAnOlderOne) {
   EXPECT_EQ(read(6, 0), "new primary");
 }
 
+// The first waits while its chunk is hashed.
+TEST_F(StorageServerTest, AnApplyInOrderDoesNotOvertakeTheOneBefore) {
+  const Bytes content(200'000, 'a');
+  wire::ApplyRequest first, second;
+  wire::VersionRecord* big = first.add_items()->mutable_version();
+  *big = record(kFile, {Epoch{4}, 1}, {}, "");
+  big->set_size_bytes(content.size());
+  big->add_chunks()->set_hash(Bytes(chunk_hash(content).view()));
+  big->mutable_chunks(0)->set_size(content.size());
+  wire::EnclosedChunk* chunk = first.mutable_enclosed()->add_chunks();
+  chunk->set_file_id(kFile);
+  chunk->set_hash(big->chunks(0).hash());
+  chunk->set_content(content);
+  *second.add_items()->mutable_version() = record(kFile, {Epoch{4}, 2}, {Epoch{4}, 1}, "second");
+  for (wire::ApplyRequest* request : {&first, &second}) {
+    request->set_epoch(4);
+    request->set_in_order(true);
+  }
+  const auto unanswered = nm_.server->call(wire::APPLY, first.SerializeAsString(), {}, 10s);
+  EXPECT_TRUE(order<wire::ApplyReply>(wire::APPLY, second).value().keeps_order());
+  EXPECT_EQ(read(kFile, 0), "second");
+}
+
 TEST_F(StorageServerTest, WhatIsSetAsideStaysReadableByVersion) {
   serve(7);
   ASSERT_EQ(put(kFile, 7, 1, "base"), "7.1@7");

@@ -56,12 +56,16 @@ class PartCarrier {
   }
 
  private:
+  void end_at(Version last) {
+    end_ = std::min(end_, last);
+    changed_.notify_all();
+  }
+
   Task<void> part(Version from, Version to, std::unique_ptr<LineWindow::Share> share) {
     while (from < std::min(to, end_)) {
       const Version reached = co_await carry_some(from, to);
       if (!reached) {
-        end_ = std::min(end_, from);
-        changed_.notify_all();
+        end_at(from);
         break;
       }
       from = reached;
@@ -83,6 +87,8 @@ class PartCarrier {
     if (last <= from || last > to) co_return Version{};
     const int count = file.versions_size();
     if (last < to) rest_.part_versions = with_margin(count);
+    // The parts behind this one hold their share of the line while they wait for its rest.
+    if (to.counter - last.counter > static_cast<uint64_t>(count)) end_at(last);
     while (sent_ != from && from < end_) {
       auto changed = changed_.wait();
       co_await changed;

@@ -179,7 +179,9 @@ Task<std::vector<HintDelivery::Read>> HintDelivery::read_some(std::span<const Wa
     TaskGroup reading(env_.executor);
     for (size_t i = first; i < read.size(); ++i) reading.spawn(read_hint(&read[i], read[i].wanted.hint.bytes <= enclosed_max));
     co_await reading.join();
-    const bool quick = env_.clock.now() - began < line->apply.quick;
+    int calls = 1;  // For one hint, each behind the other.
+    for (const Read& one : std::span(read).subspan(first)) calls = std::max(calls, one.enclosed ? 1 + one.enclosed->chunks_size() : 1);
+    const bool quick = env_.clock.now() - began < calls * line->apply.quick;
     const size_t count = read.size() - first;
     line->reads_at_once = std::clamp<size_t>(quick ? line->reads_at_once + count : count / 2, 1, kHintsReadAtOnce);
     for (size_t i = first; i < read.size(); ++i) {
@@ -206,7 +208,9 @@ Task<Result<HintDelivery::Applied>> HintDelivery::send(std::string target, const
   const Instant left = env_.clock.now();
   auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, *request);
   LineBudget& budget = lines_.at(target).apply;
-  budget.carried(in_call, env_.clock.now() - left, applied && in_call >= budget.bytes);
+  const auto peer = links_->peer(target);
+  const Duration trip = peer ? std::min(peer->shortest_trip(), AnswerFlow::kRoundTripMax) : Duration{};
+  budget.carried(in_call, env_.clock.now() - left - trip, applied && in_call > budget.bytes / 2);
   if (!applied) co_return std::unexpected(applied.error());
   if (applied->outcomes_size() != request->items_size()) co_return fail(Code::kInternal, "an answer with other versions");
   co_return Applied{*std::move(applied), incarnation};

@@ -166,7 +166,7 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
         job.bytes = 0;
       }
       const bool is_too_much = bytes + job.bytes > std::min(job_bytes_.bytes, intake->job_bytes_max) || batch.size() == length;
-      if (!batch.empty() && (is_too_much || long_jobs_.contains(job.object) || long_jobs_.contains(batch.front().object))) {
+      if (!batch.empty() && (is_too_much || job.object == long_job_ || batch.front().object == long_job_)) {
         if (goes_on) intake->after = batch.back().sequence;
         return batch;
       }
@@ -323,7 +323,7 @@ wire::JobDone ReplicationWorker::as_done(const Job& job) {
 void ReplicationWorker::done(const Job& job, bool partial) {
   if (job.to) refused_.taken(job.object);
   if (job.to) lack_more_.erase(job.object);
-  if (job.to) long_jobs_.erase(job.object);
+  if (job.to && !partial && job.object == long_job_) long_job_ = kNoFile;
   done_.push_back(as_done(job));
   done_.back().set_partial(partial);
 }

@@ -119,6 +119,7 @@ class ReplicationWorker {
   bool is_limited() const;
   // `rest`: those of a batch whose versions pushes were bringing.
   Task<bool> carry_versions(std::string source, std::vector<Job> jobs, bool rest = false);
+  void note_long(FileId file);
   // Of a job whose first part has arrived. `ends` outlives it.
   Task<void> carry_rest(PartEnds* ends, Job job, RestInParts parts);
   // `doubts`: as they were when the first part was asked for.
@@ -184,8 +185,9 @@ class ReplicationWorker {
   RefusedJobs refused_;
   // The target lacked more than was enclosed. It is asked what it lacks, until a job of that file gets on.
   std::set<FileId> lack_more_;
-  // Each has filled a FETCH by itself, and has more. It gets a batch of its own, so that no other job waits for all its parts.
-  std::set<FileId> long_jobs_;
+  // It has filled a FETCH by itself, and has more. It gets a batch of its own, in which its parts go several at once. One job
+  // at a time does, so that the other batch is there for all others.
+  FileId long_job_ = kNoFile;
   // The big file that was refused and tried again last. They go one at a time: together none might fit.
   FileId tried_again_ = kNoFile;
   LineWindow chunks_;

@@ -97,7 +97,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
       if (partial) cut_job(&brought, upto, file.part());
       done(brought, partial);
       if (partial && std::ranges::count_if(pulled->files(), &wire::PulledFile::has_upto) == 1)
-        long_jobs_.insert(brought.object);
+        note_long(brought.object);
       progress = true;
     }
     if (file.applied().outcome() == wire::ApplyOutcome::CHUNK_MISSING)
@@ -226,7 +226,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
       case Carried::kPart:
         done(jobs[i], carried[i] == Carried::kPart);
         if (carried[i] == Carried::kPart && job_of_item.front() == i && job_of_item.back() == i)
-          long_jobs_.insert(jobs[i].object);
+          note_long(jobs[i].object);
         any = true;
         break;
       case Carried::kMisfit: misfits.push_back(jobs[i]); break;
@@ -253,18 +253,23 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   co_return all || any;
 }
 
+void ReplicationWorker::note_long(FileId file) {
+  if (!under_way_.contains(long_job_)) long_job_ = file;
+}
+
 bool ReplicationWorker::goes_on_in_parts(uint64_t doubts) const {
   return paused_ == 0 && doubts == doubts_ && !is_limited();
 }
 
 Task<void> ReplicationWorker::carry_rest(PartEnds* ends, Job job, RestInParts parts) {
+  const auto peer = links_->peer(target_);
   const CarriedParts carried = co_await carry_parts(env_, ends, &chunks_, std::move(parts));
   if (!carried.upto) co_return;
-  confirm(carried.target_lsn);
+  // Else it may have started again since its last answer, with another disk.
+  if (peer == links_->peer(target_)) confirm(carried.target_lsn);
   const bool partial = carried.upto != job.to;
   if (partial) cut_job(&job, carried.upto, carried.part);
   done(job, partial);
-  if (partial) long_jobs_.insert(job.object);
 }
 
 // What goes to the target is counted, and slowed down where it is to be.
