@@ -25,6 +25,13 @@ class PassingFaults : public OnePair {
       put(path, files_[path]);
     }
   }
+  // The moves of a retirement add some 2 MB to a log. What was spoilt before is to stay most of it, or the
+  // disk only has bad blocks.
+  uint64_t fill_logs() {
+    for (int n = 0; n < 4; ++n) put("/filler", some_bytes(100 + n, 1'000'000));
+    perform("WAIT");
+    return 4'000'000;
+  }
   void end(const std::string& host) {
     world_.kill(*world_.find_process(host));
     world_.run_for(5s);
@@ -389,7 +396,7 @@ class DeletedApart : public PassingFaults {
   void SetUp() override {
     start(kServer, {"--hint-bytes", "0"});
     put("/a", "one");
-    perform("WAIT");
+    const uint64_t filled = fill_logs();
     end("ss1");
     put("/a", files_["/a"] = some_bytes(1, 900'000));
     perform("DELETE /a");
@@ -398,7 +405,7 @@ class DeletedApart : public PassingFaults {
       cluster_.start(half, kServer);
       run_for(20s);
     }
-    ASSERT_TRUE(disk("ss1_backup").spoil("/data/segments/0000000000000000.log", 0, 890'000));
+    ASSERT_TRUE(disk("ss1_backup").spoil("/data/segments/0000000000000000.log", 0, filled + 890'000));
     begin_to_retire();
   }
 };
@@ -492,7 +499,7 @@ TEST_F(OneBadPlace, IsNotWaitedFor) {
 
 TEST_F(OneBadPlace, AMoveWaitsForThePartnersDisk) {
   // All but its end, which is written to.
-  ASSERT_TRUE(disk("ss1_backup").spoil("/data/segments/0000000000000000.log", 0, 900'000));
+  ASSERT_TRUE(disk("ss1_backup").spoil("/data/segments/0000000000000000.log", 0, 900'000 + fill_logs()));
   begin_to_retire();
   EXPECT_FALSE(retires_within(3min));
   read_again("ss1_backup");
