@@ -24,12 +24,12 @@ class Backlogs : public SlowLines, public testing::WithParamInterface<std::strin
     end(begin("WAIT"));
     world_.kill(*world_.find_process("ss1_backup"));
   }
-  void append(int count, size_t size = 20) {
-    SimClient& alice = cluster_.client("alice");
+  void append(int count, size_t size = 20, const std::string& user = "alice") {
+    SimClient& writer = cluster_.client(user);
     for (int n = 0; n < count; ++n) {
       const Bytes more = some_bytes(tree_["/log"].size(), size);
       tree_["/log"] += more;
-      const auto done = alice.await(alice.session().append("/t/log", more), 10s);
+      const auto done = writer.await(writer.session().append("/t/log", more), 10s);
       ASSERT_TRUE(done && *done);
     }
   }
@@ -127,6 +127,26 @@ TEST_P(Backlogs, HintsThatFitOnlyInPartStayUntilThereIsRoom) {
   start();
   world_.run_for(30s);
   EXPECT_GT(hints(), 0u);
+  world_.host("ss1_backup").disk.set_quota(std::nullopt);
+  trips_until_it_has_all();
+  get_tree();
+}
+
+// It takes more than its job tells before it is full, and retention drops the chunk that the first of those
+// went onto.
+TEST_P(Backlogs, HintsRestoreAHalfThatHasGotAheadOfItsJob) {
+  put("/log", some_bytes(1, 200'000));
+  append(1, 30'000);
+  leave();
+  world_.run_for(5s);
+  append(799, 20'000);
+  append(1, 20'000, "sync-bob");
+  wait_for_hints(800);
+  world_.host("ss1_backup").disk.leave_free(30 << 20);
+  start();
+  world_.run_for(5s);
+  world_.kill(*world_.find_process("ss1"));
+  world_.run_for(20s);
   world_.host("ss1_backup").disk.set_quota(std::nullopt);
   trips_until_it_has_all();
   get_tree();

@@ -144,8 +144,36 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
     CO_RETURN_IF_ERROR(co_await apply_enclosed(target, request, &read, &done, throttle));
     CO_RETURN_IF_ERROR(co_await apply(target, request, std::move(read), &done, throttle));
   }
+  std::vector<Task<void>> asking;
+  for (auto first = wanted.begin(), last = first; first != wanted.end(); first = last) {
+    last = std::ranges::upper_bound(wanted, first->job, {}, &Wanted::job);
+    if (done[first->job].diverged) asking.push_back(pass_over_had(target, {first, last}, jobs[first->job].to, &done[first->job]));
+  }
+  co_await side_by_side(&env_.executor, std::move(asking));
   for (Done& one : done) one.goes_on = one.goes_on && !one.diverged;
   co_return done;
+}
+
+// An attempt that failed may have brought more than its job tells. Once retention has taken those versions there, the target lacks
+// what their hints go onto.
+Task<void> HintDelivery::pass_over_had(std::string target, std::span<const Wanted> hints, Version job_to, Done* done) {
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(hints.front().hint.object));
+  const auto stat = co_await call_server<wire::MemberStatReply>(links_, std::move(target), wire::MEMBER_STAT, ask);
+  if (!stat) co_return;
+  const HalfView line = half_view(*stat);
+  for (const Wanted& one : hints) {
+    const Version version = one.hint.version;
+    if (version <= done->upto) continue;
+    // The head itself may lack its content.
+    if (version == line.head || !is_in_line(line, version)) break;
+    *done = {.upto = version,
+             .bytes = done->bytes + one.hint.bytes,
+             .goes_on = version != job_to,
+             .keeper = done->keeper,
+             .log_end = done->log_end,
+             .incarnation = done->incarnation};
+  }
 }
 
 Task<void> HintDelivery::read_hint(Read* hint, bool with_chunks) {
