@@ -144,24 +144,29 @@ Task<Result<std::vector<HintDelivery::Done>>> HintDelivery::bring(std::string ta
     CO_RETURN_IF_ERROR(co_await apply_enclosed(target, request, &read, &done, throttle));
     CO_RETURN_IF_ERROR(co_await apply(target, request, std::move(read), &done, throttle));
   }
+  std::vector<Status> asked(jobs.size());
   std::vector<Task<void>> asking;
   for (auto first = wanted.begin(), last = first; first != wanted.end(); first = last) {
     last = std::ranges::upper_bound(wanted, first->job, {}, &Wanted::job);
-    if (done[first->job].diverged) asking.push_back(pass_over_had(target, {first, last}, jobs[first->job].to, &done[first->job]));
+    const size_t i = first->job;
+    if (done[i].diverged) asking.push_back(result_into(pass_over_taken(target, {first, last}, jobs[i].to, &done[i]), &asked[i]));
   }
   co_await side_by_side(&env_.executor, std::move(asking));
+  // Else what it has might be set aside as being in the way.
+  for (const Status& one : asked) {
+    if (!one && one.error().code == Code::kUnavailable) co_return std::unexpected(one.error());
+  }
   for (Done& one : done) one.goes_on = one.goes_on && !one.diverged;
   co_return done;
 }
 
 // An attempt that failed may have brought more than its job tells. Once retention has taken those versions there, the target lacks
 // what their hints go onto.
-Task<void> HintDelivery::pass_over_had(std::string target, std::span<const Wanted> hints, Version job_to, Done* done) {
+Task<Status> HintDelivery::pass_over_taken(std::string target, std::span<const Wanted> hints, Version job_to, Done* done) {
   wire::MemberStatRequest ask;
   ask.set_file_id(number(hints.front().hint.object));
-  const auto stat = co_await call_server<wire::MemberStatReply>(links_, std::move(target), wire::MEMBER_STAT, ask);
-  if (!stat) co_return;
-  const HalfView line = half_view(*stat);
+  CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links_, target, wire::MEMBER_STAT, ask));
+  const HalfView line = half_view(stat);
   for (const Wanted& one : hints) {
     const Version version = one.hint.version;
     if (version <= done->upto) continue;
@@ -174,6 +179,7 @@ Task<void> HintDelivery::pass_over_had(std::string target, std::span<const Wante
              .log_end = done->log_end,
              .incarnation = done->incarnation};
   }
+  co_return Status{};
 }
 
 Task<void> HintDelivery::read_hint(Read* hint, bool with_chunks) {

@@ -116,8 +116,8 @@ class HintDelivery {
                               Throttle throttle);
   // Asks which chunks the target lacks, and finds out why it does not take one.
   Task<Status> apply(std::string target, wire::ApplyRequest request, std::vector<Read> read, std::vector<Done>* done, Throttle throttle);
-  // Of the hints of one job, of which the target has not taken one.
-  Task<void> pass_over_had(std::string target, std::span<const Wanted> hints, Version job_to, Done* done);
+  // After one of a job's `hints` has failed: the job goes on behind those that the target has taken earlier.
+  Task<Status> pass_over_taken(std::string target, std::span<const Wanted> hints, Version job_to, Done* done);
   struct Applied {
     wire::ApplyReply reply;
     uint64_t incarnation = 0;  // Of the target.
