@@ -9,28 +9,23 @@ export FAR=2
 . "$(dirname "${BASH_SOURCE[0]}")/lines/machines.sh"
 
 cd "$folder"
-lines() { seq -f "APPEND /$1/log $(printf %090d 0) %g" 20000 | understudy -q; }
-edits() { for n in {1..3000}; do printf 'WRITE /%s/text %d\n0 Word\nETIRW\n' "$1" $((3200 + n % 32)); done | understudy -q; }
-documents() { make_tree "documents$1" 1000 200000 && understudy -q PUT -r "documents$1" "/$1/documents"; }
-files() { make_tree "files$1" 50000 1000 && understudy -q PUT -r "files$1" "/$1/files"; }
+declare -A versions=([lines]=20000 [edits]=3000 [documents]=1000 [files]=50000)
+lines() { seq -f "APPEND /$1/log $(printf %090d 0) %g" "${versions[lines]}" | understudy -q; }
+edits() { for n in $(seq "${versions[edits]}"); do printf 'WRITE /%s/text %d\n0 Word\nETIRW\n' "$1" $((3200 + n % 32)); done | understudy -q; }
+documents() { make_tree "documents$1" "${versions[documents]}" 200000 && understudy -q PUT -r "documents$1" "/$1/documents"; }
+files() { make_tree "files$1" "${versions[files]}" 1000 && understudy -q PUT -r "files$1" "/$1/files"; }
 mkdir first
 head -c 12000000 /dev/urandom | base64 >first/log
 seq -f 'This is sentence %g.' 45000 >first/text
 for machine in 2 4; do understudy -q PUT -r first /$machine; done
 
-all_is_hinted() {
-  local before
-  before=$(member ss1_backup hints)
-  sleep 2.5
-  [ "$before" != 0 ] && member_is ss1_backup hints "$before"
-}
 come_back() { start_half ss1_backup "$1" && disown -a && understudy -q WAIT; }
 # miss WHAT MACHINE: sets `took`.
 miss() {
   understudy -q WAIT
   end_by TERM ss1_backup
   "$1" "$2"
-  [ "${HINTS:-on}" = off ] || until_true 300 all_is_hinted
+  [ "${HINTS:-on}" = off ] || until_true 300 member_is ss1_backup hints "${versions[$1]}"
   took=$(now_ms)
   come_back "$2"
   took=$(($(now_ms) - took))

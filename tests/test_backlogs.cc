@@ -1,5 +1,6 @@
 // A half that is far returns to a log with many new lines, or to many small files. Times are the simulator's.
 #include "nm/catalogue/catalogue.h"
+#include "ss/storage_server.h"
 #include "tests/slow_lines.h"
 
 namespace understudy::sim {
@@ -87,7 +88,16 @@ TEST_P(Backlogs, ThePartsOfALogOutlastPowerCuts) {
   int cuts = 0;
   for (uint64_t place = 3; job_of("/t/log"); place += 2) {
     start();
-    ASSERT_TRUE(world_.run_until([&] { return answers_[wire::FETCH] > 0 || hints() > 0; }, 1min));
+    Version confirmed;  // The comparison of the halves would set a wrong one right.
+    auto goes_on = [&] {
+      const auto job = job_of("/t/log");
+      confirmed = std::max(confirmed, job ? job->from : catalogue().find("/t/log")->announced);
+      return answers_[wire::FETCH] > 0;
+    };
+    ASSERT_TRUE(world_.run_until(goes_on, 1min));
+    const auto stat =
+        cluster_.server("ss1_backup")->state()->store->member_stat(catalogue().find("/t/log")->id);
+    EXPECT_GE(stat.value().head().counter(), confirmed.counter) << "after the cut before " << place;
     host.disk.cut_power_at(place);
     world_.run_until([&] { return !job_of("/t/log") || cluster_.server("ss1_backup") == nullptr; }, 1min);
     cuts += cluster_.server("ss1_backup") == nullptr ? 1 : 0;

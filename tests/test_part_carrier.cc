@@ -1,4 +1,4 @@
-// Several parts of one file's history on their way, between two halves that do as a test tells them.
+// Several parts of one job on their way, between two halves that do as a test tells them.
 #include <gtest/gtest.h>
 
 #include "common/env/env_util.h"

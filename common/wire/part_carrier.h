@@ -1,4 +1,4 @@
-// Brings a long history of one file to the other half in several parts at once. One after the other, each
+// Brings the many versions of one job to the other half in several parts at once. One after the other, each
 // part would wait a round trip for the answer to the last.
 //
 // The versions of an epoch are numbered without gaps, so a part can be asked for before the one in front of

@@ -128,9 +128,7 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   }
   Brought brought{.items = {}, .log_end = applied.lsn()};
   for (int i = 0; i < told.items_size(); ++i) {
-    const auto outcome = applied.outcomes(i).outcome();
-    if (outcome == wire::ApplyOutcome::APPLIED || outcome == wire::ApplyOutcome::ALREADY)
-      brought.items.push_back(told.items(i));
+    if (is_taken(applied.outcomes(i))) brought.items.push_back(told.items(i));
   }
   co_return brought;
 }

@@ -1,4 +1,4 @@
-// The parts of a long history on their way from the acting primary through here to the other half.
+// The parts of a job on their way from the acting primary through here to the other half.
 #pragma once
 
 #include <functional>

@@ -341,10 +341,7 @@ void SyncWrites::take_answer(const Pushed& pushed, const SecondHolders::Answer& 
       file.lacks = Lacks::kUnknown;
       return;
     }
-    if (outcome.outcome() != wire::ApplyOutcome::APPLIED &&
-        outcome.outcome() != wire::ApplyOutcome::ALREADY) {
-      return put_off(pushed.file, outcome.text());
-    }
+    if (!is_taken(outcome)) return put_off(pushed.file, outcome.text());
     const auto& [version, checkpoint] = pushed.versions[i];
     // A job may have brought it first.
     if (outcome.outcome() == wire::ApplyOutcome::APPLIED || version > file.held)

@@ -117,7 +117,7 @@ struct ServerState {
   bool stops_unheard = false;  // It is to stop, and has no name node: a change would stay on this disk.
   RequestObserver* observer = nullptr;
 
-  FileGates parts;  // At which the parts of a long history take turns.
+  FileGates parts;  // At which the parts of a job take turns.
   // APPLY and SET_ASIDE under way: a new epoch begins behind them.
   uint32_t applies = 0;
   Notifier applies_ended;
