@@ -83,6 +83,7 @@ class FailoverDriver {
   const FailoverMetrics& metrics() const { return metrics_; }
   ReplicationWorker* worker(const std::string& server) { return workers_.of(server); }
   const ReturningHalves& returning() const { return returning_; }
+  ReturningHalves& returning() { return returning_; }
   DamagedHalves& damaged_halves() { return damaged_halves_; }
   // As the log says, unless it is held back as damaged.
   bool is_in_sync(const Server& server) const { return server.in_sync && !damaged_halves_.is_held(server); }

@@ -356,8 +356,7 @@ Task<Result<uint64_t>> HintKeeper::keep(std::string target, std::string source, 
   uint64_t inline_bytes = 0, put_bytes = 0;  // Other changes of a big file share most of its chunks.
   for (const wire::VersionRecord& version : versions) {
     inline_bytes += version.inline_content().size();
-    const bool put = version.kind() == wire::CHANGE_CREATE || version.kind() == wire::CHANGE_PUT;
-    if (put && is_big(version)) put_bytes += version.size_bytes();
+    if (is_big_put(version)) put_bytes += version.size_bytes();
   }
   if (sync && store_->room_bytes(sync) < inline_bytes + put_bytes) co_await store_->trims_ended();
   HintTurns::Turn turn(&turns_);

@@ -8,6 +8,7 @@
 #include "common/base/path.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/told_space.h"
 #include "nm/failover/untold_copies.h"
 #include "nm/replication/replication_workers.h"
 
@@ -32,7 +33,7 @@ class ReturningHalves::UnderWay {
   UnderWay(const UnderWay&) = delete;
   UnderWay& operator=(const UnderWay&) = delete;
   ~UnderWay() {
-    all_->finishing_.erase(server_);
+    for (auto* halves : {&all_->finishing_, &all_->holding_, &all_->refusing_}) halves->erase(server_);
     all_->under_way_.erase(server_);
     all_->ended_.notify_all();
   }
@@ -213,6 +214,20 @@ Task<Status> ReturningHalves::until_hints_are_gone(ServerId target) {
 bool ReturningHalves::only_lags(const std::string& server, Incarnation incarnation) const {
   const auto at = under_way_.find(server);
   return at != under_way_.end() && at->second->is_filling(incarnation);
+}
+
+bool ReturningHalves::can_hold(const Server& half) const {
+  if (half.failed || !only_lags(half.name, half.incarnation) || !links_->peer(half.name)) return false;
+  return !refusing_.contains(half.name) && workers_->of(half.name)->refused().size() == 0 &&
+         !refuses_content(links_->find(half.name)->last_heartbeat);
+}
+
+bool ReturningHalves::holds(const Server& half) const {
+  return (holding_.contains(half.name) || is_finishing(half.name)) && can_hold(half);
+}
+
+void ReturningHalves::note_refusal(const std::string& server) {
+  if (under_way_.contains(server)) refusing_.insert(server);
 }
 
 const ResyncProgress* ReturningHalves::progress(const std::string& server) const {

@@ -50,9 +50,16 @@ class ReturningHalves {
   bool only_lags(const std::string& server, Incarnation incarnation) const;
   // Under way; nullptr: none is.
   const ResyncProgress* progress(const std::string& server) const;
-  // The last step: promised hints are handed off, then it is in sync. Sync writes wait for that: a new hint
-  // would put it off.
+  // The last step: promised hints are handed off, then it is in sync. A new hint would put that off.
   bool is_finishing(const std::string& server) const { return finishing_.contains(server); }
+  // Whether it could be the second holder of sync writes: it only lags, and has refused nothing. Before its
+  // comparison a version of its own may be in the way, whose rescue would wait for the very write.
+  bool can_hold(const Server& half) const;
+  // Whether it is that already. It stays so for this return: the hints do not know at once what it has got.
+  bool holds(const Server& half) const;
+  void let_hold(const Server& half) { holding_.insert(half.name); }
+  // It is not asked again in this return.
+  void note_refusal(const std::string& server);
   // Whether that start of it was filled.
   bool is_filled(const std::string& server, Incarnation incarnation) const {
     auto filled = filled_.find(server);
@@ -85,7 +92,7 @@ class ReturningHalves {
   Notifier ended_;
   std::map<std::string, std::pair<Incarnation, Way>> next_way_;  // After an attempt that failed.
   std::map<std::string, Resync*> under_way_;                     // Each lives in its task.
-  std::set<std::string> finishing_;
+  std::set<std::string> finishing_, holding_, refusing_;
   std::map<std::string, std::set<std::string>> told_;  // From one resync of a half to its next.
   std::map<std::string, RefusedJobs> without_room_;    // For both halves of a pair.
   std::map<std::string, std::pair<Incarnation, Instant>>

@@ -10,6 +10,7 @@
 #include "nm/core/machines.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/failover/hint_keeper.h"
+#include "nm/replication/hinted_chunks.h"
 #include "nm/replication/lost_versions.h"
 #include "nm/replication/replication_worker.h"
 #include "nm/servers/server_calls.h"
@@ -21,6 +22,15 @@ using namespace std::chrono_literals;
 
 constexpr Duration kHeldYet = 50ms;  // A refusal may pass by itself.
 constexpr Duration kPatience = 20s;
+constexpr uint64_t kRoomOfAHalf = uint64_t{1} << 60;  // For a storage server, which adds to it.
+
+// About: other changes of a big file than a PUT share most of its chunks.
+uint64_t bytes_as_hints(const wire::ApplyRequest& apply) {
+  uint64_t bytes = 0;
+  for (const auto& item : apply.items())
+    bytes += hint_record_bytes(item.version()) + (is_big_put(item.version()) ? item.version().size_bytes() : 0);
+  return bytes;
+}
 
 }  // namespace
 
@@ -36,6 +46,14 @@ Status SyncCalls::hints_back_up(const Server& source, const Server& target) {
   return fail(Code::kUnavailable, source.name + " shares its machine with the name node, so nobody else could hold what is written");
 }
 
+// Hints go first: a half that is being filled is busy, and has failed not long ago.
+bool SyncCalls::goes_to_returning(const Server& source, const Server& target, uint64_t hint_bytes) {
+  const ReturningHalves& returning = failover_->returning();
+  if (returning.holds(target)) return true;
+  return returning.can_hold(target) && (!is_second_machine(source, target) || !hints_->possible(target.name) ||
+                                        hint_bytes > hints_->room_bytes(target.name));
+}
+
 wire::SecondCopy SyncCalls::second_copy(const std::string& name) {
   wire::SecondCopy route;
   route.set_direct(settings_.direct);
@@ -48,6 +66,8 @@ wire::SecondCopy SyncCalls::second_copy(const std::string& name) {
   *route.mutable_other() = catalogue_->endpoint(*other);
   route.set_in_sync(other->in_sync);
   if (other->in_sync) return route;
+  route.set_catches_up(goes_to_returning(*server, *other, 0));
+  if (route.catches_up()) return route;
   if (auto hints = hints_back_up(*server, *other); !hints) route.set_refusal(other->name + " is not in sync, and " + hints.error().message);
   return route;
 }
@@ -60,6 +80,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
   apply.set_epoch(number(epoch));
   for (auto& version : *request.mutable_versions()) *apply.add_items()->mutable_version() = std::move(version);
   if (request.has_enclosed()) *apply.mutable_enclosed() = std::move(*request.mutable_enclosed());
+  ReturningHalves& returning = failover_->returning();
   while (true) {
     const auto [server, pair, other, acting] = catalogue_->half(source);
     if (pair == nullptr || pair->acting != server->id || pair->epoch != epoch || server->incarnation != request.incarnation()) {
@@ -68,10 +89,15 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
     if (other == nullptr) co_return fail(Code::kUnavailable, pair->name + " has one server only; start its other half");
     const std::string target = other->name;
     Result<wire::ReplicateReply> reply = fail(Code::kUnavailable, target + " does not answer");
-    if (other->in_sync) {
+    if (!other->in_sync && apply.items().empty() && returning.can_hold(*other)) {
+      // It asks how much room there is.
+      reply = wire::ReplicateReply();
+      reply->set_room_bytes(kRoomOfAHalf);
+    } else if (other->in_sync || goes_to_returning(*server, *other, bytes_as_hints(apply))) {
+      if (!other->in_sync) returning.let_hold(*other);
       apply.set_pair(pair->name);
       if (links_->peer(target)) reply = co_await relay(source, target, &apply);
-    } else if (!failover_->returning().is_finishing(target)) {
+    } else if (!returning.is_finishing(target)) {
       if (auto possible = hints_back_up(*server, *other); !possible) {
         co_return fail(Code::kUnavailable, target + " is not in sync, and " + possible.error().message);
       }
@@ -85,8 +111,14 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
       }
       // It came to be in sync meanwhile.
       if (!reply && reply.error().code == Code::kConflict) reply = fail(Code::kUnavailable, reply.error().message);
-      if (reply) reply->set_room_bytes(hints_->room_bytes(target));
-      if (const Server* half = catalogue_->server(target); reply && half != nullptr && request.asks_of() != 0)
+      const Server* half = catalogue_->server(target);
+      const bool can_hold = half != nullptr && returning.can_hold(*half);
+      if (can_hold && !reply && reply.error().code == Code::kNoSpace) {
+        returning.let_hold(*half);
+        continue;
+      }
+      if (reply) reply->set_room_bytes(can_hold ? kRoomOfAHalf : hints_->room_bytes(target));
+      if (reply && half != nullptr && request.asks_of() != 0)
         *reply->mutable_held() = to_wire(hints_->held_by_promise(*half, FileId{request.asks_of()}));
     }
     if (reply || reply.error().code != Code::kUnavailable || env_.clock.now() >= end) co_return reply;
@@ -95,7 +127,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
 }
 
 Task<Status> SyncCalls::carry_big(std::string source, std::string target, wire::VersionRecord version) {
-  return failover_->worker(target)->carry_big(std::move(source), std::move(version));
+  return failover_->worker(target)->carry_awaited(std::move(source), std::move(version));
 }
 
 Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::string target, const wire::ApplyRequest* apply) {
@@ -134,6 +166,7 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
 Task<Result<wire::ReplicateReply>> SyncCalls::set_behind(std::string target, Epoch epoch, std::string why) {
   const auto refusal = fail(Code::kUnavailable, target + ": " + why);
   const auto [server, pair, other, acting] = catalogue_->half(target);
+  failover_->returning().note_refusal(target);
   if (pair == nullptr || pair->epoch != epoch || !server->in_sync) co_return refusal;
   log_warning(target + " does not take a version: " + why);
   wire::Command command;

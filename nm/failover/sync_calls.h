@@ -1,6 +1,7 @@
 // REPLICATE: the acting primary asks for a second holder of sync versions. The other half,
 // as long as the log says that it is in sync; once it does not, the hint store. So
 // nothing is acknowledged without a half before that half's in_sync is cleared.
+// What hints cannot hold goes to a half that has returned, once it is compared.
 #pragma once
 
 #include <functional>
@@ -51,6 +52,8 @@ class SyncCalls {
   bool is_second_machine(const Server& source, const Server& target) const;
   // Whether this name node can keep such a hint, or one that could lead in its place.
   Status hints_back_up(const Server& source, const Server& target);
+  // Whether a half that is not in sync is to hold what would take so many bytes as hints.
+  bool goes_to_returning(const Server& source, const Server& target, uint64_t hint_bytes);
   Task<Status> carry_big(std::string source, std::string target, wire::VersionRecord version);
   // `apply` outlives it.
   Task<Result<wire::ReplicateReply>> relay(std::string source, std::string target, const wire::ApplyRequest* apply);

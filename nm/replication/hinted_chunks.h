@@ -22,6 +22,9 @@ namespace understudy {
 
 // What the hint of a version takes without its chunks.
 inline uint64_t hint_record_bytes(const wire::VersionRecord& version) { return version.inline_content().size() + 256; }
+inline bool is_big_put(const wire::VersionRecord& version) {
+  return is_big(version) && (version.kind() == wire::CHANGE_CREATE || version.kind() == wire::CHANGE_PUT);
+}
 
 // On the way out: the chunks that some hints of one file name.
 class HintedChunks final : public ChunkSource {

@@ -85,6 +85,8 @@ class ReplicationWorker {
   void set_resync_rate(uint64_t bytes_per_s) { resync_rate_.set(bytes_per_s); }
   // The chunks of a version that the target lacks, from the source.
   Task<Status> carry_big(std::string source, wire::VersionRecord version);
+  // The same for a sync write: --resync-rate does not hold its file back meanwhile.
+  Task<Status> carry_awaited(std::string source, wire::VersionRecord version);
   const LineWindow* line() const { return &chunks_; }  // That carry_big() uses.
 
  private:
@@ -195,6 +197,7 @@ class ReplicationWorker {
   LineBudget job_bytes_;  // Of the jobs of one batch.
   BatchLength batch_length_;
   std::map<uint64_t, std::weak_ptr<Semaphore>> big_files_;  // Those whose chunks are being carried.
+  std::map<FileId, std::weak_ptr<Unit>> awaited_;  // By sync writes.
   TaskGroup tasks_;
 };
 

@@ -280,7 +280,9 @@ class ReplicationWorker::Receiving final : public ServerChunks {
 
   // A promised hint may have taken the place of one that was on its way, whose rest is fetched now.
   Task<void> ready_for(uint64_t bytes) override {
-    if (!worker_->is_limited()) co_return;
+    const auto awaited = worker_->awaited_.find(file_);
+    if (!worker_->is_limited() || (awaited != worker_->awaited_.end() && !awaited->second.expired()))
+      co_return;
     const Server* server = worker_->catalogue_->server(worker_->target_);
     if (!worker_->catalogue_->last_promised(server->id, file_)) co_await worker_->pace(bytes);
   }
@@ -304,6 +306,14 @@ class ReplicationWorker::Receiving final : public ServerChunks {
   ReplicationWorker* worker_;
   FileId file_;
 };
+
+Task<Status> ReplicationWorker::carry_awaited(std::string source, wire::VersionRecord version) {
+  std::erase_if(awaited_, [](const auto& one) { return one.second.expired(); });
+  auto& known = awaited_[FileId{version.file_id()}];
+  auto waits = known.lock();
+  if (!waits) known = waits = std::make_shared<Unit>();
+  co_return co_await carry_big(std::move(source), std::move(version));
+}
 
 Task<Status> ReplicationWorker::carry_big(std::string source, wire::VersionRecord version) {
   // A sync write and its job want the same chunks: who comes second finds them there.

@@ -30,8 +30,8 @@ void SecondCopies::learn(const wire::SecondCopy& route) {
   route_ = route;
   state_->partner = route.other().server();
   state_->relayed = route.in_sync() && !route.direct();
-  if (route.in_sync()) hint_room_.reset();
-  const bool hints = !route.in_sync() && route.refusal().empty() && state_->fence.serving() != kNoEpoch;
+  if (is_other_half()) hint_room_.reset();
+  const bool hints = !is_other_half() && route.refusal().empty() && state_->fence.serving() != kNoEpoch;
   if (hints && name_node_ != nullptr && !asking_for_room_) tasks_.spawn(ask_for_room());
 }
 
@@ -48,7 +48,7 @@ Task<void> SecondCopies::ask_for_room() {
 }
 
 Status SecondCopies::room_for(uint64_t new_bytes) const {
-  if (route_.in_sync() || !hint_room_ || new_bytes + kHintRecordBytes <= *hint_room_) return {};
+  if (is_other_half() || !hint_room_ || new_bytes + kHintRecordBytes <= *hint_room_) return {};
   return fail(Code::kUnavailable, "durability sync cannot be had: " + route_.other().server() +
                                       " is not in sync, and the hints would take more than --hint-bytes or the name node's disk");
 }

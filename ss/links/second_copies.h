@@ -32,7 +32,8 @@ class SecondCopies : public SecondHolders {
   void set_name_node(Peer* peer) { name_node_ = peer; }
 
   Status possible() const override;
-  bool is_other_half() const override { return route_.in_sync(); }
+  bool is_other_half() const override { return route_.in_sync() || route_.catches_up(); }
+  bool is_in_sync() const override { return route_.in_sync(); }
   Status room_for(uint64_t new_bytes) const override;
   Task<std::optional<Holding>> held(FileId file) override;
   Task<Result<Answer>> hold(Epoch epoch, Load load) override;

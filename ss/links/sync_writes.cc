@@ -113,7 +113,7 @@ void SyncWrites::close_if_settled(FileId file) {
 }
 
 Task<Status> SyncWrites::check_base(FileId file, RequestId request) {
-  if (holders_->is_other_half() || !co_await store_->has_damaged_chunk(file, {})) co_return Status{};
+  if (holders_->is_in_sync() || !co_await store_->has_damaged_chunk(file, {})) co_return Status{};
   if (store_->answered(file, request)) co_return Status{};  // carry() looks at the version that it made.
   co_return fail(Code::kStaleEpoch, std::string(kDamagedAlone));
 }

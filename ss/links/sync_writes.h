@@ -56,6 +56,8 @@ class SecondHolders {
   virtual Status possible() const = 0;
   // Who is to hold them, as far as is known; else hints do.
   virtual bool is_other_half() const { return false; }
+  // One that still catches up may not have what is damaged here.
+  virtual bool is_in_sync() const { return is_other_half(); }
   // Whether there is room for a version that adds so much to the one before it, as far as is known.
   virtual Status room_for(uint64_t) const { return {}; }
   struct Holding {
