@@ -271,8 +271,8 @@ void NameNode::close_parts() {
   trash_.reset();
   names_.reset();
   untold_copies_.reset();
-  announcements_.reset();
   sync_.reset();
+  announcements_.reset();
   lead_mover_.reset();
   hints_.reset();
   forced_promotion_.reset();
@@ -533,8 +533,9 @@ Task<Status> NameNode::lead() {
   forced_promotion_ = std::make_unique<ForcedPromotion>(env_, catalogue_.get(), this, &links_, failover_.get(), delivery_.get());
   hints_ = std::make_unique<HintKeeper>(env_, options_.durability, me_.id, catalogue_.get(), this, &links_, failover_.get(),
                                         hint_store_.get(), delivery_.get());
-  sync_ = std::make_unique<SyncCalls>(env_, options_.durability, me_.name(), catalogue_.get(), this, &links_, failover_.get(), hints_.get());
   announcements_ = std::make_unique<Announcements>(env_, catalogue_.get(), this, &links_, failover_.get());
+  sync_ = std::make_unique<SyncCalls>(env_, options_.durability, me_.name(), catalogue_.get(), this, &links_, failover_.get(), hints_.get(),
+                                      announcements_.get());
   untold_copies_ = std::make_unique<UntoldCopies>(env_, catalogue_.get(), &links_, failover_.get(), announcements_.get());
   lead_mover_ = std::make_unique<LeadMover>(env_, catalogue_.get(), this, raft_.get(), &failover_->monitor(), contacts_.get(), &machines_);
   sync_->on_wrong_machine([this] { return lead_mover_->can_lead_elsewhere(); }, [this] { lead_mover_->lead_elsewhere(); });

@@ -380,8 +380,8 @@ class NameNode : public Proposer {
   std::unique_ptr<ForcedPromotion> forced_promotion_;
   std::unique_ptr<HintKeeper> hints_;
   std::unique_ptr<LeadMover> lead_mover_;
-  std::unique_ptr<SyncCalls> sync_;
   std::unique_ptr<Announcements> announcements_;
+  std::unique_ptr<SyncCalls> sync_;
   std::unique_ptr<UntoldCopies> untold_copies_;
   std::unique_ptr<NamespaceCalls> names_;
   std::unique_ptr<TrashCalls> trash_;

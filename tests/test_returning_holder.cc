@@ -15,8 +15,8 @@ using testing::HasSubstr;
 // By replication path.
 class ReturningHolder : public OnePair, public testing::WithParamInterface<std::string> {
  protected:
-  void start_with(std::vector<std::string> options) {
-    options.insert(options.end(), {"--replication-path", GetParam(), "--resync-rate", "100000"});
+  void start_with(std::vector<std::string> options, const std::string& rate = "100000") {
+    options.insert(options.end(), {"--replication-path", GetParam(), "--resync-rate", rate});
     start({}, options);
   }
   void start_two_machines() {
@@ -60,6 +60,9 @@ class ReturningHolder : public OnePair, public testing::WithParamInterface<std::
     world_.run_for(5s);
     come_back(restart_);
     perform("REPLACE ss1 --force");
+    for (const wire::Event& event : cluster_.events()) {
+      if (event.kind() == "lost" && !event.path().empty()) EXPECT_THAT(event.path(), HasSubstr("/ballast"));
+    }
     perform("PROMOTE ss1 --force");
   }
   void expect_both_the_same() {
@@ -119,8 +122,10 @@ TEST_P(ReturningHolder, HintsGoFirstUntilOneWouldNotFit) {
   put("/log", some_bytes(50, 900'000));
   come_back();
   EXPECT_EQ(sync_put("/small", "one"), "on nm1");
-  for (const char* more : {"a", "b"}) EXPECT_EQ(sync_append("/log", more), "on ss1_backup");
+  world_.net().set_link("nm", "ss1_backup", {.latency_min = 400ms, .latency_max = 400ms});
+  EXPECT_EQ(sync_append("/log", "ab"), "on ss1_backup");
   EXPECT_EQ(sync_append("/small", " two"), "on ss1_backup");
+  world_.net().set_link("nm", "ss1_backup", {});
   kill("ss1_backup");
   EXPECT_EQ(sync_append("/log", "c"), "on nm1") << "a hint of the change alone";
   come_back();
@@ -135,6 +140,39 @@ TEST_P(ReturningHolder, ItHoldsWhatTurnsOutNotToFitTheHints) {
   leave_ballast_behind();
   come_back();
   EXPECT_EQ(sync_append("/log", some_bytes(50, 900'000)), "on ss1_backup");
+  expect_both_the_same();
+}
+
+TEST_P(ReturningHolder, ALongPastThatDoesNotFitTakesNoRoomOfTheHints) {
+  start_with({"--hint-bytes", "10000000"});
+  leave_ballast_behind();
+  for (int n = 0; n < 250; ++n) put("/often", some_bytes(n, 60'000));
+  come_back();
+  uint64_t promised = 0;
+  CommandRun& run = cluster_.client("sync-bob").begin("UNDO /often");
+  ASSERT_TRUE(world_.run_until(
+      [&] {
+        promised += cluster_.catalogue()->all_hints().sync_hints;
+        return run.ended();
+      },
+      1min));
+  EXPECT_THAT(run.output(), HasSubstr("also on ss1_backup"));
+  EXPECT_EQ(promised, 0u);
+}
+
+TEST_P(ReturningHolder, ATombstoneOfItsOwnDoesNotHoldAnUndeleteUp) {
+  start_with({"--hints", "off"}, "500000");
+  put("/f", "one");
+  perform("WAIT");
+  kill("ss1");
+  perform("DELETE /f");
+  kill("ss1_backup");
+  cluster_.start("ss1");
+  world_.run_for(5s);
+  leave_ballast_behind();
+  come_back();
+  EXPECT_EQ(write("sync-bob", "UNDELETE /f", ""), "on ss1_backup");
+  EXPECT_GT(const_cast<Catalogue*>(cluster_.catalogue())->lag(backup().id).jobs, 10u);
   expect_both_the_same();
 }
 
@@ -183,6 +221,22 @@ TEST_P(ReturningHolder, OneThatRefusesAWriteLeavesTheNextToTheHints) {
   expect_both_the_same();
 }
 
+TEST_P(ReturningHolder, AWriteThatItRefusedEndsOnceThereIsRoom) {
+  start_two_machines();
+  leave_ballast_behind();
+  come_back();
+  SimDisk& disk = world_.host("ss1_backup").disk;
+  disk.leave_free(1'000'000);
+  disk.hide_quota();
+  CommandRun& run = cluster_.client("sync-bob").begin("PUT - /new");
+  run.type(some_bytes(51, 3'000'000));
+  run.end_input();
+  ASSERT_FALSE(world_.run_until([&] { return run.ended(); }, 2s));
+  disk.set_quota(std::nullopt);
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 20s));
+  EXPECT_THAT(run.output(), HasSubstr("also on ss1_backup"));
+}
+
 // By the length of its log an old copy of its folder is known.
 TEST_P(ReturningHolder, TheNameNodeNotesHowFarItsLogHoldsTheWrite) {
   start_two_machines();
@@ -190,7 +244,7 @@ TEST_P(ReturningHolder, TheNameNodeNotesHowFarItsLogHoldsTheWrite) {
   come_back();
   const Lsn before = cluster_.server("ss1_backup")->state()->store->durable_lsn();
   EXPECT_EQ(sync_put("/new", "new"), "on ss1_backup");
-  EXPECT_TRUE(world_.run_until([&] { return backup().confirmed_lsn > before; }, 500ms));
+  EXPECT_GT(backup().confirmed_lsn, before);
 }
 
 INSTANTIATE_TEST_SUITE_P(Paths, ReturningHolder, testing::Values("relay", "direct"));

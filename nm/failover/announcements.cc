@@ -189,11 +189,9 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->set_epoch(request.epoch());
   announced->set_from_lsn(request.from_lsn());
   announced->set_to_lsn(request.to_lsn());
-  // A half that is yet to be compared may have another log by now. All from before is announced by then.
+  // A half that is being filled may have another log by now.
   const Server* partner = catalogue_->half(request.server()).partner;
-  const bool same_log = partner != nullptr && (partner->in_sync || failover_->returning().only_lags(
-                                                                       partner->name, partner->incarnation));
-  const uint64_t held_upto = same_log ? request.other_lsn() : 0;
+  const uint64_t held_upto = partner != nullptr && partner->in_sync ? request.other_lsn() : 0;
   announced->set_other_lsn(std::max(brought.log_end, held_upto));
   announced->mutable_items()->Swap(request.mutable_items());
   announced->set_spares_returns(!deleted.empty() && proposer_->all_know(kLevelOfSparedReturns));

@@ -33,7 +33,9 @@ class ReturningHalves::UnderWay {
   UnderWay(const UnderWay&) = delete;
   UnderWay& operator=(const UnderWay&) = delete;
   ~UnderWay() {
-    for (auto* halves : {&all_->finishing_, &all_->holding_, &all_->refusing_}) halves->erase(server_);
+    all_->finishing_.erase(server_);
+    all_->holding_.erase(server_);
+    all_->refusing_.erase(server_);
     all_->under_way_.erase(server_);
     all_->ended_.notify_all();
   }
@@ -218,16 +220,19 @@ bool ReturningHalves::only_lags(const std::string& server, Incarnation incarnati
 
 bool ReturningHalves::can_hold(const Server& half) const {
   if (half.failed || !only_lags(half.name, half.incarnation) || !links_->peer(half.name)) return false;
-  return !refusing_.contains(half.name) && workers_->of(half.name)->refused().size() == 0 &&
+  const auto refused = refusing_.find(half.name);
+  if (refused != refusing_.end() &&
+      refused->second.is_waiting(kNoFile, env_.clock.now(), links_->room(half.name)))
+    return false;
+  return workers_->of(half.name)->refused().size() == 0 &&
          !refuses_content(links_->find(half.name)->last_heartbeat);
 }
 
-bool ReturningHalves::holds(const Server& half) const {
-  return (holding_.contains(half.name) || is_finishing(half.name)) && can_hold(half);
-}
-
-void ReturningHalves::note_refusal(const std::string& server) {
-  if (under_way_.contains(server)) refusing_.insert(server);
+void ReturningHalves::note_refusal(const std::string& server, const std::string& why, Instant asked) {
+  if (!under_way_.contains(server)) return;
+  if (!refusing_.contains(server))
+    log_warning(server + " does not take a sync write while it catches up: " + why);
+  refusing_[server].refuse(kNoFile, why, {.began = asked, .room = links_->room(server)}, env_.clock.now());
 }
 
 const ResyncProgress* ReturningHalves::progress(const std::string& server) const {

@@ -52,14 +52,15 @@ class ReturningHalves {
   const ResyncProgress* progress(const std::string& server) const;
   // The last step: promised hints are handed off, then it is in sync. A new hint would put that off.
   bool is_finishing(const std::string& server) const { return finishing_.contains(server); }
-  // Whether it could be the second holder of sync writes: it only lags, and has refused nothing. Before its
+  // Whether it could be the second holder of sync writes: it only lags, and takes what it is sent. Before its
   // comparison a version of its own may be in the way, whose rescue would wait for the very write.
   bool can_hold(const Server& half) const;
-  // Whether it is that already. It stays so for this return: the hints do not know at once what it has got.
-  bool holds(const Server& half) const;
+  // Whether it is that whenever it can. It stays so for this return: a file's past is not to go to the hints
+  // and to it by turns.
+  bool holds(const Server& half) const { return holding_.contains(half.name) || is_finishing(half.name); }
   void let_hold(const Server& half) { holding_.insert(half.name); }
-  // It is not asked again in this return.
-  void note_refusal(const std::string& server);
+  // It is not asked again for a while, or until it has more room.
+  void note_refusal(const std::string& server, const std::string& why, Instant asked);
   // Whether that start of it was filled.
   bool is_filled(const std::string& server, Incarnation incarnation) const {
     auto filled = filled_.find(server);
@@ -92,7 +93,8 @@ class ReturningHalves {
   Notifier ended_;
   std::map<std::string, std::pair<Incarnation, Way>> next_way_;  // After an attempt that failed.
   std::map<std::string, Resync*> under_way_;                     // Each lives in its task.
-  std::set<std::string> finishing_, holding_, refusing_;
+  std::set<std::string> finishing_, holding_;
+  std::map<std::string, RefusedJobs> refusing_;        // Sync writes.
   std::map<std::string, std::set<std::string>> told_;  // From one resync of a half to its next.
   std::map<std::string, RefusedJobs> without_room_;    // For both halves of a pair.
   std::map<std::string, std::pair<Incarnation, Instant>>

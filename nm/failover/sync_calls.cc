@@ -1,7 +1,7 @@
 #include "nm/failover/sync_calls.h"
 
 #include <algorithm>
-#include <set>
+#include <map>
 
 #include "common/base/log.h"
 #include "common/env/wait_until.h"
@@ -9,6 +9,7 @@
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/machines.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/failover/held_versions.h"
 #include "nm/failover/hint_keeper.h"
 #include "nm/replication/hinted_chunks.h"
 #include "nm/replication/lost_versions.h"
@@ -24,14 +25,6 @@ constexpr Duration kHeldYet = 50ms;  // A refusal may pass by itself.
 constexpr Duration kPatience = 20s;
 constexpr uint64_t kRoomOfAHalf = uint64_t{1} << 60;  // For a storage server, which adds to it.
 
-// About: other changes of a big file than a PUT share most of its chunks.
-uint64_t bytes_as_hints(const wire::ApplyRequest& apply) {
-  uint64_t bytes = 0;
-  for (const auto& item : apply.items())
-    bytes += hint_record_bytes(item.version()) + (is_big_put(item.version()) ? item.version().size_bytes() : 0);
-  return bytes;
-}
-
 }  // namespace
 
 // Who has both halves on one machine was promised no second one.
@@ -46,12 +39,22 @@ Status SyncCalls::hints_back_up(const Server& source, const Server& target) {
   return fail(Code::kUnavailable, source.name + " shares its machine with the name node, so nobody else could hold what is written");
 }
 
+// About, and with the past that is queued: other changes of a big file than a PUT share most of its chunks.
+uint64_t SyncCalls::bytes_as_hints(const Server& target, const wire::ApplyRequest& apply) {
+  std::map<FileId, uint64_t> of_files;
+  for (const auto& item : apply.items()) {
+    const wire::VersionRecord& version = item.version();
+    of_files[FileId{version.file_id()}] += hint_record_bytes(version) + (is_big_put(version) ? version.size_bytes() : 0);
+  }
+  uint64_t all = 0;
+  for (const auto& [file, bytes] : of_files) all += std::max(bytes, catalogue_->job(target.id, file).value_or(Job{}).bytes);
+  return all;
+}
+
 // Hints go first: a half that is being filled is busy, and has failed not long ago.
 bool SyncCalls::goes_to_returning(const Server& source, const Server& target, uint64_t hint_bytes) {
-  const ReturningHalves& returning = failover_->returning();
-  if (returning.holds(target)) return true;
-  return returning.can_hold(target) && (!is_second_machine(source, target) || !hints_->possible(target.name) ||
-                                        hint_bytes > hints_->room_bytes(target.name));
+  return failover_->returning().holds(target) || !is_second_machine(source, target) || !hints_->possible(target.name) ||
+         hint_bytes > hints_->room_bytes(target.name);
 }
 
 wire::SecondCopy SyncCalls::second_copy(const std::string& name) {
@@ -66,7 +69,7 @@ wire::SecondCopy SyncCalls::second_copy(const std::string& name) {
   *route.mutable_other() = catalogue_->endpoint(*other);
   route.set_in_sync(other->in_sync);
   if (other->in_sync) return route;
-  route.set_catches_up(goes_to_returning(*server, *other, 0));
+  route.set_catches_up(failover_->returning().can_hold(*other) && goes_to_returning(*server, *other, 0));
   if (route.catches_up()) return route;
   if (auto hints = hints_back_up(*server, *other); !hints) route.set_refusal(other->name + " is not in sync, and " + hints.error().message);
   return route;
@@ -93,10 +96,12 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
       // It asks how much room there is.
       reply = wire::ReplicateReply();
       reply->set_room_bytes(kRoomOfAHalf);
-    } else if (other->in_sync || goes_to_returning(*server, *other, bytes_as_hints(apply))) {
-      if (!other->in_sync) returning.let_hold(*other);
+    } else if (other->in_sync) {
       apply.set_pair(pair->name);
       if (links_->peer(target)) reply = co_await relay(source, target, &apply);
+    } else if (returning.can_hold(*other) && goes_to_returning(*server, *other, bytes_as_hints(*other, apply))) {
+      apply.set_pair(pair->name);
+      reply = co_await relay_to_returning(source, *other, &apply);
     } else if (!returning.is_finishing(target)) {
       if (auto possible = hints_back_up(*server, *other); !possible) {
         co_return fail(Code::kUnavailable, target + " is not in sync, and " + possible.error().message);
@@ -132,6 +137,7 @@ Task<Status> SyncCalls::carry_big(std::string source, std::string target, wire::
 
 Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::string target, const wire::ApplyRequest* apply) {
   const Epoch epoch{apply->epoch()};
+  const Instant asked = env_.clock.now();
   std::vector<const wire::VersionRecord*> big;
   for (const auto& item : apply->items()) {
     if (is_big(item.version())) big.push_back(&item.version());
@@ -140,19 +146,19 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
     auto carrying = carry_all(&env_.executor, std::move(big), std::bind_front(&SyncCalls::carry_big, this, source, target),
                               failover_->worker(target)->line());
     const Status chunks = co_await carrying;
-    if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, epoch, chunks.error().message);
+    if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, epoch, chunks.error().message, asked);
     if (!chunks) co_return std::unexpected(chunks.error());
   }
   auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, *apply);
   if (!applied) {
     Code code = applied.error().code;
     if (code == Code::kNoSpace || code == Code::kCorrupt || code == Code::kInternal) {
-      co_return co_await set_behind(target, epoch, applied.error().message);
+      co_return co_await set_behind(target, epoch, applied.error().message, asked);
     }
     co_return std::unexpected(applied.error());
   }
   for (const auto& outcome : applied->outcomes()) {
-    if (outcome.outcome() == wire::ApplyOutcome::REFUSED) co_return co_await set_behind(target, epoch, outcome.text());
+    if (outcome.outcome() == wire::ApplyOutcome::REFUSED) co_return co_await set_behind(target, epoch, outcome.text(), asked);
   }
   wire::ReplicateReply reply;
   *reply.mutable_outcomes() = std::move(*applied->mutable_outcomes());
@@ -161,12 +167,27 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
   co_return reply;
 }
 
+Task<Result<wire::ReplicateReply>> SyncCalls::relay_to_returning(std::string source, Server target, const wire::ApplyRequest* apply) {
+  failover_->returning().let_hold(target);
+  CO_ASSIGN_OR_RETURN(auto reply, co_await relay(source, target.name, apply));
+  for (int i = 0; i < std::min(apply->items_size(), reply.outcomes_size()); ++i) {
+    if (reply.outcomes(i).outcome() != wire::ApplyOutcome::NOT_ON_HEAD) continue;
+    // Its own tombstone, say: only the job sets that right.
+    const auto job = catalogue_->job(target.id, FileId{apply->items(i).version().file_id()});
+    if (job && job->to && job->from != from_wire(reply.outcomes(i).head())) failover_->worker(target.name)->hurry(job->object);
+  }
+  const Status noted = co_await note_held(catalogue_, proposer_, announcements_, {source, target.name, target.incarnation, apply, &reply});
+  // Beside a full name node a half that is in sync holds them unannounced too.
+  if (!noted && noted.error().code != Code::kNoSpace) co_return fail(Code::kUnavailable, noted.error().message);
+  co_return reply;
+}
+
 // It is there, and does not take what it is promised to hold: writes go on with hints, and it
 // is compared anew. The answer is that of this attempt.
-Task<Result<wire::ReplicateReply>> SyncCalls::set_behind(std::string target, Epoch epoch, std::string why) {
+Task<Result<wire::ReplicateReply>> SyncCalls::set_behind(std::string target, Epoch epoch, std::string why, Instant asked) {
+  failover_->returning().note_refusal(target, why, asked);
   const auto refusal = fail(Code::kUnavailable, target + ": " + why);
   const auto [server, pair, other, acting] = catalogue_->half(target);
-  failover_->returning().note_refusal(target);
   if (pair == nullptr || pair->epoch != epoch || !server->in_sync) co_return refusal;
   log_warning(target + " does not take a version: " + why);
   wire::Command command;

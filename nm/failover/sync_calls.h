@@ -18,6 +18,7 @@
 
 namespace understudy {
 
+class Announcements;
 class Catalogue;
 class FailoverDriver;
 class HintKeeper;
@@ -26,7 +27,7 @@ class SyncCalls {
  public:
   // All pointers outlive it.
   SyncCalls(Env& env, DurabilitySettings settings, std::string holder, Catalogue* catalogue, Proposer* proposer,
-            ServerLinks* links, FailoverDriver* failover, HintKeeper* hints)
+            ServerLinks* links, FailoverDriver* failover, HintKeeper* hints, Announcements* announcements)
       : env_(env),
         settings_(settings),
         holder_(std::move(holder)),
@@ -34,7 +35,8 @@ class SyncCalls {
         proposer_(proposer),
         links_(links),
         failover_(failover),
-        hints_(hints) {}
+        hints_(hints),
+        announcements_(announcements) {}
 
   // Whether a name node on another machine could lead, and what has it lead soon. Not set: there is none.
   void on_wrong_machine(std::function<bool()> can_lead_elsewhere, std::function<void()> lead_elsewhere) {
@@ -52,14 +54,16 @@ class SyncCalls {
   bool is_second_machine(const Server& source, const Server& target) const;
   // Whether this name node can keep such a hint, or one that could lead in its place.
   Status hints_back_up(const Server& source, const Server& target);
-  // Whether a half that is not in sync is to hold what would take so many bytes as hints.
+  uint64_t bytes_as_hints(const Server& target, const wire::ApplyRequest& apply);
+  // Whether a half that can hold sync writes, and is not in sync, is to get what would take so many bytes as hints.
   bool goes_to_returning(const Server& source, const Server& target, uint64_t hint_bytes);
   Task<Status> carry_big(std::string source, std::string target, wire::VersionRecord version);
   // `apply` outlives it.
   Task<Result<wire::ReplicateReply>> relay(std::string source, std::string target, const wire::ApplyRequest* apply);
+  Task<Result<wire::ReplicateReply>> relay_to_returning(std::string source, Server target, const wire::ApplyRequest* apply);
   Task<Result<wire::ReplicateReply>> hint(std::string source, std::string target, Epoch epoch,
                                           std::vector<wire::VersionRecord> versions, bool enclosed);
-  Task<Result<wire::ReplicateReply>> set_behind(std::string target, Epoch epoch, std::string why);
+  Task<Result<wire::ReplicateReply>> set_behind(std::string target, Epoch epoch, std::string why, Instant asked);
 
   Env& env_;
   DurabilitySettings settings_;
@@ -69,6 +73,7 @@ class SyncCalls {
   ServerLinks* links_;
   FailoverDriver* failover_;
   HintKeeper* hints_;
+  Announcements* announcements_;
   std::function<bool()> can_lead_elsewhere_;
   std::function<void()> lead_elsewhere_;
 };

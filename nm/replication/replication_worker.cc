@@ -68,6 +68,11 @@ void ReplicationWorker::wake() {
   changed_.notify_all();
 }
 
+void ReplicationWorker::hurry(FileId file) {
+  hurried_.insert(file);
+  wake();
+}
+
 void ReplicationWorker::pause(bool paused) {
   paused_ += paused ? 1 : -1;
   if (paused_ == 0) wake();
@@ -178,16 +183,22 @@ std::vector<Job> ReplicationWorker::take_batch(Intake* intake) {
   return batch;
 }
 
-// Jobs that promised hints have all of, the newest first.
+// A job that is hurried, else those that promised hints have all of, the newest first.
 std::vector<Job> ReplicationWorker::take_promised() {
   std::vector<Job> batch;
   const Server* server = catalogue_->server(target_);
-  const uint64_t hints = server == nullptr ? 0 : catalogue_->hint_totals(server->id).sync_hints;
-  if (hints == 0 || acting_half() == target_) return batch;
+  if (server == nullptr || acting_half() == target_) return batch;
+  const auto is_free = [this](FileId file) { return !under_way_.contains(file) && !refused_.has(file) && !held_back_.contains(file); };
+  while (!hurried_.empty()) {
+    const auto job = catalogue_->job(server->id, hurried_.extract(hurried_.begin()).value());
+    if (job && is_free(job->object)) return {*job};
+  }
+  const uint64_t hints = catalogue_->hint_totals(server->id).sync_hints;
+  if (hints == 0) return batch;
   uint64_t bytes = 0;
   for (const Hint& hint : catalogue_->newest_promised(server->id, static_cast<uint32_t>(std::min<uint64_t>(hints, kJobsInBatch)))) {
     const auto job = catalogue_->job(server->id, hint.object);
-    if (!job || job->to != hint.version || under_way_.contains(job->object) || refused_.has(job->object) || held_back_.contains(job->object)) continue;
+    if (!job || job->to != hint.version || !is_free(job->object)) continue;
     if (!batch.empty() && bytes + job->bytes > job_bytes_.bytes) return batch;
     bytes += job->bytes;
     batch.push_back(*job);

@@ -48,6 +48,8 @@ class ReplicationWorker {
   // Paused while a resync sets the target's heads: no batch starts; idle() says that none is under way.
   void pause(bool paused);
   Task<void> idle();
+  // A sync write waits for that file's job, which is to pass the queue.
+  void hurry(FileId file);
   HintDelivery* hints() const { return delivery_; }
   // Something of that partition is on its way to the target.
   bool carries(uint32_t partition) const {
@@ -166,6 +168,7 @@ class ReplicationWorker {
   std::array<Intake, 3> passing_;
   Intake promised_{0, UINT64_MAX};  // Sync writers need the room of these hints before a long filling ends.
   bool promised_rest_ = false;
+  std::set<FileId> hurried_;  // They go with those.
   uint64_t looks_ = 0;
   // The sizes of those in order that consist of one job with more bytes than a batch ever has.
   std::multiset<uint64_t> big_batches_;

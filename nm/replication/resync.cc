@@ -106,7 +106,7 @@ Task<Status> Resync::run() {
   }
   filling_ = true;
   progress_.began = env_.clock.now();
-  // Sync writes go on with hints meanwhile, and wait while the last of these are brought. So there are to be few.
+  // Sync writes go on with hints meanwhile, and may have to wait while the last of these are brought. So there are to be few.
   for (Duration before = Duration::max();; backlog.emplace(catalogue_, target_id)) {
     const Instant began = env_.clock.now();
     CO_RETURN_IF_ERROR(co_await until_jobs_done(source, *backlog));
