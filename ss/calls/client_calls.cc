@@ -321,6 +321,7 @@ Result<Task<Result<VersionInfo>>> ClientCalls::put_content(wire::PutRequest& req
   change.expected = from_wire(request.expected());
   change.more_follow = asker.name_node && request.more_follow();
   if (asker.name_node) change.made_us = request.brought().time_us();
+  change.rescued = change.made_us != 0;
   // What comes back from the half that alone had it stays what it was.
   if (auto kind = request.brought().kind();
       asker.name_node && (kind == wire::CHANGE_UNDO || kind == wire::CHANGE_REVERT || kind == wire::CHANGE_APPEND ||

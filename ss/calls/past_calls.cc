@@ -54,6 +54,7 @@ Task<Result<Reply>> ClientCalls::checkpoint(wire::CheckpointRequest request, Ask
   CO_RETURN_IF_ERROR(check_tag(request.tag()));
   Change change = change_of(request, wire::CHANGE_CHECKPOINT, asker);
   change.expected = from_wire(request.expected());
+  change.rescued = asker.name_node;
   change.tag = std::move(*request.mutable_tag());
   const ChangeGuard::Asked asked(change);
   auto done = co_await changes_.run(asked, Writers::kBeside, state_->store->checkpoint(std::move(change)));

@@ -105,6 +105,18 @@ Task<Result<VersionInfo>> SyncWrites::delete_behind(FileId file, Task<Result<Ver
   co_return co_await deletion;
 }
 
+bool SyncWrites::is_stuck(FileId file) const {
+  const auto at = files_.find(file);
+  return at != files_.end() && at->second.held < at->second.wanted && (!holders_->possible() || at->second.has_failed());
+}
+
+Task<Result<VersionInfo>> SyncWrites::pass(FileId file, Task<Result<VersionInfo>> rescue) {
+  auto done = co_await rescue;
+  want(file);
+  if (const auto at = files_.find(file); at != files_.end()) at->second.doubted = at->second.wanted;
+  co_return done;
+}
+
 void SyncWrites::close_if_settled(FileId file) {
   auto at = files_.find(file);
   if (at == files_.end() || at->second.changes > 0 || at->second.pushes > 0 || at->second.wanted > at->second.held) return;

@@ -83,6 +83,10 @@ class SyncWrites {
   // yet, it ends once a second holder has the newest one. UNAVAILABLE: outcome unknown. STALE_EPOCH: no second holder can
   // be had; nothing was appended.
   Task<Result<VersionInfo>> carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change);
+  // A version of it waits for a second holder that cannot be had, or does not take it.
+  bool is_stuck(FileId file) const;
+  // Runs `rescue` and does not wait for that: the other half can confirm nothing until its versions are rescued. Readers wait.
+  Task<Result<VersionInfo>> pass(FileId file, Task<Result<VersionInfo>> rescue);
   // Runs `deletion` once what was written before it is held twice, or after a moment; sync changes that come later wait for it.
   // Of one that it overtakes the outcome is unknown. The tombstone itself is the name node's to bring to the other half.
   Task<Result<VersionInfo>> delete_behind(FileId file, Task<Result<VersionInfo>> deletion);

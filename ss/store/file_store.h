@@ -54,6 +54,7 @@ struct Change {
   bool weighed = false;    // The second machine is known to have room for it.
   uint64_t sent_ms_ago = 0;  // Of a repeat: when it was first sent.
   bool more_follow = false;  // Of what comes back from the other half, a newer one is yet to follow.
+  bool rescued = false;      // It comes back from the other half.
   int64_t made_us = 0;       // Of what comes back: when it was made there.
 };
 

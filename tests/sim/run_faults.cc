@@ -56,7 +56,7 @@ void RunFaults::set_name_node_arguments(const std::string& heartbeat) {
   name_node_arguments_ = {"--heartbeat-interval", heartbeat,   "--durability",    scene_.durability,
                           "--replication-path",   scene_.path, "--hint-interval", "1s",
                           "--hints", scene_.hints, "--hint-ttl", render_duration(scene_.hint_ttl),
-                          "--hint-bytes", std::to_string(scene_.hint_bytes),
+                          "--hint-bytes", std::to_string(scene_.hint_bytes), "--resync-rate", std::to_string(scene_.resync_rate),
                           "--retain-versions", std::to_string(scene_.retain), "--edit-idle-limit", "20s"};
 }
 

@@ -494,6 +494,16 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
     works.insert(works.end(), 2 * works.size(), Work::kShared);
     works.insert(works.end(), {Work::kPast, Work::kPast, Work::kContested, Work::kDocuments});
   }
+  if (options.fills) {
+    scene.resync_rate = 20'000 + random.below(100'000);
+    scene.hints = random.one_in(2) ? "off" : "on";
+    scene.hint_bytes = 1000 + random.below(200'000);
+    scene.durability = "async";
+    scene.clients += 3;
+    scene.sync_clients = scene.clients / 2;
+    scene.faulty_for += 15s;
+    works.insert(works.end(), {Work::kShared, Work::kShared, Work::kPast, Work::kDeleted});
+  }
   if (std::ranges::find(works, Work::kAccess) != works.end()) {
     scene.guests = static_cast<uint32_t>(1 + random.below(2));
     scene.clients += scene.guests;

@@ -55,6 +55,8 @@ Status set_scene(Scene& scene, const std::vector<std::string>& words) {
       ASSIGN_OR_RETURN(scene.certificates, parse_duration(value));
     } else if (key == "hint-ttl") {
       ASSIGN_OR_RETURN(scene.hint_ttl, parse_duration(value));
+    } else if (key == "resync-rate") {
+      ASSIGN_OR_RETURN(scene.resync_rate, number_of(value));
     } else if (key == "hint-bytes") {
       ASSIGN_OR_RETURN(scene.hint_bytes, number_of(value));
     } else if (key == "retain") {
@@ -95,6 +97,7 @@ std::string render(const RunScript& script) {
   add("certificates", render_duration(scene.certificates), render_duration(usual.certificates));
   add("hints", scene.hints, usual.hints);
   add("hint-ttl", render_duration(scene.hint_ttl), render_duration(usual.hint_ttl));
+  add("resync-rate", std::to_string(scene.resync_rate), std::to_string(usual.resync_rate));
   add("hint-bytes", std::to_string(scene.hint_bytes), std::to_string(usual.hint_bytes));
   add("retain", std::to_string(scene.retain), std::to_string(usual.retain));
   add("sync-clients", std::to_string(scene.sync_clients), std::to_string(usual.sync_clients));

@@ -33,6 +33,7 @@ struct Scene {
   std::string hints = "on";
   Duration hint_ttl = std::chrono::hours(24);
   uint64_t hint_bytes = 1 << 30;
+  uint64_t resync_rate = 0;  // Bytes a second.
   uint64_t retain = 100;             // --retain-versions
   uint32_t sync_clients = 0;         // The first clients: they ask for sync with every write.
   uint32_t name_nodes = 1;           // nm, and nm2 and on, which join it.
