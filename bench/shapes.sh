@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
 # Work of a particular shape, each beside a baseline in the same run. One JSON line a step, with the medians of ROUNDS (default 3):
 #   image-in, image-out: a sparse file of IMAGE_MIB (1024) with 16 MiB of data, until both halves have it, and back; `rsync --sparse` and a sync.
+#   thin-in, thin-out: the same of one with 4 KiB of data in each MiB.
 #   changed-in, changed-out: a file of 256 MiB with 20 changed blocks, until both halves have it, and back over the older copy;
 #     `rsync --inplace --no-whole-file` and a sync.
 #   compared: SYNC --checksum of that file, unchanged; `rsync --checksum`.
@@ -54,6 +55,7 @@ done
 image=$folder/image
 truncate -s "${IMAGE_MIB:-1024}M" "$image"
 dd if=/dev/urandom of="$image" bs=1M count=16 seek=100 conv=notrunc status=none
+for ((at = 0; at < ${IMAGE_MIB:-1024}; at++)); do dd if=/dev/urandom of="$folder/thin" bs=4K count=1 seek=$((at * 256 + RANDOM % 256)) status=none; done
 head -c 256M /dev/urandom >"$folder/disk"
 understudy -q CREATEFOLDER /vm
 put "$folder/disk" /vm/disk
@@ -76,6 +78,10 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds copy "$image" "$folder/copy$n" | tee -a "$folder/image-in.baseline" >>"$folder/image-out.baseline"
   milliseconds understudy -q GET /image$n "$folder/back$n" >>"$folder/image-out.ours"
   cmp "$image" "$folder/back$n"
+  milliseconds put "$folder/thin" /thin$n >>"$folder/thin-in.ours"
+  milliseconds copy "$folder/thin" "$folder/thin-copy$n" | tee -a "$folder/thin-in.baseline" >>"$folder/thin-out.baseline"
+  milliseconds understudy -q GET /thin$n "$folder/thin-back$n" >>"$folder/thin-out.ours"
+  cmp "$folder/thin" "$folder/thin-back$n"
   for _ in {1..20}; do dd if=/dev/urandom of="$folder/disk" bs=4K count=1 seek=$((RANDOM * 2)) conv=notrunc status=none; done
   milliseconds put "$folder/disk" /vm/disk >>"$folder/changed-in.ours"
   milliseconds understudy -q SYNC --back /vm "$folder/vm" >>"$folder/changed-out.ours"
@@ -116,7 +122,7 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds understudy -q DELETE /all$n/to/{0..999} >>"$folder/deleted.ours"
   seq -f "DELETE /each$n/to/%.0f" 0 999 | milliseconds understudy -q >>"$folder/deleted.baseline"
 done
-for step in image-in image-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small compared-small undeleted moved deleted purged; do
+for step in image-in image-out thin-in thin-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small compared-small undeleted moved deleted purged; do
   awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
     printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
 done

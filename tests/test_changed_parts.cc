@@ -8,6 +8,7 @@
 #include "common/env/folder.h"
 #include "common/uv/uv_runtime.h"
 #include "common/wire/trees.pb.h"
+#include "ss/storage_server.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
 
@@ -88,7 +89,6 @@ Bytes image() {
 }
 
 TEST_F(ChangedPartsTest, ZerosTravelOnce) {
-  ASSERT_EQ(chunk_hash(Bytes(kChunkSizeMax, 0)), kZeroChunkHash);
   const Bytes content = image();
   file("/in/f", content);
   const uint64_t before = world_.net().bytes_delivered();
@@ -107,6 +107,30 @@ TEST_F(ChangedPartsTest, ZerosTravelOnce) {
   EXPECT_LT(world_.host("ss1").disk.calls(DiskCall::kRead) - reads, 20u);
   world_.kill(*world_.find_process("ss1"));
   perform("GET /t/f /from-the-backup");
+  EXPECT_TRUE(disk().peek("/from-the-backup") == content);
+}
+
+TEST_F(ChangedPartsTest, AThinlyFilledFileCostsAboutItsData) {
+  Bytes content;
+  for (int n = 0; n < 150; ++n) content += some_bytes(n, 4096) + Bytes(n % 2 == 0 ? 700'000 : 1'300'000, 0);
+  file("/in/f", content);
+  uint64_t before = world_.net().bytes_delivered();
+  perform("PUT /in/f /f");
+  perform("WAIT");
+  EXPECT_LT(world_.net().bytes_delivered() - before, 3 * content.size() / 20) << "it travels three times";
+  for (const char* half : {"ss1", "ss1_backup"})
+    EXPECT_LT(number(cluster_.server(half)->state()->store->durable_lsn()), content.size() / 20);
+  content[5'000'000] = 'x';
+  file("/in/f", content);
+  answers_.clear();
+  perform("PUT /in/f /f");
+  perform("WAIT");
+  EXPECT_LE(answers_[wire::STAGE], 5);
+  perform("GET /f /out");
+  EXPECT_TRUE(disk().peek("/out") == content);
+  EXPECT_EQ(perform("READ /f --range 4999999-5000001"), Bytes("\0x\0", 3));
+  world_.kill(*world_.find_process("ss1"));
+  perform("GET /f /from-the-backup");
   EXPECT_TRUE(disk().peek("/from-the-backup") == content);
 }
 

@@ -1,12 +1,14 @@
 // Lists of chunks in chunks, and where bytes are cut into chunks.
 #include "common/base/chunk_list.h"
 
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 #include <map>
+#include <random>
 #include <set>
 
 #include "common/base/chunk_cutter.h"
+#include "common/base/zeros.h"
 #include "tests/sim/sim_world.h"
 
 namespace understudy {
@@ -158,6 +160,54 @@ TEST(ChunkCutter, WhatStandsBehindACutDoesNotMoveIt) {
     const size_t cut = cut_chunk(rest);
     for (size_t more : {1, 2, 63, 64, 65, 1024, 2047, 2048, 2049, 10'000}) {
       EXPECT_EQ(cut_chunk(rest.substr(0, cut + more)), cut) << "with " << more << " behind";
+    }
+    rest.remove_prefix(cut);
+  }
+}
+
+// Pieces of data between runs of zeros of any length.
+Bytes thin_image(uint64_t seed, int pieces) {
+  std::mt19937_64 random(seed);
+  Bytes image;
+  for (int n = 0; n < pieces; ++n) {
+    image += random_bytes(random(), 1 + random() % (n % 4 == 0 ? 600'000 : 5000));
+    image.append(random() % (n % 3 == 0 ? 3 << 20 : 400'000), '\0');
+  }
+  return image;
+}
+
+TEST(ChunkCutter, LongRunsOfZerosGetChunksOfTheirOwn) {
+  const Bytes image = thin_image(3, 300);
+  const Bytes run(kZerosRunMin, '\0');
+  size_t zero_chunks = 0;
+  for (BytesView rest = image; rest.size() > kChunkSizeMax;) {
+    const BytesView chunk = rest.substr(0, cut_chunk(rest));
+    ASSERT_FALSE(chunk.empty());
+    rest.remove_prefix(chunk.size());
+    zero_chunks += is_zero_chunk(chunk);
+    if (is_zero_chunk(chunk)) continue;
+    EXPECT_LT(chunk.find_first_not_of('\0'), kZerosStep);
+    EXPECT_EQ(memmem(chunk.data(), chunk.size(), run.data(), run.size()), nullptr);
+  }
+  EXPECT_GT(zero_chunks, 200u);
+}
+
+// A source is cut part by part, and takes a cut before the end of a part for final.
+TEST(ChunkCutter, ZerosThatAreYetToComeMoveNoCut) {
+  Bytes image = thin_image(4, 60);
+  // The first of some zeros has a cut.
+  for (uint64_t seed = 0;; ++seed) {
+    const Bytes data = random_bytes(seed, kChunkSizeMax);
+    const size_t cut = cut_chunk(data);
+    if (cut == data.size() || data[cut - 1] != '\0') continue;
+    image.insert(0, data.substr(0, cut) + Bytes(kChunkSizeMax, '\0'));
+    break;
+  }
+  for (BytesView rest = image; rest.size() > kChunkSizeMax;) {
+    const size_t cut = cut_chunk(rest);
+    for (size_t more : {1u, 64u, 65u, kZerosStep, kZerosRunMin - 1, kZerosRunMin, kChunkSizeMax}) {
+      const BytesView part = rest.substr(0, cut + more);
+      EXPECT_THAT(cut_chunk(part), testing::AnyOf(cut, part.size())) << "with " << more << " behind";
     }
     rest.remove_prefix(cut);
   }

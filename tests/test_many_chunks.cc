@@ -55,7 +55,7 @@ TEST_F(ManyChunks, NoneOfThemStaysPinned) {
   perform("DELETE /image");
   perform("PURGE");
   world_.run_for(1min);
-  EXPECT_GT(before, 2 * kChunkSizeMax);
+  EXPECT_GT(before, kChunkSizeMax);
   EXPECT_LT(stored(), kChunkSizeMax / 2);
 }
 

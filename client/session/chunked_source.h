@@ -17,7 +17,7 @@ class ChunkedSource {
   ChunkedSource(Env& env, Source* source, uint64_t from = 0, uint32_t part_size = 4 << 20) : env_(env), source_(source), part_size_(part_size), read_to_(from), given_to_(from) {}
   // The next chunks in order, about a part of them; none at the end. After an error, nothing more.
   Task<Result<std::vector<Bytes>>> next();
-  // If a long hole comes next, it is passed over unread: so many zero chunks (common/base/zeros.h). All other cuts stay the same.
+  // If a long hole comes next, it is passed over unread: so many of the largest zero chunk (common/base/zeros.h). All other cuts stay the same.
   uint64_t pass_hole();
 
  private:

@@ -131,8 +131,8 @@ Task<Status> add_changes(Window* window, ReplacedFile* replaced, std::vector<Has
       const HashedRange chunk = chunks[i];
       if (chunk.size > to - window->at()) co_return std::unexpected(garbled());
       auto bytes = co_await replaced->next(chunk, std::span(chunks).subspan(i + 1));
-      auto adding = chunk.hash == kZeroChunkHash ? window->add_zeros(chunk.size)
-                                                 : window->add(chunk.size, std::move(bytes));
+      auto adding =
+          names_zero_chunk(chunk) ? window->add_zeros(chunk.size) : window->add(chunk.size, std::move(bytes));
       CO_RETURN_IF_ERROR(co_await adding);
     }
     if (window->at() == to) break;

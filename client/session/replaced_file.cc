@@ -35,7 +35,7 @@ Task<std::optional<Bytes>> ReplacedFile::next(HashedRange chunk, std::span<const
   while (!ahead_.empty() && ahead_.front().offset < expected_) ahead_.pop_front();
   if (!ahead_.empty() && ahead_.front().offset != expected_) ahead_.clear();
   // The further, the longer all has been where it was expected.
-  if (ahead_.empty() && chunk.hash != kZeroChunkHash && found_ > 1 && !behind.empty())
+  if (ahead_.empty() && !names_zero_chunk(chunk) && found_ > 1 && !behind.empty())
     co_await look_ahead(chunk, behind.first(std::min<size_t>(found_, behind.size())));
   std::optional<Bytes> bytes;
   // Chunks that APPEND made are found in no other way. Ever more seldom, for a file that is all new.
@@ -64,7 +64,7 @@ Task<void> ReplacedFile::look_ahead(HashedRange chunk, std::span<const HashedRan
     if (!bytes || bytes->size() != chunk.size) break;
     pieces.push_back(*std::move(bytes));
     at += chunk.size;
-    if (behind.empty() || behind.front().hash == kZeroChunkHash) break;
+    if (behind.empty() || names_zero_chunk(behind.front())) break;
     chunk = behind.front();
   }
   uint64_t at = expected_;
@@ -83,10 +83,10 @@ Task<std::optional<Bytes>> ReplacedFile::take(uint64_t offset, HashedRange chunk
     co_return std::move(piece.bytes);
   }
   if (offset + chunk.size > size_bytes_) co_return std::nullopt;
-  if (chunk.hash == kZeroChunkHash && source_->hole_at(offset) >= chunk.size) co_return Bytes();
+  if (names_zero_chunk(chunk) && source_->hole_at(offset) >= chunk.size) co_return Bytes();
   auto bytes = co_await source_->read(offset, chunk.size);
   if (!bytes || bytes->size() != chunk.size) co_return std::nullopt;
-  if (chunk.hash == kZeroChunkHash) co_return is_zero_chunk(*bytes) ? std::optional(Bytes()) : std::nullopt;
+  if (names_zero_chunk(chunk)) co_return is_zero_chunk(*bytes) ? std::optional(Bytes()) : std::nullopt;
   auto hashing = hasher_->hash(*std::move(bytes), /*whole=*/true);
   auto hashed = co_await hashing;
   if (hashed[0].hash != chunk.hash) co_return std::nullopt;

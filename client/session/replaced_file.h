@@ -20,7 +20,7 @@ class ReplacedFile {
   // `source` has `size_bytes`. It and `hasher` outlive it.
   ReplacedFile(Env& env, ChunkHasher* hasher, Source* source, uint64_t size_bytes, uint64_t new_size_bytes);
   // Asked for each chunk of the new content in turn. Nothing: it has to travel. `behind`: some that follow;
-  // it outlives the call. Of the zero chunk no bytes need come, and a hole is not read.
+  // it outlives the call. Of a zero chunk no bytes need come, and a hole is not read.
   Task<std::optional<Bytes>> next(HashedRange chunk, std::span<const HashedRange> behind = {});
 
  private:

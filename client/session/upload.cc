@@ -2,6 +2,8 @@
 
 #include <fmt/format.h>
 
+#include <set>
+
 #include "client/session/chunked_source.h"
 #include "client/session/patience.h"
 #include "common/base/chunk_hash.h"
@@ -25,10 +27,6 @@ constexpr uint64_t kNameOfChunkBytes = 512;  // On the line, about.
 constexpr uint64_t kNamesAsOneChunk = 16;    // Among those that are under way.
 constexpr uint64_t kNamesAsKnownChunk = 4;   // One that is likely not to travel.
 
-// In this file an empty chunk stands for the zero chunk.
-uint64_t size_of(const Bytes& chunk) { return chunk.empty() ? kChunkSizeMax : chunk.size(); }
-Bytes bytes_of(const Bytes& chunk) { return chunk.empty() ? Bytes(kChunkSizeMax, '\0') : chunk; }
-
 bool is_same_place(const wire::Location& now, const wire::Location& before) {
   return now.file_id() == before.file_id() && now.epoch() != 0 &&
          now.primary().server() == before.primary().server() &&
@@ -50,6 +48,13 @@ Upload::Upload(Awake* awake, const SessionOptions* session, Locations* locations
       options_(std::move(options)),
       upload_id_(env_.random.next() | 1) {}
 
+struct Upload::Chunk {
+  uint64_t size() const { return zeros + data.size(); }
+  Bytes bytes() const { return zeros > 0 ? Bytes(zeros, '\0') : data; }
+  Bytes data;
+  uint32_t zeros = 0;  // Of a zero chunk, which has no data.
+};
+
 struct Upload::Staging {
   explicit Staging(Env& env) : window(env.executor, kStagedAtOnce * kNamesAsOneChunk), tasks(env.executor) {}
   uint64_t chunks = 0;
@@ -57,9 +62,9 @@ struct Upload::Staging {
   uint64_t staged_bytes = 0;
   bool known_first = false;  // The file may have some of the chunks: those need not travel.
   bool last_was_known = false;
-  bool has_zeros = false;   // The zero chunk is staged.
-  bool takes_known = true;  // An older server does not know STAGE_KNOWN.
-  bool takes_runs = false;  // Of zero chunks, in one STAGE_KNOWN.
+  std::set<uint32_t> zeros;  // The sizes of the zero chunks that are staged.
+  bool takes_known = true;   // An older server does not know STAGE_KNOWN.
+  bool takes_runs = false;   // Of zero chunks, in one STAGE_KNOWN.
   uint64_t staged_chunks = 0;
   uint64_t turn = 0;  // On the line.
   uint64_t hashed_turn = 0;
@@ -76,10 +81,12 @@ struct Upload::Staging {
 // How many of `count` places are staged with that chunk; none if the file does not have it. `stage` and
 // `chunk` outlive the call.
 Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, const wire::StageRequest* stage,
-                                   const Bytes* chunk, uint32_t count, Staging* staging) {
-  ChunkHash hash = kZeroChunkHash;
-  if (!chunk->empty()) {
-    auto hashing = hasher_->hash(*chunk, /*whole=*/true);
+                                   const Chunk* chunk, uint32_t count, Staging* staging) {
+  ChunkHash hash;
+  if (chunk->zeros > 0) {
+    hash = zero_chunk_hash(chunk->zeros);
+  } else {
+    auto hashing = hasher_->hash(chunk->data, /*whole=*/true);
     hash = (co_await hashing)[0].hash;
   }
   wire::StageKnownRequest request;
@@ -89,7 +96,7 @@ Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, co
   request.set_index(stage->index());
   request.set_capability(stage->capability());
   request.set_hash(Bytes(hash.view()));
-  request.set_size(static_cast<uint32_t>(size_of(*chunk)));
+  request.set_size(static_cast<uint32_t>(chunk->size()));
   request.set_repeats(count - 1);
   auto outcome =
       co_await primary_->call_at(path, location, wire::STAGE_KNOWN, request.SerializeAsString(), {});
@@ -97,19 +104,21 @@ Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, co
   if (!outcome.result && outcome.result.error().code == Code::kInvalid) staging->takes_known = false;
   if (!outcome.result) co_return 0;
   wire::StageReply reply;
-  const uint32_t staged = reply.ParseFromString(outcome.result->message) && reply.takes_runs() ? count : 1;
-  staging->staged_bytes += staged * size_of(*chunk);
+  staging->takes_runs = reply.ParseFromString(outcome.result->message) && reply.takes_runs();
+  const uint32_t staged = staging->takes_runs ? count : 1;
+  if (chunk->zeros > 0) staging->zeros.insert(chunk->zeros);
+  staging->staged_bytes += staged * chunk->size();
   if (options_.progress) options_.progress(staging->staged_bytes);
   co_return staged;
 }
 
-Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
+Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64_t index, Chunk chunk,
                                uint32_t count, uint64_t weight, std::unique_ptr<LineWindow::Share> share,
                                bool of_line, Staging* staging) {
   wire::StageRequest request;
   request.set_file_id(location.file_id());
   request.set_upload_id(upload_id_);
-  const bool zeros = chunk.empty();
+  const bool zeros = chunk.zeros > 0;
   const uint64_t turn = staging->turn;
   bool just_missed = false;
   Patience patience(awake_, session_->timeout, printable(path), false);
@@ -144,7 +153,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     request.set_epoch(location.epoch());
     request.set_capability(location.capability());
     if (!std::exchange(just_missed, false) && staging->takes_known &&
-        (zeros ? staging->has_zeros : staging->known_first)) {
+        (staging->known_first || staging->zeros.contains(chunk.zeros))) {
       const uint32_t staged = co_await stage_known(path, location, &request, &chunk, count - done, staging);
       if (!zeros) staging->last_was_known = staged > 0;
       if (staged > 0) {
@@ -163,15 +172,15 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     }
     const uint64_t staged_before = staging->staged_chunks;
     auto outcome =
-        co_await primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), bytes_of(chunk));
+        co_await primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), chunk.bytes());
     if (outcome.result) {
       wire::StageReply reply;
       if (reply.ParseFromString(outcome.result->message) && reply.staged() < staged_before &&
           !staging->failed)
         staging->failed = Error{Code::kMoved, location.primary().server() + " has lost what was sent"};
       staging->staged_chunks = std::max<uint64_t>(staging->staged_chunks, reply.staged());
-      staging->staged_bytes += size_of(chunk);
-      staging->has_zeros |= zeros;
+      staging->staged_bytes += chunk.size();
+      if (zeros) staging->zeros.insert(chunk.zeros);
       staging->takes_runs = reply.takes_runs();
       if (options_.progress) options_.progress(staging->staged_bytes);
       ++done;
@@ -235,10 +244,10 @@ Task<void> Upload::keep_alive(std::string path, wire::Location location, const S
 }
 
 // For the next `count` places. Returns once it is on its way.
-Task<void> Upload::stage_next(std::string path, wire::Location location, Bytes chunk, uint32_t count,
+Task<void> Upload::stage_next(std::string path, wire::Location location, Chunk chunk, uint32_t count,
                               Staging* staging) {
-  const bool by_name = chunk.empty() && staging->has_zeros && staging->takes_known;
-  const bool asks_first = !chunk.empty() && staging->known_first && staging->takes_known;
+  const bool by_name = staging->zeros.contains(chunk.zeros) && staging->takes_known;
+  const bool asks_first = chunk.zeros == 0 && staging->known_first && staging->takes_known;
   const uint64_t weight = by_name && count == 1                   ? 1
                           : asks_first && staging->last_was_known ? kNamesAsKnownChunk
                                                                   : kNamesAsOneChunk;
@@ -251,13 +260,13 @@ Task<void> Upload::stage_next(std::string path, wire::Location location, Bytes c
     staging->hashed_turn = hashed->next_turn();
   }
   auto taking = asks_first ? hashed->take(chunk.size(), staging->hashed_turn)
-                           : line->take(by_name ? kNameOfChunkBytes : size_of(chunk), staging->turn);
+                           : line->take(by_name ? kNameOfChunkBytes : chunk.size(), staging->turn);
   auto share = co_await taking;
   if (staging->failed) co_return;
-  if (staging->chunks == 0) staging->first = bytes_of(chunk);
-  staging->size_bytes += count * size_of(chunk);
+  if (staging->chunks == 0) staging->first = chunk.bytes();
+  staging->size_bytes += count * chunk.size();
   const uint64_t index = std::exchange(staging->chunks, staging->chunks + count);
-  const bool first_zeros = chunk.empty() && !staging->has_zeros;
+  const bool first_zeros = chunk.zeros > 0 && !staging->zeros.contains(chunk.zeros);
   auto sending = stage_chunk(path, location, index, std::move(chunk), count, weight, std::move(share),
                              /*of_line=*/!asks_first, staging);
   if (first_zeros) {
@@ -277,14 +286,16 @@ Task<Status> Upload::stage_all(std::string path, wire::Location location, Stagin
     if (chunks.empty()) break;
     bool zeros = false;
     for (size_t i = 0; i < chunks.size() && !staging->failed; ++i) {
-      zeros = is_zero_chunk(chunks[i]);
-      co_await stage_next(path, location, zeros ? Bytes() : std::move(chunks[i]), 1, staging);
+      Chunk chunk = is_zero_chunk(chunks[i]) ? Chunk{.zeros = static_cast<uint32_t>(chunks[i].size())}
+                                             : Chunk{.data = std::move(chunks[i])};
+      zeros = chunk.zeros == kChunkSizeMax;
+      co_await stage_next(path, location, std::move(chunk), 1, staging);
     }
     // Only behind zeros: some file systems write all that is pending before they tell of holes.
     for (uint64_t left = zeros ? source.pass_hole() : 0; left > 0 && !staging->failed;) {
       const auto count =
           static_cast<uint32_t>(std::min<uint64_t>(left, staging->takes_runs ? kZeroChunksInRun : 1));
-      co_await stage_next(path, location, {}, count, staging);
+      co_await stage_next(path, location, {.zeros = kChunkSizeMax}, count, staging);
       left -= count;
     }
   }

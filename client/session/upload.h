@@ -25,17 +25,18 @@ class Upload {
 
  private:
   // What is under way to one server.
+  struct Chunk;
   struct Staging;
   Task<void> keep_alive(std::string path, wire::Location location, const Staging* staging);
   Task<Status> stage_all(std::string path, wire::Location location, Staging* staging);
-  Task<void> stage_next(std::string path, wire::Location location, Bytes chunk, uint32_t count,
+  Task<void> stage_next(std::string path, wire::Location location, Chunk chunk, uint32_t count,
                         Staging* staging);
   // `share`: of the line, or else of what the server reads to see whether it has the chunk.
-  Task<void> stage_chunk(std::string path, wire::Location location, uint64_t index, Bytes chunk,
+  Task<void> stage_chunk(std::string path, wire::Location location, uint64_t index, Chunk chunk,
                          uint32_t count, uint64_t weight, std::unique_ptr<LineWindow::Share> share,
                          bool of_line, Staging* staging);
   Task<uint32_t> stage_known(std::string path, wire::Location location, const wire::StageRequest* stage,
-                             const Bytes* chunk, uint32_t count, Staging* staging);
+                             const Chunk* chunk, uint32_t count, Staging* staging);
 
   Env& env_;
   Awake* awake_;

@@ -65,8 +65,14 @@ size_t find_cut(const unsigned char* bytes, size_t from, size_t to, uint64_t mas
 
 size_t cut_chunk(BytesView bytes, const ChunkSizes& sizes) {
   if (bytes.size() <= sizes.min) return bytes.size();
-  const size_t end = std::min<size_t>(bytes.size(), sizes.max);
-  if (is_zeros(bytes.substr(0, end))) return end;  // The search would find no cut in them.
+  bytes = bytes.substr(0, sizes.max);
+  const size_t zeros = leading_zeros(bytes);
+  if (zeros == bytes.size()) return zeros;
+  if (zeros >= kZerosStep) return zeros / kZerosStep * kZerosStep;
+  const size_t run = find_zeros_run(bytes);
+  // Among zeros only the first ones can have a cut. It stays there if the rest of the run is yet to come.
+  const size_t end = std::min(bytes.size(), run + kHashedBytes);
+  if (end <= sizes.min) return run;
   const size_t wanted = std::min<size_t>(end, sizes.wanted);
   const int bits = std::bit_width(sizes.wanted) - 1;
   const auto* data = reinterpret_cast<const unsigned char*>(bytes.data());
@@ -74,7 +80,7 @@ size_t cut_chunk(BytesView bytes, const ChunkSizes& sizes) {
   // Two bits more and two fewer: the paper's normalisation, level 2.
   size_t cut = find_cut(data, sizes.min, wanted, mask_of(bits + 2), hash);
   if (cut > wanted) cut = find_cut(data, wanted, end, mask_of(bits - 2), hash);
-  return std::min(cut, end);
+  return cut <= end ? cut : run;
 }
 
 }  // namespace understudy

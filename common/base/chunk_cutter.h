@@ -3,7 +3,7 @@
 //
 // FastCDC (Xia et al., USENIX ATC 2016): a gear hash over the last 64 bytes, no look at a chunk's
 // first kChunkSizeMin bytes, and a mask that is harder to meet before the wanted size than
-// behind it. Pure. The cuts only save work: nothing is wrong where they differ between programs.
+// behind it. Long runs of zeros get chunks of their own (zeros.h). Pure. The cuts only save work: nothing is wrong where they differ between programs.
 // The sizes are measured: docs/decisions/0012-content-defined-chunks.md.
 #pragma once
 
@@ -15,7 +15,7 @@
 namespace understudy {
 
 inline constexpr uint32_t kChunkSizeMax = 1 << 20;  // A chunk is 1 byte to 1 MiB.
-inline constexpr uint32_t kChunkSizeMin = 128 << 10;  // But for the last of a run, or one that was put alone.
+inline constexpr uint32_t kChunkSizeMin = 128 << 10;  // But for the last one, one that was put alone, or beside zeros.
 inline constexpr uint32_t kChunkSizeWanted = 256 << 10;
 
 struct ChunkSizes {

@@ -1,5 +1,5 @@
-// Zeros, of which disk images and sparse files have gigabytes. A long run of them is cut into the same chunk
-// again and again, the *zero chunk*, which an upload sends once, and no read takes from the disk.
+// Zeros, of which disk images and sparse files have gigabytes. Long runs of them are cut into *zero chunks*,
+// of a few sizes only. An upload sends each size once, and no read takes one from the disk.
 #pragma once
 
 #include <cstring>
@@ -8,20 +8,33 @@
 
 namespace understudy {
 
+// The sizes of zero chunks are the multiples of this, up to kChunkSizeMax.
+inline constexpr uint32_t kZerosStep = 32 << 10;
+// So many zeros end a chunk of data.
+inline constexpr uint32_t kZerosRunMin = 128 << 10;
+// One call stages so many of the largest at most.
+inline constexpr uint32_t kZeroChunksInRun = 1024;
+
 // False if `bytes` is empty.
 inline bool is_zeros(BytesView bytes) {
   return !bytes.empty() && bytes[0] == '\0' &&
          std::memcmp(bytes.data(), bytes.data() + 1, bytes.size() - 1) == 0;
 }
 
-inline bool is_zero_chunk(BytesView bytes) { return bytes.size() == kChunkSizeMax && is_zeros(bytes); }
+inline bool is_size_of_zero_chunk(uint64_t size) {
+  return size > 0 && size <= kChunkSizeMax && size % kZerosStep == 0;
+}
+inline bool is_zero_chunk(BytesView bytes) { return is_size_of_zero_chunk(bytes.size()) && is_zeros(bytes); }
+// `size` is that of a zero chunk.
+const ChunkHash& zero_chunk_hash(uint32_t size);
+// Of a ChunkRefInfo, or the like.
+template <class Ref>
+bool names_zero_chunk(const Ref& ref) {
+  return is_size_of_zero_chunk(ref.size) && ref.hash == zero_chunk_hash(ref.size);
+}
 
-// One call stages so many of them at most.
-inline constexpr uint32_t kZeroChunksInRun = 1024;
-
-// SHA-256 of kChunkSizeMax zeros.
-inline constexpr ChunkHash kZeroChunkHash{{0x30, 0xe1, 0x49, 0x55, 0xeb, 0xf1, 0x35, 0x22, 0x66, 0xdc, 0x2f,
-                                           0xf8, 0x06, 0x7e, 0x68, 0x10, 0x46, 0x07, 0xe7, 0x50, 0xab, 0xb9,
-                                           0xd3, 0xb3, 0x65, 0x82, 0xb8, 0xaf, 0x90, 0x9f, 0xcb, 0x58}};
+size_t leading_zeros(BytesView bytes);
+// Where the first run of kZerosRunMin zeros begins; bytes.size() if there is none.
+size_t find_zeros_run(BytesView bytes);
 
 }  // namespace understudy

@@ -400,8 +400,8 @@ Task<Result<Reply>> ClientCalls::stage_known(wire::StageKnownRequest request, As
   ChunkHash hash;
   if (file == kNoFile || !parse_chunk_hash(request.hash(), hash)) co_return fail(Code::kInvalid, "a staged chunk names its file and itself");
   if (state_->fence.serving() == kNoEpoch) co_return fail(Code::kMoved, "this server is not the acting primary");
-  if (request.repeats() >= kZeroChunksInRun || (request.repeats() > 0 && hash != kZeroChunkHash))
-    co_return fail(Code::kInvalid, "only the zero chunk is staged in runs, of " + std::to_string(kZeroChunksInRun) + " at most");
+  if (request.repeats() >= kZeroChunksInRun || (request.repeats() > 0 && hash != zero_chunk_hash(kChunkSizeMax)))
+    co_return fail(Code::kInvalid, "only the largest zero chunk is staged in runs, of " + std::to_string(kZeroChunksInRun) + " at most");
   const uint64_t size = std::min<uint64_t>(request.size(), kChunkSizeMax);
   co_await state_->staging.acquire(size);
   const SemaphoreTurn room(&state_->staging, size);

@@ -61,10 +61,9 @@ Task<Result<uint64_t>> Reader::hole_at(FileId file, Version version, uint64_t of
   uint64_t end = offset;
   for (uint64_t step = kHoleStepMin; step <= kHoleStepMax && !stored->is_inline(); step *= 16) {
     CO_ASSIGN_OR_RETURN(const ChunkRun run, co_await contents_.chunk_run(stored, end, end + step));
-    const auto data =
-        std::ranges::find_if(run.chunks, [](const ChunkRefInfo& ref) { return ref.hash != kZeroChunkHash; });
-    if (data != run.chunks.begin())
-      end = run.begin + static_cast<uint64_t>(data - run.chunks.begin()) * kChunkSizeMax;
+    auto data = run.chunks.begin();
+    for (uint64_t at = run.begin; data != run.chunks.end() && names_zero_chunk(*data); ++data)
+      end = at += data->size;
     if (data != run.chunks.end() || run.chunks.empty()) break;
   }
   co_return end - offset;
@@ -79,8 +78,7 @@ Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, 
   CO_ASSIGN_OR_RETURN(ChunkRun run, co_await contents_.chunk_run(stored, offset, advice.upto));
   uint64_t begin_of_chunk = run.begin;
   for (const auto& ref : run.chunks) {
-    if (ref.hash != kZeroChunkHash)
-      read_ahead_.begin(file, ref, advice.through, /*needed=*/begin_of_chunk < end);
+    if (!names_zero_chunk(ref)) read_ahead_.begin(file, ref, advice.through, /*needed=*/begin_of_chunk < end);
     begin_of_chunk += ref.size;
   }
   Bytes result;
@@ -90,7 +88,7 @@ Task<Result<Bytes>> Reader::read(FileId file, Version version, uint64_t offset, 
     const uint64_t from = std::max(offset, begin_of_chunk), to = std::min(end, begin_of_chunk + ref.size);
     const bool to_its_end = to == begin_of_chunk + ref.size;
     const uint64_t skipped = from - std::exchange(begin_of_chunk, begin_of_chunk + ref.size);
-    if (ref.hash == kZeroChunkHash) {
+    if (names_zero_chunk(ref)) {
       result.reserve(end - offset);
       result.append(to - from, '\0');
       continue;
