@@ -71,6 +71,22 @@ TEST(RefusedJobs, WaitsDoNotGrowWhileOthersThatWereRefusedGetThrough) {
   EXPECT_TRUE(jobs.is_waiting(kBig, kStart + 200ms, kFree));
 }
 
+TEST(RefusedJobs, ASmallOneGoesAgainWhenWhatFilledTheDiskMeanwhileHasGone) {
+  constexpr FileId kSmall{8};
+  constexpr RefusedJobs::Room kBefore{uint64_t{1} << 30}, kAmple{RefusedJobs::kAmpleRoom + 5},
+      kLittle{RefusedJobs::kAmpleRoom};
+  RefusedJobs jobs;
+  jobs.refuse(kBig, "full", {kStart, kBefore}, kStart + 20s);
+  jobs.refuse(kSmall, "full", {.began = kStart, .room = kBefore, .small = true}, kStart + 20s);
+  EXPECT_TRUE(jobs.is_waiting(kSmall, kStart + 30s, kAmple)) << "a quota";
+  jobs.saw_full(kStart + 21s, 5);
+  EXPECT_FALSE(jobs.is_waiting(kSmall, kStart + 30s, kAmple));
+  EXPECT_TRUE(jobs.is_waiting(kSmall, kStart + 30s, kLittle));
+  EXPECT_TRUE(jobs.is_waiting(kBig, kStart + 30s, kAmple)) << "it may have filled the disk itself";
+  jobs.refuse(kSmall, "full", {.began = kStart + 30s, .room = kAmple, .small = true}, kStart + 31s);
+  EXPECT_TRUE(jobs.is_waiting(kSmall, kStart + 32s, kAmple));
+}
+
 TEST(RefusedJobs, WhatWasTakenIsForgotten) {
   RefusedJobs jobs;
   jobs.refuse(kBig, "full", {kStart, kFree}, kStart);

@@ -237,6 +237,34 @@ TEST_P(ReturningHolder, AWriteThatItRefusedEndsOnceThereIsRoom) {
   EXPECT_THAT(run.output(), HasSubstr("also on ss1_backup"));
 }
 
+TEST_P(ReturningHolder, ItHoldsAgainSoonAfterItsDiskWasFull) {
+  start_two_machines();
+  leave_ballast_behind();
+  come_back();
+  SimDisk& disk = world_.host("ss1_backup").disk;
+  disk.leave_free(0);
+  world_.run_for(1min);
+  disk.leave_free(100'000'000);
+  const Instant began = world_.now();
+  EXPECT_EQ(sync_put("/new", "new"), "on ss1_backup");
+  EXPECT_LT(world_.now() - began, 5s);
+  EXPECT_TRUE(world_.run_until([&] { return backup().in_sync; }, 4min)) << "as long as the filling takes";
+}
+
+TEST_P(ReturningHolder, AfterARestartItIsComparedBeforeALongCopyEnds) {
+  world_.host("ss1", world_.host("nm").machine);
+  start_with({}, "300000");
+  kill("ss1_backup");
+  write("alice", "PUT - /big", some_bytes(1, 20'000'000));
+  come_back();
+  world_.kill(*world_.find_process("ss1_backup"));
+  const Instant began = world_.now();
+  come_back();
+  EXPECT_EQ(sync_put("/new", "new"), "on ss1_backup");
+  EXPECT_LT(world_.now() - began, 15s);
+  expect_both_the_same();
+}
+
 // By the length of its log an old copy of its folder is known.
 TEST_P(ReturningHolder, TheNameNodeNotesHowFarItsLogHoldsTheWrite) {
   start_two_machines();

@@ -26,6 +26,7 @@ void RefusedJobs::refuse(FileId object, std::string why, Attempt attempt, Instan
   refused.until =
       now + std::clamp(took * refused.factor, refused.wait, std::max(kLongPause, took * kLongPauseFactor));
   refused.room = attempt.room;
+  refused.small_since = attempt.small ? std::optional(attempt.began) : std::nullopt;
 }
 
 std::vector<FileId> RefusedJobs::objects(FileId after, size_t count_max) const {
@@ -37,8 +38,12 @@ std::vector<FileId> RefusedJobs::objects(FileId after, size_t count_max) const {
 
 bool RefusedJobs::is_waiting(FileId object, Instant now, const Room& room, Version tombstone) const {
   auto refused = refused_.find(object);
-  return refused != refused_.end() && refused->second.tombstone == tombstone && now < refused->second.until &&
-         !room.may_be_more_than(refused->second.room);
+  if (refused == refused_.end()) return false;
+  const Refused& one = refused->second;
+  if (one.small_since && full_ && full_->at >= *one.small_since &&
+      room.free_bytes >= full_->free_bytes + kAmpleRoom)
+    return false;
+  return one.tombstone == tombstone && now < one.until && !room.may_be_more_than(one.room);
 }
 
 }  // namespace understudy

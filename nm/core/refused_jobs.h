@@ -3,6 +3,7 @@
 #pragma once
 
 #include <map>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,6 +23,8 @@ class RefusedJobs {
   static constexpr Duration kLongPause = std::chrono::minutes(10);
   static constexpr int kLongPauseFactor = 32;
 
+  static constexpr uint64_t kAmpleRoom = 32 << 20;
+
   // What the target has told of its disk. A restart is how an operator says that a quota has room again.
   struct Room {
     uint64_t free_bytes = 0;
@@ -34,10 +37,14 @@ class RefusedJobs {
     Instant began{};
     Room room{};          // When it began.
     Version tombstone{};  // Of a deletion, which is not to wait for what was refused before it.
+    bool small = false;   // What it leaves on the disk for a while is less than half of kAmpleRoom.
   };
   void refuse(FileId object, std::string why, Attempt attempt, Instant now);
   // Room comes and goes then, so the waits of the others begin anew when they are next refused.
   void taken(FileId object) { taken_ += refused_.erase(object); }
+  // Somebody else may have filled its disk during an attempt. Ample room after that ends the wait of small
+  // jobs, also if it is less than they began with.
+  void saw_full(Instant now, uint64_t free_bytes) { full_ = {now, free_bytes}; }
   bool has(FileId object) const { return refused_.contains(object); }
   bool is_waiting(FileId object, Instant now, const Room& room, Version tombstone = {}) const;
 
@@ -52,9 +59,15 @@ class RefusedJobs {
     int factor = 0;
     Instant until{};
     Room room{};
+    std::optional<Instant> small_since;
     Version tombstone{};
     uint64_t taken = 0;  // Of others, by then.
   };
+  struct Full {
+    Instant at{};
+    uint64_t free_bytes = 0;
+  };
+  std::optional<Full> full_;
   uint64_t taken_ = 0;
   std::map<FileId, Refused> refused_;
   std::string why_;

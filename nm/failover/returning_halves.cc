@@ -224,8 +224,9 @@ bool ReturningHalves::can_hold(const Server& half) const {
   if (refused != refusing_.end() &&
       refused->second.is_waiting(kNoFile, env_.clock.now(), links_->room(half.name)))
     return false;
-  return workers_->of(half.name)->refused().size() == 0 &&
-         !refuses_content(links_->find(half.name)->last_heartbeat);
+  if (refuses_content(links_->find(half.name)->last_heartbeat)) return false;
+  // A quota does not show in its free space.
+  return std::ranges::all_of(workers_->of(half.name)->waiting_for_room(), ReplicationWorker::is_big_job);
 }
 
 void ReturningHalves::note_refusal(const std::string& server, const std::string& why, Instant asked) {

@@ -477,6 +477,7 @@ RefusedJobs::Attempt ReplicationWorker::attempt() const {
 void ReplicationWorker::refuse(const Job& job, const std::string& why, RefusedJobs::Attempt attempt) {
   const bool first = refused_.size() == 0;
   attempt.tombstone = tombstone_of(job);
+  attempt.small = !is_big_job(job);
   refused_.refuse(job.object, why, attempt, env_.clock.now());
   if (!first) return;
   const auto path = catalogue_->path_of(job.object);
@@ -505,8 +506,10 @@ Task<void> ReplicationWorker::offer_again(wire::Command told) {
     for (FileId object : some) {
       if (server == nullptr || !catalogue_->job(server->id, object)) refused_.taken(object);  // Deleted meanwhile.
     }
-    // Then the whole queue is read.
     const uint64_t free_bytes = attempt().room.free_bytes;
+    const ServerLink* link = links_->find(target_);
+    if (link != nullptr && link->last_heartbeat.has_space() && refuses_content(link->last_heartbeat)) refused_.saw_full(env_.clock.now(), free_bytes);
+    // Then the whole queue is read.
     if (std::exchange(free_before, free_bytes) < free_bytes || after == kNoFile) wake();
   }
 }

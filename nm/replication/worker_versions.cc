@@ -287,6 +287,9 @@ class ReplicationWorker::Receiving final : public ServerChunks {
     if (!worker_->catalogue_->last_promised(server->id, file_)) co_await worker_->pace(bytes);
   }
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
+    // A slow copy may not even notice a restart, and the comparison waits for its end.
+    if (worker_->is_limited() && doubts_ != worker_->doubts_)
+      co_return fail(Code::kUnavailable, worker_->target_ + " is to be compared anew");
     const uint64_t size = bytes.size();
     auto storing = ServerChunks::store(ref, level, std::move(bytes));
     CO_RETURN_IF_ERROR(co_await storing);
@@ -305,6 +308,7 @@ class ReplicationWorker::Receiving final : public ServerChunks {
  private:
   ReplicationWorker* worker_;
   FileId file_;
+  const uint64_t doubts_ = worker_->doubts_;
 };
 
 Task<Status> ReplicationWorker::carry_awaited(std::string source, wire::VersionRecord version) {
