@@ -36,6 +36,8 @@ class ReturningHolder : public OnePair, public testing::WithParamInterface<std::
     cluster_.start("ss1_backup", arguments);
     world_.run_for(3s);
   }
+  // Its look-ups fill caches.
+  Catalogue& catalogue() { return const_cast<Catalogue&>(*cluster_.catalogue()); }
   const Server& backup() { return *cluster_.catalogue()->server("ss1_backup"); }
   // Its second holder, or else all that it printed.
   std::string write(const std::string& user, const std::string& line, const Bytes& input) {
@@ -163,6 +165,7 @@ TEST_P(ReturningHolder, ALongPastThatDoesNotFitTakesNoRoomOfTheHints) {
 TEST_P(ReturningHolder, ATombstoneOfItsOwnDoesNotHoldAnUndeleteUp) {
   start_with({"--hints", "off"}, "500000");
   put("/f", "one");
+  const FileId file = catalogue().find("/f")->id;
   perform("WAIT");
   kill("ss1");
   perform("DELETE /f");
@@ -170,9 +173,11 @@ TEST_P(ReturningHolder, ATombstoneOfItsOwnDoesNotHoldAnUndeleteUp) {
   cluster_.start("ss1");
   world_.run_for(5s);
   leave_ballast_behind();
+  for (int n = 40; n < 100; ++n) put(fmt::format("/ballast{}", n), some_bytes(n, 500'000));
   come_back();
+  ASSERT_TRUE(world_.run_until([&] { return !catalogue().job(backup().id, file); }, 1min));
   EXPECT_EQ(write("sync-bob", "UNDELETE /f", ""), "on ss1_backup");
-  EXPECT_GT(const_cast<Catalogue*>(cluster_.catalogue())->lag(backup().id).jobs, 10u);
+  EXPECT_GT(catalogue().lag(backup().id).jobs, 10u);
   expect_both_the_same();
 }
 
@@ -189,9 +194,10 @@ TEST_P(ReturningHolder, WhatOnlyItHasIsRescuedFirst) {
   for (int n = 0; n < 40; ++n) put(fmt::format("/ballast{}", n), some_bytes(n, 500'000));
   world_.net().set_link("nm", "ss1", {.latency_min = 300ms, .latency_max = 300ms});
   cluster_.start("ss1");
+  EXPECT_EQ(sync_put("/other", "one"), "on ss1");
+  EXPECT_THAT(perform("LISTCHECKPOINTS /f"), HasSubstr("recovered-"));
   EXPECT_EQ(sync_append("/f", " three"), "on ss1");
   EXPECT_FALSE(cluster_.catalogue()->server("ss1")->in_sync);
-  EXPECT_THAT(perform("LISTCHECKPOINTS /f"), HasSubstr("recovered-"));
   EXPECT_EQ(read("carl", "/f"), "two three");
 }
 

@@ -53,7 +53,7 @@ class ReturningHalves {
   // The last step: promised hints are handed off, then it is in sync. A new hint would put that off.
   bool is_finishing(const std::string& server) const { return finishing_.contains(server); }
   // Whether it could be the second holder of sync writes: it only lags, and takes what it is sent. Before its
-  // comparison a version of its own may be in the way, whose rescue would wait for the very write.
+  // comparison versions of its own may be in the way, and its jobs do not tell what it has.
   bool can_hold(const Server& half) const;
   // Whether it is that whenever it can. It stays so for this return: a file's past is not to go to the hints
   // and to it by turns.
