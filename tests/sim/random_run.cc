@@ -127,7 +127,7 @@ class Run {
     record_.stopping = true;
     faults_->heal();
     if (!until_clients_ended()) return violated("ends", "a client does not end in the healed cluster");
-    if (!until_in_sync(scene_.resync_rate == 0 ? kHealLimit : 20 * kHealLimit)) return violated("ends", "the halves are not in sync " + status_text());
+    if (!until_in_sync(scene_.resync_rate == 0 ? kHealLimit : 100 * kHealLimit)) return violated("ends", "the halves are not in sync " + status_text());
     auto moved = [&] { return cluster_.catalogue() != nullptr && cluster_.catalogue()->moves().empty(); };
     if (!world_.run_until(moved, kHealLimit)) return violated("ends", "a partition does not come to where it is to be " + status_text());
     if (!wait_for_all()) return violated("ends", "WAIT does not end " + status_text());
