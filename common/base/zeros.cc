@@ -1,19 +1,28 @@
 #include "common/base/zeros.h"
 
 #include <array>
-#include <mutex>
+#include <utility>
 
 namespace understudy {
+namespace {
+
+// Each is worked out at its first use: all together would delay a command.
+template <size_t kSteps>
+const ChunkHash& hash_of_zeros() {
+  static const ChunkHash kHash = chunk_hash(Bytes(kSteps * kZerosStep, '\0'));
+  return kHash;
+}
+
+template <size_t... kIndexes>
+constexpr auto hashes_of_zeros(std::index_sequence<kIndexes...>) {
+  return std::array{&hash_of_zeros<kIndexes + 1>...};
+}
+
+}  // namespace
 
 const ChunkHash& zero_chunk_hash(uint32_t size) {
-  struct Known {
-    std::once_flag once;
-    ChunkHash hash;
-  };
-  static std::array<Known, kChunkSizeMax / kZerosStep> all;
-  Known& known = all.at(size / kZerosStep - 1);
-  std::call_once(known.once, [&] { known.hash = chunk_hash(Bytes(size, '\0')); });
-  return known.hash;
+  constexpr auto kAll = hashes_of_zeros(std::make_index_sequence<kChunkSizeMax / kZerosStep>());
+  return kAll.at(size / kZerosStep - 1)();
 }
 
 size_t leading_zeros(BytesView bytes) {
