@@ -134,6 +134,21 @@ TEST_F(ChangedPartsTest, AThinlyFilledFileCostsAboutItsData) {
   EXPECT_TRUE(disk().peek("/from-the-backup") == content);
 }
 
+// No reader would meet that damage, but the other half's copy would.
+TEST_F(ChangedPartsTest, AZeroChunkThatHasRottedIsSentAnew) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(5s);
+  const Bytes content = "begin" + Bytes(3 * kMiB, 0) + "end";
+  file("/in/f", content);
+  perform("PUT /in/f /f");
+  SimDisk& stored = world_.host("ss1").disk;
+  const auto& [name, segment] = *stored.find("/data/segments")->entries.begin();
+  ASSERT_TRUE(stored.flip_bit("/data/segments/" + name, segment->content.find(Bytes(kMiB, 0)) + kMiB / 2));
+  answers_.clear();
+  perform("PUT /in/f /f");
+  EXPECT_EQ(answers_[wire::STAGE], 1);
+}
+
 TEST_F(ChangedPartsTest, WhatStandsBehindALongerRunOfZerosIsFound) {
   const Bytes first = some_bytes(1, kMiB), last = some_bytes(2, 12 * kMiB);
   const Bytes content = first + Bytes(24 * kMiB, 0) + last;

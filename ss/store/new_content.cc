@@ -145,8 +145,8 @@ Task<Status> Changes::stage_known(FileId file, ChunkRefInfo chunk) {
   CO_RETURN_IF_ERROR(core_.has_room());
   CO_ASSIGN_OR_RETURN(const auto place, contents_.whole_place_of(file, chunk.hash));
   if (place && place->size == chunk.size) {
-    // No reader needs a stored zero chunk. Damage in it is for the scrubber to find.
-    bool whole = names_zero_chunk(chunk);
+    // A zero chunk is read back once for an upload, not for each of its places.
+    bool whole = names_zero_chunk(chunk) && core_.pins().is_held(file, chunk.hash);
     if (!whole) whole = (co_await contents_.read_chunk_here(file, chunk, Through::kPastCache)).has_value();
     // It may have been freed meanwhile.
     CO_ASSIGN_OR_RETURN(const auto still, contents_.whole_place_of(file, chunk.hash));
