@@ -10,10 +10,12 @@ export RATE=${RATE:-100mbit} NAME_NODE_ON=1 CLIENT_ON=1
 
 cd "$folder"
 make_tree tree "${FILES:-1500}" 200000
+# A write that is refused would count as a quick one.
+put_one() { understudy -q --timeout 10min --durability sync PUT one "/put$RANDOM" || { [ -z "${filling:-}" ] || kill "$filling"; exit 1; }; }
 # put SIZE: prints how long it took.
 put() {
   head -c "$1" /dev/urandom >one
-  milliseconds understudy -q --timeout 10min --durability sync PUT one "/put$RANDOM"
+  milliseconds put_one
 }
 for size in ${SIZES:-4096 2000000}; do
   understudy -q WAIT
@@ -25,6 +27,7 @@ for size in ${SIZES:-4096 2000000}; do
   filling=$!
   while ! ended $filling; do put "$size" && sleep 0.2; done >took
   wait $filling
+  filling=
   awk -v size="$size" -v all=$(($(now_ms) - began)) -v usual="$usual" -v middle="$(median <took)" '$1 > longest { longest = $1 } END {
     printf "{\"op\":\"filling\",\"size\":%d,\"filling_ms\":%d,\"writes\":%d,\"longest_ms\":%d,\"ratio\":%.2f,\"median_ms\":%d,\"in_sync_ms\":%d}\n",
       size, all, NR, longest, longest / all, middle, usual }' took

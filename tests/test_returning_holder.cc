@@ -62,10 +62,14 @@ class ReturningHolder : public OnePair, public testing::WithParamInterface<std::
     world_.run_for(5s);
     come_back(restart_);
     perform("REPLACE ss1 --force");
-    for (const wire::Event& event : cluster_.events()) {
-      if (event.kind() == "lost" && !event.path().empty()) EXPECT_THAT(event.path(), HasSubstr("/ballast"));
-    }
     perform("PROMOTE ss1 --force");
+    world_.run_for(5s);
+    std::vector<std::string> lost;
+    for (const wire::Event& event : cluster_.events()) {
+      if (event.kind() == "lost" && !event.path().empty()) lost.push_back(event.path());
+    }
+    EXPECT_FALSE(lost.empty());
+    EXPECT_THAT(lost, testing::Each(HasSubstr("/ballast")));
   }
   void expect_both_the_same() {
     ASSERT_TRUE(world_.run_until([&] { return backup().in_sync; }, 10min));
