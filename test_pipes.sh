@@ -26,6 +26,8 @@ check 'and ends there' understudy INFO /big
 understudy --version >/dev/full 2>&1
 check 'also without a cluster' [ "$?" = 1 ]
 check 'a reader that has had enough gets no complaint' [ -z "$({ understudy -q <commands | head -n 1 >/dev/null; } 2>&1)" ]
+reads_a_part() { understudy READ /big 2>said | head -c 1 >/dev/null; [ "${PIPESTATUS[0]}" = 1 ] && [ ! -s said ]; }
+check 'nor from READ, whose status says that it did not give all' reads_a_part
 follows_no_more() { timeout 60 "$bin/understudy" --data "$cluster" EVENTS --follow | head -n 1; [ "${PIPESTATUS[0]}" = 0 ]; }
 understudy WAIT 2>/dev/null
 check 'and EVENTS --follow ends with it, also if nothing happens' follows_no_more

@@ -28,7 +28,10 @@ bool is_worth_another_try(int fd, short ready) {
   return poll(&stream, 1, -1) > 0 || errno == EINTR;
 }
 
+bool reader_left(int error_number) { return error_number == EPIPE || error_number == ECONNRESET; }
+
 Error output_error(int error_number) {
+  if (reader_left(error_number)) return {Code::kInvalid, std::string(kReaderHasLeft)};
   return {error_number == ENOSPC ? Code::kNoSpace : Code::kInvalid,
           std::string("standard output takes no more: ") + std::strerror(error_number)};
 }
@@ -87,8 +90,7 @@ class ProcessConsole final : public Console {
 
   bool write(Stream stream, std::string_view text) override {
     const int error = write_all(descriptor(stream), text);
-    const bool reader_left = error == EPIPE || error == ECONNRESET;
-    if (stream == Stream::kOutput && error != 0 && !reader_left) output_ = std::unexpected(output_error(error));
+    if (stream == Stream::kOutput && error != 0 && !reader_left(error)) output_ = std::unexpected(output_error(error));
     return error == 0;
   }
 

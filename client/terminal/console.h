@@ -12,6 +12,9 @@
 
 namespace understudy::client {
 
+// The message of write_result() when the output's reader has gone, as `head` does.
+inline constexpr std::string_view kReaderHasLeft = "standard output takes no more: its reader has gone";
+
 class Console {
  public:
   enum class Stream : uint8_t { kInput, kOutput, kError };

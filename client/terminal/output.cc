@@ -46,6 +46,8 @@ void Output::wipe_progress() const {
 
 void Output::error(const Error& error) {
   flush();
+  // As with cat, the exit status tells it.
+  if (!json_ && error.message.ends_with(kReaderHasLeft)) return;
   std::string line;
   if (json_) {
     Json inner;
