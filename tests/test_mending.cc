@@ -187,6 +187,17 @@ TEST(Mending, AGiverThatHangsIsPassedOver) {
   ASSERT_TRUE(group.world.run_until([&] { return group.events().contains("repaired: nm3"); }, 30s));
 }
 
+TEST(Mending, NorIsTheLastOneWaitedForAsIfItMadeACopy) {
+  Group group;
+  for (const char* name : {"nm", "nm3"}) group.stop(name);
+  group.damage_page("nm3", 1);
+  group.start("nm3");
+  group.world.run_for(200ms);
+  group.world.pause(*group.world.find_process("nm2"));
+  ASSERT_TRUE(group.world.run_until([&] { return group.cluster.result("nm3").has_value(); }, 2min));
+  EXPECT_THAT(group.cluster.result("nm3")->error().message, HasSubstr("nm2: it does not answer"));
+}
+
 TEST(Mending, AnEmptyFileAndAHeaderOfZerosAreDamage) {
   Group group({"--snapshot-entries", "10"});
   group.stop("nm2");

@@ -9,16 +9,19 @@ namespace {
 
 constexpr uint64_t kLeavesFreeBytes = 1 << 20;
 constexpr Duration kGiverSilence = std::chrono::seconds(5);
+// No other is left to ask, and on a slow line its answers stand behind a piece of the copy.
+constexpr Duration kLastGiverSilence = std::chrono::minutes(1);
 
 using Copy = Result<raft::Snapshot>;
 
 Task<void> tell_copy(Task<Copy> fetching, Promise<Copy> done) { done.try_set(co_await fetching); }
 
 // A copy may take minutes to make, so one that hangs would be waited for as long.
-Task<void> tell_silence(Env& env, MemberLinks* links_outliving, raft::MemberId giver, Promise<Copy> done) {
+Task<void> tell_silence(Env& env, MemberLinks* links_outliving, raft::MemberId giver, Duration silence,
+                        Promise<Copy> done) {
   while (true) {
     co_await sleep_for(env, kGiverSilence / 5);
-    const auto reply = co_await links_outliving->ask(giver, wire::CONTACTS, {}, kGiverSilence);
+    const auto reply = co_await links_outliving->ask(giver, wire::CONTACTS, {}, silence);
     if (!reply && reply.error().code == Code::kUnavailable) break;
   }
   done.try_set(fail(Code::kUnavailable, "it does not answer"));
@@ -35,8 +38,8 @@ Task<Result<Mending::Spare>> Mending::fetch(MemberLinks* links_outliving, std::v
     either.spawn(tell_copy(fetch_catalogue(env_, links_outliving, giver.id, spare_path(),
                                            {.leaves_free_bytes = kLeavesFreeBytes}),
                            done));
-    // The last one is waited for: on a slow line its answers stand behind the copy.
-    if (&giver != &givers.back()) either.spawn(tell_silence(env_, links_outliving, giver.id, done));
+    const Duration silence = &giver == &givers.back() ? kLastGiverSilence : kGiverSilence;
+    either.spawn(tell_silence(env_, links_outliving, giver.id, silence, done));
     auto fetched = co_await done.future();
     either.cancel();
     const Status usable = fetched ? check(*fetched, self, index_min) : std::unexpected(fetched.error());
