@@ -448,6 +448,7 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
   reply.set_edit_idle_limit_ms(options_.edit_idle_limit / std::chrono::milliseconds(1));
   *reply.mutable_second_copy() = second_copy_for(server);
   reply.set_takes_side_heartbeats(true);
+  reply.set_takes_side_calls(true);
   reply.set_disk_told_full(troubles_->is_full(server));
   co_await capabilities_->keep_house();
   capabilities_->hand_out(server, &reply);
@@ -490,6 +491,12 @@ Task<Result<wire::SideHeartbeatReply>> NameNode::side_heartbeat(wire::SideHeartb
   if (!reply) co_return reply;
   session->beats_for = request.incarnation();
   session->peer->leave_crowd();
+  if (request.for_calls()) {
+    const auto first = links_.peer(request.server());
+    if (!first || !session->server.empty()) co_return fail(Code::kInvalid, "side calls need a connection of their own");
+    first->set_side(session->peer);
+    session->side_of = request.server();
+  }
   // Any call may be waiting for that server, and its client would take this name node for silent.
   if (links_.line_is_full(request.server(), env_.clock.now())) {
     for (const auto& [number, client] : hearers_) {
@@ -553,8 +560,9 @@ Task<Result<wire::AnnounceReply>> NameNode::announce(wire::AnnounceRequest reque
 }
 
 Task<Result<wire::ReplicateReply>> NameNode::replicate(wire::ReplicateRequest request, Session* session) {
-  CO_RETURN_IF_ERROR(session->speaks_for(request.server()));
-  co_return co_await sync_->replicate(std::move(request));
+  const bool is_side_call = !session->side_of.empty() && session->side_of == request.server();
+  if (!is_side_call) CO_RETURN_IF_ERROR(session->speaks_for(request.server()));
+  co_return co_await sync_->replicate(std::move(request), is_side_call);
 }
 
 Task<Result<wire::Done>> NameNode::pass_chunk(wire::PassChunkRequest request, Session* session, Bytes chunk) {

@@ -44,6 +44,7 @@ class NameNode::Session : public PeerHandler {
   Bytes body;          // Of the call that is being dispatched.
   std::string new_key;  // Of the certificate that it got over this connection; the one that it showed first is older.
   std::optional<uint64_t> beats_for;  // The incarnation whose side heartbeats have counted over it.
+  std::string side_of;                // The server whose side calls it carries.
 
  private:
   NameNode* node_;

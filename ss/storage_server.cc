@@ -128,7 +128,7 @@ Task<Status> StorageServer::serve() {
   replica_calls_ = std::make_unique<ReplicaCalls>(state_.get(), announcer_.get(), client_calls_.get(),
                                                   pull_calls_.get(), [this] { link_->heartbeat_soon(); });
   client_calls_->set_replica_calls(replica_calls_.get());
-  link_ = std::make_unique<NameNodeLink>(state_.get(), announcer_.get(), replica_calls_.get(), second_copies_.get(),
+  link_ = std::make_unique<NameNodeLink>(state_.get(), announcer_.get(), replica_calls_.get(), replica_calls_->side_calls(), second_copies_.get(),
                                          incarnation, address_);
   known_names_ = std::make_unique<KnownNames>(env_, options_.name, [this](uint16_t type, Bytes message, Duration timeout) {
     return link_->ask(type, std::move(message), timeout);

@@ -2,6 +2,7 @@
 // point.
 #include "common/base/compression.h"
 #include "common/wire/frame_compression.h"
+#include "nm/calls/answers.h"
 #include "ss/store/check.h"
 #include "tests/store_fixture.h"
 
@@ -30,6 +31,17 @@ TEST(CompressedFrame, LeavesSecretsAlone) {
   compress_frame(put);
   EXPECT_EQ(put.compressed, kBodyCompressed);
   EXPECT_EQ(put.message, text);
+}
+
+TEST(CompressedFrame, AListingIsCompressedUnlessItHasLocations) {
+  wire::EntriesReply listing;
+  listing.add_entries()->set_name("a");
+  EXPECT_TRUE(reply_with(Result<wire::EntriesReply>(listing))->holds_no_secret);
+  listing.add_entries()->mutable_location()->set_file_id(1);
+  EXPECT_FALSE(reply_with(Result<wire::EntriesReply>(listing))->holds_no_secret);
+  Frame view{FrameKind::kResponse, wire::VIEW, 1, some_text(1, 5'000), {}};
+  compress_frame(view);
+  EXPECT_EQ(view.compressed, 0);
 }
 
 TEST(CompressedFrame, GrowsWithinBounds) {

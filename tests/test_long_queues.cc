@@ -81,13 +81,16 @@ TEST_F(LongQueues, AJobAtTheEndOfTheQueueIsWaitedFor) {
   queue_files(5000);
   perform("CREATEFOLDER /y/late");
   put("/y/late/f", "last");
+  const FileId late = const_cast<Catalogue*>(cluster_.catalogue())->find("/y/late/f")->id;
+  ASSERT_FALSE(cluster_.server("ss2_backup")->state()->store->info(late, {}));
   ASSERT_GT(cluster_.status()->pairs(1).members(1).jobs(), Catalogue::kJobsInPage);
   std::vector<const CommandRun*> runs;
   for (int n = 0; n < 10; ++n)
     runs.push_back(&cluster_.client(fmt::format("user{}", n)).begin("WAIT /y/late"));
   ASSERT_TRUE(world_.run_until([&] { return std::ranges::any_of(runs, &CommandRun::ended); }, 10min));
-  EXPECT_EQ(cluster_.status()->pairs(1).members(1).jobs(), 0u);
-  world_.run_for(100ms);
+  EXPECT_TRUE(cluster_.server("ss2_backup")->state()->store->info(late, {}));
+  EXPECT_GT(cluster_.status()->pairs(1).members(1).jobs(), Catalogue::kJobsInPage) << "it has passed them";
+  world_.run_for(2s);
   for (const CommandRun* run : runs)
     EXPECT_TRUE(run->output().contains("both halves hold it all")) << run->output();
 }

@@ -174,6 +174,7 @@ TEST_F(SentenceEditTest, FiftySyncWritersOfALongTextShareTripsToAFarHalf) {
 TEST_F(SentenceEditTest, OfFiftyWritersThoseWhomTheDiskRefusesChangeNothing) {
   SimDisk& disk = world_.host("ss1").disk;
   disk.set_latency({200us, 2ms}, {1ms, 3ms}, {50us, 1ms});
+  int rounds_with_refusals = 0;
   for (uint64_t write = 1; write <= 4; ++write) {
     padding_ = write % 2 * 5000;
     auto writers = fifty();
@@ -192,11 +193,12 @@ TEST_F(SentenceEditTest, OfFiftyWritersThoseWhomTheDiskRefusesChangeNothing) {
       expected += sentence(static_cast<int>(writer.sentence));
     }
     ASSERT_TRUE(read() == expected) << write;
-    EXPECT_GT(refused, 0) << write;
+    rounds_with_refusals += refused > 0;
     EXPECT_LT(refused, kWriters) << write;
     world_.run_for(1min);
     EXPECT_TRUE(cluster_.server("ss1")->state()->edits.is_at_rest());
   }
+  EXPECT_GE(rounds_with_refusals, 3) << "a write that also prepares its segment is tried again without that";
 }
 
 TEST_F(SentenceEditTest, FiftyWritersGoOnBehindAFailover) {

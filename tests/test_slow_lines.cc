@@ -53,6 +53,18 @@ TEST_F(SlowLines, WhatWaitsForANarrowLineForMinutesTravelsOnce) {
   EXPECT_EQ(read_bytes_ / 1000, 48'000u);  // A download's sign of life reads a byte.
 }
 
+TEST_F(SlowLines, ListingsTravelCompressed) {
+  make_tree(3000, 10);
+  put_tree();
+  world_.run_for(5s);
+  for (const auto& [line, bytes_of_a_file] :
+       {std::pair{"VIEW", 20u}, {"VIEWFOLDER /t", 20u}, {"VIEW -l", 50u}}) {
+    const uint64_t before = world_.net().bytes_delivered();
+    end(begin(line));
+    EXPECT_LT((world_.net().bytes_delivered() - before) / 3000, bytes_of_a_file) << line;
+  }
+}
+
 TEST_F(SlowLines, FilesDoNotTimeOutOneAfterTheOther) {
   make_tree(8, 8'000'000);
   set_lines_of("alice", {.bytes_per_second = 1'000'000});

@@ -116,7 +116,7 @@ class SyncWritesTest : public testing::Test {
     Change change = ss_.change(file, request);
     change.sync = sync;
     Epoch epoch = change.epoch;
-    return writes_->carry(FileId{file}, epoch, sync, ss_->put(std::move(change), std::move(content)));
+    return writes_->carry(FileId{file}, epoch, sync, /*of_many=*/false, ss_->put(std::move(change), std::move(content)));
   }
   // "3.1 on ss1_backup", or the error's code.
   std::string put(uint64_t file, Bytes content, bool sync, uint64_t request = 0) {
@@ -261,7 +261,7 @@ class FollowingPushesTest : public SyncWritesTest {
     change.sync = true;
     change.tag = "kept";
     auto waiting = std::make_shared<Waiting>();
-    ss_.spawn(wait_for(waiting, writes_->carry(FileId{1}, Epoch{3}, true, ss_->checkpoint(std::move(change)))));
+    ss_.spawn(wait_for(waiting, writes_->carry(FileId{1}, Epoch{3}, true, /*of_many=*/false, ss_->checkpoint(std::move(change)))));
     world_.run_for(100ms);
     return waiting;
   }

@@ -46,6 +46,7 @@ struct Frame {
   Bytes message;
   Bytes body;
   uint8_t compressed = 0;
+  bool holds_no_secret = false;  // As in Reply. It is not sent.
 };
 
 // Collects frames as pieces for one Connection::write. Small parts are joined, large

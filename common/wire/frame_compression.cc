@@ -29,6 +29,7 @@ bool has_long_message(uint16_t type) {
     case wire::LIST_PARTITION:
     case wire::LIST_FOLDERS:
     case wire::LIST_DELETED:
+    case wire::STAT_FILES:
     case wire::SEARCH: return true;
     default: return false;
   }
@@ -63,7 +64,8 @@ bool offers_compression(BytesView hello) {
 }
 
 void compress_frame(Frame& frame) {
-  if (has_long_message(frame.type) && compress_part(frame.message)) frame.compressed |= kMessageCompressed;
+  const bool may_be_compressed = frame.holds_no_secret || has_long_message(frame.type);
+  if (may_be_compressed && compress_part(frame.message)) frame.compressed |= kMessageCompressed;
   if (compress_part(frame.body)) frame.compressed |= kBodyCompressed;
 }
 

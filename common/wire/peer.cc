@@ -87,6 +87,7 @@ void Peer::close() {
   if (frame_timer_) env_.clock.cancel(*frame_timer_);
   frame_timer_.reset();
   connection_->close();
+  if (const auto side = side_.lock()) side->close();
   if (!lost_) lost_ = Error{Code::kUnavailable, "connection lost: " + address_};
   fail_calls(*lost_);
   outgoing_.take();
@@ -128,7 +129,7 @@ Future<Result<Reply>> Peer::call(uint16_t type, Bytes message, Bytes body, Durat
     uint64_t id = next_request_++;
     const Instant now = env_.clock.now();
     TimerId timer = env_.clock.schedule(now + timeout, [this, id] { time_is_over(id); });
-    Call& call = calls_.try_emplace(id, promise, timer, flow_.ask(now, type == wire::READ), timeout, kind).first->second;
+    Call& call = calls_.try_emplace(id, promise, timer, flow_.ask(now, type == wire::READ), timeout, kind, message.size() + body.size()).first->second;
     if (Attempts* counts = options_.observer ? options_.observer->calls(type) : nullptr) call.attempt.emplace(env_, counts);
     send({FrameKind::kRequest, type, id, std::move(message), std::move(body)});
   }
@@ -145,7 +146,30 @@ void Peer::time_is_over(uint64_t id) {
   }
   if (call.attempt) call.attempt->set_end(Attempts::End::kTimedOut);
   call.promise.try_set(fail(Code::kUnavailable, "no answer in time from " + address_));
+  // No heartbeat tells whether anything still passes here.
+  const bool gives_up = is_side_ && call.timeout >= kLongCall;
   calls_.erase(found);
+  if (gives_up) close();
+}
+
+void Peer::set_side(const std::shared_ptr<Peer>& side) {
+  const auto before = std::exchange(side_, side).lock();
+  if (before && before != side) before->close();
+  side->is_side_ = true;
+  if (closed_) side->close();
+}
+
+Peer* Peer::side_for(size_t bytes) const {
+  const auto side = side_.lock();
+  if (!side || side->closed_ || !is_busy()) return nullptr;
+  uint64_t under_way = 0;
+  for (const auto& [id, call] : side->calls_) under_way += call.bytes;
+  return line_.has_side_room(env_.clock.now(), bytes, under_way) ? side.get() : nullptr;
+}
+
+void Peer::note_size(const Frame& frame) {
+  const uint64_t bytes = frame.message.size() + frame.body.size();
+  if (bytes >= BusyLine::kContentsBytes) line_.contents_went(env_.clock.now(), bytes);
 }
 
 void Peer::renew_calls() {
@@ -167,6 +191,7 @@ void Peer::notify(uint16_t type, Bytes message, Bytes body) {
 void Peer::send(Frame frame) {
   if (closed_) return;
   if (options_.compresses && frame.type == kHelloType && frame.kind != FrameKind::kError) offer_compression(frame.message);
+  note_size(frame);
   if (compressing_) compress_frame(frame);
   outgoing_.add(std::move(frame));
   to_write_.notify_all();
@@ -268,6 +293,7 @@ Task<Status> Peer::take_frames() {
       CO_RETURN_IF_ERROR(co_await greet(*std::move(frame)));
     } else if (frame->kind == FrameKind::kResponse || frame->kind == FrameKind::kError) {
       CO_RETURN_IF_ERROR(decompress_frame(*frame, options_.limits));
+      note_size(*frame);
       answered(*std::move(frame));
     } else {
       while (full() && !closed_) {
@@ -279,6 +305,7 @@ Task<Status> Peer::take_frames() {
       if (options_.crowd && options_.crowd->takes_no_more()) continue;
       // Only now: while it waited for room it took no more than was sent.
       CO_RETURN_IF_ERROR(decompress_frame(*frame, options_.limits));
+      note_size(*frame);
       if (!closed_) handlers_.spawn(serve(*std::move(frame)));
     }
   }
@@ -290,8 +317,11 @@ void Peer::look_at_half_frame() {
   if (half_frame_at_ && now < *half_frame_at_ + kSlowFrame) return;
   if (!std::exchange(half_frame_at_, now)) return;
   if (tells_of_slow_frames_) notify(wire::PROGRESS, {});
-  if (options_.allows_for_line) return;
-  // It is their answer, or that stands behind it. Who gave a short time has somebody waiting.
+  // It is their answer, or that stands behind it.
+  if (!options_.allows_for_line) renew_long_calls();
+}
+
+void Peer::renew_long_calls() {
   for (auto& [id, call] : calls_) {
     if (call.timeout >= kLongCall) renew(id, &call);
   }
@@ -414,7 +444,7 @@ void Peer::send_answer(uint16_t type, uint64_t request_id, Result<Reply> reply) 
     const uint64_t bytes = closed_ ? 0 : reply->message.size() + reply->body.size();
     count(answer_bytes_, bytes);
     if (options_.crowd) options_.crowd->hold_answers(bytes);
-    send({FrameKind::kResponse, type, request_id, std::move(reply->message), std::move(reply->body)});
+    send({FrameKind::kResponse, type, request_id, std::move(reply->message), std::move(reply->body), 0, reply->holds_no_secret});
   } else {
     send({FrameKind::kError, type, request_id, encode_error(reply.error()), {}});
   }

@@ -21,6 +21,7 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/answer_flow.h"
+#include "common/wire/busy_line.h"
 #include "common/wire/frame.h"
 
 namespace understudy {
@@ -31,6 +32,7 @@ class PeerCrowd;
 struct Reply {
   Bytes message;
   Bytes body;
+  bool holds_no_secret = false;  // Its message may be compressed, although others of its type may not.
 };
 
 class PeerHandler {
@@ -89,6 +91,16 @@ class Peer {
   Future<Result<Reply>> call(uint16_t type, Bytes message, Bytes body, Duration timeout, Timeout kind = Timeout::kRenewable);
   // The calls under way have their whole time again; with allows_for_line only long ones (answer_flow.h).
   void renew_calls();
+  // Only those of ten seconds or more: who gave a short time has somebody waiting.
+  void renew_long_calls();
+  // A further connection to the same server, for side calls (docs/decisions/0037). It is closed with this one, when
+  // another takes its place, and when a call of ten seconds or more gets no answer over it.
+  void set_side(const std::shared_ptr<Peer>& side);
+  // That one, if a call of so many bytes is likely to be answered sooner there; else nullptr. It keeps no order with
+  // this connection's calls.
+  Peer* side_for(size_t bytes) const;
+  // Contents have gone over it lately, in either direction.
+  bool is_busy() const { return line_.is_busy(env_.clock.now()); }
   // No answer.
   void notify(uint16_t type, Bytes message, Bytes body = {});
 
@@ -133,6 +145,7 @@ class Peer {
     AnswerFlow::Asked asked;
     Duration timeout;
     Timeout kind;
+    size_t bytes;
     std::optional<Attempt> attempt = std::nullopt;
   };
 
@@ -145,6 +158,7 @@ class Peer {
   Task<void> keep_order(uint64_t nth_request, uint64_t answer_bytes);
   void answered(Frame frame);
   void send(Frame frame);
+  void note_size(const Frame& frame);
   void send_answer(uint16_t type, uint64_t request_id, Result<Reply> reply);
   void fail_calls(const Error& error);
   Task<void> expect_long_frame();
@@ -184,6 +198,9 @@ class Peer {
   bool tells_of_slow_frames_ = false;
   std::optional<Instant> half_frame_at_;  // When the frame that is coming began, or was last found slow.
   Instant moved_at_{};
+  BusyLine line_;
+  std::weak_ptr<Peer> side_;
+  bool is_side_ = false;
   AnswerFlow flow_;
   std::optional<Duration> shortest_trip_;
   std::optional<TimerId> frame_timer_;  // Until the Hello is there; later, until a frame that has begun is whole.

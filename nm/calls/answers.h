@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "common/wire/call.h"
+#include "common/wire/understudy.pb.h"
 
 namespace understudy {
 
@@ -21,6 +22,13 @@ template <class Answer>
 Result<Reply> reply_with(Result<Answer> answer) {
   if (!answer) return std::unexpected(std::move(answer).error());
   return make_reply(*answer);
+}
+// A location has a capability.
+inline Result<Reply> reply_with(Result<wire::EntriesReply> answer) {
+  if (!answer) return std::unexpected(std::move(answer).error());
+  Reply reply = make_reply(*answer);
+  reply.holds_no_secret = std::ranges::none_of(answer->entries(), &wire::Entry::has_location);
+  return reply;
 }
 
 // What is known without waiting.

@@ -331,7 +331,7 @@ Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest requ
     }
     wire::MemberStatRequest ask;
     ask.set_file_id(number(node->id));
-    auto stat = co_await call_server<wire::MemberStatReply>(links_, name, wire::MEMBER_STAT, ask);
+    auto stat = co_await side_call_server<wire::MemberStatReply>(links_, name, wire::MEMBER_STAT, ask);
     if (stat) {
       copy.set_reachable(true);
       copy.set_has_file(stat->has_file());

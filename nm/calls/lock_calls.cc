@@ -43,7 +43,7 @@ Task<Result<wire::LocksReply>> ClusterCalls::locks(wire::LocksRequest request, s
   CO_RETURN_IF_ERROR(catalogue_->check_right(node, request.path(), user, Right::kRead));
   wire::ListLocksRequest question;
   question.set_file_id(number(node.id));
-  auto asking = call_server<wire::LocksReply>(links_, name, wire::LIST_LOCKS, question, within);
+  auto asking = side_call_server<wire::LocksReply>(links_, name, wire::LIST_LOCKS, question, within);
   auto reply = co_await asking;
   if (!reply) co_return std::unexpected(std::move(reply).error());
   for (auto& open : *reply->mutable_locks()) open.set_path(request.path());
@@ -61,7 +61,7 @@ Task<Result<wire::LocksReply>> ClusterCalls::all_locks(std::string user) {
   }
   for (const auto& [pair, server] : acting) {
     const Duration within = time_to_ask(links_, server, env_.clock.now());
-    auto asking = call_server<wire::LocksReply>(links_, server, wire::LIST_LOCKS, wire::ListLocksRequest(), within);
+    auto asking = side_call_server<wire::LocksReply>(links_, server, wire::LIST_LOCKS, wire::ListLocksRequest(), within);
     auto reply = co_await asking;
     if (!reply) {
       all.add_unanswered(pair);

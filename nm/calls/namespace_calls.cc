@@ -514,7 +514,7 @@ Task<Result<wire::EntriesReply>> NamespaceCalls::view(wire::ViewRequest request,
     if (acting == nullptr) continue;
     wire::StatFilesRequest ask;
     for (int place : places) ask.add_file_ids(reply.entries(place).object_id());
-    auto stats = co_await call_server<wire::StatFilesReply>(links_, acting->name, wire::STAT_FILES, ask, kStatPatience);
+    auto stats = co_await side_call_server<wire::StatFilesReply>(links_, acting->name, wire::STAT_FILES, ask, kStatPatience);
     // Without an answer the client asks for each by itself.
     for (int i = 0; stats && i < std::min(stats->files_size(), ask.file_ids_size()); ++i) {
       if (stats->files(i).has_version()) *reply.mutable_entries(places[static_cast<size_t>(i)])->mutable_stat() = std::move(*stats->mutable_files(i));

@@ -17,6 +17,7 @@ constexpr int kUrgentTurn = 4, kOtherTurn = 16;
 constexpr Duration kTurnsKept = 300ms;
 // Once something is found the rest gives a figure only.
 constexpr uint32_t kPagesBehindAFindMax = 20;
+constexpr size_t kFoundKept = 256;  // A batch of the queue's worker.
 
 Duration turn_for(Duration page, bool urgent) { return page * (urgent ? kUrgentTurn : kOtherTurn); }
 
@@ -48,9 +49,15 @@ Task<bool> QueueWalks::take_turn(Waiters waiters, Walk* walk, Instant end) {
   co_return true;
 }
 
-Lag QueueWalks::read_page(Waiters waiters, const Question& question, uint64_t after) {
+Lag QueueWalks::read(const Question& question, uint64_t after, Walk* walk) {
+  return catalogue_->jobs_left(question.half, question.queued, question.scope, after, [walk](const Job& job) {
+    if (walk->found.size() < kFoundKept) walk->found.push_back(job);
+  });
+}
+
+Lag QueueWalks::read_page(Waiters waiters, const Question& question, Walk* walk) {
   const Instant began = env_.clock.now();
-  const Lag page = catalogue_->jobs_left(question.half, question.queued, question.scope, after);
+  const Lag page = read(question, walk->so_far.go_on_after, walk);
   const Duration longer = env_.clock.now() - began - usual_page(Catalogue::kJobsInPage);
   // Not without a limit: the process may have been stopped.
   if (longer > 0s) next_turn_[waiters] += turn_for(std::min<Duration>(longer, 100ms), waiters.second);
@@ -58,8 +65,7 @@ Lag QueueWalks::read_page(Waiters waiters, const Question& question, uint64_t af
 }
 
 Task<std::optional<Lag>> QueueWalks::left(Question question, Walk* walk, Instant end) {
-  if (!catalogue_->has_many_jobs(question.scope))
-    co_return catalogue_->jobs_left(question.half, question.queued, question.scope);
+  if (!catalogue_->has_many_jobs(question.scope)) co_return read(question, 0, walk);
   auto has_finds = [&question](const Lag& lag) { return lag.*question.finds > 0; };
   auto is_long = [&] { return catalogue_->lag(question.half).jobs >= Catalogue::kJobsInPage; };
   // What has come since was written meanwhile.
@@ -69,7 +75,7 @@ Task<std::optional<Lag>> QueueWalks::left(Question question, Walk* walk, Instant
     const Waiters waiters{question.half, question.urgent && !has_finds(all)};
     if (!co_await take_turn(waiters, walk, end)) break;
     if (!is_long()) all = {};  // What was found before may be done by now.
-    const Lag page = read_page(waiters, question, all.go_on_after);
+    const Lag page = read_page(waiters, question, walk);
     all.jobs += page.jobs;
     all.files += page.files;
     all.versions += page.versions;

@@ -5,6 +5,7 @@
 #include <map>
 #include <optional>
 #include <utility>
+#include <vector>
 
 #include "common/env/env.h"
 #include "common/env/task.h"
@@ -31,6 +32,7 @@ class QueueWalks {
     uint64_t first_pages = 0;  // Read in vain before there was a `last`: the waiter gets on.
     std::optional<Instant> turn;
     bool missed_one = false;
+    std::vector<Job> found;  // The first that were counted since the caller last took them.
   };
 
   QueueWalks(Env& env, Catalogue* catalogue) : env_(env), catalogue_(catalogue) {}
@@ -42,7 +44,8 @@ class QueueWalks {
   // Those of one half that are urgent, or the others. The urgent do not wait for those who renew a figure.
   using Waiters = std::pair<ServerId, bool>;
   Task<bool> take_turn(Waiters waiters, Walk* walk, Instant end);
-  Lag read_page(Waiters waiters, const Question& question, uint64_t after);
+  Lag read_page(Waiters waiters, const Question& question, Walk* walk);
+  Lag read(const Question& question, uint64_t after, Walk* walk);
 
   Env& env_;
   Catalogue* catalogue_;

@@ -298,6 +298,8 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_pair(PairId id, FileId scop
       reply = wait_reply(now.acting->name, *now.other, at_primary.value_or(Lag()),
                          left.value_or(Lag{.cut_short = true}));
       if (reply.done()) co_return reply;
+      const std::vector<Job> found = std::exchange(goal->at_other.found, {});
+      if (left && scope != kRootFolder) failover_->worker(now.other->name)->let_pass(found, *left);
     }
     const Instant now = env_.clock.now();
     if (now >= end || !waits_) co_return reply;

@@ -422,7 +422,7 @@ class Catalogue {
   // What of a target's jobs was queued by `then` and is in `scope`: a file, a folder with all
   // in it, or kRootFolder for everything. Looks at one page of the queue, behind the sequence `after`.
   static constexpr uint32_t kJobsInPage = 1000;
-  Lag jobs_left(ServerId target, QueuedBy then, FileId scope, uint64_t after = 0);
+  Lag jobs_left(ServerId target, QueuedBy then, FileId scope, uint64_t after = 0, const std::function<void(const Job&)>& found = {});
   // False: it is a file, which has one at most.
   bool has_many_jobs(FileId scope);
 

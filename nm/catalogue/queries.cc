@@ -211,12 +211,13 @@ bool Catalogue::has_many_jobs(FileId scope) {
   return node && node->kind == NodeKind::kFolder;
 }
 
-Lag Catalogue::jobs_left(ServerId target, QueuedBy then, FileId scope, uint64_t after) {
+Lag Catalogue::jobs_left(ServerId target, QueuedBy then, FileId scope, uint64_t after, const std::function<void(const Job&)>& found) {
   Lag left;
   auto count = [&](const Job& job) {
     const bool for_versions = job.to && job.oldest_lsn <= then.lsn;
     const bool for_name = (!job.to || job.meta_version != 0) && (job.sequence <= then.sequence || job.created_us <= then.time_us);
     if (!for_versions && !for_name) return;
+    if (found) found(job);
     ++left.jobs;
     left.files += job.kind == JobKind::kMetadata ? 0 : 1;
     left.versions += job.to ? 1 : 0;

@@ -58,7 +58,10 @@ Result<wire::SideHeartbeatReply> Heartbeats::answer(const wire::SideHeartbeatReq
   const Instant now = env_.clock.now(), until = now + monitor_->settings().failure_timeout;
   const uint64_t carried = link->peer->received_bytes() + request.received_bytes();
   const bool flows = carried >= std::exchange(link->carried_bytes, carried) + kFullLineBytes;
-  if (flows && now < link->late_until) link->full_until = until;
+  if (flows && now < link->late_until) {
+    link->full_until = until;
+    link->peer->renew_long_calls();  // Else what stands on the line would be sent again behind itself.
+  }
   if (request.has_clock_us()) {
     link->late_until = until;
     link->clock_ahead_us = request.clock_us() - env_.clock.wall().time_since_epoch().count();

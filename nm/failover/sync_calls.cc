@@ -75,7 +75,14 @@ wire::SecondCopy SyncCalls::second_copy(const std::string& name) {
   return route;
 }
 
-Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest request) {
+bool SyncCalls::are_files_of(const Pair& pair, const wire::ApplyRequest& apply) const {
+  return std::ranges::all_of(apply.items(), [&](const wire::ApplyItem& item) {
+    const auto node = catalogue_->node(FileId{item.version().file_id()});
+    return node && node->pair == pair.id;
+  });
+}
+
+Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest request, bool is_side_call) {
   const Instant end = env_.clock.now() + kPatience;
   const Epoch epoch{request.epoch()};
   const std::string source = request.server();
@@ -84,12 +91,14 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
   for (auto& version : *request.mutable_versions()) *apply.add_items()->mutable_version() = std::move(version);
   if (request.has_enclosed()) *apply.mutable_enclosed() = std::move(*request.mutable_enclosed());
   ReturningHalves& returning = failover_->returning();
-  while (true) {
+  for (bool passes = request.single();; passes = false) {
     const auto [server, pair, other, acting] = catalogue_->half(source);
     if (pair == nullptr || pair->acting != server->id || pair->epoch != epoch || server->incarnation != request.incarnation()) {
       co_return fail(Code::kStaleEpoch, source + " does not act in that epoch");
     }
     if (other == nullptr) co_return fail(Code::kUnavailable, pair->name + " has one server only; start its other half");
+    // Its sender may have given up on it long ago.
+    if (is_side_call && !are_files_of(*pair, apply)) co_return fail(Code::kMoved, "a file is not this pair's any more");
     const std::string target = other->name;
     Result<wire::ReplicateReply> reply = fail(Code::kUnavailable, target + " does not answer");
     if (!other->in_sync && apply.items().empty() && returning.can_hold(*other)) {
@@ -98,10 +107,10 @@ Task<Result<wire::ReplicateReply>> SyncCalls::replicate(wire::ReplicateRequest r
       reply->set_room_bytes(kRoomOfAHalf);
     } else if (other->in_sync) {
       apply.set_pair(pair->name);
-      if (links_->peer(target)) reply = co_await relay(source, target, &apply);
+      if (links_->peer(target)) reply = co_await relay(source, target, &apply, passes);
     } else if (returning.can_hold(*other) && goes_to_returning(*server, *other, bytes_as_hints(*other, apply))) {
       apply.set_pair(pair->name);
-      reply = co_await relay_to_returning(source, *other, &apply);
+      reply = co_await relay_to_returning(source, *other, &apply, passes);
     } else if (!returning.is_finishing(target)) {
       if (auto possible = hints_back_up(*server, *other); !possible) {
         co_return fail(Code::kUnavailable, target + " is not in sync, and " + possible.error().message);
@@ -135,7 +144,7 @@ Task<Status> SyncCalls::carry_big(std::string source, std::string target, wire::
   return failover_->worker(target)->carry_awaited(std::move(source), std::move(version));
 }
 
-Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::string target, const wire::ApplyRequest* apply) {
+Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::string target, const wire::ApplyRequest* apply, bool passes) {
   const Epoch epoch{apply->epoch()};
   const Instant asked = env_.clock.now();
   std::vector<const wire::VersionRecord*> big;
@@ -149,9 +158,13 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
     if (!chunks && chunks.error().code == Code::kNoSpace) co_return co_await set_behind(target, epoch, chunks.error().message, asked);
     if (!chunks) co_return std::unexpected(chunks.error());
   }
-  auto applied = co_await call_server<wire::ApplyReply>(links_, target, wire::APPLY, *apply);
+  auto applying = passes ? side_call_server<wire::ApplyReply>(links_, target, wire::APPLY, *apply)
+                         : call_server<wire::ApplyReply>(links_, target, wire::APPLY, *apply);
+  auto applied = co_await applying;
   if (!applied) {
     Code code = applied.error().code;
+    // It does not know yet that the file's partition has come back.
+    if (code == Code::kMoved) co_return fail(Code::kUnavailable, applied.error().message);
     if (code == Code::kNoSpace || code == Code::kCorrupt || code == Code::kInternal) {
       co_return co_await set_behind(target, epoch, applied.error().message, asked);
     }
@@ -167,9 +180,9 @@ Task<Result<wire::ReplicateReply>> SyncCalls::relay(std::string source, std::str
   co_return reply;
 }
 
-Task<Result<wire::ReplicateReply>> SyncCalls::relay_to_returning(std::string source, Server target, const wire::ApplyRequest* apply) {
+Task<Result<wire::ReplicateReply>> SyncCalls::relay_to_returning(std::string source, Server target, const wire::ApplyRequest* apply, bool passes) {
   failover_->returning().let_hold(target);
-  CO_ASSIGN_OR_RETURN(auto reply, co_await relay(source, target.name, apply));
+  CO_ASSIGN_OR_RETURN(auto reply, co_await relay(source, target.name, apply, passes));
   for (int i = 0; i < std::min(apply->items_size(), reply.outcomes_size()); ++i) {
     if (reply.outcomes(i).outcome() != wire::ApplyOutcome::NOT_ON_HEAD) continue;
     // Its own tombstone, say: only the job sets that right.

@@ -44,8 +44,8 @@ class SyncCalls {
     lead_elsewhere_ = std::move(lead_elsewhere);
   }
 
-  // UNAVAILABLE: not held now, ask again; STALE_EPOCH: not the acting primary.
-  Task<Result<wire::ReplicateReply>> replicate(wire::ReplicateRequest request);
+  // UNAVAILABLE: not held now, ask again; STALE_EPOCH: not the acting primary; MOVED: not by a side call.
+  Task<Result<wire::ReplicateReply>> replicate(wire::ReplicateRequest request, bool is_side_call);
   // For a server's heartbeat: where a second holder is found, if it is acting primary.
   wire::SecondCopy second_copy(const std::string& server);
 
@@ -58,9 +58,10 @@ class SyncCalls {
   // Whether a half that can hold sync writes, and is not in sync, is to get what would take so many bytes as hints.
   bool goes_to_returning(const Server& source, const Server& target, uint64_t hint_bytes);
   Task<Status> carry_big(std::string source, std::string target, wire::VersionRecord version);
-  // `apply` outlives it.
-  Task<Result<wire::ReplicateReply>> relay(std::string source, std::string target, const wire::ApplyRequest* apply);
-  Task<Result<wire::ReplicateReply>> relay_to_returning(std::string source, Server target, const wire::ApplyRequest* apply);
+  bool are_files_of(const Pair& pair, const wire::ApplyRequest& apply) const;
+  // `apply` outlives it. `passes`: it may go by a side call.
+  Task<Result<wire::ReplicateReply>> relay(std::string source, std::string target, const wire::ApplyRequest* apply, bool passes);
+  Task<Result<wire::ReplicateReply>> relay_to_returning(std::string source, Server target, const wire::ApplyRequest* apply, bool passes);
   Task<Result<wire::ReplicateReply>> hint(std::string source, std::string target, Epoch epoch,
                                           std::vector<wire::VersionRecord> versions, bool enclosed);
   Task<Result<wire::ReplicateReply>> set_behind(std::string target, Epoch epoch, std::string why, Instant asked);

@@ -27,6 +27,7 @@ constexpr size_t kBatchesAtOnce = 2;
 // While each of them is busy with a file that is so many times as big, the jobs of each class of size have a batch of their own.
 constexpr uint64_t kPassedTimes = 4;
 constexpr uint64_t kMiddleJobBytes = 16 << 20, kLargeJobBytes = 256 << 20;
+constexpr uint64_t kBytesOfAJob = 4 << 10;  // One without a content takes about as long.
 // Jobs that cannot be carried now are passed over, so many pages in one turn.
 constexpr int kPagesInTurn = 4;
 constexpr auto kRestBehindPages = std::chrono::milliseconds(10);
@@ -54,6 +55,8 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       finished_(env.executor),
       in_order_{0, UINT64_MAX},
       passing_{{{0, kSmallJobBytes}, {kSmallJobBytes + 1, kMiddleJobBytes}, {kMiddleJobBytes + 1, kLargeJobBytes}}},
+      of_waits_{{{.job_bytes_min = 0, .job_bytes_max = kMiddleJobBytes, .awaited = AwaitedJobs()},
+                 {.job_bytes_min = 0, .job_bytes_max = UINT64_MAX, .awaited = AwaitedJobs()}}},
       resync_rate_(env),
       chunks_(env, LineBudget::among_servers(UINT64_MAX)),
       batch_(LineBudget::among_servers(kBatchBytes)),
@@ -73,6 +76,19 @@ void ReplicationWorker::hurry(FileId file) {
   wake();
 }
 
+void ReplicationWorker::let_pass(const std::vector<Job>& jobs, const Lag& all) {
+  const uint64_t bytes = all.bytes + all.jobs * kBytesOfAJob;
+  AwaitedJobs& awaited = *of_waits_[bytes > kMiddleJobBytes].awaited;
+  for (const Job& job : jobs) {
+    if (may_pass(job.object)) awaited.add(job.object, job.sequence, bytes);
+  }
+  changed_.notify_all();
+}
+
+bool ReplicationWorker::may_pass(FileId object) const {
+  return !under_way_.contains(object) && !refused_.has(object) && !held_back_.contains(object);
+}
+
 void ReplicationWorker::pause(bool paused) {
   paused_ += paused ? 1 : -1;
   if (paused_ == 0) wake();
@@ -86,7 +102,8 @@ void ReplicationWorker::hold_back(std::set<FileId> files) {
 }
 
 Task<void> ReplicationWorker::idle() {
-  while (in_order_.batches + promised_.batches > 0 || std::ranges::any_of(passing_, [](const Intake& intake) { return intake.batches > 0; })) {
+  const auto is_busy = [](const Intake& intake) { return intake.batches > 0; };
+  while (is_busy(in_order_) || is_busy(promised_) || std::ranges::any_of(passing_, is_busy) || std::ranges::any_of(of_waits_, is_busy)) {
     auto finished = finished_.wait();
     co_await finished;
   }
@@ -97,6 +114,9 @@ ReplicationWorker::Intake* ReplicationWorker::intake_to_fill() {
   if (paused_ > 0 || !links_->peer(target_)) return nullptr;
   if (in_order_.batches < kBatchesAtOnce) return in_order_.may_find_more() ? &in_order_ : nullptr;
   if (compared_ && promised_.batches == 0 && promised_.woken && !promised_rest_) return &promised_;
+  for (Intake& intake : of_waits_) {
+    if (intake.batches == 0 && !intake.awaited->empty()) return &intake;
+  }
   if (big_batches_.size() < kBatchesAtOnce) return nullptr;
   Intake* best = nullptr;
   for (Intake& intake : passing_) {
@@ -119,7 +139,7 @@ Task<void> ReplicationWorker::run() {
       intake->woken = false;
       intake->upto = catalogue_->last_job_sequence();
     }
-    std::vector<Job> batch = intake == &promised_ ? take_promised() : take_batch(intake);
+    std::vector<Job> batch = intake == &promised_ ? take_promised() : intake->awaited ? take_awaited(intake) : take_batch(intake);
     if (intake->after >= intake->upto) intake->after = 0;
     if (batch.empty()) {
       if (intake->after != 0) co_await sleep_for(env_, kRestBehindPages);
@@ -188,23 +208,41 @@ std::vector<Job> ReplicationWorker::take_promised() {
   std::vector<Job> batch;
   const Server* server = catalogue_->server(target_);
   if (server == nullptr || acting_half() == target_) return batch;
-  const auto is_free = [this](FileId file) { return !under_way_.contains(file) && !refused_.has(file) && !held_back_.contains(file); };
   while (!hurried_.empty()) {
     const auto job = catalogue_->job(server->id, hurried_.extract(hurried_.begin()).value());
-    if (job && is_free(job->object)) return {*job};
+    if (job && may_pass(job->object)) return {*job};
   }
   const uint64_t hints = catalogue_->hint_totals(server->id).sync_hints;
   if (hints == 0) return batch;
   uint64_t bytes = 0;
   for (const Hint& hint : catalogue_->newest_promised(server->id, static_cast<uint32_t>(std::min<uint64_t>(hints, kJobsInBatch)))) {
     const auto job = catalogue_->job(server->id, hint.object);
-    if (!job || job->to != hint.version || !is_free(job->object)) continue;
+    if (!job || job->to != hint.version || !may_pass(job->object)) continue;
     if (!batch.empty() && bytes + job->bytes > job_bytes_.bytes) return batch;
     bytes += job->bytes;
     batch.push_back(*job);
   }
   // To find them may lead past many other hints.
   if (batch.size() < kJobsInBatch / 2) tasks_.spawn(rest_from_promised());
+  return batch;
+}
+
+// No WAIT ends before the target is in sync.
+std::vector<Job> ReplicationWorker::take_awaited(Intake* intake) {
+  std::vector<Job> batch;
+  const Server* server = catalogue_->server(target_);
+  const bool takes_any = server != nullptr && server->in_sync && acting_half() != target_;
+  std::set<FileId> taken;
+  uint64_t bytes = 0;
+  for (AwaitedJobs& awaited = *intake->awaited; !awaited.empty(); awaited.drop_first()) {
+    const FileId object = awaited.first();
+    const auto job = takes_any && may_pass(object) && !taken.contains(object) ? catalogue_->job(server->id, object) : std::nullopt;
+    if (!job || job->bytes > intake->job_bytes_max) continue;
+    if (!batch.empty() && (bytes + job->bytes > kBatchBytes || batch.size() == kJobsInBatch)) break;
+    taken.insert(object);
+    bytes += job->bytes;
+    batch.push_back(*job);
+  }
   return batch;
 }
 

@@ -3,7 +3,7 @@
 //
 // One worker for each server of the cluster. It takes jobs in order of queueing;
 // jobs of different objects are independent, so a few batches are under way at
-// once, and small jobs pass big ones. A job ends by JobsDone in the log; until then it is done again after any
+// once, small jobs pass big ones, and those of a WAIT pass the queue. A job ends by JobsDone in the log; until then it is done again after any
 // failure, which its target answers with "already". worker_versions.cc has the way of the versions.
 #pragma once
 
@@ -22,6 +22,7 @@
 #include "common/env/task.h"
 #include "common/wire/part_carrier.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/core/awaited_jobs.h"
 #include "nm/core/batch_length.h"
 #include "nm/core/refused_jobs.h"
 #include "nm/replication/aside_teller.h"
@@ -32,6 +33,7 @@ namespace understudy {
 class Catalogue;
 class HintDelivery;
 struct Job;
+struct Lag;
 
 class ReplicationWorker {
  public:
@@ -50,6 +52,8 @@ class ReplicationWorker {
   Task<void> idle();
   // A sync write waits for that file's job, which is to pass the queue.
   void hurry(FileId file);
+  // So does a WAIT for these, and for so much in all.
+  void let_pass(const std::vector<Job>& jobs, const Lag& all);
   HintDelivery* hints() const { return delivery_; }
   // Something of that partition is on its way to the target.
   bool carries(uint32_t partition) const {
@@ -108,10 +112,13 @@ class ReplicationWorker {
     // A look through the queue that takes several turns goes on behind `after`. 0: the next begins with the first job.
     uint64_t after = 0;
     uint64_t upto = 0;
+    std::optional<AwaitedJobs> awaited{};  // It takes these, and does not read the queue.
   };
   Intake* intake_to_fill();
   std::vector<Job> take_batch(Intake* intake);
   std::vector<Job> take_promised();
+  std::vector<Job> take_awaited(Intake* intake);
+  bool may_pass(FileId object) const;
   Task<void> rest_from_promised();
   std::string acting_half() const;
   Duration shortest_trip(const std::string& server) const;
@@ -166,6 +173,7 @@ class ReplicationWorker {
   Notifier finished_;
   Intake in_order_;
   std::array<Intake, 3> passing_;
+  std::array<Intake, 2> of_waits_;  // For little, and for much.
   Intake promised_{0, UINT64_MAX};  // Sync writers need the room of these hints before a long filling ends.
   bool promised_rest_ = false;
   std::set<FileId> hurried_;  // They go with those.

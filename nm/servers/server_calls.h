@@ -40,6 +40,15 @@ Task<Result<R>> call_server(ServerLinks* links, const std::string& server, wire:
   return call<R>(peer.get(), type, request, timeout);
 }
 
+// The same for what somebody waits for, and what needs no order with other calls: it passes contents on a busy line.
+template <class R, class M>
+Task<Result<R>> side_call_server(ServerLinks* links, const std::string& server, wire::MessageType type, const M& request,
+                                 Duration timeout = kServerCallTimeout) {
+  const std::shared_ptr<Peer> peer = links->peer(server);
+  Peer* side = peer && peer->is_busy() ? peer->side_for(request.ByteSizeLong()) : nullptr;
+  return side == nullptr ? call_server<R>(links, server, type, request, timeout) : call<R>(side, type, request, timeout);
+}
+
 inline HalfView half_view(const wire::FileDigest& d) {
   HalfView half{.present = true, .deleted = d.deleted(), .head = from_wire(d.head()), .meta_version = d.meta_version()};
   half.head_has_name = d.head_has_name();

@@ -70,6 +70,7 @@ Change change_of(Request& request, wire::ChangeKind kind, const Asker& asker) {
   change.access_generation = asker.access_generation;
   change.taken_index = asker.taken_index;
   change.sync = request.durability() == wire::DURABILITY_SYNC;
+  change.of_many = asker.of_many;
   if constexpr (requires { request.sent_ms_ago(); }) change.sent_ms_ago = request.sent_ms_ago();
   return change;
 }

@@ -45,14 +45,15 @@ Task<Result<VersionInfo>> ChangeGuard::carried(Asked asked, Task<Result<VersionI
   SyncWrites* writes = state_->sync_writes;
   auto carrying = asked.rescued && writes->is_stuck(asked.file)
                       ? writes->pass(asked.file, std::move(change))
-                      : writes->carry(asked.file, asked.epoch, asked.sync, std::move(change));
+                      : writes->carry(asked.file, asked.epoch, asked.sync, asked.of_many, std::move(change));
   auto running = state_->changes.run(asked.file, asked.request, std::move(carrying));
   auto done = co_await running;
   // The same request may have been under way for who asked for less: the name node, which brings back what a
   // failed half had.
   const bool on_one_machine = done && asked.sync && done->second_holder.empty();
   if (!on_one_machine) co_return done;
-  auto again = state_->sync_writes->carry(asked.file, asked.epoch, /*sync=*/true, done_before(*done));
+  auto again =
+      state_->sync_writes->carry(asked.file, asked.epoch, /*sync=*/true, asked.of_many, done_before(*done));
   auto twice = co_await again;
   // That says of other changes that nothing was appended.
   if (!twice && twice.error().code == Code::kStaleEpoch) {

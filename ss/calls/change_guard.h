@@ -39,6 +39,7 @@ class ChangeGuard {
           taken_index(change.taken_index),
           sent_ms_ago(change.sent_ms_ago),
           sync(change.sync),
+          of_many(change.of_many),
           rescued(change.rescued),
           deletes(change.kind == wire::CHANGE_DELETE),
           goes_back(change.kind == wire::CHANGE_UNDO || change.kind == wire::CHANGE_REVERT),
@@ -51,6 +52,7 @@ class ChangeGuard {
     uint64_t taken_index;
     uint64_t sent_ms_ago;
     bool sync;
+    bool of_many;
     bool rescued;
     bool deletes;
     bool goes_back;  // It reads the past first, and no later change is to pass it meanwhile.

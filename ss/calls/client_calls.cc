@@ -173,7 +173,7 @@ Task<Result<Reply>> ClientCalls::looked(FileId file, Epoch epoch, Task<Result<Re
 }
 
 Task<Result<Reply>> ClientCalls::handle(Peer* peer, uint16_t type, Bytes message, Bytes body) {
-  return handle(peer, type, message, body, Asker{.peer = peer});
+  return handle(peer, type, message, body, Asker{.peer = peer, .of_many = peer->handled_requests() > kFewAtOnce});
 }
 
 Task<Result<Reply>> ClientCalls::handle_own(Peer* peer, uint16_t type, Bytes message, Bytes body) {

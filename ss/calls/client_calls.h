@@ -69,7 +69,9 @@ class ClientCalls : public PeerHandler {
     uint64_t map_version = UINT64_MAX;  // Of the map of partitions, when the capability was given out.
     uint64_t session = 0;  // The log-in.
     int64_t past_from_us = 0;  // PastWindow's.
+    bool of_many = false;      // It has more than kFewAtOnce under way.
   };
+  static constexpr size_t kFewAtOnce = 3;
   static Result<VersionInfo> of_asker(Result<VersionInfo> done, const std::string& user);
   // The request of `message`, if its asker may have it.
   template <class Request>

@@ -23,6 +23,7 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
   if (request.files_size() > kPutAtOnceMax)
     co_return fail(Code::kInvalid, fmt::format("at most {} files are put at once", kPutAtOnceMax));
   std::vector<std::optional<Result<VersionInfo>>> done(static_cast<size_t>(request.files_size()));
+  asker.of_many |= done.size() > kFewAtOnce;
   std::vector<size_t> offsets{0};
   TaskGroup putting(state_->env.executor);
   PutOffChanges::Batch batch(&state_->put_off, [&](size_t i) {
@@ -32,7 +33,6 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
     }
     auto* file = request.mutable_files(static_cast<int>(i));
     putting.spawn(put_one(file->mutable_put(), asker, body.substr(offsets[i], file->size()), &done[i]));
-    if (!done[i]) state_->sync_writes->is_one_of_many(FileId{file->put().file_id()});
   });
   for (const auto& file : request.files()) {
     offsets.push_back(offsets.back() + file.size());

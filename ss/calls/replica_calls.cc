@@ -103,6 +103,16 @@ Task<Result<Reply>> ReplicaCalls::handle(Peer* peer, uint16_t type, Bytes messag
   }
 }
 
+Task<Result<Reply>> ReplicaCalls::SideCalls::handle(Peer* peer, uint16_t type, Bytes message, Bytes body) {
+  switch (type) {
+    case wire::APPLY: return all->apply_call(message, /*pushed=*/true);
+    case wire::MEMBER_STAT:
+    case wire::STAT_FILES:
+    case wire::LIST_LOCKS: return all->handle(peer, type, std::move(message), std::move(body));
+    default: return refuse(Code::kInvalid, "this is no side call; is one side newer?");
+  }
+}
+
 Status ReplicaCalls::make_way(Epoch epoch) {
   Epoch served = state_->fence.serving();
   RETURN_IF_ERROR(state_->fence.supersede(epoch));
@@ -248,7 +258,7 @@ Task<Result<Reply>> ReplicaCalls::apply(wire::ApplyRequest request, bool pushed)
   if (request.in_order()) turn = co_await turn_to_apply(state_, &request);
   // Before any check, which might not hold any more afterwards.
   co_await store_enclosed(state_, &request);
-  // The other half may have given up and gone by way of the name node, and a file's partition may have left since.
+  // Its sender may have given up and gone another way, and a file's partition may have left since.
   for (const auto& item : request.items()) {
     if (pushed && item.has_version()) CO_RETURN_IF_ERROR(state_->partitions.fence().check_here(FileId{item.version().file_id()}));
   }

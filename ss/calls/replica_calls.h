@@ -1,6 +1,6 @@
 // The name node's calls to a storage server: who serves (SERVE, DRAIN, FLUSH), the
 // moving of versions between halves (FETCH … SET_ASIDE) and DELETE_FILE. They come
-// over the connection that this server opened to the name node, and no other.
+// over the connections that this server opened to the name node, and no other.
 #pragma once
 
 #include "common/wire/durability.pb.h"
@@ -30,10 +30,17 @@ class ReplicaCalls : public PeerHandler {
 
   // Stops acknowledging, lets what is under way end, announces all, gives the lease back.
   Task<Status> drain(Epoch epoch);
-  // `pushed`: by the other half.
+  // `pushed`: by the other half or by a side call, so in no order with the name node's calls.
   Task<Result<Reply>> apply_call(const Bytes& message, bool pushed);
+  PeerHandler* side_calls() { return &side_calls_; }
 
  private:
+  struct SideCalls final : PeerHandler {
+    explicit SideCalls(ReplicaCalls* all) : all(all) {}
+    Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes message, Bytes body) override;
+    ReplicaCalls* all;
+  };
+
   Task<Result<Reply>> keep_mark(wire::KeepMarkRequest request);
   Task<Result<Reply>> order_partitions(wire::OrderPartitionsRequest request);
   Task<Result<Reply>> hold_partition(wire::HoldPartitionRequest request);
@@ -70,6 +77,7 @@ class ReplicaCalls : public PeerHandler {
   PullCalls* pull_calls_;
   std::function<void()> serving_;
   KeptMark kept_mark_;
+  SideCalls side_calls_{this};
   LentPartitions lent_;
   Semaphore ordering_;     // What is to go of partitions that move is worked out one order at a time,
   uint64_t ordered_ = 0;   // and this was the newest.

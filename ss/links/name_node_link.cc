@@ -54,18 +54,20 @@ struct NameNodeLink::Connected {
     link_->heartbeats_in_flight_ = 0;
     link_->heartbeat_due_.reset();
     link_->side_.reset();
+    link_->side_for_calls_.reset();
     link_->peer_.reset();
   }
   NameNodeLink* link_;
   TaskGroup tasks{link_->state_->env.executor};
 };
 
-NameNodeLink::NameNodeLink(ServerState* state, Announcer* announcer, PeerHandler* calls,
+NameNodeLink::NameNodeLink(ServerState* state, Announcer* announcer, PeerHandler* calls, PeerHandler* side_calls,
                            SecondCopies* second_copies, Incarnation incarnation, Address address)
     : state_(state),
       announcer_(announcer),
       second_copies_(second_copies),
       calls_(calls),
+      side_calls_(side_calls),
       incarnation_(incarnation),
       address_(std::move(address)),
       heartbeat_interval_(1s),
@@ -149,6 +151,10 @@ wire::HelloRequest NameNodeLink::greeting() const {
   return hello;
 }
 
+PeerOptions NameNodeLink::peer_options() const {
+  return {.handled_bytes_max = ServerState::kNameNodeBytesMax, .observer = state_->observer, .compresses = state_->options.compress != false};
+}
+
 void NameNodeLink::learn(const Address& name_node) {
   if (name_nodes_.size() < kNameNodesMax && std::ranges::find(name_nodes_, name_node) == name_nodes_.end()) name_nodes_.push_back(name_node);
 }
@@ -208,8 +214,7 @@ Task<Result<wire::HelloReply>> NameNodeLink::dial(Address address, Connected* co
   if (!connection->identity().may_be(PeerIdentity::Role::kNameNode)) {
     co_return fail(Code::kUnavailable, address + ": is no name node of this cluster, by its certificate; check --nm");
   }
-  peer_ = std::make_unique<Peer>(state_->env, std::move(connection), this,
-                                 PeerOptions{.handled_bytes_max = ServerState::kNameNodeBytesMax, .observer = state_->observer, .compresses = state_->options.compress != false});
+  peer_ = std::make_unique<Peer>(state_->env, std::move(connection), this, peer_options());
   connected->tasks.spawn(peer_->run());
   auto greeted = co_await call<wire::HelloReply>(peer_.get(), wire::HELLO, hello, kNameNodeTimeout);
   if (!greeted) co_return std::unexpected(for_now(greeted.error()));
@@ -372,7 +377,8 @@ Task<Status> NameNodeLink::register_here(Peer* peer) {
   announcer_->go_on_after(Lsn{reply.announced_lsn()});
   registered_ = true;
   state_->stops_unheard = false;
-  if (reply.takes_side_heartbeats() && !side_) side_.emplace(state_->env, at_, greeting(), side_heartbeat_request());
+  if (reply.takes_side_heartbeats() && !side_) side_.emplace(state_->env, at_, greeting(), side_heartbeat_request(), SideLine::Calls{});
+  takes_side_calls_ = reply.takes_side_calls();
   second_copies_->set_name_node(peer);
   state_->sync_writes->wake();
   if (!std::exchange(ever_registered_, true) && state_->options.first_registered) state_->options.first_registered(peer->address());
@@ -424,6 +430,8 @@ Task<void> NameNodeLink::send_heartbeats(Peer* peer) {
     // Sent on time also while earlier ones wait for their answers.
     if (heartbeats_in_flight_ < kHeartbeatsInFlightMax && !disk_.stays_away()) in_flight.spawn(heartbeat(peer));
     if (side_ && !disk_.stays_away()) in_flight.spawn(side_heartbeat_if_late(peer, now));
+    if (takes_side_calls_ && !side_for_calls_ && peer->is_busy())
+      side_for_calls_.emplace(state_->env, at_, greeting(), side_heartbeat_request(), SideLine::Calls{peer, side_calls_, peer_options()});
     Promise<Unit> due(state_->env.executor);
     heartbeat_due_ = due;
     auto timer = state_->env.clock.schedule(next, [due] { due.try_set({}); });

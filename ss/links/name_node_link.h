@@ -29,8 +29,8 @@ class SecondCopies;
 
 class NameNodeLink : public PeerHandler {
  public:
-  // `address`: where clients reach this server. `calls` outlives the link.
-  NameNodeLink(ServerState* state, Announcer* announcer, PeerHandler* calls, SecondCopies* second_copies,
+  // `address`: where clients reach this server. The pointers outlive the link.
+  NameNodeLink(ServerState* state, Announcer* announcer, PeerHandler* calls, PeerHandler* side_calls, SecondCopies* second_copies,
                Incarnation incarnation, Address address);
   ~NameNodeLink() override;
 
@@ -64,6 +64,7 @@ class NameNodeLink : public PeerHandler {
   Task<void> remember_name_nodes();
   static Task<Result<Reply>> done();
   wire::HelloRequest greeting() const;
+  PeerOptions peer_options() const;
   Task<void> until_new_leader(Duration at_most);
   // The pointers outlive them.
   Task<Result<wire::HelloReply>> dial(Address address, Connected* connected);
@@ -90,6 +91,7 @@ class NameNodeLink : public PeerHandler {
   Announcer* announcer_;
   SecondCopies* second_copies_;
   PeerHandler* calls_;
+  PeerHandler* side_calls_;
   Incarnation incarnation_;
   Address address_;
   Duration heartbeat_interval_;
@@ -120,6 +122,8 @@ class NameNodeLink : public PeerHandler {
   Instant answered_upto_{};       // When the last one was sent that is answered.
   std::optional<SideLine> side_;  // If that name node takes side heartbeats.
   uint64_t carried_bytes_ = 0;    // By peer_ in both directions, at the last of those.
+  bool takes_side_calls_ = false;
+  std::optional<SideLine> side_for_calls_;  // Once peer_ has been busy.
   Duration lease_retry_;
   DiskWatch disk_;
   DiskSpace disk_space_;  // As last known.

@@ -53,6 +53,11 @@ Status SecondCopies::room_for(uint64_t new_bytes) const {
                                       " is not in sync, and the hints would take more than --hint-bytes or the name node's disk");
 }
 
+// Hints that are under way together are not weighed together.
+bool SecondCopies::lets_singles_pass() const {
+  return is_other_half() && !may_go_directly() && name_node_ != nullptr && name_node_->side_for(0) != nullptr;
+}
+
 Status SecondCopies::possible() const {
   if (name_node_ == nullptr) {
     // The lease decides how long.
@@ -112,7 +117,12 @@ Task<Result<wire::ReplicateReply>> SecondCopies::replicate(Epoch epoch, wire::Re
   request.set_server(state_->options.name);
   request.set_incarnation(incarnation_);
   request.set_epoch(number(epoch));
-  auto reply = co_await call<wire::ReplicateReply>(name_node_, wire::REPLICATE, request, timeout);
+  // Chunks that are not enclosed would be fetched over the first connection.
+  const bool is_whole = request.has_enclosed() || std::ranges::none_of(request.versions(), is_big);
+  Peer* side = request.single() && is_whole && name_node_->is_busy() ? name_node_->side_for(request.ByteSizeLong()) : nullptr;
+  auto reply = co_await call<wire::ReplicateReply>(side != nullptr ? side : name_node_, wire::REPLICATE, request, timeout);
+  if (side != nullptr && !reply && reply.error().code == Code::kMoved && name_node_ != nullptr)
+    reply = co_await call<wire::ReplicateReply>(name_node_, wire::REPLICATE, request, timeout);
   if (reply && reply->has_room_bytes()) hint_room_ = reply->room_bytes();
   co_return reply;
 }
@@ -129,6 +139,7 @@ Task<Result<SecondHolders::Answer>> SecondCopies::by_name_node(Epoch epoch, Load
   wire::ReplicateRequest request;
   for (auto& version : load.versions) *request.add_versions() = std::move(version);
   if (load.enclosed) *request.mutable_enclosed() = *std::move(load.enclosed);
+  request.set_single(load.single);
   auto reply = co_await replicate(epoch, std::move(request), kHoldTimeout);
   if (!reply) co_return std::unexpected(reply.error());
   Answer answer;

@@ -34,6 +34,7 @@ class SecondCopies : public SecondHolders {
   Status possible() const override;
   bool is_other_half() const override { return route_.in_sync() || route_.catches_up(); }
   bool is_in_sync() const override { return route_.in_sync(); }
+  bool lets_singles_pass() const override;
   Status room_for(uint64_t new_bytes) const override;
   Task<std::optional<Holding>> held(FileId file) override;
   Task<Result<Answer>> hold(Epoch epoch, Load load) override;

@@ -14,12 +14,15 @@ constexpr Duration kSideAgainMax = std::chrono::seconds(10);
 
 }  // namespace
 
-SideLine::SideLine(Env& env, Address name_node, wire::HelloRequest hello, wire::SideHeartbeatRequest first)
+SideLine::SideLine(Env& env, Address name_node, wire::HelloRequest hello, wire::SideHeartbeatRequest first,
+                   Calls calls)
     : env_(env),
       name_node_(std::move(name_node)),
       hello_(std::move(hello)),
       first_(std::move(first)),
+      calls_(calls),
       tasks_(env.executor) {
+  first_.set_for_calls(calls_.beside != nullptr);
   tasks_.spawn(keep());
 }
 
@@ -27,7 +30,7 @@ Task<void> SideLine::keep() {
   for (Duration again = kSideAgainMin;; again = std::min(again * 2, kSideAgainMax)) {
     auto connection = co_await env_.net.connect(name_node_, kSideStepWithin);
     if (connection && (*connection)->identity().may_be(PeerIdentity::Role::kNameNode)) {
-      auto peer = std::make_shared<Peer>(env_, *std::move(connection), nullptr);
+      auto peer = std::make_shared<Peer>(env_, *std::move(connection), calls_.handler, calls_.options);
       TaskGroup greeting(env_.executor);
       greeting.spawn(greet(peer));
       const Instant began = env_.clock.now();
@@ -43,8 +46,9 @@ Task<void> SideLine::keep() {
 Task<void> SideLine::greet(std::shared_ptr<Peer> peer) {
   if (!co_await call<wire::HelloReply>(peer.get(), wire::HELLO, hello_, kSideStepWithin))
     co_return peer->close();
-  peer_ = std::move(peer);
-  static_cast<void>(co_await beat(first_, kSideStepWithin));
+  peer_ = peer;
+  const auto taken = co_await beat(first_, kSideStepWithin);
+  if (taken && calls_.beside != nullptr) calls_.beside->set_side(peer);
 }
 
 Task<Result<wire::SideHeartbeatReply>> SideLine::beat(wire::SideHeartbeatRequest request, Duration timeout) {

@@ -41,17 +41,46 @@ Task<void> SyncWrites::run() {
     Epoch epoch = fence_->serving();
     const bool rest = std::exchange(took, false);
     if (epoch != kNoEpoch) {
+      if (!passing_) {
+        std::vector<Pushed> singles;
+        for (const FileId file : due_to_pass()) singles.push_back(take(file));
+        if (!singles.empty()) begin_push(Push::kPassing, std::move(singles));
+      }
       if (small_pushes_ == 0 || (pushed_in_ == epoch && (fits_a_full_push() || turn_beside(0)))) {
         std::vector<Pushed> batch = take_small(rest);
         took = !batch.empty();
-        small_pushes_ += took;
         pushed_in_ = epoch;
-        if (took) tasks_.spawn(run_push({epoch, round_, /*alone=*/false, std::move(batch)}));
+        if (took) begin_push(Push::kSmall, std::move(batch));
       }
-      while (auto file = take_big()) tasks_.spawn(push_big({epoch, round_, /*alone=*/true, {take(*file)}}));
+      while (auto file = take_big()) begin_push(Push::kBig, {take(*file)});
     }
     if (!took) co_await work;
   }
+}
+
+void SyncWrites::begin_push(Push::Kind kind, std::vector<Pushed> files) {
+  const bool single =
+      std::ranges::none_of(files, [this](const Pushed& one) { return files_.at(one.file).of_many; });
+  small_pushes_ += kind == Push::kSmall;
+  tree_pushes_ += !single;
+  passing_ |= kind == Push::kPassing;
+  Push push{fence_->serving(), round_, kind, single, std::move(files)};
+  tasks_.spawn(kind == Push::kBig ? push_big(std::move(push)) : run_push(std::move(push)));
+}
+
+// None if they fill a push: then they need the line as much as the tree does.
+std::vector<FileId> SyncWrites::due_to_pass() const {
+  std::vector<FileId> due;
+  if (tree_pushes_ == 0 || !holders_->lets_singles_pass()) return due;
+  const Instant now = env_.clock.now();
+  uint64_t bytes = 0;
+  for (const auto& [id, file] : files_) {
+    if (file.of_many || file.big || file.pushes > 0 || !file.is_due(now)) continue;
+    due.push_back(id);
+    bytes += std::min(file.size_bytes, kInlineSizeMax);
+  }
+  if (due.size() >= kFilesInPush || bytes >= kFullPushBytes) due.clear();
+  return due;
 }
 
 bool SyncWrites::File::is_due(Instant now) const {
@@ -73,8 +102,10 @@ SyncWrites::Pushed SyncWrites::take(FileId id) {
 std::vector<SyncWrites::Pushed> SyncWrites::take_small(bool rest) {
   std::vector<std::tuple<Lsn, FileId, File*>> due;
   const Instant now = env_.clock.now();
+  const std::vector<FileId> passing = due_to_pass();
   for (auto& [id, file] : files_) {
-    if (!file.big && file.is_due(now)) due.emplace_back(file.wanted_at, id, &file);
+    if (!file.big && file.is_due(now) && !std::ranges::binary_search(passing, id))
+      due.emplace_back(file.wanted_at, id, &file);
   }
   std::ranges::sort(due);
   auto front = due.begin();
@@ -137,7 +168,9 @@ Task<void> SyncWrites::run_push(Push push) {
     file.changed.notify_all();
     close_if_settled(one.file);
   }
-  if (!push.alone) --small_pushes_;
+  small_pushes_ -= push.kind == Push::kSmall;
+  tree_pushes_ -= !push.single;
+  if (push.kind == Push::kPassing) passing_ = false;
   work_.notify_all();
 }
 
@@ -212,9 +245,10 @@ Task<bool> SyncWrites::enclose(const Push* push, const wire::FetchedFile* fetche
   if (!holders_->is_other_half() || lacks == Lacks::kUnknown) co_return false;
   const uint64_t taken = load->enclosed ? load->enclosed->ByteSizeLong() : 0;
   const uint64_t as_inline = kInlineSizeMax * static_cast<uint64_t>(fetched->versions_size());
-  const uint64_t room =
-      push->alone ? enclosed_.bytes()
-                  : std::min(as_inline, kEnclosedInSmallPush - std::min(taken, kEnclosedInSmallPush));
+  const auto left_of = [taken](uint64_t bytes) { return bytes - std::min(taken, bytes); };
+  const uint64_t room = push->kind == Push::kBig       ? enclosed_.bytes()
+                        : push->kind == Push::kPassing ? left_of(EnclosedRoom::kBytesInPushMax)
+                                                       : std::min(as_inline, left_of(kEnclosedInSmallPush));
   const bool went_ahead = std::ranges::any_of(fetched->versions(), may_have_gone_ahead);
   std::optional<wire::Enclosure> chunks(std::in_place);
   if (lacks == Lacks::kNewChunks) chunks = co_await store_->enclose(fetched, went_ahead ? 0 : room);
@@ -230,8 +264,8 @@ Task<SecondHolders::Load> SyncWrites::load(Push* push) {
   if (push->round != round_) co_return load;
   wire::FetchRequest fetch;
   // Files of which the second holder lacks many versions add more than was thought.
-  fetch.set_bytes_max(push->alone ? kPushBytes
-                                  : std::max(backlog_ ? 0 : budget_.bytes, kFullPushBytes * 3 / 2));
+  fetch.set_bytes_max(
+      push->kind == Push::kBig ? kPushBytes : std::max(backlog_ ? 0 : budget_.bytes, kFullPushBytes * 3 / 2));
   for (const Pushed& one : push->files) {
     auto* item = fetch.add_items();
     item->set_file_id(number(one.file));
@@ -259,7 +293,7 @@ Task<SecondHolders::Load> SyncWrites::load(Push* push) {
     if (std::ranges::any_of(file.versions(), is_big)) {
       const bool enclosed = co_await enclose(push, &file, &load);
       if (push->round != round_) co_return SecondHolders::Load();
-      if (!enclosed && !push->alone) {
+      if (!enclosed && push->kind != Push::kBig) {
         files_.at(one.file).big = true;
         files_.at(one.file).push_bytes = bytes_to_push(file);
         continue;
@@ -278,7 +312,7 @@ Task<SecondHolders::Load> SyncWrites::load(Push* push) {
 Task<void> SyncWrites::send(Push* push, SecondHolders::Load load) {
   const size_t count = load.versions.size();
   const uint64_t enclosed_bytes = load.enclosed ? load.enclosed->ByteSizeLong() : 0;
-  if (push->alone && load.enclosed && !enclosed_.begin(enclosed_bytes)) load.enclosed.reset();
+  if (push->kind == Push::kBig && load.enclosed && !enclosed_.begin(enclosed_bytes)) load.enclosed.reset();
   const bool enclosed = load.enclosed.has_value();
   for (int i = 0; enclosed && i < load.enclosed->chunks_size(); ++i) {
     const wire::EnclosedChunk& chunk = load.enclosed->chunks(i);
@@ -287,7 +321,7 @@ Task<void> SyncWrites::send(Push* push, SecondHolders::Load load) {
   uint64_t bytes = enclosed_bytes;
   for (const auto& version : load.versions) bytes += version.ByteSizeLong();
   const Instant sent = env_.clock.now();
-  if (!push->alone) {
+  if (push->kind == Push::kSmall) {
     for (const Pushed& one : push->files) {
       if (!one.versions.empty() && holders_->is_other_half())
         files_.at(one.file).sent = one.versions.back().first;
@@ -295,12 +329,13 @@ Task<void> SyncWrites::send(Push* push, SecondHolders::Load load) {
     pace_.left(sent, bytes);
     work_.notify_all();
   }
+  load.single = push->single;
   auto answer = co_await holders_->hold(push->epoch, std::move(load));
   const Duration took = env_.clock.now() - sent;
-  if (!push->alone) {
+  if (push->kind == Push::kSmall) {
     budget_.carried(bytes, took, answer && backlog_);
     pace_.ended(sent + took, bytes, answer && answer->other_half ? std::optional(took) : std::nullopt);
-  } else if (enclosed) {
+  } else if (push->kind == Push::kBig && enclosed) {
     enclosed_.ended(enclosed_bytes, answer.has_value(), took);
   }
   if (fence_->serving() != push->epoch || push->round != round_) co_return;

@@ -130,7 +130,7 @@ Task<Status> SyncWrites::check_base(FileId file, RequestId request) {
   co_return fail(Code::kStaleEpoch, std::string(kDamagedAlone));
 }
 
-Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change) {
+Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync, bool of_many, Task<Result<VersionInfo>> change) {
   if ((sync || files_.contains(file)) && deletions_.is_open(file)) {
     auto deleted = deletions_.alone(file);
     co_await deleted;
@@ -146,7 +146,10 @@ Task<Result<VersionInfo>> SyncWrites::carry(FileId file, Epoch epoch, bool sync,
   std::optional<ChangeUnderWay> under_way;
   if (sync || files_.contains(file)) under_way.emplace(this, file);
   Version before;
-  if (under_way) before = files_.at(file).wanted;
+  if (under_way) {
+    before = files_.at(file).wanted;
+    files_.at(file).of_many = of_many;
+  }
   auto done = co_await change;
   auto at = files_.find(file);
   if (at == files_.end()) {
@@ -284,10 +287,6 @@ void SyncWrites::epoch_ended() {
   if (fence_->serving() != kNoEpoch) return;
   for (auto& [id, file] : files_) file.changed.notify_all();
   forget_all();
-}
-
-void SyncWrites::is_one_of_many(FileId file) {
-  if (const auto at = files_.find(file); at != files_.end()) at->second.of_many = true;
 }
 
 void SyncWrites::wake() { work_.notify_all(); }

@@ -10,7 +10,8 @@
 //
 // A push of small versions takes all that wait, parents first. The next one waits for its answer, unless the
 // other half takes long (ss/core/push_pace.h). Big ones go beside them, and so do pushes that are full: those of
-// a tree keep both lines and the second holder's disk busy at once. A push that fails is tried again until the epoch ends.
+// a tree keep both lines and the second holder's disk busy at once. Single writes pass a tree in a push of their own.
+// A push that fails is tried again until the epoch ends.
 // Few new chunks are enclosed (ss/store/enclosure.h), and versions with very few count as small.
 // A file's next small push to the other half may follow one that is under way. Its answer counts only if all before it
 // were confirmed, so versions come to be held in their order. Else the file rests until it is in no push.
@@ -69,7 +70,10 @@ class SecondHolders {
   struct Load {
     std::vector<wire::VersionRecord> versions;  // Parents first.
     std::optional<wire::Enclosure> enclosed;    // With it the other half is given no other chunks.
+    bool single = false;                        // None of it is of a tree.
   };
+  // Single ones go past what else is on the line.
+  virtual bool lets_singles_pass() const { return false; }
   // UNAVAILABLE, or a refusal of all of it.
   virtual Task<Result<Answer>> hold(Epoch epoch, Load load) = 0;
 };
@@ -81,8 +85,8 @@ class SyncWrites {
 
   // Runs `change`, a change of `file` under `epoch`. If it is `sync`, or an earlier version of the file is not held twice
   // yet, it ends once a second holder has the newest one. UNAVAILABLE: outcome unknown. STALE_EPOCH: no second holder can
-  // be had; nothing was appended.
-  Task<Result<VersionInfo>> carry(FileId file, Epoch epoch, bool sync, Task<Result<VersionInfo>> change);
+  // be had; nothing was appended. `of_many`: single ones go first.
+  Task<Result<VersionInfo>> carry(FileId file, Epoch epoch, bool sync, bool of_many, Task<Result<VersionInfo>> change);
   // A version of it waits for a second holder that cannot be had, or does not take it.
   bool is_stuck(FileId file) const;
   // Runs `rescue` and does not wait for that: the other half can confirm nothing until its versions are rescued. Readers wait.
@@ -120,8 +124,6 @@ class SyncWrites {
   void epoch_ended();
   // It is served now.
   void wake();
-  // The change of that file that is under way is one of a tree: single ones go first.
-  void is_one_of_many(FileId file);
   Task<void> run();
 
   // For ANNOUNCE. kByOtherHalf: the other half has it or a newer one, so no job is needed. kNotYet: on its way to a second
@@ -190,7 +192,9 @@ class SyncWrites {
   struct Push {
     Epoch epoch = kNoEpoch;
     uint64_t round = 0;  // round_ when it began.
-    bool alone = false;  // Of one big file.
+    // kBig: of one file. kPassing: single writes, past the pushes of a tree.
+    enum Kind : uint8_t { kSmall, kBig, kPassing } kind = kSmall;
+    bool single = false;  // None of it is of a tree.
     std::vector<Pushed> files{};
   };
 
@@ -208,6 +212,8 @@ class SyncWrites {
   void forget_all();
   Pushed take(FileId file);
   std::vector<Pushed> take_small(bool rest);
+  std::vector<FileId> due_to_pass() const;
+  void begin_push(Push::Kind kind, std::vector<Pushed> files);
   bool fits_a_full_push() const;
   std::optional<Instant> turn_beside(uint64_t bytes) const;
   std::optional<FileId> take_big();
@@ -239,6 +245,8 @@ class SyncWrites {
   std::string why_;           // The last push that failed.
   size_t small_pushes_ = 0;   // Under way,
   Epoch pushed_in_ = kNoEpoch;  // all in this epoch.
+  size_t tree_pushes_ = 0;    // Under way, small or big.
+  bool passing_ = false;      // A push that passes them is.
   bool backlog_ = false;
   LineBudget budget_ = LineBudget::among_servers(kPushBytes);  // Of all of them.
   PushPace pace_;

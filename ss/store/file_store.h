@@ -51,6 +51,7 @@ struct Change {
   std::string tag;         // Of a CHECKPOINT or REVERT.
   Version undo_target;     // The engine fills it in.
   bool sync = false;       // Its writer is promised two machines.
+  bool of_many = false;    // Its writer has many more under way, as of a tree.
   bool weighed = false;    // The second machine is known to have room for it.
   uint64_t sent_ms_ago = 0;  // Of a repeat: when it was first sent.
   bool more_follow = false;  // Of what comes back from the other half, a newer one is yet to follow.

@@ -188,7 +188,7 @@ bool RunFaults::strike(const Words& words) {
 // Who is not heard may be taken for failed while the other half's machine is lost: then nobody holds everything,
 // and an operator has to choose.
 void RunFaults::note_silence(const Words& words) {
-  static const std::set<std::string> kSilent = {"partition", "partition-one-way", "isolate", "pause", "clock-jump", "delay", "lossy", "narrow", "hanging-disk"};
+  static const std::set<std::string> kSilent = {"partition", "partition-one-way", "isolate", "pause", "clock-jump", "delay", "lossy", "narrow", "lag", "hanging-disk"};
   if (!kSilent.contains(words[0])) return;
   auto at = std::ranges::find(words, "for");
   Duration time = at == words.end() ? 0s : time_of(*(at + 1));
@@ -270,6 +270,8 @@ bool RunFaults::strike_net(const Words& words, Duration time) {
     });
   } else if (verb == "reset") {
     net.cut(a, b);
+  } else if (verb == "lag") {
+    net.back_off(a, b, time, number_in(words[3]));
   } else if (verb == "lossy" || verb == "delay" || verb == "narrow") {
     LinkOptions link;
     if (verb == "lossy") {

@@ -7,7 +7,7 @@
 //   restart-nm HEARTBEAT                the name node, with that heartbeat interval
 //   clock-rate NAME PPM, clock-jump NAME TIME, wall-jump NAME forth|back TIME
 //   partition A B, partition-one-way FROM TO, isolate NAME, cut-clients NAME to|from|both
-//   reset A B, lossy A B PERCENT, delay A B TIME, narrow A B BYTES_A_SECOND, replay CLIENT SERVER
+//   reset A B, lossy A B PERCENT, delay A B TIME, narrow A B BYTES_A_SECOND, lag A B ENDS (as SimNet::back_off), replay CLIENT SERVER
 //   power-cut NAME, power-cut-at NAME N, slow-disk NAME, full-disk NAME
 //   failing-sync|failing-write NAME N   the N-th call from then
 //   bit-rot NAME PLACE, lose-disk NAME

@@ -242,6 +242,19 @@ class FaultPlan {
     }
   }
 
+  // So side calls overtake the others, or come long after them. Their connection is the newest.
+  void lag_connections(std::vector<Step>* steps) {
+    for (Duration at = pause(); at < scene_.faulty_for; at += pause() / 2) {
+      const bool newest = random_.one_in(2);
+      const std::string server = any_storage(), ends = text(newest ? 1 + random_.below(3) : random_.below(64) << 2);
+      const std::string lasts = newest && random_.one_in(4) ? time(2s, 40s) : time(20ms, 2 * scene_.heartbeat);
+      auto later = std::ranges::find_if(*steps, [at](const Step& step) { return step.client < 0 && step.time > at; });
+      for (const std::string& name : servers_) {
+        if (name.starts_with("nm")) later = steps->insert(later, {-1, at, {"lag", name, server, ends, "for", lasts}});
+      }
+    }
+  }
+
   // Again and again, because the end of another fault makes a line good.
   void lengthen_lines(std::vector<Step>* steps) {
     for (Duration at = 1ms; at < scene_.faulty_for; at += 3s) {
@@ -504,6 +517,12 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
     scene.faulty_for += 15s;
     works.insert(works.end(), {Work::kShared, Work::kShared, Work::kPast, Work::kDeleted});
   }
+  if (options.sides) {
+    scene.one_machine = false;
+    scene.clients += 3;
+    scene.sync_clients = scene.clients / 2;
+    works.insert(works.end(), {Work::kBig, Work::kBatches, Work::kShared, Work::kShared, Work::kDeleted});
+  }
   if (std::ranges::find(works, Work::kAccess) != works.end()) {
     scene.guests = static_cast<uint32_t>(1 + random.below(2));
     scene.clients += scene.guests;
@@ -525,6 +544,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
   if (options.disks) FaultPlan(scene, {}, SimRandom(seed).split("disks")).trouble_disks(&script.steps);
   if (options.lines) FaultPlan(scene, {}, SimRandom(seed).split("lines")).narrow_lines(&script.steps);
   if (options.far) FaultPlan(scene, {}, SimRandom(seed).split("far")).lengthen_lines(&script.steps);
+  if (options.sides) FaultPlan(scene, {}, SimRandom(seed).split("sides")).lag_connections(&script.steps);
   if (options.tls) {
     scene.certificates = group.one_in(2) ? 10s : 720h;
     FaultPlan(scene, {}, SimRandom(seed).split("authority")).rotate_authority(&script.steps);

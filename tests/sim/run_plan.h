@@ -17,6 +17,7 @@ struct PlanOptions {
   bool lines = false;     // The lines between storage servers and name nodes are narrow for a while.
   bool far = false;       // The backups are far, and many write with sync to the same few files.
   bool fills = false;     // Halves catch up slowly, beside sync writes for which hints are off or short of room.
+  bool sides = false;     // Big files keep the lines busy beside sync writes, and single connections lag behind the others.
   bool tls = false;       // All speak TLS, certificates are renewed, and the authority is replaced again and again.
 };
 

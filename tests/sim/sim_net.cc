@@ -1,6 +1,8 @@
 #include "tests/sim/sim_net.h"
 
 #include <algorithm>
+#include <bit>
+#include <ranges>
 #include <charconv>
 
 #include "tests/sim/sim_world.h"
@@ -261,10 +263,11 @@ void SimNet::cut(const std::string& a, const std::string& b) {
   for (auto& socket : between) break_socket(socket, "connection reset");
 }
 
-void SimNet::back_off(const std::string& a, const std::string& b, Duration pause) {
-  for (auto& [id, socket] : sockets_) {
+void SimNet::back_off(const std::string& a, const std::string& b, Duration pause, uint64_t which) {
+  for (auto& [id, socket] : sockets_ | std::views::reverse) {
     if (std::minmax(socket->host->name, socket->peer_host->name) != std::minmax(a, b)) continue;
-    socket->last_arrival = std::max(socket->last_arrival, world_.now() + pause);
+    if (which & 1) socket->last_arrival = std::max(socket->last_arrival, world_.now() + pause);
+    which = std::rotr(which, 1);
   }
 }
 

@@ -55,7 +55,8 @@ class SimNet {
   // Resets every connection between the two.
   void cut(const std::string& a, const std::string& b);
   // What is sent over the connections that stand between the two waits so long, as TCP does after losses.
-  void back_off(const std::string& a, const std::string& b, Duration pause);
+  // `which`: a bit for each of their ends, the newest first.
+  void back_off(const std::string& a, const std::string& b, Duration pause, uint64_t which = UINT64_MAX);
   // Both directions.
   void set_link(const std::string& a, const std::string& b, LinkOptions options);
   void clear_link(const std::string& a, const std::string& b);
