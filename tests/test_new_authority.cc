@@ -208,6 +208,20 @@ TEST_F(NewAuthority, AServersFirstTokenDoesNotLeadItBackToTheOldOne) {
   EXPECT_TRUE(file_of("ss1", "server.pem") + file_of("ss1_backup", "server.pem") == both);
 }
 
+// The log says that a certificate was issued, and its answer may have been lost.
+TEST_F(NewAuthority, ANewLeaderKeepsTheOldOneUntilItHasHeardEachServer) {
+  first_step();
+  stop({"ss1_backup"});
+  stop({"nm"});
+  cluster_.start("nm");
+  world_.run_for(5s);
+  ASSERT_NE(cluster_.leader(), "nm");
+  EXPECT_THAT(refusal("ROTATEAUTHORITY --finish"), HasSubstr("ss1_backup has not told this name node"));
+  cluster_.start("ss1_backup");
+  world_.run_for(5s);
+  perform("ROTATEAUTHORITY --finish");
+}
+
 // It was given the address of the first name node only.
 TEST_F(NewAuthority, AServerThatHasMissedItJoinsAtAnyNameNode) {
   stop({"ss1_backup"});

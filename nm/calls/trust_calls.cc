@@ -265,9 +265,17 @@ std::vector<std::string> TrustCalls::without_new_certificate() {
 Result<ClusterAuthority::Content> TrustCalls::end_of_replacement(bool force) {
   if (!authority_->replacing()) return fail(Code::kConflict, "no authority is being replaced");
   const auto left = without_new_certificate();
-  if (left.empty() || force) return authority_->without_previous();
-  return fail(Code::kConflict, left.front() + (left.size() > 1 ? fmt::format(" and {} more have", left.size() - 1) : " has") +
-                                   " no certificate by the new authority yet; start it, wait some seconds if it runs, or give --force and let it join anew");
+  const std::string advice = "; start it, wait some seconds if it runs, or give --force and let it join anew";
+  if (!left.empty() && !force) {
+    return fail(Code::kConflict, left.front() + (left.size() > 1 ? fmt::format(" and {} more have", left.size() - 1) : " has") +
+                                     " no certificate by the new authority yet" + advice);
+  }
+  // What was issued may never have arrived.
+  for (const auto& [id, server] : catalogue_->servers()) {
+    if (!force && !server.store_id.empty() && !generations_.contains(server.name))
+      return fail(Code::kConflict, server.name + " has not told this name node yet whether it has its new certificate" + advice);
+  }
+  return authority_->without_previous();
 }
 
 // Through the log: a key signs only once a majority of the name nodes has it, and a repeat gets its answer from there.
