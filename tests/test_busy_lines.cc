@@ -59,14 +59,17 @@ class BusyLines : public SlowLines {
   std::map<std::string, Bytes> written_;
 };
 
-// Whose line is the narrow one.
-class BusyLine : public BusyLines, public testing::WithParamInterface<const char*> {
+// The replication path, and whose line is the narrow one.
+class OneBusyLine : public BusyLines,
+                    public testing::WithParamInterface<std::pair<const char*, const char*>> {
  protected:
-  BusyLine() { narrow(GetParam()); }
+  OneBusyLine() : BusyLines(GetParam().first) { narrow(GetParam().second); }
 };
-INSTANTIATE_TEST_SUITE_P(Of, BusyLine, testing::Values("ss1", "ss1_backup"));
+INSTANTIATE_TEST_SUITE_P(Of, OneBusyLine,
+                         testing::Values(std::pair("relay", "ss1"), std::pair("relay", "ss1_backup"),
+                                         std::pair("direct", "ss1_backup")));
 
-TEST_P(BusyLine, SyncWritesAndQuestionsPassTheJobs) {
+TEST_P(OneBusyLine, SyncWritesAndQuestionsPassTheJobs) {
   begin_tree("alice", 2'000'000);
   EXPECT_LT(sync_writes(1000), 40ms);
   EXPECT_LT(sync_writes(200'000), 120ms);
@@ -76,7 +79,7 @@ TEST_P(BusyLine, SyncWritesAndQuestionsPassTheJobs) {
   expect_written_on_backup();
 }
 
-TEST_P(BusyLine, SyncWritesPassASyncTreeOfSmallFiles) {
+TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfSmallFiles) {
   const CommandRun& tree = begin_tree("sync-tree", 20'000);
   EXPECT_LT(sync_writes(1000), 40ms);
   EXPECT_LT(sync_writes(200'000), 120ms);
@@ -85,12 +88,23 @@ TEST_P(BusyLine, SyncWritesPassASyncTreeOfSmallFiles) {
   expect_written_on_backup();
 }
 
-TEST_P(BusyLine, SyncWritesPassASyncTreeOfDocuments) {
+TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfDocuments) {
   const CommandRun& tree = begin_tree("sync-tree", 200'000);
   EXPECT_LT(sync_writes(1000), 40ms);
   EXPECT_LT(sync_writes(200'000), 120ms);
   EXPECT_FALSE(tree.ended());
   end(tree);
+  expect_written_on_backup();
+}
+
+TEST_F(BusyLines, SmallAsyncWritesAreOnBothHalvesAtOnce) {
+  narrow("ss1_backup");
+  begin_tree("alice", 2'000'000);
+  for (int n = 0; n < 10; ++n) {
+    end(begin_put("bob", fmt::format("/letter{}", n % 5), 10'000));
+    world_.run_for(50ms);
+  }
+  EXPECT_TRUE(is_still_busy());
   expect_written_on_backup();
 }
 

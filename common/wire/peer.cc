@@ -159,9 +159,14 @@ void Peer::set_side(const std::shared_ptr<Peer>& side) {
   if (closed_) side->close();
 }
 
-Peer* Peer::side_for(size_t bytes) const {
+bool Peer::has_side() const {
   const auto side = side_.lock();
-  if (!side || side->closed_ || !is_busy()) return nullptr;
+  return side && !side->closed_;
+}
+
+Peer* Peer::side_for(size_t bytes) const {
+  if (!has_side() || !is_busy()) return nullptr;
+  const auto side = side_.lock();
   uint64_t under_way = 0;
   for (const auto& [id, call] : side->calls_) under_way += call.bytes;
   return line_.has_side_room(env_.clock.now(), bytes, under_way) ? side.get() : nullptr;

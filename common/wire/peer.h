@@ -96,6 +96,7 @@ class Peer {
   // A further connection to the same server, for side calls (docs/decisions/0037). It is closed with this one, when
   // another takes its place, and when a call of ten seconds or more gets no answer over it.
   void set_side(const std::shared_ptr<Peer>& side);
+  bool has_side() const;
   // That one, if a call of so many bytes is likely to be answered sooner there; else nullptr. It keeps no order with
   // this connection's calls.
   Peer* side_for(size_t bytes) const;

@@ -116,10 +116,12 @@ Task<Announcements::Brought> Announcements::bring(std::string source, uint64_t e
   Bytes apply = std::move(contents.bytes);
   apply.replace(0, apply.size() - parts->second.size(), before.SerializeAsString());
   behind.AppendToString(&apply);
-  const bool many =
-      told.items_size() >= kMany || apply.size() >= kManyBytes || env_.clock.now() < busy_until_[target];
+  const bool of_tree = told.items_size() >= kMany || apply.size() >= kManyBytes;
+  // Behind the contents of a full line they would be late, and their jobs the last in a long queue.
+  Peer* side = of_tree || behind_others ? nullptr : peer->side_for(apply.size());
+  const bool many = of_tree || env_.clock.now() < busy_until_[target];
   const Duration within = (many ? kManyWithin : kWithin) + (behind_others ? kManyWithin : 0ms);
-  auto asking = peer->call(wire::APPLY, std::move(apply), {}, within);
+  auto asking = (side != nullptr ? side : peer.get())->call(wire::APPLY, std::move(apply), {}, within);
   auto answer = co_await asking;
   wire::ApplyReply applied;
   if (!answer || !applied.ParseFromString(answer->message) || applied.outcomes_size() != told.items_size()) {

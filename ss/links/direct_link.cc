@@ -69,6 +69,19 @@ Task<Result<wire::FetchReply>> DirectLink::fetch(wire::Endpoint other, wire::Fet
   co_return fetched;
 }
 
+void DirectLink::open_side(const wire::Endpoint& other) {
+  if (connects_side_ || !peer_ || peer_->closed() || !peer_->is_busy() || peer_->has_side()) return;
+  if (!side_) side_ = std::make_unique<DirectLink>(state_);
+  connects_side_ = true;
+  tasks_.spawn(connect_side(other));
+}
+
+Task<void> DirectLink::connect_side(wire::Endpoint other) {
+  const auto side = co_await side_->connected(std::move(other));
+  connects_side_ = false;
+  if (side) peer_->set_side(*side);
+}
+
 void DirectLink::hang_up() {
   ++hang_ups_;
   if (peer_) peer_->close();

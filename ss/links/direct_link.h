@@ -51,6 +51,11 @@ class DirectLink {
   uint64_t fetch_bytes() const { return fetch_.bytes; }  // How much that is now.
   LineWindow* chunks() { return &chunks_; }
 
+  // Dials once more, for side calls, if contents keep this link busy.
+  void open_side(const wire::Endpoint& other);
+  // That link, if a call of so many bytes is likely to be answered sooner there; else nullptr.
+  DirectLink* side_for(size_t bytes) const { return peer_ && peer_->side_for(bytes) != nullptr ? side_.get() : nullptr; }
+
   // Whoever waits for an answer waits no longer.
   void hang_up();
   // How often: who was about to ask is not to dial again.
@@ -63,6 +68,7 @@ class DirectLink {
   class Asking;
   Task<Result<std::shared_ptr<Peer>>> connected(wire::Endpoint other);
   Task<Status> connect(wire::Endpoint other);
+  Task<void> connect_side(wire::Endpoint other);
   Task<void> run(std::shared_ptr<Peer> peer);
   Task<void> watch(std::shared_ptr<Peer> peer);
   void give_up(const Peer* peer);
@@ -78,6 +84,8 @@ class DirectLink {
   uint64_t hang_ups_ = 0;
   LineBudget fetch_ = LineBudget::among_servers(4 << 20);
   LineWindow chunks_{state_->env, LineBudget::among_servers(UINT64_MAX)};
+  std::unique_ptr<DirectLink> side_;
+  bool connects_side_ = false;
   Semaphore connecting_;
   TaskGroup tasks_;
 };

@@ -55,7 +55,8 @@ Status SecondCopies::room_for(uint64_t new_bytes) const {
 
 // Hints that are under way together are not weighed together.
 bool SecondCopies::lets_singles_pass() const {
-  return is_other_half() && !may_go_directly() && name_node_ != nullptr && name_node_->side_for(0) != nullptr;
+  if (may_go_directly()) return direct_->side_for(0) != nullptr;
+  return is_other_half() && name_node_ != nullptr && name_node_->side_for(0) != nullptr;
 }
 
 Status SecondCopies::possible() const {
@@ -87,6 +88,7 @@ Task<Status> SecondCopies::push_chunks(wire::Endpoint other, wire::VersionRecord
 
 Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, Load load) {
   const wire::Endpoint other = route_.other();
+  direct_->open_side(other);
   wire::ApplyRequest apply;
   apply.set_epoch(number(epoch));
   apply.set_pair(state_->pair);
@@ -99,7 +101,9 @@ Task<Result<SecondHolders::Answer>> SecondCopies::directly(Epoch epoch, Load loa
   }
   for (auto& version : load.versions) *apply.add_items()->mutable_version() = std::move(version);
   const Duration timeout = apply.enclosed().chunks().empty() ? kDirectTimeout : kChunkTimeout;
-  CO_ASSIGN_OR_RETURN(auto applied, co_await direct_->call<wire::ApplyReply>(other, wire::APPLY, std::move(apply), timeout));
+  DirectLink* side = load.single && direct_->side_for(0) != nullptr ? direct_->side_for(apply.ByteSizeLong()) : nullptr;
+  DirectLink* link = side != nullptr ? side : direct_;
+  CO_ASSIGN_OR_RETURN(auto applied, co_await link->call<wire::ApplyReply>(other, wire::APPLY, std::move(apply), timeout));
   Answer answer;
   answer.outcomes.assign(applied.outcomes().begin(), applied.outcomes().end());
   answer.holder = other.server();
@@ -163,6 +167,7 @@ Task<void> SecondCopies::send_ahead(FileId file, ChunkHash hash, Bytes bytes) {
   const uint64_t size = bytes.size();
   Result<wire::Done> stored;
   if (may_go_directly()) {
+    direct_->open_side(route_.other());
     wire::StoreChunkRequest store;
     store.set_file_id(number(file));
     store.set_hash(Bytes(hash.view()));
