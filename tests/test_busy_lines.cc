@@ -159,6 +159,18 @@ TEST_P(BusyQueue, AWaitForLittlePassesOneForMuch) {
   EXPECT_EQ(cluster_.digest("ss1_backup")->files(), cluster_.digest("ss1")->files());
 }
 
+// Both lack more than 16 MiB, and so share a batch.
+TEST_P(BusyQueue, TheWaitThatLacksLessEndsFirst) {
+  for (int n = 0; n < 100; ++n) {
+    const std::string path = fmt::format("/{}/f{}", n < 80 ? "much" : "less", n);
+    world_.host("alice").disk.put(path, some_bytes(n, 1'000'000));
+  }
+  for (const char* line : {"PUT -r /much /much", "PUT -r /less /less"}) end(begin(line));
+  const CommandRun& much = begin("WAIT /much");
+  EXPECT_LT(end(begin("WAIT /less")), 16s) << "all of it takes 25 s";
+  EXPECT_FALSE(much.ended());
+}
+
 TEST_P(BusyQueue, AWaitForAVideoHoldsUpNoneForALetter) {
   begin_tree("alice", 1'000'000);
   end(begin_put("alice", "/video", 30'000'000));
