@@ -72,7 +72,7 @@ INSTANTIATE_TEST_SUITE_P(Of, OneBusyLine,
 TEST_P(OneBusyLine, SyncWritesAndQuestionsPassTheJobs) {
   begin_tree("alice", 2'000'000);
   EXPECT_LT(sync_writes(1000), 40ms);
-  EXPECT_LT(sync_writes(200'000), 120ms);
+  EXPECT_LT(sync_writes(100'000), 120ms);
   for (const char* line : {"INFO /s1000-0", "LOCKS", "LOCKS /s1000-0", "VIEW -l"})
     EXPECT_LT(end(begin_as("sync-bob", line)), 40ms) << line;
   EXPECT_TRUE(is_still_busy());
@@ -82,7 +82,7 @@ TEST_P(OneBusyLine, SyncWritesAndQuestionsPassTheJobs) {
 TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfSmallFiles) {
   const CommandRun& tree = begin_tree("sync-tree", 20'000);
   EXPECT_LT(sync_writes(1000), 40ms);
-  EXPECT_LT(sync_writes(200'000), 120ms);
+  EXPECT_LT(sync_writes(100'000), 120ms);
   EXPECT_FALSE(tree.ended());
   end(tree);
   expect_written_on_backup();
@@ -91,7 +91,7 @@ TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfSmallFiles) {
 TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfDocuments) {
   const CommandRun& tree = begin_tree("sync-tree", 200'000);
   EXPECT_LT(sync_writes(1000), 40ms);
-  EXPECT_LT(sync_writes(200'000), 120ms);
+  EXPECT_LT(sync_writes(100'000), 120ms);
   EXPECT_FALSE(tree.ended());
   end(tree);
   expect_written_on_backup();
@@ -147,6 +147,16 @@ TEST_P(BusyQueue, AWaitForAFileOrAFolderPassesIt) {
   EXPECT_LT(end(begin_as("bob", "WAIT /d")), 3s);
   EXPECT_TRUE(is_still_busy());
   expect_written_on_backup();
+}
+
+TEST_P(BusyQueue, AWaitsChunksPassThoseOfWholeBatches) {
+  for (const char* other : {"nm", "ss1"})
+    world_.net().set_link(other, "ss1_backup", {.bytes_per_second = 1'000'000});
+  begin_tree("alice", 200'000);
+  for (const char* path : {"/a", "/b", "/c"}) {
+    end(begin_put("bob", path, 100'000));
+    EXPECT_LT(end(begin_as("bob", std::string("WAIT ") + path)), 3s) << "the batches under way take 8 s";
+  }
 }
 
 TEST_P(BusyQueue, AWaitForLittlePassesOneForMuch) {

@@ -79,7 +79,7 @@ TEST_F(SideCalls, ThoseWithContentsLeaveRoomForShortOnes) {
   const auto first = connect(), side = connect();
   first->set_side(side);
   stall();
-  for (int n = 0; n < 20; ++n) send(first.get(), 1'000'000);
+  for (int n = 0; n < 50; ++n) send(first.get(), 1'000'000);
   EXPECT_EQ(first->side_for(1 << 20), nullptr);
   EXPECT_EQ(first->side_for(650'000), side.get());
   send(side.get(), 650'000);

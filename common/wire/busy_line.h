@@ -29,8 +29,9 @@ class BusyLine {
 
  private:
   static constexpr std::chrono::duration<double> kLately{4};
-  // The line takes about so long for all side calls.
-  static constexpr std::chrono::duration<double> kSideTime{0.25};
+  // The whole line takes about so long for all side calls. Beside the first connection TCP may give them a
+  // tenth of it.
+  static constexpr std::chrono::duration<double> kSideTime{1.0 / 16};
   static constexpr uint64_t kSideBytesMin = 16 << 10;
   static constexpr uint64_t kSideBytesMax = 640 << 10;  // A push with all the chunks that it may enclose.
 

@@ -38,7 +38,8 @@ class Carrier {
       co_await target_->ready_for(ref.size);
       // One at a time waits for the line, so that a short list does not stand behind all of a long one.
       std::unique_ptr<LineWindow::Share> share;
-      if (level == 0 && at_once_.line != nullptr) share = co_await at_once_.line->take(ref.size);
+      if (level == 0 && at_once_.line != nullptr)
+        share = co_await at_once_.line->take(ref.size, at_once_.first ? 0 : at_once_.line->next_turn());
       if (!window.status) {
         if (share) share->went_unused();
         break;

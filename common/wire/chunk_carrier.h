@@ -63,6 +63,7 @@ struct ChunksAtOnce {
   size_t chunks = 16;
   size_t lists = 2;  // Each has a window of chunks of its own, and all that is on its way is in memory here.
   LineWindow* line = nullptr;  // Shared with others; outlives it.
+  bool first = false;          // Before all others that wait for the line.
 };
 
 // Both outlive it. A record without a number stands for several versions, as carry_files() makes it.

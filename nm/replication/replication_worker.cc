@@ -145,7 +145,10 @@ Task<void> ReplicationWorker::run() {
       if (intake->after != 0) co_await sleep_for(env_, kRestBehindPages);
       continue;
     }
-    for (const Job& job : batch) under_way_.emplace(job.object, 0);
+    for (const Job& job : batch) {
+      under_way_.emplace(job.object, 0);
+      if (intake == &of_waits_.front()) going_first_.insert(job.object);
+    }
     if (is_big_batch(batch) && refused_.has(batch.front().object)) tried_again_ = batch.front().object;
     ++intake->batches;
     if (intake == &in_order_ && is_big_batch(batch)) big_batches_.insert(batch.front().bytes);
@@ -348,6 +351,7 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
   if (intake == &in_order_ && ok) batch_length_.carried(jobs.size(), env_.clock.now() - began, shortest_trip(source) + shortest_trip(target_));
   co_await commit_done();
   for (const Job& job : jobs) under_way_.erase(job.object);
+  if (intake == &of_waits_.front()) going_first_.clear();
   if (!ok) {
     // A half went away, or refused: its return wakes us too.
     auto pause = sleep_for(env_, kRetryAfter);

@@ -174,6 +174,7 @@ class ReplicationWorker {
   Intake in_order_;
   std::array<Intake, 3> passing_;
   std::array<Intake, 2> of_waits_;  // For little, and for much.
+  std::set<FileId> going_first_;    // The batch of those for little.
   Intake promised_{0, UINT64_MAX};  // Sync writers need the room of these hints before a long filling ends.
   bool promised_rest_ = false;
   std::set<FileId> hurried_;  // They go with those.

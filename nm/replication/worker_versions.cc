@@ -52,6 +52,7 @@ Task<bool> ReplicationWorker::pull_versions(std::string source, std::vector<Job>
   pull.set_epoch(number(pair->epoch));
   pull.set_pair(pair->name);
   pull.set_bytes_max(kBatchBytes);
+  pull.set_first(going_first_.contains(jobs.front().object));
   for (const Job& job : jobs) *pull.add_items() = as_item(job);
   const RefusedJobs::Attempt began = attempt();
   auto pulled = co_await call_server<wire::PullReply>(links_, target_, wire::PULL, pull);
@@ -328,7 +329,9 @@ Task<Status> ReplicationWorker::carry_big(std::string source, wire::VersionRecor
   const SemaphoreTurn turn(file.get());
   ServerChunks from(links_, std::move(source), version);
   Receiving to(this, version);
-  co_return co_await carry_chunks(&env_.executor, &from, &to, std::move(version), {.line = &chunks_});
+  const bool first = going_first_.contains(FileId{version.file_id()});
+  co_return co_await carry_chunks(&env_.executor, &from, &to, std::move(version),
+                                  {.line = &chunks_, .first = first});
 }
 
 }  // namespace understudy

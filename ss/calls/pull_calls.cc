@@ -89,10 +89,10 @@ Task<Result<wire::PullPartitionReply>> PullCalls::pull_partition(wire::PullParti
   co_return reply;
 }
 
-Task<Status> PullCalls::pull_chunks(DirectLink* link, wire::Endpoint source, Instant until, wire::VersionRecord version) {
+Task<Status> PullCalls::pull_chunks(DirectLink* link, wire::Endpoint source, Instant until, bool first, wire::VersionRecord version) {
   OtherHalfChunks from(state_->env, link, std::move(source), version, kFetchTimeout, until);
   OwnChunks here(state_, version);
-  co_return co_await carry_chunks(&state_->env.executor, &from, &here, std::move(version), {.line = link->chunks()});
+  co_return co_await carry_chunks(&state_->env.executor, &from, &here, std::move(version), {.line = link->chunks(), .first = first});
 }
 
 Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullRequest request, wire::ApplyRequest apply,
@@ -114,7 +114,7 @@ Task<Result<wire::PullReply>> PullCalls::bring(DirectLink* link, wire::PullReque
   }
   const Instant chunks_until = std::clamp(state_->env.clock.now() + kChunksForMin, until, until + kPullFor);
   const NotCarried failed = co_await carry_files(&state_->env.executor, versions_in(fetched),
-                                                 std::bind_front(&PullCalls::pull_chunks, this, link, request.source(), chunks_until), link->chunks());
+                                                 std::bind_front(&PullCalls::pull_chunks, this, link, request.source(), chunks_until, request.first()), link->chunks());
   // Not while answers grow: all parts would stay as short as the first.
   const auto rest = link->fetch_bytes() > fetch_bytes ? std::nullopt : rest_in_parts(fetch, fetched);
   wire::PullReply reply;

@@ -32,7 +32,7 @@ class PullCalls {
   // `apply` says under which epoch, or with which move. named: as in PullPartitionReply, if somebody wants it.
   Task<Result<wire::PullReply>> bring(DirectLink* link, wire::PullRequest request, wire::ApplyRequest apply,
                                       std::vector<uint64_t>* named);
-  Task<Status> pull_chunks(DirectLink* link, wire::Endpoint source, Instant until, wire::VersionRecord version);
+  Task<Status> pull_chunks(DirectLink* link, wire::Endpoint source, Instant until, bool first, wire::VersionRecord version);
   std::shared_ptr<DirectLink> link_to(const wire::PullPartitionRequest& request);
 
   // To the acting primary of another pair, for one move at a time.
