@@ -5,6 +5,7 @@
 
 #include <map>
 
+#include "common/wire/trees.pb.h"
 #include "tests/sim/cluster.h"
 
 namespace understudy::sim {
@@ -18,6 +19,8 @@ class OnePair : public testing::Test {
       ++answers_[type];
       wire::ReadReply read;
       if (type == wire::READ && read.ParseFromString(reply.message) && read.file_id() != 0) ++by_name_;
+      if (wire::ReadFilesReply reads; type == wire::READ_FILES && reads.ParseFromString(reply.message))
+        by_name_ += std::ranges::count(reads.files(), 0u, &wire::ReadFilesReply::File::code);
     });
     cluster_.start("nm", name_node);
     cluster_.start("ss1", servers);

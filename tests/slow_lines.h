@@ -4,6 +4,7 @@
 #include <fmt/format.h>
 #include <gtest/gtest.h>
 
+#include "common/wire/trees.pb.h"
 #include "tests/sim/cluster.h"
 #include "tests/sim/some_bytes.h"
 
@@ -16,7 +17,7 @@ class SlowLines : public testing::Test {
   explicit SlowLines(const std::string& path = "relay") {
     cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply& reply) {
       ++answers_[type];
-      if (type == wire::READ) read_bytes_ += reply.body.size();
+      if (type == wire::READ || type == wire::READ_FILES) read_bytes_ += reply.body.size();
     });
     cluster_.start("nm", {"--replication-path", path});
     for (const char* server : {"ss1", "ss1_backup"}) cluster_.start(server);

@@ -17,6 +17,7 @@
 #include "common/uv/uv_runtime.h"
 #include "common/wire/call.h"
 #include "common/wire/identity.pb.h"
+#include "common/wire/read_files.h"
 #include "common/wire/trees.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "tests/co_assert.h"
@@ -56,6 +57,14 @@ class Server final : public PeerHandler {
       reply.add_files()->mutable_version()->mutable_version()->set_epoch(12);
       reply.add_files()->set_code(static_cast<uint32_t>(Code::kLocked));
       reply.mutable_files(1)->set_text("sentence 0 is being written");
+      co_return make_reply(reply);
+    }
+    if (type == wire::READ_FILES) {
+      wire::ReadReply read;
+      read.set_file_id(80);
+      wire::ReadFilesReply reply;
+      reply.add_files()->set_code(static_cast<uint32_t>(Code::kNotFound));
+      reply.add_files()->set_read(read.SerializeAsString());
       co_return make_reply(reply);
     }
     if (type == wire::LOCATE && message.empty()) {
@@ -115,7 +124,20 @@ Task<void> ask(Env* env, Lines* lines, bool json) {
     many.mutable_files()->rbegin()->mutable_put()->set_file_id(file);
     many.mutable_files()->rbegin()->set_size(5);
   }
-  (void)co_await at_client.call(wire::PUT_FILES, many.SerializeAsString(), "fivesfives", 5s);
+  many.set_hash_key("hunter2");
+  many.mutable_files(1)->set_kept(4);
+  many.mutable_files(1)->set_kept_hash("hunter2");
+  (void)co_await at_client.call(wire::PUT_FILES, many.SerializeAsString(), "fivess", 5s);
+  wire::ReadFilesRequest reads;
+  std::string before;
+  for (const char* name : {"d/one", "d/other"}) {
+    wire::ReadRequest read;
+    read.set_capability("hunter2");
+    read.mutable_in_folder()->set_folder_id(7);
+    read.mutable_in_folder()->set_name(name);
+    add_read(&reads, &before, read);
+  }
+  (void)co_await at_client.call(wire::READ_FILES, reads.SerializeAsString(), {}, 5s);
   wire::LocateFilesRequest paths;
   paths.add_paths("/one");
   paths.add_paths("/a b");
@@ -197,11 +219,13 @@ TEST(Audit, tells_who_asked_for_what_and_what_came_of_it) {
   // Of many each has a line of its own.
   EXPECT_THAT(text, HasSubstr(" PUT file_id=78 request=abc.4 name=report.txt bytes=5: done version=12.0 in "));
   EXPECT_THAT(text, HasSubstr(" PUT file_id=79 request=abc.4 name=report.txt bytes=5: LOCKED \"sentence 0 is being written\" in "));
+  EXPECT_THAT(text, HasSubstr(" READ folder_id=7 name=d/one: NOT_FOUND "));
+  EXPECT_THAT(text, HasSubstr(" READ folder_id=7 name=d/other: done file_id=80 in "));
   EXPECT_THAT(text, HasSubstr(" LOCATE path=/one create=IF_MISSING: DENIED "));
   EXPECT_THAT(text, HasSubstr(" LOCATE path=\"/a b\" create=IF_MISSING: DENIED "));
   EXPECT_THAT(text, HasSubstr(" LOCATE: done file_id=77 in "));
   EXPECT_THAT(text, HasSubstr(" SET_GROUP group=staff add=2 added=ann added=ben: DENIED "));
-  EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 13);
+  EXPECT_EQ(std::count(text.begin(), text.end(), '\n'), 15);
 }
 
 TEST(Audit, json_has_one_object_a_line) {

@@ -50,7 +50,7 @@ TEST_F(ManyWriters, NorDoesEachFileThatIsRead) {
   make_tree(3000, 10);
   put_tree();
   const CommandRun& get = begin("GET -r /t /back");
-  ASSERT_TRUE(world_.run_until([&] { return answers_[wire::READ] > 1000; }, 10s));
+  ASSERT_TRUE(world_.run_until([&] { return read_bytes_ > 10'000; }, 10s));
   kill({"ss1", "ss1_backup"});
   world_.run_for(1s);
   const uint64_t before = world_.net().bytes_delivered();

@@ -3,6 +3,7 @@
 // the way.
 #include <gtest/gtest.h>
 
+#include "common/crypto/keyed_hash.h"
 #include "common/wire/trees.pb.h"
 #include "tests/sim/cluster.h"
 #include "tests/storage_server_fixture.h"
@@ -21,10 +22,13 @@ class PutFilesTest : public StorageServerTest {
     uint64_t sequence;
     Bytes content;
     wire::PutRequest more = {};
+    uint32_t kept = 0;
   };
   // "1.2@7 EXISTS ": of each its version and epoch, or its refusal.
-  std::string put_all(const std::vector<One>& files) {
+  std::string put_all(const std::vector<One>& files) { return outcomes(begin_all(files)); }
+  Future<Result<Reply>> begin_all(const std::vector<One>& files) {
     wire::PutFilesRequest request;
+    request.set_hash_key(Bytes(32, 'k'));
     Bytes body;
     for (const One& one : files) {
       auto* file = request.add_files();
@@ -32,14 +36,19 @@ class PutFilesTest : public StorageServerTest {
       put.MergeFrom(one.more);
       *file->mutable_put() = permitted(put);
       file->set_size(static_cast<uint32_t>(one.content.size()));
-      body += one.content;
+      file->set_kept(one.kept);
+      file->set_kept_hash(HashKey::parse(request.hash_key())->hash(one.content.substr(0, one.kept)));
+      body.append(one.content, std::min<size_t>(one.kept, one.content.size()));
     }
-    auto reply = ask<wire::PutFilesReply>(client(), wire::PUT_FILES, request, body);
+    return client().peer->call(wire::PUT_FILES, request.SerializeAsString(), body, 10s);
+  }
+  std::string outcomes(Future<Result<Reply>> asked) {
+    auto reply = world_.await(*client().process, parse_reply<wire::PutFilesReply>(asked));
     if (!reply) return std::string(code_name(reply.error().code));
     std::string text;
     for (const auto& file : reply->files()) {
       text += file.code() == 0 ? word(file.version()) : std::string(code_name(code_from_number(file.code())));
-      text += " ";
+      text += file.wants_all() ? "(all) " : " ";
     }
     return text;
   }
@@ -91,6 +100,59 @@ TEST_F(PutFilesTest, WhatDoesNotFitItsBodyIsRefused) {
     EXPECT_EQ(reply.error().code, Code::kInvalid);
   }
   EXPECT_EQ(read(5, 7), "NOT_FOUND");
+}
+
+TEST_F(PutFilesTest, WhatIsKeptMustBeTheNewestContent) {
+  EXPECT_EQ(put_all({{5, 1, "five"}, {6, 2, "six"}, {7, 3, "seven"}, {8, 4, "eight"}}),
+            "7.1@7 7.1@7 7.1@7 7.1@7 ");
+  EXPECT_EQ(put_all({{5, 5, "five", {}, 4},
+                     {7, 6, "SEVEN and", {}, 5},
+                     {6, 7, "sixty", {}, 3},
+                     {8, 8, "eig", {}, 3},
+                     {9, 9, "nine", {}, 4}}),
+            "7.2@7 CONFLICT(all) 7.2@7 CONFLICT(all) CONFLICT(all) ");
+  EXPECT_EQ(read(5, 7) + read(6, 7) + read(7, 7) + read(8, 7) + read(9, 7), "fivesixtyseveneightNOT_FOUND");
+  // Under the same numbers: one that was refused, and one that was done.
+  EXPECT_EQ(put_all({{7, 6, "SEVEN and"}, {6, 7, "sixty"}}), "7.2@7 7.2@7 ");
+  EXPECT_EQ(read(7, 7), "SEVEN and");
+}
+
+TEST_F(PutFilesTest, WhoMayNotWriteLearnsNothingByAGuess) {
+  EXPECT_EQ(put(5, 7, 1, "five"), "7.1@7");
+  wire::PutRequest strangers;
+  strangers.set_capability(signed_capability(capability_for(99, 7)));
+  EXPECT_EQ(put_all({{5, 2, "five", strangers, 4}}), put_all({{5, 3, "nine", strangers, 4}}));
+  EXPECT_EQ(put(5, 7, 4, "next"), "7.2@7");
+}
+
+TEST_F(PutFilesTest, WhatIsKeptCountsTowardsTheLimit) {
+  const Bytes half(kChunkSizeMax / 2, 'x');
+  EXPECT_EQ(put_all({{5, 1, half, {}, kChunkSizeMax / 2}, {6, 2, half + "x"}}), "INVALID");
+  EXPECT_EQ(put_all({{5, 1, "five", {}, 5}}), "INVALID");
+}
+
+TEST_F(PutFilesTest, OnlySoMuchIsKeptAtOnce) {
+  const Bytes content(kChunkSizeMax, 'x');
+  for (uint64_t file = 10; file < 43; ++file) EXPECT_EQ(put(file, 7, file, content), "7.1@7");
+  world_.host("ss1").disk.set_latency({1ms, 1ms}, {200ms, 200ms}, {1ms, 1ms});
+  std::vector<Future<Result<Reply>>> asked;
+  for (uint64_t file = 10; file < 43; ++file)
+    asked.push_back(begin_all({{file, 100 + file, content, {}, kChunkSizeMax}}));
+  std::map<std::string, int> answers;
+  for (const auto& one : asked) ++answers[outcomes(one)];
+  EXPECT_EQ(answers, (std::map<std::string, int>{{"7.2@7 ", 32}, {"CONFLICT(all) ", 1}}));
+  EXPECT_EQ(put_all({{10, 200, content, {}, kChunkSizeMax}}), "7.3@7 ");
+}
+
+// Its sender may have broken it off.
+TEST_F(PutFilesTest, ALaterWriteIsNotUndoneByOneThatWaitsForWhatItKeeps) {
+  const Bytes first(100'000, 'f');
+  EXPECT_EQ(put(5, 7, 1, first), "7.1@7");
+  world_.host("ss1").disk.set_latency({1ms, 1ms}, {1ms, 1ms}, {200ms, 200ms});
+  const auto early = begin_all({{5, 2, first + " and more", {}, 100'000}});
+  EXPECT_EQ(put(5, 7, 3, "later"), "7.2@7");
+  EXPECT_EQ(outcomes(early), "CONFLICT(all) ");
+  EXPECT_EQ(read(5, 7), "later");
 }
 
 // ---- A session's batches, on a whole cluster.

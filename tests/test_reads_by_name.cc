@@ -2,6 +2,7 @@
 // that does as the test says.
 #include "common/base/coding.h"
 #include "common/base/path.h"
+#include "common/wire/read_files.h"
 #include "common/wire/shown_fields.h"
 #include "ss/core/name_horizon.h"
 #include "ss/index/index_db.h"
@@ -112,6 +113,30 @@ class ReadsByNameTest : public StorageServerTest {
   }
   std::string read_named(const std::string& name, uint64_t index = 0) {
     return send(named<wire::ReadRequest>(name, index, of_folder()));
+  }
+  wire::ReadFilesRequest all_named(const std::vector<std::string>& names, const wire::Capability& capability,
+                                   uint32_t length = 5) {
+    wire::ReadFilesRequest request;
+    std::string before;
+    for (const std::string& name : names) {
+      auto read = named<wire::ReadRequest>(name, 0, capability);
+      read.set_length(length);
+      add_read(&request, &before, read);
+    }
+    return request;
+  }
+  std::string send(const wire::ReadFilesRequest& request) {
+    auto calling = client().peer->call(wire::READ_FILES, request.SerializeAsString(), {}, 10s);
+    auto reply = world_.await(*client().process, parse_reply_with_body<wire::ReadFilesReply>(calling));
+    if (!reply) return std::string(code_name(reply.error().code));
+    std::string text;
+    for (const auto& file : reply->message.files()) {
+      text += file.code() != 0 ? std::string(code_name(code_from_number(file.code())))
+                               : fmt::format("{} of {}", file.size(),
+                                             parse_message<wire::ReadReply>(file.read())->file_id());
+      text += ", ";
+    }
+    return text + reply->body;
   }
   std::string stat_named(const std::string& name, const wire::Capability& capability) {
     auto reply = ask<wire::StatReply>(client(), wire::STAT, named<wire::StatRequest>(name, 0, capability));
@@ -337,6 +362,36 @@ TEST_F(ReadsByNameTest, ACapabilityOfAFolderIsForThatAlone) {
   EXPECT_EQ(send(elsewhere), "DENIED");
   EXPECT_EQ(send(named<wire::ReadRequest>("f5", 0, of_folder(6))), "STALE_EPOCH");
   EXPECT_EQ(send(named<wire::ReadRequest>("f5", 0, of_folder(0))), "INVALID");
+}
+
+TEST_F(ReadsByNameTest, OfManyEachIsAnsweredByItself) {
+  tell_name(6, "fé", 43);
+  // The first two share half a letter.
+  EXPECT_EQ(send(all_named({"fè", "fé", "f5", "f"}, of_folder())),
+            "NOT_FOUND, 5 of 6, 3 of 5, NOT_FOUND, anothone");
+}
+
+TEST_F(ReadsByNameTest, ManyNeedTheFoldersCapabilityToo) {
+  EXPECT_EQ(send(all_named({"f5", "f6"}, capability_for(kFile, 7))), "DENIED");
+  EXPECT_EQ(send(all_named({"f5", "f6"}, of_folder(6))), "STALE_EPOCH, STALE_EPOCH, ");
+  auto request = all_named({"f5", "f6"}, of_folder());
+  request.set_folder_id(2);
+  EXPECT_EQ(send(request), "DENIED");
+  request.clear_capability();
+  EXPECT_EQ(send(request), "UNAUTHENTICATED");
+}
+
+TEST_F(ReadsByNameTest, ManyHaveLimits) {
+  EXPECT_EQ(send(all_named({}, of_folder())), "INVALID");
+  EXPECT_EQ(send(all_named({"f5", "f6"}, of_folder(), kChunkSizeMax / 2)), "3 of 5, 7 of 6, oneanother");
+  EXPECT_EQ(send(all_named({"f5", "f6"}, of_folder(), kChunkSizeMax / 2 + 1)), "INVALID");
+  EXPECT_EQ(send(all_named(std::vector<std::string>(kFilesReadAtOnceMax + 1, "f5"), of_folder())), "INVALID");
+  EXPECT_EQ(send(all_named(std::vector(40, std::string(2000, 'x')), of_folder())), "INVALID");
+  auto request = all_named({"f5", "f6"}, of_folder());
+  request.set_shared(1, 3);
+  EXPECT_EQ(send(request), "INVALID");
+  request.clear_shared();
+  EXPECT_EQ(send(request), "INVALID");
 }
 
 // Who was told where a file is asks on while no name node answers, as with any location.

@@ -22,6 +22,8 @@ class TwoMirrors : public SyncTest {
     world_.net().cut("nm", "ss1_backup");
     world_.net().heal_all();
     ASSERT_TRUE(world_.run_until([&] { return cluster_.events().back().kind() == "promoted"; }, 10s));
+    // A loss is named once the other half has said what it has.
+    ASSERT_TRUE(world_.run_until([&] { return cluster_.status()->pairs(0).serving(); }, 10s));
   }
   Bytes local(const std::string& path) { return world_.host("alice").disk.peek(path).value_or("none"); }
   void expect_that_idle_one_changes_nothing() {

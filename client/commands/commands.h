@@ -57,6 +57,7 @@ struct ListedFile {
   Version version;   // The newest that the name node knows.
   std::string pair;  // An older name node does not tell.
   FileId file = kNoFile;
+  std::optional<uint64_t> size_bytes{};
 };
 // The newest version of a file in a tree, or of another one that has its name by now. Where the half that answered first has not got the `listed` one yet, that one is
 // fetched; if it cannot be, a note says so.

@@ -163,7 +163,7 @@ void remove_folder_in_the_way(Tree* tree, const Place& place, const std::string&
 }
 
 ListedFile listed_file(const wire::Entry& entry) {
-  return {from_wire(entry.announced()), entry.pair(), FileId{entry.object_id()}};
+  return {from_wire(entry.announced()), entry.pair(), FileId{entry.object_id()}, entry.size_bytes()};
 }
 
 FileOnBothSides both_sides(const Place& place, const wire::Entry& entry, bool lost) {

@@ -62,7 +62,7 @@ void LoneFinder::only_stored(std::string path, const StoredEntry& entry) {
     lone_folder({.path = std::move(path), .id = entry.id}, attributes);
   } else if (entry.kind == wire::KIND_FILE && entry.info.size_bytes > 0 && attributes.modified) {
     found_.stored.push_back({std::move(path), entry.info.size_bytes, *attributes.modified, attributes.mode});
-    found_.listed.push_back({entry.version, entry.pair, FileId{entry.id}});
+    found_.listed.push_back({entry.version, entry.pair, FileId{entry.id}, entry.info.size_bytes});
   }
 }
 

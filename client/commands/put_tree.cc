@@ -26,6 +26,15 @@ constexpr size_t kMadeFolderBytes = 100, kMadeBytesMax = 64 << 10;
 // A file that has grown keeps all chunks but its last; a smaller one has hardly any others.
 constexpr uint64_t kSharesChunksFrom = 512 << 10;
 
+// Of a file that would travel whole: it may only have been touched, or have grown at its end. If that is
+// wrong, the rest goes twice.
+uint32_t likely_kept(uint64_t stored_bytes, uint64_t size_bytes) {
+  const bool goes_whole =
+      size_bytes <= SmallFiles::kSizeMax || (stored_bytes < kSharesChunksFrom && stored_bytes != size_bytes);
+  const bool is_most = stored_bytes <= size_bytes && size_bytes - stored_bytes <= size_bytes / 4;
+  return goes_whole && is_most ? static_cast<uint32_t>(stored_bytes) : 0;
+}
+
 // A folder that is in both trees, or will be.
 struct PutFolder {
   std::string local;
@@ -49,6 +58,7 @@ struct PutEntry {
   std::optional<uint32_t> mode;                              // In place of the local one.
   std::optional<std::pair<FileId, Version>> only_mode_of{};  // Of that version nothing else differs.
   bool shares_much = false;                                  // Perhaps, with what the store has.
+  uint32_t kept_bytes = 0;                                   // As in SmallFile.
 };
 
 // What the store had in a folder, and the local one had not.
@@ -300,7 +310,7 @@ void PutTree::would_put(const std::string& local, const std::string& remote) {
 
 // The name node does not know enough of it: its server does, or the content has to be compared.
 Task<Status> PutTree::put_if_other(PutEntry entry, DiskTraits traits, ListedFile listed) {
-  auto& [local, remote, info, sized_alike, there, mode, only_mode_of, shares_much] = entry;
+  auto& [local, remote, info, sized_alike, there, mode, only_mode_of, shares_much, kept_bytes] = entry;
   auto comparing = options_.checksum
                        ? same_content(&tree_, local, remote, listed, traits.mode_bits(kModeBits))
                        : same_on_server(shell_, info, traits, remote, kModeBits);
@@ -438,10 +448,11 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     }
   }
   if (look) {
-    auto spawning = tree_.spawn_read(local,
-                                     put_if_other({local, remote, info, sized_alike, kind_there, mode},
-                                                  folder->traits, {there->version, there->pair}),
-                                     info.size_bytes);
+    auto spawning =
+        tree_.spawn_read(local,
+                         put_if_other({local, remote, info, sized_alike, kind_there, mode}, folder->traits,
+                                      {there->version, there->pair, kNoFile, there->info.size_bytes}),
+                         info.size_bytes);
     co_await spawning;
     co_return;
   }
@@ -458,18 +469,20 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
   if (differs == Difference::kAttributes && !there->pending)
     entry.only_mode_of = {FileId{there->id}, there->version};
   entry.shares_much = there && std::min(there->info.size_bytes, entry.info.size_bytes) >= kSharesChunksFrom;
+  if (is_file && kind_there == wire::KIND_FILE && !there->pending && !absent)
+    entry.kept_bytes = likely_kept(there->info.size_bytes, entry.info.size_bytes);
   if (differs != Difference::kKind) co_return co_await put(std::move(entry));
   (kind_there == wire::KIND_FOLDER ? over_folders_ : of_other_kind_).push_back(std::move(entry));
   if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();
 }
 
 Task<void> PutTree::put(PutEntry entry) {
-  auto& [local, remote, info, sized_alike, there, mode, only_mode_of, shares_much] = entry;
+  auto& [local, remote, info, sized_alike, there, mode, only_mode_of, shares_much, kept_bytes] = entry;
   if (info.kind != FileInfo::Kind::kFile) {
     auto linking = put_link(std::move(local), std::move(info), std::move(remote));
     co_await linking;
-  } else if (info.size_bytes <= SmallFiles::kSizeMax) {
-    auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes, mode);
+  } else if (info.size_bytes <= SmallFiles::kSizeMax || kept_bytes > 0) {
+    auto adding = small_.add(std::move(local), std::move(remote), info.size_bytes, mode, kept_bytes);
     co_await adding;
   } else {
     auto spawning = tree_.spawn(local, put_large(entry), Tree::weight(only_mode_of ? 0 : info.size_bytes));

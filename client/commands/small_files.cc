@@ -26,13 +26,17 @@ Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::st
 }
 
 Task<void> SmallFiles::add(std::string local, std::string remote, uint64_t size_bytes,
-                           std::optional<uint32_t> mode) {
+                           std::optional<uint32_t> mode, uint32_t kept_bytes) {
   if (gathered_.size() == kTogetherMax || bytes_ + size_bytes > kChunkSizeMax) {
     auto flushing = flush();
     co_await flushing;
   }
   bytes_ += size_bytes;
-  gathered_.push_back({.local = std::move(local), .remote = std::move(remote), .attributes = {mode, {}}});
+  gathered_.push_back({.local = std::move(local),
+                       .remote = std::move(remote),
+                       .attributes = {mode, {}},
+                       .size_max = static_cast<uint32_t>(std::max(size_bytes, kSizeMax)),
+                       .kept_bytes = kept_bytes});
 }
 
 Task<void> SmallFiles::flush() {
@@ -52,14 +56,14 @@ Task<void> SmallFiles::read(Gathered* file) {
     co_return;
   }
   // What grew since, or is being written, is put with more care.
-  file->alone = (*source)->info().size_bytes > kSizeMax || is_young(shell_->env, (*source)->info());
+  file->alone = (*source)->info().size_bytes > file->size_max || is_young(shell_->env, (*source)->info());
   if (file->alone) co_return;
   const Attributes own = (*source)->info().attributes();
   file->attributes.modified = own.modified;
-  auto reading = (*source)->read(0, kSizeMax + 1);
+  auto reading = (*source)->read(0, file->size_max + 1);
   auto content = co_await reading;
   if (content) {
-    file->alone = content->size() > kSizeMax;
+    file->alone = content->size() > file->size_max;
     file->content = *std::move(content);
     if (!file->alone && !file->attributes.mode) file->attributes.mode = own.mode;
   } else if ((*source)->changed()) {
@@ -97,7 +101,7 @@ Task<Status> SmallFiles::put(std::vector<Gathered> files) {
     } else {
       bytes += file.content.size();
       names.push_back(std::move(file.local));
-      together.push_back({std::move(file.remote), std::move(file.content), file.attributes});
+      together.push_back({std::move(file.remote), std::move(file.content), file.attributes, file.kept_bytes});
     }
   }
   auto putting = shell_->session.put_files(std::move(together));

@@ -15,13 +15,15 @@ Task<Status> put_whole_file(Shell* shell, Tree* tree, std::string local, std::st
 
 class SmallFiles {
  public:
-  static constexpr uint64_t kSizeMax = kUnchunkedMax;  // Larger ones go by themselves.
+  static constexpr uint64_t kSizeMax = kUnchunkedMax;  // Larger ones go by themselves, unless most is kept.
 
   // Both outlive it.
   SmallFiles(Shell* shell, Tree* tree) : shell_(shell), tree_(tree) {}
 
-  // Waits while enough of them are under way. `mode`: in place of the file's own.
-  Task<void> add(std::string local, std::string remote, uint64_t size_bytes, std::optional<uint32_t> mode);
+  // Waits while enough of them are under way. `mode`: in place of the file's own. `kept_bytes`: as in
+  // SmallFile.
+  Task<void> add(std::string local, std::string remote, uint64_t size_bytes, std::optional<uint32_t> mode,
+                 uint32_t kept_bytes);
   // What was gathered goes now.
   Task<void> flush();
 
@@ -31,6 +33,8 @@ class SmallFiles {
     std::string remote;
     Bytes content;
     Attributes attributes;
+    uint32_t size_max = 0;
+    uint32_t kept_bytes = 0;
     bool alone = false;  // Not to be put with others.
     Status read;
   };

@@ -11,7 +11,7 @@ namespace {
 class ComparingSink : public Sink {
  public:
   ComparingSink(Tree* tree, std::string local)
-      : tree_(tree), local_(std::move(local)), key_(HashKey::draw(tree->shell->env.random)) {}
+      : tree_(tree), local_(std::move(local)), key_(tree->hash_key()) {}
   Task<Result<FileSource*>> source() {
     if (!turn_) {
       co_await tree_->open_files.acquire(1);
@@ -75,7 +75,7 @@ class ComparingSink : public Sink {
 Task<Result<ReadAnswer>> download_listed(Shell* shell, std::string path, ListedFile listed, Sink* sink) {
   Session& session = shell->session;
   const auto expected = session.expect_at(path, listed.pair);
-  auto reading = session.download(path, {}, sink);
+  auto reading = session.download(path, {.listed_bytes = listed.size_bytes}, sink);
   auto read = co_await reading;
   if (!read || read->linearizable || read->file != listed.file || read->version >= listed.version)
     co_return read;

@@ -112,7 +112,8 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, DiskTrait
   if ((!options_.checksum && !stored->unsure) || !look) co_return !alike;
   auto comparing = options_.checksum
                        ? same_content(tree_, std::move(local), std::move(remote),
-                                      {stored->version, stored->pair}, traits.mode_bits(kModeTaken))
+                                      {stored->version, stored->pair, kNoFile, stored->info.size_bytes},
+                                      traits.mode_bits(kModeTaken))
                        : same_on_server(shell_, here, traits, std::move(remote), kModeTaken);
   auto same = co_await comparing;
   if (!same) met(*stored, same.error());

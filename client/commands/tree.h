@@ -134,6 +134,11 @@ struct Tree {
     vanished(local);
     return {};
   }
+  // One for all its files, so that they can be compared together.
+  const std::optional<HashKey>& hash_key() {
+    if (!hash_key_) hash_key_ = HashKey::draw(shell->env.random);
+    return hash_key_;
+  }
   // In place of doing it.
   void would(std::string_view what, const std::string& path) { would_if(true, foreseen.add(what, path)); }
   void would_if(bool needed, Foreseen::Line* line) {
@@ -242,6 +247,8 @@ struct Tree {
     share.reset();
     slots.release(weight);
   }
+
+  std::optional<HashKey> hash_key_;
 };
 
 struct FolderPair {

@@ -190,10 +190,24 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     const uint64_t more = options.last && *options.last >= from ? *options.last - from : UINT64_MAX;
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(more, kChunkSizeMax - 1) + 1);
     const bool ranged = options.first || options.last;
-    auto reading =
-        read(path, {from, length, options.version, options.file, sink->takes_hashes() && !options.last,
-                    !ranged && sink->replaced_size() > kUnchunkedMax, sink->hash_key()});
-    auto start = co_await reading;
+    ReadWant first{from,
+                   length,
+                   options.version,
+                   options.file,
+                   sink->takes_hashes() && !options.last,
+                   !ranged && sink->replaced_size() > kUnchunkedMax,
+                   sink->hash_key()};
+    first.of_many = restarts == 0 && !ranged && !options.version && !first.listed &&
+                    options.listed_bytes.value_or(UINT64_MAX) <= GatheredReads::kLengthMax;
+    if (first.of_many) first.length = std::max<uint32_t>(*options.listed_bytes, 1);
+    auto start = co_await read(path, first);
+    // The rest of what has grown since its listing would be a read of that version, which may be gone by
+    // then.
+    if (start && first.of_many && start->size_bytes > first.length) {
+      first.of_many = false;
+      first.length = length;
+      start = co_await read(path, first);
+    }
     if (!start) co_return start;
     uint64_t last = options.last.value_or(start->size_bytes == 0 ? 0 : start->size_bytes - 1);
     if (ranged && (from >= start->size_bytes || last >= start->size_bytes)) {

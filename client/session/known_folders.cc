@@ -5,6 +5,7 @@
 #include <string_view>
 #include <utility>
 
+#include "client/session/awake.h"
 #include "common/wire/identity.pb.h"
 #include "common/wire/shown_fields.h"
 
@@ -20,6 +21,7 @@ constexpr int kCreditMax = 8;
 constexpr Duration kPauseMin = 100ms;
 constexpr Duration kPauseMax = 10s;
 constexpr Duration kBehindSilence = 1s;
+constexpr Duration kComesWithin = 1s;
 
 // Up to the last slash.
 std::string_view folder_in(std::string_view path) { return path.substr(0, path.rfind('/')); }
@@ -53,6 +55,30 @@ void KnownFolders::ask_along(wire::LocateRequest* request) {
   // Ever more seldom, where they are too many or of no use.
   const auto rounds = static_cast<unsigned>(++asked.count / kAskedOneByOne);
   request->set_with_neighbours(asked.count % kAskedOneByOne == 0 && std::has_single_bit(rounds));
+}
+
+std::string KnownFolders::pair_and_folder(const std::string& path) const {
+  const auto expected = expected_.find(path);
+  return std::string(expected == expected_.end() ? "" : expected->second).append(folder_in(path));
+}
+
+KnownFolders::Coming::Coming(KnownFolders* folders, const std::string& path)
+    : folders_(folders), key_(folders->pair_and_folder(path)) {
+  auto& came = folders_->coming_[key_];
+  if (!came) came = came_ = std::make_shared<Notifier>(folders_->env_.executor);
+}
+
+KnownFolders::Coming::~Coming() {
+  if (!came_) return;
+  folders_->coming_.erase(key_);
+  came_->notify_all();
+}
+
+Task<void> KnownFolders::told_of(std::string path) {
+  const auto coming = coming_.find(pair_and_folder(path));
+  if (coming == coming_.end()) co_return;
+  const std::shared_ptr<Notifier> came = coming->second;
+  co_await wait_until(env_, came.get(), env_.clock.now() + kComesWithin);
 }
 
 void KnownFolders::heard(const std::string& path, const wire::LocateReply& reply, Instant until) {

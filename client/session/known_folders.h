@@ -17,6 +17,7 @@
 
 #include "common/base/location_life.h"
 #include "common/env/env.h"
+#include "common/env/sync.h"
 #include "common/wire/understudy.pb.h"
 
 namespace understudy::client {
@@ -47,6 +48,20 @@ class KnownFolders {
   // another folder was wanted just now; and of its neighbours, once so many of them were asked for one by one
   // that all together would have cost no more.
   void ask_along(wire::LocateRequest* request);
+  // While it lives, the answer to such a LOCATE is on its way.
+  class Coming {
+   public:
+    Coming(KnownFolders* folders, const std::string& path);
+    Coming(const Coming&) = delete;
+    ~Coming();
+
+   private:
+    KnownFolders* folders_;
+    std::string key_;
+    std::shared_ptr<Notifier> came_;  // Null: another one was first.
+  };
+  // Until then, if there is one for that file's folder, but not for long.
+  Task<void> told_of(std::string path);
   // What it told, and how long that is good.
   void heard(const std::string& path, const wire::LocateReply& reply, Instant until);
   // This session's last change of names stands there in the log: what is older is no answer.
@@ -121,6 +136,7 @@ class KnownFolders {
 
   // Of the pair at which the file is expected.
   AtPair& known_for(const std::string& path);
+  std::string pair_and_folder(const std::string& path) const;
   static const Folder* tree_around(const Folders& trees, std::string_view path, Instant now);
 
   Env& env_;
@@ -128,7 +144,8 @@ class KnownFolders {
   std::unordered_map<std::string, std::string> expected_;  // Pairs, by the paths of files. Never iterated.
   std::map<std::string, AtPair, std::less<>> known_;       // By the pair that was expected; empty: none.
   Instant roams_until_{};  // A second since the last folder was asked for, or a tree was of use.
-  std::unordered_map<std::string, Found> found_;  // Files, by path. Never iterated.
+  std::unordered_map<std::string, Found> found_;             // Files, by path. Never iterated.
+  std::map<std::string, std::shared_ptr<Notifier>> coming_;  // By pair_and_folder().
   uint64_t index_ = 0;
   Instant not_before_{};
   std::map<std::string, Instant> silent_until_;  // By server.

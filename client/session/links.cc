@@ -168,20 +168,37 @@ Task<void> Links::dial(std::shared_ptr<Link> link) {
   link->changed.notify_all();
 }
 
-Task<Result<std::shared_ptr<Peer>>> Links::connected(Address address) {
+std::shared_ptr<Links::Link> Links::link_to(const Address& address) {
   auto& known = links_[address];
   if (!known) known = std::make_shared<Link>(env_, address);
-  std::shared_ptr<Link> link = known;
+  return known;
+}
+
+void Links::begin_to_dial(const std::shared_ptr<Link>& link) {
+  if (link->dialling) return;
+  link->peer.reset();
+  link->dialling = true;
+  tasks_.spawn(dial(link));
+}
+
+Task<void> Links::reach_soon(Address address, Duration patience) {
+  const std::shared_ptr<Link> link = link_to(address);
+  if (connected_to(address) || env_.clock.now() < link->crowded_until) co_return;
+  Duration longest{};
+  for (const auto& [other, unused] : links_) longest = std::max(longest, round_trip_max(other));
+  const Instant until = env_.clock.now() + patience + 2 * longest;  // HELLO comes on top.
+  begin_to_dial(link);
+  while (link->dialling && env_.clock.now() < until) co_await wait_until(env_, &link->changed, until);
+}
+
+Task<Result<std::shared_ptr<Peer>>> Links::connected(Address address) {
+  const std::shared_ptr<Link> link = link_to(address);
   if (link->peer && !link->peer->closed()) co_return link->peer;
   if (env_.clock.now() < link->crowded_until) {
     co_await sleep_for(env_, std::chrono::milliseconds(10));  // As a refusal would take.
     co_return std::unexpected(link->refused);
   }
-  if (!link->dialling) {
-    link->peer.reset();
-    link->dialling = true;
-    tasks_.spawn(dial(link));
-  }
+  begin_to_dial(link);
   while (link->dialling) {
     auto changed = link->changed.wait();
     co_await changed;

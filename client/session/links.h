@@ -42,6 +42,8 @@ class Links : private PeerHandler {
   Task<CallOutcome> call(const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body, Duration timeout);
   // Until there is a connection, or why there is none.
   Task<Status> reach(Address address);
+  // The same, but for no longer than `patience` beyond what it may take by the other connections.
+  Task<void> reach_soon(Address address, Duration patience);
   bool connected_to(const Address& address) const;
   bool is_crowded(const Address& address) const;  // By its last refusal.
   // Of a call to a storage server: common/wire/answer_flow.h. The timeout of call() counts so too.
@@ -88,6 +90,8 @@ class Links : private PeerHandler {
   // What storage servers ask of those who write sentences.
   Task<Result<Reply>> handle(Peer* peer, uint16_t type, Bytes message, Bytes body) override;
   Task<void> run_peer(std::shared_ptr<Link> link, std::shared_ptr<Peer> peer);
+  void begin_to_dial(const std::shared_ptr<Link>& link);
+  std::shared_ptr<Link> link_to(const Address& address);
   Task<void> dial(std::shared_ptr<Link> link);
   Task<Result<std::shared_ptr<Peer>>> connected(Address address);
   Task<Result<std::shared_ptr<Peer>>> reach(wire::Endpoint server);

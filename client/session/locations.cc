@@ -176,6 +176,8 @@ Task<Result<wire::Location>> Locations::find(std::string path, Create create, wi
   if (!tree_.path().empty()) *question.mutable_tree() = tree_;
   if (create != wire::LocateRequest::LOOK_UP) *question.mutable_request() = request;
   if (create == wire::LocateRequest::LOOK_UP) folders_.ask_along(&question);
+  std::optional<KnownFolders::Coming> coming;
+  if (question.with_folder()) coming.emplace(&folders_, path);
   const Instant asked = env_.clock.now();
   auto asking = account_->ask(wire::LOCATE, question.SerializeAsString());
   auto answer = co_await asking;

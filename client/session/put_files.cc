@@ -2,10 +2,17 @@
 
 #include "client/session/patience.h"
 #include "common/base/chunk_hash.h"
+#include "common/crypto/keyed_hash.h"
+#include "common/env/env_util.h"
 #include "common/wire/convert.h"
-#include "common/wire/trees.pb.h"
 
 namespace understudy::client {
+namespace {
+
+// A wrong guess costs the file's request once more, and a round trip for all.
+constexpr uint32_t kKeptBytesMin = 512, kKeptInRequestMin = 16 << 10;
+
+}  // namespace
 
 Task<std::vector<PutFiles::File>> PutFiles::run(std::vector<SmallFile> files) {
   uint64_t bytes = 0;
@@ -15,11 +22,13 @@ Task<std::vector<PutFiles::File>> PutFiles::run(std::vector<SmallFile> files) {
     File& file = files_.emplace_back();
     file.path = std::move(small.path);
     file.content = std::move(small.content);
+    if (small.kept_bytes >= kKeptBytesMin && small.kept_bytes <= file.content.size())
+      file.kept_bytes = small.kept_bytes;
     *file.request.mutable_request() = numbers_->next();
     put_attributes(file.request, small.attributes);
   }
   CHECK(bytes <= kChunkSizeMax);
-  if (*known_ && !files_.empty()) {
+  if (known_->calls && !files_.empty()) {
     auto putting = put_all();
     co_await putting;
   }
@@ -36,7 +45,7 @@ Task<void> PutFiles::put_all() {
   // So refuses a name node that does not know the question: each is to be asked for by itself.
   const Code code = answer ? Code{} : answer.error().code;
   if (code == Code::kInvalid || code == Code::kDenied) {
-    *known_ = false;
+    known_->calls = false;
     co_return;
   }
   // Asked for by itself, a name that is there takes no room at the name node.
@@ -84,19 +93,37 @@ Task<void> PutFiles::put_all() {
   co_await ended;
 }
 
-Task<void> PutFiles::put_at(wire::Location place, std::vector<size_t> files) {
+// No file is guessed at twice.
+wire::PutFilesRequest PutFiles::request_for(const Address& server, const std::vector<size_t>& files,
+                                            Bytes* body) {
   wire::PutFilesRequest request;
-  size_t bytes = 0;
-  for (size_t i : files) bytes += files_[i].content.size();
-  Bytes body;
-  body.reserve(bytes);
+  size_t bytes = 0, kept = 0;
   for (size_t i : files) {
-    auto* one = request.add_files();
-    *one->mutable_put() = files_[i].request;
-    one->set_size(static_cast<uint32_t>(files_[i].content.size()));
-    body += files_[i].content;
-    files_[i].sent_at = Moment::now(env_);
+    bytes += files_[i].content.size();
+    kept += files_[i].kept_bytes;
   }
+  const bool guesses = known_->kept_bytes && kept >= kKeptInRequestMin && !is_loopback(server);
+  const auto key = guesses ? HashKey::draw(env_.random) : std::nullopt;
+  if (key) request.set_hash_key(Bytes(key->bytes()));
+  body->reserve(key ? bytes - kept : bytes);
+  for (size_t i : files) {
+    File& file = files_[i];
+    auto* one = request.add_files();
+    *one->mutable_put() = file.request;
+    one->set_size(static_cast<uint32_t>(file.content.size()));
+    if (const uint32_t guessed = std::exchange(file.kept_bytes, 0); key && guessed > 0) {
+      one->set_kept(guessed);
+      one->set_kept_hash(key->hash(BytesView(file.content).substr(0, guessed)));
+    }
+    body->append(file.content, one->kept());
+    file.sent_at = Moment::now(env_);
+  }
+  return request;
+}
+
+Task<void> PutFiles::put_at(wire::Location place, std::vector<size_t> files) {
+  Bytes body;
+  const wire::PutFilesRequest request = request_for(place.primary().address(), files, &body);
   const File& first = files_[files[0]];
   place.set_file_id(first.request.file_id());
   auto calling =
@@ -107,9 +134,13 @@ Task<void> PutFiles::put_at(wire::Location place, std::vector<size_t> files) {
                          reply.files_size() != static_cast<int>(files.size()))) {
     outcome.result = std::unexpected(garbled());
   }
+  if (!outcome.result && outcome.result.error().code == Code::kInvalid && !request.hash_key().empty()) {
+    known_->kept_bytes = false;
+    co_return co_await put_at(std::move(place), std::move(files));
+  }
   if (!outcome.result) {
     // So refuses a server that does not know the request.
-    if (outcome.result.error().code == Code::kInvalid) *known_ = false;
+    if (outcome.result.error().code == Code::kInvalid) known_->calls = false;
     for (size_t i : files) {
       if (outcome.sent && outcome.result.error().code != Code::kInvalid)
         files_[i].sent_to = files_[i].request.file_id();
@@ -117,9 +148,14 @@ Task<void> PutFiles::put_at(wire::Location place, std::vector<size_t> files) {
     co_return;
   }
   TaskGroup refusing(env_.executor);
+  std::vector<size_t> again;
   for (size_t i = 0; i < files.size(); ++i) {
     File& file = files_[files[i]];
     auto* one = reply.mutable_files(static_cast<int>(i));
+    if (one->wants_all() && request.files(static_cast<int>(i)).kept() > 0) {
+      again.push_back(files[i]);
+      continue;
+    }
     if (one->code() != 0) {
       Error error{code_from_number(one->code()), std::move(*one->mutable_text())};
       refusing.spawn(refused(&file, std::move(error), place));
@@ -130,6 +166,7 @@ Task<void> PutFiles::put_at(wire::Location place, std::vector<size_t> files) {
     // Another file may have had the name before.
     locations_->doubt(file.path, Code::kMoved);
   }
+  if (!again.empty()) co_await put_at(std::move(place), std::move(again));
   auto ended = refusing.join();
   co_await ended;
 }

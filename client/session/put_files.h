@@ -12,7 +12,7 @@
 #include "client/session/locations.h"
 #include "client/session/patience.h"
 #include "client/session/request_numbers.h"
-#include "common/wire/understudy.pb.h"
+#include "common/wire/trees.pb.h"
 
 namespace understudy::client {
 
@@ -20,6 +20,8 @@ struct SmallFile {
   std::string path;
   Bytes content;
   Attributes attributes;
+  // So many bytes at its beginning may be the whole of the newest version. If they are, they need not travel.
+  uint32_t kept_bytes = 0;
 };
 
 class PutFiles {
@@ -27,6 +29,7 @@ class PutFiles {
   struct File {
     std::string path;
     Bytes content;
+    uint32_t kept_bytes = 0;
     wire::PutRequest request;
     std::optional<Result<wire::VersionReply>> done;  // Nothing: it goes on by itself.
     std::string pair;                                // Empty: not known.
@@ -36,9 +39,15 @@ class PutFiles {
     Moment sent_at{};
   };
 
-  // All outlive it. known: whether the servers know these calls, as far as this session has seen.
+  // To the servers, as far as this session has seen.
+  struct Known {
+    bool calls = true;
+    bool kept_bytes = true;
+  };
+
+  // All outlive it.
   PutFiles(Env& env, Account* account, Locations* locations, ActingPrimary* primary, RequestNumbers* numbers,
-           bool* known)
+           Known* known)
       : env_(env),
         account_(account),
         locations_(locations),
@@ -53,6 +62,7 @@ class PutFiles {
   Task<void> put_all();
   // These, at the acting primary of a pair.
   Task<void> put_at(wire::Location place, std::vector<size_t> files);
+  wire::PutFilesRequest request_for(const Address& server, const std::vector<size_t>& files, Bytes* body);
   Task<void> refused(File* file, Error error, wire::Location place);
 
   Env& env_;
@@ -60,7 +70,7 @@ class PutFiles {
   Locations* locations_;
   ActingPrimary* primary_;
   RequestNumbers* numbers_;
-  bool* known_;
+  Known* known_;
   std::vector<File> files_;
 };
 

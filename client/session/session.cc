@@ -110,11 +110,21 @@ Task<void> Session::changed(std::string path, wire::VersionReply reply, std::str
 // Whatever is answered but a version that is new enough: ask as ever.
 template <class ReplyMessage, class Request>
 Task<std::optional<Session::Named<ReplyMessage>>> Session::ask_by_name(std::string path, wire::MessageType type,
-                                                                       Request request, Duration patience) {
+                                                                       Request request, Duration patience, bool of_many) {
   KnownFolders* folders = locations_.folders();
   if (options_.read_from != ReadFrom::kPrimary || locations_.knows_now(path)) co_return std::nullopt;
   KnownFolders::Start start;
   const wire::Location* place = folders->place_of(path, &start);
+  if (place == nullptr && of_many) {
+    co_await folders->told_of(path);
+    place = folders->place_of(path, &start);
+  }
+  if (place != nullptr && of_many && !links_.connected_to(place->primary().address())) {
+    const wire::Endpoint primary = place->primary();
+    co_await links_.reach_soon(primary.address(), patience);
+    if (!links_.connected_to(primary.address())) folders->was_silent(primary.server());
+    place = folders->place_of(path, &start);
+  }
   // To dial may take long.
   if (place == nullptr || !links_.connected_to(place->primary().address())) co_return std::nullopt;
   Named<ReplyMessage> answer;
@@ -123,11 +133,16 @@ Task<std::optional<Session::Named<ReplyMessage>>> Session::ask_by_name(std::stri
   request.set_epoch(place->epoch());
   describe(*place, &request);
   const Instant silent_at = env_.clock.now() + patience;
-  auto calling = links_.call(place->primary(), type, request.SerializeAsString(), {}, patience);
+  auto calling = [&] {
+    if constexpr (std::is_same_v<Request, wire::ReadRequest>) {
+      if (of_many) return gathered_.read(place->primary(), std::move(request), patience);
+    }
+    return links_.call(place->primary(), type, request.SerializeAsString(), {}, patience);
+  }();
   auto outcome = co_await calling;
   using End = KnownFolders::End;
   if (!outcome.result || !answer.message.ParseFromString(outcome.result->message)) {
-    if (!outcome.result && env_.clock.now() >= silent_at) {
+    if (!outcome.result && may_pass(outcome.result.error().code) && env_.clock.now() >= silent_at) {
       folders->was_silent(answer.server);
     } else {
       folders->ended(path, start, End::kNotFound);
@@ -312,7 +327,7 @@ Task<void> Session::give_up(PutFiles::File* file, const PutFiles::File* like) {
 Task<void> Session::go_on_in_turns(std::vector<PutFiles::File*> files) {
   constexpr size_t kPutAgainAtOnce = 32;
   const PutFiles::File* unanswered = nullptr;
-  size_t at_once = puts_files_ ? 1 : files.size();
+  size_t at_once = puts_.calls ? 1 : files.size();
   for (std::span left(files); !left.empty(); at_once = unanswered ? left.size() : kPutAgainAtOnce) {
     const auto some = left.first(std::min(at_once, left.size()));
     left = left.subspan(some.size());
@@ -325,7 +340,7 @@ Task<void> Session::go_on_in_turns(std::vector<PutFiles::File*> files) {
 }
 
 Task<std::vector<Result<wire::VersionReply>>> Session::put_files(std::vector<SmallFile> files) {
-  PutFiles together(env_, &account_, &locations_, &primary_, &numbers_, &puts_files_);
+  PutFiles together(env_, &account_, &locations_, &primary_, &numbers_, &puts_);
   auto putting = together.run(std::move(files));
   std::vector<PutFiles::File> begun = co_await putting;
   std::map<std::string, std::vector<PutFiles::File*>> left;  // By their pairs.
@@ -435,7 +450,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   range.set_counts_zeros(static_cast<bool>(want.version));
   range.set_tells_hole(want.hole && want.version);
   if (!want.version) {
-    auto asking = ask_by_name<wire::ReadReply>(path, wire::READ, range, question.patience);
+    auto asking = ask_by_name<wire::ReadReply>(path, wire::READ, range, question.patience, want.of_many);
     if (auto found = co_await asking) {
       ReadAnswer answer = read_answer(found->message);
       answer.bytes = std::move(found->body);

@@ -18,6 +18,7 @@
 #include "client/session/account.h"
 #include "client/session/acting_primary.h"
 #include "client/session/awake.h"
+#include "client/session/gathered_reads.h"
 #include "client/session/halves.h"
 #include "client/session/links.h"
 #include "client/session/locations.h"
@@ -48,6 +49,7 @@ struct ReadWant {
   bool listed = false;  // The names of the chunks from there on will do.
   std::optional<HashKey> key{};  // With `hashed`: so will a keyed hash.
   bool hole = false;  // Of zeros it will do to know how far they go. Only of a named version.
+  bool of_many = false;  // A short one from the start of the newest version, which may wait a moment for others.
 };
 
 struct ReadAnswer {
@@ -243,7 +245,7 @@ class Session {
   };
   template <class ReplyMessage, class Request>
   Task<std::optional<Named<ReplyMessage>>> ask_by_name(std::string path, wire::MessageType type, Request request,
-                                                       Duration patience);
+                                                       Duration patience, bool of_many = false);
   template <class ReplyMessage, class Request>
   Task<Result<ReplyMessage>> look_at(std::string path, wire::MessageType type, Request request, FileId* file);
   Task<void> go_on(PutFiles::File* file);
@@ -271,9 +273,10 @@ class Session {
   Seen seen_;
   ActingPrimary primary_;
   Halves halves_;
+  GatheredReads gathered_{env_, &links_};
   ChunkHasher hasher_{env_, options_.hash_lanes};
   // Whether the servers know the calls for many, as far as was seen.
-  bool puts_files_ = true;
+  PutFiles::Known puts_;
   bool changes_names_ = true;
   bool moves_names_ = true;
   TaskGroup dropping_;  // Last: its tasks use the rest.

@@ -92,6 +92,7 @@ struct DownloadOptions {
   std::function<void(uint64_t size_bytes)> size;  // Told before the first byte.
   Progress progress;
   FileId file = kNoFile;  // That one, wherever it is by now: each file numbers its versions by itself.
+  std::optional<uint64_t> listed_bytes{};  // Of one of many files that are fetched at once. A wrong size costs time only.
 };
 
 }  // namespace understudy::client

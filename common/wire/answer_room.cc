@@ -7,13 +7,15 @@ namespace understudy {
 
 class AnswerRoom::Waiting {
  public:
-  explicit Waiting(Peer* peer)
-      : peer_(peer), place_(peer->without_room_.insert(peer->without_room_.end(), peer->taken_requests_)) {
-    peer_->count(peer_->handled_bytes_, kBytes);
+  Waiting(Peer* peer, uint64_t held_bytes)
+      : peer_(peer),
+        bytes_(kBytes + held_bytes),
+        place_(peer->without_room_.insert(peer->without_room_.end(), peer->taken_requests_)) {
+    peer_->count(peer_->handled_bytes_, bytes_);
   }
   Waiting(const Waiting&) = delete;
   ~Waiting() {
-    peer_->uncount(peer_->handled_bytes_, kBytes);
+    peer_->uncount(peer_->handled_bytes_, bytes_);
     peer_->without_room_.erase(place_);
     peer_->room_given_.notify_all();
   }
@@ -22,6 +24,7 @@ class AnswerRoom::Waiting {
   static constexpr uint64_t kBytes = 2 << 10;  // Of its coroutines, about.
 
   Peer* peer_;
+  uint64_t bytes_;
   std::list<uint64_t>::iterator place_;
 };
 
@@ -53,8 +56,8 @@ bool AnswerRoom::hold_if_room() {
 
 bool AnswerRoom::try_take() { return peer_ == nullptr || (peer_->without_room_.empty() && hold_if_room()); }
 
-Task<Status> AnswerRoom::take() {
-  const Waiting waiting(peer_);
+Task<Status> AnswerRoom::take(uint64_t held_bytes) {
+  const Waiting waiting(peer_, held_bytes);
   co_await peer_->room_turn_.acquire(1);
   const SemaphoreTurn turn(&peer_->room_turn_);
   co_await wait_for_room();

@@ -16,8 +16,8 @@ class AnswerRoom {
   ~AnswerRoom();
 
   bool try_take();
-  // UNAVAILABLE: the connection is gone.
-  Task<Status> take();
+  // UNAVAILABLE: the connection is gone. `held_bytes`: what its handler holds meanwhile, beyond the request.
+  Task<Status> take(uint64_t held_bytes = 0);
 
  private:
   class Waiting;

@@ -13,6 +13,7 @@
 #include "common/base/path.h"
 #include "common/env/env_util.h"
 #include "common/wire/identity.pb.h"
+#include "common/wire/read_files.h"
 #include "common/wire/request_types.h"
 #include "common/wire/trees.pb.h"
 #include "common/wire/understudy.pb.h"
@@ -75,7 +76,7 @@ void show_file(std::string& answer, uint64_t file) { append_number(answer.assign
 constexpr char kNext = '\n';
 
 bool is_for_many(uint16_t type) {
-  return type == wire::LOCATE_FILES || type == wire::CHANGE_NAMES || type == wire::PUT_FILES;
+  return type == wire::LOCATE_FILES || type == wire::CHANGE_NAMES || type == wire::PUT_FILES || type == wire::READ_FILES;
 }
 
 template <class Request>
@@ -98,6 +99,7 @@ bool show_puts(ShownFields& shown, std::string& text, BytesView message) {
   };
   while (!message.empty()) {
     auto file = take_field(message);
+    if (is(file, wire::PutFilesRequest::kHashKeyFieldNumber, WireField::Kind::kBytes)) continue;
     if (!is(file, wire::PutFilesRequest::kFilesFieldNumber, WireField::Kind::kBytes)) return false;
     BytesView put;
     uint32_t size = 0;
@@ -105,7 +107,8 @@ bool show_puts(ShownFields& shown, std::string& text, BytesView message) {
       const auto field = take_field(file->bytes);
       if (is(field, File::kSizeFieldNumber, WireField::Kind::kNumber)) size = static_cast<uint32_t>(field->value);
       else if (is(field, File::kPutFieldNumber, WireField::Kind::kBytes) && put.empty()) put = field->bytes;
-      else return false;
+      else if (!is(field, File::kKeptFieldNumber, WireField::Kind::kNumber) && !is(field, File::kKeptHashFieldNumber, WireField::Kind::kBytes))
+        return false;
     }
     text += kNext;
     text += "PUT";
@@ -135,6 +138,8 @@ std::string describe_many(ShownFields& shown, uint16_t type, BytesView message) 
     if (!parse_into(request, message)) return text;
     request.DiscardUnknownFields();
     show_puts(shown, text, request.SerializeAsString());
+  } else if (type == wire::READ_FILES) {
+    for (const auto& read : parse_reads(message).value_or(std::vector<wire::ReadRequest>())) show_one(shown, text, "READ", read);
   } else {
     wire::ChangeNamesRequest request;
     if (!parse_into(request, message)) return text;
@@ -160,6 +165,8 @@ std::vector<Outcome> outcomes_of(ShownFields& shown, BytesView reply, int list) 
       outcome.refusal = Error{code_from_number(code), std::string(field_of(one->bytes, Each::kTextFieldNumber).bytes)};
     } else if constexpr (requires { Each::kVersionFieldNumber; }) {
       show_answer(shown, outcome.answer, field_of(one->bytes, Each::kVersionFieldNumber).bytes);
+    } else if constexpr (requires { Each::kReadFieldNumber; }) {
+      show_file(outcome.answer, field_of(field_of(one->bytes, Each::kReadFieldNumber).bytes, wire::ReadReply::kFileIdFieldNumber).value);
     } else if constexpr (requires { Each::kFileIdFieldNumber; }) {
       show_file(outcome.answer, field_of(one->bytes, Each::kFileIdFieldNumber).value);
     }
@@ -170,6 +177,7 @@ std::vector<Outcome> outcomes_of(ShownFields& shown, BytesView reply, int list) 
 std::vector<Outcome> outcomes_of_many(ShownFields& shown, uint16_t type, BytesView reply) {
   if (type == wire::LOCATE_FILES) return outcomes_of<wire::LocateFilesReply::File>(shown, reply, wire::LocateFilesReply::kFilesFieldNumber);
   if (type == wire::PUT_FILES) return outcomes_of<wire::PutFilesReply::File>(shown, reply, wire::PutFilesReply::kFilesFieldNumber);
+  if (type == wire::READ_FILES) return outcomes_of<wire::ReadFilesReply::File>(shown, reply, wire::ReadFilesReply::kFilesFieldNumber);
   return outcomes_of<wire::ChangeNamesReply::Change>(shown, reply, wire::ChangeNamesReply::kChangesFieldNumber);
 }
 

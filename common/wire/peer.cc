@@ -6,7 +6,7 @@
 #include "common/env/env_util.h"
 #include "common/wire/frame_compression.h"
 #include "common/wire/peer_crowd.h"
-#include "common/wire/understudy.pb.h"
+#include "common/wire/trees.pb.h"
 
 namespace understudy {
 namespace {
@@ -129,7 +129,7 @@ Future<Result<Reply>> Peer::call(uint16_t type, Bytes message, Bytes body, Durat
     uint64_t id = next_request_++;
     const Instant now = env_.clock.now();
     TimerId timer = env_.clock.schedule(now + timeout, [this, id] { time_is_over(id); });
-    Call& call = calls_.try_emplace(id, promise, timer, flow_.ask(now, type == wire::READ), timeout, kind, message.size() + body.size()).first->second;
+    Call& call = calls_.try_emplace(id, promise, timer, flow_.ask(now, type == wire::READ || type == wire::READ_FILES), timeout, kind, message.size() + body.size()).first->second;
     if (Attempts* counts = options_.observer ? options_.observer->calls(type) : nullptr) call.attempt.emplace(env_, counts);
     send({FrameKind::kRequest, type, id, std::move(message), std::move(body)});
   }

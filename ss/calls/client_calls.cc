@@ -11,6 +11,7 @@
 #include "common/wire/answer_room.h"
 #include "common/wire/moves.pb.h"
 #include "common/wire/peer_crowd.h"
+#include "common/wire/read_files.h"
 #include "common/wire/shown_fields.h"
 #include "common/wire/trees.pb.h"
 #include "ss/calls/answers.h"
@@ -92,18 +93,30 @@ template <class Request>
 Task<Result<Reply>> ClientCalls::look(Task<Result<Reply>> (ClientCalls::*method)(Request, Asker), const Bytes& message, Asker asker) {
   auto request = admitted<Request>(message, Right::kRead, &asker);
   if (!request) return refuse(request.error());
-  const Epoch epoch{request->epoch()};
-  if constexpr (requires { request->in_folder(); }) {
-    if (request->has_in_folder()) {
-      const NamedPlace place = place_of(request->in_folder(), asker);
-      if (!names_reach(*request, place)) {
-        return looked(kNoFile, epoch, look_later(method, *std::move(request), std::move(asker), place.index));
+  return look_admitted(method, *std::move(request), std::move(asker));
+}
+
+template <class Request>
+Task<Result<Reply>> ClientCalls::look_admitted(Task<Result<Reply>> (ClientCalls::*method)(Request, Asker), Request request, Asker asker) {
+  const Epoch epoch{request.epoch()};
+  if constexpr (requires { request.in_folder(); }) {
+    if (request.has_in_folder()) {
+      const NamedPlace place = place_of(request.in_folder(), asker);
+      if (!names_reach(request, place)) {
+        return looked(kNoFile, epoch, look_later(method, std::move(request), std::move(asker), place.index));
       }
-      if (Status found = find_in_folder(&*request, place, asker); !found) return refuse(std::move(found).error());
+      if (Status found = find_in_folder(&request, place, asker); !found) return refuse(std::move(found).error());
     }
   }
-  const FileId file{request->file_id()};
-  return looked(file, epoch, (this->*method)(*std::move(request), std::move(asker)));
+  const FileId file{request.file_id()};
+  return looked(file, epoch, (this->*method)(std::move(request), std::move(asker)));
+}
+
+// For the calls for many.
+template Status ClientCalls::admit(wire::ReadRequest*, Right, Asker*) const;
+template Status ClientCalls::admit(wire::PutRequest*, Right, Asker*) const;
+Task<Result<Reply>> ClientCalls::read_admitted(wire::ReadRequest request, Asker asker) {
+  return look_admitted(&ClientCalls::read, std::move(request), std::move(asker));
 }
 
 // ---- By name: InFolder says in whose place it stands -----------------------------------
@@ -202,6 +215,11 @@ Task<Result<Reply>> ClientCalls::handle(Peer* peer, uint16_t type, const Bytes& 
     case wire::HISTORY: return look(&ClientCalls::history, message, std::move(asker));
     case wire::STAT: return look(&ClientCalls::stat, message, std::move(asker));
     case wire::READ: return look(&ClientCalls::read, message, std::move(asker));
+    case wire::READ_FILES: {
+      auto requests = parse_reads(message);
+      if (!requests) return refuse(std::move(requests).error());
+      return read_files(*std::move(requests), std::move(asker));
+    }
     case wire::EDIT_OPEN: {
       auto request = admitted<wire::EditOpenRequest>(message, Right::kWrite, &asker);
       if (!request) return refuse(request.error());
@@ -525,6 +543,7 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   }
   auto readable = state_->sync_writes->readable(file);
   if (asked ? readable && asked > *readable : state_->sync_writes->in_doubt(file)) {
+    if (asker.reads_many) co_return fail(Code::kUnavailable, "it would hold up the others; ask for it alone");
     CO_RETURN_IF_ERROR(co_await state_->sync_writes->settled(file));
   }
   CO_ASSIGN_OR_RETURN(VersionInfo version,
@@ -544,7 +563,7 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
       listed->set_size(chunk.size);
     }
   }
-  AnswerRoom room(asker.peer, size);
+  AnswerRoom room(asker.reads_many ? nullptr : asker.peer, size);
   if (size > 0 && message.chunks().empty()) {
     if (!room.try_take()) {
       // The version stays the same: its reader decides how long this takes, and may lose its access meanwhile.

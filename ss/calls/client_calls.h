@@ -70,6 +70,7 @@ class ClientCalls : public PeerHandler {
     uint64_t session = 0;  // The log-in.
     int64_t past_from_us = 0;  // PastWindow's.
     bool of_many = false;      // It has more than kFewAtOnce under way.
+    bool reads_many = false;   // In one request, which has room for their answers.
   };
   static constexpr size_t kFewAtOnce = 3;
   static Result<VersionInfo> of_asker(Result<VersionInfo> done, const std::string& user);
@@ -85,6 +86,8 @@ class ClientCalls : public PeerHandler {
                              Asker asker, Bytes& body);
   template <class Request>
   Task<Result<Reply>> look(Task<Result<Reply>> (ClientCalls::*method)(Request, Asker), const Bytes& message, Asker asker);
+  template <class Request>
+  Task<Result<Reply>> look_admitted(Task<Result<Reply>> (ClientCalls::*method)(Request, Asker), Request request, Asker asker);
   Task<Result<Reply>> looked(FileId file, Epoch epoch, Task<Result<Reply>> looking);
   // Of what is asked for by name (InFolder): whether this server knows the names well enough, and which file it is.
   struct NamedPlace {
@@ -109,6 +112,9 @@ class ClientCalls : public PeerHandler {
   Result<Task<Result<VersionInfo>>> put_content(wire::PutRequest& request, Asker& asker, Bytes body);
   // Many at once: put_files.cc. `done` outlives the task.
   Task<Result<Reply>> put_files(wire::PutFilesRequest request, Asker asker, Bytes body);
+  // The newest content, if the asker may write the file and has its hash. Both pointers outlive the task.
+  struct Kept;
+  Task<void> find_kept(const wire::PutFilesRequest* request, int place, Asker asker, Kept* kept);
   // Both pointers outlive the task.
   Task<void> put_one(wire::PutRequest* request, Asker asker, Bytes content, std::optional<Result<VersionInfo>>* done);
   Task<Result<Reply>> append(wire::AppendRequest request, Asker asker, Bytes body);
@@ -123,6 +129,9 @@ class ClientCalls : public PeerHandler {
   Task<Result<Reply>> revert(wire::RevertRequest request, Asker asker);
   Task<Result<Reply>> history(wire::HistoryRequest request, Asker asker);
   Task<Result<Reply>> read(wire::ReadRequest request, Asker asker);
+  Task<Result<Reply>> read_admitted(wire::ReadRequest request, Asker asker);
+  // Many at once: read_files.cc.
+  Task<Result<Reply>> read_files(std::vector<wire::ReadRequest> requests, Asker asker);
   Task<Result<Reply>> stat(wire::StatRequest request, Asker asker);
   // Until destroyed, beside a call that waits for texts to be read. `peer` may be null.
   Task<void> tell_of_reading(Peer* peer);
@@ -150,6 +159,7 @@ class ClientCalls : public PeerHandler {
   std::multimap<Instant, ConnectionId> looks_;  // When to look at each of them next.
   Notifier writers_changed_;
   LatestConnections latest_;
+  uint64_t kept_bytes_ = 0;  // In memory, of all PUT_FILES.
 };
 
 }  // namespace understudy

@@ -192,8 +192,14 @@ class Run {
   void answered(const std::string& server, uint16_t type, const Reply& reply) {
     static const std::set<uint16_t> kChanges = {wire::PUT,  wire::APPEND, wire::COMMIT,      wire::EDIT_COMMIT,
                                                 wire::UNDO, wire::REVERT, wire::DELETE_FILE, wire::CHECKPOINT};
-    wire::ReadReply read;
-    const bool newest = type == wire::READ && read.ParseFromString(reply.message) && read.linearizable();
+    const auto is_newest = [](const Bytes& message) {
+      wire::ReadReply read;
+      return read.ParseFromString(message) && read.linearizable();
+    };
+    wire::ReadFilesReply reads;
+    const bool newest = type == wire::READ_FILES && reads.ParseFromString(reply.message)
+                            ? std::ranges::any_of(reads.files(), is_newest, &wire::ReadFilesReply::File::read)
+                            : type == wire::READ && is_newest(reply.message);
     wire::PutFilesReply put;
     const bool acknowledges = type == wire::PUT_FILES && put.ParseFromString(reply.message) &&
                               std::ranges::any_of(put.files(), [](const auto& file) { return file.code() == 0; });

@@ -11,6 +11,8 @@ namespace {
 
 using namespace std::chrono_literals;
 
+constexpr char kStandsBeside[] = "which you saw, stands beside";
+
 }  // namespace
 
 Task<bool> RunClient::prepare() {
@@ -54,6 +56,7 @@ Task<void> RunClient::perform(std::vector<std::string> words) {
   std::string more = words.size() > 2 ? words[2] : "";
   if (verb == "put") return write(Op::Kind::kPut, path, std::strtoull(more.c_str(), nullptr, 10));
   if (verb == "put-files") return write_files({words.begin() + 1, words.end()});
+  if (verb == "read-files") return read_files({words.begin() + 1, words.end()});
   if (verb == "put-document") return write(Op::Kind::kPutDocument, path, 0);
   if (verb == "append") return write(Op::Kind::kAppend, path, 0);
   if (verb == "edit") return edit(path, std::strtoull(more.c_str(), nullptr, 10), words.size() > 3 ? words[3] : "0");
@@ -114,6 +117,8 @@ Task<void> RunClient::write_files(std::vector<std::string> paths_and_sizes) {
     const std::string& path = paths_and_sizes[i];
     tokens.push_back(begin(Op::Kind::kPut, path));
     files.push_back({path, put_content(tokens.back(), std::strtoull(paths_and_sizes[i + 1].c_str(), nullptr, 10)), {}});
+    // A wrong guess, as no two puts begin alike.
+    files.back().kept_bytes = static_cast<uint32_t>(files.back().content.size());
   }
   auto putting = session_->put_files(std::move(files));
   auto outcomes = co_await putting;
@@ -180,13 +185,34 @@ Task<void> RunClient::go_back(Op::Kind kind, std::string path, std::string tag) 
 
 Task<void> RunClient::read(std::string path) {
   Token token = begin(Op::Kind::kRead, path);
-  KeptSink kept;
   session_->on_note([record = record_, token](const std::string& text) {
-    if (text.contains("which you saw, stands beside")) record->history.op(token).told_lost = true;
+    if (text.contains(kStandsBeside)) record->history.op(token).told_lost = true;
   });
-  auto reading = session_->download(path, {}, &kept);
-  auto answer = co_await reading;
+  co_await read_begun(token, std::move(path), {});
   session_->on_note(nullptr);
+}
+
+Task<void> RunClient::read_files(std::vector<std::string> paths_and_sizes) {
+  std::map<std::string, Token> tokens;
+  session_->on_note([this, &tokens](const std::string& text) {
+    for (const auto& [path, token] : tokens) {
+      if (text.contains(kStandsBeside) && text.contains(path)) record_->history.op(token).told_lost = true;
+    }
+  });
+  TaskGroup reading(env_.executor);
+  for (size_t i = 0; i + 1 < paths_and_sizes.size(); i += 2) {
+    const std::string& path = paths_and_sizes[i];
+    tokens[path] = begin(Op::Kind::kRead, path);
+    reading.spawn(read_begun(tokens[path], path, std::strtoull(paths_and_sizes[i + 1].c_str(), nullptr, 10)));
+  }
+  co_await reading.join();
+  session_->on_note(nullptr);
+}
+
+Task<void> RunClient::read_begun(Token token, std::string path, std::optional<uint64_t> listed_bytes) {
+  KeptSink kept;
+  auto reading = session_->download(path, {.listed_bytes = listed_bytes}, &kept);
+  auto answer = co_await reading;
   if (!answer) co_return end(token, std::unexpected(answer.error()));
   Op& op = record_->history.op(token);
   op.file = answer->file;

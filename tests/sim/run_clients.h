@@ -2,7 +2,8 @@
 // writes into the history what it asked for and was answered. It checks nothing but
 // that a content is of whole writes.
 //
-// Steps: put PATH SIZE, put-files PATH SIZE... (in one batch), put-document PATH, append PATH, edit PATH SENTENCE [MS: how long it stays
+// Steps: put PATH SIZE, put-files PATH SIZE... (in one batch), read-files PATH SIZE... (at once, as if listed with those sizes),
+// put-document PATH, append PATH, edit PATH SENTENCE [MS: how long it stays
 // open, drop: for ever], undo PATH, checkpoint PATH TAG, revert PATH TAG, read PATH, delete PATH,
 // undelete PATH, move PATH TO, link PATH TO, folder PATH, delete-folder PATH, grant PATH USER R|W,
 // revoke PATH USER, durability FOLDER sync|async.
@@ -46,6 +47,8 @@ class RunClient {
   Task<void> edit(std::string path, uint64_t sentence, std::string open_for);
   Task<void> go_back(Op::Kind kind, std::string path, std::string tag);
   Task<void> read(std::string path);
+  Task<void> read_files(std::vector<std::string> paths_and_sizes);
+  Task<void> read_begun(Token token, std::string path, std::optional<uint64_t> listed_bytes);
   Task<void> change_names(Op::Kind kind, std::string path, std::string to);
   Task<void> change_setting(Op::Kind kind, std::string path, std::string whom, std::string what);
   Token begin(Op::Kind kind, const std::string& path);

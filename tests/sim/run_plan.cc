@@ -23,6 +23,7 @@ std::string text(uint64_t value) { return std::to_string(value); }
 enum class Work : uint8_t {
   kFiles, kShared, kContested, kDocuments, kPast, kNames, kFolders, kBig, kLinks, kDeleted, kDurability, kAccess,
   kBatches,
+  kTreeReads,  // Not among the kWorks that a seed chooses from.
 };
 constexpr size_t kWorks = 13;
 
@@ -126,6 +127,13 @@ class ClientPlan {
         for (const std::string& path : files_) step.insert(step.end(), {path, size()});
         for (uint64_t left = random_.below(20); left > 0; --left) step.insert(step.end(), {fresh(), text(random_.below(2000))});
         step.insert(step.end(), {"/s/f" + text(random_.below(kSharedFiles)), size()});
+        return step;
+      }
+      case Work::kTreeReads: {
+        std::vector<std::string> step{"read-files"};
+        for (const std::string& path : files_) step.insert(step.end(), {path, size()});
+        for (uint64_t n = 0; n < kSharedFiles; ++n) step.insert(step.end(), {"/s/f" + text(n), "2100"});
+        for (uint64_t n = 0; n < kContestedFiles; ++n) step.insert(step.end(), {"/x/f" + text(n), "2100"});
         return step;
       }
       case Work::kAccess: {
@@ -523,6 +531,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
     scene.sync_clients = scene.clients / 2;
     works.insert(works.end(), {Work::kBig, Work::kBatches, Work::kShared, Work::kShared, Work::kDeleted});
   }
+  if (options.trees) works.insert(works.end(), {Work::kTreeReads, Work::kTreeReads, Work::kBatches, Work::kShared, Work::kContested});
   if (std::ranges::find(works, Work::kAccess) != works.end()) {
     scene.guests = static_cast<uint32_t>(1 + random.below(2));
     scene.clients += scene.guests;

@@ -18,6 +18,7 @@ struct PlanOptions {
   bool far = false;       // The backups are far, and many write with sync to the same few files.
   bool fills = false;     // Halves catch up slowly, beside sync writes for which hints are off or short of room.
   bool sides = false;     // Big files keep the lines busy beside sync writes, and single connections lag behind the others.
+  bool trees = false;     // Many files are read at once, by listings that are out of date.
   bool tls = false;       // All speak TLS, certificates are renewed, and the authority is replaced again and again.
 };
 

@@ -1,0 +1,39 @@
+#!/usr/bin/env bash
+# A tree of small files at a client whose line carries UP (default 2mbit) one way and DOWN (50mbit) the other, by turns with rsync -z:
+# it is fetched, compared, sent with new times, and sent with a line more in each of its 200 largest files. One JSON line a step.
+# The tree is the first FILES (default 6000) of up to 256 KiB in TREE (/usr/include). bench/lines/machines.sh has more settings.
+set -euo pipefail
+. "$(dirname "${BASH_SOURCE[0]}")/lines/machines.sh"
+
+mkdir "$folder/tree"
+(cd "${TREE:-/usr/include}" && find . -type f -size -257k | sort | sed -n "1,${FILES:-6000}p" | tar cf - -T -) | tar xf - -C "$folder/tree" --no-same-owner
+cd "$folder"
+understudy -q SYNC tree /tree
+understudy -q WAIT
+on "$client" rsync -rpt tree/ "$there/tree/"
+on "$client" tc qdisc replace dev line root tbf rate "${UP:-2mbit}" burst 8kb latency 100ms
+tc qdisc replace dev "port$client" root tbf rate "${DOWN:-50mbit}" burst 32kb latency 50ms
+
+carried() { sed 's/:/ /' /proc/net/dev | awk -v port="port$client" '$1 == port { print $2, $10 }'; }
+# Its milliseconds, and the bytes on the client's line before and after. A command that is refused would count as a quick one.
+must() { "$@" >/dev/null || exit 1; }
+cost() { echo "$(carried) $(milliseconds must "$@") $(carried)"; }
+# step NAME OURS THEIRS
+step() {
+  echo "$(cost understudy -q $2) $(cost on "$client" rsync -rptz $3)" | awk -v step="$1" 'NF != 10 { exit 1 } {
+    printf "{\"op\":\"uplink\",\"step\":\"%s\",\"ours_ms\":%d,\"up_kb\":%d,\"down_kb\":%d,\"rsync_ms\":%d,\"rsync_up_kb\":%d,\"rsync_down_kb\":%d,\"ratio\":%.2f}\n",
+      step, $3, ($4 - $1) / 1000, ($5 - $2) / 1000, $8, ($9 - $6) / 1000, ($10 - $7) / 1000, $3 / $8 }'
+}
+step fetched "GET -r /tree ours" "$there/tree/ theirs-back/"
+diff -r tree ours
+step compared "SYNC --checksum tree /tree" "--checksum tree/ $there/tree/"
+# What was written a moment ago goes file by file.
+find tree -type f -exec touch -d '2 minutes ago' {} +
+step touched "SYNC tree /tree" "tree/ $there/tree/"
+find tree -type f -printf '%s %p\n' | sort -rn | sed -n '1,200s/^[0-9]* //p' | while read -r file; do
+  echo '// One more line.' >>"$file"
+  touch -d '1 minute ago' "$file"
+done
+step grown "SYNC tree /tree" "tree/ $there/tree/"
+understudy -q GET -r /tree ours
+diff -r tree ours
