@@ -58,6 +58,22 @@ TEST_F(SmallFilesTest, AreFetchedAndComparedManyAtOnce) {
   EXPECT_LT(answers_[wire::READ_FILES], 200u);
 }
 
+// A long one would be late from a slow disk, before anything has shown that the server is there.
+TEST_F(SmallFilesTest, TheFirstBatchesAreShort) {
+  make_tree(300, 1000);
+  put_tree();
+  std::vector<int> files;
+  cluster_.watch_answers([&files](const std::string&, uint16_t type, const Reply& reply) {
+    if (type == wire::READ_FILES)
+      files.push_back(parse_message<wire::ReadFilesReply>(reply.message)->files_size());
+  });
+  get_tree();
+  cluster_.watch_answers(nullptr);
+  ASSERT_FALSE(files.empty());
+  EXPECT_LE(files.front(), 4);
+  EXPECT_EQ(std::ranges::max(files), 64);
+}
+
 TEST_F(SmallFilesTest, OneThatDiffersAmongManyIsFound) {
   make_tree(200, 1000);
   put_tree();

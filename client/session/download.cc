@@ -201,13 +201,6 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
                     options.listed_bytes.value_or(UINT64_MAX) <= GatheredReads::kLengthMax;
     if (first.of_many) first.length = std::max<uint32_t>(*options.listed_bytes, 1);
     auto start = co_await read(path, first);
-    // The rest of what has grown since its listing would be a read of that version, which may be gone by
-    // then.
-    if (start && first.of_many && start->size_bytes > first.length) {
-      first.of_many = false;
-      first.length = length;
-      start = co_await read(path, first);
-    }
     if (!start) co_return start;
     uint64_t last = options.last.value_or(start->size_bytes == 0 ? 0 : start->size_bytes - 1);
     if (ranged && (from >= start->size_bytes || last >= start->size_bytes)) {
