@@ -121,7 +121,8 @@ TEST_F(PutFilesTest, WhoMayNotWriteLearnsNothingByAGuess) {
   EXPECT_EQ(put(5, 7, 1, "five"), "7.1@7");
   wire::PutRequest strangers;
   strangers.set_capability(signed_capability(capability_for(99, 7)));
-  EXPECT_EQ(put_all({{5, 2, "five", strangers, 4}}), put_all({{5, 3, "nine", strangers, 4}}));
+  EXPECT_EQ(put_all({{5, 2, "five", strangers, 4}}), "DENIED ");
+  EXPECT_EQ(put_all({{5, 3, "nine", strangers, 4}}), "DENIED ");
   EXPECT_EQ(put(5, 7, 4, "next"), "7.2@7");
 }
 

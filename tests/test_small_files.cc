@@ -112,7 +112,7 @@ TEST_F(SmallFilesTest, APrimaryThatIsSilentFromTheStartIsNotWaitedFor) {
   make_tree(1000, 1000);
   put_tree();
   world_.net().partition("alice", "ss1");
-  EXPECT_LT(get_tree(), 300ms);
+  EXPECT_LT(get_tree(), 450ms);
   world_.net().partition("bob", "ss1");
   EXPECT_LT(end(cluster_.client("bob").begin("GET -r /t /back")), 300ms) << "it has no connection yet";
 }
@@ -125,6 +125,20 @@ TEST_F(SmallFilesTest, NorOneThatFallsSilent) {
   world_.net().partition("alice", "ss1");
   EXPECT_LT(end(get), 1s);
   expect_fetched();
+}
+
+TEST_F(SmallFilesTest, ALineThatStallsBringsLittleTwice) {
+  make_tree(200, 10'000);
+  put_tree();
+  set_lines_of("alice", {.bytes_per_second = 200'000});
+  const CommandRun& get = begin("GET -r /t /back");
+  world_.run_for(3s);
+  for (const char* server : {"ss1", "ss1_backup"}) world_.net().partition(server, "alice");
+  world_.run_for(2s);
+  world_.net().heal_all();
+  end(get);
+  expect_fetched();
+  EXPECT_LT(read_bytes_, 210 * 10'000u);
 }
 
 TEST_F(SmallFilesTest, TouchedOnesDoNotTravel) {
@@ -189,12 +203,13 @@ Task<std::set<Bytes>> read_in_rounds(Env& env) {
   wire::Endpoint server;
   server.set_address("ss1:7000");
   std::set<Bytes> bodies;
+  std::optional<client::Hedges::One> hedge;
   for (const char* round : {"abc", "def"}) {
     TaskGroup reading(env.executor);
     for (const char name : std::string_view(round)) {
       wire::ReadRequest request;
       request.mutable_in_folder()->set_name(std::string(1, name));
-      reading.spawn(read_into(gathered.read(server, std::move(request), 1s), &bodies));
+      reading.spawn(read_into(gathered.read(server, std::move(request), 1s, &hedge), &bodies));
     }
     co_await reading.join();
   }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/session/awake.h"
 #include "client/session/patience.h"
 #include "common/env/env_util.h"
 #include "common/wire/read_files.h"
@@ -16,39 +17,51 @@ constexpr size_t kReadsInBatch = 64;
 constexpr uint64_t kBytesInBatch = 256 << 10;
 // The files of an answer are written one by one, and each makes room for a read.
 constexpr Duration kGatherFor = 2ms;
+// Then all turn elsewhere, also if those before them have got nothing there yet.
+constexpr Duration kSilenceMax = 5s;
 // Its disk may only be too slow for a batch.
-constexpr Duration kAloneAfterSilence = 10s;
+constexpr Duration kAloneAfterLate = 10s;
 constexpr Duration kAloneAfterRefusal = 10min;
 
 }  // namespace
 
 bool GatheredReads::Batch::takes(const wire::Endpoint& to, const wire::ReadRequest& request) const {
-  const wire::ReadRequest& first = reads.front().request;
+  const wire::ReadRequest& first = reads.front()->request;
   return request.capability() == first.capability() && request.epoch() == first.epoch() &&
          request.hashed() == first.hashed() && request.hash_key() == first.hash_key() &&
          to.address() == server.address();
 }
 
-bool GatheredReads::goes_alone(const Address& address) const {
-  const auto alone = alone_until_.find(address);
-  return alone != alone_until_.end() && env_.clock.now() < alone->second;
+Task<CallOutcome> GatheredReads::read(wire::Endpoint server, wire::ReadRequest request, Duration patience,
+                                      std::optional<Hedges::One>* hedge) {
+  const auto read = std::make_shared<Read>(std::move(request), env_.clock.now(), Notifier(env_.executor));
+  gather(server, read);
+  AtServer& at = servers_[server.address()];
+  while (!read->outcome) {
+    const Instant now = env_.clock.now(),
+                  overdue = links_->overdue_at(server.address(), read->asked, patience);
+    if (now >= overdue && at.hedges.lets_go(links_->heard_at(server.address()), now - patience, hedge)) {
+      if (links_->heard_at(server.address()) > now - patience)
+        at.alone_until = std::max(at.alone_until, now + kAloneAfterLate);
+      co_return CallOutcome{fail(Code::kUnavailable, server.server() + " does not answer"), true};
+    }
+    const Instant look = now >= overdue ? now + Hedges::kLookForRoomEvery : overdue;
+    co_await wait_until(env_, &read->ended, AnswerFlow::next_look(look, now, patience));
+  }
+  co_return *std::move(read->outcome);
 }
 
-Task<CallOutcome> GatheredReads::read(const wire::Endpoint& server, wire::ReadRequest request,
-                                      Duration patience) {
-  if (goes_alone(server.address()))
-    return links_->call(server, wire::READ, request.SerializeAsString(), {}, patience);
-  auto batch = std::ranges::find_if(gathering_, [&](const Batch& one) { return one.takes(server, request); });
+void GatheredReads::gather(const wire::Endpoint& server, std::shared_ptr<Read> read) {
+  const AtServer& at = servers_[server.address()];
+  if (env_.clock.now() < at.alone_until) return tasks_.spawn(send_alone(server, std::move(read)));
+  auto batch =
+      std::ranges::find_if(gathering_, [&](const Batch& one) { return one.takes(server, read->request); });
   if (batch == gathering_.end()) batch = gathering_.insert(batch, Batch{.server = server});
-  batch->bytes += request.length();
-  batch->name_bytes += request.in_folder().name().size();
-  const Promise<CallOutcome> done(env_.executor);
-  batch->reads.emplace_back(std::move(request), patience, done);
-  auto waiting = [](Future<CallOutcome> outcome) -> Task<CallOutcome> {
-    co_return co_await outcome;
-  }(done.future());
-  // A quiet server has to show within `patience` that it is there. Once answers flow it has longer.
-  const size_t reads_max = std::min(under_way_ + 1, kReadsInBatch);
+  batch->bytes += read->request.length();
+  batch->name_bytes += read->request.in_folder().name().size();
+  batch->reads.push_back(std::move(read));
+  // A quiet server has to show soon that it is there. Once answers flow it has longer.
+  const size_t reads_max = std::min(at.under_way + 1, kReadsInBatch);
   if (batch->reads.size() >= reads_max || batch->bytes >= kBytesInBatch ||
       batch->name_bytes >= kNamesReadAtOnceBytesMax / 2) {
     tasks_.spawn(send(std::move(*batch)));
@@ -56,7 +69,6 @@ Task<CallOutcome> GatheredReads::read(const wire::Endpoint& server, wire::ReadRe
   } else if (!std::exchange(sends_soon_, true)) {
     tasks_.spawn(send_soon());
   }
-  return waiting;
 }
 
 Task<void> GatheredReads::send_soon() {
@@ -66,51 +78,61 @@ Task<void> GatheredReads::send_soon() {
 }
 
 Task<void> GatheredReads::send(Batch batch) {
-  std::erase_if(batch.reads, [](const Read& read) { return read.done.is_abandoned(); });
+  // Nobody waits for those any more.
+  std::erase_if(batch.reads, [](const auto& read) { return read.use_count() == 1; });
   if (batch.reads.size() > 1) {
     wire::ReadFilesRequest request;
     std::string name;
-    for (const Read& read : batch.reads) add_read(&request, &name, read.request);
-    under_way_ += batch.reads.size();
-    auto outcome = co_await links_->call(batch.server, wire::READ_FILES, request.SerializeAsString(), {},
-                                         batch.reads.front().patience);
-    under_way_ -= batch.reads.size();
-    if (outcome.result && hand_out(*std::move(outcome.result), &batch.reads)) co_return;
+    for (const auto& read : batch.reads) {
+      add_read(&request, &name, read->request);
+      read->asked = env_.clock.now();
+    }
+    AtServer& at = servers_[batch.server.address()];
+    at.under_way += batch.reads.size();
+    auto outcome =
+        co_await links_->call(batch.server, wire::READ_FILES, request.SerializeAsString(), {}, kSilenceMax);
+    at.under_way -= batch.reads.size();
+    if (outcome.result && hand_out(*std::move(outcome.result), batch.reads)) co_return;
     const Error error = outcome.result ? garbled() : outcome.result.error();
-    if (error.code == Code::kUnavailable)
-      alone_until_[batch.server.address()] = env_.clock.now() + kAloneAfterSilence;
     if (error.code != Code::kInvalid) {
-      for (const Read& read : batch.reads) read.done.set({std::unexpected(error), outcome.sent});
+      for (const auto& read : batch.reads) end(read.get(), {std::unexpected(error), outcome.sent});
       co_return;
     }
     // So refuses a server that does not know the call.
-    alone_until_[batch.server.address()] = env_.clock.now() + kAloneAfterRefusal;
+    at.alone_until = env_.clock.now() + kAloneAfterRefusal;
   }
-  for (Read& read : batch.reads) tasks_.spawn(send_alone(batch.server, std::move(read)));
+  for (auto& read : batch.reads) tasks_.spawn(send_alone(batch.server, std::move(read)));
 }
 
-Task<void> GatheredReads::send_alone(wire::Endpoint server, Read read) {
-  ++under_way_;
-  read.done.set(
-      co_await links_->call(server, wire::READ, read.request.SerializeAsString(), {}, read.patience));
-  --under_way_;
+Task<void> GatheredReads::send_alone(wire::Endpoint server, std::shared_ptr<Read> read) {
+  AtServer& at = servers_[server.address()];
+  read->asked = env_.clock.now();
+  ++at.under_way;
+  end(read.get(),
+      co_await links_->call(server, wire::READ, read->request.SerializeAsString(), {}, kSilenceMax));
+  --at.under_way;
+}
+
+void GatheredReads::end(Read* read, CallOutcome outcome) {
+  read->outcome = std::move(outcome);
+  read->ended.notify_all();
 }
 
 // False, and nobody has got anything: it is garbled.
-bool GatheredReads::hand_out(Reply reply, std::vector<Read>* reads) {
+bool GatheredReads::hand_out(Reply reply, const Reads& reads) {
   wire::ReadFilesReply message;
-  if (!message.ParseFromString(reply.message) || message.files_size() != std::ssize(*reads)) return false;
+  if (!message.ParseFromString(reply.message) || message.files_size() != std::ssize(reads)) return false;
   uint64_t bytes = 0;
   for (const auto& file : message.files()) bytes += file.size();
   if (bytes != reply.body.size()) return false;
   size_t at = 0;
-  for (int i = 0; const Read& read : *reads) {
+  for (int i = 0; const auto& read : reads) {
     auto* file = message.mutable_files(i++);
     Bytes body = reply.body.substr(std::exchange(at, at + file->size()), file->size());
     if (file->code() == 0) {
-      read.done.set({Reply{std::move(*file->mutable_read()), std::move(body)}, true});
+      end(read.get(), {Reply{std::move(*file->mutable_read()), std::move(body)}, true});
     } else {
-      read.done.set({fail(code_from_number(file->code()), std::move(*file->mutable_text())), true});
+      end(read.get(), {fail(code_from_number(file->code()), std::move(*file->mutable_text())), true});
     }
   }
   return true;

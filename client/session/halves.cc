@@ -12,8 +12,6 @@
 namespace understudy::client {
 namespace {
 
-constexpr Duration kLookForRoomEvery = std::chrono::milliseconds(10);
-
 struct Half {
   wire::Endpoint at;
   uint64_t epoch = 0;  // 0: asked as the half that does not act.
@@ -47,11 +45,7 @@ Error damage_refusal(Error damage, const std::string& server, bool on_both, bool
 }  // namespace
 
 bool Halves::may_hedge(const Address& first, Duration patience, std::optional<Hedges::One>* hedge) {
-  const Instant heard_at = links_->heard_at(first);
-  if (heard_at > env_.clock.now() - patience) return true;  // It answers, and has passed this one over.
-  Hedges& hedges = hedges_[first];
-  if (hedges.has_room(heard_at)) hedge->emplace(&hedges);
-  return hedge->has_value();
+  return hedges_[first].lets_go(links_->heard_at(first), env_.clock.now() - patience, hedge);
 }
 
 Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Question question,
@@ -144,7 +138,8 @@ Task<CallOutcome> Halves::ask_at(std::string path, wire::Location location, Ques
     if (calls.moved()) co_return CallOutcome{fail(Code::kMoved, halves[0].at.server() + " does not answer")};
     Instant look = AnswerFlow::next_look(now + time_left(), now, options_->timeout);
     if (asked < halves.size()) {
-      const Instant hedge_at = overdue ? now + kLookForRoomEvery : calls.overdue_at(question.patience);
+      const Instant hedge_at =
+          overdue ? now + Hedges::kLookForRoomEvery : calls.overdue_at(question.patience);
       look = std::min(look, AnswerFlow::next_look(hedge_at, now, question.patience));
     }
     co_await calls.wait_until(look);

@@ -4,6 +4,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 
 #include "common/base/types.h"
 
@@ -11,6 +12,8 @@ namespace understudy::client {
 
 class Hedges {
  public:
+  static constexpr Duration kLookForRoomEvery = std::chrono::milliseconds(10);
+
   // Counts one while it lives. The Hedges outlive it.
   class One {
    public:
@@ -28,6 +31,12 @@ class Hedges {
     if (heard_at != heard_at_) allowed_ = 1;
     heard_at_ = heard_at;
     return under_way_ < allowed_;
+  }
+  // Whether a read that is overdue may go now. `hedge` counts it, if need be.
+  bool lets_go(Instant heard_at, Instant silent_before, std::optional<One>* hedge) {
+    if (heard_at > silent_before) return true;  // It answers, and has passed this one over.
+    if (has_room(heard_at)) hedge->emplace(this);
+    return hedge->has_value();
   }
 
  private:

@@ -110,7 +110,7 @@ Task<void> Session::changed(std::string path, wire::VersionReply reply, std::str
 // Whatever is answered but a version that is new enough: ask as ever.
 template <class ReplyMessage, class Request>
 Task<std::optional<Session::Named<ReplyMessage>>> Session::ask_by_name(std::string path, wire::MessageType type,
-                                                                       Request request, Duration patience, bool of_many) {
+                                                                       Request request, Duration patience, std::optional<Hedges::One>* of_many) {
   KnownFolders* folders = locations_.folders();
   if (options_.read_from != ReadFrom::kPrimary || locations_.knows_now(path)) co_return std::nullopt;
   KnownFolders::Start start;
@@ -135,7 +135,7 @@ Task<std::optional<Session::Named<ReplyMessage>>> Session::ask_by_name(std::stri
   const Instant silent_at = env_.clock.now() + patience;
   auto calling = [&] {
     if constexpr (std::is_same_v<Request, wire::ReadRequest>) {
-      if (of_many) return gathered_.read(place->primary(), std::move(request), patience);
+      if (of_many) return gathered_.read(place->primary(), std::move(request), patience, of_many);
     }
     return links_.call(place->primary(), type, request.SerializeAsString(), {}, patience);
   }();
@@ -449,8 +449,9 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   range.set_listed(want.listed);
   range.set_counts_zeros(static_cast<bool>(want.version));
   range.set_tells_hole(want.hole && want.version);
+  std::optional<Hedges::One> hedge;
   if (!want.version) {
-    auto asking = ask_by_name<wire::ReadReply>(path, wire::READ, range, question.patience, want.of_many);
+    auto asking = ask_by_name<wire::ReadReply>(path, wire::READ, range, question.patience, want.of_many ? &hedge : nullptr);
     if (auto found = co_await asking) {
       ReadAnswer answer = read_answer(found->message);
       answer.bytes = std::move(found->body);
@@ -477,6 +478,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   };
   auto looking = halves_.ask(path, std::move(question));
   auto looked = co_await looking;
+  if (hedge) hedge->won();
   if (!looked) co_return std::unexpected(std::move(looked).error());
   wire::ReadReply reply;
   if (!reply.ParseFromString(looked->reply.message)) co_return std::unexpected(garbled());

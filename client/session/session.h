@@ -236,6 +236,7 @@ class Session {
   Task<void> changed(std::string path, wire::VersionReply reply, std::string now = "", Version missing = {});
   Task<Error> with_loss(std::string path, Error refusal);
   // One quick question to the acting primary, for a file that is not known in a folder that is (known_folders.h).
+  // `of_many`: it is gathered with others, and this is its hedge (gathered_reads.h).
   template <class ReplyMessage>
   struct Named {
     ReplyMessage message;
@@ -245,7 +246,7 @@ class Session {
   };
   template <class ReplyMessage, class Request>
   Task<std::optional<Named<ReplyMessage>>> ask_by_name(std::string path, wire::MessageType type, Request request,
-                                                       Duration patience, bool of_many = false);
+                                                       Duration patience, std::optional<Hedges::One>* of_many = nullptr);
   template <class ReplyMessage, class Request>
   Task<Result<ReplyMessage>> look_at(std::string path, wire::MessageType type, Request request, FileId* file);
   Task<void> go_on(PutFiles::File* file);

@@ -41,6 +41,7 @@ struct ClientCalls::Kept {
   ~Kept() {
     if (counted_in != nullptr) *counted_in -= bytes;
   }
+  Status admitted;
   std::optional<Bytes> content;
   uint64_t bytes = 0;
   uint64_t* counted_in = nullptr;
@@ -50,7 +51,8 @@ Task<void> ClientCalls::find_kept(const wire::PutFilesRequest* request, int plac
   const auto& file = request->files(place);
   const auto key = HashKey::parse(request->hash_key());
   wire::PutRequest put = file.put();
-  if (!key || !admit(&put, Right::kWrite, &asker)) co_return;
+  kept->admitted = admit(&put, Right::kWrite, &asker);
+  if (!key || !kept->admitted) co_return;
   const FileId id{put.file_id()};
   const auto newest = state_->store->info(id, {});
   if (!newest || newest->size_bytes != file.kept() || kept_bytes_ + file.kept() > kKeptBytesMax) co_return;
@@ -76,6 +78,10 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
       return;
     }
     auto* file = request.mutable_files(static_cast<int>(i));
+    if (!kept[i].admitted) {
+      done[i] = std::unexpected(kept[i].admitted.error());
+      return;
+    }
     // Also if a later change of the file has come before that was read.
     if (file->kept() > 0 && !kept[i].content) {
       wants_all[i] = true;
