@@ -13,7 +13,7 @@ must() { understudy -q "$@" >/dev/null || exit 1; }
 sync_letter() { must --durability sync PUT letter "$1"; }
 sync_document() { must --durability sync PUT document "$1"; }
 info() { must INFO /kept; }
-put_and_wait() { must PUT letter "$1" && must WAIT "$1"; }
+put_and_wait() { must PUT document "$1" && must WAIT "$1"; }
 declare -A idle
 # measure LOAD COMMAND...
 measure() {
