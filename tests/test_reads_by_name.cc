@@ -381,6 +381,25 @@ TEST_F(ReadsByNameTest, ManyNeedTheFoldersCapabilityToo) {
   EXPECT_EQ(send(request), "UNAUTHENTICATED");
 }
 
+TEST_F(ReadsByNameTest, ManyThatWaitForTheirReaderAreRefusedOnceItsAccessIsGone) {
+  ASSERT_EQ(put(kFile, 7, 3, Bytes(kChunkSizeMax, 'x')), "7.2@7");
+  EXPECT_EQ(read_named("f6"), "another of 6");
+  world_.net().partition_one_way("ss1", "client");
+  const Bytes request = all_named({"f5"}, of_folder(), kChunkSizeMax).SerializeAsString();
+  std::vector<Future<Result<Reply>>> asked;
+  for (int n = 0; n < 40; ++n) asked.push_back(client().peer->call(wire::READ_FILES, request, {}, 10s));
+  world_.run_for(100ms);
+  wire::RaiseAccessRequest taken;
+  taken.set_user("admin");
+  taken.set_taken_index(102);
+  ASSERT_TRUE(order<wire::RaiseAccessReply>(wire::RAISE_ACCESS, taken));
+  world_.net().heal_all();
+  EXPECT_TRUE(world_.await(*client().process, parse_reply<wire::ReadFilesReply>(asked.front())));
+  const auto last = world_.await(*client().process, parse_reply<wire::ReadFilesReply>(asked.back()));
+  ASSERT_FALSE(last);
+  EXPECT_EQ(last.error().code, Code::kUnauthenticated);
+}
+
 TEST_F(ReadsByNameTest, ManyHaveLimits) {
   EXPECT_EQ(send(all_named({}, of_folder())), "INVALID");
   EXPECT_EQ(send(all_named({"f5", "f6"}, of_folder(), kChunkSizeMax / 2)), "3 of 5, 7 of 6, oneanother");

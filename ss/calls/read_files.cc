@@ -44,8 +44,8 @@ Task<Result<Reply>> ClientCalls::read_files(std::vector<wire::ReadRequest> reque
   uint64_t bytes = 0, unfolded = 0;
   for (const wire::ReadRequest& request : requests) {
     bytes += request.length() + kBytesOfARead;
-    unfolded +=
-        2 * (sizeof request + request.in_folder().name().size());  // The audit trail's lines wait too.
+    // Its line for the audit trail waits too.
+    unfolded += 2 * (sizeof request + request.in_folder().name().size());
   }
   AnswerRoom room(asker.peer, bytes + unfolded);
   if (!room.try_take()) {
