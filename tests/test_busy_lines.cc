@@ -64,6 +64,14 @@ class OneBusyLine : public BusyLines,
                     public testing::WithParamInterface<std::pair<const char*, const char*>> {
  protected:
   OneBusyLine() : BusyLines(GetParam().first) { narrow(GetParam().second); }
+  void expect_to_pass_sync_tree(size_t file_size) {
+    const CommandRun& tree = begin_tree("sync-tree", file_size);
+    EXPECT_LT(sync_writes(1000), 40ms);
+    EXPECT_LT(sync_writes(100'000), 120ms);
+    EXPECT_FALSE(tree.ended());
+    end(tree);
+    expect_written_on_backup();
+  }
 };
 INSTANTIATE_TEST_SUITE_P(Of, OneBusyLine,
                          testing::Values(std::pair("relay", "ss1"), std::pair("relay", "ss1_backup"),
@@ -79,23 +87,9 @@ TEST_P(OneBusyLine, SyncWritesAndQuestionsPassTheJobs) {
   expect_written_on_backup();
 }
 
-TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfSmallFiles) {
-  const CommandRun& tree = begin_tree("sync-tree", 20'000);
-  EXPECT_LT(sync_writes(1000), 40ms);
-  EXPECT_LT(sync_writes(100'000), 120ms);
-  EXPECT_FALSE(tree.ended());
-  end(tree);
-  expect_written_on_backup();
-}
+TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfSmallFiles) { expect_to_pass_sync_tree(20'000); }
 
-TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfDocuments) {
-  const CommandRun& tree = begin_tree("sync-tree", 200'000);
-  EXPECT_LT(sync_writes(1000), 40ms);
-  EXPECT_LT(sync_writes(100'000), 120ms);
-  EXPECT_FALSE(tree.ended());
-  end(tree);
-  expect_written_on_backup();
-}
+TEST_P(OneBusyLine, SyncWritesPassASyncTreeOfDocuments) { expect_to_pass_sync_tree(200'000); }
 
 TEST_F(BusyLines, SmallAsyncWritesAreOnBothHalvesAtOnce) {
   narrow("ss1_backup");
