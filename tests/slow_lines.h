@@ -18,6 +18,7 @@ class SlowLines : public testing::Test {
     cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply& reply) {
       ++answers_[type];
       if (type == wire::READ || type == wire::READ_FILES) read_bytes_ += reply.body.size();
+      if (type == wire::FETCH_CHUNK) fetched_bytes_ += reply.body.size();
     });
     cluster_.start("nm", {"--replication-path", path});
     for (const char* server : {"ss1", "ss1_backup"}) cluster_.start(server);
@@ -72,6 +73,7 @@ class SlowLines : public testing::Test {
   std::map<std::string, Bytes> tree_;
   std::map<uint16_t, uint64_t> answers_;  // Of storage servers.
   uint64_t read_bytes_ = 0;
+  uint64_t fetched_bytes_ = 0;  // Of chunks, for the other half.
   SimWorld world_{1};
   Cluster cluster_{world_};
 };

@@ -13,7 +13,7 @@ class SyncTest : public ::testing::Test {
  protected:
   void SetUp() override {
     cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply&) {
-      staged_ += type == wire::STAGE ? 1 : 0;
+      staged_ += (type == wire::STAGE || type == wire::STAGE_PATCH) ? 1 : 0;
       put_alone_ += type == wire::PUT ? 1 : 0;
     });
     for (const char* name : {"nm", "ss1", "ss1_backup"}) cluster_.start(name);

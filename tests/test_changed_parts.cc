@@ -292,7 +292,7 @@ TEST_F(ChangedPartsTest, AFileOfUnderOneMiBThatGrewSendsItsEnd) {
   store(content);
   file("/in/f", content += "more");
   perform("SYNC /in /t");
-  EXPECT_EQ(answers_[wire::STAGE], 1);
+  EXPECT_EQ(answers_[wire::STAGE] + answers_[wire::STAGE_PATCH], 1);
   perform("GET /t/f /back");
   EXPECT_TRUE(disk().peek("/back") == content);
 }

@@ -10,9 +10,11 @@
 #include "client/session/session.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/content_lost.h"
+#include "common/wire/patches.h"
 #include "common/wire/trees.pb.h"
 #include "common/wire/call.h"
 #include "tests/sim/sim_world.h"
+#include "tests/sim/some_bytes.h"
 
 namespace understudy::client {
 namespace {
@@ -36,6 +38,9 @@ struct FakeCluster {
   std::set<std::pair<std::string, uint16_t>> mute_to;                // only calls of that type.
   int expired = 0;                                                   // So many chunks come with a capability that is over.
   std::set<std::string> damaged;                                     // Their copies fail their checksums.
+  std::optional<wire::PatchBaseReply> base;                          // Nothing: the servers are older than patches.
+  int bases_asked = 0;
+  int patches_refused = 0;
 };
 
 class FakeServer : public PeerHandler {
@@ -73,6 +78,15 @@ class FakeServer : public PeerHandler {
     if (type == wire::STAT) co_return make_reply(wire::StatReply());
     if (!acting) co_return fail(Code::kMoved, "not serving");
     if (type == wire::STAGE_KNOWN) co_return fail(Code::kNotFound, "no such chunk");
+    if (type == wire::PATCH_BASE) {
+      ++cluster_->bases_asked;
+      if (!cluster_->base) co_return fail(Code::kInvalid, "a storage server does not know this call");
+      co_return make_reply(*cluster_->base);
+    }
+    if (type == wire::STAGE_PATCH) {
+      ++cluster_->patches_refused;
+      co_return fail(Code::kNotFound, "that is another chunk");
+    }
     if (type == wire::STAGE) {
       wire::StageRequest request;
       request.ParseFromString(message);
@@ -442,6 +456,25 @@ TEST_F(ClientTest, an_upload_survives_a_failover_and_a_download_reads_it_back) {
   auto beyond = await(session_->download("/big", range, &part));
   ASSERT_FALSE(beyond);
   EXPECT_EQ(beyond.error().code, Code::kOutOfRange);
+}
+
+TEST_F(ClientTest, chunks_go_whole_to_an_older_server_and_after_a_refused_patch) {
+  const Bytes content = some_bytes(1, 30 * kChunkSizeMax);
+  cluster_.creates = 1;  // The file is there.
+  BytesSource source(content, true);
+  ASSERT_TRUE(await(session_->upload("/big", &source, {})));
+  EXPECT_TRUE(cluster_.contents["ss1"] == content);
+  EXPECT_GT(cluster_.bases_asked, 0);
+  EXPECT_LE(cluster_.bases_asked, int{kStagedAtOnce}) << "only those that were under way";
+
+  *cluster_.base.emplace().add_base() = to_wire(ChunkRefInfo{.size = kChunkSizeMax});
+  cluster_.base->set_size_bytes(kChunkSizeMax);
+  cluster_.base->mutable_sums()->set_block_size(1024);
+  cluster_.base->mutable_sums()->set_sums(block_sums(BytesView(content).substr(0, kChunkSizeMax), 1024));
+  cluster_.contents.clear();
+  ASSERT_TRUE(await(session_->upload("/big", &source, {})));
+  EXPECT_GT(cluster_.patches_refused, 0);
+  EXPECT_TRUE(cluster_.contents["ss1"] == content);
 }
 
 TEST_F(ClientTest, an_upload_waits_for_a_hand_over_until_its_timeout) {

@@ -138,7 +138,7 @@ Task<Status> run_put(Shell* shell, Command command) {
   if (command.has("--checksum")) co_return fail(Code::kInvalid, "--checksum compares trees; use it with -r");
   CO_RETURN_IF_ERROR(co_await check_folder_if_meant(shell, command.arguments[1]));
   ProgressBar bar(shell->out, "PUT " + printable(path), 0);
-  UploadOptions options;
+  UploadOptions options{.looks_first = true};
   options.progress = [&bar, shell](uint64_t done) { bar.show(done, shell->env.clock.now()); };
   bool changed = false;
   if (local == "-") {

@@ -468,9 +468,12 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
   PutEntry entry{std::move(local), std::move(remote), std::move(info), sized_alike, kind_there, mode};
   if (differs == Difference::kAttributes && !there->pending)
     entry.only_mode_of = {FileId{there->id}, there->version};
-  entry.shares_much = there && std::min(there->info.size_bytes, entry.info.size_bytes) >= kSharesChunksFrom;
   if (is_file && kind_there == wire::KIND_FILE && !there->pending && !absent)
     entry.kept_bytes = likely_kept(there->info.size_bytes, entry.info.size_bytes);
+  const uint64_t shorter = there ? std::min(there->info.size_bytes, entry.info.size_bytes) : 0;
+  entry.shares_much =
+      shorter >= kSharesChunksFrom || (shorter > kUnchunkedMax && !sized_alike && entry.kept_bytes == 0 &&
+                                       shell_->session.tries_to_patch_small());
   if (differs != Difference::kKind) co_return co_await put(std::move(entry));
   (kind_there == wire::KIND_FOLDER ? over_folders_ : of_other_kind_).push_back(std::move(entry));
   if (of_other_kind_.size() >= NameChanges::kAtOnce) co_await replace_other_kinds();

@@ -1,5 +1,7 @@
 #include "client/commands/small_files.h"
 
+#include <algorithm>
+
 #include "common/base/chunk_hash.h"
 
 namespace understudy::client {
@@ -43,7 +45,11 @@ Task<void> SmallFiles::flush() {
   bytes_ = 0;
   auto files = std::exchange(gathered_, {});
   if (files.empty() || tree_->stopped) co_return;
-  auto spawning = tree_->spawn("", put(std::move(files)), kTogetherWeight);
+  // Little of these travels, but each may take round trips of its own.
+  const bool may_be_patched =
+      std::ranges::all_of(files, [](const Gathered& file) { return file.kept_bytes > kSizeMax; }) &&
+      shell_->session.uses_patches();
+  auto spawning = tree_->spawn("", put(std::move(files)), may_be_patched ? Tree::kLarge : kTogetherWeight);
   co_await spawning;
 }
 

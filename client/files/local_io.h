@@ -52,6 +52,7 @@ class FileSource : public Source {
   FileSource(Env& env, std::string path, std::unique_ptr<File> file, FileInfo info)
       : env_(env), path_(std::move(path)), file_(std::move(file)), info_(std::move(info)), changed_at_(changed_at()) {}
   Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override;
+  uint64_t size_bytes() const override { return info_.size_bytes; }
   uint64_t hole_at(uint64_t offset) const override;
   const FileInfo& info() const { return info_; }
   // Whether somebody wrote the file while it was read, as was seen at its end: then that read is refused with CONFLICT,

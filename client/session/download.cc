@@ -2,6 +2,7 @@
 #include <deque>
 
 #include "client/session/half_away.h"
+#include "client/session/patched_reads.h"
 #include "client/session/replaced_file.h"
 #include "client/session/session.h"
 #include "common/base/chunk_hash.h"
@@ -43,8 +44,12 @@ class Window {
 
   // Where the next range begins.
   uint64_t at() const { return next_.offset; }
-  // The next range, from the server unless its bytes are given. It waits for room.
-  Task<Status> add(uint32_t size, std::optional<Bytes> bytes = std::nullopt) {
+  // Nothing: chunks come whole.
+  std::optional<PatchedReads>& patches() { return patches_; }
+  // The next range, from the server unless its bytes are given. With its `hash` it may come as a patch. It
+  // waits for room.
+  Task<Status> add(uint32_t size, std::optional<Bytes> bytes = std::nullopt,
+                   std::optional<ChunkHash> hash = std::nullopt) {
     CO_RETURN_IF_ERROR(
         co_await write_until((next_.hashed ? kHashedBytesMax : kWindowChunks * kChunkSizeMax) - size));
     Range& range = ranges_.emplace_back(size, at() + size);
@@ -52,7 +57,7 @@ class Window {
     if (bytes) {
       range.answer.emplace(ReadAnswer{.bytes = *std::move(bytes)});
     } else {
-      tasks_.spawn(fetch(next_, &range));
+      tasks_.spawn(fetch(next_, hash, &range));
     }
     next_.offset += size;
     bytes_ += size;
@@ -81,11 +86,13 @@ class Window {
     std::optional<Result<ReadAnswer>> answer;
   };
 
-  Task<void> fetch(ReadWant want, Range* range) {
+  Task<void> fetch(ReadWant want, std::optional<ChunkHash> hash, Range* range) {
     const auto share = co_await line_->take(want.length);
-    auto answer = co_await session_->read(path_, want);
+    auto reading = hash && patches_ ? patches_->read(path_, want, *hash) : session_->read(path_, want);
+    auto answer = co_await reading;
     if (!answer && answer.error().code == Code::kUnavailable) share->gave_up();
-    if (answer && (answer->counted || answer->hole > 0)) share->went_unused();
+    if (answer && (answer->counted || answer->hole > 0 || copied_bytes(answer->copied) > want.length / 2))
+      share->went_unused();
     if (answer && answer->hole > 0) {
       hole_end_ = std::max(hole_end_, want.offset + answer->hole);
       answer->hole = std::min<uint64_t>(answer->hole, want.length);
@@ -119,6 +126,7 @@ class Window {
   std::deque<Range> ranges_;
   uint64_t bytes_ = 0;  // Of ranges_.
   uint64_t hole_end_ = 0;
+  std::optional<PatchedReads> patches_;
   Notifier changed_;
   TaskGroup tasks_;  // Last: its tasks use the rest.
 };
@@ -131,8 +139,11 @@ Task<Status> add_changes(Window* window, ReplacedFile* replaced, std::vector<Has
       const HashedRange chunk = chunks[i];
       if (chunk.size > to - window->at()) co_return std::unexpected(garbled());
       auto bytes = co_await replaced->next(chunk, std::span(chunks).subspan(i + 1));
+      const bool zeros = names_zero_chunk(chunk);
+      if (bytes && !zeros && window->patches())
+        window->patches()->was_found(window->at() + chunk.size, replaced->expected());
       auto adding =
-          names_zero_chunk(chunk) ? window->add_zeros(chunk.size) : window->add(chunk.size, std::move(bytes));
+          zeros ? window->add_zeros(chunk.size) : window->add(chunk.size, std::move(bytes), chunk.hash);
       CO_RETURN_IF_ERROR(co_await adding);
     }
     if (window->at() == to) break;
@@ -141,12 +152,13 @@ Task<Status> add_changes(Window* window, ReplacedFile* replaced, std::vector<Has
   co_return Status{};
 }
 
-Task<Status> fetch_rest(Env* env, ChunkHasher* hasher, Window* window, std::vector<HashedRange> chunks,
-                        uint64_t to, Sink* sink) {
+Task<Status> fetch_rest(Session* session, ChunkHasher* hasher, Window* window,
+                        std::vector<HashedRange> chunks, uint64_t to, Sink* sink, bool patches) {
   Source* source = nullptr;
   if (!chunks.empty()) source = co_await sink->replaced();
   if (source != nullptr) {
-    ReplacedFile replaced(*env, hasher, source, sink->replaced_size(), to);
+    if (patches) window->patches().emplace(session, source, sink->replaced_size(), to);
+    ReplacedFile replaced(session->env(), hasher, source, sink->replaced_size(), to);
     CO_RETURN_IF_ERROR(co_await add_changes(window, &replaced, std::move(chunks), to));
   }
   while (window->at() < to) {
@@ -227,7 +239,11 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
                     [&](uint64_t written) {
                       if (options.progress) options.progress(written - from);
                     });
-      status = co_await fetch_rest(&env_, &hasher_, &window, std::exchange(start->chunks, {}), to, sink);
+      const bool is_small = to < kWindowChunks * kChunkSizeMax;
+      const bool patches = !start->chunks.empty() && uses_patches() && (!is_small || fetch_luck_.tries());
+      status =
+          co_await fetch_rest(this, &hasher_, &window, std::exchange(start->chunks, {}), to, sink, patches);
+      if (is_small && window.patches()) fetch_luck_.note(window.patches()->has_found());
     }
     start->bytes.clear();
     if (status) co_return start;

@@ -1,12 +1,14 @@
 #include "client/session/links.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "client/session/awake.h"
 #include "common/base/bounded_time.h"
 #include "common/base/path.h"
 #include "common/base/writer_watch.h"
+#include "common/env/env_util.h"
 #include "common/wire/call.h"
 #include "common/wire/understudy.pb.h"
 #include "common/wire/peer_crowd.h"
@@ -261,6 +263,10 @@ Task<Result<std::shared_ptr<Peer>>> Links::reach(wire::Endpoint server) {
     (*peer)->close();
   }
   co_return std::unexpected(std::move(other));
+}
+
+bool Links::goes_beyond_loopback() const {
+  return !std::ranges::all_of(name_nodes_, is_loopback) || !std::ranges::all_of(links_ | std::views::keys, is_loopback);
 }
 
 Task<CallOutcome> Links::call(const wire::Endpoint& server, uint16_t type, Bytes message, Bytes body, Duration timeout) {

@@ -45,6 +45,7 @@ class Links : private PeerHandler {
   // The same, but for no longer than `patience` beyond what it may take by the other connections.
   Task<void> reach_soon(Address address, Duration patience);
   bool connected_to(const Address& address) const;
+  bool goes_beyond_loopback() const;              // Some server that it knows of is on another machine, or may be.
   bool is_crowded(const Address& address) const;  // By its last refusal.
   // Of a call to a storage server: common/wire/answer_flow.h. The timeout of call() counts so too.
   Instant overdue_at(const Address& address, Instant asked, Duration patience) const;

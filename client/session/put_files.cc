@@ -1,6 +1,7 @@
 #include "client/session/put_files.h"
 
 #include "client/session/patience.h"
+#include "client/session/transfer.h"
 #include "common/base/chunk_hash.h"
 #include "common/crypto/keyed_hash.h"
 #include "common/env/env_util.h"
@@ -153,7 +154,9 @@ Task<void> PutFiles::put_at(wire::Location place, std::vector<size_t> files) {
     File& file = files_[files[i]];
     auto* one = reply.mutable_files(static_cast<int>(i));
     if (one->wants_all() && request.files(static_cast<int>(i)).kept() > 0) {
-      again.push_back(files[i]);
+      file.changed_inside =
+          file.made == 0 && request.files(static_cast<int>(i)).kept() > kUnchunkedMax && known_->luck.tries();
+      if (!file.changed_inside) again.push_back(files[i]);
       continue;
     }
     if (one->code() != 0) {

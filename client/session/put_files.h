@@ -10,6 +10,7 @@
 #include "client/session/account.h"
 #include "client/session/acting_primary.h"
 #include "client/session/locations.h"
+#include "client/session/patch_luck.h"
 #include "client/session/patience.h"
 #include "client/session/request_numbers.h"
 #include "common/wire/trees.pb.h"
@@ -32,7 +33,8 @@ class PutFiles {
     uint32_t kept_bytes = 0;
     wire::PutRequest request;
     std::optional<Result<wire::VersionReply>> done;  // Nothing: it goes on by itself.
-    std::string pair;                                // Empty: not known.
+    bool changed_inside = false;  // It does so as an upload, because it has chunks to patch.
+    std::string pair;             // Empty: not known.
     // As in ActingPrimary::Call.
     uint64_t made = 0;
     uint64_t sent_to = 0;
@@ -43,6 +45,7 @@ class PutFiles {
   struct Known {
     bool calls = true;
     bool kept_bytes = true;
+    PatchLuck luck = PatchLuck::of_files();
   };
 
   // All outlive it.

@@ -22,6 +22,8 @@ class ReplacedFile {
   // Asked for each chunk of the new content in turn. Nothing: it has to travel. `behind`: some that follow;
   // it outlives the call. Of a zero chunk no bytes need come, and a hole is not read.
   Task<std::optional<Bytes>> next(HashedRange chunk, std::span<const HashedRange> behind = {});
+  // Behind the chunk that was just found.
+  uint64_t expected() const { return expected_; }
 
  private:
   struct Piece {

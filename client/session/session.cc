@@ -10,6 +10,7 @@
 #include "common/base/chunk_hash.h"
 #include "common/base/path.h"
 #include "common/base/writer_watch.h"
+#include "common/wire/patches.h"
 #include "common/wire/trees.pb.h"
 
 namespace understudy::client {
@@ -18,6 +19,15 @@ namespace {
 using namespace std::chrono_literals;
 
 constexpr uint32_t kHistoryPage = 500;
+
+class HeldSource final : public Source {
+ public:
+  explicit HeldSource(Bytes content) : content_(std::move(content)) {}
+  Task<Result<Bytes>> read(uint64_t offset, uint32_t size) override { co_return content_.substr(std::min(offset, content_.size()), size); }
+
+ private:
+  Bytes content_;
+};
 
 ReadAnswer read_answer(const wire::ReadReply& reply) {
   ReadAnswer answer;
@@ -316,6 +326,11 @@ Task<void> Session::go_on(PutFiles::File* file) {
   file->done = co_await putting;
 }
 
+Task<void> Session::upload_changed(PutFiles::File* file) {
+  HeldSource source(std::move(file->content));
+  file->done = co_await upload(file->path, &source, {.attributes = attributes_of(file->request), .likely_same = true});
+}
+
 Task<void> Session::give_up(PutFiles::File* file, const PutFiles::File* like) {
   if (file->made != 0 && file->sent_to == 0) co_await primary_.remove_unborn(file->made);
   file->done = std::unexpected(
@@ -344,15 +359,17 @@ Task<std::vector<Result<wire::VersionReply>>> Session::put_files(std::vector<Sma
   auto putting = together.run(std::move(files));
   std::vector<PutFiles::File> begun = co_await putting;
   std::map<std::string, std::vector<PutFiles::File*>> left;  // By their pairs.
+  TaskGroup alone(env_.executor);
   for (PutFiles::File& file : begun) {
-    if (!file.done) {
+    if (file.changed_inside) {
+      alone.spawn(upload_changed(&file));
+    } else if (!file.done) {
       left[file.pair].push_back(&file);
     } else if (*file.done) {
       auto comparing = changed(file.path, **file.done);
       co_await comparing;
     }
   }
-  TaskGroup alone(env_.executor);
   for (auto& [pair, of_pair] : left) alone.spawn(go_on_in_turns(std::move(of_pair)));
   auto ended = alone.join();
   co_await ended;
@@ -397,7 +414,13 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
   auto first = co_await reading;
   keeping.cancel();
   if (!first) co_return std::unexpected(std::move(first).error());
-  if (first->size() < in_one_piece) {
+  bool is_one_piece = first->size() < in_one_piece;
+  if (is_one_piece && options.looks_first && first->size() > kUnchunkedMax && uses_patches()) {
+    const auto there = co_await locations_.find(path, wire::RIGHT_WRITE);
+    if (!there && there.error().code == Code::kUnavailable) co_return std::unexpected(there.error());
+    is_one_piece = !there || there->pending();
+  }
+  if (is_one_piece) {
     auto small =
         options.append ? append(path, *std::move(first)) : put(path, *std::move(first), options.attributes);
     auto done = co_await small;
@@ -409,6 +432,7 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
   auto uploading = upload.run(path);
   auto done = co_await uploading;
   if (done) {
+    if (done->size_bytes() < kChunkSizeMax) puts_.luck.note(upload.has_spared());
     co_await locations_.note_if_moved(path, done->file_id());
     auto comparing = changed(path, *done);
     co_await comparing;
@@ -447,6 +471,8 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   range.set_hashed(want.hashed);
   if (want.key) range.set_hash_key(Bytes(want.key->bytes()));
   range.set_listed(want.listed);
+  range.set_body_max(want.body_max);
+  if (want.sums) *range.mutable_sums() = *std::exchange(want.sums, std::nullopt);
   range.set_counts_zeros(static_cast<bool>(want.version));
   range.set_tells_hole(want.hole && want.version);
   std::optional<Hedges::One> hedge;
@@ -493,6 +519,8 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   ReadAnswer answer = read_answer(reply);
   if (reply.zeros() > want.length) co_return std::unexpected(garbled());
   answer.hole = reply.hole();
+  answer.left_out = reply.left_out();
+  answer.copied = runs_of(reply.patch());
   answer.counted = reply.zeros() > 0;
   answer.bytes = answer.counted ? Bytes(reply.zeros(), '\0') : std::move(looked->reply.body);
   answer.file = FileId{looked->location.file_id()};

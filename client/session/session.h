@@ -28,6 +28,7 @@
 #include "client/session/seen.h"
 #include "client/session/session_options.h"
 #include "client/session/transfer.h"
+#include "common/base/patch.h"
 #include "common/env/chunk_hasher.h"
 #include "common/env/env.h"
 #include "common/env/task.h"
@@ -50,6 +51,8 @@ struct ReadWant {
   std::optional<HashKey> key{};  // With `hashed`: so will a keyed hash.
   bool hole = false;  // Of zeros it will do to know how far they go. Only of a named version.
   bool of_many = false;  // A short one from the start of the newest version, which may wait a moment for others.
+  std::optional<wire::BlockSums> sums{};  // Of bytes that are at hand: a patch will do. Only of a named version.
+  uint32_t body_max = 0;                  // With `sums`: more bytes are left out.
 };
 
 struct ReadAnswer {
@@ -71,6 +74,8 @@ struct ReadAnswer {
   std::optional<HashedRange> hashed;  // In place of the bytes.
   std::vector<HashedRange> chunks;    // The same, one behind the other.
   std::optional<KeyedRange> keyed;  // In place of the bytes.
+  CopiedRuns copied;                // Of a patch: the bytes are what it adds.
+  bool left_out = false;            // The bytes, for `body_max`.
 };
 
 class Session {
@@ -82,6 +87,10 @@ class Session {
   Env& env() { return env_; }
   const SessionOptions& options() const { return options_; }
   Awake* awake() { return &awake_; }
+  // Changed chunks travel as patches. On one machine they are sent sooner whole.
+  bool uses_patches() const { return links_.goes_beyond_loopback(); }
+  // Once for a changed file of a chunk or two, which is sent sooner in one piece if it is all new.
+  bool tries_to_patch_small() { return uses_patches() && puts_.luck.tries(); }
 
   // Becomes that user. UNAUTHENTICATED leaves the session as it was.
   Task<Status> login(std::string user, std::string password) {
@@ -250,6 +259,7 @@ class Session {
   template <class ReplyMessage, class Request>
   Task<Result<ReplyMessage>> look_at(std::string path, wire::MessageType type, Request request, FileId* file);
   Task<void> go_on(PutFiles::File* file);
+  Task<void> upload_changed(PutFiles::File* file);
   Task<void> give_up(PutFiles::File* file, const PutFiles::File* like);
   Task<void> go_on_in_turns(std::vector<PutFiles::File*> files);
   Task<void> stay_logged_in(std::string path);
@@ -277,6 +287,7 @@ class Session {
   GatheredReads gathered_{env_, &links_};
   ChunkHasher hasher_{env_, options_.hash_lanes};
   // Whether the servers know the calls for many, as far as was seen.
+  PatchLuck fetch_luck_ = PatchLuck::of_files();
   PutFiles::Known puts_;
   bool changes_names_ = true;
   bool moves_names_ = true;

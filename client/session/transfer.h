@@ -35,6 +35,8 @@ class Source {
   // Exactly `size` bytes, fewer only at the end. UNAVAILABLE if it cannot go back
   // that far. One read at a time.
   virtual Task<Result<Bytes>> read(uint64_t offset, uint32_t size) = 0;
+  // As far as is known beforehand; else 0.
+  virtual uint64_t size_bytes() const { return 0; }
   // So many bytes from there on are known to be zeros, without reading them.
   virtual uint64_t hole_at(uint64_t /*offset*/) const { return 0; }
 };
@@ -72,7 +74,7 @@ class Sink {
   virtual Task<Status> write_keyed(KeyedRange) { co_return fail(Code::kInternal, "a keyed hash in place of bytes"); }
   // Of the content that it replaces. What that has of the new one does not travel.
   virtual uint64_t replaced_size() { return 0; }
-  // Null if it cannot be read. It lives as long as the sink.
+  // Null if it cannot be read. It lives as long as the sink, and takes several reads at once.
   virtual Task<Source*> replaced() { co_return nullptr; }
 };
 
@@ -83,6 +85,7 @@ struct UploadOptions {
   bool append = false;
   Progress progress;
   bool likely_same = false;  // As what the store has, or much of it: it is worth asking before a small file is sent.
+  bool looks_first = false;  // Nobody has seen whether the store has the file. If it has, it is likely the same.
 };
 
 struct DownloadOptions {

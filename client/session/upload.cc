@@ -6,9 +6,11 @@
 
 #include "client/session/chunked_source.h"
 #include "client/session/patience.h"
+#include "client/session/upload_patches.h"
 #include "common/base/chunk_hash.h"
 #include "common/base/path.h"
 #include "common/base/zeros.h"
+#include "common/env/env_util.h"
 #include "common/wire/convert.h"
 #include "common/wire/trees.pb.h"
 
@@ -53,6 +55,8 @@ struct Upload::Chunk {
   Bytes bytes() const { return zeros > 0 ? Bytes(zeros, '\0') : data; }
   Bytes data;
   uint32_t zeros = 0;  // Of a zero chunk, which has no data.
+  uint64_t offset = 0;
+  std::optional<ChunkHash> lacked{};  // The server has said that the file has no chunk of this hash.
 };
 
 struct Upload::Staging {
@@ -62,9 +66,10 @@ struct Upload::Staging {
   uint64_t staged_bytes = 0;
   bool known_first = false;  // The file may have some of the chunks: those need not travel.
   bool last_was_known = false;
-  std::set<uint32_t> zeros;  // The sizes of the zero chunks that are staged.
-  bool takes_known = true;   // An older server does not know STAGE_KNOWN.
-  bool takes_runs = false;   // Of zero chunks, in one STAGE_KNOWN.
+  std::set<uint32_t> zeros;              // The sizes of the zero chunks that are staged.
+  bool takes_known = true;               // An older server does not know STAGE_KNOWN.
+  bool takes_runs = false;               // Of zero chunks, in one STAGE_KNOWN.
+  std::optional<UploadPatches> patches;  // Nothing: changed chunks go whole.
   uint64_t staged_chunks = 0;
   uint64_t turn = 0;  // On the line.
   uint64_t hashed_turn = 0;
@@ -81,13 +86,15 @@ struct Upload::Staging {
 // How many of `count` places are staged with that chunk; none if the file does not have it. `stage` and
 // `chunk` outlive the call.
 Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, const wire::StageRequest* stage,
-                                   const Chunk* chunk, uint32_t count, Staging* staging) {
+                                   Chunk* chunk, uint32_t count, Staging* staging) {
   ChunkHash hash;
   if (chunk->zeros > 0) {
     hash = zero_chunk_hash(chunk->zeros);
   } else {
     auto hashing = hasher_->hash(chunk->data, /*whole=*/true);
-    hash = (co_await hashing)[0].hash;
+    const ChunkRefInfo ref = (co_await hashing)[0].ref();
+    hash = ref.hash;
+    if (staging->patches) staging->patches->hashed(chunk->offset, ref);
   }
   wire::StageKnownRequest request;
   request.set_file_id(stage->file_id());
@@ -102,7 +109,10 @@ Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, co
       co_await primary_->call_at(path, location, wire::STAGE_KNOWN, request.SerializeAsString(), {});
   // Whatever else is wrong shows when it is sent.
   if (!outcome.result && outcome.result.error().code == Code::kInvalid) staging->takes_known = false;
+  if (!outcome.result && outcome.result.error().code == Code::kNotFound) chunk->lacked = hash;
   if (!outcome.result) co_return 0;
+  has_spared_ = true;
+  if (staging->patches && chunk->zeros == 0) staging->patches->was_known();
   wire::StageReply reply;
   staging->takes_runs = reply.ParseFromString(outcome.result->message) && reply.takes_runs();
   const uint32_t staged = staging->takes_runs ? count : 1;
@@ -110,6 +120,21 @@ Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, co
   staging->staged_bytes += staged * chunk->size();
   if (options_.progress) options_.progress(staging->staged_bytes);
   co_return staged;
+}
+
+Task<CallOutcome> Upload::stage_patch(std::string path, wire::Location location,
+                                      const wire::StageRequest* stage, ChunkHash hash,
+                                      const ChunkPatch* patch) {
+  wire::StagePatchRequest request;
+  request.set_file_id(stage->file_id());
+  request.set_epoch(stage->epoch());
+  request.set_upload_id(stage->upload_id());
+  request.set_index(stage->index());
+  request.set_capability(stage->capability());
+  request.set_hash(Bytes(hash.view()));
+  *request.mutable_patch() = patch->patch;
+  return primary_->call_at(std::move(path), std::move(location), wire::STAGE_PATCH,
+                           request.SerializeAsString(), patch->added);
 }
 
 Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64_t index, Chunk chunk,
@@ -121,6 +146,8 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
   const bool zeros = chunk.zeros > 0;
   const uint64_t turn = staging->turn;
   bool just_missed = false;
+  bool may_patch = !of_line && staging->patches;
+  std::optional<ChunkPatch> patch;
   Patience patience(awake_, session_->timeout, printable(path), false);
   for (uint32_t done = 0; done < count && !staging->failed;) {
     request.set_index(index + done);
@@ -165,14 +192,18 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     if (!std::exchange(of_line, true)) {
       // The first share is held meanwhile: it bounds what waits in memory.
       const Instant began = awake_->now();
-      share = co_await primary_->line_to(location)->take(chunk.size(), turn);
+      if (std::exchange(may_patch, false) && chunk.lacked)
+        patch = co_await staging->patches->make(path, location, chunk.offset, &chunk.data);
+      share = co_await primary_->line_to(location)->take(patch ? patch->bytes() : chunk.size(), turn);
       patience.queued_for(awake_->now() - began);
       just_missed = true;
       continue;  // Its capability may be old by now.
     }
     const uint64_t staged_before = staging->staged_chunks;
-    auto outcome =
-        co_await primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), chunk.bytes());
+    auto sending =
+        patch ? stage_patch(path, location, &request, *chunk.lacked, &*patch)
+              : primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), chunk.bytes());
+    auto outcome = co_await sending;
     if (outcome.result) {
       wire::StageReply reply;
       if (reply.ParseFromString(outcome.result->message) && reply.staged() < staged_before &&
@@ -180,6 +211,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
         staging->failed = Error{Code::kMoved, location.primary().server() + " has lost what was sent"};
       staging->staged_chunks = std::max<uint64_t>(staging->staged_chunks, reply.staged());
       staging->staged_bytes += chunk.size();
+      has_spared_ |= patch.has_value();
       if (zeros) staging->zeros.insert(chunk.zeros);
       staging->takes_runs = reply.takes_runs();
       if (options_.progress) options_.progress(staging->staged_bytes);
@@ -188,6 +220,13 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
     }
     patience.queued_for(outcome.queued);
     Error error = std::move(outcome.result.error());
+    if (patch && wants_it_whole(error)) {
+      patch.reset();
+      share.reset();
+      of_line = false;
+      just_missed = true;
+      continue;
+    }
     // Its time was over when it came there: this process slept, or all is slow.
     const bool expired = error.code == Code::kUnauthenticated;
     const bool outdated = expired || error.message.ends_with(kHasAnotherKey);
@@ -264,7 +303,7 @@ Task<void> Upload::stage_next(std::string path, wire::Location location, Chunk c
   auto share = co_await taking;
   if (staging->failed) co_return;
   if (staging->chunks == 0) staging->first = chunk.bytes();
-  staging->size_bytes += count * chunk.size();
+  chunk.offset = std::exchange(staging->size_bytes, staging->size_bytes + count * chunk.size());
   const uint64_t index = std::exchange(staging->chunks, staging->chunks + count);
   const bool first_zeros = chunk.zeros > 0 && !staging->zeros.contains(chunk.zeros);
   auto sending = stage_chunk(path, location, index, std::move(chunk), count, weight, std::move(share),
@@ -354,6 +393,9 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       Staging staging(env_);
       // Also a file without a version may have chunks: of an upload that was broken off, or sent ahead.
       staging.known_first = !location.created() && (!options_.append || restarts > 0);
+      // On one machine a chunk is sent sooner than its patch is made.
+      if (staging.known_first && !options_.append && !is_loopback(location.primary().address()))
+        staging.patches.emplace(env_, primary_, source_->size_bytes());
       staging.location = location;
       staging.capability_until = env_.clock.now() + kSignOfLifeEvery;
       staging.look_at = env_.clock.now() + kLookForPrimaryEvery;

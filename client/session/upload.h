@@ -12,6 +12,7 @@
 #include "client/session/transfer.h"
 #include "common/env/chunk_hasher.h"
 #include "common/env/sync.h"
+#include "common/wire/patches.h"
 
 namespace understudy::client {
 
@@ -22,6 +23,8 @@ class Upload {
          RequestNumbers* numbers, ChunkHasher* hasher, Source* source, UploadOptions options);
 
   Task<Result<wire::VersionReply>> run(std::string path);
+  // Some of its bytes did not have to travel.
+  bool has_spared() const { return has_spared_; }
 
  private:
   // What is under way to one server.
@@ -36,7 +39,10 @@ class Upload {
                          uint32_t count, uint64_t weight, std::unique_ptr<LineWindow::Share> share,
                          bool of_line, Staging* staging);
   Task<uint32_t> stage_known(std::string path, wire::Location location, const wire::StageRequest* stage,
-                             const Chunk* chunk, uint32_t count, Staging* staging);
+                             Chunk* chunk, uint32_t count, Staging* staging);
+  // `stage` and `patch` outlive the call.
+  Task<CallOutcome> stage_patch(std::string path, wire::Location location, const wire::StageRequest* stage,
+                                ChunkHash hash, const ChunkPatch* patch);
 
   Env& env_;
   Awake* awake_;
@@ -49,6 +55,7 @@ class Upload {
   UploadOptions options_;
   uint64_t upload_id_;
   uint64_t made_ = 0;
+  bool has_spared_ = false;
 };
 
 }  // namespace understudy::client

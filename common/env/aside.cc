@@ -6,17 +6,6 @@
 #include "common/env/env_util.h"
 
 namespace understudy {
-namespace {
-
-// The call owns all that it uses: nobody may be waiting any more when it is made.
-Task<Status> aside(Env& env, std::function<Status()> call) {
-  auto result = std::make_shared<Status>();
-  auto done = env.workers.run([result, call = std::move(call)] { *result = call(); });
-  co_await done;
-  co_return *result;
-}
-
-}  // namespace
 
 Task<Status> sync_folder_aside(Env& env, std::string folder) {
   return aside(env, [disk = &env.disk, folder = std::move(folder)] { return disk->sync_folder(folder); });
@@ -52,10 +41,8 @@ Task<uint64_t> bytes_added(Env& env, ChunkRefs chunks, ChunkRefs known) {
 Task<ChunkHash> hash_aside(Env& env, Bytes bytes) {
   constexpr size_t kHashedHereMax = 16 << 10;  // The way to a thread and back costs as much.
   if (bytes.size() <= kHashedHereMax) co_return chunk_hash(bytes);
-  auto hash = std::make_shared<ChunkHash>();
-  auto done = env.workers.run([hash, bytes = std::move(bytes)] { *hash = chunk_hash(bytes); });
-  co_await done;
-  co_return *hash;
+  auto hashing = aside(env, [bytes = std::move(bytes)] { return chunk_hash(bytes); });
+  co_return co_await hashing;
 }
 
 }  // namespace understudy

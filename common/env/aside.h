@@ -11,6 +11,15 @@
 
 namespace understudy {
 
+// On another thread. The call owns all that it uses: nobody may be waiting any more when it is made.
+template <class Call, class Value = std::invoke_result_t<Call>>
+Task<Value> aside(Env& env, Call call) {
+  auto result = std::make_shared<Value>();
+  auto done = env.workers.run([result, call = std::move(call)] { *result = call(); });
+  co_await done;
+  co_return std::move(*result);
+}
+
 // The same as the disk's, but away from the ready loop, which a busy disk would hold up.
 Task<Status> sync_folder_aside(Env& env, std::string folder);
 Task<Status> make_folder_durably_aside(Env& env, std::string path);

@@ -44,6 +44,9 @@ class LineWindow {
   uint64_t next_turn() { return ++turns_; }
   Task<std::unique_ptr<Share>> take(uint64_t bytes, uint64_t turn);
   uint64_t budget_bytes() const { return budget_.bytes; }
+  // For who learns a transfer's size only from its answer: what the last one came to at most.
+  uint32_t expected_bytes() const { return expected_bytes_; }
+  void expect(uint32_t bytes) { expected_bytes_ = bytes; }
   void let_all_in() { let_in(UINT64_MAX); }
 
  private:
@@ -57,6 +60,7 @@ class LineWindow {
   Duration quickest_ = 2 * budget_.quick;
   uint64_t turns_ = 0;
   uint64_t used_ = 0;
+  uint32_t expected_bytes_ = UINT32_MAX;
   std::list<Share*> waiting_;
 };
 

@@ -7,6 +7,7 @@
 #include "common/base/chunk_cutter.h"
 #include "common/wire/call.h"
 #include "common/wire/convert.h"
+#include "common/wire/patch_work.h"
 
 namespace understudy {
 namespace {
@@ -21,11 +22,18 @@ constexpr uint64_t kBytesTogether = 2 << 20, kWindowsTogether = 4;
 constexpr uint64_t kTailBytes = 4 << 10;
 // So many small chunks of appends take one place in the window.
 constexpr uint64_t kSmallInPlace = 8, kSmallChunkMax = 32 << 10;
+constexpr uint32_t kPatchBytesExpected = 32 << 10;  // At least.
+constexpr uint64_t kRefusalsBorne = 2;              // Of patches, beyond one for each that was taken.
 
 class Carrier {
  public:
   Carrier(Executor* executor, ChunkSource* source, ChunkTarget* target, ChunksAtOnce at_once)
-      : executor_(executor), source_(source), target_(target), at_once_(at_once) {}
+      : executor_(executor), source_(source), target_(target), at_once_(at_once), fetching_(*executor) {}
+
+  // Behind patches of other files, this one probably has some too.
+  void expect_as_before() {
+    if (at_once_.line != nullptr) expected_bytes_ = at_once_.line->expected_bytes();
+  }
 
   // `in_place`: so many small ones go in the place of one.
   Task<Status> list(ChunkRefs refs, uint32_t level, uint64_t in_place = 1) {
@@ -35,16 +43,18 @@ class Carrier {
       const uint64_t slots = std::min((ref.size + kSmallChunkMax - 1) / kSmallChunkMax, in_place);
       co_await window.slots.acquire(slots);
       if (!window.status) break;
-      co_await target_->ready_for(ref.size);
+      const uint32_t bytes =
+          level == 0 && target_->takes_patches() ? std::min(ref.size, expected_bytes_) : ref.size;
+      co_await target_->ready_for(bytes);
       // One at a time waits for the line, so that a short list does not stand behind all of a long one.
-      std::unique_ptr<LineWindow::Share> share;
-      if (level == 0 && at_once_.line != nullptr)
-        share = co_await at_once_.line->take(ref.size, at_once_.first ? 0 : at_once_.line->next_turn());
+      Room room;
+      if (level == 0) room = co_await take_room(bytes);
       if (!window.status) {
-        if (share) share->went_unused();
+        if (room.share) room.share->went_unused();
         break;
       }
-      window.tasks.spawn(Window::one(&window, chunk(ref, level, std::move(share)), slots));
+      window.tasks.spawn(
+          Window::one(&window, level == 0 ? part(ref, std::move(room)) : list_chunk(ref, level), slots));
     }
     co_await window.tasks.join();
     co_return window.status;
@@ -128,26 +138,90 @@ class Carrier {
     }
   };
 
-  Task<Status> chunk(ChunkRefInfo ref, uint32_t level, std::unique_ptr<LineWindow::Share> share) {
-    Status carried = co_await fetch_and_store(ref, level);
-    if (share && !carried) share->failed();
-    share.reset();
+  Task<Status> list_chunk(ChunkRefInfo ref, uint32_t level) {
+    CO_ASSIGN_OR_RETURN(Bytes bytes, co_await source_->chunk(ref, level));
+    CO_ASSIGN_OR_RETURN(ChunkRefs below, parse_list(bytes, level - 1));
+    CO_RETURN_IF_ERROR(co_await list(std::move(below), level - 1));
+    co_return co_await target_->store(ref, level, std::move(bytes));
+  }
+
+  // On the line, for so many bytes.
+  struct Room {
+    uint32_t bytes = 0;
+    std::unique_ptr<LineWindow::Share> share;
+  };
+  Task<Room> take_room(uint32_t bytes) {
+    Room room{bytes};
+    if (at_once_.line != nullptr)
+      room.share = co_await at_once_.line->take(bytes, at_once_.first ? 0 : at_once_.line->next_turn());
+    co_return room;
+  }
+  // Before any wait: those that hold room meanwhile could leave none to the one that they wait for.
+  static void give_back(Room* room) {
+    if (room->share) room->share->went_unused();
+    room->share.reset();
+  }
+  Task<void> widen(Room* room, uint32_t bytes) {
+    give_back(room);
+    co_await target_->ready_for(bytes - room->bytes);
+    *room = co_await take_room(bytes);
+  }
+
+  // One of the file's own chunks.
+  Task<Status> part(ChunkRefInfo ref, Room room) {
+    const bool patches = target_->takes_patches() && patches_refused_ <= patches_taken_ + kRefusalsBorne;
+    auto carrying = patches ? as_patch(ref, &room) : whole(ref, &room);
+    Status carried = co_await carrying;
+    if (room.share && !carried) room.share->failed();
+    room.share.reset();
     co_return carried;
   }
 
-  Task<Status> fetch_and_store(ChunkRefInfo ref, uint32_t level) {
-    CO_ASSIGN_OR_RETURN(Bytes bytes, co_await source_->chunk(ref, level));
-    if (level > 0) {
-      CO_ASSIGN_OR_RETURN(ChunkRefs below, parse_list(bytes, level - 1));
-      CO_RETURN_IF_ERROR(co_await list(std::move(below), level - 1));
+  Task<Status> whole(ChunkRefInfo ref, Room* room) {
+    if (room->bytes < ref.size) co_await widen(room, ref.size);
+    CO_ASSIGN_OR_RETURN(Bytes bytes, co_await source_->chunk(ref, 0));
+    co_return co_await target_->store(ref, 0, std::move(bytes));
+  }
+
+  // If the source knows one. It leaves behind its base; the target keeps that order.
+  Task<Status> as_patch(ChunkRefInfo ref, Room* room) {
+    std::optional<ChunksUnderWay::Turn> turn(std::in_place, &fetching_, kNoFile, ref.hash);
+    CO_ASSIGN_OR_RETURN(SentChunk sent, co_await source_->chunk_or_patch(ref, room->bytes));
+    if (!sent.patch && sent.bytes.empty() && room->bytes < ref.size) {
+      expect(kChunkSizeMax);
+      co_await widen(room, ref.size);
+      CO_ASSIGN_OR_RETURN(sent, co_await source_->chunk_or_patch(ref, ref.size));
     }
-    co_return co_await target_->store(ref, level, std::move(bytes));
+    const auto size = static_cast<uint32_t>(sent.bytes.size());
+    expect(sent.patch ? std::max(2 * size, kPatchBytesExpected) : kChunkSizeMax);
+    if (sent.patch && turn->is_behind_base(*sent.patch)) {
+      give_back(room);
+      co_await turn->wait_for_base(&*sent.patch);
+      *room = co_await take_room(size);
+    }
+    turn.reset();
+    if (!sent.patch) co_return co_await target_->store(ref, 0, std::move(sent.bytes));
+    if (room->share && size < room->bytes / 4) room->share->went_unused();
+    Status stored = co_await target_->store_patch(ref, {*std::move(sent.patch), std::move(sent.bytes)});
+    ++(stored ? patches_taken_ : patches_refused_);
+    if (stored || !wants_it_whole(stored.error())) co_return stored;
+    expect(kChunkSizeMax);
+    co_return co_await whole(ref, room);
+  }
+
+  void expect(uint32_t bytes) {
+    expected_bytes_ = bytes;
+    if (at_once_.line != nullptr) at_once_.line->expect(bytes);
   }
 
   Executor* executor_;
   ChunkSource* source_;
   ChunkTarget* target_;
   ChunksAtOnce at_once_;
+  uint32_t expected_bytes_ = kChunkSizeMax;  // At most, of the next chunk: less behind a patch.
+  uint64_t patches_taken_ = 0;
+  uint64_t patches_refused_ = 0;
+  ChunksUnderWay fetching_;
 };
 
 using Versions = std::span<const wire::VersionRecord*>;
@@ -300,17 +374,48 @@ Task<Status> carry_chunks(Executor* executor, ChunkSource* source, ChunkTarget* 
                           wire::VersionRecord version, ChunksAtOnce at_once) {
   CO_ASSIGN_OR_RETURN(ChunkRefs top, chunks_of(version));
   Carrier carrier(executor, source, target, at_once);
+  if (version.kind() == wire::CHANGE_PUT && from_wire(version.parent())) carrier.expect_as_before();
   if (!version.has_version()) co_return co_await carrier.similar_lists(std::move(top), version.list_level());
   co_return co_await carrier.list(std::move(top), version.list_level());
 }
 
-Task<Result<Bytes>> RemoteChunks::chunk(ChunkRefInfo ref, uint32_t) {
+Task<Result<SentChunk>> ChunkSource::chunk_or_patch(ChunkRefInfo ref, uint32_t) {
+  CO_ASSIGN_OR_RETURN(Bytes bytes, co_await chunk(ref, 0));
+  co_return SentChunk{std::move(bytes)};
+}
+
+wire::FetchChunkRequest fetch_request(uint64_t file_id, const wire::VersionNumber& version,
+                                      const ChunkRefInfo& ref, uint32_t patch_bytes_max) {
   wire::FetchChunkRequest request;
-  request.set_file_id(file_id_);
+  request.set_file_id(file_id);
   request.set_hash(Bytes(ref.hash.view()));
-  *request.mutable_version() = version_;
+  *request.mutable_version() = version;
+  request.set_patch_bytes_max(patch_bytes_max);
+  if (patch_bytes_max > 0) request.set_size(ref.size);
+  return request;
+}
+
+Task<Result<Bytes>> RemoteChunks::chunk(ChunkRefInfo ref, uint32_t) {
+  CO_ASSIGN_OR_RETURN(SentChunk sent, co_await chunk_or_patch(ref, 0));
+  co_return std::move(sent.bytes);
+}
+
+Task<Result<SentChunk>> RemoteChunks::chunk_or_patch(ChunkRefInfo ref, uint32_t bytes_max) {
+  return fetch(fetch_request(file_id_, version_, ref, bytes_max));
+}
+
+Task<Result<SentChunk>> RemoteChunks::chunk_and_patch(ChunkRefInfo ref) {
+  wire::FetchChunkRequest request = fetch_request(file_id_, version_, ref, 0);
+  request.set_tells_patch(true);
+  return fetch(std::move(request));
+}
+
+Task<Result<SentChunk>> RemoteChunks::fetch(wire::FetchChunkRequest request) {
   CO_ASSIGN_OR_RETURN(Reply reply, co_await ask(wire::FETCH_CHUNK, request.SerializeAsString(), {}));
-  co_return std::move(reply.body);
+  CO_ASSIGN_OR_RETURN(auto message, parse_message<wire::FetchChunkReply>(reply.message));
+  SentChunk sent{std::move(reply.body)};
+  if (message.has_patch()) sent.patch = std::move(*message.mutable_patch());
+  co_return sent;
 }
 
 Task<Result<std::vector<uint32_t>>> RemoteChunks::missing(ChunkRefs list, uint32_t) {
@@ -319,16 +424,28 @@ Task<Result<std::vector<uint32_t>>> RemoteChunks::missing(ChunkRefs list, uint32
   for (const ChunkRefInfo& ref : list) request.add_hashes(Bytes(ref.hash.view()));
   CO_ASSIGN_OR_RETURN(Reply reply, co_await ask(wire::MISSING_CHUNKS, request.SerializeAsString(), {}));
   CO_ASSIGN_OR_RETURN(auto missing, parse_message<wire::MissingChunksReply>(reply.message));
+  if (!missing.missing().empty()) takes_patches_ = missing.takes_patches();
   co_return std::vector<uint32_t>(missing.missing().begin(), missing.missing().end());
 }
 
 Task<Status> RemoteChunks::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   wire::StoreChunkRequest request;
-  request.set_file_id(file_id_);
   request.set_hash(Bytes(ref.hash.view()));
-  request.set_epoch(acting_epoch());
   request.set_level(level);
-  auto stored = co_await ask(wire::STORE_CHUNK, request.SerializeAsString(), std::move(bytes));
+  return send(std::move(request), std::move(bytes), ref.size);
+}
+
+Task<Status> RemoteChunks::store_patch(ChunkRefInfo ref, ChunkPatch patch) {
+  wire::StoreChunkRequest request;
+  request.set_hash(Bytes(ref.hash.view()));
+  *request.mutable_patch() = std::move(patch.patch);
+  return send(std::move(request), std::move(patch.added), ref.size);
+}
+
+Task<Status> RemoteChunks::send(wire::StoreChunkRequest request, Bytes body, uint32_t) {
+  request.set_file_id(file_id_);
+  request.set_epoch(acting_epoch());
+  auto stored = co_await ask(wire::STORE_CHUNK, request.SerializeAsString(), std::move(body));
   if (!stored) co_return std::unexpected(stored.error());
   co_return Status{};
 }

@@ -14,16 +14,25 @@
 #include "common/env/sync.h"
 #include "common/env/task.h"
 #include "common/wire/frame.h"
+#include "common/wire/patches.h"
 #include "common/wire/peer.h"
 #include "common/wire/understudy.pb.h"
 
 namespace understudy {
+
+// A chunk, or what a patch adds. Neither: it would have been longer than was asked for.
+struct SentChunk {
+  Bytes bytes;
+  std::optional<wire::Patch> patch{};
+};
 
 // `level` says what a chunk is: 0, a part of the file; n, a list of chunks of level n - 1.
 class ChunkSource {
  public:
   virtual ~ChunkSource() = default;
   virtual Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) = 0;
+  // Of a part of the file.
+  virtual Task<Result<SentChunk>> chunk_or_patch(ChunkRefInfo ref, uint32_t bytes_max);
 };
 
 class ChunkTarget {
@@ -34,7 +43,16 @@ class ChunkTarget {
   // Until it wants so many bytes more. That time is not the line's.
   virtual Task<void> ready_for(uint64_t) { co_return; }
   virtual Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) = 0;
+  // Known once it has missed something.
+  virtual bool takes_patches() const { return false; }
+  virtual Task<Status> store_patch(ChunkRefInfo, ChunkPatch) {
+    co_return fail(Code::kNotFound, "no patch is taken here");
+  }
 };
+
+// `patch_bytes_max` 0: no patch.
+wire::FetchChunkRequest fetch_request(uint64_t file_id, const wire::VersionNumber& version,
+                                      const ChunkRefInfo& ref, uint32_t patch_bytes_max);
 
 // What a server elsewhere has of one version: FETCH_CHUNK, MISSING_CHUNKS and STORE_CHUNK, however they get
 // there.
@@ -45,15 +63,25 @@ class RemoteChunks : public ChunkSource, public ChunkTarget {
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override;
   Task<Result<std::vector<uint32_t>>> missing(ChunkRefs list, uint32_t level) override;
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override;
+  Task<Result<SentChunk>> chunk_or_patch(ChunkRefInfo ref, uint32_t bytes_max) override;
+  // The whole chunk, and the patch that the server knows for it.
+  Task<Result<SentChunk>> chunk_and_patch(ChunkRefInfo ref);
+  bool takes_patches() const override { return takes_patches_; }
+  Task<Status> store_patch(ChunkRefInfo ref, ChunkPatch patch) override;
 
  protected:
   virtual Task<Result<Reply>> ask(wire::MessageType type, Bytes message, Bytes body) = 0;
   // Under which epoch an acting primary takes chunks; 0: who stores them is none.
   virtual uint64_t acting_epoch() const { return 0; }
+  // Of a chunk that has `size`, whole or as a patch.
+  virtual Task<Status> send(wire::StoreChunkRequest request, Bytes body, uint32_t size);
 
  private:
+  Task<Result<SentChunk>> fetch(wire::FetchChunkRequest request);
+
   uint64_t file_id_;
   wire::VersionNumber version_;
+  bool takes_patches_ = false;
 };
 
 // CORRUPT: the record names a chunk without a hash.

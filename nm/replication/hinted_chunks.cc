@@ -11,23 +11,26 @@ namespace {
 
 constexpr size_t kListsRemembered = 16;
 
-// Notes which chunk its source cannot read. `at_hand` may be null.
+// Notes which chunk its source cannot read, and which patches that knows. `at_hand` may be null.
 class Watched final : public ChunkSource {
  public:
-  Watched(ChunkSource* source, const ChunksAtHand::OfFile* at_hand, std::optional<ChunkHash>* unreadable)
-      : source_(source), at_hand_(at_hand), unreadable_(unreadable) {}
-  Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override {
+  Watched(RemoteChunks* source, const ChunksAtHand::OfFile* at_hand, std::optional<ChunkHash>* unreadable, std::map<ChunkHash, wire::Patch>* patches)
+      : source_(source), at_hand_(at_hand), unreadable_(unreadable), patches_(patches) {}
+  Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t) override {
     if (at_hand_ != nullptr && at_hand_->contains(ref.hash.view())) co_return at_hand_->find(ref.hash.view())->second;
-    auto bytes = co_await source_->chunk(ref, level);
-    const Code why = bytes ? Code{} : bytes.error().code;
+    auto sent = co_await source_->chunk_and_patch(ref);
+    const Code why = sent ? Code{} : sent.error().code;
     if (why == Code::kCorrupt || why == Code::kNotFound) *unreadable_ = ref.hash;
-    co_return bytes;
+    CO_RETURN_IF_ERROR(sent);
+    if (sent->patch) (*patches_)[ref.hash] = *std::move(sent->patch);
+    co_return std::move(sent->bytes);
   }
 
  private:
-  ChunkSource* source_;
+  RemoteChunks* source_;
   const ChunksAtHand::OfFile* at_hand_;
   std::optional<ChunkHash>* unreadable_;
+  std::map<ChunkHash, wire::Patch>* patches_;
 };
 
 }  // namespace
@@ -44,7 +47,7 @@ void HintedChunks::note(const ChunkRefs& chunks, const google::protobuf::Repeate
   }
 }
 
-Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
+Task<Result<HintReader::Chunk>> HintedChunks::read(ChunkRefInfo ref, uint32_t level) {
   if (!places_.contains(ref.hash)) co_return fail(Code::kNotFound, "a chunk that the target was taken to have");
   const Place place = places_.at(ref.hash);
   CO_ASSIGN_OR_RETURN(auto chunk, co_await place.store->chunk(place.sync, place.lsn, Bytes(ref.hash.view())));
@@ -52,7 +55,19 @@ Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
     CO_ASSIGN_OR_RETURN(const ChunkRefs below, parse_list(chunk.bytes, level - 1));
     note(below, chunk.head.below(), place);
   }
+  co_return chunk;
+}
+
+Task<Result<Bytes>> HintedChunks::chunk(ChunkRefInfo ref, uint32_t level) {
+  CO_ASSIGN_OR_RETURN(auto chunk, co_await read(ref, level));
   co_return std::move(chunk.bytes);
+}
+
+Task<Result<SentChunk>> HintedChunks::chunk_or_patch(ChunkRefInfo ref, uint32_t bytes_max) {
+  CO_ASSIGN_OR_RETURN(auto chunk, co_await read(ref, 0));
+  SentChunk sent{std::move(chunk.bytes)};
+  if (chunk.head.has_patch()) sent = {added_bytes(runs_of(chunk.head.patch()), sent.bytes), chunk.head.patch()};
+  co_return sent.bytes.size() > bytes_max ? SentChunk() : std::move(sent);
 }
 
 Task<Status> HintedChunks::read_all(ChunkRefs refs, uint32_t level, Enclosing* into) {
@@ -60,7 +75,9 @@ Task<Status> HintedChunks::read_all(ChunkRefs refs, uint32_t level, Enclosing* i
     if (!places_.contains(ref.hash)) continue;
     if (into != nullptr && ref.size > into->room) co_return fail(Code::kNoSpace, "too much to be enclosed");
     if (into != nullptr) into->room -= ref.size;
-    CO_ASSIGN_OR_RETURN(Bytes bytes, co_await chunk(ref, level));
+    CO_ASSIGN_OR_RETURN(auto chunk, co_await read(ref, level));
+    if (into != nullptr && chunk.head.has_patch()) co_return fail(Code::kNoSpace, "it is shorter as a patch");
+    Bytes& bytes = chunk.bytes;
     places_.erase(ref.hash);  // A list may name it again.
     if (level > 0) {
       CO_ASSIGN_OR_RETURN(ChunkRefs below, parse_list(bytes, level - 1));
@@ -122,7 +139,7 @@ Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
   for (const ChunkRefInfo& ref : top_before) before_.chunks[before_.level].emplace(ref.hash, ref);
   ServerChunks from(links_, source_, version);
   const ChunksAtHand::OfFile* at_hand = at_hand_ == nullptr ? nullptr : at_hand_->of(file_id_);
-  Watched watched(&from, at_hand, &unreadable_);
+  Watched watched(&from, at_hand, &unreadable_, &patches_);
   // What does not travel says nothing of the line. Other versions may need many older chunks.
   const ChunksAtOnce at_once = at_hand != nullptr && changes_a_part(version) ? ChunksAtOnce{.chunks = 1, .lists = 1} : at_once_;
   CO_RETURN_IF_ERROR(co_await carry_chunks(executor_, &watched, this, version, at_once));
@@ -237,6 +254,7 @@ Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   head.set_file_id(file_id_);
   head.set_hash(Bytes(ref.hash.view()));
   head.set_level(level);
+  if (auto patch = patches_.extract(ref.hash)) *head.mutable_patch() = std::move(patch.mapped());
   if (level > 0) {
     CO_ASSIGN_OR_RETURN(const ChunkRefs below, parse_list(bytes, level - 1));
     for (const ChunkRefInfo& one : below) head.add_below(number(place_of(one.hash, level - 1)));

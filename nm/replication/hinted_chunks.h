@@ -33,9 +33,10 @@ class HintedChunks final : public ChunkSource {
   void add(HintReader* store, bool sync, const wire::HintRecord& hint);
   // NOT_FOUND: the target was taken to have it.
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override;
+  Task<Result<SentChunk>> chunk_or_patch(ChunkRefInfo ref, uint32_t bytes_max) override;
   // Reads all that the hints keep of these, and below them, and forgets it.
   Task<Status> verify(ChunkRefs refs, uint32_t level);
-  // The same of a version that was added, which outlives it. Nothing: one cannot be read, or they are more than `bytes_max`.
+  // The same of a version that was added, which outlives it. Nothing: one cannot be read or has a patch, or they are more than `bytes_max`.
   Task<std::optional<wire::Enclosure>> enclose(const wire::VersionRecord* version, uint64_t bytes_max);
 
  private:
@@ -49,6 +50,7 @@ class HintedChunks final : public ChunkSource {
     uint64_t room;
     wire::Enclosure chunks;
   };
+  Task<Result<HintReader::Chunk>> read(ChunkRefInfo ref, uint32_t level);
   // Each chunk once, lists behind what they name. `into` may be null.
   Task<Status> read_all(ChunkRefs refs, uint32_t level, Enclosing* into);
   void note(const ChunkRefs& chunks, const google::protobuf::RepeatedField<uint64_t>& lsns, Place where);
@@ -130,6 +132,7 @@ class HintWriter final : private ChunkTarget {
   Lsn first_{UINT64_MAX};
   std::map<ChunkHash, Lsn> stored_;
   StoredChunks contents_;
+  std::map<ChunkHash, wire::Patch> patches_;  // Of the chunks that have come and are not stored yet.
   // Of the version that is being kept: the one before it, down to `level`, by level.
   struct Before {
     wire::VersionRecord record;

@@ -45,17 +45,17 @@ class PartitionCopy::Receiving final : public ServerChunks {
     if (!copy_->hurry_ && copy_->may_go_on())
       co_await copy_->pace_->take(bytes, copy_->move_.from, copy_->move_.to);
   }
-  Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
+
+ protected:
+  Task<Status> send(wire::StoreChunkRequest request, Bytes body, uint32_t size) override {
     CO_RETURN_IF_ERROR(copy_->may_go_on());
     CO_RETURN_IF_ERROR(copy_->check_room());
-    auto storing = ServerChunks::store(ref, level, std::move(bytes));
+    auto storing = ServerChunks::send(std::move(request), std::move(body), size);
     CO_RETURN_IF_ERROR(co_await storing);
-    copy_->progress_.relayed_bytes += ref.size / copy_->targets_.size();
+    copy_->progress_.relayed_bytes += size / copy_->targets_.size();
     copy_->progress_.advanced = true;
     co_return Status{};
   }
-
- protected:
   uint64_t acting_epoch() const override {
     const auto [server, pair, partner, acting] = copy_->catalogue_->half(target_);
     return pair != nullptr && acting == server ? number(pair->epoch) : 0;

@@ -287,19 +287,18 @@ class ReplicationWorker::Receiving final : public ServerChunks {
     const Server* server = worker_->catalogue_->server(worker_->target_);
     if (!worker_->catalogue_->last_promised(server->id, file_)) co_await worker_->pace(bytes);
   }
-  Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override {
+
+ protected:
+  Task<Status> send(wire::StoreChunkRequest request, Bytes body, uint32_t size) override {
     // A slow copy may not even notice a restart, and the comparison waits for its end.
     if (worker_->is_limited() && doubts_ != worker_->doubts_)
       co_return fail(Code::kUnavailable, worker_->target_ + " is to be compared anew");
-    const uint64_t size = bytes.size();
-    auto storing = ServerChunks::store(ref, level, std::move(bytes));
+    auto storing = ServerChunks::send(std::move(request), std::move(body), size);
     CO_RETURN_IF_ERROR(co_await storing);
     if (auto carried = worker_->under_way_.find(file_); carried != worker_->under_way_.end())
       carried->second += size;
     co_return Status{};
   }
-
- protected:
   // To an acting primary only what comes back goes (nm/replication/rescue.h).
   uint64_t acting_epoch() const override {
     const auto [server, pair, partner, acting] = worker_->catalogue_->half(worker_->target_);

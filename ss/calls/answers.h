@@ -4,6 +4,7 @@
 
 #include <utility>
 
+#include "common/base/chunk_cutter.h"
 #include "common/wire/call.h"
 #include "ss/serving/server_state.h"
 #include "common/wire/convert.h"
@@ -15,6 +16,14 @@ inline Task<Result<Reply>> refuse(Code code, std::string message) {
 }
 inline Task<Result<Reply>> refuse(Error error) { co_return std::unexpected(std::move(error)); }
 inline Task<Result<Reply>> refuse_damaged() { return refuse(Code::kInvalid, "the message is damaged"); }
+
+inline Status check_body(const Bytes& body) {
+  if (body.size() > kChunkSizeMax) {
+    return fail(Code::kInvalid,
+                "a body is at most " + std::to_string(kChunkSizeMax) + " bytes; stage it in chunks");
+  }
+  return {};
+}
 
 // Parses `message` and calls self->method(request).
 template <class Request, class Self>

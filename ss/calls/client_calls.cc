@@ -10,6 +10,7 @@
 #include "common/env/aside.h"
 #include "common/wire/answer_room.h"
 #include "common/wire/moves.pb.h"
+#include "common/wire/patch_work.h"
 #include "common/wire/peer_crowd.h"
 #include "common/wire/read_files.h"
 #include "common/wire/shown_fields.h"
@@ -23,14 +24,6 @@
 
 namespace understudy {
 namespace {
-
-Status check_body(const Bytes& body) {
-  if (body.size() > kChunkSizeMax) {
-    return fail(Code::kInvalid,
-                "a body is at most " + std::to_string(kChunkSizeMax) + " bytes; stage it in chunks");
-  }
-  return {};
-}
 
 }  // namespace
 
@@ -206,6 +199,8 @@ Task<Result<Reply>> ClientCalls::handle(Peer* peer, uint16_t type, const Bytes& 
     case wire::APPEND: return change(&ClientCalls::append, message, std::move(asker), body);
     case wire::STAGE: return change(&ClientCalls::stage, message, std::move(asker), body);
     case wire::STAGE_KNOWN: return change(&ClientCalls::stage_known, message, std::move(asker));
+    case wire::PATCH_BASE: return change(&ClientCalls::patch_base, message, std::move(asker));
+    case wire::STAGE_PATCH: return change(&ClientCalls::stage_patch, message, std::move(asker), body);
     case wire::COMMIT: return change(&ClientCalls::commit, message, std::move(asker));
     case wire::UNDO: return change(&ClientCalls::undo, message, std::move(asker));
     case wire::CHECKPOINT: return change(&ClientCalls::checkpoint, message, std::move(asker));
@@ -337,6 +332,7 @@ Result<Task<Result<VersionInfo>>> ClientCalls::put_content(wire::PutRequest& req
   change.attributes = attributes_of(request);
   change.exclusive = request.exclusive();
   change.expected = from_wire(request.expected());
+  change.kept_bytes = asker.kept_bytes;
   change.more_follow = asker.name_node && request.more_follow();
   if (asker.name_node) change.made_us = request.brought().time_us();
   change.rescued = change.made_us != 0;
@@ -382,55 +378,6 @@ Task<Result<VersionInfo>> ClientCalls::append_behind(Change change, Bytes conten
   CO_ASSIGN_OR_RETURN(VersionInfo done, co_await state_->store->append(std::move(change), std::move(content)));
   co_await state_->edits.on_append(file, done);
   co_return done;
-}
-
-Task<Result<Reply>> ClientCalls::stage(wire::StageRequest request, Asker asker, Bytes body) {
-  FileId file{request.file_id()};
-  if (file == kNoFile || body.empty()) {
-    co_return fail(Code::kInvalid, "a staged chunk names its file and has bytes");
-  }
-  CO_RETURN_IF_ERROR(check_body(body));
-  // Only the commit needs the lease; but who does not serve will not commit it either.
-  if (state_->fence.serving() == kNoEpoch) {
-    co_return fail(Code::kMoved, "this server is not the acting primary");
-  }
-  CO_RETURN_IF_ERROR(state_->uploads.check(file, request.upload_id(), request.index()));
-  uint64_t size = body.size();
-  co_await state_->staging.acquire(size);
-  const SemaphoreTurn room(&state_->staging, size);
-  auto staging = state_->store->stage(file, std::move(body), std::bind_front(&SecondCopies::staged, state_->second_copies, file, request.index()));
-  co_return staged(file, request.upload_id(), request.index(), co_await staging);
-}
-
-Result<Reply> ClientCalls::staged(FileId file, uint64_t upload, uint64_t index, Result<ChunkRefInfo> chunk) {
-  if (!chunk) {
-    if (chunk.error().code == Code::kNoSpace) state_->uploads.did_not_fit(file, upload, index);
-    return std::unexpected(std::move(chunk).error());
-  }
-  wire::StageReply reply;
-  reply.set_staged(state_->uploads.add(file, upload, index, *chunk));
-  reply.set_takes_runs(true);
-  return make_reply(reply);
-}
-
-Task<Result<Reply>> ClientCalls::stage_known(wire::StageKnownRequest request, Asker asker) {
-  const FileId file{request.file_id()};
-  ChunkHash hash;
-  if (file == kNoFile || !parse_chunk_hash(request.hash(), hash)) co_return fail(Code::kInvalid, "a staged chunk names its file and itself");
-  if (state_->fence.serving() == kNoEpoch) co_return fail(Code::kMoved, "this server is not the acting primary");
-  if (request.repeats() >= kZeroChunksInRun || (request.repeats() > 0 && hash != zero_chunk_hash(kChunkSizeMax)))
-    co_return fail(Code::kInvalid, "only the largest zero chunk is staged in runs, of " + std::to_string(kZeroChunksInRun) + " at most");
-  const uint64_t size = std::min<uint64_t>(request.size(), kChunkSizeMax);
-  co_await state_->staging.acquire(size);
-  const SemaphoreTurn room(&state_->staging, size);
-  const ChunkRefInfo chunk{hash, request.size()};
-  for (uint64_t index = request.index();; ++index) {
-    CO_RETURN_IF_ERROR(state_->uploads.check(file, request.upload_id(), index));
-    const Status known = co_await state_->store->stage_known(file, chunk);
-    if (!known) co_return staged(file, request.upload_id(), index, std::unexpected(known.error()));
-    if (index == request.index() + request.repeats()) co_return staged(file, request.upload_id(), index, chunk);
-    state_->uploads.add(file, request.upload_id(), index, chunk);
-  }
 }
 
 Task<Result<Reply>> ClientCalls::commit(wire::CommitRequest request, Asker asker) {
@@ -557,11 +504,7 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   wire::ReadReply message;
   if (request.listed() && size > 0) {
     CO_ASSIGN_OR_RETURN(const ChunkRefs chunks, co_await state_->store->chunks_from(file, version.version, request.offset()));
-    for (const ChunkRefInfo& chunk : chunks) {
-      wire::ChunkRef* listed = message.add_chunks();
-      listed->set_hash(Bytes(chunk.hash.view()));
-      listed->set_size(chunk.size);
-    }
+    for (const ChunkRefInfo& chunk : chunks) *message.add_chunks() = to_wire(chunk);
   }
   AnswerRoom room(asker.reads_many ? nullptr : asker.peer, size);
   if (size > 0 && message.chunks().empty()) {
@@ -587,8 +530,16 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
       const ChunkHash hash = co_await hash_aside(state_->env, std::exchange(reply.body, {}));
       message.set_hash(Bytes(hash.view()));
     }
+  } else if (request.has_sums()) {
+    const CopiedRuns runs = co_await find_blocks_aside(state_->env, std::move(*request.mutable_sums()), reply.body);
+    if (!runs.empty()) {
+      *message.mutable_patch() = patch_of(runs);
+      reply.body = added_bytes(runs, reply.body);
+    }
+    message.set_left_out(reply.body.size() > request.body_max());
+    if (message.left_out()) reply.body = {};
   }
-  if (request.counts_zeros() && is_zeros(reply.body)) {
+  if (request.counts_zeros() && !message.has_patch() && is_zeros(reply.body)) {
     message.set_zeros(static_cast<uint32_t>(std::exchange(reply.body, {}).size()));
   }
   // The answer must be true when it leaves, not when it was begun.

@@ -22,8 +22,10 @@ namespace understudy {
 class ReplicaCalls;
 
 namespace wire {
+class PatchBaseRequest;
 class PutFilesRequest;
 class StageKnownRequest;
+class StagePatchRequest;
 }  // namespace wire
 
 class ClientCalls : public PeerHandler {
@@ -71,6 +73,7 @@ class ClientCalls : public PeerHandler {
     int64_t past_from_us = 0;  // PastWindow's.
     bool of_many = false;      // It has more than kFewAtOnce under way.
     bool reads_many = false;   // In one request, which has room for their answers.
+    uint32_t kept_bytes = 0;   // As in Change.
   };
   static constexpr size_t kFewAtOnce = 3;
   static Result<VersionInfo> of_asker(Result<VersionInfo> done, const std::string& user);
@@ -118,8 +121,11 @@ class ClientCalls : public PeerHandler {
   // Both pointers outlive the task.
   Task<void> put_one(wire::PutRequest* request, Asker asker, Bytes content, std::optional<Result<VersionInfo>>* done);
   Task<Result<Reply>> append(wire::AppendRequest request, Asker asker, Bytes body);
+  // The chunks of uploads: stage_calls.cc.
   Task<Result<Reply>> stage(wire::StageRequest request, Asker asker, Bytes body);
   Task<Result<Reply>> stage_known(wire::StageKnownRequest request, Asker asker);
+  Task<Result<Reply>> patch_base(wire::PatchBaseRequest request, Asker asker);
+  Task<Result<Reply>> stage_patch(wire::StagePatchRequest request, Asker asker, Bytes body);
   Result<Reply> staged(FileId file, uint64_t upload, uint64_t index, Result<ChunkRefInfo> chunk);
   Task<Result<Reply>> commit(wire::CommitRequest request, Asker asker);
   Task<Result<Reply>> undo(wire::UndoRequest request, Asker asker);

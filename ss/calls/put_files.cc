@@ -90,7 +90,9 @@ Task<Result<Reply>> ClientCalls::put_files(wire::PutFilesRequest request, Asker 
     }
     Bytes content = std::move(kept[i].content).value_or(Bytes());
     content.append(body, offsets[i], offsets[i + 1] - offsets[i]);
-    putting.spawn(put_one(file->mutable_put(), asker, std::move(content), &done[i]));
+    Asker own = asker;
+    own.kept_bytes = file->kept();
+    putting.spawn(put_one(file->mutable_put(), std::move(own), std::move(content), &done[i]));
   });
   for (const auto& file : request.files()) {
     offsets.push_back(offsets.back() + file.size() - file.kept());

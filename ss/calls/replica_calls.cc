@@ -327,7 +327,10 @@ Task<Result<Reply>> ReplicaCalls::store_chunk(wire::StoreChunkRequest request, B
   }
   ChunkHash hash;
   if (!parse_chunk_hash(request.hash(), hash)) co_return fail(Code::kInvalid, "a chunk's hash is 32 bytes");
-  CO_RETURN_IF_ERROR(co_await state_->store->store_chunk(FileId{request.file_id()}, hash, request.level(), std::move(body)));
+  const FileId file{request.file_id()};
+  auto storing = request.has_patch() ? state_->store->store_patch(file, hash, {std::move(*request.mutable_patch()), std::move(body)}, /*enclosed=*/false)
+                                     : state_->store->store_chunk(file, hash, request.level(), std::move(body));
+  CO_RETURN_IF_ERROR(co_await storing);
   co_return make_reply(wire::Done());
 }
 
@@ -357,11 +360,11 @@ Task<Result<Reply>> ReplicaCalls::fetch(wire::FetchRequest request) {
 }
 
 Task<Result<Reply>> ReplicaCalls::fetch_chunk(wire::FetchChunkRequest request) {
-  const FileId file{request.file_id()};
-  CO_ASSIGN_OR_RETURN(Bytes chunk, co_await state_->store->fetch_chunk(std::move(request)));
-  state_->sync_writes->chunk_leaves(file, chunk.size());
-  Reply reply = make_reply(wire::FetchChunkReply());
-  reply.body = std::move(chunk);
+  CO_ASSIGN_OR_RETURN(SentChunk sent, co_await send_chunk(state_, std::move(request)));
+  wire::FetchChunkReply message;
+  if (sent.patch) *message.mutable_patch() = *std::move(sent.patch);
+  Reply reply = make_reply(message);
+  reply.body = std::move(sent.bytes);
   co_return reply;
 }
 

@@ -6,8 +6,14 @@ namespace understudy {
 namespace {
 
 Task<void> store_one(FileStore* store, ChunkHash hash, wire::EnclosedChunk* chunk) {
-  auto storing = store->store_enclosed(FileId{chunk->file_id()}, hash, chunk->level(),
-                                       std::move(*chunk->mutable_content()));
+  const FileId file{chunk->file_id()};
+  auto* patched = chunk->has_patched() ? chunk->mutable_patched() : nullptr;
+  auto storing =
+      patched == nullptr
+          ? store->store_enclosed(file, hash, chunk->level(), std::move(*chunk->mutable_content()))
+          : store->store_patch(file, hash,
+                               {std::move(*patched->mutable_patch()), std::move(*patched->mutable_added())},
+                               /*enclosed=*/true);
   (void)co_await storing;
 }
 
@@ -26,13 +32,31 @@ Task<Result<Reply>> OtherHalfChunks::ask(wire::MessageType type, Bytes message, 
   co_return co_await link_->ask(other_, type, std::move(message), timeout_, std::move(body));
 }
 
+Task<Result<SentChunk>> send_chunk(ServerState* state, wire::FetchChunkRequest request) {
+  const FileId file{request.file_id()};
+  const uint32_t bytes_max = request.patch_bytes_max();
+  SentChunk sent;
+  if (ChunkHash hash; (bytes_max > 0 || request.tells_patch()) && parse_chunk_hash(request.hash(), hash))
+    sent.patch = state->store->known_patch(file, hash);
+  const CopiedRuns runs = sent.patch && bytes_max > 0 ? runs_of(*sent.patch) : CopiedRuns();
+  if (request.size() > bytes_max + copied_bytes(runs)) co_return SentChunk();
+  CO_ASSIGN_OR_RETURN(sent.bytes, co_await state->store->fetch_chunk(std::move(request)));
+  state->sync_writes->chunk_leaves(file, sent.bytes.size());
+  if (!runs.empty()) sent.bytes = added_bytes(runs, sent.bytes);
+  co_return sent;
+}
+
 Task<Result<Bytes>> OwnChunks::chunk(ChunkRefInfo ref, uint32_t) {
-  wire::FetchChunkRequest request;
-  request.set_file_id(file_id_);
-  request.set_hash(Bytes(ref.hash.view()));
-  *request.mutable_version() = version_;
-  state_->sync_writes->chunk_leaves(FileId{file_id_}, ref.size);
-  return state_->store->fetch_chunk(std::move(request));
+  CO_ASSIGN_OR_RETURN(SentChunk sent, co_await chunk_or_patch(ref, 0));
+  co_return std::move(sent.bytes);
+}
+
+Task<Result<SentChunk>> OwnChunks::chunk_or_patch(ChunkRefInfo ref, uint32_t bytes_max) {
+  return send_chunk(state_, fetch_request(file_id_, version_, ref, bytes_max));
+}
+
+Task<Status> OwnChunks::store_patch(ChunkRefInfo ref, ChunkPatch patch) {
+  return state_->store->store_patch(FileId{file_id_}, ref.hash, std::move(patch), /*enclosed=*/false);
 }
 
 Task<Result<std::vector<uint32_t>>> OwnChunks::missing(ChunkRefs list, uint32_t) {
@@ -60,7 +84,8 @@ Task<void> store_enclosed(ServerState* state, wire::ApplyRequest* request) {
   for (wire::EnclosedChunk& chunk : *enclosed.mutable_chunks()) {
     if (chunk.level() > 0) co_await storing.join();
     ChunkHash hash;
-    if (!takes_chunks(state, request->arriving()) || !parse_chunk_hash(chunk.hash(), hash)) break;
+    const Bytes& name = chunk.has_patched() ? chunk.patched().chunk().hash() : chunk.hash();
+    if (!takes_chunks(state, request->arriving()) || !parse_chunk_hash(name, hash)) break;
     storing.spawn(store_one(state->store, hash, &chunk));
   }
   co_await storing.join();

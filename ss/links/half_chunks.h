@@ -33,6 +33,9 @@ class OtherHalfChunks final : public RemoteChunks {
   uint64_t hang_ups_ = link_->hang_ups();
 };
 
+// The answer to a FETCH_CHUNK.
+Task<Result<SentChunk>> send_chunk(ServerState* state, wire::FetchChunkRequest request);
+
 // This half's own store.
 class OwnChunks final : public ChunkSource, public ChunkTarget {
  public:
@@ -42,6 +45,9 @@ class OwnChunks final : public ChunkSource, public ChunkTarget {
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override;
   Task<Result<std::vector<uint32_t>>> missing(ChunkRefs list, uint32_t level) override;
   Task<Status> store(ChunkRefInfo ref, uint32_t level, Bytes bytes) override;
+  Task<Result<SentChunk>> chunk_or_patch(ChunkRefInfo ref, uint32_t bytes_max) override;
+  bool takes_patches() const override { return true; }
+  Task<Status> store_patch(ChunkRefInfo ref, ChunkPatch patch) override;
 
  private:
   ServerState* state_;

@@ -316,7 +316,7 @@ Task<void> SyncWrites::send(Push* push, SecondHolders::Load load) {
   const bool enclosed = load.enclosed.has_value();
   for (int i = 0; enclosed && i < load.enclosed->chunks_size(); ++i) {
     const wire::EnclosedChunk& chunk = load.enclosed->chunks(i);
-    chunk_leaves(FileId{chunk.file_id()}, chunk.content().size());
+    chunk_leaves(FileId{chunk.file_id()}, chunk.content().size() + chunk.patched().chunk().size());
   }
   uint64_t bytes = enclosed_bytes;
   for (const auto& version : load.versions) bytes += version.ByteSizeLong();

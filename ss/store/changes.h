@@ -12,6 +12,7 @@
 #include <optional>
 #include <vector>
 
+#include "ss/core/known_patches.h"
 #include "ss/store/file_gates.h"
 #include "ss/store/typed_text.h"
 #include "ss/store/versions.h"
@@ -20,11 +21,12 @@ namespace understudy {
 
 class Changes {
  public:
-  Changes(StoreCore& core, Contents& contents, Versions& versions)
+  Changes(StoreCore& core, Contents& contents, Versions& versions, KnownPatches& patches)
       : core_(core),
         env_(core.env()),
         contents_(contents),
         versions_(versions),
+        patches_(patches),
         typed_text_(env_, contents),
         appending_(env_.executor) {}
 
@@ -40,7 +42,9 @@ class Changes {
   Task<Result<VersionInfo>> checkpoint(Change change);
   Task<Result<VersionInfo>> revert(Change change);
   Task<Result<VersionInfo>> put_same(Change change);
-  Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, FileStore::NewChunk is_new);
+  // NOT_FOUND: it has another hash than the `wanted` one.
+  Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, FileStore::NewChunk is_new,
+                                   std::optional<ChunkHash> wanted = {});
   Task<Status> stage_known(FileId file, ChunkRefInfo chunk);
   void unpin(FileId file, const ChunkRefs& chunks);
   Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append);
@@ -70,6 +74,8 @@ class Changes {
   static Status check_epoch(const Change& change, const Head& head);
   Result<StoredVersionRef> append_change(const Change& change, const Head& head, Content content);
   Task<Result<VersionInfo>> put_in_chunks(Change change, Bytes bytes);
+  // `fresh` outlives the task.
+  Task<void> note_kept(FileId file, uint32_t kept_bytes, const std::vector<HashedChunk>* fresh);
   Task<Result<VersionInfo>> finish(StoredVersionRef version);
   Task<Result<VersionInfo>> submit(Change change, Content content, FileGates::Hold turn = {});
   Task<Status> check_room_for(Change change, StoredVersionRef content);
@@ -104,6 +110,7 @@ class Changes {
   Env& env_;
   Contents& contents_;
   Versions& versions_;
+  KnownPatches& patches_;
   TypedText typed_text_;
   // Held from an append's look at the head until its version is appended, and not while that becomes durable.
   FileGates appending_;

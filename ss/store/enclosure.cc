@@ -19,8 +19,14 @@ constexpr uint32_t kFilesInTurn = 16;
 // Nothing is repaired here: who meets damage leaves it to the carrier.
 class Encloser {
  public:
-  Encloser(StoreCore* core, Contents* contents, const wire::FetchedFile* fetched, uint64_t bytes_max)
-      : core_(core), contents_(contents), fetched_(fetched), file_{fetched->file_id()}, room_(bytes_max) {}
+  Encloser(StoreCore* core, Contents* contents, const wire::FetchedFile* fetched, uint64_t bytes_max,
+           const KnownPatches* patches = nullptr)
+      : core_(core),
+        contents_(contents),
+        patches_(patches),
+        fetched_(fetched),
+        file_{fetched->file_id()},
+        room_(bytes_max) {}
 
   // False: they do not fit. Only lists are read yet.
   Task<bool> choose() {
@@ -77,11 +83,19 @@ class Encloser {
   Task<void> read_chunk(wire::EnclosedChunk* chunk, ChunkRefInfo ref) {
     auto bytes = co_await contents_->read_chunk_here(file_, ref, Through::kForCopy);
     unreadable_ = unreadable_ || !bytes;
-    if (bytes) chunk->set_content(*std::move(bytes));
+    if (!bytes) co_return;
+    auto patch = patches_ == nullptr ? std::nullopt : patches_->find(file_, ref.hash);
+    if (!patch) co_return chunk->set_content(*std::move(bytes));
+    chunk->clear_hash();
+    auto* patched = chunk->mutable_patched();
+    *patched->mutable_chunk() = to_wire(ref);
+    patched->set_added(added_bytes(runs_of(*patch), *bytes));
+    *patched->mutable_patch() = *std::move(patch);
   }
 
   StoreCore* core_;
   Contents* contents_;
+  const KnownPatches* patches_;
   const wire::FetchedFile* fetched_;
   FileId file_;
   Lsn from_ = kNoLsn;
@@ -111,9 +125,10 @@ uint64_t few_bytes_for(const wire::VersionRecord& version, bool moves) {
 }
 
 Task<std::optional<wire::Enclosure>> enclose_new_chunks(StoreCore* core, Contents* contents,
+                                                        const KnownPatches* patches,
                                                         const wire::FetchedFile* fetched,
                                                         uint64_t bytes_max) {
-  Encloser encloser(core, contents, fetched, bytes_max);
+  Encloser encloser(core, contents, fetched, bytes_max, patches);
   if (!co_await encloser.choose()) co_return std::nullopt;
   co_return co_await encloser.read();
 }

@@ -6,6 +6,7 @@
 #include <optional>
 #include <vector>
 
+#include "ss/core/known_patches.h"
 #include "ss/store/contents.h"
 
 namespace understudy {
@@ -15,6 +16,7 @@ uint64_t few_bytes_for(const wire::VersionRecord& version, bool moves);
 
 // As FileStore has them. The pointers outlive the calls.
 Task<std::optional<wire::Enclosure>> enclose_new_chunks(StoreCore* core, Contents* contents,
+                                                        const KnownPatches* patches,
                                                         const wire::FetchedFile* fetched, uint64_t bytes_max);
 Task<void> enclose_few_chunks(StoreCore* core, Contents* contents, std::vector<wire::FetchedFile*> files,
                               uint64_t bytes_max, bool moves);

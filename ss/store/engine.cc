@@ -22,7 +22,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
       versions_(core_, contents_),
       read_pins_(env),
       reader_(core_, contents_, versions_, read_pins_),
-      changes_(core_, contents_, versions_),
+      changes_(core_, contents_, versions_, known_patches_),
       source_(core_, contents_, read_pins_, &empty_versions_),
       target_(core_, contents_),
       inventory_(core_, versions_),
@@ -60,6 +60,28 @@ Task<Status> StoreEngine::start() {
   tasks_.spawn(core_.reserve().keep([this](bool) { tell_room(); }));
   tasks_.spawn(watch_room());
   co_return Status{};
+}
+
+Task<Result<ChunkRefInfo>> StoreEngine::stage_patch(FileId file, ChunkHash hash, ChunkPatch patch, NewChunk is_new) {
+  const bool is_passed_on = patch.is_worth_passing_on();
+  CO_ASSIGN_OR_RETURN(Bytes bytes, co_await bases_.patched(file, &patch, Through::kCache));
+  CO_ASSIGN_OR_RETURN(const ChunkRefInfo chunk, co_await changes_.stage(file, std::move(bytes), is_passed_on ? NewChunk() : std::move(is_new), hash));
+  if (is_passed_on) known_patches_.note(file, hash, patch.patch);
+  co_return chunk;
+}
+
+Task<Status> StoreEngine::take_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content, bool enclosed) {
+  const ChunksUnderWay::Turn turn(&arriving_, file, hash);
+  auto plainly = target_.store_chunk(file, hash, level, std::move(content), enclosed);
+  auto storing = enclosed ? let_in(file, std::move(plainly)) : std::move(plainly);
+  co_return co_await storing;
+}
+
+Task<Status> StoreEngine::store_patch(FileId file, ChunkHash hash, ChunkPatch patch, bool enclosed) {
+  const ChunksUnderWay::Turn turn(&arriving_, file, hash);
+  co_await turn.wait_for_base(&patch.patch);
+  CO_ASSIGN_OR_RETURN(Bytes bytes, co_await bases_.patched(file, &patch, Through::kForCopy));
+  co_return co_await take_chunk(file, hash, 0, std::move(bytes), enclosed);
 }
 
 Task<Result<wire::ApplyReply>> StoreEngine::apply(wire::ApplyRequest request) {

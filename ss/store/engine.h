@@ -3,7 +3,7 @@
 // it:
 //   core             the log, the index that is fed from it, the open heads
 //   contents         versions and chunks, read and verified
-//   versions         what there is of a file; reader: its bytes
+//   versions         what there is of a file; reader: its bytes; patch_bases: what patches build on
 //   changes          what an acting primary appends
 //   replica_source   what the other half is given; replica_target: what this one takes in; inventory: what is
 //   compared compactor        space given back; trimmer: what retention takes, chunk_freer: chunks that
@@ -15,11 +15,13 @@
 #include <string>
 #include <vector>
 
+#include "common/wire/patch_work.h"
 #include "ss/store/changes.h"
 #include "ss/store/enclosure.h"
 #include "ss/store/inventory.h"
 #include "ss/store/moved_files.h"
 #include "ss/store/past_repair.h"
+#include "ss/store/patch_bases.h"
 #include "ss/store/reader.h"
 #include "ss/store/replica_source.h"
 #include "ss/store/replica_target.h"
@@ -74,6 +76,8 @@ class StoreEngine final : public FileStore {
   Task<Status> stage_known(FileId file, ChunkRefInfo chunk) override {
     return changes_.stage_known(file, chunk);
   }
+  Task<Result<wire::PatchBaseReply>> patch_base(wire::PatchBaseRequest request) override { return bases_.offer(std::move(request)); }
+  Task<Result<ChunkRefInfo>> stage_patch(FileId file, ChunkHash hash, ChunkPatch patch, NewChunk is_new) override;
   void unpin(FileId file, const ChunkRefs& chunks) override { changes_.unpin(file, chunks); }
   Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append) override {
     const FileId file = change.file;
@@ -156,7 +160,7 @@ class StoreEngine final : public FileStore {
   }
   Task<std::optional<wire::Enclosure>> enclose(const wire::FetchedFile* fetched,
                                                uint64_t bytes_max) override {
-    return enclose_new_chunks(&core_, &contents_, fetched, bytes_max);
+    return enclose_new_chunks(&core_, &contents_, &known_patches_, fetched, bytes_max);
   }
   Task<void> enclose_few(std::vector<wire::FetchedFile*> files, uint64_t bytes_max, bool moves) override {
     return enclose_few_chunks(&core_, &contents_, std::move(files), bytes_max, moves);
@@ -165,10 +169,12 @@ class StoreEngine final : public FileStore {
     return target_.missing_chunks(std::move(request));
   }
   Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) override {
-    return target_.store_chunk(file, hash, level, std::move(content), /*enclosed=*/false);
+    return take_chunk(file, hash, level, std::move(content), /*enclosed=*/false);
   }
+  std::optional<wire::Patch> known_patch(FileId file, const ChunkHash& hash) const override { return known_patches_.find(file, hash); }
+  Task<Status> store_patch(FileId file, ChunkHash hash, ChunkPatch patch, bool enclosed) override;
   Task<Status> store_enclosed(FileId file, ChunkHash hash, uint32_t level, Bytes content) override {
-    return let_in(file, target_.store_chunk(file, hash, level, std::move(content), /*enclosed=*/true));
+    return take_chunk(file, hash, level, std::move(content), /*enclosed=*/true);
   }
   Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) override;
   Task<Result<wire::SetAsideReply>> set_aside(wire::SetAsideRequest request) override {
@@ -226,6 +232,7 @@ class StoreEngine final : public FileStore {
     co_return co_await change;
   }
   Task<Result<wire::ApplyReply>> apply_moved(wire::ApplyRequest request);
+  Task<Status> take_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content, bool enclosed);
   Task<void> watch_room();
   void tell_room();
 
@@ -234,6 +241,9 @@ class StoreEngine final : public FileStore {
   Versions versions_;
   ReadPins read_pins_;
   Reader reader_;
+  PatchBases bases_{core_, contents_, versions_};
+  KnownPatches known_patches_;
+  ChunksUnderWay arriving_{core_.env().executor};
   Changes changes_;
   ReplicaSource source_;
   ReplicaTarget target_;

@@ -23,6 +23,8 @@
 #include "common/env/env.h"
 #include "common/env/task.h"
 #include "common/wire/integrity.pb.h"
+#include "common/wire/patches.h"
+#include "common/wire/trees.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "common/base/replicated.h"
 #include "ss/index/records.h"
@@ -57,6 +59,7 @@ struct Change {
   bool more_follow = false;  // Of what comes back from the other half, a newer one is yet to follow.
   bool rescued = false;      // It comes back from the other half.
   int64_t made_us = 0;       // Of what comes back: when it was made there.
+  uint32_t kept_bytes = 0;   // Of a PUT: so many at its beginning were the whole of the newest version.
 };
 
 // A run of bytes that is replaced.
@@ -219,6 +222,11 @@ class FileStore {
   virtual Task<Result<ChunkRefInfo>> stage(FileId file, Bytes content, NewChunk is_new = {}) = 0;
   // The same of one that the file has, if that can be read here; else NOT_FOUND.
   virtual Task<Status> stage_known(FileId file, ChunkRefInfo chunk) = 0;
+  // Sums of the newest version's blocks near a place.
+  virtual Task<Result<wire::PatchBaseReply>> patch_base(wire::PatchBaseRequest request) = 0;
+  // stage() of what a patch makes. NOT_FOUND: that has another hash, or the base cannot be read here.
+  // `is_new` is not shown one that the other half can get as a patch.
+  virtual Task<Result<ChunkRefInfo>> stage_patch(FileId file, ChunkHash hash, ChunkPatch patch, NewChunk is_new = {}) = 0;
   virtual void unpin(FileId file, const ChunkRefs& chunks) = 0;
   // A version of chunks that are pinned or belong to the file; behind the newest version if `append`.
   virtual Task<Result<VersionInfo>> commit(Change change, ChunkRefs chunks, bool append) = 0;
@@ -313,6 +321,10 @@ class FileStore {
   virtual Task<Status> store_chunk(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;
   // The same of an enclosed chunk. It is not pinned: if it is freed before its version is applied, that is a CHUNK_MISSING.
   virtual Task<Status> store_enclosed(FileId file, ChunkHash hash, uint32_t level, Bytes content) = 0;
+  // The one by which stage_patch() has made that chunk, if it is still in memory.
+  virtual std::optional<wire::Patch> known_patch(FileId file, const ChunkHash& hash) const = 0;
+  // store_chunk() or store_enclosed() of what a patch makes. NOT_FOUND: its base cannot be read here.
+  virtual Task<Status> store_patch(FileId file, ChunkHash hash, ChunkPatch patch, bool enclosed) = 0;
   virtual Task<Result<wire::ApplyReply>> apply(wire::ApplyRequest request) = 0;  // Remembers the epoch.
   virtual Task<Result<wire::DigestReply>> digest(wire::DigestRequest request) = 0;
   virtual Task<Result<wire::ListPartitionReply>> list_partition(wire::ListPartitionRequest request) = 0;

@@ -29,7 +29,24 @@ Task<Result<VersionInfo>> Changes::put_in_chunks(Change change, Bytes bytes) {
   Content content;
   content.fresh = co_await contents_.hash_chunks(std::move(bytes));
   for (const HashedChunk& chunk : content.fresh) co_await contents_.verify_stored(change.file, chunk.ref());
+  if (change.kept_bytes > kInlineSizeMax) co_await note_kept(change.file, change.kept_bytes, &content.fresh);
   co_return co_await submit(std::move(change), std::move(content));
+}
+
+// What did not have to come from the client need not go to the other half.
+Task<void> Changes::note_kept(FileId file, uint32_t kept_bytes, const std::vector<HashedChunk>* fresh) {
+  const auto before = co_await contents_.load_head(file);
+  if (!before || !*before || (*before)->list_level() > 0 || (*before)->record().size_bytes() != kept_bytes)
+    co_return;
+  const ChunkRefs base = (*before)->top();
+  uint32_t at = 0;
+  for (const HashedChunk& chunk : *fresh) {
+    const uint32_t kept = std::min(chunk.ref().size, kept_bytes - std::min(at, kept_bytes));
+    const ChunkPatch patch{patch_of({{0, at, kept}}, base), chunk.bytes.substr(kept)};
+    if (std::ranges::count(base, chunk.ref()) == 0 && patch.is_worth_passing_on())
+      patches_.note(file, chunk.hash, patch.patch);
+    at += chunk.ref().size;
+  }
 }
 
 Task<Result<VersionInfo>> Changes::append(Change change, Bytes bytes) {
@@ -119,12 +136,14 @@ Task<Result<Changes::Content>> Changes::typed_content(StoredVersionRef before, s
   co_return co_await appended_content(std::move(before), std::move(bytes));
 }
 
-Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::NewChunk is_new) {
+Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::NewChunk is_new,
+                                          std::optional<ChunkHash> wanted) {
   if (bytes.empty() || bytes.size() > kChunkSizeMax)
     co_return fail(Code::kInvalid, "a chunk has 1 byte to 1 MiB");
   CO_RETURN_IF_ERROR(core_.has_room());
   auto hashed = co_await contents_.hash_chunks(std::move(bytes), /*whole=*/true);
   const ChunkRefInfo info = hashed[0].ref();
+  if (wanted && info.hash != *wanted) co_return fail(Code::kNotFound, "that is another chunk; send it whole");
   co_await contents_.verify_stored(file, info);
   co_await core_.log().room(StoreCore::kBufferedMax);
   if (is_new) {

@@ -39,6 +39,7 @@ Task<Result<wire::MissingChunksReply>> ReplicaTarget::missing_chunks(wire::Missi
   }
   // Before they travel.
   if (reply.missing().empty()) co_return reply;
+  reply.set_takes_patches(true);
   CO_RETURN_IF_ERROR(core_.last_chunks_fitted());
   CO_RETURN_IF_ERROR(may_begin_again(file));
   co_return reply;
