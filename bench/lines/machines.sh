@@ -5,7 +5,7 @@
 # BIN: where the programs are.  RATE of a line (default 1gbit).  FAR: machines whose line takes DELAY_MS (default 20) each way.
 for needed in rsync ip tc; do command -v $needed >/dev/null || { echo "$0 needs $needed" >&2; exit 1; }; done
 [ -n "${IN_NAMESPACE:-}" ] || IN_NAMESPACE=1 exec unshare --map-root-user --net --mount bash "$0" "$@"
-here=$(dirname "${BASH_SOURCE[0]}")
+here=$(realpath "$(dirname "${BASH_SOURCE[0]}")")
 . "$here/../files.sh"
 . "$here/../../scripts/drill.sh"
 cluster=$folder/cluster
