@@ -330,6 +330,25 @@ TEST_P(PatchedFiles, AFailoverInTheMiddleLosesNothing) {
   fetched();
 }
 
+TEST_P(PatchedFiles, ASilentServerCostsOneTimeout) {
+  write("/f", some_bytes(2, 15 * kMiB));
+  set_lines_of("alice", {.latency_min = 20ms, .latency_max = 20ms});
+  for (const bool amid_search : {false, true}) {
+    answers_.clear();
+    const CommandRun& putting = begin("PUT /tree/f /t/f");
+    if (amid_search) {
+      ASSERT_TRUE(world_.run_until([&] { return answers_[wire::PATCH_BASE] > 0; }, 10s));
+      world_.run_for(35ms);
+    }
+    for (const char* half : {"ss1", "ss1_backup"}) world_.net().partition("alice", half);
+    EXPECT_TRUE(world_.run_until([&] { return putting.ended(); }, 40s)) << amid_search;
+    ASSERT_TRUE(world_.run_until([&] { return putting.ended(); }, 5min));
+    EXPECT_NE(putting.status(), 0);
+    world_.net().heal_all();
+    world_.run_for(1min);
+  }
+}
+
 // Thue-Morse words: all have one rolling sum.
 Bytes block_of(uint32_t n) {
   Bytes block;

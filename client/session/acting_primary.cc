@@ -133,7 +133,7 @@ Task<Result<ActingPrimary::Answer>> ActingPrimary::call(Call call) {
       patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();
       if (error.message == kLostBeforeSecondCopy)
-        co_return fail(error.code, error.message + "; PUT " + printable(call.path) + " anew");
+        co_return std::unexpected(to_put_anew(std::move(error), call.path));
       if (call.asks_whether_done && error.code == Code::kConflict)
         co_return std::unexpected(std::move(error));
       // What was known of the path may have been the mistake, or somebody deleted the file since.

@@ -12,9 +12,15 @@
 #include "client/session/patience.h"
 #include "client/session/request_numbers.h"
 #include "client/session/session_options.h"
+#include "common/base/path.h"
 #include "common/wire/understudy.pb.h"
 
 namespace understudy::client {
+
+// Of a version that was damaged before a second machine had it.
+inline Error to_put_anew(Error lost, const std::string& path) {
+  return {lost.code, lost.message + "; PUT " + printable(path) + " anew"};
+}
 
 class ActingPrimary {
  public:

@@ -50,7 +50,7 @@ Task<PatchSearch::Lead> PatchedReads::look(Reading* reading, uint32_t body_max, 
     answer->bytes = apply_patch(*base, answer->copied, answer->bytes).value_or(Bytes());
     if (co_await hash_aside(session_->env(), answer->bytes) != reading->hash) co_return lead;
   }
-  reading->answer.emplace(std::move(answer));
+  if (!reading->answer || !*reading->answer) reading->answer.emplace(std::move(answer));
   co_return lead;
 }
 

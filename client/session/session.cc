@@ -414,8 +414,9 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
   auto first = co_await reading;
   keeping.cancel();
   if (!first) co_return std::unexpected(std::move(first).error());
-  bool is_one_piece = first->size() < in_one_piece;
-  if (is_one_piece && options.looks_first && first->size() > kUnchunkedMax && uses_patches()) {
+  const bool has_all = first->size() < in_one_piece;
+  bool is_one_piece = has_all;
+  if (is_one_piece && options.looks_first && first->size() > kUnchunkedMax && tries_to_patch_small()) {
     const auto there = co_await locations_.find(path, wire::RIGHT_WRITE);
     if (!there && there.error().code == Code::kUnavailable) co_return std::unexpected(there.error());
     is_one_piece = !there || there->pending();
@@ -427,8 +428,9 @@ Task<Result<wire::VersionReply>> Session::upload(std::string path, Source* sourc
     if (done && options.progress) options.progress(done->size_bytes());
     co_return done;
   }
-  first->clear();
-  Upload upload(&awake_, &options_, &locations_, &primary_, &numbers_, &hasher_, source, std::move(options));
+  HeldSource held(has_all ? *std::move(first) : Bytes());
+  first = Bytes();
+  Upload upload(&awake_, &options_, &locations_, &primary_, &numbers_, &hasher_, has_all ? &held : source, std::move(options));
   auto uploading = upload.run(path);
   auto done = co_await uploading;
   if (done) {

@@ -57,6 +57,8 @@ struct Upload::Chunk {
   uint32_t zeros = 0;  // Of a zero chunk, which has no data.
   uint64_t offset = 0;
   std::optional<ChunkHash> lacked{};  // The server has said that the file has no chunk of this hash.
+  std::optional<CallOutcome>
+      unanswered{};  // Of a question about it. To send it would only take that long again.
 };
 
 struct Upload::Staging {
@@ -110,6 +112,7 @@ Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, co
   // Whatever else is wrong shows when it is sent.
   if (!outcome.result && outcome.result.error().code == Code::kInvalid) staging->takes_known = false;
   if (!outcome.result && outcome.result.error().code == Code::kNotFound) chunk->lacked = hash;
+  if (!outcome.result && outcome.result.error().code == Code::kUnavailable) chunk->unanswered = outcome;
   if (!outcome.result) co_return 0;
   has_spared_ = true;
   if (staging->patches && chunk->zeros == 0) staging->patches->was_known();
@@ -189,21 +192,33 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
         continue;
       }
     }
-    if (!std::exchange(of_line, true)) {
+    if (!chunk.unanswered && may_patch && chunk.lacked) {
+      const Instant began = awake_->now();
+      auto made = co_await staging->patches->make(path, location, chunk.offset, &chunk.data);
+      may_patch = !made;
+      if (made) patience.queued_for(awake_->now() - began);
+      if (made) patch = *std::move(made);
+      if (!made) chunk.unanswered = {std::unexpected(std::move(made).error())};
+    }
+    if (!chunk.unanswered && !std::exchange(of_line, true)) {
       // The first share is held meanwhile: it bounds what waits in memory.
       const Instant began = awake_->now();
-      if (std::exchange(may_patch, false) && chunk.lacked)
-        patch = co_await staging->patches->make(path, location, chunk.offset, &chunk.data);
+      may_patch = false;
       share = co_await primary_->line_to(location)->take(patch ? patch->bytes() : chunk.size(), turn);
       patience.queued_for(awake_->now() - began);
       just_missed = true;
       continue;  // Its capability may be old by now.
     }
     const uint64_t staged_before = staging->staged_chunks;
-    auto sending =
-        patch ? stage_patch(path, location, &request, *chunk.lacked, &*patch)
-              : primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), chunk.bytes());
-    auto outcome = co_await sending;
+    CallOutcome outcome;
+    if (chunk.unanswered) {
+      outcome = *std::exchange(chunk.unanswered, std::nullopt);
+    } else {
+      auto sending =
+          patch ? stage_patch(path, location, &request, *chunk.lacked, &*patch)
+                : primary_->call_at(path, location, wire::STAGE, request.SerializeAsString(), chunk.bytes());
+      outcome = co_await sending;
+    }
     if (outcome.result) {
       wire::StageReply reply;
       if (reply.ParseFromString(outcome.result->message) && reply.staged() < staged_before &&
@@ -254,7 +269,7 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
         auto going_on = patience.again(error.message);
         if (co_await going_on) continue;
         error = patience.error();
-        share->gave_up();
+        primary_->line_to(location)->let_all_in();
         primary_->hashed_at(location)->let_all_in();
       }
     }
@@ -458,6 +473,8 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
       }
       patience.queued_for(outcome.queued);
       Error& error = outcome.result.error();
+      if (error.message == kLostBeforeSecondCopy)
+        co_return std::unexpected(to_put_anew(std::move(error), path));
       if (error.code == Code::kNotFound) {
         // Chunks are missing there (another server, or started anew), or the file is gone.
         staged_at.reset();

@@ -14,6 +14,7 @@ struct UploadPatches::Making {
   wire::Location location;
   uint64_t offset = 0;
   const Bytes* chunk = nullptr;
+  uint64_t unanswered_before = 0;
   bool has_looked = false;
   // The best so far.
   CopiedRuns runs{};
@@ -39,6 +40,8 @@ void UploadPatches::add_anchors(uint64_t offset, wire::PatchBaseRequest* request
 }
 
 Task<PatchSearch::Lead> UploadPatches::look(Making* making, uint64_t place, uint32_t size) {
+  // Those that have waited for each other would find that out one after the other.
+  if (unanswered_ != making->unanswered_before) co_return PatchSearch::Lead();
   wire::PatchBaseRequest request;
   request.set_file_id(making->location.file_id());
   request.set_epoch(making->location.epoch());
@@ -53,6 +56,10 @@ Task<PatchSearch::Lead> UploadPatches::look(Making* making, uint64_t place, uint
   // An older server does not know the call. Whatever else is wrong shows when the chunk is sent.
   if (outcome.result ? reply.size_bytes() == 0 : outcome.result.error().code == Code::kInvalid)
     has_base_ = false;
+  if (!outcome.result && outcome.result.error().code == Code::kUnavailable) {
+    ++unanswered_;
+    silence_ = outcome.result.error();
+  }
   auto base = parse_base(reply.base());
   CopiedRuns runs;
   if (base && !base->empty())
@@ -67,12 +74,13 @@ Task<PatchSearch::Lead> UploadPatches::look(Making* making, uint64_t place, uint
   co_return lead;
 }
 
-Task<std::optional<ChunkPatch>> UploadPatches::make(std::string path, wire::Location location,
-                                                    uint64_t offset, const Bytes* chunk) {
-  Making making{std::move(path), std::move(location), offset, chunk};
+Task<Result<std::optional<ChunkPatch>>> UploadPatches::make(std::string path, wire::Location location,
+                                                            uint64_t offset, const Bytes* chunk) {
+  Making making{std::move(path), std::move(location), offset, chunk, unanswered_};
   if (has_base_)
     co_await search_.run(offset, static_cast<uint32_t>(chunk->size()),
                          std::bind_front(&UploadPatches::look, this, &making));
+  if (unanswered_ != making.unanswered_before) co_return std::unexpected(silence_);
   if (making.runs.empty()) co_return std::nullopt;
   co_return ChunkPatch{patch_of(making.runs, making.base), added_bytes(making.runs, *chunk)};
 }

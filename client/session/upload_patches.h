@@ -20,9 +20,10 @@ class UploadPatches {
   // Of each chunk, before the server is asked whether it has it.
   void hashed(uint64_t offset, ChunkRefInfo chunk);
   void was_known() { search_.is_alike(); }
-  // Of one that it lacks; `chunk` outlives the call. Nothing: it has to travel whole.
-  Task<std::optional<ChunkPatch>> make(std::string path, wire::Location location, uint64_t offset,
-                                       const Bytes* chunk);
+  // Of one that it lacks; `chunk` outlives the call. Nothing: it has to travel whole. UNAVAILABLE: the server
+  // did not answer meanwhile.
+  Task<Result<std::optional<ChunkPatch>>> make(std::string path, wire::Location location, uint64_t offset,
+                                               const Bytes* chunk);
 
  private:
   struct Making;
@@ -36,6 +37,8 @@ class UploadPatches {
   PatchSearch search_;
   std::map<uint64_t, uint64_t> anchors_;  // Of the latest chunks, by where they end.
   bool has_base_ = true;
+  uint64_t unanswered_ = 0;  // So many looks were,
+  Error silence_;            // and the last one so.
 };
 
 }  // namespace understudy::client
