@@ -14,6 +14,8 @@
 #include "common/wire/identity.pb.h"
 #include "common/wire/integrity.pb.h"
 #include "common/wire/durability.pb.h"
+#include "common/wire/request_types.h"
+#include "common/wire/trees.pb.h"
 #include "common/wire/trust.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "tests/fuzz/input.h"
@@ -50,7 +52,7 @@ inline std::unique_ptr<google::protobuf::Message> message_named(const std::strin
       google::protobuf::MessageFactory::generated_factory()->GetPrototype(descriptor)->New());
 }
 
-// Every type there is, in the order of MessageType.
+// In the order of MessageType, then of TreeMessageType.
 inline const std::vector<uint16_t>& message_types() {
   static const std::vector<uint16_t> types = [] {
     wire::EnrollRequest trust;             // So that all files of messages are linked in, and known by name.
@@ -58,9 +60,10 @@ inline const std::vector<uint16_t>& message_types() {
     wire::PartnerFetchRequest integrity;
     wire::LoginRequest identity;
     std::vector<uint16_t> all;
-    const auto* known = wire::MessageType_descriptor();
-    for (int i = 0; i < known->value_count(); ++i) {
-      if (known->value(i)->number() != 0) all.push_back(static_cast<uint16_t>(known->value(i)->number()));
+    for (const auto* known : {wire::MessageType_descriptor(), wire::TreeMessageType_descriptor()}) {
+      for (int i = 0; i < known->value_count(); ++i) {
+        if (known->value(i)->number() != 0) all.push_back(static_cast<uint16_t>(known->value(i)->number()));
+      }
     }
     return all;
   }();
@@ -68,8 +71,7 @@ inline const std::vector<uint16_t>& message_types() {
 }
 
 inline std::unique_ptr<google::protobuf::Message> message_of_type(uint16_t type, const char* ending) {
-  if (!wire::MessageType_IsValid(type)) return nullptr;
-  return message_named(camel_case(wire::MessageType_Name(static_cast<wire::MessageType>(type))) + ending);
+  return message_named(camel_case(request_name(type)) + ending);
 }
 
 class MessageMaker {
