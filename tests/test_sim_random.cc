@@ -100,7 +100,7 @@ TEST(Campaign, NothingPromisedIsBroken) {
   for (uint64_t seed = first; seed < first + count; ++seed) {
     const PlanOptions options{.moves = is_set("MOVES"), .disks = is_set("DISKS"), .turns = is_set("TURNS"), .copies = is_set("COPIES"),
                               .lines = is_set("NARROW"), .far = is_set("FAR"), .fills = is_set("FILLS"), .sides = is_set("SIDES"),
-                              .trees = is_set("TREES"), .tls = is_set("TLS")};
+                              .trees = is_set("TREES"), .patches = is_set("PATCHES"), .tls = is_set("TLS")};
     expect_unbroken("seed-" + std::to_string(seed), plan_run(seed, options), &totals);
   }
   totals.print();

@@ -13,6 +13,17 @@ using namespace std::chrono_literals;
 
 constexpr char kStandsBeside[] = "which you saw, stands beside";
 
+class ReplacingSink final : public KeptSink {
+ public:
+  explicit ReplacingSink(Bytes older) : size_(older.size()), older_(std::move(older)) {}
+  uint64_t replaced_size() override { return size_; }
+  Task<client::Source*> replaced() override { co_return &older_; }
+
+ private:
+  uint64_t size_;
+  GivenSource older_;
+};
+
 }  // namespace
 
 Task<bool> RunClient::prepare() {
@@ -57,6 +68,7 @@ Task<void> RunClient::perform(std::vector<std::string> words) {
   if (verb == "put") return write(Op::Kind::kPut, path, std::strtoull(more.c_str(), nullptr, 10));
   if (verb == "put-files") return write_files({words.begin() + 1, words.end()});
   if (verb == "read-files") return read_files({words.begin() + 1, words.end()});
+  if (verb == "read-over") return read(path, std::strtoull(more.c_str(), nullptr, 10));
   if (verb == "put-document") return write(Op::Kind::kPutDocument, path, 0);
   if (verb == "append") return write(Op::Kind::kAppend, path, 0);
   if (verb == "edit") return edit(path, std::strtoull(more.c_str(), nullptr, 10), words.size() > 3 ? words[3] : "0");
@@ -183,12 +195,12 @@ Task<void> RunClient::go_back(Op::Kind kind, std::string path, std::string tag) 
   session_->on_note(nullptr);
 }
 
-Task<void> RunClient::read(std::string path) {
+Task<void> RunClient::read(std::string path, uint64_t replaced_bytes) {
   Token token = begin(Op::Kind::kRead, path);
   session_->on_note([record = record_, token](const std::string& text) {
     if (text.contains(kStandsBeside)) record->history.op(token).told_lost = true;
   });
-  co_await read_begun(token, std::move(path), {});
+  co_await read_begun(token, std::move(path), {}, replaced_bytes);
   session_->on_note(nullptr);
 }
 
@@ -209,8 +221,8 @@ Task<void> RunClient::read_files(std::vector<std::string> paths_and_sizes) {
   session_->on_note(nullptr);
 }
 
-Task<void> RunClient::read_begun(Token token, std::string path, std::optional<uint64_t> listed_bytes) {
-  KeptSink kept;
+Task<void> RunClient::read_begun(Token token, std::string path, std::optional<uint64_t> listed_bytes, uint64_t replaced_bytes) {
+  ReplacingSink kept(replaced_bytes == 0 ? Bytes() : put_content(token, replaced_bytes));
   auto reading = session_->download(path, {.listed_bytes = listed_bytes}, &kept);
   auto answer = co_await reading;
   if (!answer) co_return end(token, std::unexpected(answer.error()));

@@ -3,6 +3,7 @@
 // that a content is of whole writes.
 //
 // Steps: put PATH SIZE, put-files PATH SIZE... (in one batch), read-files PATH SIZE... (at once, as if listed with those sizes),
+// read-over PATH SIZE (onto a local file as a put of that size would make it),
 // put-document PATH, append PATH, edit PATH SENTENCE [MS: how long it stays
 // open, drop: for ever], undo PATH, checkpoint PATH TAG, revert PATH TAG, read PATH, delete PATH,
 // undelete PATH, move PATH TO, link PATH TO, folder PATH, delete-folder PATH, grant PATH USER R|W,
@@ -46,9 +47,9 @@ class RunClient {
   Task<void> write_files(std::vector<std::string> paths_and_sizes);
   Task<void> edit(std::string path, uint64_t sentence, std::string open_for);
   Task<void> go_back(Op::Kind kind, std::string path, std::string tag);
-  Task<void> read(std::string path);
+  Task<void> read(std::string path, uint64_t replaced_bytes = 0);
   Task<void> read_files(std::vector<std::string> paths_and_sizes);
-  Task<void> read_begun(Token token, std::string path, std::optional<uint64_t> listed_bytes);
+  Task<void> read_begun(Token token, std::string path, std::optional<uint64_t> listed_bytes, uint64_t replaced_bytes = 0);
   Task<void> change_names(Op::Kind kind, std::string path, std::string to);
   Task<void> change_setting(Op::Kind kind, std::string path, std::string whom, std::string what);
   Token begin(Op::Kind kind, const std::string& path);

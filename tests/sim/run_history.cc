@@ -16,13 +16,25 @@ std::optional<uint64_t> take_number(BytesView& text, char end) {
   return value;
 }
 
-// Of this write, and of no other.
-Bytes padding(Token token, uint64_t size) {
-  SimRandom random(token);
+Bytes drawn(uint64_t seed, uint64_t size) {
+  SimRandom random(seed);
   Bytes bytes;
   while (bytes.size() < size) {
     uint64_t word = random.next();
     bytes.append(reinterpret_cast<const char*>(&word), sizeof word);
+  }
+  bytes.resize(size);
+  return bytes;
+}
+
+// Of this write, and of no other.
+Bytes padding(Token token, uint64_t size) {
+  if (size == 0 || size % kAlikeEvery != 0) return drawn(token, size);
+  Bytes bytes = drawn(0, size);
+  SimRandom random(token);
+  for (uint64_t changes = 1 + random.below(6); changes > 0; --changes) {
+    const Bytes own = drawn(random.next(), 8 + random.below(random.one_in(8) ? 100'000 : 3000));
+    bytes.replace(random.below(size / 2), random.one_in(2) ? own.size() : 0, own);
   }
   bytes.resize(size);
   return bytes;

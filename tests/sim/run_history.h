@@ -20,6 +20,8 @@ namespace understudy::sim {
 
 using Token = uint64_t;
 
+// Those whose size is such a multiple differ from each other in a few places only.
+inline constexpr uint64_t kAlikeEvery = 100'003;
 Bytes put_content(Token token, uint64_t size);
 Bytes append_content(Token token);
 // A text of four sentences, and the word that an edit puts into one of them.

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 
+#include "tests/sim/run_history.h"
 #include "tests/sim/sim_random.h"
 
 namespace understudy::sim {
@@ -23,7 +24,8 @@ std::string text(uint64_t value) { return std::to_string(value); }
 enum class Work : uint8_t {
   kFiles, kShared, kContested, kDocuments, kPast, kNames, kFolders, kBig, kLinks, kDeleted, kDurability, kAccess,
   kBatches,
-  kTreeReads,  // Not among the kWorks that a seed chooses from.
+  kTreeReads,  // From here on not among the kWorks that a seed chooses from.
+  kAlike,
 };
 constexpr size_t kWorks = 13;
 
@@ -135,6 +137,14 @@ class ClientPlan {
         for (uint64_t n = 0; n < kSharedFiles; ++n) step.insert(step.end(), {"/s/f" + text(n), "2100"});
         for (uint64_t n = 0; n < kContestedFiles; ++n) step.insert(step.end(), {"/x/f" + text(n), "2100"});
         return step;
+      }
+      case Work::kAlike: {
+        const std::string path = random_.one_in(3) ? "/s/f0" : files_[0];
+        if (!random_.one_in(3)) return plain(any_own());
+        const uint64_t what = random_.below(6);
+        if (what == 0) return {"put-files", path, text(kAlikeEvery * (1 + random_.below(4)))};
+        if (what < 3) return {"read-over", path, text(kAlikeEvery * 12)};
+        return {"put", path, text(kAlikeEvery * (11 + random_.below(4)))};
       }
       case Work::kAccess: {
         const std::string path = "/g/a" + text(client_);
@@ -532,6 +542,7 @@ RunScript plan_run(uint64_t seed, const PlanOptions& options) {
     works.insert(works.end(), {Work::kBig, Work::kBatches, Work::kShared, Work::kShared, Work::kDeleted});
   }
   if (options.trees) works.insert(works.end(), {Work::kTreeReads, Work::kTreeReads, Work::kBatches, Work::kShared, Work::kContested});
+  if (options.patches) works.insert(works.end(), 1 + works.size() / 2, Work::kAlike);
   if (std::ranges::find(works, Work::kAccess) != works.end()) {
     scene.guests = static_cast<uint32_t>(1 + random.below(2));
     scene.clients += scene.guests;

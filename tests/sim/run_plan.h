@@ -19,6 +19,7 @@ struct PlanOptions {
   bool fills = false;     // Halves catch up slowly, beside sync writes for which hints are off or short of room.
   bool sides = false;     // Big files keep the lines busy beside sync writes, and single connections lag behind the others.
   bool trees = false;     // Many files are read at once, by listings that are out of date.
+  bool patches = false;   // Big files are put again and again with few changes, and fetched over copies that are alike.
   bool tls = false;       // All speak TLS, certificates are renewed, and the authority is replaced again and again.
 };
 
