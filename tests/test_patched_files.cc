@@ -116,6 +116,7 @@ TEST_P(PatchedFiles, ThePlaceIsFoundAgainWhereNoChunkStays) {
     change(how);
     bytes_of({"SYNC /tree /t"});
     EXPECT_LE(answers_[wire::STAGE], 4u) << &how - changes;
+    EXPECT_LT(answers_[wire::PATCH_BASE], 3 * answers_[wire::STAGE_PATCH]) << &how - changes;
     end(begin("WAIT"));
     EXPECT_LT(fetched(), 2 * kMiB) << &how - changes;
   }
@@ -168,18 +169,15 @@ TEST_P(PatchedFiles, HintsKeepTheirPatchesThroughAPowerCut) {
   expect_whole_on_backup();
 }
 
+// Neither end of the file tells where it is.
 TEST_P(PatchedFiles, AChangeIsFoundBehindALongGap) {
   fetched();
-  change([](Bytes& content) { content.erase(0, 4 * kMiB); });
-  sent();
-  const uint64_t gap = answers_[wire::STAGE];
   change([](Bytes& content) {
-    content.erase(0, 2 * kMiB);
-    for (size_t at = 2 * kMiB; at < content.size(); at += kMiB) content[at] ^= 1;
+    content = content.substr(4 * kMiB) + Bytes(5 * kMiB, 0);
+    for (size_t at = 2 * kMiB; at < 7 * kMiB; at += kMiB) content[at] ^= 1;
   });
   sent();
-  EXPECT_LE(answers_[wire::STAGE], gap + 2);
-  EXPECT_GE(answers_[wire::STAGE_PATCH], 4u);
+  EXPECT_GE(answers_[wire::STAGE_PATCH], 5u);
   EXPECT_LT(fetched(), kMiB);
 }
 
@@ -288,6 +286,7 @@ TEST_P(PatchedFiles, SmallAndLargePatchesAndNewChunksMix) {
   });
   set_lines_of("nm", {.bytes_per_second = 4'000'000});
   EXPECT_LT(sent(), 3 * 4'000'000u);
+  EXPECT_LE(answers_[wire::MISSING_CHUNKS], 1u) << "in one attempt";
   expect_whole_on_backup();
 }
 
