@@ -18,6 +18,9 @@ class SlowLines : public testing::Test {
     cluster_.watch_answers([this](const std::string&, uint16_t type, const Reply& reply) {
       ++answers_[type];
       if (type == wire::READ || type == wire::READ_FILES) read_bytes_ += reply.body.size();
+      if (wire::ReadFilesReply reads; type == wire::READ_FILES && reads.ParseFromString(reply.message))
+        reads_ += static_cast<uint64_t>(reads.files_size());
+      reads_ += type == wire::READ;
       if (type == wire::FETCH_CHUNK) fetched_bytes_ += reply.body.size();
     });
     cluster_.start("nm", {"--replication-path", path});
@@ -72,6 +75,7 @@ class SlowLines : public testing::Test {
 
   std::map<std::string, Bytes> tree_;
   std::map<uint16_t, uint64_t> answers_;  // Of storage servers.
+  uint64_t reads_ = 0;                    // Alone, or many at once.
   uint64_t read_bytes_ = 0;
   uint64_t fetched_bytes_ = 0;  // Of chunks, for the other half.
   SimWorld world_{1};

@@ -141,6 +141,33 @@ TEST_F(SmallFilesTest, ALineThatStallsBringsLittleTwice) {
   EXPECT_LT(read_bytes_, 210 * 10'000u);
 }
 
+TEST_F(SmallFilesTest, TouchedOnesDoNotComeBack) {
+  make_tree(300, 20'000, 20);
+  put_tree();
+  get_tree();
+  int n = 0;
+  rewrite([&](Bytes& content) { content[100] ^= static_cast<char>(++n % 30 == 0); });
+  put_tree();
+  SimDisk& disk = world_.host("alice").disk;
+  const std::string first = "/back" + tree_.begin()->first;
+  const auto inode = disk.find(first);
+  EXPECT_LT(bytes_of("SYNC --back /t /back"), 20'000u / 30 + 400);
+  EXPECT_EQ(disk.find(first), inode);
+  expect_fetched();
+  EXPECT_LT(bytes_of("SYNC --back /t /back"), 100u) << "they have their new times";
+}
+
+TEST_F(SmallFilesTest, OnesThatAreAllNewAreSoonNotComparedAnyMore) {
+  make_tree(2000, 1000, 20);
+  put_tree();
+  get_tree();
+  rewrite([](Bytes& content) { content[100] ^= 1; });
+  put_tree();
+  const uint64_t reads = reads_;
+  get_tree();
+  EXPECT_LT(reads_ - reads, 2000u * 3 / 2);
+}
+
 TEST_F(SmallFilesTest, TouchedOnesDoNotTravel) {
   make_tree(200, 10'000);
   put_tree();

@@ -117,6 +117,7 @@ class LateSink : public Sink {
     co_return co_await to->write_zeros(size);
   }
   Status restart() override { return file_ ? file_->restart() : Status{}; }
+  std::optional<HashKey> hash_key() const override { return place_->tree->hash_key(); }
   uint64_t replaced_size() override {
     const auto info = place_->folder->info(name_);
     return info && info->kind == FileInfo::Kind::kFile ? info->size_bytes : 0;
@@ -189,6 +190,14 @@ bool was_saved_since(const Place& place, const std::string& name, const Result<F
   return !is_like(come) && !(before && is_like(entry_of(*before)));
 }
 
+// False: the file has to be replaced for that.
+bool set_in_place(const Place& place, const std::string& name, Attributes attributes) {
+  if (attributes.mode) *attributes.mode &= kModeTaken;
+  // Its other names may be outside the tree.
+  const auto file = place.folder->open_file(name);
+  return file && !(*file)->has_other_names() && (*file)->set_attributes(attributes);
+}
+
 // `lost`: by the listing, its newest version is. `before`: the local file that it is to replace.
 Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> place, wire::Entry entry,
                       bool lost, Result<FileInfo> before) {
@@ -231,6 +240,11 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
     co_return fail(Code::kConflict,
                    "was changed here while the store's file came, and is kept; another run replaces it");
   }
+  // Some file systems flush whatever takes another file's place.
+  if (downloaded->same_as_replaced && set_in_place(*place, name, downloaded->attributes)) {
+    tree->moved(downloaded->size_bytes);
+    co_return Status{};
+  }
   if (options.remove) remove_folder_in_the_way(tree, *place, name);
   const Status finished = file->finish(downloaded->attributes);
   if (!file->is_in_place()) co_return finished;
@@ -251,10 +265,7 @@ bool keep_local(Tree* tree, const Place& place, const wire::Entry& entry) {
   const Difference differs = difference(wanted, entry_of(place.traits.completed(*here, wanted.attributes)));
   if (differs == Difference::kNone) tree->unchanged_file(entry.size_bytes());
   if (differs != Difference::kAttributes) return differs == Difference::kNone;
-  // Its other names may be outside the tree.
-  const auto file = place.folder->open_file(entry.name());
-  if (!file || (*file)->has_other_names() || !(*file)->set_attributes({wanted.attributes.mode, {}}))
-    return false;
+  if (!set_in_place(place, entry.name(), {wanted.attributes.mode, {}})) return false;
   tree->moved(entry.size_bytes());
   return true;
 }

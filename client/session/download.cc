@@ -15,6 +15,7 @@ namespace {
 
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
+constexpr uint64_t kComparedMin = 512;  // Less travels sooner than it is compared.
 
 uint64_t range_size(const ReadAnswer& answer) {
   if (answer.hole > 0) return answer.hole;
@@ -196,23 +197,46 @@ Task<void> Session::keep_pinned(std::string path, ReadWant want, std::string ask
   }
 }
 
+// A file of the same size may only have been touched.
+Task<Result<ReadAnswer>> Session::read_unless_same(std::string path, ReadWant want, Sink* sink) {
+  ReadWant hashed = want;
+  hashed.hashed = true;
+  CO_ASSIGN_OR_RETURN(ReadAnswer answer, co_await read(path, hashed));
+  if (!answer.keyed && !answer.hashed) co_return answer;
+  Source* replaced = nullptr;
+  if (answer.keyed && answer.keyed->size == want.length) replaced = co_await sink->replaced();
+  Result<Bytes> local;
+  if (replaced != nullptr) local = co_await replaced->read(0, want.length);
+  const bool is_same = local && local->size() == want.length && want.key->hash(*local) == answer.keyed->hash;
+  same_luck_.note(is_same);
+  if (!is_same) co_return co_await read(std::move(path), std::move(want));
+  answer.keyed.reset();
+  answer.same_as_replaced = answer.size_bytes == want.length;
+  answer.bytes = *std::move(local);
+  co_return answer;
+}
+
 Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions options, Sink* sink) {
   for (int restarts = 0;; ++restarts) {
     uint64_t from = options.first.value_or(0);
     const uint64_t more = options.last && *options.last >= from ? *options.last - from : UINT64_MAX;
     const auto length = static_cast<uint32_t>(std::min<uint64_t>(more, kChunkSizeMax - 1) + 1);
     const bool ranged = options.first || options.last;
+    const uint64_t replaced_bytes = ranged ? 0 : sink->replaced_size();
     ReadWant first{from,
                    length,
                    options.version,
                    options.file,
                    sink->takes_hashes() && !options.last,
-                   !ranged && sink->replaced_size() > kUnchunkedMax,
+                   replaced_bytes > kUnchunkedMax,
                    sink->hash_key()};
     first.of_many = restarts == 0 && !ranged && !options.version && !first.listed &&
                     options.listed_bytes.value_or(UINT64_MAX) <= GatheredReads::kLengthMax;
     if (first.of_many) first.length = std::max<uint32_t>(*options.listed_bytes, 1);
-    auto start = co_await read(path, first);
+    const bool may_be_same = first.of_many && first.key && replaced_bytes == first.length &&
+                             replaced_bytes >= kComparedMin && uses_patches() && same_luck_.tries();
+    auto starting = may_be_same ? read_unless_same(path, first, sink) : read(path, first);
+    auto start = co_await starting;
     if (!start) co_return start;
     uint64_t last = options.last.value_or(start->size_bytes == 0 ? 0 : start->size_bytes - 1);
     if (ranged && (from >= start->size_bytes || last >= start->size_bytes)) {

@@ -471,7 +471,7 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   range.set_offset(want.offset);
   range.set_length(want.length);
   range.set_hashed(want.hashed);
-  if (want.key) range.set_hash_key(Bytes(want.key->bytes()));
+  if (want.key && want.hashed) range.set_hash_key(Bytes(want.key->bytes()));
   range.set_listed(want.listed);
   range.set_body_max(want.body_max);
   if (want.sums) *range.mutable_sums() = *std::exchange(want.sums, std::nullopt);

@@ -76,6 +76,7 @@ struct ReadAnswer {
   std::optional<KeyedRange> keyed;  // In place of the bytes.
   CopiedRuns copied;                // Of a patch: the bytes are what it adds.
   bool left_out = false;            // The bytes, for `body_max`.
+  bool same_as_replaced = false;    // Of a download: all its bytes are those of what its sink replaces.
 };
 
 class Session {
@@ -207,6 +208,8 @@ class Session {
   // Until it is cancelled, retention leaves that version of that file on both halves: either may have to go on with it.
   // `asked`: the one that has just answered.
   Task<void> keep_pinned(std::string path, ReadWant want, std::string asked);
+  // As read(), with the bytes of what the sink replaces if those are the same.
+  Task<Result<ReadAnswer>> read_unless_same(std::string path, ReadWant want, Sink* sink);
   // After all uploads were cancelled: the names that they made go again, unless they have a content by now.
   Task<void> remove_unwritten_names() { return primary_.remove_unwritten(); }
   // After all calls were cancelled: those that have not left this machine never do.
@@ -288,6 +291,7 @@ class Session {
   ChunkHasher hasher_{env_, options_.hash_lanes};
   // Whether the servers know the calls for many, as far as was seen.
   PatchLuck fetch_luck_ = PatchLuck::of_files();
+  PatchLuck same_luck_ = PatchLuck::of_files();
   PutFiles::Known puts_;
   bool changes_names_ = true;
   bool moves_names_ = true;

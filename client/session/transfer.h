@@ -69,7 +69,8 @@ class Sink {
   // One that only compares needs no bytes. It gets them all the same from an older server.
   virtual bool takes_hashes() const { return false; }
   virtual Task<Status> write_hashed(HashedRange) { co_return fail(Code::kInternal, "a hash in place of bytes"); }
-  // One that takes hashes and has a key gets keyed hashes instead, from a server that knows them.
+  // One that takes hashes and has a key gets keyed hashes instead, from a server that knows them. For another one
+  // the key serves to compare a small file with what it replaces.
   virtual std::optional<HashKey> hash_key() const { return std::nullopt; }
   virtual Task<Status> write_keyed(KeyedRange) { co_return fail(Code::kInternal, "a keyed hash in place of bytes"); }
   // Of the content that it replaces. What that has of the new one does not travel.
