@@ -158,13 +158,12 @@ TEST_P(PatchedFiles, HintsKeepTheirPatchesThroughAPowerCut) {
   cluster_.start("nm", {"--replication-path", GetParam()});
   cluster_.start("ss1");
   world_.run_for(30s);
-  uint64_t patched = 0;
-  cluster_.watch_answers(
-      [&](const std::string&, uint16_t type, const Reply&) { patched += type == wire::STORE_CHUNK; });
+  answers_.clear();
   for (const char* host : {"nm", "ss1"})
     world_.net().set_link(host, "ss1_backup", {.bytes_per_second = 200'000});
   cluster_.start("ss1_backup");
-  EXPECT_TRUE(world_.run_until([&] { return patched == 6; }, 3s)) << "whole they take ten seconds";
+  EXPECT_TRUE(world_.run_until([&] { return answers_[wire::STORE_CHUNK] == 6; }, 3s))
+      << "whole they take ten seconds";
   end(begin("WAIT"));
   expect_whole_on_backup();
 }
