@@ -196,9 +196,12 @@ Task<void> Upload::stage_chunk(std::string path, wire::Location location, uint64
       const Instant began = awake_->now();
       auto made = co_await staging->patches->make(path, location, chunk.offset, &chunk.data);
       may_patch = !made;
-      if (made) patience.queued_for(awake_->now() - began);
-      if (made) patch = *std::move(made);
-      if (!made) chunk.unanswered = {std::unexpected(std::move(made).error())};
+      if (made) {
+        patience.queued_for(awake_->now() - began);
+        patch = *std::move(made);
+      } else {
+        chunk.unanswered = {std::unexpected(made.error())};
+      }
     }
     if (!chunk.unanswered && !std::exchange(of_line, true)) {
       // The first share is held meanwhile: it bounds what waits in memory.
