@@ -35,6 +35,18 @@ bool is_same_place(const wire::Location& now, const wire::Location& before) {
          now.primary().address() == before.primary().address();
 }
 
+template <class Request>
+Request in_place_of(const wire::StageRequest& stage, const ChunkHash& hash) {
+  Request request;
+  request.set_file_id(stage.file_id());
+  request.set_epoch(stage.epoch());
+  request.set_upload_id(stage.upload_id());
+  request.set_index(stage.index());
+  request.set_capability(stage.capability());
+  request.set_hash(Bytes(hash.view()));
+  return request;
+}
+
 }  // namespace
 
 Upload::Upload(Awake* awake, const SessionOptions* session, Locations* locations, ActingPrimary* primary,
@@ -98,13 +110,7 @@ Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, co
     hash = ref.hash;
     if (staging->patches) staging->patches->hashed(chunk->offset, ref);
   }
-  wire::StageKnownRequest request;
-  request.set_file_id(stage->file_id());
-  request.set_epoch(stage->epoch());
-  request.set_upload_id(stage->upload_id());
-  request.set_index(stage->index());
-  request.set_capability(stage->capability());
-  request.set_hash(Bytes(hash.view()));
+  auto request = in_place_of<wire::StageKnownRequest>(*stage, hash);
   request.set_size(static_cast<uint32_t>(chunk->size()));
   request.set_repeats(count - 1);
   auto outcome =
@@ -128,13 +134,7 @@ Task<uint32_t> Upload::stage_known(std::string path, wire::Location location, co
 Task<CallOutcome> Upload::stage_patch(std::string path, wire::Location location,
                                       const wire::StageRequest* stage, ChunkHash hash,
                                       const ChunkPatch* patch) {
-  wire::StagePatchRequest request;
-  request.set_file_id(stage->file_id());
-  request.set_epoch(stage->epoch());
-  request.set_upload_id(stage->upload_id());
-  request.set_index(stage->index());
-  request.set_capability(stage->capability());
-  request.set_hash(Bytes(hash.view()));
+  auto request = in_place_of<wire::StagePatchRequest>(*stage, hash);
   *request.mutable_patch() = patch->patch;
   return primary_->call_at(std::move(path), std::move(location), wire::STAGE_PATCH,
                            request.SerializeAsString(), patch->added);
