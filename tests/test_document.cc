@@ -192,6 +192,27 @@ TEST_F(DocumentTest, finding_agrees_with_splitting_in_long_pieces_of_any_bytes) 
   }
 }
 
+TEST_F(DocumentTest, long_sentences_are_found_as_they_are_split) {
+  const std::string_view bits[] = {"word", " ", "\r\n", "ö", "😀", "\xE3\x80", "\xF0", "a,b,c"};
+  const std::string_view ends[] = {".", "。", "?! ", ".\n\n"};
+  uint64_t n = 1;
+  for (size_t i = 0; i < 300; ++i) {
+    for (const size_t end = file_.size() + 900 + i * 7; file_.size() < end; n = n * 48'271 % 2'147'483'647)
+      file_ += bits[n % std::size(bits)];
+    file_ += ends[i % std::size(ends)];
+  }
+  file_ += "Not closed" + Bytes(5000, ' ');
+  const auto spans = split_sentences(file_);
+  EXPECT_EQ(sentences_begun(file_), std::ssize(spans));
+  for (size_t i = 0; i < spans.size(); ++i) {
+    const Sentence found = find(i, i % 2 == 0 ? 2500 : 1'000'000).value();
+    ASSERT_EQ(found.span, spans[i]) << i;
+    ASSERT_EQ(found.text, file_.substr(spans[i].offset, spans[i].size));
+  }
+  SentenceFinder bounded(0, {}, Encoding::kUtf8, 3000);
+  EXPECT_FALSE(bounded.feed(Bytes(3500, 'x')));
+}
+
 TEST_F(DocumentTest, bytes_outside_the_sentence_stay) {
   file_ = "\n\n One  two\tthree.\r\n\r\n  Four!\n";
   EXPECT_EQ(write(0, {{1, "and"}}), kDone);

@@ -74,6 +74,21 @@ TEST_F(EditsOfAStore, OneNearTheLastWritesLittleHoweverLargeTheFileIs) {
   EXPECT_TRUE(ss_.get(1) == text_);
 }
 
+TEST_F(EditsOfAStore, OfALongRunOnlyWhatDiffersIsWritten) {
+  store_in_chunks_of(10'000, 3'000'000);
+  ASSERT_GT(level(), 0u);
+  for (const uint64_t at : {0, 9'999, 1'000'000, 1'234'567, 2'000'000}) {
+    const Lsn log = ss_->durable_lsn();
+    ASSERT_NE(edit(500'000, 2'000'000, text_.substr(500'000, 2'000'000).insert(at, "word ")), "CONFLICT");
+    EXPECT_LT(number(ss_->durable_lsn()) - number(log), 50'000u) << at;
+  }
+  ASSERT_EQ(edit(0, text_.size(), Bytes(text_)), "3.7");
+  ASSERT_EQ(edit(0, text_.size(), text_.substr(20'000)), "3.8");
+  ASSERT_EQ(edit(0, text_.size(), text_.substr(0, 40'000)), "3.9");
+  ASSERT_TRUE(ss_.rebuild());
+  EXPECT_TRUE(ss_.get(1) == text_);
+}
+
 TEST_F(EditsOfAStore, OneThatIsNotOfTheNewestVersionChangesNothing) {
   store_in_chunks_of(50'000, 200'000);
   ASSERT_EQ(edit(10, 0, "word"), "3.2");

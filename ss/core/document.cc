@@ -7,6 +7,16 @@
 #include "ss/core/text_blocks.h"
 
 namespace understudy {
+namespace {
+
+constexpr size_t kCountedStep = 1024;
+
+// The whole characters of a step at the front of UTF-8 that is longer than one.
+BytesView first_step(BytesView text) {
+  return text.substr(0, kCountedStep - cut_at_end(Encoding::kUtf8, text.substr(0, kCountedStep)));
+}
+
+}  // namespace
 
 std::vector<ByteSpan> split_words(BytesView text) {
   std::vector<ByteSpan> words;
@@ -52,8 +62,10 @@ TextCounts count_text(BytesView text) {
 }
 
 int64_t sentences_begun(BytesView text) {
-  int64_t begun = 0;
-  SentenceScanner scanner;
+  TextEnd end;
+  TextTraits traits;
+  auto begun = static_cast<int64_t>(count_blocks(text, end, traits).sentences);
+  SentenceScanner scanner(end.state);
   while (!text.empty()) {
     const Character character = first_character(Encoding::kUtf8, text);
     begun += scanner.step(character.kind);
@@ -76,9 +88,8 @@ bool SentenceFinder::feed(BytesView piece) {
 
 // Takes steps in which the sentence does not begin off the front, by counting, which is much quicker than a scan.
 void SentenceFinder::pass_over(BytesView& whole) {
-  constexpr size_t kStep = 1024;
-  while (phase_ == Phase::kSearching && encoding_ == Encoding::kUtf8 && whole.size() > kStep) {
-    BytesView rest = whole.substr(0, kStep - cut_at_end(encoding_, whole.substr(0, kStep)));
+  while (phase_ == Phase::kSearching && encoding_ == Encoding::kUtf8 && whole.size() > kCountedStep) {
+    BytesView rest = first_step(whole);
     TextEnd end{.state = scanner_.state()};
     TextTraits traits;
     const uint64_t started = started_ + count_blocks(rest, end, traits).sentences;
@@ -91,9 +102,27 @@ void SentenceFinder::pass_over(BytesView& whole) {
   }
 }
 
+// The same for steps in which it does not end: a table or a log may be one sentence of megabytes.
+void SentenceFinder::take_open_run(BytesView& whole) {
+  while (phase_ == Phase::kInside && scanner_.open() && encoding_ == Encoding::kUtf8 && whole.size() > kCountedStep &&
+         sentence_.text.size() + kCountedStep <= size_max_) {
+    BytesView rest = first_step(whole);
+    TextEnd end{.state = SentenceState::kOpen};
+    TextTraits traits;
+    if (count_blocks(rest, end, traits).sentences > 0 || end.state != SentenceState::kOpen) return;
+    const BytesView taken = whole.substr(0, static_cast<size_t>(rest.data() - whole.data()));
+    const auto last = std::find_if_not(taken.rbegin(), taken.rend(), [](char c) { return is_blank(c); });
+    if (last != taken.rend()) text_size_ = sentence_.text.size() + static_cast<size_t>(taken.rend() - last);
+    sentence_.text.append(taken);
+    position_ += taken.size();
+    whole.remove_prefix(taken.size());
+  }
+}
+
 // Of whole characters.
 bool SentenceFinder::scan(BytesView whole) {
   pass_over(whole);
+  take_open_run(whole);
   while (!whole.empty()) {
     const Character character = first_character(encoding_, whole);
     const bool was_closing = scanner_.closing();
@@ -117,6 +146,7 @@ bool SentenceFinder::scan(BytesView whole) {
     }
     position_ += character.size;
     whole.remove_prefix(character.size);
+    if (starts) take_open_run(whole);
   }
   return true;
 }

@@ -109,6 +109,7 @@ class SentenceFinder {
  private:
   enum class Phase : uint8_t { kSearching, kInside, kFound, kTooLong };
   void pass_over(BytesView& whole);
+  void take_open_run(BytesView& whole);
   bool scan(BytesView whole);
 
   uint64_t wanted_;

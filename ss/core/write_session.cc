@@ -4,6 +4,8 @@
 #include <iterator>
 #include <string>
 
+#include "ss/core/text_blocks.h"
+
 namespace understudy {
 namespace {
 
@@ -27,11 +29,13 @@ Character last_character(BytesView text) {
 
 // `in_word`: a word stands right before the text.
 uint64_t words_begun(BytesView text, bool in_word) {
-  uint64_t words = 0;
+  TextEnd end{.in_word = in_word};
+  TextTraits traits;
+  uint64_t words = count_blocks(text, end, traits).words;
   for (char c : text) {
     const bool blank = is_blank(c);
-    words += !blank && !in_word;
-    in_word = !blank;
+    words += !blank && !end.in_word;
+    end.in_word = !blank;
   }
   return words;
 }

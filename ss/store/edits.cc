@@ -1,5 +1,5 @@
-// A run of bytes replaced in the newest version. Only the chunks that it touches are read and written, and
-// the lists above them.
+// A run of bytes replaced in the newest version. Only the chunks that it touches are read, and only those in
+// which it differs are written, and the lists above them.
 #include <algorithm>
 
 #include "common/env/aside.h"
@@ -41,6 +41,29 @@ Task<Result<Touched>> touched_by(Contents* contents, StoredVersionRef version, u
   }
 }
 
+// Leaves those that have bytes in [from, to), also of `text`, which is theirs.
+void narrow_again(Touched& touched, Bytes& text, uint64_t from, uint64_t to) {
+  const uint64_t begin = touched.begin;
+  const ListRest more = narrow(touched, from, to);
+  ListRest& rest = touched.rests.front();
+  rest.before.insert(rest.before.end(), more.before.begin(), more.before.end());
+  rest.behind.insert(rest.behind.begin(), more.behind.begin(), more.behind.end());
+  for (const ChunkRefInfo& chunk : more.behind) text.resize(text.size() - chunk.size);
+  text.erase(0, touched.begin - begin);
+}
+
+// Takes off both what they begin with alike, and what they end with. Returns the size of the beginning.
+size_t drop_common_ends(BytesView& old, BytesView& fresh) {
+  const auto front = static_cast<size_t>(std::ranges::mismatch(old, fresh).in1 - old.begin());
+  old.remove_prefix(front);
+  fresh.remove_prefix(front);
+  const auto back = static_cast<size_t>(
+      std::mismatch(old.rbegin(), old.rend(), fresh.rbegin(), fresh.rend()).first - old.rbegin());
+  old.remove_suffix(back);
+  fresh.remove_suffix(back);
+  return front;
+}
+
 }  // namespace
 
 Result<Appended> Changes::newest_appended(FileId file) {
@@ -80,16 +103,22 @@ Task<Result<Changes::Content>> Changes::edited_content(StoredVersionRef before, 
   CO_ASSIGN_OR_RETURN(Touched touched,
                       co_await touched_by(&contents_, before, edit->offset - edge_before, end + Edit::kEdge));
   Bytes text = before->inline_content;
+  text.reserve(edit->size);
   for (const ChunkRefInfo& chunk : touched.chunks) {
     CO_ASSIGN_OR_RETURN(const Bytes bytes, co_await contents_.read_chunk(file, chunk));
     text += bytes;
   }
-  const uint64_t kept_bytes = size_bytes - text.size(), at = edit->offset - touched.begin;
+  const uint64_t at = edit->offset - touched.begin;
   CO_ASSIGN_OR_RETURN(Edit::Written written,
                       edit->write(BytesView(text).substr(at - edge_before, edge_before),
                                   BytesView(text).substr(at + edit->size, Edit::kEdge)));
   *record = std::move(written.record);
-  text.replace(at, edit->size, written.content);
+  // A word may have gone into a sentence of many chunks.
+  BytesView old = BytesView(text).substr(at, edit->size), fresh = written.content;
+  const uint64_t from = edit->offset + drop_common_ends(old, fresh), replaced = old.size();
+  narrow_again(touched, text, from - std::min(from, Edit::kEdge), from + replaced + Edit::kEdge);
+  const uint64_t kept_bytes = size_bytes - text.size();
+  text.replace(from - touched.begin, replaced, fresh);
 
   Content content;
   if (kept_bytes == 0 && text.size() <= kInlineSizeMax) {
@@ -98,7 +127,7 @@ Task<Result<Changes::Content>> Changes::edited_content(StoredVersionRef before, 
     co_return content;
   }
   content.spine_bytes = kept_bytes;
-  content.fresh = co_await pieces_of(file, std::move(text), at + written.content.size());
+  content.fresh = co_await pieces_of(file, std::move(text), from - touched.begin + fresh.size());
   ChunkRefs pieces;
   for (const HashedChunk& piece : content.fresh) pieces.push_back(piece.ref());
   content.built = rebuild_list(std::move(touched.rests), std::move(pieces));
