@@ -361,6 +361,8 @@ TEST_F(StoreSpaceTest, WhatTheOtherHalfMayLackStays) {
   EXPECT_EQ(entries(1), 20u);
   EXPECT_GT(ss_->space().unreplicated(), 0u);
   ss_->set_trim_limits({.all = kAll}, kAll);
+  world_.run_for(5s);
+  EXPECT_EQ(ss_->space().unreplicated(), 0u);
   world_.run_for(30min);
   EXPECT_EQ(entries(1), 2u);
 }

@@ -181,6 +181,8 @@ Task<Result<bool>> Trimmer::trim_due() {
     co_await turn;
   }
   CO_RETURN_IF_ERROR(co_await trims_ended());
+  // Whatever waits for the other half is in one of these. The next pass may be minutes away.
+  if (waiting_.empty() && later_.empty() && to_look_at_.empty()) held_.bytes.unreplicated = 0;
   CO_ASSIGN_OR_RETURN(const bool more_deleted, co_await trim_expired());
   CO_ASSIGN_OR_RETURN(const bool more_staged, co_await free_some_chunks());
   auto turn = yield_now(env_);
