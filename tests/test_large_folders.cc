@@ -1,6 +1,7 @@
 // Commands that go through more names than one call, or one page, has room for.
 #include <fmt/format.h>
 
+#include "client/commands/listing.h"
 #include "client/shell/shell.h"
 #include "nm/catalogue/catalogue.h"
 #include "tests/one_pair_fixture.h"
@@ -50,6 +51,76 @@ TEST_F(LargeFolders, AWalkInPiecesMissesNoName) {
   EXPECT_EQ(std::ranges::count(output("SEARCH f0997"), '\n'), 5);
   EXPECT_EQ(std::ranges::count(output("SEARCH 7"), '\n'), 5 * 271);
   EXPECT_EQ(std::ranges::count(output("VIEW"), '\n'), 5000);
+}
+
+TEST_F(LargeFolders, AWalkStaysInItsFolder) {
+  fill(12, 250);
+  SimDisk& disk = world_.host("alice").disk;
+  for (int n = 0; n < 2500; ++n) disk.put(fmt::format("/in/{}/g{:04}", n / 100, n), "x");
+  disk.put("/links/f", "x");
+  ASSERT_TRUE(cluster_.client("alice").env().disk.make_link("/t/1", "/links/way"));
+  for (const char* line : {"PUT -r /in /t/1", "PUT -r /links /links"}) perform(line);
+  const auto lines = [&](const char* line) { return std::ranges::count(output(line), '\n'); };
+  EXPECT_EQ(lines("VIEW /t/1"), 2750);  // Nothing of /t/10.
+  EXPECT_EQ(lines("VIEW -l /t/1"), 2751);
+  EXPECT_EQ(lines("VIEW /links/way"), 2750);
+  EXPECT_EQ(output("VIEW /"), output("VIEW"));
+  EXPECT_EQ(output("SEARCH 0249 /t/1"), "/t/1/2/g0249\n/t/1/f0249\n");
+  EXPECT_EQ(output("VIEW /t/1", "bob"), "you have no files in /t/1; VIEW -a shows everybody's\n");
+  EXPECT_TRUE(output("VIEW /links/f").contains("NOT_FOLDER"));
+  EXPECT_TRUE(output("SEARCH f /none").contains("NOT_FOUND"));
+}
+
+TEST_F(LargeFolders, AFewFilesGoIntoALargeOneWithoutAListOfIt) {
+  fill(1, 21'000);
+  SimDisk& disk = world_.host("alice").disk;
+  for (const char* name : {"f0000", "f3000", "f9999", "new"}) disk.put(std::string("/few/0/") + name, "x");
+  perform("PUT -r /few /t");
+  const auto bytes_of = [&](const std::string& line, std::string_view said) {
+    const uint64_t before = world_.net().bytes_delivered();
+    EXPECT_TRUE(output(line).contains(said)) << line;
+    return world_.net().bytes_delivered() - before;
+  };
+  perform("WAIT");
+  const uint64_t all = bytes_of("SYNC --delete --dry-run /few /t", "20997 changes");
+  EXPECT_LT(bytes_of("PUT -r /few/0 /t/0", "4 files unchanged"), all / 50);
+  EXPECT_LT(bytes_of("PUT -r /few /t", "4 files unchanged"), all * 2 / 3);
+}
+
+TEST_F(LargeFolders, NamesAreAskedForInParts) {
+  fill(2, 4500);
+  std::vector<std::string> names, there;
+  for (int n = 0; n < 4500; ++n) {
+    const std::string name = fmt::format("f{:04}", n);
+    if (n % 100 == 7) continue;
+    there.push_back(name);
+    names.push_back(name);
+    if (n % 9 == 0) names.push_back(name + "-not");
+    names.push_back(name + "\xE9");
+  }
+  SimClient& alice = cluster_.client("alice");
+  client::StoredFolder listed[2];
+  std::vector<client::ListedFolder> wanted;
+  for (const int n : {0, 1}) {
+    const std::string path = fmt::format("/t/{}", n);
+    const uint64_t id = alice.await(alice.session().look_up(path, true), 60s).value()->file_id();
+    wanted.push_back({id, path, &listed[n], [&] { return &names; }});
+  }
+  ASSERT_TRUE(alice.await(client::list_folders(&alice.session(), wanted), 60s).value());
+  for (const auto& folder : listed)
+    EXPECT_TRUE(std::ranges::equal(folder, there, {}, &client::StoredEntry::name));
+
+  // An answer that is full ends within the names.
+  const auto ask = [&](std::vector<std::string> only, uint32_t limit) {
+    const std::vector<client::PageWanted> two(2, {wanted[0].id, "/t/0", "", false, std::move(only)});
+    return alice.await(client::list_pages(&alice.session(), two, limit), 60s).value();
+  };
+  const auto pages = ask(there, 100).value();
+  ASSERT_EQ(pages.size(), 1u);
+  EXPECT_TRUE(pages[0].more() && pages[0].entries_size() == 100);
+  // These are refused, so the client lists all, as with an older name node.
+  EXPECT_FALSE(ask(std::vector<std::string>(5001, "none"), 0).value()[0].only_named());
+  EXPECT_FALSE(ask({std::string(100'000, 'x')}, 0).value()[0].only_named());
 }
 
 TEST_F(LargeFolders, APairThatIsAwayIsWaitedForOnce) {

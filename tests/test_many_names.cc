@@ -1,4 +1,4 @@
-// DELETE and MOVE of several names.
+// DELETE, MOVE, PUT and GET of several names.
 #include <gmock/gmock.h>
 
 #include "nm/catalogue/catalogue.h"
@@ -105,6 +105,57 @@ TEST_F(ManyNames, AFailoverEndsNothing) {
   does("DELETEFOLDER /m");
 }
 
+TEST_F(ManyNames, SeveralFilesArePutIntoAFolder) {
+  file("/in/large", Bytes(3'000'000, 'x'));
+  EXPECT_EQ(lines(does("PUT /in/b /in/sub/c /in/link /in/large /in/b /d")), 4);
+  EXPECT_EQ(does("READ /d/b") + does("READ /d/c") + does("READ /d/link"), "/in/b/in/sub/c/in/a");
+  EXPECT_EQ(does("READ /d/large").size(), 3'000'000u);
+  EXPECT_EQ(versions("/d/b"), versions("/t/b"));
+}
+
+TEST_F(ManyNames, NoFileIsPutUnlessAllCanBe) {
+  file("/other/a", "another");
+  for (const char* rest : {"/in/none /d", "/in/sub /d", "- /d", "/other/a /d", "/in/b /new", "/in/b /t/a"})
+    EXPECT_THAT(fails(std::string("PUT /in/a ") + rest), HasSubstr("nothing was changed")) << rest;
+  EXPECT_EQ(run("PUT -r /in/sub /other /d").status(), 2);
+  EXPECT_THAT(does("VIEW /d"), HasSubstr("no files in /d"));
+}
+
+TEST_F(ManyNames, SeveralFilesAreFetchedIntoAFolder) {
+  does("CREATE /d/a");
+  for (const char* rest : {"none /out/", "sub /out/", "/d/a /out/", "b /out", "b /in/b", "b -"})
+    EXPECT_THAT(fails(std::string("GET a ") + rest), HasSubstr("nothing was changed")) << rest;
+  EXPECT_EQ(run("GET -r a b /in").status(), 2);
+  EXPECT_FALSE(disk().info("/out"));
+  EXPECT_EQ(lines(does("GET b sub/c link ./b /out/")), 3);
+  does("PUT /out/b /out/c /out/link /d");
+  EXPECT_EQ(does("READ /d/b") + does("READ /d/c") + does("READ /d/link"), "/in/b/in/sub/c/in/a");
+  ASSERT_TRUE(disk().make_folder("/out/a"));
+  EXPECT_THAT(fails("GET a sub/deep/d /out"), AllOf(HasSubstr("IS_FOLDER"), HasSubstr("got /t/sub/deep/d")));
+}
+
+TEST_F(ManyNames, AFileThatIsRefusedHoldsUpNoOther) {
+  does("CREATEFOLDER /d/a");
+  EXPECT_THAT(fails("PUT /in/a /in/b /d"), AllOf(HasSubstr("IS_FOLDER"), HasSubstr("put /d/b")));
+}
+
+TEST_F(ManyNames, FilesArePutSideBySideAndThroughAFailover) {
+  many();
+  std::string line = "PUT";
+  for (int i = 0; i < kMany; ++i) line += " /many/" + std::to_string(i);
+  const uint64_t syncs = world_.host("ss1").disk.calls(DiskCall::kSync);
+  EXPECT_EQ(lines(does(line + " /d")), kMany);
+  EXPECT_LT(world_.host("ss1").disk.calls(DiskCall::kSync) - syncs, kMany / 2);
+
+  does("SETDURABILITY /t sync");
+  auto& putting = cluster_.client("alice").begin(line + " /t");
+  ASSERT_TRUE(until_some_are_done(putting));
+  world_.kill(*world_.find_process("ss1"));
+  ASSERT_TRUE(world_.run_until([&] { return putting.ended(); }, 60s));
+  EXPECT_EQ(putting.status(), 0) << putting.output();
+  for (int i = 0; i < kMany; ++i) ASSERT_EQ(does("READ /t/" + std::to_string(i)), "content") << i;
+}
+
 TEST_F(ManyNames, PathsMayLeadThroughALinkThatIsNamedToo) {
   ASSERT_TRUE(disk().make_link("sub", "/in/way") && disk().make_link("..", "/in/sub/deep/up") &&
               disk().make_link("c", "/in/sub/l"));
@@ -114,6 +165,23 @@ TEST_F(ManyNames, PathsMayLeadThroughALinkThatIsNamedToo) {
   does("MOVE way/a sub/deep/up/b sub/deep /");
   EXPECT_EQ(does("READ /b"), "/in/b");
   EXPECT_EQ(does("DELETE way way/l way/c"), "deleted /t/way/c\ndeleted /t/way/l\ndeleted /t/way\n");
+}
+
+TEST_F(ManyNames, TheFilesOfOtherPairsAreCarriedWhileOneIsAway) {
+  const std::string names = many();
+  for (const char* name : {"ss2", "ss2_backup"}) cluster_.start(name);
+  world_.run_for(5s);
+  for (const char* line : {"SETPLACE /d ss2", "PUT /in/a /d", "MOVE /d/a /m"}) does(line);
+  for (const char* name : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(name));
+  std::string locals;
+  for (int i = 0; i < kMany; ++i) locals += " /many/" + std::to_string(i);
+  for (const std::string& line : {"PUT" + locals + " /in/a /m", "GET" + names + " a /out/"}) {
+    const Instant began = world_.now();
+    const auto& command = run(line);
+    EXPECT_EQ(command.status(), 3);
+    EXPECT_LT(world_.now() - began, 45s);
+    EXPECT_THAT(command.output(), AllOf(HasSubstr("t /m/a, version"), HasSubstr(" 600 files on ss1 left")));
+  }
 }
 
 TEST_F(ManyNames, APairThatIsAwayHoldsUpOnlyItsOwnFiles) {

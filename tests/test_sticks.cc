@@ -53,6 +53,14 @@ TEST_P(StickTest, OfTwoSpellingsOneIsLeftOutAndNothingIsDeleted) {
   EXPECT_THAT(bob("SYNC --delete /s /t"), Not(HasSubstr("deleted")));
 }
 
+TEST_P(StickTest, OneGetDoesNotFetchTwoSpellingsOntoEachOther) {
+  for (const char* path : {"/in/README", "/in/readme"}) file(path, path);
+  does("PUT -r /in /t");
+  EXPECT_THAT(bob("GET /t/README /t/readme /s/", 1), HasSubstr("would become one file"));
+  EXPECT_THAT(names("/s"), ElementsAre());
+  does("GET /t/README /t/readme /s/");
+}
+
 TEST_P(StickTest, TheSpellingThatIsThereKeepsItsPlace) {
   does("PUT -r /in /t");
   bob("GET -r /t /s");

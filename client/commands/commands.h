@@ -25,6 +25,10 @@ class SourceTree;
 Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options,
                                                 const SourceTree* of_tree, bool* changed);
 Status changed_meanwhile(const std::string& local);
+// Where a GET is to go. A name that ends in a slash is made, if it is not there.
+Result<bool> is_local_folder(Env& env, const std::string& local);
+// Says so when it is done.
+Task<Status> get_file(Shell* shell, std::string path, std::string local, DownloadOptions options);
 // info.cc
 Task<Status> run_info(Shell* shell, Command command);
 Task<Status> run_explain(Shell* shell, Command command);

@@ -129,13 +129,14 @@ Task<Status> run_read(Shell* shell, Command command) {
 
 Task<Status> run_put(Shell* shell, Command command) {
   std::string local = command.arguments[0];
-  CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[1]));
+  CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments.back()));
   if (local != "-" || command.has("-r")) CO_RETURN_IF_ERROR(check_no_spool(command));
   if (command.has("-r")) {
     auto putting = put_tree(shell, local, path, {.checksum = command.has("--checksum")});
     co_return co_await putting;
   }
   if (command.has("--checksum")) co_return fail(Code::kInvalid, "--checksum compares trees; use it with -r");
+  if (command.arguments.size() > 2) co_return co_await put_many(shell, std::move(command));
   CO_RETURN_IF_ERROR(co_await check_folder_if_meant(shell, command.arguments[1]));
   ProgressBar bar(shell->out, "PUT " + printable(path), 0);
   UploadOptions options{.looks_first = true};
@@ -194,6 +195,7 @@ Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local,
 Task<Status> run_get(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
   std::string local = command.arguments[1];
+  if (command.arguments.size() > 2) co_return co_await get_many(shell, std::move(command));
   if (command.has("-r")) {
     auto getting = get_tree(shell, path, local, {});
     co_return co_await getting;
@@ -211,13 +213,22 @@ Task<Status> run_get(Shell* shell, Command command) {
     note_whose(shell, answer);
     co_return Status{};
   }
+  CO_ASSIGN_OR_RETURN(const bool into, is_local_folder(shell->env, local));
+  if (into) local = join_local(local, last_name(path));
+  co_return co_await get_file(shell, std::move(path), std::move(local), std::move(options));
+}
+
+Result<bool> is_local_folder(Env& env, const std::string& local) {
   std::string named = local;
-  auto info = behind_links(shell->env, named, Follow::kOwn);
+  auto info = behind_links(env, named, Follow::kOwn);
   if (!info && info.error().code == Code::kNotFound && local.ends_with('/')) {
-    CO_RETURN_IF_ERROR(shell->env.disk.make_folder(local));
-    info = behind_links(shell->env, named, Follow::kOwn);
+    RETURN_IF_ERROR(env.disk.make_folder(local));
+    info = behind_links(env, named, Follow::kOwn);
   }
-  if (info && info->kind == FileInfo::Kind::kFolder) local = join_local(local, last_name(path));
+  return info && info->kind == FileInfo::Kind::kFolder;
+}
+
+Task<Status> get_file(Shell* shell, std::string path, std::string local, DownloadOptions options) {
   CO_ASSIGN_OR_RETURN(auto sink, FileSink::create(shell->env, local));
   auto downloading = shell->session.download(path, options, sink.get());
   CO_ASSIGN_OR_RETURN(ReadAnswer answer, co_await downloading);

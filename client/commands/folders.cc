@@ -86,6 +86,25 @@ Task<wire::EntriesReply> settled(Shell* shell, std::string folder, wire::Entries
   co_return page;
 }
 
+// The folder that the command is limited to by that argument; empty: none.
+Result<std::string> folder_given(Shell* shell, const Command& command, size_t argument) {
+  if (argument >= command.arguments.size()) return "";
+  ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[argument]));
+  return path == "/" ? "" : path;
+}
+
+std::string in_folder(const std::string& given) { return given.empty() ? "" : " in " + printable(given); }
+
+template <class Request>
+Task<Result<wire::EntriesReply>> next_page(Shell* shell, wire::MessageType type, Request request) {
+  CO_ASSIGN_OR_RETURN(auto page, co_await shell->session.ask<wire::EntriesReply>(type, request.SerializeAsString()));
+  if constexpr (requires { request.within(); }) {
+    if (!request.within().empty() && page.within().empty())
+      co_return fail(Code::kInvalid, "the name node is too old to look into one folder only; upgrade it, or leave the folder out");
+  }
+  co_return page;
+}
+
 // Every page of a question; `Request` has after and limit. nothing: what is said when there is nothing.
 template <class Request>
 Task<Status> show_pages(Shell* shell, wire::MessageType type, Request request, std::string_view name_field,
@@ -93,8 +112,7 @@ Task<Status> show_pages(Shell* shell, wire::MessageType type, Request request, s
   request.set_limit(kRemovedAtOnce);
   bool any = false;
   for (bool more = true; more;) {
-    auto asking = shell->session.ask<wire::EntriesReply>(type, request.SerializeAsString());
-    CO_ASSIGN_OR_RETURN(auto asked, co_await asking);
+    CO_ASSIGN_OR_RETURN(auto asked, co_await next_page(shell, type, request));
     auto settling = settled(shell, folder, std::move(asked));
     auto page = co_await settling;
     for (const wire::Entry& entry : page.entries()) show(shell, entry, name_field);
@@ -228,17 +246,18 @@ Task<Status> run_view(Shell* shell, Command command) {
   }
   wire::ViewRequest request;
   request.set_all(command.has("-a"));
+  CO_ASSIGN_OR_RETURN(*request.mutable_within(), folder_given(shell, command, 0));
   request.set_limit(kRemovedAtOnce);
   if (!command.has("-l")) {
-    auto showing = show_pages(shell, wire::VIEW, request, "path", "", request.all() ? "there are no files" : "you have no files; VIEW -a shows everybody's");
+    const std::string in = in_folder(request.within());
+    auto showing = show_pages(shell, wire::VIEW, request, "path", "", request.all() ? "there are no files" + in : "you have no files" + in + "; VIEW -a shows everybody's");
     co_return co_await showing;
   }
   request.set_with_stat(true);
-  if (!shell->out.json()) shell->out.line(long_line("words", "characters", "last access", "owner", "path"));
   AwayPairs away;
   for (bool more = true; more;) {
-    auto asking = shell->session.ask<wire::EntriesReply>(wire::VIEW, request.SerializeAsString());
-    CO_ASSIGN_OR_RETURN(auto page, co_await asking);
+    CO_ASSIGN_OR_RETURN(auto page, co_await next_page(shell, wire::VIEW, request));
+    if (!shell->out.json() && request.after().empty()) shell->out.line(long_line("words", "characters", "last access", "owner", "path"));
     more = page.more();
     request.set_after(page.next_after());
     auto showing = show_long_page(shell, std::move(page), &away);
@@ -253,7 +272,8 @@ Task<Status> run_view(Shell* shell, Command command) {
 Task<Status> run_search(Shell* shell, Command command) {
   wire::SearchRequest request;
   request.set_text(command.arguments[0]);
-  auto showing = show_pages(shell, wire::SEARCH, request, "path", "", "no name fits " + printable(request.text()));
+  CO_ASSIGN_OR_RETURN(*request.mutable_within(), folder_given(shell, command, 1));
+  auto showing = show_pages(shell, wire::SEARCH, request, "path", "", "no name" + in_folder(request.within()) + " fits " + printable(request.text()));
   co_return co_await showing;
 }
 

@@ -12,6 +12,7 @@ namespace {
 constexpr Duration kRescuedWithin = std::chrono::seconds(10);
 constexpr size_t kLookUpsAtOnce = 128;
 constexpr uint32_t kListedAtOnce = 1000;
+constexpr size_t kNamedAtOnce = 4000;
 constexpr Duration kMovesToldWithin = std::chrono::seconds(3);
 constexpr auto kListFolders = static_cast<wire::MessageType>(wire::LIST_FOLDERS);
 
@@ -73,6 +74,8 @@ Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<P
     part->set_folder_id(one.id);
     part->set_after(one.after);
     if (one.by_path) part->set_path(one.path);
+    part->set_only_named(one.only.has_value());
+    if (one.only) part->mutable_names()->Assign(one.only->begin(), one.only->end());
   }
   auto reply = co_await session->ask<wire::ListFoldersReply>(kListFolders, request.SerializeAsString());
   if (!reply && is_unknown(reply.error())) reply = co_await list_by_path(session, wanted[0]);
@@ -126,15 +129,37 @@ Task<std::vector<Result<wire::Location>>> look_up_all(Session* session, Executor
 }
 
 Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders) {
+  std::string after;  // The first folder that is not done has been listed up to this name.
   for (size_t done = 0; done < folders.size();) {
     std::vector<PageWanted> wanted;
-    for (const ListedFolder& folder : std::span(folders).subspan(done))
-      wanted.push_back(
-          {folder.id, folder.path, folder.into->empty() ? "" : folder.into->back().name, /*by_path=*/false});
+    size_t room = kNamedAtOnce;
+    std::optional<std::string> cut_behind;  // Set if the last folder has more names than fit.
+    for (size_t i = done; i < folders.size() && room > 0; ++i) {
+      const ListedFolder& folder = folders[i];
+      PageWanted& page =
+          wanted.emplace_back(folder.id, folder.path, i == done ? after : "", /*by_path=*/false);
+      const std::vector<std::string>* names = folder.only ? folder.only() : nullptr;
+      if (names == nullptr) continue;
+      page.only.emplace();
+      auto next = std::ranges::upper_bound(*names, page.after);
+      for (; next != names->end() && page.only->size() < room; ++next) {
+        if (check_name(*next)) page.only->push_back(*next);  // A disk may have names that the store cannot.
+      }
+      if (next != names->end()) cut_behind = page.only->back();
+      room -= page.only->size();
+    }
+    const size_t last = done + wanted.size() - 1;
     CO_ASSIGN_OR_RETURN(auto pages, co_await list_pages(session, std::move(wanted)));
     for (FolderPage& page : pages) {
       StoredFolder* into = folders[done].into;
-      if (!page.more()) ++done;
+      if (page.more()) {
+        after = page.entries().rbegin()->name();
+      } else if (done == last && cut_behind && page.only_named()) {
+        after = *cut_behind;
+      } else {
+        after.clear();
+        ++done;
+      }
       append_page(std::move(page), into);
     }
   }

@@ -1,6 +1,7 @@
 // What the store has in folders, many at once, for commands that compare trees.
 #pragma once
 
+#include <functional>
 #include <optional>
 #include <set>
 #include <string>
@@ -33,8 +34,9 @@ using FolderPage = wire::ListFoldersReply::Folder;
 struct PageWanted {
   uint64_t id = 0;
   std::string path;
-  std::string after;    // The last name of the page before.
-  bool by_path = true;  // Else that folder, wherever it is by now.
+  std::string after;                               // The last name of the page before.
+  bool by_path = true;                             // Else that folder, wherever it is by now.
+  std::optional<std::vector<std::string>> only{};  // These names, which come behind `after`.
 };
 // In order, as many as one answer has room for, and one at least. A page that has `more` is not empty.
 Task<Result<std::vector<FolderPage>>> list_pages(Session* session, std::vector<PageWanted> wanted,
@@ -51,6 +53,9 @@ struct ListedFolder {
   uint64_t id = 0;
   std::string path;
   StoredFolder* into = nullptr;
+  // Asked before each page: the names that matter, sorted, and kept until the call ends. Null: all do. Other
+  // entries may be listed all the same.
+  std::function<const std::vector<std::string>*()> only{};
 };
 Task<Status> list_folders(Session* session, std::vector<ListedFolder> folders);
 

@@ -10,6 +10,8 @@
 namespace understudy::client {
 namespace {
 
+constexpr std::string_view kRepeatSkipping = "repeat the command with --skip-missing";
+
 struct GivenName {
   std::string path;
   uint64_t id = 0, folder = 0;
@@ -24,11 +26,6 @@ std::span<const T> batch_at(const std::vector<T>& all, size_t at) {
 
 bool is_missing(const Error& error) {
   return error.code == Code::kNotFound || error.code == Code::kNotFolder;
-}
-
-std::unexpected<Error> refuse_all(Error error) {
-  if (!error.message.ends_with(kNothingWasChanged)) error.message += "; nothing was changed";
-  return std::unexpected(std::move(error));
 }
 
 // Each once. Links come last, the deepest first, since the paths of others may lead through them.
@@ -109,18 +106,32 @@ Task<void> move_given(Tree* tree, std::vector<GivenName> names, std::string into
   }
 }
 
-Status tell_what_is_left(Tree* tree) {
+}  // namespace
+
+std::unexpected<Error> refuse_all(Error error) {
+  if (!error.message.ends_with(kNothingWasChanged)) error.message += "; nothing was changed";
+  return std::unexpected(std::move(error));
+}
+
+Task<Result<uint64_t>> find_folder(Shell* shell, std::string path, std::string what_is_done) {
+  const auto found = co_await shell->session.look_up(path, /*follow_link=*/true);
+  if (!found && !is_missing(found.error())) co_return refuse_all(found.error());
+  if (found && found->kind() == wire::KIND_FOLDER) co_return found->file_id();
+  co_return refuse_all(
+      {found ? Code::kNotFolder : found.error().code,
+       fmt::format("{}: is no folder, and this form of {} into one", printable(path), what_is_done)});
+}
+
+Status tell_what_is_left(Tree* tree, std::string_view advice) {
   if (tree->stopped) {
     std::string& why = tree->stopped->message;
     for (const std::string_view of_one : {kNothingWasChanged, kMayYetHappen}) {
       if (why.ends_with(of_one)) why.resize(why.size() - of_one.size());
     }
-    why += "; some names may be done: repeat the command with --skip-missing";
+    why += fmt::format("; some names may be done: {}", advice);
   }
   return tree->tell_failures();
 }
-
-}  // namespace
 
 void tell_deleted(Shell* shell, const std::string& path) {
   shell->out.done("deleted " + printable_whole(path), Json().text("path", path));
@@ -149,29 +160,24 @@ Task<Status> delete_many(Shell* shell, Command command) {
   for (auto& [pair, files] : of_pairs) tree.tasks.spawn(delete_of_pair(&tree, std::move(files), skips));
   co_await tree.finish();
   co_await delete_given(&tree, std::move(links), skips);
-  co_return tell_what_is_left(&tree);
+  co_return tell_what_is_left(&tree, kRepeatSkipping);
 }
 
 Task<Status> move_many(Shell* shell, Command command) {
   const bool skips = command.has("--skip-missing");
   CO_ASSIGN_OR_RETURN(const std::string into, shell->path(command.arguments.back()));
   command.arguments.pop_back();
-  const auto target = co_await shell->session.look_up(into, /*follow_link=*/true);
-  if (!target && !is_missing(target.error())) co_return refuse_all(target.error());
-  if (!target || target->kind() != wire::KIND_FOLDER) {
-    co_return refuse_all({target ? Code::kNotFolder : target.error().code,
-                          printable(into) + ": is no folder, and this form of MOVE only moves into one"});
-  }
+  CO_ASSIGN_OR_RETURN(const uint64_t target, co_await find_folder(shell, into, "MOVE only moves"));
   CO_ASSIGN_OR_RETURN(auto names, co_await find_given(shell, std::move(command.arguments), skips));
   std::set<uint64_t> given;
   for (const GivenName& name : names) given.insert(name.id);
-  if (given.contains(target->file_id()) || std::ranges::find(names, into, &GivenName::path) != names.end())
+  if (given.contains(target) || std::ranges::find(names, into, &GivenName::path) != names.end())
     co_return refuse_all({Code::kInvalid, printable(into) + ": a folder cannot be moved into itself"});
   // Those go with their folders.
   std::erase_if(names, [&given](const GivenName& name) { return given.contains(name.folder); });
   Tree tree(shell, "");
   co_await move_given(&tree, std::move(names), into);
-  co_return tell_what_is_left(&tree);
+  co_return tell_what_is_left(&tree, kRepeatSkipping);
 }
 
 }  // namespace understudy::client

@@ -21,6 +21,7 @@ namespace understudy::client {
 namespace {
 
 constexpr size_t kNamesBehindALook = 1024;
+constexpr size_t kFewNames = 256;  // To ask for so many costs little, whatever the store has.
 // Of the request that makes the new folders of a portion, about: for each beside its path, and in all.
 constexpr size_t kMadeFolderBytes = 100, kMadeBytesMax = 64 << 10;
 // A file that has grown keeps all chunks but its last; a smaller one has hardly any others.
@@ -46,6 +47,8 @@ struct PutFolder {
   bool top = false;
   DiskTraits traits{};  // Of one that the store has.
   uint64_t device = 0;  // Until it is listed, that of the folder above.
+  // Of the local one, if they were read early. The store may have been asked for these alone.
+  std::optional<std::vector<std::string>> names{};
 };
 
 // A file or a link that is to be written.
@@ -64,7 +67,8 @@ struct PutEntry {
 // What the store had in a folder, and the local one had not.
 struct Extras {
   PutFolder folder;
-  std::vector<std::pair<std::string, uint64_t>> entries;  // Names and ids.
+  std::vector<std::string> names;  // Sorted.
+  std::vector<uint64_t> ids;       // Of each.
 };
 
 // How many from the first on. Few deletions stand between the look at a folder and its own.
@@ -72,7 +76,7 @@ size_t looked_at_together(std::span<const Extras> all) {
   size_t count = 0;
   for (size_t names = 0; count < std::min(all.size(), kFoldersListedAtOnce) && names < kNamesBehindALook;
        ++count)
-    names += all[count].entries.size();
+    names += all[count].names.size();
   return count;
 }
 
@@ -113,6 +117,7 @@ class PutTree {
  private:
   std::unique_ptr<Portion> begin_next(size_t folders_max);
   Task<void> list(Portion* portion);
+  const std::vector<std::string>* names_to_ask_for(PutFolder* folder, size_t listed);
   Task<Status> list_settled(std::vector<ListedFolder> folders);
   Task<void> make_folders(Portion* portion);
   Task<void> make_way(std::string* local, std::string remote, wire::NodeKind there);
@@ -204,11 +209,25 @@ Task<Status> PutTree::list_settled(std::vector<ListedFolder> folders) {
   }
 }
 
+// A few files may go into a folder of very many. `listed`: so many has the store's folder shown so far.
+const std::vector<std::string>* PutTree::names_to_ask_for(PutFolder* folder, size_t listed) {
+  if (options_.remove || (!folder->top && listed == 0)) return nullptr;
+  if (!folder->names) {
+    const auto open = tree_.source->open_folder(folder->local);
+    auto names = open ? (*open)->list() : std::unexpected(open.error());
+    if (!names) return nullptr;
+    folder->names = *std::move(names);
+  }
+  return folder->names->size() <= std::max(kFewNames, listed / 2) ? &*folder->names : nullptr;
+}
+
 Task<void> PutTree::list(Portion* portion) {
   std::vector<ListedFolder> wanted;
   for (size_t i = 0; i < portion->folders.size(); ++i) {
-    const PutFolder& folder = portion->folders[i];
-    if (folder.id != 0) wanted.push_back({folder.id, folder.remote, &portion->there[i]});
+    PutFolder* folder = &portion->folders[i];
+    StoredFolder* there = &portion->there[i];
+    auto only = [this, folder, there] { return names_to_ask_for(folder, there->size()); };
+    if (folder->id != 0) wanted.push_back({folder->id, folder->remote, there, only});
   }
   if (wanted.empty()) co_return;
   auto listing = list_settled(std::move(wanted));
@@ -541,7 +560,9 @@ Task<void> PutTree::replace_folders() {
 
 Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   const auto open = tree_.source->open_folder(folder.local);
-  auto names = open ? (*open)->list() : std::unexpected(open.error());
+  Result<std::vector<std::string>> names = !open          ? std::unexpected(open.error())
+                                           : folder.names ? *std::exchange(folder.names, {})
+                                                          : (*open)->list();
   if (!names) {
     // Nothing in it can be compared, so nothing of it is removed.
     Status listed = std::unexpected(std::move(names).error());
@@ -586,7 +607,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   while (next != there.end()) extra.push_back(&*next++);
   if (!options_.remove) co_return;
   if (!extra.empty()) spare_what_cannot_be_here(folder, there, &extra);
-  Extras later{folder, {}};
+  Extras later{folder, {}, {}};
   for (const StoredEntry* entry : extra) {
     if (tree_.stopped) co_return;
     std::string remote = join_remote(folder.remote, entry->name);
@@ -596,12 +617,13 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     if (entry->pending) continue;
     if (tree_.away.leaves_out(entry->pair)) continue;
     if (deletes_last_) {
-      later.entries.emplace_back(entry->name, entry->id);
+      later.names.push_back(entry->name);
+      later.ids.push_back(entry->id);
     } else {
       co_await remove_extra(std::move(remote), entry->kind);
     }
   }
-  if (!later.entries.empty()) extras_.push_back(std::move(later));
+  if (!later.names.empty()) extras_.push_back(std::move(later));
 }
 
 // That this disk does not have it says nothing.
@@ -630,7 +652,8 @@ Task<void> PutTree::remove_extras(std::span<const Extras> some) {
   std::vector<ListedFolder> wanted;
   std::vector<std::string> paths;
   for (size_t i = 0; i < some.size(); ++i) {
-    wanted.push_back({some[i].folder.id, some[i].folder.remote, &there[i]});
+    wanted.push_back(
+        {some[i].folder.id, some[i].folder.remote, &there[i], [names = &some[i].names] { return names; }});
     paths.push_back(some[i].folder.remote);
   }
   if (Status listed = co_await list_folders(&shell_->session, std::move(wanted)); !listed) {
@@ -644,10 +667,10 @@ Task<void> PutTree::remove_extras(std::span<const Extras> some) {
     const auto here = disk_.list(local);
     if (!here) tree_.check(local, tree_.unless_vanished_here(local, std::unexpected(here.error())));
     if (!here || !is_still_there(some[i].folder, std::move(places[i]))) continue;
-    for (const auto& [name, id] : some[i].entries) {
-      if (tree_.stopped) break;
+    for (size_t n = 0; n < some[i].names.size() && !tree_.stopped; ++n) {
+      const std::string& name = some[i].names[n];
       const auto now = std::ranges::lower_bound(there[i], name, {}, &StoredEntry::name);
-      if (now == there[i].end() || now->name != name || now->id != id ||
+      if (now == there[i].end() || now->name != name || now->id != some[i].ids[n] ||
           std::ranges::binary_search(*here, name))
         continue;
       co_await remove_extra(join_remote(some[i].folder.remote, name), now->kind);

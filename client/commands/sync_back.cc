@@ -83,7 +83,8 @@ Task<Status> SyncBack::remove_extra(std::shared_ptr<Folder> folder, Deeper at,
                                     std::vector<std::string> names) {
   // What the store has got since it was listed is no extra.
   StoredFolder there;
-  std::vector<ListedFolder> wanted = {{at.id, at.remote, &there}};
+  std::ranges::sort(names);
+  std::vector<ListedFolder> wanted = {{at.id, at.remote, &there, [&names] { return &names; }}};
   CO_RETURN_IF_ERROR(co_await list_folders(&shell_->session, std::move(wanted)));
   std::erase_if(names, [&](const std::string& name) {
     return std::ranges::binary_search(there, name, {}, &StoredEntry::name);

@@ -272,8 +272,11 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
   }
   size_t count = command.arguments.size();
   if (count < spec.arguments_min) return bad_usage(spec, std::string(spec.name) + " needs more arguments");
-  if (spec.arguments_max != 255 && count > spec.arguments_max) {
-    return bad_usage(spec, std::string(spec.name) + " takes fewer arguments");
+  auto too_many = [count](uint8_t most) { return most != 255 && count > most; };
+  if (too_many(spec.arguments_max)) return bad_usage(spec, std::string(spec.name) + " takes fewer arguments");
+  for (const OptionSpec& option : spec.options) {
+    if (too_many(option.arguments_max) && command.has(option.name))
+      return bad_usage(spec, std::string(spec.name) + " " + std::string(option.name) + " takes fewer arguments");
   }
   // Names, tags and the like are text; content and local paths are any bytes, and remote paths are checked as such.
   auto is_text = [&spec](size_t argument) {

@@ -35,6 +35,7 @@ struct OptionSpec {
   std::string_view name;         // "--range", "-p"
   std::string_view value;        // What follows it; empty for a flag.
   std::string_view help;
+  uint8_t arguments_max = 255;   // Of the command, with this option.
 };
 
 struct CommandSpec {

@@ -1,6 +1,7 @@
 // What is in many folders, in one call: for clients that compare a tree with one of theirs.
 #include <algorithm>
 
+#include "common/base/path.h"
 #include "common/wire/trees.pb.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/version_doubts.h"
@@ -69,9 +70,23 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
   if (request.moves_behind() != 0) reply.set_moved(has_moved_in(catalogue_, request));
   uint32_t listed = 0;
   uint32_t turn = 0;
-  size_t bytes = 0;
+  size_t bytes = 0, named = 0;
+  const auto is_full = [&] { return listed >= limit || bytes >= kReplyBytesMax; };
+  const auto add = [&](wire::ListFoldersReply::Folder* folder, const Node& child) {
+    const auto place = static_cast<uint32_t>(folder->entries_size());
+    if (catalogue_->lost().contains(child.id)) folder->add_lost(place);
+    if (child.kind == NodeKind::kFile &&
+        (child.state == NodeState::kDeleting || child.state == NodeState::kUndeleting ||
+         catalogue_->newest_on_other_half(child)))
+      folder->add_absent(place);
+    *folder->add_entries() = entry(child, child.name, false, user);
+    bytes += child.name.size() + child.link_target.size() + kEntryBytes;
+    ++listed;
+  };
   for (const auto& wanted : request.folders()) {
-    if (listed >= limit || bytes >= kReplyBytesMax) break;
+    if (is_full()) break;
+    named += static_cast<size_t>(wanted.names_size());
+    if (named > kEntriesMax) co_return fail(Code::kInvalid, "more than 10,000 names are asked for at once");
     auto* folder = reply.add_folders();
     std::optional<Node> node;
     if (wanted.path().empty()) {
@@ -82,25 +97,25 @@ Task<Result<wire::ListFoldersReply>> NamespaceCalls::list_folders(wire::ListFold
     const FileId id = node ? node->id : kNoFile;
     folder->set_gone(!node || node->kind != NodeKind::kFolder || id == kTrashFolder);
     ++turn;
+    folder->set_only_named(wanted.only_named());
+    for (int i = 0; wanted.only_named() && !folder->gone() && i < wanted.names_size(); ++i) {
+      folder->set_more(is_full());
+      if (folder->more()) break;
+      CO_RETURN_IF_ERROR(check_name(wanted.names(i)));
+      if (const auto child = catalogue_->child_named(id, wanted.names(i))) add(folder, *child);
+      if (++turn < kEntriesATurn) continue;
+      turn = 0;
+      co_await yield_now(env_);
+    }
     std::string after = wanted.after();
-    for (bool more = !folder->gone(); more;) {
+    for (bool more = !wanted.only_named() && !folder->gone(); more;) {
       const uint32_t page = std::min(limit - listed, kEntriesATurn);
       auto nodes = catalogue_->children(id, after, page);
-      for (const Node& child : nodes) {
-        if (catalogue_->lost().contains(child.id))
-          folder->add_lost(static_cast<uint32_t>(folder->entries_size()));
-        if (child.kind == NodeKind::kFile &&
-            (child.state == NodeState::kDeleting || child.state == NodeState::kUndeleting ||
-             catalogue_->newest_on_other_half(child)))
-          folder->add_absent(static_cast<uint32_t>(folder->entries_size()));
-        *folder->add_entries() = entry(child, child.name, false, user);
-        bytes += child.name.size() + child.link_target.size() + kEntryBytes;
-      }
-      listed += static_cast<uint32_t>(nodes.size());
+      for (const Node& child : nodes) add(folder, child);
       turn += static_cast<uint32_t>(nodes.size());
       more = nodes.size() == page;
       if (more) after = nodes.back().name;
-      if (more && (listed >= limit || bytes >= kReplyBytesMax)) {
+      if (more && is_full()) {
         folder->set_more(true);
         break;
       }

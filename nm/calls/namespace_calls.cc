@@ -23,7 +23,6 @@
 namespace understudy {
 namespace {
 
-constexpr auto kStatPatience = std::chrono::seconds(3);
 constexpr auto kAskAgainAfter = std::chrono::milliseconds(20);
 constexpr auto kLookAgainAfter = std::chrono::milliseconds(1000);
 constexpr auto kRemovalPatience = std::chrono::seconds(10);
@@ -38,22 +37,6 @@ bool is_yet_to_be_announced(Catalogue* catalogue, const wire::RemovedFile& remov
   const auto node = catalogue->node(FileId{removed.object_id()});
   const Server* acting = node ? catalogue->halves(node->pair).acting : nullptr;
   return acting != nullptr && removed.version().epoch() == removed.epoch() && Lsn{removed.lsn()} > acting->announced_lsn;
-}
-
-// One answer from several pieces of a walk through all names. Others have their turn between two.
-Task<Catalogue::Page> walk_in_turns(Env& env, std::string after, uint32_t limit,
-                                    std::function<Catalogue::Page(std::string_view after, uint32_t limit)> walk) {
-  constexpr int kPiecesMax = 10;
-  Catalogue::Page page = walk(after, limit);
-  for (int pieces = 1; pieces < kPiecesMax && page.more && page.found.size() < limit; ++pieces) {
-    auto others = yield_now(env);
-    co_await others;
-    Catalogue::Page piece = walk(page.next_after, limit - static_cast<uint32_t>(page.found.size()));
-    std::ranges::move(piece.found, std::back_inserter(page.found));
-    page.more = piece.more;
-    page.next_after = std::move(piece.next_after);
-  }
-  co_return page;
 }
 
 // The command of the log would move it to where the link points, which may be a folder that others read.
@@ -493,46 +476,6 @@ Result<wire::EntriesReply> NamespaceCalls::list_folder(const wire::ListFolderReq
   reply.set_more(nodes.size() == limit);
   if (!nodes.empty()) reply.set_next_after(nodes.back().name);
   return reply;
-}
-
-Task<Result<wire::EntriesReply>> NamespaceCalls::view(wire::ViewRequest request, std::string user) {
-  const std::string owner = request.all() ? "" : user;
-  auto walking = walk_in_turns(env_, request.after(), page_size(request.limit()),
-                               [&](std::string_view after, uint32_t limit) { return catalogue_->view(after, limit, owner); });
-  auto page = co_await walking;
-  wire::EntriesReply reply;
-  std::map<PairId, std::vector<int>> files;  // That may be read: their places in the reply.
-  for (auto& found : page.found) {
-    const bool told = request.with_stat() && found.node.kind == NodeKind::kFile && catalogue_->right_of(found.node, user) >= Right::kRead;
-    if (told) files[found.node.pair].push_back(reply.entries_size());
-    *reply.add_entries() = entry(found.node, std::move(found.path), request.with_location(), user);
-  }
-  reply.set_more(page.more);
-  reply.set_next_after(page.next_after);
-  for (const auto& [pair, places] : files) {
-    const Server* acting = catalogue_->halves(pair).acting;
-    if (acting == nullptr) continue;
-    wire::StatFilesRequest ask;
-    for (int place : places) ask.add_file_ids(reply.entries(place).object_id());
-    auto stats = co_await side_call_server<wire::StatFilesReply>(links_, acting->name, wire::STAT_FILES, ask, kStatPatience);
-    // Without an answer the client asks for each by itself.
-    for (int i = 0; stats && i < std::min(stats->files_size(), ask.file_ids_size()); ++i) {
-      if (stats->files(i).has_version()) *reply.mutable_entries(places[static_cast<size_t>(i)])->mutable_stat() = std::move(*stats->mutable_files(i));
-    }
-  }
-  co_return reply;
-}
-
-Task<Result<wire::EntriesReply>> NamespaceCalls::search(wire::SearchRequest request) {
-  if (request.text().empty()) co_return fail(Code::kInvalid, "nothing to search for");
-  auto walking = walk_in_turns(env_, request.after(), page_size(request.limit()),
-                               [&](std::string_view after, uint32_t limit) { return catalogue_->search(request.text(), after, limit); });
-  auto page = co_await walking;
-  wire::EntriesReply reply;
-  for (auto& found : page.found) *reply.add_entries() = entry(found.node, std::move(found.path), false, "");
-  reply.set_more(page.more);
-  reply.set_next_after(page.next_after);
-  co_return reply;
 }
 
 Task<bool> NamespaceCalls::keep_house() {

@@ -159,6 +159,7 @@ class Catalogue {
   bool is_under(FileId id, FileId folder);
   // NOT_FOLDER, NOT_FOUND. At most `limit` entries with names behind `after`.
   Result<std::vector<Node>> list_folder(std::string_view path, std::string_view after, uint32_t limit);
+  std::optional<Node> child_named(FileId folder, std::string_view name) { return answered(store_->child(folder, name)); }
   std::vector<Node> children(FileId folder, std::string_view after, uint32_t limit) {
     return answered(store_->children(folder, after, limit));
   }
@@ -172,10 +173,10 @@ class Catalogue {
     bool more = false;
   };
   // Files (and links) in order of the tree walk behind the path `after`: of `owner`, or
-  // of everybody if that is empty.
-  Page view(std::string_view after, uint32_t limit, std::string_view owner);
+  // of everybody if that is empty. The walk ends where it leaves the folder that the first `depth` names of `after` lead to.
+  Page view(std::string_view after, uint32_t limit, std::string_view owner, size_t depth = 0);
   // Everything whose name fits `text` (common/base/name_match.h). Looks at 2,000 names a call at most.
-  Page search(std::string_view text, std::string_view after, uint32_t limit);
+  Page search(std::string_view text, std::string_view after, uint32_t limit, size_t depth = 0);
   // Files, folders and links whose ids are of that partition, in order of id, behind `after`.
   std::vector<Node> nodes_of_partition(uint32_t partition, FileId after, uint32_t limit);
   // PENDING, DELETING or UNDELETING ones, the oldest first.
@@ -535,7 +536,7 @@ class Catalogue {
   };
   Walk walk_folders(const std::vector<std::string>& names);
   template <class Row>
-  Page walk(std::string_view after, uint32_t limit, const std::function<std::optional<Node>(Row)>& if_wanted);
+  Page walk(std::string_view after, uint32_t limit, size_t depth, const std::function<std::optional<Node>(Row)>& if_wanted);
   FileId next_id();
   Node new_node(const Place& place, NodeKind kind, const Change& change);
   uint64_t next_job() { return store_->cluster.next_job++; }

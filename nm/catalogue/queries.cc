@@ -64,7 +64,7 @@ Result<std::vector<Node>> Catalogue::list_folder(std::string_view path, std::str
 }
 
 template <class Row>
-Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, const std::function<std::optional<Node>(Row)>& if_wanted) {
+Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, size_t depth, const std::function<std::optional<Node>(Row)>& if_wanted) {
   Page page;
   struct Level {
     std::string path;  // Without the slash at the end: "" for the root.
@@ -86,7 +86,7 @@ Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, const st
     path += "/" + name;
   }
   if (folder != kNoFile) open.push_back({path, Children<Row>(store_.get(), folder)});
-  for (uint32_t looked_at = 0; !open.empty();) {
+  for (uint32_t looked_at = 0; open.size() > depth;) {
     auto child = open.back().children.next();
     if (!child) {
       open.pop_back();
@@ -104,17 +104,17 @@ Catalogue::Page Catalogue::walk(std::string_view after, uint32_t limit, const st
   return page;
 }
 
-Catalogue::Page Catalogue::view(std::string_view after, uint32_t limit, std::string_view owner) {
-  return answered(walk<Node>(after, limit, [&](Node node) {
+Catalogue::Page Catalogue::view(std::string_view after, uint32_t limit, std::string_view owner, size_t depth) {
+  return answered(walk<Node>(after, limit, depth, [&](Node node) {
     const bool wanted = node.kind != NodeKind::kFolder && (owner.empty() || node.owner == owner);
     return wanted ? std::optional(std::move(node)) : std::nullopt;
   }));
 }
 
-Catalogue::Page Catalogue::search(std::string_view text, std::string_view after, uint32_t limit) {
+Catalogue::Page Catalogue::search(std::string_view text, std::string_view after, uint32_t limit, size_t depth) {
   const NameMatch wanted(text);
   using Name = CatalogueStore::Name;
-  return answered(walk<Name>(after, limit, [&](const Name& one) { return wanted(one.name) ? store_->node(one.id) : std::nullopt; }));
+  return answered(walk<Name>(after, limit, depth, [&](const Name& one) { return wanted(one.name) ? store_->node(one.id) : std::nullopt; }));
 }
 
 std::vector<Node> Catalogue::nodes_of_partition(uint32_t partition, FileId after, uint32_t limit) {
