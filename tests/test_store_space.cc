@@ -357,7 +357,7 @@ TEST_F(StoreSpaceTest, WhatTheOtherHalfMayLackStays) {
   open({.versions = 1});
   ss_->set_trim_limits({.all = kNoLsn}, kNoLsn);
   for (int n = 1; n <= 20; ++n) ss_.put(1, std::to_string(n));
-  world_.run_for(30min);
+  world_.run_for(33min);  // Between two passes.
   EXPECT_EQ(entries(1), 20u);
   EXPECT_GT(ss_->space().unreplicated(), 0u);
   ss_->set_trim_limits({.all = kAll}, kAll);

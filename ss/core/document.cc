@@ -104,8 +104,7 @@ void SentenceFinder::pass_over(BytesView& whole) {
 
 // The same for steps in which it does not end: a table or a log may be one sentence of megabytes.
 void SentenceFinder::take_open_run(BytesView& whole) {
-  while (phase_ == Phase::kInside && scanner_.open() && encoding_ == Encoding::kUtf8 && whole.size() > kCountedStep &&
-         sentence_.text.size() + kCountedStep <= size_max_) {
+  while (phase_ == Phase::kInside && scanner_.open() && encoding_ == Encoding::kUtf8 && whole.size() > kCountedStep) {
     BytesView rest = first_step(whole);
     TextEnd end{.state = SentenceState::kOpen};
     TextTraits traits;
