@@ -15,3 +15,10 @@ milliseconds() { # COMMAND…
   echo $(((${EPOCHREALTIME/[.,]/} - began) / 1000))
 }
 median() { sort -n | awk '{ all[NR] = $1 } END { print all[int((NR + 1) / 2)] }'; }
+print_medians() { # OP STEP…: of the times in $folder/STEP.ours and .baseline
+  local step
+  for step in "${@:2}"; do
+    awk -v op="$1" -v step="$step" -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
+      printf "{\"op\":\"%s\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", op, step, ours, baseline, ours / (baseline ? baseline : 1) }'
+  done
+}

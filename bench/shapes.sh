@@ -122,7 +122,4 @@ for ((n = 0; n < ${ROUNDS:-3}; n++)); do
   milliseconds understudy -q DELETE /all$n/to/{0..999} >>"$folder/deleted.ours"
   seq -f "DELETE /each$n/to/%.0f" 0 999 | milliseconds understudy -q >>"$folder/deleted.baseline"
 done
-for step in image-in image-out thin-in thin-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small compared-small undeleted moved deleted purged; do
-  awk -v step=$step -v ours="$(median <"$folder/$step.ours")" -v baseline="$(median <"$folder/$step.baseline")" 'BEGIN {
-    printf "{\"op\":\"shapes\",\"step\":\"%s\",\"ours_ms\":%d,\"baseline_ms\":%d,\"ratio\":%.2f}\n", step, ours, baseline, ours / (baseline ? baseline : 1) }'
-done
+print_medians shapes image-in image-out thin-in thin-out changed-in changed-out compared words groups photos-listed renamed-in renamed-out modes renamed-small compared-small undeleted moved deleted purged
