@@ -1,6 +1,7 @@
 // A store's space: what retention takes, what comes back of deleted files, and what
 // compaction gives back, with the power going and calls failing at every point of it.
 #include "common/segment_log/log_format.h"
+#include "ss/core/purge.h"
 #include "tests/away_partner.h"
 #include "tests/sim/statement_count.h"
 #include "tests/store_fixture.h"
@@ -365,6 +366,34 @@ TEST_F(StoreSpaceTest, WhatTheOtherHalfMayLackStays) {
   EXPECT_EQ(ss_->space().unreplicated(), 0u);
   world_.run_for(30min);
   EXPECT_EQ(entries(1), 2u);
+}
+
+TEST_F(StoreSpaceTest, HistoryFindsWhatIsKeptBehindThousandsThatAreNot) {
+  open({.versions = 1});
+  for (int n = 1; n <= 4200; ++n) {
+    if (n == 3 || n == 2049) {
+      ss_.checkpoint(1, std::to_string(n));
+    } else {
+      ss_.put(1, "x", static_cast<uint64_t>(n));
+    }
+  }
+  world_.run_for(11min);
+  EXPECT_EQ(ss_.history(1), "put 3.4200, put 3.4199, put 3.2048 [2049], put 3.2 [3]");
+}
+
+TEST_F(StoreSpaceTest, WhatIsPurgedSoonCountsAsHeldNoMore) {
+  open({.deleted = 24h});
+  for (const uint64_t file : {1, 2}) {
+    ss_.put(file, "content");
+    ss_.remove(file);
+  }
+  world_.run_for(11min);
+  EXPECT_EQ(ss_->space().deleted_files(), 2u);
+  Change purge = ss_.change(1);
+  purge.attributes.modified = FileTime{kPurgedUs};
+  ASSERT_TRUE(ss_.await(ss_->remove(std::move(purge))));
+  world_.run_for(5s);
+  EXPECT_EQ(ss_->space().deleted_files(), 1u);
 }
 
 TEST_F(StoreSpaceTest, ADeletedFileComesBackUntilItsTimeIsOver) {

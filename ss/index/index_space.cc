@@ -38,6 +38,16 @@ Result<std::optional<VersionRow>> IndexDb::older(FileId file, Version version) {
   return change_of(find);
 }
 
+Result<std::optional<VersionRow>> IndexDb::older_kept(FileId file, Version version) {
+  auto find = statement("SELECT " CHANGE_COLUMNS
+                        " FROM changes c WHERE c.file_id = ?1 AND (c.epoch, c.counter) < (?2, ?3) AND " IN_LINE
+                        " AND (c.flags & 8 = 0 OR c.counter % ?4 = 0) ORDER BY c.epoch DESC, c.counter DESC LIMIT 1");
+  find.bind(number(file)).bind(number(version.epoch)).bind(version.counter).bind(kPassedAtOnce);
+  ASSIGN_OR_RETURN(bool found, find.step());
+  if (!found) return std::nullopt;
+  return change_of(find);
+}
+
 Result<std::vector<VersionRow>> IndexDb::newer(FileId file, Version version, Version upto, size_t count_max) {
   std::vector<VersionRow> some;
   auto find = statement("SELECT " CHANGE_COLUMNS

@@ -15,6 +15,7 @@ using namespace std::chrono_literals;
 
 constexpr Duration kCutOffAfter = 1min;  // Without an answer to a heartbeat.
 constexpr Duration kTrimEvery = 1s;
+constexpr Duration kRestForRow = 100us;  // Of a pass, before a purge brings the next one forward.
 constexpr Duration kPinsRenewedWithin = 45s;  // Twice as long as clients take.
 constexpr size_t kNamesAtOnce = 1000;
 // With a record on its way each, that goes through the index in one go with the others.
@@ -270,7 +271,7 @@ Task<Status> Trimmer::step_through_all() {
     spans_clock_us_ = start_us();
     spans_.make_all_due();
   }
-  if (!in_pass_ && env_.clock.now() < next_pass_) co_return Status{};
+  if (!in_pass_ && env_.clock.now() < (purged_ ? std::min(next_pass_, rested_at_) : next_pass_)) co_return Status{};
   if (!in_pass_) begin_pass();
   // With many files it takes larger steps, to be through in time.
   if (env_.clock.now() > next_pass_) files_in_step_ = kFilesInStepMax;
@@ -287,6 +288,7 @@ Task<Status> Trimmer::step_through_all() {
 
 void Trimmer::begin_pass() {
   in_pass_ = true;
+  purged_ = false;
   next_pass_ = env_.clock.now() + retention_pass(*retention_);
   kept_more_.clear();  // Some have moved away.
   rows_in_pass_ = 0;
@@ -295,6 +297,7 @@ void Trimmer::begin_pass() {
 void Trimmer::end_pass() {
   in_pass_ = false;
   held_ = spans_.end_pass();
+  rested_at_ = env_.clock.now() + static_cast<int64_t>(rows_in_pass_) * kRestForRow;
   if (env_.clock.now() <= next_pass_) files_in_step_ = std::max(files_in_step_ / 2, kFilesInStepMin);
   next_pass_ = std::max(next_pass_, env_.clock.now() + rest_after_pass(*retention_, rows_in_pass_));
 }
@@ -446,6 +449,8 @@ Task<Status> Trimmer::trim_versions(FileId file, Held* held, Forgotten forgotten
     co_await turn;
   }
   if (held) held->deleted_files += deleted_bytes > 0;
+  // Whoever purges looks at STATUS next.
+  if (!held && is_purged && taken > 0) purged_ = true;
   const uint64_t versions = object ? object->versions : 0, left = versions - std::min(versions, taken + 1);
   if (retention_->versions != 0 && left > retention_->versions && !footing.deleted) {
     kept_more_[file] = left;

@@ -99,6 +99,8 @@ class Trimmer {
   uint32_t files_at_once_ = 64;  // so many were taken together,
   uint32_t taken_ = 0;           // and of these in this turn.
   Instant next_pass_{};
+  bool purged_ = false;  // A file, since the last pass began: the next one comes as soon as
+  Instant rested_at_{};  // then.
   bool in_pass_ = false;
   PastSpans spans_;
   int64_t spans_clock_us_ = 0;      // start_us(), when all of them were last due.

@@ -13,7 +13,7 @@ namespace understudy {
 namespace {
 
 constexpr uint32_t kHistoryMax = 1000;   // Entries in one reply.
-constexpr size_t kLookedUpAtOnce = 256;  // Versions that HISTORY passes over, in a row.
+constexpr size_t kLookedUpAtOnce = 256;  // Versions, before others have their turn.
 constexpr size_t kTagsAtOnce = 250;
 constexpr size_t kTextStepsMax = 10'000;
 
@@ -197,12 +197,12 @@ Task<Result<wire::HistoryReply>> Versions::history(wire::HistoryRequest request)
   CO_ASSIGN_OR_RETURN(auto row, before ? core_.index().older(file, before) : core_.index().head(file));
   const auto limit = static_cast<int>(std::clamp<uint32_t>(request.limit(), 1, kHistoryMax));
   for (size_t looked_up = 1; row && reply.entries_size() < limit; ++looked_up) {
-    if (looked_up % kLookedUpAtOnce == 0) {
+    if (looked_up % kLookedUpAtOnce == 0 || row->trimmed) {
       auto turn = yield_now(env_);
       co_await turn;
     }
     if (row->trimmed) {
-      CO_ASSIGN_OR_RETURN(row, core_.index().older(file, row->version));
+      CO_ASSIGN_OR_RETURN(row, core_.index().older_kept(file, row->version));
       continue;
     }
     const Version last_checkpoint = row->version;
