@@ -33,11 +33,20 @@ void show_kept(Shell* shell, const SentenceEdit& edit, std::vector<SentenceEdit:
   shell->out.console().write(Console::Stream::kError, text);
 }
 
-Task<Status> apply(Shell* shell, SentenceEdit* edit, SentenceEdit::Line line) {
-  auto inserting = edit->insert(std::move(line));
-  CO_ASSIGN_OR_RETURN(auto reply, co_await inserting);
-  if (shell->mode == Shell::Mode::kInteractive) shell->out.note("  " + reply.text());
-  co_return Status{};
+// Puts in what was typed, and leaves there what was not taken. At a prompt it takes one line, and shows the text.
+Task<Status> apply(Shell* shell, SentenceEdit* edit, std::vector<SentenceEdit::Line>* typed) {
+  const size_t before = edit->lines().size();
+  Status status;
+  if (shell->mode == Shell::Mode::kInteractive && !typed->empty()) {
+    auto inserting = edit->insert(typed->front());
+    CO_ASSIGN_OR_RETURN(const auto reply, co_await inserting);
+    shell->out.note("  " + reply.text());
+  } else {
+    auto inserting = edit->insert_all(*typed);
+    status = co_await inserting;
+  }
+  typed->erase(typed->begin(), typed->begin() + static_cast<ptrdiff_t>(edit->lines().size() - before));
+  co_return status;
 }
 
 Task<Status> commit(Shell* shell, SentenceEdit* edit, std::string path, uint64_t sentence) {
@@ -58,13 +67,27 @@ struct Reading {
 
 constexpr const char* kPrompt = "edit> ";
 
-// The lines of a session, one by one.
+// Of ETIRW or ABORT.
+Task<Status> end_edit(Shell* shell, SentenceEdit* edit, std::string path, uint64_t sentence, EditLine::Kind how) {
+  if (how == EditLine::Kind::kCommit) {
+    auto committing = commit(shell, edit, std::move(path), sentence);
+    const Status status = co_await committing;
+    if (!status) show_kept(shell, *edit, {});
+    co_return status;
+  }
+  auto aborting = edit->abort();
+  CO_RETURN_IF_ERROR(co_await aborting);
+  shell->out.note("dropped the changes of sentence " + std::to_string(sentence));
+  co_return Status{};
+}
+
+// The lines of a session. Those that have come together go to the server together.
 Task<Status> edit_by_lines(Shell* shell, SentenceEdit* edit, std::string path, uint64_t sentence, Reading* lines) {
   bool interactive = shell->mode == Shell::Mode::kInteractive;
   if (interactive) shell->out.note("  " + edit->opened().text());
   TaskGroup keeping(shell->env.executor);
   keeping.spawn(edit->keep());
-  for (;;) {
+  for (std::vector<SentenceEdit::Line> typed;;) {
     lines->at_prompt = interactive;
     auto reading = shell->next_line(kPrompt);
     CO_ASSIGN_OR_RETURN(auto text, co_await reading);
@@ -74,39 +97,29 @@ Task<Status> edit_by_lines(Shell* shell, SentenceEdit* edit, std::string path, u
       co_return fail(Code::kInvalid, "the input ended before ETIRW; nothing was changed");
     }
     auto line = parse_edit_line(*text);
-    Status status;
-    std::vector<SentenceEdit::Line> typed;
-    if (!line) {
-      status = std::unexpected(std::move(line).error());
-    } else if (line->kind == EditLine::Kind::kCommit) {
-      lines->ended = true;
-      auto committing = commit(shell, edit, path, sentence);
-      status = co_await committing;
-      if (!status) show_kept(shell, *edit, {});
-      co_return status;
-    } else if (line->kind == EditLine::Kind::kAbort) {
-      lines->ended = true;
-      auto aborting = edit->abort();
-      CO_RETURN_IF_ERROR(co_await aborting);
-      shell->out.note("dropped the changes of sentence " + std::to_string(sentence));
-      co_return Status{};
-    } else if (line->kind == EditLine::Kind::kInsert) {
-      typed.push_back({line->word, std::move(line->content)});
-      auto applying = apply(shell, edit, typed.front());
-      status = co_await applying;
-    }
+    if (line && line->kind == EditLine::Kind::kInsert) typed.push_back({line->word, std::move(line->content)});
+    lines->ended = line && (line->kind == EditLine::Kind::kCommit || line->kind == EditLine::Kind::kAbort);
+    if (line && !lines->ended && !interactive && shell->input.has_line()) continue;
+    auto applying = apply(shell, edit, &typed);
+    Status status = co_await applying;
+    if (status && lines->ended) co_return co_await end_edit(shell, edit, std::move(path), sentence, line->kind);
+    if (status && !line) status = std::unexpected(std::move(line).error());
     if (status) continue;
-    if (edit->lost()) show_kept(shell, *edit, std::move(typed));
+    if (edit->lost()) show_kept(shell, *edit, typed);
     // At a prompt a refused line is only said; the edit goes on unless it is lost.
     if (!interactive || edit->lost()) co_return status;
     shell->out.error(status.error());
+    typed.clear();
   }
 }
 
 Task<Status> edit_by_options(Shell* shell, SentenceEdit* edit, std::string path, uint64_t sentence,
                              std::vector<EditLine> lines) {
-  for (EditLine& line : lines) {
-    auto applying = apply(shell, edit, {line.word, std::move(line.content)});
+  std::vector<SentenceEdit::Line> typed;
+  typed.reserve(lines.size());
+  for (EditLine& line : lines) typed.push_back({line.word, std::move(line.content)});
+  while (!typed.empty()) {
+    auto applying = apply(shell, edit, &typed);
     CO_RETURN_IF_ERROR(co_await applying);
   }
   auto committing = commit(shell, edit, std::move(path), sentence);

@@ -20,6 +20,8 @@ class StandardInput {
   Task<Result<Bytes>> read();
   // Without its newline; nothing at the end. INVALID for a line of more than 16 MiB.
   Task<Result<std::optional<std::string>>> next_line();
+  // A whole one has been read already.
+  bool has_line() const { return buffer_.find('\n', at_) != Bytes::npos; }
 
  private:
   Env& env_;

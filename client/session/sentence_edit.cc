@@ -1,10 +1,15 @@
 #include "client/session/sentence_edit.h"
 
+#include <algorithm>
+
 #include "client/session/patience.h"
+#include "common/base/edit_lines.h"
 #include "common/base/path.h"
 
 namespace understudy::client {
 namespace {
+
+constexpr size_t kBytesAroundLine = 24;  // In a message, at most.
 
 // An answer about the line itself: the editing goes on.
 bool of_the_line(Code code) { return code == Code::kOutOfRange || code == Code::kInvalid; }
@@ -51,11 +56,36 @@ Error SentenceEdit::over(Error error) {
   return error;
 }
 
+Task<Result<wire::EditInsertReply>> SentenceEdit::send(std::span<const Line> lines, bool quiet) {
+  wire::EditInsertRequest request;
+  request.set_word(lines.front().word);
+  request.set_content(lines.front().content);
+  request.set_quiet(quiet);
+  wire::EditLines more;
+  size_t bytes = 0;
+  for (const Line& line : lines.first(std::min(lines.size(), kEditLinesMax)).subspan(1)) {
+    bytes += line.content.size() + kBytesAroundLine;
+    if (bytes + request.content().size() > kMoreEditLinesBytesMax || takes_one_line_) break;
+    auto* added = more.add_lines();
+    added->set_word(line.word);
+    added->set_content(line.content);
+  }
+  request.set_more(more.SerializeAsString());
+  const auto more_sent = static_cast<uint32_t>(more.lines_size());
+  auto inserting = session_->edit_insert(*edit_, std::move(request));
+  auto outcome = co_await inserting;
+  if (!outcome.result) co_return std::unexpected(std::move(outcome.result.error()));
+  wire::EditInsertReply reply;
+  if (!reply.ParseFromString(outcome.result->message) || reply.more_taken() > more_sent) co_return std::unexpected(garbled());
+  if (more_sent > 0 && reply.more_taken() == 0) takes_one_line_ = true;
+  co_return reply;
+}
+
 // Every line again, at the server that has the sentence now.
 Task<Status> SentenceEdit::replay() {
-  for (const Line& line : std::vector<Line>(lines_)) {
-    auto outcome = co_await session_->edit_insert(*edit_, line.word, line.content);
-    if (!outcome.result) co_return std::unexpected(std::move(outcome.result.error()));
+  for (size_t done = 0; done < lines_.size();) {
+    CO_ASSIGN_OR_RETURN(const auto reply, co_await send(std::span(lines_).subspan(done), /*quiet=*/true));
+    done += 1 + reply.more_taken();
   }
   co_return Status{};
 }
@@ -96,19 +126,29 @@ Task<Status> SentenceEdit::take_again(std::string reason, Patience* patience, Ca
 }
 
 Task<Result<wire::EditInsertReply>> SentenceEdit::insert(Line line) {
+  co_return co_await insert_some(std::span(&line, 1), /*quiet=*/false);
+}
+
+Task<Status> SentenceEdit::insert_all(std::vector<Line> lines) {
+  for (size_t done = 0; done < lines.size();) {
+    CO_ASSIGN_OR_RETURN(const auto reply, co_await insert_some(std::span(lines).subspan(done), /*quiet=*/true));
+    done += 1 + reply.more_taken();
+  }
+  co_return Status{};
+}
+
+Task<Result<wire::EditInsertReply>> SentenceEdit::insert_some(std::span<const Line> lines, bool quiet) {
   co_await turn_.acquire(1);
   Turn turn(&turn_);
   if (error_) co_return std::unexpected(*error_);
   Patience patience(session_->awake(), session_->options().timeout, printable(path_), false);
   for (;;) {
-    auto outcome = co_await session_->edit_insert(*edit_, line.word, line.content);
-    wire::EditInsertReply reply;
-    if (outcome.result && !reply.ParseFromString(outcome.result->message)) outcome.result = std::unexpected(garbled());
-    if (outcome.result) {
-      lines_.push_back(std::move(line));
+    auto reply = co_await send(lines, quiet);
+    if (reply) {
+      std::ranges::copy(lines.first(1 + reply->more_taken()), std::back_inserter(lines_));
       co_return reply;
     }
-    Error error = std::move(outcome.result.error());
+    Error error = std::move(reply).error();
     if (of_the_line(error.code)) co_return std::unexpected(std::move(error));
     if (!may_pass(error.code)) co_return std::unexpected(over(std::move(error)));
     const Cause cause = cause_of(error);

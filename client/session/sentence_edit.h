@@ -2,12 +2,13 @@
 // typed is kept here, and when the server is lost the sentence is taken again from
 // whoever serves now, if nobody changed it, and what was typed is put in once more.
 //
-// Call one at a time of open(), insert(), commit() and abort(); keep() beside them.
+// Call one at a time of open(), insert(), insert_all(), commit() and abort(); keep() beside them.
 // Destroyed before commit() or abort(), it lets go of the sentence.
 #pragma once
 
 #include <functional>
 #include <optional>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -34,6 +35,8 @@ class SentenceEdit {
   Task<Status> open();
   // Refused with OUT_OF_RANGE or INVALID the editing goes on; with anything else it is over: lost().
   Task<Result<wire::EditInsertReply>> insert(Line line);
+  // The same for many in few round trips, and without the text. It ends at one that is refused; lines() has those before.
+  Task<Status> insert_all(std::vector<Line> lines);
   // Takes effect at most once, whatever was lost on the way.
   Task<Result<wire::VersionReply>> commit();
   Task<Status> abort();
@@ -51,6 +54,9 @@ class SentenceEdit {
   enum class Cause : uint8_t { kLost, kHandedOver, kRights };
   static Cause cause_of(const Error& error);
   Task<Status> take_again(std::string reason, Patience* patience, Cause cause);
+  // The first of `lines`, which outlive the task, and as many behind it as its reply says.
+  Task<Result<wire::EditInsertReply>> send(std::span<const Line> lines, bool quiet);
+  Task<Result<wire::EditInsertReply>> insert_some(std::span<const Line> lines, bool quiet);
   Task<Status> replay();
   Error over(Error error);
 
@@ -61,6 +67,7 @@ class SentenceEdit {
   std::function<void(std::string)> tell_;
   std::optional<Session::Edit> edit_;  // While it is open.
   std::vector<Line> lines_;
+  bool takes_one_line_ = false;        // Of a request: its server seems to be an older one.
   wire::RequestNumber request_;        // Of the commit.
   std::optional<Error> error_;
   Semaphore turn_;                     // keep() and the calls take turns.

@@ -654,9 +654,13 @@ Task<CallOutcome> Session::call_for_edit(Edit edit, wire::MessageType type, Byte
 
 Task<CallOutcome> Session::edit_insert(Edit edit, uint64_t word, Bytes content) {
   wire::EditInsertRequest request;
-  request.set_session(edit.opened.session());
   request.set_word(word);
   request.set_content(std::move(content));
+  return edit_insert(std::move(edit), std::move(request));
+}
+
+Task<CallOutcome> Session::edit_insert(Edit edit, wire::EditInsertRequest request) {
+  request.set_session(edit.opened.session());
   return call_for_edit(std::move(edit), wire::EDIT_INSERT, request.SerializeAsString());
 }
 

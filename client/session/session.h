@@ -227,6 +227,8 @@ class Session {
   Task<Result<Edit>> edit_open(std::string path, uint64_t sentence, std::optional<Edit> before,
                                std::string encoding = {});
   Task<CallOutcome> edit_insert(Edit edit, uint64_t word, Bytes content);
+  // Its session is filled in.
+  Task<CallOutcome> edit_insert(Edit edit, wire::EditInsertRequest request);
   // A repeat of `request` gets the first answer, also at another server than the edit's.
   Task<CallOutcome> edit_commit(Edit edit, wire::RequestNumber request);
   Task<Result<wire::VersionReply>> edit_committed(Edit edit, wire::RequestNumber request);

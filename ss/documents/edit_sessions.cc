@@ -1,7 +1,9 @@
 #include "ss/documents/edit_sessions.h"
 
 #include <algorithm>
+#include <ranges>
 
+#include "common/base/edit_lines.h"
 #include "ss/documents/merge_sentence.h"
 #include "common/wire/convert.h"
 
@@ -202,18 +204,31 @@ Result<wire::EditInsertReply> EditSessions::insert(ConnectionId owner,
   }
   ASSIGN_OR_RETURN(Session * session, find(owner, request.session()));
   locks_.touch(WriteId{request.session()}, env_.clock.now());
+  wire::EditLines more;
+  if (request.more().size() > kMoreEditLinesBytesMax || !more.ParseFromString(request.more()))
+    return fail(Code::kInvalid, "the message is damaged");
+  RETURN_IF_ERROR(insert_line(session, request.word(), request.content()));
+  wire::EditInsertReply reply;
+  for (const auto& line : more.lines() | std::views::take(kEditLinesMax - 1)) {
+    if (!insert_line(session, line.word(), line.content())) break;
+    reply.set_more_taken(reply.more_taken() + 1);
+  }
+  const WriteSession& writing = session->writing;
+  reply.set_words(writing.words());
+  if (!request.quiet() && writing.size_bytes() <= kTextShownMax) reply.set_text(writing.text());
+  return reply;
+}
+
+Status EditSessions::insert_line(Session* session, uint64_t word, BytesView typed) {
   WriteSession& writing = session->writing;
   const uint64_t size_before = writing.size_bytes();
-  if (text_bytes_ + request.content().size() > kTextBytesMax) {
+  if (text_bytes_ + typed.size() > kTextBytesMax) {
     return fail(Code::kUnavailable, "too much text is open at this server; try again later");
   }
-  ASSIGN_OR_RETURN(const Bytes content, session->style.typed(request.content()));
-  RETURN_IF_ERROR(writing.insert(request.word(), content));
+  ASSIGN_OR_RETURN(const Bytes content, session->style.typed(typed));
+  RETURN_IF_ERROR(writing.insert(word, content));
   text_bytes_ += writing.size_bytes() - size_before;
-  wire::EditInsertReply reply;
-  reply.set_words(writing.words());
-  if (writing.size_bytes() <= kTextShownMax) reply.set_text(writing.text());
-  return reply;
+  return {};
 }
 
 void EditSessions::abort(ConnectionId owner, uint64_t session) {

@@ -98,6 +98,7 @@ class EditSessions {
     Bytes text;
   };
   Result<Session*> find(ConnectionId owner, uint64_t session);
+  Status insert_line(Session* session, uint64_t word, BytesView typed);
   // Its turn is given back once its version is appended. Nothing: the disk has refused the one that it was to go onto.
   Task<Result<std::optional<VersionInfo>>> commit_in_turn(ConnectionId owner, wire::EditCommitRequest request);
   Task<Result<Opened>> place_in(FileId file, Version head, uint64_t sentence);
