@@ -114,6 +114,7 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   KnownNameNodes known(options.name_nodes);
   session_options.name_nodes = known.all();
   session_options.on_name_nodes = [&known](std::vector<Address> all) { known.heard(std::move(all)); };
+  session_options.on_name_node_heard = [&known](const Address& at) { known.answers(at); };
   session_options.read_from = options.read_from;
   session_options.sync = options.sync;
   Session session(env, session_options);

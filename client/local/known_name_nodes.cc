@@ -44,8 +44,15 @@ std::vector<Address> KnownNameNodes::all() const {
   return all;
 }
 
+void KnownNameNodes::answers(const Address& at) {
+  if (first_.size() > 1 && std::ranges::count(first_, at) > 0) answering_ = at;
+}
+
 void KnownNameNodes::heard(std::vector<Address> name_nodes) {
   std::vector<Address> now;
+  // As when host names were given, and the name nodes go by numbers.
+  if (!name_nodes.empty() && std::ranges::count(first_, name_nodes.front()) == 0)
+    add_missing(&now, {answering_});
   add_missing(&now, name_nodes);
   if (now == (known_.empty() ? first_ : known_) || file_.empty()) return;
   known_ = now;

@@ -56,6 +56,7 @@ void NameNodes::hear(const Address& from, const wire::Leadership& told) {
   followers_.erase(from);
   if (!told.here()) followers_.insert(from);
   if (told.term() >= term_) leader_ = told.here() ? from : told.leader();
+  if (on_heard_) on_heard_(from);
   if (on_known_) {
     std::vector<Address> all(told.name_nodes().begin(), told.name_nodes().end());
     if (std::erase(all, leader_) > 0) all.insert(all.begin(), leader_);

@@ -32,6 +32,8 @@ class NameNodes {
   Task<CallOutcome> ask_once(uint16_t type, Bytes request, Duration timeout, bool hang_up = false);
   // Hears which there are, of several; the leader first.
   void on_known(std::function<void(std::vector<Address>)> hear) { on_known_ = std::move(hear); }
+  // Hears, before that, at which address one has said so.
+  void on_heard(std::function<void(const Address&)> hear) { on_heard_ = std::move(hear); }
   // Whether one has answered anything since.
   bool answered_since(Instant at) const { return answered_at_ >= at; }
 
@@ -52,6 +54,7 @@ class NameNodes {
   size_t answering_ = 0;  // Which of addresses_ answered last.
   Instant answered_at_{};
   std::function<void(std::vector<Address>)> on_known_;
+  std::function<void(const Address&)> on_heard_;
   Address leader_;  // As the one with the latest term says; empty: none is known.
   Address led_;     // The last one that was known.
   // By their own word. The leader may have more addresses than the one that the others name.

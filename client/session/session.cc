@@ -72,6 +72,7 @@ Session::Session(Env& env, SessionOptions options)
   links_.on_authorities(options_.on_authorities);
   links_.on_distrust(options_.believes_anew);
   name_nodes_.on_known(options_.on_name_nodes);
+  name_nodes_.on_heard(options_.on_name_node_heard);
 }
 
 // The name node knows nothing of a version that was never announced, so its refusal does not tell of that one's loss.

@@ -45,6 +45,8 @@ struct SessionOptions {
   std::function<void(std::vector<Bytes>)> on_authorities;
   // Hears which name nodes there are, of several; the leader first.
   std::function<void(std::vector<Address>)> on_name_nodes;
+  // Hears, before that, at which address one has said so.
+  std::function<void(const Address&)> on_name_node_heard;
   // Called when a server is not believed. True: other authorities count by now, and it is dialled once more.
   std::function<bool()> believes_anew{};
 };
