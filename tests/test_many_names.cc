@@ -59,7 +59,8 @@ TEST_F(ManyNames, MissingOnesCanBeSkipped) {
 
 TEST_F(ManyNames, ARefusedOneHoldsUpNoOther) {
   does("CREATE /d/a");
-  EXPECT_THAT(fails("MOVE a b /d"), AllOf(HasSubstr("EXISTS"), HasSubstr("moved /t/b")));
+  EXPECT_THAT(fails("MOVE a b /d"),
+              AllOf(HasSubstr("EXISTS: /d/a: there is such a name"), HasSubstr("moved /t/b")));
   EXPECT_EQ(does("READ a"), "/in/a");
 }
 

@@ -92,13 +92,29 @@ TEST_F(SyncTest, AnotherKindMakesWay) {
   const std::string refused = fails("PUT -r /in /t");
   EXPECT_THAT(refused, HasSubstr("/in/a: is a file in the store and a folder here; SYNC replaces it"));
   EXPECT_THAT(refused, HasSubstr("/in/b: is a file in the store and a link here; SYNC replaces it"));
-  EXPECT_THAT(fails("SYNC /in /t"),
+  EXPECT_THAT(fails("SYNC --dry-run /in /t"), HasSubstr("delete /t/a\nmake /t/a\ndelete /t/b\nlink /t/b\n"));
+  const std::string synced = fails("SYNC /in /t");
+  EXPECT_THAT(synced, HasSubstr("; 2 names deleted"));
+  EXPECT_THAT(synced,
               HasSubstr("/in/sub/deep: is a folder in the store and a file here; SYNC --delete replaces it"));
   EXPECT_EQ(does("READ /t/a/inner"), "inner");
   EXPECT_EQ(does("READ /t/b/inner"), "inner");
   EXPECT_THAT(does("SYNC --delete --dry-run /in /t"), HasSubstr("delete /t/sub/deep\nput /t/sub/deep\n"));
   EXPECT_THAT(does("SYNC --delete /in /t"), HasSubstr("1 name deleted"));
   EXPECT_EQ(does("READ /t/sub/deep"), "a file now");
+}
+
+TEST_F(SyncTest, LinksTakeThePlacesOfFoldersSideBySide) {
+  for (int n = 0; n < 100; ++n) {
+    ASSERT_TRUE(disk().make_link("a", "/in/l" + std::to_string(n)));
+    file("/out/l" + std::to_string(n) + "/inner", "x");
+  }
+  does("SYNC /in /t");
+  world_.net().set_link("alice", "nm", {.latency_min = 50ms, .latency_max = 50ms});
+  const Instant began = world_.now();
+  does("SYNC --back --delete /t /out");
+  EXPECT_LT(world_.now() - began, 30 * 100ms);
+  EXPECT_EQ(disk().info("/out/l99")->kind, FileInfo::Kind::kLink);
 }
 
 TEST_F(SyncTest, ADryRunListsTheNewModeOfAFolderAndNotItsTime) {

@@ -311,15 +311,15 @@ Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
 }
 
 // Its listing may be old by now, and a folder is not to make way for what is no more.
-Task<Status> get_link_over_folder(Tree* tree, const Place* place, const wire::Entry* entry) {
-  const std::string remote = join_remote(place->remote, entry->name());
+Task<Status> get_link_over_folder(Tree* tree, std::shared_ptr<Place> place, wire::Entry entry) {
+  const std::string remote = join_remote(place->remote, entry.name());
   auto now = co_await tree->shell->session.look_up(remote, false);
   if (!now)
-    co_return co_await unless_vanished_there(tree, remote, entry->object_id(),
+    co_return co_await unless_vanished_there(tree, remote, entry.object_id(),
                                              std::unexpected(std::move(now).error()));
   if (now->kind() != wire::KIND_LINK) co_return replaced(remote);
-  remove_folder_in_the_way(tree, *place, entry->name());
-  co_return get_link(tree, *place->folder, *entry);
+  remove_folder_in_the_way(tree, *place, entry.name());
+  co_return get_link(tree, *place->folder, entry);
 }
 
 // Of a folder that the name node does not find.
@@ -368,7 +368,7 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
       } else if (options.spare_folders && has_folder(*place, name)) {
         tree->folders_spared.push_back(local);
       } else if (entry.kind() == wire::KIND_LINK && options.remove && has_folder(*place, name)) {
-        tree->check(local, co_await get_link_over_folder(tree, place.get(), &entry));
+        co_await tree->spawn_read(local, get_link_over_folder(tree, place, entry), 0);
       } else if (entry.kind() == wire::KIND_LINK) {
         tree->check(local, get_link(tree, *place->folder, entry));
       } else if (!settled->covers(entry.pair()) || (options.checksum && !options.compared) ||

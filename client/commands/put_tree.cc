@@ -241,7 +241,7 @@ Task<void> PutTree::make_way(std::string* local, std::string remote, wire::NodeK
   auto removing = remove(std::move(remote), there);
   const Status removed = co_await removing;
   if (!removed) tree_.check(std::exchange(*local, {}), removed);
-  if (removed && there == wire::KIND_FOLDER) ++tree_.removed;
+  if (removed) ++tree_.removed;
 }
 
 // Those that are not there yet. What they are in was made with an earlier portion.
@@ -441,6 +441,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
         .local = local, .remote = remote, .attributes = info.attributes(), .device = folder->device};
     if (differs == Difference::kKind) deeper.in_the_way = kind_there;
     if (there && differs != Difference::kKind) deeper.id = there->id;
+    if (options_.dry_run && differs == Difference::kKind) tree_.would("delete", remote);
     if (options_.dry_run && deeper.id == 0) tree_.would("make", remote);
     waiting_.push_back(std::move(deeper));
     if (differs == Difference::kAttributes) {
@@ -476,7 +477,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
     co_return;
   }
   if (options_.dry_run) {
-    if (kind_there == wire::KIND_FOLDER) tree_.would("delete", remote);
+    if (differs == Difference::kKind) tree_.would("delete", remote);
     is_file ? would_put(local, remote) : tree_.would("link", remote);
     co_return;
   }

@@ -264,7 +264,8 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
   if (!to) return change.refuse(to.error());
   Node node = *from->there;
   bool onto_itself = to->there && to->there->id == node.id;
-  if (to->there && to->there->kind == NodeKind::kFolder && !onto_itself) {
+  const bool into = to->there && to->there->kind == NodeKind::kFolder && !onto_itself;
+  if (into) {
     node.parent = to->there->id;
     to->there = store_->child(node.parent, node.name);
     onto_itself = to->there && to->there->id == node.id;
@@ -275,7 +276,10 @@ void Catalogue::move(const wire::MoveNode& command, Change& change) {
   change.outcome.set_object_id(number(node.id));
   change.outcome.set_kind(static_cast<wire::NodeKind>(node.kind));
   if (onto_itself) return;
-  if (to->there) return change.refuse(Code::kExists, shown(command.to()) + ": there is such a name already");
+  if (to->there) {
+    const std::string inside = into ? (command.to().ends_with('/') ? "" : "/") + node.name : "";
+    return change.refuse(Code::kExists, shown(command.to() + inside) + ": there is such a name already");
+  }
   if (auto may = check_right(node.parent, change.user, Right::kWrite); !may) return change.refuse(may.error());
   if (node.kind == NodeKind::kFolder && is_under(node.parent, node.id)) {
     return change.refuse(Code::kInvalid, shown(command.to()) + ": a folder cannot be moved into itself");
