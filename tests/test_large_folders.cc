@@ -46,6 +46,16 @@ TEST_F(LargeFolders, AClientWaitsForACallThatGetsOn) {
   EXPECT_GT(world_.now() - began, client::kNameNodeSilence);
 }
 
+TEST_F(LargeFolders, NobodyIsAskedAboutFilesThatMayNotBeRead) {
+  fill(1, 50);
+  ASSERT_EQ(output("VIEW", "bob"), "you have no files; VIEW -a shows everybody's\n");
+  const uint64_t before = world_.net().bytes_delivered();
+  output("VIEW -a", "bob");
+  const uint64_t of_names = world_.net().bytes_delivered() - before;
+  EXPECT_EQ(std::ranges::count(output("VIEW -a -l", "bob"), '?'), 3 * 50);
+  EXPECT_LT(world_.net().bytes_delivered() - before, 2.5 * of_names);
+}
+
 TEST_F(LargeFolders, AWalkInPiecesMissesNoName) {
   fill(5, 1000);
   EXPECT_EQ(std::ranges::count(output("SEARCH f0997"), '\n'), 5);

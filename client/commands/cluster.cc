@@ -179,7 +179,7 @@ std::string member_line(const wire::MemberStatus& member, const std::string& ver
   line += member.in_sync() ? ", in sync" : ", not in sync";
   line += member.last_heartbeat_ms() < 0 ? ", no heartbeat yet"
                                          : ", heartbeat " + format_age(member.last_heartbeat_ms()) + " ago";
-  line += ", " + counted(member.files(), "file") + ", " + format_size(member.bytes());
+  if (member.state() != wire::MemberStatus::FAILED) line += ", " + counted(member.files(), "file") + ", " + format_size(member.bytes());
   if (member.jobs() > 0) {
     line += fmt::format(", lag {}, {}, oldest {}", counted(member.jobs(), "job"), format_size(member.job_bytes()),
                         format_age(member.oldest_job_ms()));
@@ -322,7 +322,8 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     line += pair.acting_primary().empty() ? "no acting primary"
                                           : fmt::format("{} acts as primary, epoch {}", pair.acting_primary(), pair.epoch());
     if (!pair.serving()) line += ", writes wait";
-    if (pair.stale()) line += ", reads may be old";
+    const auto has_failed = [](const auto& member) { return member.state() == wire::MemberStatus::FAILED; };
+    if (pair.stale()) line += std::ranges::all_of(pair.members(), has_failed) ? ", and so do reads" : ", reads may be old";
     if (!pair.preferred().empty()) line += fmt::format("; {} is to act by request, until HANDBACK {}", pair.preferred(), pair.pair());
     if (pair.hand_back_waits()) line += fmt::format("; the hand-back waits for a long upload (HANDBACK {} does it now)", pair.pair());
     if (pair.retiring()) line += fmt::format("; retiring, {} of {} partitions left", pair.partitions(), kPartitions);

@@ -1,7 +1,8 @@
 // CREATEFOLDER, DELETEFOLDER, MOVE, VIEWFOLDER, VIEW, SEARCH, CD, PWD.
 #include <fmt/format.h>
 
-#include <ranges>
+#include <functional>
+#include <set>
 
 #include "client/commands/away_pairs.h"
 #include "client/commands/commands.h"
@@ -13,6 +14,7 @@ namespace understudy::client {
 namespace {
 
 constexpr uint32_t kRemovedAtOnce = 1000;
+constexpr size_t kStatsAtOnce = 16;
 
 Json entry_object(const wire::Entry& entry, std::string_view name_field) {
   Json object;
@@ -40,51 +42,66 @@ void show(Shell* shell, const wire::Entry& entry, std::string_view name_field) {
   }
 }
 
-// A file of which the name node does not know a version yet. Its server knows whether it has
-// one; if not, it is no file yet.
-struct Unborn {
-  int entry = 0;
-  std::string path;
+// An entry, and what its server has said of it.
+struct Listed {
+  explicit Listed(wire::Entry listed) : entry(std::move(listed)) {
+    if (entry.has_stat()) stat.emplace(entry.stat());
+  }
+  // The name node knows no version of it, and neither does its server: it is no file yet.
+  bool is_unborn() const { return entry.pending() && stat && !*stat && stat->error().code == Code::kNotFound; }
+  wire::Entry entry;
   std::optional<Result<wire::StatReply>> stat;
 };
 
-Task<void> ask_unborn(Session* session, Unborn* file, Semaphore* slots) {
-  auto asking = session->stat(file->path, false);
-  file->stat.emplace(co_await asking);
-  slots->release(1);
-}
+// Asks the servers about the files of a listing. A pair is waited for once, and not at all if it is known to be down.
+class StatAsker {
+ public:
+  enum class Of : bool { kPending, kAllWithWords };
+  // `folder`: of names that are no whole paths.
+  StatAsker(Shell* shell, Of of, const std::string& folder)
+      : session_(&shell->session), env_(shell->env), of_(of), before_(folder.empty() || folder == "/" ? folder : folder + "/") {}
 
-// The entries that are there to be seen. `folder`: of names that are no whole paths.
-Task<wire::EntriesReply> settled(Shell* shell, std::string folder, wire::EntriesReply page) {
-  std::vector<Unborn> unborn;
-  for (int i = 0; i < page.entries_size(); ++i) {
-    const wire::Entry& entry = page.entries(i);
-    if (entry.kind() != wire::KIND_FILE || !entry.pending()) continue;
-    std::string before = folder.empty() ? "" : folder == "/" ? "/" : folder + "/";
-    unborn.push_back({i, before + entry.name(), {}});
-  }
-  if (unborn.empty()) co_return page;
-  Semaphore slots(shell->env.executor, 16);
-  TaskGroup tasks(shell->env.executor);
-  for (size_t i = 0; i < unborn.size(); ++i) {
-    auto slot = slots.acquire(1);
-    co_await slot;
-    tasks.spawn(ask_unborn(&shell->session, &unborn[i], &slots));
-  }
-  auto ended = tasks.join();
-  co_await ended;
-  for (const Unborn& file : unborn | std::views::reverse) {
-    const auto& stat = *file.stat;
-    wire::Entry* entry = page.mutable_entries(file.entry);
-    if (stat) {
-      entry->set_size_bytes(stat->size_bytes());
-      *entry->mutable_announced() = stat->version();
-    } else if (stat.error().code == Code::kNotFound) {
-      page.mutable_entries()->DeleteSubrange(file.entry, 1);
+  // Without what is no file yet.
+  Task<std::vector<Listed>> ask(const wire::EntriesReply* outliving) {
+    std::vector<Listed> page(outliving->entries().begin(), outliving->entries().end());
+    Semaphore slots(env_.executor, kStatsAtOnce);
+    TaskGroup tasks(env_.executor);
+    for (Listed& listed : page) {
+      const bool wanted = listed.entry.kind() == wire::KIND_FILE && (listed.entry.pending() || of_ == Of::kAllWithWords);
+      // For VIEW -l the name node has asked about most of them already, all at once.
+      if (!wanted || listed.stat || listed.entry.unreadable()) continue;
+      auto slot = slots.acquire(1);
+      co_await slot;
+      tasks.spawn(ask_one(&listed, &slots));
     }
+    auto ended = tasks.join();
+    co_await ended;
+    std::erase_if(page, std::mem_fn(&Listed::is_unborn));
+    co_return page;
   }
-  co_return page;
-}
+  // As AwayPairs::what_is_left_out().
+  std::string unanswered() const { return untold_.what_is_left_out(); }
+
+ private:
+  Task<void> ask_one(Listed* listed, Semaphore* slots) {
+    const SemaphoreTurn turn(slots);
+    const std::string& pair = listed->entry.pair();
+    if (!listed->entry.pair_is_down() && !silent_.contains(pair)) {
+      listed->stat.emplace(co_await session_->stat(before_ + listed->entry.name(), of_ == Of::kAllWithWords));
+      if (*listed->stat || !nobody_answered(listed->stat->error()) || pair.empty()) co_return;
+      silent_.insert(pair);
+    }
+    untold_.give_up(pair);
+    untold_.leaves_out(pair);
+  }
+
+  Session* session_;
+  Env& env_;
+  Of of_;
+  std::string before_;
+  std::set<std::string> silent_;
+  AwayPairs untold_;
+};
 
 // The folder that the command is limited to by that argument; empty: none.
 Result<std::string> folder_given(Shell* shell, const Command& command, size_t argument) {
@@ -111,36 +128,26 @@ Task<Status> show_pages(Shell* shell, wire::MessageType type, Request request, s
                         std::string folder, std::string nothing) {
   request.set_limit(kRemovedAtOnce);
   bool any = false;
+  StatAsker asker(shell, StatAsker::Of::kPending, folder);
   for (bool more = true; more;) {
-    CO_ASSIGN_OR_RETURN(auto asked, co_await next_page(shell, type, request));
-    auto settling = settled(shell, folder, std::move(asked));
-    auto page = co_await settling;
-    for (const wire::Entry& entry : page.entries()) show(shell, entry, name_field);
-    any = any || page.entries_size() > 0;
+    CO_ASSIGN_OR_RETURN(const auto page, co_await next_page(shell, type, request));
+    auto asking = asker.ask(&page);
+    std::vector<Listed> all = co_await asking;
+    for (auto& [entry, stat] : all) {
+      if (stat && *stat) {
+        entry.set_size_bytes((*stat)->size_bytes());
+        *entry.mutable_announced() = (*stat)->version();
+      }
+      show(shell, entry, name_field);
+    }
+    any = any || !all.empty();
     more = page.more() && shell->out.flush();
     request.set_after(page.next_after());
   }
+  if (const std::string what = asker.unanswered(); !what.empty())
+    shell->out.note("note: " + what + " may never have been written, and no server can tell now; see STATUS");
   if (!any && !shell->out.json()) shell->out.note(nothing);
   co_return Status{};
-}
-
-// A file's line of VIEW -l.
-struct LongEntry {
-  explicit LongEntry(wire::Entry listed) : entry(std::move(listed)) {
-    if (entry.has_stat()) stat.emplace(entry.stat());
-  }
-  wire::Entry entry;
-  std::optional<Result<wire::StatReply>> stat;
-};
-
-Task<void> stat_into(Session* session, LongEntry* into, Semaphore* slots, AwayPairs* away) {
-  const std::string& pair = into->entry.pair();
-  if (!away->is_given_up(pair)) into->stat.emplace(co_await session->stat(into->entry.name(), true));
-  if (!into->stat || (!*into->stat && nobody_answered(into->stat->error()) && !pair.empty())) {
-    away->give_up(pair);
-    away->leaves_out(pair);
-  }
-  slots->release(1);
 }
 
 std::string long_line(std::string_view words, std::string_view characters, std::string_view accessed,
@@ -148,7 +155,7 @@ std::string long_line(std::string_view words, std::string_view characters, std::
   return fmt::format("{:>9} {:>11}  {:<19}  {:<8}  {}", words, characters, accessed, owner, path);
 }
 
-void show_long(Shell* shell, const LongEntry& file) {
+void show_long(Shell* shell, const Listed& file) {
   const wire::StatReply* stat = file.stat && file.stat->has_value() ? &**file.stat : nullptr;
   if (shell->out.json()) {
     Json object = entry_object(file.entry, "path");
@@ -162,26 +169,6 @@ void show_long(Shell* shell, const LongEntry& file) {
                               stat ? std::to_string(stat->characters()) : "?",
                               stat ? format_time(stat->accessed_us()) : "?", file.entry.owner(),
                               entry_line(file.entry)));
-  }
-}
-
-Task<void> show_long_page(Shell* shell, wire::EntriesReply page, AwayPairs* away) {
-  std::vector<LongEntry> files;
-  for (const wire::Entry& entry : page.entries()) files.emplace_back(entry);
-  Semaphore slots(shell->env.executor, 16);
-  TaskGroup tasks(shell->env.executor);
-  for (size_t i = 0; i < files.size(); ++i) {
-    // The name node has asked for most of them already, all at once.
-    if (files[i].entry.kind() != wire::KIND_FILE || files[i].stat) continue;
-    auto slot = slots.acquire(1);
-    co_await slot;
-    tasks.spawn(stat_into(&shell->session, &files[i], &slots, away));
-  }
-  auto ended = tasks.join();
-  co_await ended;
-  for (const LongEntry& file : files) {
-    bool unborn = file.entry.pending() && file.stat && !*file.stat && file.stat->error().code == Code::kNotFound;
-    if (!unborn) show_long(shell, file);
   }
 }
 
@@ -254,17 +241,18 @@ Task<Status> run_view(Shell* shell, Command command) {
     co_return co_await showing;
   }
   request.set_with_stat(true);
-  AwayPairs away;
+  StatAsker asker(shell, StatAsker::Of::kAllWithWords, "");
   for (bool more = true; more;) {
     CO_ASSIGN_OR_RETURN(auto page, co_await next_page(shell, wire::VIEW, request));
     if (!shell->out.json() && request.after().empty()) shell->out.line(long_line("words", "characters", "last access", "owner", "path"));
     more = page.more();
     request.set_after(page.next_after());
-    auto showing = show_long_page(shell, std::move(page), &away);
-    co_await showing;
+    auto asking = asker.ask(&page);
+    const std::vector<Listed> files = co_await asking;
+    for (const Listed& file : files) show_long(shell, file);
     if (!shell->out.flush()) break;
   }
-  if (const std::string what = away.what_is_left_out(); !what.empty())
+  if (const std::string what = asker.unanswered(); !what.empty())
     shell->out.note("note: of " + what + " no server told the words and the last access; see STATUS");
   co_return Status{};
 }

@@ -201,6 +201,8 @@ Task<Result<Halves::Answer>> Halves::ask(std::string path, Question question) {
     if (stale_path) looked_afresh = true;
     locations_->doubt(path, error.code);
     patience.shares(links_->attempts(), "reads at " + answer.location.pair());
+    if (answer.location.stale() && nobody_answered(error))
+      error.message = "pair " + answer.location.pair() + " has no acting primary: " + error.message;
     auto going_on = patience.again(std::move(error.message));
     if (!co_await going_on) co_return std::unexpected(patience.error());
   }

@@ -59,7 +59,7 @@ NamespaceCalls::NamespaceCalls(Env& env, Catalogue* catalogue, Proposer* propose
       capabilities_(capabilities),
       retention_(retention),
       sync_by_default_(sync_by_default),
-      taken_(env, catalogue, links, failover),
+      taken_(env, catalogue, links, failover, capabilities),
       new_files_(env, catalogue, proposer, links, failover),
       began_(env.clock.now()) {}
 
@@ -468,11 +468,21 @@ wire::Entry NamespaceCalls::entry(const Node& node, std::string name, bool with_
   return entry;
 }
 
+wire::Entry NamespaceCalls::listed(const Node& node, std::string name, bool with_location, const std::string& user) {
+  wire::Entry listed = entry(node, std::move(name), with_location, user);
+  if (!failover_->monitor().is_down(listed.pair(), env_.clock.now())) return listed;
+  // A half that is left tells of what it has, but not whether a pending name has a version.
+  const auto [pair, acting, other] = catalogue_->halves(node.pair);
+  const auto is_here = [this](const Server* half) { return half != nullptr && links_->peer(half->name); };
+  listed.set_pair_is_down(listed.pending() || (!is_here(acting) && !is_here(other)));
+  return listed;
+}
+
 Result<wire::EntriesReply> NamespaceCalls::list_folder(const wire::ListFolderRequest& request, const std::string& user) {
   uint32_t limit = page_size(request.limit());
   ASSIGN_OR_RETURN(std::vector<Node> nodes, catalogue_->list_folder(request.path(), request.after(), limit));
   wire::EntriesReply reply;
-  for (const Node& node : nodes) *reply.add_entries() = entry(node, node.name, request.with_location(), user);
+  for (const Node& node : nodes) *reply.add_entries() = listed(node, node.name, request.with_location(), user);
   reply.set_more(nodes.size() == limit);
   if (!nodes.empty()) reply.set_next_after(nodes.back().name);
   return reply;

@@ -173,6 +173,8 @@ class NamespaceCalls {
   void tell_of_tree(std::string_view path, const Pair& pair, const std::string& user, wire::LocateReply* reply);
   void tell_of_neighbours(const Node& folder, const Pair& pair, const std::string& user, wire::LocateReply* reply);
   wire::Entry entry(const Node& node, std::string name, bool with_location, const std::string& user);
+  // For a listing that people read.
+  wire::Entry listed(const Node& node, std::string name, bool with_location, const std::string& user);
 
   Env& env_;
   Catalogue* catalogue_;

@@ -32,9 +32,9 @@ class PeopleCalls {
  public:
   // All outlive it.
   PeopleCalls(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, FailoverDriver* failover,
-              Sessions* sessions, MarkTeller* marks)
+              Sessions* sessions, const Capabilities* capabilities, MarkTeller* marks)
       : env_(env), catalogue_(catalogue), proposer_(proposer), failover_(failover), sessions_(sessions), marks_(marks),
-        taken_(env, catalogue, links, failover) {}
+        taken_(env, catalogue, links, failover, capabilities) {}
 
   Task<Result<wire::ChangeReply>> add_user(wire::AddUserRequest request, std::string user);
   Task<Result<wire::ChangeReply>> set_password(wire::SetPasswordRequest request, std::string user, LoginFrom from);

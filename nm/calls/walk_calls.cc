@@ -68,10 +68,12 @@ Task<Result<wire::EntriesReply>> NamespaceCalls::view(wire::ViewRequest request,
   wire::EntriesReply reply = reply_for(start, page);
   std::map<PairId, std::vector<int>> files;  // That may be read: their places in the reply.
   for (auto& found : page.found) {
-    const bool told = request.with_stat() && found.node.kind == NodeKind::kFile &&
-                      catalogue_->right_of(found.node, user) >= Right::kRead;
-    if (told) files[found.node.pair].push_back(reply.entries_size());
-    *reply.add_entries() = entry(found.node, std::move(found.path), request.with_location(), user);
+    wire::Entry* added = reply.add_entries();
+    *added = listed(found.node, std::move(found.path), request.with_location(), user);
+    if (!request.with_stat() || found.node.kind != NodeKind::kFile) continue;
+    added->set_unreadable(catalogue_->right_of(found.node, user) < Right::kRead);
+    if (!added->unreadable() && !added->pair_is_down())
+      files[found.node.pair].push_back(reply.entries_size() - 1);
   }
   for (const auto& [pair, places] : files) {
     const Server* acting = catalogue_->halves(pair).acting;
@@ -99,7 +101,7 @@ Task<Result<wire::EntriesReply>> NamespaceCalls::search(wire::SearchRequest requ
                                });
   auto page = co_await walking;
   wire::EntriesReply reply = reply_for(start, page);
-  for (auto& found : page.found) *reply.add_entries() = entry(found.node, std::move(found.path), false, "");
+  for (auto& found : page.found) *reply.add_entries() = listed(found.node, std::move(found.path), false, "");
   co_return reply;
 }
 

@@ -486,6 +486,16 @@ bool PairMonitor::hand_back_waits(const std::string& name) const {
   return state(pair.preferred) == MemberState::kAlive && waits_for_upload(pair, *member(pair.acting));
 }
 
+bool PairMonitor::is_down(const std::string& name, Instant now) const {
+  const auto at = pairs_.find(name);
+  if (at == pairs_.end() || serving(name)) return false;
+  return std::ranges::none_of(at->second.members, [&](const std::string& server) {
+    const Member* m = member(server);
+    const bool may_act = m->in_sync || server == at->second.acting;
+    return may_act && (m->alive || m->registering > 0 || now < m->last_answer + 2 * settings_.failure_timeout);
+  });
+}
+
 bool PairMonitor::serving(const std::string& name) const {
   auto at = pairs_.find(name);
   if (at == pairs_.end() || at->second.serve != Serve::kServing) return false;

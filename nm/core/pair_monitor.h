@@ -132,6 +132,8 @@ class PairMonitor {
   std::optional<Duration> heartbeat_age(const std::string& server, Instant now) const;
   // The acting primary is there, has confirmed its epoch and may hold a lease.
   bool serving(const std::string& pair) const;
+  // It does not, and no half is about to: those that are in sync have been silent for two failure timeouts.
+  bool is_down(const std::string& pair, Instant now) const;
   bool handing_over(const std::string& pair) const;
   bool is_stopping(const std::string& server) const;
   bool is_draining(const std::string& pair) const;  // It serves reads only.

@@ -1,0 +1,155 @@
+// Commands beside a pair of which no half can act: they wait for it only where its answer could matter.
+#include <fmt/format.h>
+#include <gmock/gmock.h>
+
+#include "tests/one_pair_fixture.h"
+
+namespace understudy::sim {
+namespace {
+
+using testing::HasSubstr;
+using testing::Not;
+
+class PairDown : public OnePair {
+ protected:
+  void SetUp() override {
+    start();
+    ASSERT_TRUE(cluster_.add_users({"bob", "eve"}));
+    perform("CREATEFOLDER /d");
+    put("/d/f", "Some words.");
+    perform("WAIT");
+  }
+  // From the name node only: clients still reach it.
+  void cut_off(const std::string& half) { world_.net().partition("nm", half); }
+  void cut_off_both(Duration since) {
+    cut_off("ss1");
+    cut_off("ss1_backup");
+    world_.run_for(since);
+  }
+  // Names without a content, as a PUT leaves them that finds no server.
+  void leave_pending(int names) {
+    SimClient& alice = cluster_.client("alice");
+    for (int n = 0; n < names; ++n) {
+      wire::LocateRequest request;
+      request.set_path(fmt::format("/d/new{:02}", n));
+      request.set_create(wire::LocateRequest::IF_MISSING);
+      *request.mutable_request() = alice.session().next_request();
+      auto asking = alice.session().ask<wire::LocateReply>(wire::LOCATE, request.SerializeAsString());
+      ASSERT_TRUE(alice.await(std::move(asking), 10s).value());
+    }
+  }
+  struct Ran {
+    int status = 0;
+    std::string output;
+    Duration took{};
+  };
+  Ran run(const std::string& line, const std::string& user = "alice") {
+    const Instant began = world_.now();
+    CommandRun& command = cluster_.client(user).begin(line);
+    command.end_input();
+    CHECK(world_.run_until([&] { return command.ended(); }, 10min));
+    return {command.status(), command.output(), world_.now() - began};
+  }
+};
+
+TEST_F(PairDown, ListingsDoNotWaitForIt) {
+  leave_pending(1);
+  EXPECT_EQ(perform("VIEWFOLDER /d"), "f\n");
+  cut_off_both(10s);
+  for (const char* line : {"VIEWFOLDER /d", "VIEW", "SEARCH new"}) {
+    const Ran listing = run(line);
+    EXPECT_LT(listing.took, 1s) << line;
+    EXPECT_THAT(listing.output, HasSubstr("new00\nnote: 1 file on ss1 may never have been written")) << line;
+  }
+  world_.net().heal_all();
+  world_.run_for(30s);
+  EXPECT_EQ(perform("VIEWFOLDER /d"), "f\n");
+}
+
+TEST_F(PairDown, ALongListingShowsWhatNobodyTells) {
+  for (const char* half : {"ss1", "ss1_backup"}) world_.power_cut(world_.host(half));
+  world_.run_for(10s);
+  const Ran listing = run("VIEW -l");
+  EXPECT_LT(listing.took, 1s);
+  EXPECT_THAT(listing.output, HasSubstr("alice     /d/f\nnote: of 1 file on ss1 no server told"));
+  EXPECT_THAT(run("READ /d/f").output, HasSubstr("/d/f: pair ss1 has no acting primary: "));
+  EXPECT_THAT(perform("STATUS"), HasSubstr("writes wait, and so do reads\n"));
+  EXPECT_THAT(perform("STATUS"), Not(HasSubstr("0 files")));
+}
+
+TEST_F(PairDown, AHalfThatIsLeftIsAskedAboutItsFiles) {
+  cut_off("ss1_backup");
+  world_.run_for(10s);
+  leave_pending(1);
+  put("/elsewhere", "which the other half lacks");
+  perform("STATUS");
+  world_.power_cut(world_.host("ss1"));
+  world_.net().heal_all();
+  world_.run_for(20s);
+  const Ran listing = run("VIEW -l /d");
+  EXPECT_LT(listing.took, 1s);
+  EXPECT_THAT(listing.output, HasSubstr("        2          11  "));
+  EXPECT_THAT(listing.output, HasSubstr("/d/new00\nnote: of 1 file on ss1 no server told"));
+}
+
+TEST_F(PairDown, OneThatHasJustGoneIsWaitedForOnce) {
+  leave_pending(40);
+  for (const char* half : {"ss1", "ss1_backup"}) world_.power_cut(world_.host(half));
+  const Ran listing = run("VIEWFOLDER /d");
+  EXPECT_GT(listing.took, 20s);
+  EXPECT_LT(listing.took, 45s);
+  EXPECT_THAT(listing.output, HasSubstr("note: 40 files on ss1"));
+}
+
+TEST_F(PairDown, AFailoverIsWaitedFor) {
+  leave_pending(1);
+  world_.power_cut(world_.host("ss1"));
+  world_.run_for(1s);
+  EXPECT_GT(run("VIEWFOLDER /d").took, 1s);
+}
+
+TEST_F(PairDown, AccessThatNobodyHasUsedLatelyIsTakenAwayAtOnce) {
+  for (const char* line :
+       {"ADDGROUP team bob", "ADDACCESS -W /d bob", "ADDACCESS -W /d/f bob", "ADDACCESS -R /d/f @team"})
+    perform(line);
+  EXPECT_EQ(read("bob", "/d/f"), "Some words.");
+  cut_off_both(10min);
+  EXPECT_EQ(run("REMACCESS /d/f @team").status, 0);
+  run("READ /d/f");  // Others' capabilities do not matter.
+  for (const char* line : {"REMACCESS /d/f bob", "REMACCESS /d bob"}) {
+    const Ran taken = run(line);
+    EXPECT_EQ(taken.status, 0) << taken.output;
+    EXPECT_LT(taken.took, 1s) << line;
+  }
+  world_.net().heal_all();
+  world_.run_for(10s);
+  EXPECT_EQ(run("APPEND /d/f more", "bob").status, 1);
+}
+
+// A half that was only cut off goes on under its epoch, and would honour what was given out meanwhile.
+TEST_F(PairDown, AccessThatWasUsedLatelyWaitsForIt) {
+  for (const char* line : {"ADDGROUP team eve", "ADDACCESS -W /d bob", "ADDACCESS -W /d/f @team"})
+    perform(line);
+  cut_off_both(10min);
+  for (const auto& [user, line] :
+       {std::pair("bob", "REMACCESS /d bob"), std::pair("eve", "REMACCESS /d/f @team")}) {
+    run("READ /d/f", user);
+    const Ran taken = run(line);
+    EXPECT_EQ(taken.status, 3) << line;
+    EXPECT_THAT(taken.output, HasSubstr("could not be told"));
+  }
+}
+
+TEST_F(PairDown, ANewLeaderDoesNotKnowWhoHasUsedAccess) {
+  perform("ADDACCESS -W /d bob");
+  cut_off_both(10min);
+  run("READ /d/f", "bob");
+  ASSERT_TRUE(cluster_.stop("nm"));
+  world_.run_for(5s);
+  cluster_.start("nm");
+  world_.run_for(10s);
+  EXPECT_EQ(run("REMACCESS /d bob").status, 3);
+}
+
+}  // namespace
+}  // namespace understudy::sim
