@@ -580,7 +580,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
   ++tree_.folders;
   const uint64_t above = std::exchange(folder.device, (*open)->device());
   if (!folder.top && folder.device != above) mounted_[folder.local] = above;
-  if (!there.empty()) folder.traits = tree_.disks.traits_of(folder.local);
+  if (!there.empty()) folder.traits = tree_.disks.traits_of(**open);
   auto next = there.begin();
   std::vector<const StoredEntry*> extra;
   for (const std::string& name : *names) {

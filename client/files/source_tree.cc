@@ -27,7 +27,10 @@ Result<std::unique_ptr<Folder>> SourceTree::open_folder(const std::string& local
   // The user may have named a link.
   if (!top) top = folders_of(env_).open_folder(join_local(top_, "."));
   ASSIGN_OR_RETURN(std::unique_ptr<Folder> folder, std::move(top));
-  for (size_t begin = top_.size(), end = 0; begin < local.size(); begin = end + 1) {
+  const size_t first = local.find_first_not_of('/', top_.size());
+  if (first == std::string::npos) return folder;
+  if (auto inner = folder->open_way(local.substr(first))) return inner;
+  for (size_t begin = first, end = 0; begin < local.size(); begin = end + 1) {
     end = std::min(local.find('/', begin), local.size());
     if (end == begin) continue;
     const std::string name = local.substr(begin, end - begin);

@@ -42,6 +42,9 @@ class Folder {
       const std::string& name) = 0;  // NOT_FOUND if there is nothing; "." is the folder itself.
   // NOT_FOLDER if it is anything else, a link too.
   virtual Result<std::unique_ptr<Folder>> open_folder(const std::string& name) = 0;
+  // The same for several names with slashes between, in one step. Null if that fails for whatever reason, or
+  // the system cannot do it: then go name by name.
+  virtual std::unique_ptr<Folder> open_way(const std::string& /*names*/) { return nullptr; }
   virtual Status make_folder(const std::string& name) = 0;  // EXISTS.
   // A new one, which nobody else can open before it gets another mode. EXISTS.
   virtual Result<std::unique_ptr<LocalFile>> make_file(const std::string& name) = 0;

@@ -3,7 +3,9 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <linux/magic.h>
+#include <linux/openat2.h>
 #include <sys/resource.h>
+#include <sys/syscall.h>
 #include <sys/sysmacros.h>
 #include <sys/vfs.h>
 #include <unistd.h>
@@ -76,6 +78,15 @@ class UvFolder final : public Folder {
     const int number = open_at(folder_.number, name.c_str(), O_PATH | O_DIRECTORY);
     if (number < 0) return error(name);
     return std::make_unique<UvFolder>(loop_, disk_, number, path_of(name));
+  }
+
+  std::unique_ptr<Folder> open_way(const std::string& names) override {
+    open_how how{.flags = O_PATH | O_DIRECTORY | O_CLOEXEC,
+                 .mode = 0,
+                 .resolve = RESOLVE_NO_SYMLINKS | RESOLVE_BENEATH};
+    const long number = syscall(SYS_openat2, folder_.number, names.c_str(), &how, sizeof how);
+    if (number < 0) return nullptr;
+    return std::make_unique<UvFolder>(loop_, disk_, static_cast<int>(number), path_of(names));
   }
 
   Status make_folder(const std::string& name) override {
