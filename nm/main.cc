@@ -128,7 +128,7 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   auto& identity = options.identity;
   identity.hashes_at_once = std::clamp(std::thread::hardware_concurrency(), 1u, 16u);
   RETURN_IF_ERROR(life("--session-life", flags.session_life, 1min, 24h * 365, identity.session_life));
-  RETURN_IF_ERROR(life("--capability-life", flags.capability_life, 5s, kCapabilityLifeMax, identity.capability_life));
+  RETURN_IF_ERROR(life("--capability-life", flags.capability_life, 5s, 5min, identity.capability_life));
   RETURN_IF_ERROR(life("--key-life", flags.key_life, 10min, 24h * 365, identity.key_life));
   ASSIGN_OR_RETURN(options.certificate_lifetime, parse_time("--certificate-lifetime", flags.certificate_lifetime));
   if (options.certificate_lifetime < std::chrono::seconds(3)) return fail(Code::kInvalid, "--certificate-lifetime is at least 3s");

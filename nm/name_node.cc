@@ -544,7 +544,7 @@ Task<Status> NameNode::lead() {
   names_->set_second_copy_refusal([this](const std::string& server) { return sync_->second_copy(server).refusal(); });
   trash_ = std::make_unique<TrashCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), options_.retention);
   marks_ = std::make_unique<MarkTeller>(env_, catalogue_.get(), &links_);
-  people_ = std::make_unique<PeopleCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), sessions_.get(), capabilities_.get(), marks_.get());
+  people_ = std::make_unique<PeopleCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), sessions_.get(), marks_.get());
   read_notes_ = std::make_unique<ReadNotes>(env_, this);
   halves_ = std::make_unique<HalvesKeeper>(env_, options_.compare_interval, catalogue_.get(), this, &links_, failover_.get());
   moves_ = std::make_unique<PartitionMoves>(env_, options_.move_bytes_per_s, options_.durability.direct, catalogue_.get(), this, &links_, failover_.get());

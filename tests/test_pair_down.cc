@@ -14,7 +14,7 @@ class PairDown : public OnePair {
  protected:
   void SetUp() override {
     start();
-    ASSERT_TRUE(cluster_.add_users({"bob", "eve"}));
+    ASSERT_TRUE(cluster_.add_users({"bob"}));
     perform("CREATEFOLDER /d");
     put("/d/f", "Some words.");
     perform("WAIT");
@@ -43,9 +43,9 @@ class PairDown : public OnePair {
     std::string output;
     Duration took{};
   };
-  Ran run(const std::string& line, const std::string& user = "alice") {
+  Ran run(const std::string& line) {
     const Instant began = world_.now();
-    CommandRun& command = cluster_.client(user).begin(line);
+    CommandRun& command = cluster_.client("alice").begin(line);
     command.end_input();
     CHECK(world_.run_until([&] { return command.ended(); }, 10min));
     return {command.status(), command.output(), world_.now() - began};
@@ -73,7 +73,7 @@ TEST_F(PairDown, ALongListingShowsWhatNobodyTells) {
   EXPECT_LT(listing.took, 1s);
   EXPECT_THAT(listing.output, HasSubstr("alice     /d/f\nnote: of 1 file on ss1 no server told"));
   EXPECT_THAT(run("READ /d/f").output, HasSubstr("/d/f: pair ss1 has no acting primary: "));
-  EXPECT_THAT(perform("STATUS"), HasSubstr("writes wait, and so do reads\n"));
+  EXPECT_THAT(perform("STATUS"), HasSubstr("writes wait, reads may wait or be old\n"));
   EXPECT_THAT(perform("STATUS"), Not(HasSubstr("0 files")));
 }
 
@@ -108,47 +108,18 @@ TEST_F(PairDown, AFailoverIsWaitedFor) {
   EXPECT_GT(run("VIEWFOLDER /d").took, 1s);
 }
 
-TEST_F(PairDown, AccessThatNobodyHasUsedLatelyIsTakenAwayAtOnce) {
-  for (const char* line :
-       {"ADDGROUP team bob", "ADDACCESS -W /d bob", "ADDACCESS -W /d/f bob", "ADDACCESS -R /d/f @team"})
-    perform(line);
-  EXPECT_EQ(read("bob", "/d/f"), "Some words.");
-  cut_off_both(10min);
-  EXPECT_EQ(run("REMACCESS /d/f @team").status, 0);
-  run("READ /d/f");  // Others' capabilities do not matter.
-  for (const char* line : {"REMACCESS /d/f bob", "REMACCESS /d bob"}) {
-    const Ran taken = run(line);
-    EXPECT_EQ(taken.status, 0) << taken.output;
-    EXPECT_LT(taken.took, 1s) << line;
-  }
-  world_.net().heal_all();
-  world_.run_for(10s);
-  EXPECT_EQ(run("APPEND /d/f more", "bob").status, 1);
-}
-
-// A half that was only cut off goes on under its epoch, and would honour what was given out meanwhile.
-TEST_F(PairDown, AccessThatWasUsedLatelyWaitsForIt) {
-  for (const char* line : {"ADDGROUP team eve", "ADDACCESS -W /d bob", "ADDACCESS -W /d/f @team"})
-    perform(line);
-  cut_off_both(10min);
-  for (const auto& [user, line] :
-       {std::pair("bob", "REMACCESS /d bob"), std::pair("eve", "REMACCESS /d/f @team")}) {
-    run("READ /d/f", user);
-    const Ran taken = run(line);
-    EXPECT_EQ(taken.status, 3) << line;
-    EXPECT_THAT(taken.output, HasSubstr("could not be told"));
-  }
-}
-
-TEST_F(PairDown, ANewLeaderDoesNotKnowWhoHasUsedAccess) {
+// A half that was only cut off goes on under its epoch, and a sentence stays open when its capability has
+// expired.
+TEST_F(PairDown, TakingAccessAwayWaitsForIt) {
   perform("ADDACCESS -W /d bob");
-  cut_off_both(10min);
-  run("READ /d/f", "bob");
-  ASSERT_TRUE(cluster_.stop("nm"));
-  world_.run_for(5s);
-  cluster_.start("nm");
-  world_.run_for(10s);
-  EXPECT_EQ(run("REMACCESS /d bob").status, 3);
+  CommandRun& writing = cluster_.client("bob").begin("WRITE /d/f 0");
+  writing.type("0 More\n");
+  world_.run_for(1s);
+  cut_off_both(7min);
+  const Ran taken = run("REMACCESS /d bob");
+  EXPECT_EQ(taken.status, 3);
+  EXPECT_THAT(taken.output, HasSubstr("could not be told"));
+  writing.end_input();
 }
 
 }  // namespace

@@ -323,7 +323,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
                                           : fmt::format("{} acts as primary, epoch {}", pair.acting_primary(), pair.epoch());
     if (!pair.serving()) line += ", writes wait";
     const auto has_failed = [](const auto& member) { return member.state() == wire::MemberStatus::FAILED; };
-    if (pair.stale()) line += std::ranges::all_of(pair.members(), has_failed) ? ", and so do reads" : ", reads may be old";
+    if (pair.stale()) line += std::ranges::all_of(pair.members(), has_failed) ? ", reads may wait or be old" : ", reads may be old";
     if (!pair.preferred().empty()) line += fmt::format("; {} is to act by request, until HANDBACK {}", pair.preferred(), pair.pair());
     if (pair.hand_back_waits()) line += fmt::format("; the hand-back waits for a long upload (HANDBACK {} does it now)", pair.pair());
     if (pair.retiring()) line += fmt::format("; retiring, {} of {} partitions left", pair.partitions(), kPartitions);

@@ -20,17 +20,7 @@ Capabilities::Capabilities(Env& env, const IdentityOptions& options, Catalogue* 
       session_key_life_us_(microseconds(std::max(options.key_life, options.session_life))),
       catalogue_(catalogue),
       proposer_(proposer),
-      links_(links),
-      earlier_(expiry_in(kCapabilityLifeMax)) {}
-
-// Clocks may run at somewhat different rates.
-Capabilities::Expiry Capabilities::expiry_in(Duration life) const {
-  return {env_.clock.now() + life + life / 10, catalogue_->now_us() + microseconds(life)};
-}
-
-bool Capabilities::has_come(const Expiry& expiry) const {
-  return env_.clock.now() >= expiry.at && catalogue_->now_us() >= expiry.time_us;
-}
+      links_(links) {}
 
 Capabilities::PairKeys& Capabilities::keys_of(const std::string& pair) {
   PairKeys& known = pairs_[pair];
@@ -71,7 +61,6 @@ Bytes Capabilities::sign(wire::Capability capability, const Node& node, const Pa
   capability.set_map_version(catalogue_->map_version());
   if (auto row = catalogue_->user(user)) capability.set_taken_index(std::max(capability.taken_index(), row->taken_index));
   capability.set_expires_us(now + life_us_);
-  keys.held_until[user] = expiry_in(std::chrono::microseconds(life_us_));
   return keys.ring.sign(signing_key(pair, keys), capability.SerializeAsString());
 }
 
@@ -96,16 +85,6 @@ Bytes Capabilities::issue_in_folder(const Node& folder, const Pair& pair, const 
   capability.set_right(wire::RIGHT_READ);
   capability.set_past_from_us(past_from_us);
   return sign(std::move(capability), folder, pair, user);
-}
-
-bool Capabilities::may_hold(const std::string& user, const std::string& pair) const {
-  if (!has_come(earlier_)) return true;
-  const auto keys = pairs_.find(pair);
-  if (keys == pairs_.end()) return false;
-  const auto& held = keys->second.held_until;
-  if (user.starts_with('@')) return std::ranges::any_of(held, [this](const auto& one) { return !has_come(one.second); });
-  const auto own = held.find(user);
-  return own != held.end() && !has_come(own->second);
 }
 
 void Capabilities::hand_out(const std::string& server, wire::RegisterReply* reply) {
@@ -150,8 +129,6 @@ Task<Result<wire::CommandOutcome>> Capabilities::rotate(std::string user, wire::
 }
 
 Task<void> Capabilities::keep_house() {
-  for (auto& [pair, keys] : pairs_)
-    std::erase_if(keys.held_until, [this](const auto& one) { return has_come(one.second); });
   co_await renewing_.acquire(1);
   const SemaphoreTurn turn(&renewing_);
   wire::Command command;

@@ -6,7 +6,6 @@
 
 #include <map>
 #include <string>
-#include <unordered_map>
 
 #include "common/base/log_once.h"
 #include "common/crypto/key_ring.h"
@@ -37,9 +36,6 @@ class Capabilities {
   // For reading all that is in the folder by name, at that pair. Empty if the user may not.
   Bytes issue_in_folder(const Node& folder, const Pair& pair, const std::string& user);
 
-  // Whether that user, or with a group's name anybody, may have one for that pair that has not expired.
-  bool may_hold(const std::string& user, const std::string& pair) const;
-
   // For the answers to a pair's server.
   void hand_out(const std::string& server, wire::RegisterReply* reply);
   void hand_out(const wire::HeartbeatRequest& request, wire::HeartbeatReply* reply);
@@ -50,18 +46,10 @@ class Capabilities {
   Task<void> keep_house();
 
  private:
-  // When a capability is surely over: by the clock of a server that is cut off, and by the time that it is told on its return.
-  struct Expiry {
-    Instant at{};
-    int64_t time_us = 0;
-  };
-  Expiry expiry_in(Duration life) const;
-  bool has_come(const Expiry& expiry) const;
   struct PairKeys {
     uint64_t looked_at = 0;
     KeyRing ring{"understudy capability", 16};
     std::vector<KeyRing::Key> keys;  // Newest first.
-    std::unordered_map<std::string, Expiry> held_until;  // By user. Its order matters to nothing.
   };
   PairKeys& keys_of(const std::string& pair);
   uint32_t signing_key(const Pair& pair, const PairKeys& keys);
@@ -75,7 +63,6 @@ class Capabilities {
   Catalogue* catalogue_;
   Proposer* proposer_;
   ServerLinks* links_;
-  Expiry earlier_;  // Of those of an earlier leader.
   std::map<std::string, PairKeys> pairs_;
   Semaphore renewing_{env_.executor, 1};  // Two new keys at once would end all that the old one has signed.
   LogOnce new_keys_{"no new keys for sessions and capabilities"};

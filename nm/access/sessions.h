@@ -24,8 +24,6 @@ namespace understudy {
 
 class Catalogue;
 
-inline constexpr Duration kCapabilityLifeMax = std::chrono::minutes(5);
-
 struct IdentityOptions {
   Duration session_life = std::chrono::hours(12);
   Duration capability_life = std::chrono::seconds(60);

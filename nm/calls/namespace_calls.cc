@@ -59,7 +59,7 @@ NamespaceCalls::NamespaceCalls(Env& env, Catalogue* catalogue, Proposer* propose
       capabilities_(capabilities),
       retention_(retention),
       sync_by_default_(sync_by_default),
-      taken_(env, catalogue, links, failover, capabilities),
+      taken_(env, catalogue, links, failover),
       new_files_(env, catalogue, proposer, links, failover),
       began_(env.clock.now()) {}
 

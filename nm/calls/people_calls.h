@@ -32,9 +32,9 @@ class PeopleCalls {
  public:
   // All outlive it.
   PeopleCalls(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, FailoverDriver* failover,
-              Sessions* sessions, const Capabilities* capabilities, MarkTeller* marks)
+              Sessions* sessions, MarkTeller* marks)
       : env_(env), catalogue_(catalogue), proposer_(proposer), failover_(failover), sessions_(sessions), marks_(marks),
-        taken_(env, catalogue, links, failover, capabilities) {}
+        taken_(env, catalogue, links, failover) {}
 
   Task<Result<wire::ChangeReply>> add_user(wire::AddUserRequest request, std::string user);
   Task<Result<wire::ChangeReply>> set_password(wire::SetPasswordRequest request, std::string user, LoginFrom from);

@@ -5,7 +5,6 @@
 
 #include "common/env/wait_until.h"
 #include "common/wire/convert.h"
-#include "nm/access/capabilities.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/servers/server_calls.h"
@@ -54,16 +53,11 @@ Task<bool> TakenAccess::tell(std::string server, Requests requests) {
   co_return told;
 }
 
-bool TakenAccess::need_not_know(const std::string& pair, const Requests& requests) const {
-  const auto may_hold = [&](const auto& request) { return capabilities_->may_hold(request.user(), pair); };
-  return failover_->monitor().is_down(pair, env_.clock.now()) && std::ranges::none_of(requests, may_hold);
-}
-
 Task<Status> TakenAccess::tell_pair(PairId id, Requests requests, uint64_t raft_index, Instant end) {
   std::set<std::string> told;
   while (true) {
     const auto [pair, acting, other] = catalogue_->halves(id);
-    if (pair == nullptr || need_not_know(pair->name, requests)) co_return Status{};
+    if (pair == nullptr) co_return Status{};
     Epoch epoch = pair->epoch;
     std::string pair_name = pair->name;
     std::string acting_name = acting == nullptr ? "" : acting->name;

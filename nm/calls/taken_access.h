@@ -16,16 +16,14 @@
 
 namespace understudy {
 
-class Capabilities;
 class Catalogue;
 class FailoverDriver;
 
 class TakenAccess {
  public:
   // All outlive it.
-  TakenAccess(Env& env, Catalogue* catalogue, ServerLinks* links, FailoverDriver* failover,
-              const Capabilities* capabilities)
-      : env_(env), catalogue_(catalogue), links_(links), failover_(failover), capabilities_(capabilities) {}
+  TakenAccess(Env& env, Catalogue* catalogue, ServerLinks* links, FailoverDriver* failover)
+      : env_(env), catalogue_(catalogue), links_(links), failover_(failover) {}
 
   // Whose sentences are dropped, beside those that may not be written any more.
   struct Sentences {
@@ -48,8 +46,6 @@ class TakenAccess {
   using Requests = std::vector<wire::RaiseAccessRequest>;
   Task<Status> end_everywhere(wire::CommandOutcome done, Sentences sentences, bool in_row);
   bool is_still_away(PairId pair) const;
-  // It is down, and would refuse all that those users can show it: nothing of that was given out lately.
-  bool need_not_know(const std::string& pair, const Requests& requests) const;
   // Until the pair's acting primary has been told, or a later epoch began, in which nothing given out before
   // counts; and the other half, if it is here: by itself it honours nothing that was given out before it
   // registered.
@@ -63,7 +59,6 @@ class TakenAccess {
   Catalogue* catalogue_;
   ServerLinks* links_;
   FailoverDriver* failover_;
-  const Capabilities* capabilities_;
   std::map<PairId, Instant> untold_at_;  // The last time, of those that have not been told since.
 };
 
