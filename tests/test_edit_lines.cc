@@ -2,6 +2,7 @@
 #include <fmt/format.h>
 #include <gmock/gmock.h>
 
+#include "client/session/sentence_edit.h"
 #include "common/base/edit_lines.h"
 #include "tests/one_pair_fixture.h"
 
@@ -63,6 +64,16 @@ TEST_F(EditLines, TheFirstThatIsRefusedEndsTheEdit) {
   EXPECT_THAT(write(lines(0, 3) + "999 far\nABORT\n").output(), HasSubstr("OUT_OF_RANGE"));
   EXPECT_THAT(write(lines(0, 3) + "no index\nETIRW\n").output(), HasSubstr("INVALID"));
   EXPECT_EQ(read("alice", "/doc"), "End.");
+}
+
+TEST_F(EditLines, AfterARefusedOneTheyTravelTogetherAgain) {
+  SimClient& alice = cluster_.client("alice");
+  client::SentenceEdit edit(&alice.session(), "/doc", 0, [](const std::string&) {});
+  ASSERT_TRUE(alice.await(edit.open(), 10s).value());
+  EXPECT_FALSE(alice.await(edit.insert_all({{0, "a"}, {99, "far"}}), 10s).value());
+  answers_.clear();
+  EXPECT_TRUE(alice.await(edit.insert_all({{1, "b"}, {2, "c"}, {3, "d"}}), 10s).value());
+  EXPECT_EQ(answers_[wire::EDIT_INSERT], 1);
 }
 
 TEST_F(EditLines, NoneWaitsForTheNextToArrive) {

@@ -74,7 +74,10 @@ Task<Result<wire::EditInsertReply>> SentenceEdit::send(std::span<const Line> lin
   const auto more_sent = static_cast<uint32_t>(more.lines_size());
   auto inserting = session_->edit_insert(*edit_, std::move(request));
   auto outcome = co_await inserting;
-  if (!outcome.result) co_return std::unexpected(std::move(outcome.result.error()));
+  if (!outcome.result) {
+    takes_one_line_ = false;  // It was the line that was not taken, or another server comes next.
+    co_return std::unexpected(std::move(outcome.result.error()));
+  }
   wire::EditInsertReply reply;
   if (!reply.ParseFromString(outcome.result->message) || reply.more_taken() > more_sent) co_return std::unexpected(garbled());
   if (more_sent > 0 && reply.more_taken() == 0) takes_one_line_ = true;
