@@ -369,6 +369,7 @@ TEST_F(StoreSpaceTest, WhatTheOtherHalfMayLackStays) {
 }
 
 TEST_F(StoreSpaceTest, HistoryFindsWhatIsKeptBehindThousandsThatAreNot) {
+  sim::statements_run();  // Counts from here on.
   open({.versions = 1});
   for (int n = 1; n <= 4200; ++n) {
     if (n == 3 || n == 2049) {
@@ -378,7 +379,9 @@ TEST_F(StoreSpaceTest, HistoryFindsWhatIsKeptBehindThousandsThatAreNot) {
     }
   }
   world_.run_for(11min);
+  const uint64_t before = sim::statements_run();
   EXPECT_EQ(ss_.history(1), "put 3.4200, put 3.4199, put 3.2048 [2049], put 3.2 [3]");
+  EXPECT_LT(sim::statements_run() - before, 100u);
 }
 
 TEST_F(StoreSpaceTest, WhatIsPurgedSoonCountsAsHeldNoMore) {

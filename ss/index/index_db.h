@@ -166,7 +166,7 @@ class IndexDb {
   Result<std::vector<VersionRow>> versions_of(FileId file, Version before, size_t count_max);
   // The newest one of the file's line below `version`: its parent, or what is left of its ancestors.
   Result<std::optional<VersionRow>> older(FileId file, Version version);
-  // The same, past trimmed ones. It stops at one of every kPassedAtOnce of those, so that no call takes long.
+  // The same, past trimmed ones. It stops at one of every kPassedAtOnce of an epoch, so that no call takes long.
   static constexpr uint64_t kPassedAtOnce = 2048;
   Result<std::optional<VersionRow>> older_kept(FileId file, Version version);
   // Of a version that has no row: whether what is left behind it shows that it was in the file's line.
