@@ -44,6 +44,11 @@ by_user bash -c 'cd out && chmod u+w readonly && mkdir sub/more && touch readonl
 check 'what is too much in read-only folders would be deleted' understudy SYNC --back --delete --dry-run /tree out
 check 'and is' understudy SYNC --back --delete /tree out
 check 'and the folders keep their modes and times' [ "$(described out)" = "$before" ]
+# A read-only folder is opened up while it is looked through.
+changed_at() { find out \( ! -type d -o -perm -u+w \) -printf '%C@\n'; }
+changed=$(changed_at)
+check 'a copy that is up to date is compared' understudy SYNC --back --delete /tree out
+check 'and nothing in it is written to' [ "$(changed_at)" = "$changed" ]
 
 by_user bash -c 'mkdir wide && cd wide && mkdir $(seq 300) && for n in *; do echo $n >$n/file; done'
 check 'many small folders are put' understudy PUT -r wide /wide

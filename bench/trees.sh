@@ -1,7 +1,8 @@
 #!/usr/bin/env bash
 # Whole trees into the store, against rsync onto the same disk (a Debian package; the product needs it for nothing else). One
-# JSON line a step: first (an empty store; rsync -a and a sync), same (nothing changed; rsync -a again), second (once: another
-# copy beside the first), three (three files changed, of a tree of 5,700 unless FILES says fewer). Ours ends when both halves have everything. Each step is
+# JSON line a step: first (an empty store; rsync -a and a sync), same (nothing changed; rsync -a again), mirror (SYNC --back
+# --delete onto a copy that is up to date; rsync -a --delete), second (once: another copy beside the first), three (three files
+# changed, of a tree of 5,700 unless FILES says fewer). Ours ends when both halves have everything. Each step is
 # done ROUNDS times (default 3), by turns with rsync; the median counts.
 # BIN: where the programs are.  FILES (default 67000), SIZE of a file (default 4096).  TREE: a folder to take instead of a made one.
 set -euo pipefail
@@ -39,6 +40,11 @@ for ((n = 0; n < rounds; n++)); do
   milliseconds theirs "$tree" "$folder/r0" >>"$folder/same-rsync"
 done
 step same "$count" "$(median <"$folder/same")" "$(median <"$folder/same-rsync")"
+for ((n = 0; n < rounds; n++)); do
+  milliseconds understudy -q SYNC --back --delete /t0 "$folder/r0" >>"$folder/mirror"
+  milliseconds rsync -a --delete "$tree/" "$folder/r0/" >>"$folder/mirror-rsync"
+done
+step mirror "$count" "$(median <"$folder/mirror")" "$(median <"$folder/mirror-rsync")"
 step second "$count" "$(milliseconds ours "$tree" /t1)" "$(median <"$folder/first-rsync")"
 
 small=$folder/small

@@ -54,7 +54,9 @@ struct Place {
   ~Place() {
     --open->count;
     open->closed.notify_all();
-    auto set = folder->set_attributes(attributes);
+    // A mirror that is up to date is not written to.
+    const auto now = folder->info(".");
+    auto set = now && now->attributes() == attributes ? Status() : folder->set_attributes(attributes);
     if (!set && is_here(*folder, ".", {.kind = FileInfo::Kind::kFolder, .attributes = attributes})) set = {};
     // Of a folder that was there for all, a disk's own say, the time is not the user's to set.
     if (depth > 0 || set || set.error().code != Code::kDenied) tree->check_harmless(local, set);
@@ -153,14 +155,12 @@ Status replaced(const std::string& remote) {
               printable(remote) + ": was replaced in the store meanwhile; run the command again");
 }
 
-bool has_folder(const Place& place, const std::string& name) {
-  const auto info = place.folder->info(name);
-  return info && info->kind == FileInfo::Kind::kFolder;
-}
+bool is_folder(const Result<FileInfo>& here) { return here && here->kind == FileInfo::Kind::kFolder; }
 
 // With --delete a folder makes way with all that is in it.
 void remove_folder_in_the_way(Tree* tree, const Place& place, const std::string& name) {
-  if (has_folder(place, name)) remove_local(tree, *place.folder, name, join_local(place.local, name));
+  if (is_folder(place.folder->info(name)))
+    remove_local(tree, *place.folder, name, join_local(place.local, name));
 }
 
 ListedFile listed_file(const wire::Entry& entry) {
@@ -254,13 +254,12 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
 }
 
 // False: the store's file has to travel. Else it is here already, gets its mode if need be, and is counted.
-bool keep_local(Tree* tree, const Place& place, const wire::Entry& entry) {
+bool keep_local(Tree* tree, const Place& place, const wire::Entry& entry, const Result<FileInfo>& here) {
   if (entry.pending() || !entry.has_mode())
     return false;  // Without a mode its size and time may be an older version's.
   TreeEntry wanted{
       .kind = FileInfo::Kind::kFile, .size_bytes = entry.size_bytes(), .attributes = attributes_of(entry)};
   *wanted.attributes.mode &= kModeTaken;
-  const auto here = place.folder->info(entry.name());
   if (!here) return false;
   const Difference differs = difference(wanted, entry_of(place.traits.completed(*here, wanted.attributes)));
   if (differs == Difference::kNone) tree->unchanged_file(entry.size_bytes());
@@ -365,18 +364,18 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
         tree->check_harmless(local, no_links());
       } else if (entry.kind() == wire::KIND_FOLDER) {
         deeper->push_back({place, name, attributes_of(entry)});
-      } else if (options.spare_folders && has_folder(*place, name)) {
+      } else if (const auto here = place->folder->info(name); options.spare_folders && is_folder(here)) {
         tree->folders_spared.push_back(local);
-      } else if (entry.kind() == wire::KIND_LINK && options.remove && has_folder(*place, name)) {
+      } else if (entry.kind() == wire::KIND_LINK && options.remove && is_folder(here)) {
         co_await tree->spawn_read(local, get_link_over_folder(tree, place, entry), 0);
       } else if (entry.kind() == wire::KIND_LINK) {
         tree->check(local, get_link(tree, *place->folder, entry));
       } else if (!settled->covers(entry.pair()) || (options.checksum && !options.compared) ||
-                 !keep_local(tree, *place, entry)) {
+                 !keep_local(tree, *place, entry, here)) {
         // Without a mode the name node does not know the content's size and time for sure.
         const bool ask = options.checksum || !entry.has_mode();
         auto getting = ask ? get_if_other(tree, options, place, entry, lost)
-                           : get_file(tree, options, place, entry, lost, place->folder->info(name));
+                           : get_file(tree, options, place, entry, lost, here);
         if (settled->but.contains(entry.pair()))
           getting = unless_pair_is_away(tree, entry.pair(), std::move(getting));
         auto spawning = tree->spawn_read(local, std::move(getting), entry.size_bytes());

@@ -208,7 +208,9 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     while (here != names.end() && *here < stored.name) extra.push_back(*here++);
     const bool listed = here != names.end() && *here == stored.name;
     if (listed) ++here;
-    if (!check_name(stored.name)) continue;
+    const bool is_folder = stored.kind == wire::KIND_FOLDER;
+    // The fetch looks at the others.
+    if (!check_name(stored.name) || (listed && !is_folder && !options_.dry_run)) continue;
     std::string local = join_local(at.local, stored.name), remote = join_remote(at.remote, stored.name);
     if (const auto why = without_place.find(stored.name); why != without_place.end()) {
       if (options_.dry_run) tree_->check(local, taken_for(why->second));
@@ -219,7 +221,6 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
       if (auto found = folder->info(stored.name)) info = *std::move(found);
     }
     if (info && !listed) spelled_otherwise.push_back(*info);
-    const bool is_folder = stored.kind == wire::KIND_FOLDER;
     const bool both = is_folder && info && info->kind == FileInfo::Kind::kFolder;
     if (is_folder)
       deeper_.push_back({both ? folder : nullptr, stored.name, local, remote, stored.id, at.spared,
