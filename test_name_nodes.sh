@@ -75,6 +75,12 @@ check "nm3 is to lead" understudy NAMENODES --lead nm3
 greetings() { cat "$cluster"/nm[12]/audit | grep -c ' user=[^ ]* HELLO'; }
 greets_nm3_only() { local before; before=$(greetings) && understudy -q READ /file >/dev/null && [ "$(greetings)" = "$before" ]; }
 check "a client that has met the leader greets no other name node" led_by nm3 until_true 10 greets_nm3_only
+by_host_name() { sed 's/.*:/localhost:/' "$cluster/$1/address"; }
+kill -STOP "$(pid_of nm1)"
+check "of two host names the first hangs" understudy --nm "$(by_host_name nm1),$(by_host_name nm2)" READ /file
+check "the next command begins with the other" grep -F " $(by_host_name nm2)," "$XDG_CONFIG_HOME/understudy/name-nodes"
+kill -CONT "$(pid_of nm1)"
+check "all three answer again" until_true 30 voting 3
 
 # ---- What only the leader can do is not lost at another one.
 follower_refuses() { UNDERSTUDY_NEW_PASSWORD=for-a-moment "$bin/understudy-nm" --data "$cluster/nm2" --set-password admin 2>&1 | grep '^error: INVALID: this name node does not lead'; }
