@@ -128,6 +128,17 @@ class Carrying : public testing::Test {
   std::optional<Status> ended_;
 };
 
+// STATUS tells from it what older versions take.
+TEST_F(Carrying, WhatStandsBelowItsListsCountsAsNew) {
+  make(2 * kTopListMax);
+  for (const int index : {0, 1, kLong}) bring(index);
+  const auto new_bytes = [](StoreOnHost& half) {
+    return half.engine().index().head(kFile).value()->new_bytes;
+  };
+  EXPECT_GT(new_bytes(one_), content_.size());
+  EXPECT_EQ(new_bytes(two_), new_bytes(one_));
+}
+
 TEST_F(Carrying, AVersionBeforeItComesMeanwhile) {
   make(2 * kTopListMax);
   bring(0);

@@ -150,7 +150,7 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
                                  known ? "; it was set aside" : ""));
     co_return outcome;
   }
-  uint64_t size = stored->inline_content.size(), new_bytes = size;
+  uint64_t size = stored->inline_content.size(), new_bytes = size, below_new_lists = 0;
   const bool follows = before != nullptr && *before && *before == head.loaded;
   // Under a list chunk that is here everything is.
   for (int i = 0; i < record.chunks_size(); ++i) {
@@ -166,12 +166,17 @@ Task<Result<wire::ApplyOutcome>> ReplicaTarget::apply_version(wire::VersionRecor
       outcome.set_text(name_of(file) + ": chunk " + ref.hash.to_hex() + " is not here");
       co_return outcome;
     }
-    if (here->lsn > head.lsn) new_bytes += ref.size;
+    if (here->lsn <= head.lsn) continue;
+    new_bytes += ref.size;
+    below_new_lists += ref.span;
   }
   if ((size != record.size_bytes() && !(size == 0 && record.trimmed())) ||
       record.chunks_size() > kRecordChunksMax) {
     co_return fail(Code::kInvalid, name_of(file) + ": a version whose parts do not add up to its size");
   }
+  // What has come for it is still pinned, which spares reading its lists.
+  if (head.version && below_new_lists > 0)
+    new_bytes = std::clamp(core_.pins().bytes_behind(file, head.lsn), new_bytes, new_bytes + below_new_lists);
   // Of a first version all is new, also what stands below its lists.
   stored->local.set_new_bytes(head.version ? new_bytes : size);
   stored->local.set_arriving(arriving);
