@@ -65,6 +65,16 @@ by_user bash -c 'chmod 644 narrow/[12]/file && ln narrow/1/file snapshot && chmo
 check 'other modes go in and come back' eval 'understudy SYNC wide /wide && understudy SYNC --back /wide narrow'
 check 'but not to a hard link outside the tree' [ "$(stat -c %a narrow/[12]/file snapshot | xargs)" = '600 600 644' ]
 
+# at_bottom TOP COMMAND: further down than the system takes a path at once.
+at_bottom() { by_user bash -c 'mkdir -p "$0" && cd "$0" && for n in $(seq 20); do name=$(printf %0250d $n) && mkdir -p $name && cd $name || exit; done; eval "$1"' "$@"; }
+at_bottom abyss 'printf right >file'
+check 'a file with a path of 5,000 bytes is put' understudy PUT -r abyss /abyss
+check 'and compared' understudy SYNC --checksum abyss /abyss
+check 'and comes back' understudy GET -r /abyss abyss2
+at_bottom abyss2 'touch -r file ../time && printf wrong >file && touch -r ../time file'
+check 'also over one that only its content tells apart' understudy SYNC --back --checksum /abyss abyss2
+check 'as it was' at_bottom abyss2 'grep -q right file'
+
 # ---- What others have put in the way.
 printf 'key' | by_user tee home/.ssh/authorized_keys >/dev/null
 by_user mkdir -p shared/sub

@@ -19,6 +19,7 @@
 #include "common/env/env_util.h"
 #include "common/uv/direct_run.h"
 #include "common/uv/disk_parts.h"
+#include "common/uv/long_path.h"
 
 namespace understudy {
 namespace {
@@ -300,7 +301,8 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
   }
 
   Result<std::unique_ptr<File>> open_with(const std::string& path, int flags) {
-    int number = with_room(path, [&] { return retried([&] { return ::open(path.c_str(), flags | O_CLOEXEC, 0644); }); });
+    const auto open = [flags](int folder, const char* rest) { return openat(folder, rest, flags | O_CLOEXEC, 0644); };
+    int number = with_room(path, [&] { return retried([&] { return at_path(path, open); }); });
     if (number < 0) return name_error(path, errno);
     auto file = std::make_shared<Descriptor>(number, path);
     file->direct = (flags & O_DIRECT) != 0;
@@ -330,11 +332,12 @@ class UvDisk final : public Disk, public DirectReads, public Folders, public Fil
 
   Result<FileInfo> info(const std::string& path) override {
     struct stat about;
-    if (lstat(path.c_str(), &about) != 0) return name_error(path, errno);
+    const auto look = [&](int folder, const char* rest) { return fstatat(folder, rest, &about, AT_SYMLINK_NOFOLLOW); };
+    if (at_path(path, look) != 0) return name_error(path, errno);
     FileInfo info = file_info(about);
     if (info.kind == FileInfo::Kind::kLink) {
       char target[PATH_MAX];
-      ssize_t size = readlink(path.c_str(), target, sizeof target);
+      ssize_t size = at_path(path, [&](int folder, const char* rest) { return readlinkat(folder, rest, target, sizeof target); });
       if (size < 0) return name_error(path, errno);
       info.link_target.assign(target, static_cast<size_t>(size));
     }
