@@ -15,6 +15,11 @@ namespace {
 constexpr auto kSoon = std::chrono::milliseconds(300);  // A user waits meanwhile.
 constexpr int kAttempts = 3;  // The file may change at the acting primary while it is being brought.
 
+// NOT_FOUND: it was lost with a damaged part of the log.
+bool is_beyond_reach(const Error& error, bool damage_may_pass) {
+  return error.code == Code::kNotFound || (error.code == Code::kCorrupt && !damage_may_pass);
+}
+
 Fate fate_of(const wire::VersionRecord& version, Version as) {
   Fate fate{.as = as};
   if (version.kind() == wire::CHANGE_CHECKPOINT) fate.tag = fate.kept_as = version.tag();
@@ -51,10 +56,45 @@ Task<Result<RescuePlan>> Rescue::make_plan(HeaderPages at_source, const VersionR
   }
 }
 
+Task<Result<VersionRecords>> Rescue::readable(std::string source, Ahead ahead, bool damage_may_pass) {
+  HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
+  at_target.list_damaged();
+  CO_ASSIGN_OR_RETURN(const VersionRecords listed, co_await at_target.all());
+  const Headers headers = versions_in(listed);
+  VersionRecords kept;
+  bool gap = false;
+  for (std::span left(headers); !left.empty();) {
+    auto some = co_await fetch_versions(links_, target_, left);
+    if (some) some = co_await with_chunks(target_, source, *std::move(some));
+    if (!some && !is_beyond_reach(some.error(), damage_may_pass)) co_return some;
+    for (size_t i = 0; i < (some ? some->size() : 1); ++i) {
+      const wire::VersionRecord& header = *left.front();
+      left = left.subspan(1);
+      // Else the disk has begun to read again only now.
+      const bool as_listed = some && (*some)[i].trimmed() == header.trimmed();
+      if (as_listed || header.kind() == wire::CHANGE_DELETE) {
+        kept.push_back(header);
+        if (std::exchange(gap, false)) kept.back().set_parent_trimmed(true);
+      } else {
+        fates_[{ahead.file, from_wire(header.version())}] = {.damaged = true};
+        gap = true;
+      }
+    }
+  }
+  co_return kept;
+}
+
 Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may_pass) {
   HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
-  CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await at_target.all());
-  Version head = ahead.head;
+  const Status back = co_await bring_these(source, &ahead, at_target.all(), damage_may_pass);
+  if (back || !is_beyond_reach(back.error(), damage_may_pass)) co_return back;
+  co_return co_await bring_these(source, &ahead, readable(source, ahead, damage_may_pass), damage_may_pass);
+}
+
+Task<Status> Rescue::bring_these(std::string source, Ahead* outliving, Task<Result<VersionRecords>> listing, bool damage_may_pass) {
+  CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await listing);
+  const Ahead& ahead = *outliving;
+  Version& head = outliving->head;
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     const HeaderPages at_source(links_, source, ahead.file, ahead.common, head);
     CO_ASSIGN_OR_RETURN(RescuePlan plan, co_await make_plan(at_source, &versions, damage_may_pass));
@@ -67,7 +107,7 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
       if (brought) break;
       if (brought.error().code == Code::kUnavailable) co_return brought;
       if (damage_may_pass && brought.error().code == Code::kCorrupt) co_return brought;
-      log_info("set aside without a rescue: " + brought.error().to_string());
+      log_info("a rescue stops short: " + brought.error().to_string());
     }
     // What came of it, and what else came there.
     wire::MemberStatRequest ask;

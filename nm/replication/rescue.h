@@ -41,6 +41,7 @@ class Rescue {
   // OK: all of it is durably at `source`, the acting primary, and fates() tells how. UNAVAILABLE: to be begun
   // again later. Anything else: something stayed where it is.
   // `damage_may_pass`: CORRUPT at once for what either half cannot read, which then is not given up.
+  // What the target cannot read for good stays there, and the others come without it.
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
   // The same where none of them can be the newest again. `source` may be any half, of another pair too. fates() then tells of these alone.
   Task<Status> keep_all_beside(std::string source, Ahead ahead);
@@ -71,6 +72,10 @@ class Rescue {
  private:
   using Headers = std::vector<const wire::VersionRecord*>;
 
+  // What the target has ahead and can read. Their chunks are at `source` then; the others have their fate.
+  Task<Result<VersionRecords>> readable(std::string source, Ahead ahead, bool damage_may_pass);
+  // One try of bring_back(). The head in `outliving` follows the acting primary's.
+  Task<Status> bring_these(std::string source, Ahead* outliving, Task<Result<VersionRecords>> listing, bool damage_may_pass);
   // `versions` outlives it, here and below.
   Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass);
   // CONFLICT: the file changed at the source meanwhile.

@@ -26,6 +26,7 @@ Task<Result<VersionRecords>> HeaderPages::next() {
   wire::FetchRequest fetch;
   fetch.set_bytes_max(kHeaderPageBytes);
   fetch.set_headers_only(true);
+  fetch.set_for_repair(lists_damaged_);
   auto* item = fetch.add_items();
   item->set_file_id(number(file_));
   *item->mutable_from() = to_wire(from_);

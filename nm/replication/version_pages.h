@@ -21,6 +21,8 @@ class HeaderPages {
   HeaderPages(ServerLinks* links, std::string server, FileId file, Version from, Version to)
       : links_(links), server_(std::move(server)), file_(file), from_(from), to_(to) {}
 
+  // From now on a record that the server cannot read is no error: it comes as if it were trimmed.
+  void list_damaged() { lists_damaged_ = true; }
   // Empty: there are no more. CONFLICT: the line has a gap.
   Task<Result<VersionRecords>> next();
   Task<Result<VersionRecords>> all();
@@ -31,6 +33,7 @@ class HeaderPages {
   FileId file_;
   Version from_;
   Version to_;
+  bool lists_damaged_ = false;
 };
 
 // The newest content of a line; none: there is none, or it was trimmed.

@@ -26,6 +26,7 @@ std::string fate_text(const std::string& path, bool deleted, const std::string& 
   }
   if (deleted) text += ", and the file was deleted since";
   if (path.empty()) return text;
+  if (fate != nullptr && fate->damaged) return text + "; it is damaged there, and was set aside";
   if (fate == nullptr || fate->kept_as.empty()) {
     return text + "; it is set aside there: LISTCHECKPOINTS " + path + ", or READ " + path + " --version " + version;
   }
