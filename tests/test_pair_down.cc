@@ -81,7 +81,7 @@ TEST_F(PairDown, AHalfThatIsLeftIsAskedAboutItsFiles) {
   cut_off("ss1_backup");
   world_.run_for(10s);
   leave_pending(1);
-  put("/elsewhere", "which the other half lacks");
+  put("/d/lacked", "which the other half lacks");
   perform("STATUS");
   world_.power_cut(world_.host("ss1"));
   world_.net().heal_all();
@@ -89,7 +89,15 @@ TEST_F(PairDown, AHalfThatIsLeftIsAskedAboutItsFiles) {
   const Ran listing = run("VIEW -l /d");
   EXPECT_LT(listing.took, 1s);
   EXPECT_THAT(listing.output, HasSubstr("        2          11  "));
-  EXPECT_THAT(listing.output, HasSubstr("/d/new00\nnote: of 1 file on ss1 no server told"));
+  EXPECT_THAT(listing.output, HasSubstr("/d/new00\nnote: of 2 files on ss1 no server told"));
+}
+
+TEST_F(PairDown, ANameThatTheAbsentHalfMayHaveWrittenComesWithANote) {
+  leave_pending(2);
+  world_.power_cut(world_.host("ss1"));
+  world_.run_for(10s);
+  EXPECT_THAT(run("VIEWFOLDER /d").output,
+              HasSubstr("new01\nnote: 2 files on ss1 may never have been written"));
 }
 
 TEST_F(PairDown, OneThatHasJustGoneIsWaitedForOnce) {

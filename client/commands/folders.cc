@@ -88,8 +88,8 @@ class StatAsker {
     const std::string& pair = listed->entry.pair();
     if (!listed->entry.pair_is_down() && !silent_.contains(pair)) {
       listed->stat.emplace(co_await session_->stat(before_ + listed->entry.name(), of_ == Of::kAllWithWords));
-      if (*listed->stat || !nobody_answered(listed->stat->error()) || pair.empty()) co_return;
-      silent_.insert(pair);
+      if (*listed->stat || listed->stat->error().code != Code::kUnavailable || pair.empty()) co_return;
+      if (nobody_answered(listed->stat->error())) silent_.insert(pair);
     }
     untold_.give_up(pair);
     untold_.leaves_out(pair);

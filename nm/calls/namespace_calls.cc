@@ -471,10 +471,14 @@ wire::Entry NamespaceCalls::entry(const Node& node, std::string name, bool with_
 wire::Entry NamespaceCalls::listed(const Node& node, std::string name, bool with_location, const std::string& user) {
   wire::Entry listed = entry(node, std::move(name), with_location, user);
   if (!failover_->monitor().is_down(listed.pair(), env_.clock.now())) return listed;
-  // A half that is left tells of what it has, but not whether a pending name has a version.
+  // A half that is left tells of what it has whole, but not whether a pending name has a version.
   const auto [pair, acting, other] = catalogue_->halves(node.pair);
-  const auto is_here = [this](const Server* half) { return half != nullptr && links_->peer(half->name); };
-  listed.set_pair_is_down(listed.pending() || (!is_here(acting) && !is_here(other)));
+  const auto can_tell = [&](const Server* half) {
+    if (half == nullptr || !links_->peer(half->name)) return false;
+    const auto lacks = catalogue_->job(half->id, node.id);
+    return !lacks || !lacks->to;
+  };
+  listed.set_pair_is_down(listed.pending() || (!can_tell(acting) && !can_tell(other)));
   return listed;
 }
 
