@@ -32,6 +32,9 @@ check "both halves are in sync" until_true 30 in_sync ss1 ss1_backup
 check "a document" put_text "$(printf 'The cat sat... \r\n\r\n\tThe dog ran?! e.g. here.')" /doc
 check "it is on both halves" understudy WAIT
 
+one_shot() { echo ABORT | TERM=dumb script -qfec "$bin/understudy --data $cluster WRITE /doc 0" /dev/null | grep -F "The cat sat..."; }
+check "a WRITE that is started on a terminal shows its sentence" one_shot
+
 open_shell alice
 open_shell bob
 check "alice has a prompt" until_true 20 shown alice "TAB completes"

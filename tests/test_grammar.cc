@@ -112,6 +112,10 @@ TEST(Grammar, edit_lines_are_content_as_they_stand) {
   EXPECT_EQ(parse_edit_line(R"(0  it's "so"\n\t\\n \q )"), insert(0, " it's \"so\"\n\t\\n \\q "));
   EXPECT_EQ(parse_edit_line("99999999999999999999999 x"), insert(UINT64_MAX, "x"));
   EXPECT_EQ(parse_edit_line(" etirw \r")->kind, EditLine::Kind::kCommit);
+  EXPECT_EQ(parse_edit_line("\xef\xbb\xbf"
+                            "3 T-T\r\n"),
+            insert(3, "T-T"));
+  EXPECT_TRUE(parse_edit_line("three T-T\r\n").error().message.starts_with("'three T-T' is no edit line"));
   EXPECT_EQ(parse_edit_line("ABORT")->kind, EditLine::Kind::kAbort);
   EXPECT_EQ(parse_edit_line("  ")->kind, EditLine::Kind::kNothing);
   for (std::string_view bad : {"x y", "3", "3 ", "-1 x", "3x y", "ETIRW now"}) {

@@ -84,7 +84,9 @@ Task<Status> end_edit(Shell* shell, SentenceEdit* edit, std::string path, uint64
 // The lines of a session. Those that have come together go to the server together.
 Task<Status> edit_by_lines(Shell* shell, SentenceEdit* edit, std::string path, uint64_t sentence, Reading* lines) {
   bool interactive = shell->mode == Shell::Mode::kInteractive;
-  if (interactive) shell->out.note("  " + edit->opened().text());
+  const bool by_hand = !interactive && shell->out.console().on_terminal(Console::Stream::kInput);
+  if (interactive || by_hand) shell->out.note("  " + edit->opened().text());
+  if (by_hand) shell->out.note("type <word index> <content> lines, then ETIRW; a refused line drops them all");
   TaskGroup keeping(shell->env.executor);
   keeping.spawn(edit->keep());
   for (std::vector<SentenceEdit::Line> typed;;) {

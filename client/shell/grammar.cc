@@ -26,6 +26,11 @@ std::string_view without_line_end(std::string_view line) {
   return line;
 }
 
+std::string_view without_byte_order_mark(std::string_view line) {
+  if (line.starts_with("\xef\xbb\xbf")) line.remove_prefix(3);
+  return line;
+}
+
 std::string_view trimmed(std::string_view text) {
   while (!text.empty() && is_separator(text.front())) text.remove_prefix(1);
   while (!text.empty() && is_separator(text.back())) text.remove_suffix(1);
@@ -130,7 +135,7 @@ constexpr size_t kWordsMax = 524'288;
 
 std::expected<std::vector<Word>, Refusal> split_line(std::string_view line) {
   std::vector<Word> words;
-  if (line.starts_with("\xef\xbb\xbf")) line.remove_prefix(3);
+  line = without_byte_order_mark(line);
   std::string_view rest = trimmed(without_line_end(line));
   if (rest.starts_with('#')) return words;
   while (!rest.empty()) {
@@ -316,7 +321,7 @@ std::expected<Command, Refusal> parse_command(const std::vector<Word>& words) {
 }
 
 Result<EditLine> parse_edit_line(std::string_view line) {
-  line = without_line_end(line);
+  line = without_line_end(without_byte_order_mark(line));
   std::string_view word = trimmed(line);
   if (word.empty() || word.front() == '#') return EditLine{};
   if (equals_in_any_case(word, "ETIRW")) return EditLine{.kind = EditLine::Kind::kCommit};
@@ -325,7 +330,7 @@ Result<EditLine> parse_edit_line(std::string_view line) {
   size_t digits = 0;
   while (digits < line.size() && std::isdigit(static_cast<unsigned char>(line[digits]))) ++digits;
   if (digits == 0 || digits + 1 >= line.size() || !is_separator(line[digits])) {
-    return fail(Code::kInvalid, "an edit line is <word index> <content>; ETIRW commits, ABORT drops");
+    return fail(Code::kInvalid, "'" + printable(word) + "' is no edit line: that is <word index> <content>; ETIRW commits, ABORT drops");
   }
   EditLine edit{.kind = EditLine::Kind::kInsert};
   auto [end, error] = std::from_chars(line.data(), line.data() + digits, edit.word);
