@@ -1,5 +1,6 @@
 // PUT -r of a tree that is there already, and SYNC, as users type them, on a simulated cluster: only what
 // differs travels, only what was compared is deleted.
+#include <fmt/format.h>
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
@@ -102,6 +103,31 @@ TEST_F(SyncTest, AnotherKindMakesWay) {
   EXPECT_THAT(does("SYNC --delete --dry-run /in /t"), HasSubstr("delete /t/sub/deep\nput /t/sub/deep\n"));
   EXPECT_THAT(does("SYNC --delete /in /t"), HasSubstr("1 name deleted"));
   EXPECT_EQ(does("READ /t/sub/deep"), "a file now");
+}
+
+TEST_F(SyncTest, WhatMakesWayOnTheLocalDiskIsToldAsDeleted) {
+  file("/kinds/folder/inner", "inner");
+  for (const char* name : {"/kinds/file", "/kinds/plain"}) file(name, "a file");
+  ASSERT_TRUE(disk().make_link("file", "/kinds/link"));
+  does("SYNC /kinds /t");
+  for (const std::string option : {"", "--delete"}) {
+    const std::string out = "/out" + option;
+    for (const char* name : {"/folder", "/link"}) file(out + name, "precious");
+    ASSERT_TRUE(disk().make_link("nowhere", out + "/file"));
+    ASSERT_TRUE(disk().make_folder(out + "/plain"));
+    const std::string foreseen = does(fmt::format("SYNC --back --dry-run {} /t {}", option, out));
+    for (const char* name : {"file", "folder", "link", "plain"})
+      EXPECT_THAT(foreseen, HasSubstr(fmt::format("delete {}/{}\n", out, name)));
+    EXPECT_THAT(foreseen, HasSubstr(": 9 changes to make"));
+    EXPECT_THAT(does(fmt::format("SYNC --back {} /t {}", option, out)), HasSubstr("; 4 names deleted"));
+  }
+}
+
+TEST_F(SyncTest, ADryRunThatMeetsOneRefusalStillSumsUp) {
+  for (const char* name : {"/two/one", "/two/other"}) file(name, "a file");
+  does("SYNC /two /t");
+  file("/out/one/in the way", "x");
+  EXPECT_THAT(fails("SYNC --back --dry-run /t /out"), HasSubstr(": 1 change to make"));
 }
 
 TEST_F(SyncTest, LinksTakeThePlacesOfFoldersSideBySide) {

@@ -249,6 +249,9 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
   const Status finished = file->finish(downloaded->attributes);
   if (!file->is_in_place()) co_return finished;
   tree->check_harmless(join_local(place->local, name), finished);
+  // With --delete a folder is counted where it is removed.
+  if (before && before->kind != FileInfo::Kind::kFile && !(options.remove && is_folder(before)))
+    ++tree->removed;
   tree->moved(downloaded->size_bytes);
   co_return Status{};
 }
@@ -295,6 +298,7 @@ Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
     ++tree->links;
     return {};
   }
+  const auto before = folder.info(entry.name());
   RETURN_IF_ERROR(clear_the_way(folder, entry.name()));
   const std::string temporary = temporary_name(tree->shell->env);
   Status done = folder.make_link(entry.link_target(), temporary);
@@ -305,6 +309,7 @@ Status get_link(Tree* tree, Folder& folder, const wire::Entry& entry) {
     static_cast<void>(folder.remove(temporary));
     return by_final_name(std::move(done).error(), temporary, entry.name());
   }
+  if (before && before->kind != FileInfo::Kind::kLink) ++tree->removed;
   ++tree->links;
   return {};
 }
@@ -391,10 +396,13 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
 }
 
 // The folder of that name, made if it is missing; anything else there makes way.
-Result<std::unique_ptr<Folder>> enter(Folder& above, const std::string& name) {
+Result<std::unique_ptr<Folder>> enter(Tree* tree, Folder& above, const std::string& name) {
   auto open = above.open_folder(name);
   if (open || (open.error().code != Code::kNotFound && open.error().code != Code::kNotFolder)) return open;
-  if (open.error().code == Code::kNotFolder) RETURN_IF_ERROR(above.remove(name));
+  if (open.error().code == Code::kNotFolder) {
+    RETURN_IF_ERROR(above.remove(name));
+    ++tree->removed;
+  }
   if (auto made = above.make_folder(name); !made && made.error().code != Code::kExists)
     return std::unexpected(std::move(made).error());
   return above.open_folder(name);
@@ -407,7 +415,7 @@ std::shared_ptr<Place> next_place(Tree* tree, std::vector<Deeper>* deeper) {
     deeper->pop_back();
     std::string local = join_local(next.above->local, next.name);
     std::string remote = join_remote(next.above->remote, next.name);
-    auto folder = enter(*next.above->folder, next.name);
+    auto folder = enter(tree, *next.above->folder, next.name);
     if (folder) {
       return std::make_shared<Place>(tree, std::move(next.above), *std::move(folder), std::move(local),
                                      std::move(remote), next.attributes);

@@ -247,6 +247,8 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     bool in_the_way = info && info->kind == FileInfo::Kind::kFolder;
     if (in_the_way && options_.remove) in_the_way = !remove_local(tree_, *folder, stored.name, local);
     const Status clear = in_the_way ? clear_the_way(*folder, stored.name, true) : Status();
+    const bool other_kind = info && info->kind != FileInfo::Kind::kFolder && info->kind != stored.info.kind;
+    if (clear && (in_the_way || other_kind)) tree_->would("delete", local);
     if (clear) tree_->would(is_folder ? "make" : "get", local);
     tree_->check(local, clear);
   }

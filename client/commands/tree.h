@@ -170,7 +170,7 @@ struct Tree {
         .count("outdated", outdated + lost + spared);
     if (rearranged) object.truth("rearranged", true);
     if (deletions_wait) object.truth("held_back", true);
-    const bool nothing = files + folders + links == 0;
+    const bool nothing = files + folders + links + would_do == 0;
     if (!stopped && !(nothing && failures.size() == 1)) {
       std::string text = fmt::format("{} {}: {}, {}, {}, {}", what, printable(path), counted(files, "file"),
                                      counted(folders, "folder"), counted(links, "link"), format_size(bytes));
@@ -191,8 +191,8 @@ struct Tree {
     if (stopped) return std::unexpected(of_all(*stopped));
     if (held_back) return std::unexpected(*held_back);
     if (failures.empty()) return {};
-    return fail(failures.back().code,
-                counted(failures.size(), "name") + " left out, as listed; all else is done");
+    const char* how = dry_run ? " would be left out, as listed" : " left out, as listed; all else is done";
+    return fail(failures.back().code, counted(failures.size(), "name") + how);
   }
 
   Shell* shell;
