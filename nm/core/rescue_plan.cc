@@ -20,6 +20,18 @@ size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions) {
   return 0;
 }
 
+wire::VersionRecord stand_in(const wire::VersionRecord& damaged, wire::VersionRecord whole) {
+  *whole.mutable_version() = damaged.version();
+  *whole.mutable_request() = damaged.request();
+  whole.set_user(damaged.user());
+  whole.set_time_us(damaged.time_us());
+  whole.set_kind(damaged.kind() == wire::CHANGE_UNDELETE ? wire::CHANGE_UNDELETE : wire::CHANGE_PUT);
+  whole.set_tag(recovered_tag(damaged.time_us(), from_wire(damaged.version())));
+  whole.clear_undo_target();
+  whole.clear_edit_record();
+  return whole;
+}
+
 RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
   plan_.bring = !target.empty() && target.back().kind() != wire::CHANGE_DELETE;
   plan_.came.resize(target.size());
@@ -27,6 +39,7 @@ RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
   for (size_t i = 0; i < target.size(); ++i) {
     const RequestId request = from_wire(target[i].request());
     if (request) made_by_.emplace(request, i);
+    made_.emplace_back(target[i].time_us(), from_wire(target[i].version()));
     const bool passed_over = i < whole && target[i].trimmed();
     plan_.has_gaps = plan_.has_gaps || passed_over || target[i].parent_trimmed();
     if (passed_over || is_checkpoint(target[i]) || target[i].kind() == wire::CHANGE_DELETE) continue;
@@ -76,7 +89,11 @@ void RescuePlanner::see(const wire::VersionRecord& change) {
     const Version own = from_wire(plan_.overtaken->version());
     if (change.tag() == recovered_tag(plan_.overtaken->time_us(), own)) named_ = own;
   }
-  for (auto [same, end] = made_by_.equal_range(from_wire(change.request())); same != end; ++same) plan_.came[same->second] = from_wire(change.version());
+  for (auto [same, end] = made_by_.equal_range(from_wire(change.request())); same != end; ++same) {
+    plan_.came[same->second] = from_wire(change.version());
+    const auto [time_us, version] = made_[same->second];
+    if (!is_checkpoint(change) && !change.tag().empty() && change.tag() == recovered_tag(time_us, version)) plan_.stand_ins.insert(same->second);
+  }
 }
 
 }  // namespace understudy

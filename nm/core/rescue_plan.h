@@ -4,6 +4,8 @@
 
 #include <map>
 #include <optional>
+#include <set>
+#include <utility>
 #include <vector>
 
 #include "common/base/types.h"
@@ -18,6 +20,7 @@ struct RescuePlan {
   // For each version of the target: as which one of the acting primary it came back already, by an
   // earlier rescue that was cut short; none: it is yet to come.
   std::vector<Version> came;
+  std::set<size_t> stand_ins;  // Those of them for which only a stand-in came.
   // The acting primary's newest content that the target never had, if that is older than the target's newest.
   std::optional<wire::VersionRecord> overtaken{};
   // What the next one to come goes onto.
@@ -31,6 +34,10 @@ struct RescuePlan {
 // Of a half's versions, oldest first: those before this index that have no content are passed over. Retention
 // has taken it, as far as the partner once had them too.
 size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions);
+
+// What comes for a damaged version: its request, with the content of the next whole one. Its tag is the name
+// under which the damaged one is set aside.
+wire::VersionRecord stand_in(const wire::VersionRecord& damaged, wire::VersionRecord whole);
 
 // The file stood still at the acting primary if nothing happened there but checkpoints, which change no content,
 // and what an earlier rescue brought: versions under the requests that made the target's, in their order.
@@ -49,6 +56,7 @@ class RescuePlanner {
 
   RescuePlan plan_;
   std::multimap<RequestId, size_t> made_by_;    // The target's versions.
+  std::vector<std::pair<int64_t, Version>> made_;  // When, and as which.
   std::vector<RequestId> contents_;             // Of those that are no checkpoints and no deletions.
   size_t next_ = 0;                             // Of these: what the acting primary's next change of the content must be.
   Version newest_;                              // Of these.

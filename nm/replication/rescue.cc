@@ -56,54 +56,36 @@ Task<Result<RescuePlan>> Rescue::make_plan(HeaderPages at_source, const VersionR
   }
 }
 
-Task<Result<VersionRecords>> Rescue::readable(std::string source, Ahead ahead, bool damage_may_pass) {
-  HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
-  at_target.list_damaged();
-  CO_ASSIGN_OR_RETURN(const VersionRecords listed, co_await at_target.all());
-  const Headers headers = versions_in(listed);
-  VersionRecords kept;
-  bool gap = false;
-  for (std::span left(headers); !left.empty();) {
-    auto some = co_await fetch_versions(links_, target_, left);
-    if (some) some = co_await with_chunks(target_, source, *std::move(some));
-    if (!some && !is_beyond_reach(some.error(), damage_may_pass)) co_return some;
-    for (size_t i = 0; i < (some ? some->size() : 1); ++i) {
-      const wire::VersionRecord& header = *left.front();
-      left = left.subspan(1);
-      // Else the disk has begun to read again only now.
-      const bool as_listed = some && (*some)[i].trimmed() == header.trimmed();
-      if (as_listed || header.kind() == wire::CHANGE_DELETE) {
-        kept.push_back(header);
-        if (std::exchange(gap, false)) kept.back().set_parent_trimmed(true);
-      } else {
-        fates_[{ahead.file, from_wire(header.version())}] = {.damaged = true};
-        gap = true;
-      }
-    }
+// Of a damaged record it has what the index knows.
+Task<Result<VersionRecords>> Rescue::list_ahead(Ahead ahead, bool damage_may_pass) {
+  HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest), with_damaged = at_target;
+  auto whole = co_await at_target.all();
+  if (whole || whole.error().code != Code::kCorrupt || damage_may_pass) co_return whole;
+  with_damaged.list_damaged();
+  CO_ASSIGN_OR_RETURN(VersionRecords versions, co_await with_damaged.all());
+  for (wire::VersionRecord& header : versions) {
+    if (!header.trimmed()) continue;
+    const auto record = co_await fetch_version(links_, target_, ahead.file, from_wire(header.version()));
+    if (!record && record.error().code != Code::kCorrupt) co_return std::unexpected(record.error());
+    header.set_trimmed(record && record->trimmed());
   }
-  co_return kept;
+  co_return versions;
 }
 
 Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may_pass) {
-  HeaderPages at_target(links_, target_, ahead.file, ahead.common, ahead.newest);
-  const Status back = co_await bring_these(source, &ahead, at_target.all(), damage_may_pass);
-  if (back || !is_beyond_reach(back.error(), damage_may_pass)) co_return back;
-  co_return co_await bring_these(source, &ahead, readable(source, ahead, damage_may_pass), damage_may_pass);
-}
-
-Task<Status> Rescue::bring_these(std::string source, Ahead* outliving, Task<Result<VersionRecords>> listing, bool damage_may_pass) {
-  CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await listing);
-  const Ahead& ahead = *outliving;
-  Version& head = outliving->head;
+  CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await list_ahead(ahead, damage_may_pass));
+  Version head = ahead.head;
   for (int attempt = 0; attempt < kAttempts; ++attempt) {
     const HeaderPages at_source(links_, source, ahead.file, ahead.common, head);
     CO_ASSIGN_OR_RETURN(RescuePlan plan, co_await make_plan(at_source, &versions, damage_may_pass));
     for (size_t i = 0; i < versions.size(); ++i) {
-      if (plan.came[i]) fates_[{ahead.file, from_wire(versions[i].version())}] = fate_of(versions[i], plan.came[i]);
+      if (!plan.came[i]) continue;
+      fates_[{ahead.file, from_wire(versions[i].version())}] =
+          plan.stand_ins.contains(i) ? Fate{.damaged = true, .stand_in = plan.came[i]} : fate_of(versions[i], plan.came[i]);
     }
     auto node = catalogue_->node(ahead.file);
     if (plan.bring && node && node->kind == NodeKind::kFile && node->state != NodeState::kDeleting) {
-      Status brought = co_await bring(source, *node, head, &versions, std::move(plan));
+      Status brought = co_await bring(source, *node, head, &versions, std::move(plan), damage_may_pass);
       if (brought) break;
       if (brought.error().code == Code::kUnavailable) co_return brought;
       if (damage_may_pass && brought.error().code == Code::kCorrupt) co_return brought;
@@ -144,7 +126,7 @@ Task<Status> Rescue::bring_from_beside(std::string source, std::string other, Fi
     auto carrying = carry_all(executor_, std::move(whole), std::bind_front(&ReplicationWorker::carry_big, worker_of_(other), source));
     CO_RETURN_IF_ERROR(co_await carrying);
   }
-  co_return co_await bring(std::move(source), *node, head, &versions, std::move(plan));
+  co_return co_await bring(std::move(source), *node, head, &versions, std::move(plan), /*damage_may_pass=*/true);
 }
 
 Task<Status> Rescue::keep_all_beside(std::string source, Ahead ahead) {
@@ -202,16 +184,20 @@ Task<Status> Rescue::name_overtaken(std::string source, Node node, Version head,
 // made it: so a client that repeats one of them still gets one answer, and each checkpoint names
 // what it named. Nobody reads them before the newest is there: an older content would have
 // a newer number than what a session saw.
-Task<Status> Rescue::bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan) {
+// A damaged one cannot just be left out: its request would take effect again if it were repeated.
+Task<Status> Rescue::bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
+                           bool damage_may_pass) {
   using enum RescuePlan::Onto;
   std::map<Version, Version> came;
   Headers to_come;
   Version last;  // The newest content that is yet to come.
   size_t contents = 0;
   bool behind_own = plan.onto == kItsParent && !plan.passes_some;  // The content before is the newest when its turn comes.
+  bool behind_stand_in = false;
   const size_t newest_whole = newest_whole_content(*versions);
   for (size_t i = 0; i < versions->size(); ++i) {
     const wire::VersionRecord& header = (*versions)[i];
+    if (header.kind() != wire::CHANGE_CHECKPOINT) behind_stand_in = plan.stand_ins.contains(i);
     if (plan.came[i]) {
       came[from_wire(header.version())] = plan.came[i];
       if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
@@ -225,7 +211,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
     }
     if (header.parent_trimmed()) behind_own = false;
     // Such a checkpoint would name another content. So it goes beside the line.
-    const bool misplaced = !behind_own && header.kind() == wire::CHANGE_CHECKPOINT;
+    const bool misplaced = (!behind_own || behind_stand_in) && header.kind() == wire::CHANGE_CHECKPOINT;
     if (misplaced || header.kind() == wire::CHANGE_DELETE) continue;
     to_come.push_back(&header);
     if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
@@ -243,9 +229,22 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   }
   if (plan.overtaken) CO_RETURN_IF_ERROR(co_await name_overtaken(source, node, head, plan));
   for (std::span left(to_come); !left.empty();) {
-    CO_ASSIGN_OR_RETURN(VersionRecords fetched, co_await fetch_versions(links_, target_, left));
-    CO_ASSIGN_OR_RETURN(VersionRecords some, co_await with_chunks(target_, source, std::move(fetched)));
-    left = left.subspan(some.size());
+    size_t damaged = 0;
+    CO_ASSIGN_OR_RETURN(VersionRecords some, co_await next_whole(source, left, damage_may_pass, &damaged));
+    for (const wire::VersionRecord* header : left.first(some.front().trimmed() ? 0 : damaged)) {
+      const Version version = from_wire(header->version());
+      Fate fate{.damaged = true};
+      if (header->kind() != wire::CHANGE_CHECKPOINT) {
+        wire::VersionRecord record = stand_in(*header, some.front());
+        if (std::exchange(plan.onto, kItsParent) == kTombstone) record.set_kind(wire::CHANGE_UNDELETE);
+        const auto put = co_await bring_version(source, node, head, std::move(record), version < last);
+        if (!put) co_return std::unexpected(as_passing(node.id, put.error()));
+        head = came[version] = fate.stand_in = *put;
+        plan.has_gaps = true;
+      }
+      fates_[{node.id, version}] = std::move(fate);
+    }
+    left = left.subspan(damaged + some.size());
     for (wire::VersionRecord& whole : some) {
       const Version version = from_wire(whole.version());
       if (whole.trimmed()) co_return fail(Code::kNotFound, "the content of version " + version.to_string() + " is gone");
@@ -268,6 +267,15 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
     }
   }
   co_return Status{};
+}
+
+Task<Result<VersionRecords>> Rescue::next_whole(std::string source, std::span<const wire::VersionRecord*> headers, bool damage_may_pass,
+                                                size_t* damaged) {
+  for (;; ++*damaged) {
+    auto some = co_await fetch_versions(links_, target_, headers.subspan(*damaged));
+    if (some) some = co_await with_chunks(target_, source, *std::move(some));
+    if (some || !is_beyond_reach(some.error(), damage_may_pass) || *damaged + 1 == headers.size()) co_return some;
+  }
 }
 
 Task<Result<Fate>> Rescue::bring_one(std::string source, Node node, Version expected, wire::VersionRecord record, bool more_follow) {

@@ -7,6 +7,7 @@
 #pragma once
 
 #include <map>
+#include <span>
 #include <string>
 #include <vector>
 
@@ -41,7 +42,7 @@ class Rescue {
   // OK: all of it is durably at `source`, the acting primary, and fates() tells how. UNAVAILABLE: to be begun
   // again later. Anything else: something stayed where it is.
   // `damage_may_pass`: CORRUPT at once for what either half cannot read, which then is not given up.
-  // What the target cannot read for good stays there, and the others come without it.
+  // A version that is given up stays where it is. If a whole one is behind it, a stand-in comes for it (rescue_plan.h).
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
   // The same where none of them can be the newest again. `source` may be any half, of another pair too. fates() then tells of these alone.
   Task<Status> keep_all_beside(std::string source, Ahead ahead);
@@ -72,14 +73,15 @@ class Rescue {
  private:
   using Headers = std::vector<const wire::VersionRecord*>;
 
-  // What the target has ahead and can read. Their chunks are at `source` then; the others have their fate.
-  Task<Result<VersionRecords>> readable(std::string source, Ahead ahead, bool damage_may_pass);
-  // One try of bring_back(). The head in `outliving` follows the acting primary's.
-  Task<Status> bring_these(std::string source, Ahead* outliving, Task<Result<VersionRecords>> listing, bool damage_may_pass);
+  Task<Result<VersionRecords>> list_ahead(Ahead ahead, bool damage_may_pass);
   // `versions` outlives it, here and below.
   Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass);
   // CONFLICT: the file changed at the source meanwhile.
-  Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan);
+  Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
+                     bool damage_may_pass);
+  // As with_chunks(), from the first of them that the target can give. `damaged` counts those before it.
+  Task<Result<VersionRecords>> next_whole(std::string source, std::span<const wire::VersionRecord*> headers, bool damage_may_pass,
+                                          size_t* damaged);
   // Gives the acting primary's own content the name that it would have beside the line.
   Task<Status> name_overtaken(std::string source, Node node, Version head, RescuePlan plan);
   // Those that have no fate yet.

@@ -72,6 +72,7 @@ struct Fate {
   bool overtaken = false;  // It is the acting primary's own, and newer ones came back onto it.
   bool trimmed = false;    // Its content was not kept any more, and a newer one is.
   bool damaged = false;    // It cannot be read, and stays where it is.
+  Version stand_in;        // Of a damaged one: what came under its request.
 };
 using Fates = std::map<std::pair<FileId, Version>, Fate>;
 

@@ -342,9 +342,9 @@ Result<Task<Result<VersionInfo>>> ClientCalls::put_content(wire::PutRequest& req
                           kind == wire::CHANGE_EDIT || kind == wire::CHANGE_UNDELETE)) {
     change.kind = kind;
     change.undo_target = from_wire(request.brought().undo_target());
-    change.tag = std::move(*request.mutable_brought()->mutable_tag());
     change.edit_record = std::move(*request.mutable_brought()->mutable_edit_record());
   }
+  if (asker.name_node) change.tag = std::move(*request.mutable_brought()->mutable_tag());
   const ChangeGuard::Asked asked(change);
   const bool by_chunks = asker.name_node && request.brought().chunks_size() > 0;
   auto putting = by_chunks ? state_->store->rescue(std::move(change), std::move(*request.mutable_brought()))
