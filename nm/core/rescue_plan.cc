@@ -20,13 +20,13 @@ size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions) {
   return 0;
 }
 
-wire::VersionRecord stand_in(const wire::VersionRecord& damaged, wire::VersionRecord whole) {
+wire::VersionRecord in_place_of(const wire::VersionRecord& damaged, wire::VersionRecord whole, bool stands_in) {
   *whole.mutable_version() = damaged.version();
   *whole.mutable_request() = damaged.request();
   whole.set_user(damaged.user());
   whole.set_time_us(damaged.time_us());
   whole.set_kind(damaged.kind() == wire::CHANGE_UNDELETE ? wire::CHANGE_UNDELETE : wire::CHANGE_PUT);
-  whole.set_tag(recovered_tag(damaged.time_us(), from_wire(damaged.version())));
+  whole.set_tag(stands_in ? recovered_tag(damaged.time_us(), from_wire(damaged.version())) : "");
   whole.clear_undo_target();
   whole.clear_edit_record();
   return whole;
@@ -92,7 +92,9 @@ void RescuePlanner::see(const wire::VersionRecord& change) {
   for (auto [same, end] = made_by_.equal_range(from_wire(change.request())); same != end; ++same) {
     plan_.came[same->second] = from_wire(change.version());
     const auto [time_us, version] = made_[same->second];
-    if (!is_checkpoint(change) && !change.tag().empty() && change.tag() == recovered_tag(time_us, version)) plan_.stand_ins.insert(same->second);
+    if (is_checkpoint(change) || change.tag().empty() || change.tag() != recovered_tag(time_us, version)) continue;
+    plan_.stand_ins.insert(same->second);
+    plan_.has_gaps = true;
   }
 }
 

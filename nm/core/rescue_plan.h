@@ -28,16 +28,17 @@ struct RescuePlan {
   Onto onto = Onto::kItsParent;
   // A request was carried out on both halves, and out of turn here: those that come are not each the parent of the next.
   bool passes_some = false;
-  bool has_gaps = false;  // Nor are they if retention has taken some.
+  bool has_gaps = false;  // Nor are they if retention has taken some, or behind a stand-in.
 };
 
 // Of a half's versions, oldest first: those before this index that have no content are passed over. Retention
 // has taken it, as far as the partner once had them too.
 size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions);
 
-// What comes for a damaged version: its request, with the content of the next whole one. Its tag is the name
-// under which the damaged one is set aside.
-wire::VersionRecord stand_in(const wire::VersionRecord& damaged, wire::VersionRecord whole);
+// What comes for a damaged version: its request, with the content of `whole`. A *stand-in* changes nothing, and its
+// tag is the name under which the damaged one is set aside. With a later content it would carry out requests
+// that the line does not know yet.
+wire::VersionRecord in_place_of(const wire::VersionRecord& damaged, wire::VersionRecord whole, bool stands_in);
 
 // The file stood still at the acting primary if nothing happened there but checkpoints, which change no content,
 // and what an earlier rescue brought: versions under the requests that made the target's, in their order.

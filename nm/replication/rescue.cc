@@ -20,6 +20,18 @@ bool is_beyond_reach(const Error& error, bool damage_may_pass) {
   return error.code == Code::kNotFound || (error.code == Code::kCorrupt && !damage_may_pass);
 }
 
+bool is_checkpoint(const wire::VersionRecord* record) { return record->kind() == wire::CHANGE_CHECKPOINT; }
+
+// What the file holds at `head`, or held before that deletion; else an empty content.
+Task<Result<wire::VersionRecord>> content_at(ServerLinks* links, std::string server, FileId file, Version head) {
+  if (!head) co_return wire::VersionRecord();
+  CO_ASSIGN_OR_RETURN(auto record, co_await fetch_version(links, server, file, head));
+  if (record.kind() != wire::CHANGE_DELETE) co_return record;
+  auto before = co_await fetch_version(links, server, file, from_wire(record.parent()));
+  if (before ? !before->trimmed() : before.error().code == Code::kUnavailable) co_return before;
+  co_return wire::VersionRecord();
+}
+
 Fate fate_of(const wire::VersionRecord& version, Version as) {
   Fate fate{.as = as};
   if (version.kind() == wire::CHANGE_CHECKPOINT) fate.tag = fate.kept_as = version.tag();
@@ -231,18 +243,25 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   for (std::span left(to_come); !left.empty();) {
     size_t damaged = 0;
     CO_ASSIGN_OR_RETURN(VersionRecords some, co_await next_whole(source, left, damage_may_pass, &damaged));
-    for (const wire::VersionRecord* header : left.first(some.front().trimmed() ? 0 : damaged)) {
-      const Version version = from_wire(header->version());
-      Fate fate{.damaged = true};
-      if (header->kind() != wire::CHANGE_CHECKPOINT) {
-        wire::VersionRecord record = stand_in(*header, some.front());
-        if (std::exchange(plan.onto, kItsParent) == kTombstone) record.set_kind(wire::CHANGE_UNDELETE);
-        const auto put = co_await bring_version(source, node, head, std::move(record), version < last);
-        if (!put) co_return std::unexpected(as_passing(node.id, put.error()));
-        head = came[version] = fate.stand_in = *put;
-        plan.has_gaps = true;
+    const auto passed = left.first(some.front().trimmed() ? 0 : damaged);
+    for (size_t i = 0; i < passed.size(); ++i) {
+      const Version version = from_wire(passed[i]->version());
+      if (is_checkpoint(passed[i])) {
+        fates_[{node.id, version}] = {.damaged = true};
+        continue;
       }
-      fates_[{node.id, version}] = std::move(fate);
+      // A whole checkpoint of it has its very content.
+      const bool named = is_checkpoint(&some.front()) && std::ranges::all_of(passed.subspan(i + 1), is_checkpoint);
+      Result<wire::VersionRecord> content = some.front();
+      if (!named) content = co_await content_at(links_, source, node.id, head);
+      if (!content) co_return std::unexpected(content.error());
+      wire::VersionRecord record = in_place_of(*passed[i], *std::move(content), /*stands_in=*/!named);
+      if (std::exchange(plan.onto, kItsParent) == kTombstone) record.set_kind(wire::CHANGE_UNDELETE);
+      const auto put = co_await bring_version(source, node, head, std::move(record), version < last);
+      if (!put) co_return std::unexpected(as_passing(node.id, put.error()));
+      head = came[version] = *put;
+      fates_[{node.id, version}] = named ? Fate{.as = head} : Fate{.damaged = true, .stand_in = head};
+      plan.has_gaps = true;
     }
     left = left.subspan(damaged + some.size());
     for (wire::VersionRecord& whole : some) {

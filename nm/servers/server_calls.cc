@@ -28,7 +28,7 @@ std::string fate_text(const std::string& path, bool deleted, const std::string& 
   if (path.empty()) return text;
   if (fate != nullptr && fate->damaged) {
     text += "; it is damaged there, and was set aside";
-    return fate->stand_in ? text + ": in its place version " + fate->stand_in.to_string() + " has the next whole content" : text;
+    return fate->stand_in ? text + ": in its place version " + fate->stand_in.to_string() + " changes nothing" : text;
   }
   if (fate == nullptr || fate->kept_as.empty()) {
     return text + "; it is set aside there: LISTCHECKPOINTS " + path + ", or READ " + path + " --version " + version;
