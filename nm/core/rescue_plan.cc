@@ -7,11 +7,6 @@
 #include "common/wire/convert.h"
 
 namespace understudy {
-namespace {
-
-bool is_checkpoint(const wire::VersionRecord& record) { return record.kind() == wire::CHANGE_CHECKPOINT; }
-
-}  // namespace
 
 size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions) {
   for (size_t i = versions.size(); i-- > 0;) {

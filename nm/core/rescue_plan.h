@@ -31,6 +31,8 @@ struct RescuePlan {
   bool has_gaps = false;  // Nor are they if retention has taken some, or behind a stand-in.
 };
 
+inline bool is_checkpoint(const wire::VersionRecord& record) { return record.kind() == wire::CHANGE_CHECKPOINT; }
+
 // Of a half's versions, oldest first: those before this index that have no content are passed over. Retention
 // has taken it, as far as the partner once had them too.
 size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions);

@@ -20,8 +20,6 @@ bool is_beyond_reach(const Error& error, bool damage_may_pass) {
   return error.code == Code::kNotFound || (error.code == Code::kCorrupt && !damage_may_pass);
 }
 
-bool is_checkpoint(const wire::VersionRecord* record) { return record->kind() == wire::CHANGE_CHECKPOINT; }
-
 // What the file holds at `head`, or held before that deletion; else an empty content.
 Task<Result<wire::VersionRecord>> content_at(ServerLinks* links, std::string server, FileId file, Version head) {
   if (!head) co_return wire::VersionRecord();
@@ -246,12 +244,13 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
     const auto passed = left.first(some.front().trimmed() ? 0 : damaged);
     for (size_t i = 0; i < passed.size(); ++i) {
       const Version version = from_wire(passed[i]->version());
-      if (is_checkpoint(passed[i])) {
+      if (is_checkpoint(*passed[i])) {
         fates_[{node.id, version}] = {.damaged = true};
         continue;
       }
       // A whole checkpoint of it has its very content.
-      const bool named = is_checkpoint(&some.front()) && std::ranges::all_of(passed.subspan(i + 1), is_checkpoint);
+      const bool named = is_checkpoint(some.front()) &&
+                         std::ranges::all_of(passed.subspan(i + 1), [](const auto* next) { return is_checkpoint(*next); });
       Result<wire::VersionRecord> content = some.front();
       if (!named) content = co_await content_at(links_, source, node.id, head);
       if (!content) co_return std::unexpected(content.error());

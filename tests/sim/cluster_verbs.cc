@@ -353,7 +353,13 @@ class ClusterStage final : public Stage {
   }
 
   // ---- Looking
+  // Written, though perhaps not durable or answered yet.
+  bool has_logged(const std::string& server, const std::string& text) {
+    const auto segments = world_.host(server).disk.find("/data/segments");
+    return segments && std::ranges::any_of(segments->entries, [&](const auto& one) { return one.second->content.contains(text); });
+  }
   bool holds(const std::vector<std::string>& words) {
+    if (words[0] == "logged") return words.size() == 3 && has_logged(words[1], words[2]);
     const std::string& what = words[0];
     std::string name = words.size() > 1 ? words[1] : "";
     if (what == "ended") return cluster_.result(name).has_value();
@@ -391,7 +397,7 @@ class ClusterStage final : public Stage {
     });
   }
   Output until(const ScriptCommand& command) {
-    static const std::vector<std::string> kConditions = {"in-sync", "serving", "failed", "returning", "idle", "event", "ended", "led", "voters", "entries", "moved", "held", "switched"};
+    static const std::vector<std::string> kConditions = {"in-sync", "serving", "failed", "returning", "idle", "event", "ended", "led", "voters", "entries", "moved", "held", "switched", "logged"};
     if (std::ranges::find(kConditions, command.words[0]) == kConditions.end()) {
       return fail(Code::kInvalid, command.words[0] + ": not a condition");
     }

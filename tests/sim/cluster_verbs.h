@@ -12,6 +12,7 @@
 //   local USER FILE BYTES            a file of so many bytes on the user's machine
 //   same USER FILE FILE
 //   until CONDITION LIMIT            in-sync | serving NAME | failed NAME | returning NAME | idle |
+//                                    logged SERVER TEXT (it stands in that server's log) |
 //                                    event "TEXT" | ended NAME | led | voters N | entries HOST FOLDER (there are any)
 //   pair                             the pairs in one line each
 //   leader VERB…, victim VERB…       that verb for the name node that leads; for the same one again
