@@ -9,6 +9,7 @@
 #include "common/env/env_util.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/catalogue_scrub.h"
+#include "nm/joining.h"
 #include "nm/name_node.h"
 #include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
@@ -76,7 +77,16 @@ Task<Result<Mending::Spare>> NameNode::fetch_spare_while_away(const RaftDisk::Fo
   for (Duration again = kMendAgainMin / 4;; again *= 2) {
     co_await sleep_for(env_, std::min(again, kGiversWithin / 4));
     auto spare = co_await mending_.fetch(&links, givers, me_.id, log_outliving->snapshot.index);
-    if (spare || env_.clock.now() >= end) co_return spare;
+    if (spare) co_return spare;
+    if (env_.clock.now() < end) continue;
+    // No copy will ever come then, so a start at a better time would not help.
+    std::vector<Address> known = options_.join;
+    for (const NameNodeMember& giver : givers) known.push_back(giver.address);
+    const auto& entries = log_outliving->entries;
+    const uint64_t term = entries.empty() ? log_outliving->snapshot.term : entries.back().term;
+    auto asking = was_taken_out(env_, me_, term, &known);
+    if (co_await asking) co_return fail(Code::kConflict, me_.name() + " was taken out, as the others say");
+    co_return spare;
   }
 }
 
@@ -114,6 +124,8 @@ Task<Status> NameNode::mend() {
     auto ended = ended_.future();
     const Status fetched = co_await ended;
     if (stopped_) co_return Status{};
+    if (!fetched && fetched.error().code == Code::kConflict)
+      co_return fail(Code::kCorrupt, damage.message + "; " + fetched.error().message + kJoinAnew);
     if (!fetched) co_return give_up(fetched.error().message);
   }
   const Mending::Spare spare = *std::exchange(spare_, std::nullopt);

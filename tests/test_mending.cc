@@ -248,6 +248,25 @@ TEST(Mending, OneWhoseStartFindsItsLogDamagedIsToldToJoinAnew) {
   EXPECT_THAT(ended->error().message, Not(HasSubstr("--rebuild-from-servers")));
 }
 
+TEST(Mending, OneThatWasTakenOutMeanwhileIsToldToJoinAnew) {
+  for (const bool taken_out : {true, false}) {
+    Group group;
+    group.stop("nm3");
+    if (taken_out)
+      group.perform("NAMENODES --remove nm3");
+    else
+      for (const char* name : {"nm", "nm2"}) group.stop(name);
+    group.damage_page("nm3", 1);
+    group.start("nm3");
+    ASSERT_TRUE(group.world.run_until([&] { return group.cluster.result("nm3").has_value(); }, 60s));
+    const Status ended = *group.cluster.result("nm3");
+    ASSERT_FALSE(ended);
+    EXPECT_EQ(ended.error().code, Code::kCorrupt);
+    EXPECT_EQ(ended.error().message.contains("nm3 was taken out"), taken_out) << ended.error().message;
+    EXPECT_EQ(ended.error().message.contains("--join"), taken_out) << ended.error().message;
+  }
+}
+
 // With `away` the log has to begin anew behind the copy.
 void cut_power_at_each_place(bool away) {
   for (uint64_t place = 1;; ++place) {
