@@ -5,7 +5,6 @@
 #include "client/session/patience.h"
 #include "common/env/sync.h"
 #include "common/wire/peer_crowd.h"
-#include "common/wire/request_types.h"
 #include "common/wire/trees.pb.h"
 #include "common/wire/understudy.pb.h"
 
@@ -175,8 +174,8 @@ Task<CallOutcome> NameNodes::ask_once(uint16_t type, Bytes request, Duration tim
 
 // If a change was sent and not answered, its outcome is unknown. A look-up tells whether a name is there now.
 Patience NameNodes::patience_for(uint16_t type) const {
-  const bool looks_up = type == wire::LOCATE || type == wire::LOCATE_FILES;
-  return Patience(awake_, timeout_, "", !looks_up && is_change(type));
+  if (type == wire::LOCATE || type == wire::LOCATE_FILES) return Patience(awake_, timeout_, "", false);
+  return Patience(awake_, timeout_, type);
 }
 
 Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patience,

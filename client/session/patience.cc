@@ -3,6 +3,7 @@
 #include "common/base/path.h"
 #include "common/env/wait_until.h"
 #include "common/wire/convert.h"
+#include "common/wire/request_types.h"
 
 namespace understudy::client {
 namespace {
@@ -52,6 +53,8 @@ Task<bool> Patience::again(std::string reason, Notifier* news_outliving) {
   co_return true;
 }
 
+bool Patience::changes() const { return type_ ? is_change(*type_) : change_; }
+
 Error Patience::because(Error refusal) {
   // A full disk refuses before it is known whether the request was done before.
   bool blind = refusal.code == Code::kUnavailable || refusal.code == Code::kNoSpace;
@@ -59,7 +62,7 @@ Error Patience::because(Error refusal) {
 }
 
 Error Patience::unless_sent(Error refusal) {
-  if (!change_ || !sent_ || refusal.message.starts_with(kUnknown)) return refusal;
+  if (!sent_ || !changes() || refusal.message.starts_with(kUnknown)) return refusal;
   reason_ = std::move(refusal.message);
   if (reason_.starts_with(what_ + ": ")) reason_.erase(0, what_.size() + 2);
   if (size_t advice = reason_.rfind("; "); advice != reason_.npos) reason_.resize(advice);
@@ -78,12 +81,12 @@ bool Patience::outslept_name(const Error& error) const {
 
 Error Patience::error() const {
   if (reason_.starts_with(kAccessIsTaken)) return {Code::kUnavailable, reason_};
-  const bool unknown = change_ && sent_;
+  const bool unknown = sent_ && changes();
   // Whoever was asked last may have said so too.
   std::string_view reason = reason_;
   if (unknown && reason.starts_with(kUnknown)) reason.remove_prefix(kUnknown.size());
   std::string text = (what_.empty() ? "" : what_ + ": ") + std::string(reason);
-  if (!unknown && change_) {
+  if (!unknown && changes()) {
     if (text.ends_with(kTryAgain)) text.resize(text.size() - kTryAgain.size());
     return {Code::kUnavailable, text.append(kNothingWasChanged)};
   }

@@ -2,6 +2,7 @@
 #pragma once
 
 #include <algorithm>
+#include <optional>
 #include <string>
 #include <string_view>
 
@@ -66,6 +67,11 @@ class Patience {
         first_at_(attempt_at_),
         begun_(awake->now()),
         until_(awake->now() + timeout) {}
+  // For a request of that type. Whether that is a change is looked up only once an attempt has failed: the
+  // first look-up builds the descriptions of all messages, which takes a tenth of a short command.
+  Patience(Awake* awake, Duration timeout, uint16_t type) : Patience(awake, timeout, "", false) {
+    type_ = type;
+  }
   ~Patience() {
     if (attempts_ != nullptr) attempts_->changed(awaited_, awake_->now());
   }
@@ -93,7 +99,7 @@ class Patience {
   }
   bool sent() const { return sent_; }
   // Servers do not know a request for ever. 0: no change was sent.
-  Duration sent_ago() const { return change_ && sent_ ? attempt_at_.ago(awake_->env()) : Duration{}; }
+  Duration sent_ago() const { return sent_ && changes() ? attempt_at_.ago(awake_->env()) : Duration{}; }
   // False once it is time to give up; waits a little before the next attempt, or until there is news.
   Task<bool> again(std::string reason, Notifier* news_outliving = nullptr);
   void hurry() { backoff_ = {}; }
@@ -110,11 +116,14 @@ class Patience {
  private:
   static constexpr int kQueuedMax = 5;
 
+  bool changes() const;
+
   Awake* awake_;
   Awake::Watch watch_;
   Duration timeout_;
   std::string what_;
   bool change_;
+  std::optional<uint16_t> type_;
   bool sent_ = false;
   bool told_ = false;  // What it waits for.
   int queued_ = 0;
