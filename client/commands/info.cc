@@ -132,7 +132,7 @@ static Task<Status> show_info(Shell* shell, Command command, int looks_left) {
 
   const wire::NameRecord& name = copies.location().name();  // With the whole access list.
   const wire::VersionNumber& lacked = copies.location().lacked();
-  const bool is_missing = from_wire(lacked) > from_wire(stat.version());
+  const bool is_missing = bool(missing_at_primary(copies.location(), from_wire(stat.version())));
   if (shell->out.json()) {
     Json object;
     object.text("path", path).text("owner", name.owner()).text("id", fmt::format("{:016x}", location.file_id()));

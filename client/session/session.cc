@@ -47,14 +47,13 @@ ReadAnswer read_answer(const wire::ReadReply& reply) {
   return answer;
 }
 
-// The announced version that the acting primary lacks, if it is newer than `base`, or `base` is a checkpoint made since.
-Version missing_behind(const wire::Location& location, Version base) {
-  const Version lacked = from_wire(location.lacked());
-  const bool is_checkpoint = location.newest_absent() && base == from_wire(location.announced()) && base > lacked;
-  return base && (lacked > base || is_checkpoint) ? lacked : Version{};
-}
-
 }  // namespace
+
+Version missing_at_primary(const wire::Location& location, Version present) {
+  const Version lacked = from_wire(location.lacked());
+  const bool is_older = location.newest_absent() && present.epoch > lacked.epoch && present <= from_wire(location.announced());
+  return present && (lacked > present || is_older) ? lacked : Version{};
+}
 
 Session::Session(Env& env, SessionOptions options)
     : env_(env),
@@ -101,7 +100,7 @@ Task<Result<wire::VersionReply>> Session::change_file(ActingPrimary::Call call) 
   const bool builds_on_parent = call_type == wire::APPEND || call_type == wire::UNDO;
   const Version base = names ? from_wire(reply.version()) : builds_on_parent ? from_wire(reply.parent()) : Version{};
   auto comparing = changed(path, reply, names ? "the checkpoint names version " + from_wire(reply.version()).to_string() : "",
-                           missing_behind(answer->location, base));
+                           missing_at_primary(answer->location, base));
   co_await comparing;
   co_return reply;
 }
@@ -216,7 +215,7 @@ Task<Result<ReplyMessage>> Session::look_at(std::string path, wire::MessageType 
     if constexpr (requires { message.entries(); }) {
       of_newest = !from_wire(request.before());
       if (message.entries_size() > 0) answer.version = from_wire(message.entries(0).version());
-      answer.missing = missing_behind(location, answer.version);
+      answer.missing = missing_at_primary(location, answer.version);
     }
     if constexpr (requires { request.tag(); }) of_newest = request.tag().empty();
   }
@@ -533,9 +532,8 @@ Task<Result<ReadAnswer>> Session::read(std::string path, ReadWant want) {
   const Version announced = from_wire(looked->location.announced());
   answer.outdated = !want.version && announced > answer.version;
   if (answer.outdated && looked->location.newest_absent()) answer.newer_away = announced;
-  // A checkpoint that was made since is the newest announced version, and no newer content.
-  const Version lacked = from_wire(looked->location.lacked());
-  if (!want.version && lacked > answer.version) answer.newer_away = lacked;
+  const Version lacked = missing_at_primary(looked->location, answer.version);
+  if (!want.version && lacked) answer.newer_away = lacked;
   co_return answer;
 }
 
@@ -639,7 +637,7 @@ Task<Result<Session::Edit>> Session::edit_open(std::string path, uint64_t senten
                                    .epoch = edit.location.epoch(),
                                    .version = version,
                                    .now = "this sentence is of version " + version.to_string(),
-                                   .missing = missing_behind(edit.location, version)});
+                                   .missing = missing_at_primary(edit.location, version)});
   co_await comparing;
   co_return edit;
 }

@@ -55,6 +55,10 @@ struct ReadWant {
   uint32_t body_max = 0;                  // With `sums`: more bytes are left out.
 };
 
+// The announced version that the acting primary lacks, if `present` is an older content. That may have a higher number:
+// a checkpoint that was made since, or what a rescue has brought on its way.
+Version missing_at_primary(const wire::Location& location, Version present);
+
 struct ReadAnswer {
   Bytes bytes;
   FileId file = kNoFile;

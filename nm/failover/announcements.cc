@@ -74,6 +74,17 @@ void keep_known_attributes(Catalogue* catalogue, wire::Announced* announced) {
   }
 }
 
+// A version that a rescue has brought on its way to a newer one is, like a checkpoint, no newer content than
+// the one that is missing. Whether there is any of either.
+bool count_as_checkpoints(wire::Announced* announced) {
+  bool any = false;
+  for (wire::AnnounceItem& item : *announced->mutable_items()) {
+    if (item.more_follow()) item.set_kind(wire::CHANGE_CHECKPOINT);
+    any = any || item.kind() == wire::CHANGE_CHECKPOINT;
+  }
+  return any;
+}
+
 }  // namespace
 
 // Ends with its announcement at the latest, wherever that does.
@@ -150,7 +161,7 @@ Task<Status> Announcements::take_copies(std::string name, Epoch epoch,
   announced->set_server(name);
   announced->set_epoch(number(epoch));
   announced->mutable_items()->Assign(items.begin(), items.end());
-  announced->set_keeps_missing(proposer_->all_know(kLevelOfKeptMissing));
+  announced->set_keeps_missing(count_as_checkpoints(announced) && proposer_->all_know(kLevelOfKeptMissing));
   // At the first try announcements of its own may still be on their way into the log.
   for (bool first = true;; first = false) {
     const Server* server = catalogue_->server(name);
@@ -199,10 +210,8 @@ Task<Result<wire::AnnounceReply>> Announcements::take(wire::AnnounceRequest requ
   announced->set_spares_returns(!deleted.empty() && proposer_->all_know(kLevelOfSparedReturns));
   announced->set_from_own_line(!deleted.empty() && proposer_->all_know(kLevelOfOwnLines));
   announced->set_tells_parents(!deleted.empty() && proposer_->all_know(kLevelOfMissedVersions));
-  const bool checkpoints = std::ranges::any_of(
-      announced->items(), [](const auto& item) { return item.kind() == wire::CHANGE_CHECKPOINT; });
-  announced->set_keeps_missing(checkpoints && proposer_->all_know(kLevelOfKeptMissing));
-  if (checkpoints) keep_known_attributes(catalogue_, announced);
+  keep_known_attributes(catalogue_, announced);
+  announced->set_keeps_missing(count_as_checkpoints(announced) && proposer_->all_know(kLevelOfKeptMissing));
   announce_parents(catalogue_, announced);
   const Instant began = env_.clock.now();
   auto proposed = co_await proposer_->propose(std::move(command));

@@ -145,7 +145,7 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       if (!is_lost) continue;
       if (!here.deleted() && from_wire(here.head()) > job.to && proposer->all_know(kLevelOfKeptMissing)) {
         const HeaderPages since(links, source, job.object, job.from, from_wire(here.head()));
-        const auto content = co_await newest_content(since, Undeletes::kPassedOver);
+        const auto content = co_await newest_content(since, OldContents::kPassedOver);
         item->set_only_checkpoints_since(content && *content < job.to);
       }
       // The name that an UNDELETE gave travels in its version alone.

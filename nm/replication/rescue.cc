@@ -200,7 +200,6 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   using enum RescuePlan::Onto;
   std::map<Version, Version> came;
   Headers to_come;
-  Version last;  // The newest content that is yet to come.
   size_t contents = 0;
   bool behind_own = plan.onto == kItsParent && !plan.passes_some;  // The content before is the newest when its turn comes.
   bool behind_stand_in = false;
@@ -225,7 +224,6 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
     if (misplaced || header.kind() == wire::CHANGE_DELETE) continue;
     to_come.push_back(&header);
     if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
-    last = from_wire(header.version());
     ++contents;
     behind_own = true;
   }
@@ -233,10 +231,19 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   Headers ahead = contents > 1 ? to_come : Headers();
   std::erase_if(ahead, [](const auto* header) { return header->trimmed(); });
   auto carrying = carry_all(executor_, std::move(ahead), std::bind_front(&ReplicationWorker::carry_big, worker_of_(source), target_));
-  // Of any other error: what stands before that version still comes.
+  // Of any other error: the whole ones still come.
   if (const Status carried = co_await carrying; !carried) {
-    if (Error why = as_passing(node.id, carried.error()); why.code == Code::kUnavailable) co_return std::unexpected(std::move(why));
+    Error why = as_passing(node.id, carried.error());
+    if (why.code == Code::kUnavailable || (why.code == Code::kCorrupt && damage_may_pass)) co_return std::unexpected(std::move(why));
   }
+  // While damage may pass, the listing and the carrying have stopped at any.
+  if (!damage_may_pass || (!to_come.empty() && to_come.back()->trimmed()))
+    CO_RETURN_IF_ERROR(co_await leave_damaged_end(source, node.id, &to_come, damage_may_pass));
+  Version last;  // The newest content that is yet to come.
+  for (const wire::VersionRecord* header : to_come) {
+    if (!is_checkpoint(*header)) last = from_wire(header->version());
+  }
+  if (to_come.empty()) co_return Status{};
   if (plan.overtaken) CO_RETURN_IF_ERROR(co_await name_overtaken(source, node, head, plan));
   for (std::span left(to_come); !left.empty();) {
     size_t damaged = 0;
@@ -283,6 +290,18 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
       if (is_content) came[version] = head;
       fates_[{node.id, version}] = *std::move(fate);
     }
+  }
+  co_return Status{};
+}
+
+Task<Status> Rescue::leave_damaged_end(std::string source, FileId file, Headers* to_come, bool damage_may_pass) {
+  for (; !to_come->empty(); to_come->pop_back()) {
+    size_t damaged = 0;
+    const auto newest = co_await next_whole(source, std::span(*to_come).last(1), damage_may_pass, &damaged);
+    if (newest && !newest->front().trimmed()) break;
+    if (newest) continue;
+    if (!is_beyond_reach(newest.error(), damage_may_pass)) co_return std::unexpected(newest.error());
+    fates_[{file, from_wire(to_come->back()->version())}] = {.damaged = true};
   }
   co_return Status{};
 }

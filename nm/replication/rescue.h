@@ -79,6 +79,8 @@ class Rescue {
   // CONFLICT: the file changed at the source meanwhile.
   Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
                      bool damage_may_pass);
+  // Takes the newest ones off that the target cannot give, so that no reader is asked to wait for them.
+  Task<Status> leave_damaged_end(std::string source, FileId file, Headers* to_come, bool damage_may_pass);
   // As with_chunks(), from the first of them that the target can give. `damaged` counts those before it.
   Task<Result<VersionRecords>> next_whole(std::string source, std::span<const wire::VersionRecord*> headers, bool damage_may_pass,
                                           size_t* damaged);

@@ -49,13 +49,14 @@ Task<Result<VersionRecords>> HeaderPages::all() {
   }
 }
 
-Task<Result<Version>> newest_content(HeaderPages line, Undeletes undeletes) {
+Task<Result<Version>> newest_content(HeaderPages line, OldContents old) {
   for (Version newest;;) {
     CO_ASSIGN_OR_RETURN(const VersionRecords page, co_await line.next());
     if (page.empty()) co_return newest;
     for (const auto& record : page) {
       if (record.kind() == wire::CHANGE_DELETE || record.kind() == wire::CHANGE_CHECKPOINT) continue;
-      if (record.kind() == wire::CHANGE_UNDELETE && undeletes == Undeletes::kPassedOver) continue;
+      const bool is_old = record.kind() == wire::CHANGE_UNDELETE || record.more_follow();
+      if (is_old && old == OldContents::kPassedOver) continue;
       newest = record.trimmed() ? Version{} : from_wire(record.version());
     }
   }

@@ -37,8 +37,9 @@ class HeaderPages {
 };
 
 // The newest content of a line; none: there is none, or it was trimmed.
-enum class Undeletes : uint8_t { kCount, kPassedOver };
-Task<Result<Version>> newest_content(HeaderPages line, Undeletes undeletes = Undeletes::kCount);
+// kPassedOver: those of an UNDELETE do not count, nor those that a rescue brought on its way to a newer one.
+enum class OldContents : uint8_t { kCount, kPassedOver };
+Task<Result<Version>> newest_content(HeaderPages line, OldContents old = OldContents::kCount);
 
 // With its inline content, wherever it stands. NOT_FOUND: it is not there any more.
 Task<Result<wire::VersionRecord>> fetch_version(ServerLinks* links, std::string server, FileId file,

@@ -455,7 +455,7 @@ Result<VersionInfo> ClientCalls::newest(FileId file, Version at_least) const {
 
 // Whether the newest version goes back to `version`, or to what came back of it. Of an epoch all versions stand in one
 // line, so the last one of it that the newest goes back to tells; what retention has forgotten is taken to be there.
-static bool goes_back_to(const wire::MemberStatReply& stat, Version version) {
+static bool goes_back_to(FileStore* store, FileId file, const wire::MemberStatReply& stat, Version version) {
   auto is_it = [version](const wire::VersionNumber& one) { return from_wire(one) == version; };
   if (std::ranges::any_of(stat.came_back(), is_it)) return true;
   if (std::ranges::any_of(stat.divergent(), is_it)) return false;
@@ -465,7 +465,10 @@ static bool goes_back_to(const wire::MemberStatReply& stat, Version version) {
     if (ancestor.epoch <= version.epoch) older = std::max(older, ancestor);
   }
   if (const Version head = from_wire(stat.head()); head.epoch <= version.epoch) older = std::max(older, head);
-  return !older || older >= version;
+  if (older) return older >= version;
+  // The line may have begun in a later epoch. Behind a first tombstone, UNDELETE has brought the other half's content.
+  const auto oldest = store->info(file, from_wire(stat.recent().empty() ? stat.head() : *stat.recent().rbegin()));
+  return !oldest || oldest->parent || oldest->is_tombstone;
 }
 
 Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
@@ -476,7 +479,7 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   Version asked = from_wire(request.version());
   if (asked && asked == from_wire(request.at_least())) {
     CO_ASSIGN_OR_RETURN(const wire::MemberStatReply stat, state_->store->member_stat(file));
-    if (!goes_back_to(stat, asked)) {
+    if (!goes_back_to(state_->store, file, stat, asked)) {
       co_return fail(Code::kConflict, "the file does not go on from version " + asked.to_string());
     }
     wire::ReadReply message;

@@ -147,6 +147,7 @@ struct VersionInfo {
   int64_t modified_us = 0;
   bool sync = false;         // It was written with sync durability.
   bool more_follow = false;  // As in Change.
+  bool is_tombstone = false;
   std::string second_holder;  // Of a change that was carried to one (ss/links/sync_writes.h).
   // info() only: the newest record of the file, which may be a checkpoint of this
   // version; the time of the file's first version; how many are kept.

@@ -30,8 +30,8 @@ Result<VersionRow> Versions::durable_row(FileId file, Version version) {
 }
 
 VersionInfo Versions::info_of(const VersionRow& row) {
-  return {row.version, row.parent,      row.end,         row.size_bytes, row.time_us,
-          row.user,    row.mode_and_ns, row.modified_us, row.sync,       row.more_follow};
+  return {row.version,     row.parent,      row.end,  row.size_bytes,  row.time_us,  row.user,
+          row.mode_and_ns, row.modified_us, row.sync, row.more_follow, row.deleted()};
 }
 
 Result<VersionInfo> Versions::info(FileId file, Version version) {
