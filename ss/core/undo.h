@@ -13,10 +13,12 @@
 
 namespace understudy {
 
+inline bool stands_elsewhere(wire::ChangeKind kind) {
+  return kind == wire::CHANGE_UNDO || kind == wire::CHANGE_CHECKPOINT || kind == wire::CHANGE_UNDELETE;
+}
+
 inline Version stands_at(const wire::VersionRecord& record) {
-  const bool elsewhere = record.kind() == wire::CHANGE_UNDO || record.kind() == wire::CHANGE_CHECKPOINT ||
-                         record.kind() == wire::CHANGE_UNDELETE;
-  const auto& at = elsewhere ? record.undo_target() : record.version();
+  const auto& at = stands_elsewhere(record.kind()) ? record.undo_target() : record.version();
   return {Epoch{at.epoch()}, at.counter()};
 }
 

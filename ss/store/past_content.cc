@@ -25,6 +25,17 @@ Task<Result<StoredVersionRef>> Changes::load_durable_head(FileId file) {
   co_return head;
 }
 
+// Of a damaged record the index knows enough, if it stands at itself.
+Task<Result<std::pair<Version, Version>>> Changes::place_of_head(FileId file) {
+  const auto head = co_await load_durable_head(file);
+  if (head) co_return std::pair((*head)->version(), stands_at((*head)->record()));
+  if (head.error().code != Code::kCorrupt) co_return std::unexpected(head.error());
+  CO_ASSIGN_OR_RETURN(const auto row, core_.index().head(file));
+  if (!row || row->deleted() || stands_elsewhere(static_cast<wire::ChangeKind>(row->kind)))
+    co_return std::unexpected(head.error());
+  co_return std::pair(row->version, row->version);
+}
+
 Status Changes::has_content(const StoredVersionRef& head) {
   if (!head || head->deleted() || !head->record().trimmed()) return {};
   return fail(Code::kCorrupt, fmt::format("{}: version {} {}", name_of(head->file()),
@@ -48,8 +59,8 @@ Task<Result<VersionInfo>> Changes::undo(Change change) {
       CO_ASSIGN_OR_RETURN(auto first, co_await first_answer(change.file, change.request));
       if (first) co_return *first;
     }
-    CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await load_durable_head(change.file));
-    const Version standing = stands_at(head->record());
+    CO_ASSIGN_OR_RETURN(const auto place, co_await place_of_head(change.file));
+    const auto [newest, standing] = place;
     CO_ASSIGN_OR_RETURN(auto stands, core_.index().version(change.file, standing));
     if (stands && !stands->parent) {
       co_return fail(Code::kConflict,
@@ -74,7 +85,7 @@ Task<Result<VersionInfo>> Changes::undo(Change change) {
     CO_RETURN_IF_ERROR(co_await check_room_for(change, before));
     CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));
     // Somebody else's change came first: that one is the last.
-    if (now.version != head->version()) continue;
+    if (now.version != newest) continue;
     CO_ASSIGN_OR_RETURN(bool stays, core_.content_stays(change.file, before->version()));
     if (!stays) {
       co_await core_.not_trimming(change.file);
