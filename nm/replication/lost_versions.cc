@@ -73,6 +73,8 @@ Task<void> look_for(ServerLinks* links, std::string source, std::string other, J
   found->is_lost = there && !holds(*there, job.to);
 }
 
+}  // namespace
+
 wire::JobDone* end_versions(const Job& job, wire::Command* command) {
   auto* item = command->mutable_jobs_done()->add_items();
   item->set_object_id(number(job.object));
@@ -81,8 +83,6 @@ wire::JobDone* end_versions(const Job& job, wire::Command* command) {
   item->set_bytes(job.bytes);
   return item;
 }
-
-}  // namespace
 
 Task<Status> settle_held(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string acting) {
   const auto [server, pair, other, acts] = catalogue->half(acting);

@@ -16,6 +16,9 @@ namespace understudy {
 class Catalogue;
 struct Job;
 
+// Adds the end of that job's versions to the JobsDone of `command`.
+wire::JobDone* end_versions(const Job& job, wire::Command* command);
+
 // `source` acts; `target` is its other half, compared and settled by now, or gone for good. All pointers outlive it.
 Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
                          bool gone);

@@ -8,6 +8,7 @@
 #include "common/base/recovered.h"
 #include "common/wire/chunk_carrier.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/lost_versions.h"
 
 namespace understudy {
 namespace {
@@ -116,7 +117,9 @@ Task<Status> Rescue::bring_from_beside(std::string source, std::string other, Fi
   const auto node = catalogue_->node(file);
   if (!node || node->state != NodeState::kLive) co_return Status{};
   // Something newer is missing, and the file is to say so.
-  if (catalogue_->lost().contains(file) || catalogue_->lacked_by_acting(*node) > newest) co_return Status{};
+  const auto lost = catalogue_->lost().find(file);
+  const bool loses_other = lost != catalogue_->lost().end() && (lost->second.version < oldest || lost->second.version > newest);
+  if (loses_other || catalogue_->lacked_by_acting(*node) > newest) co_return Status{};
   wire::MemberStatRequest ask;
   ask.set_file_id(number(file));
   CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links_, source, wire::MEMBER_STAT, ask));
@@ -198,6 +201,7 @@ Task<Status> Rescue::name_overtaken(std::string source, Node node, Version head,
 Task<Status> Rescue::bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
                            bool damage_may_pass) {
   using enum RescuePlan::Onto;
+  left_out_.erase(node.id);
   std::map<Version, Version> came;
   Headers to_come;
   size_t contents = 0;
@@ -232,12 +236,13 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   std::erase_if(ahead, [](const auto* header) { return header->trimmed(); });
   auto carrying = carry_all(executor_, std::move(ahead), std::bind_front(&ReplicationWorker::carry_big, worker_of_(source), target_));
   // Of any other error: the whole ones still come.
-  if (const Status carried = co_await carrying; !carried) {
+  const Status carried = co_await carrying;
+  if (!carried) {
     Error why = as_passing(node.id, carried.error());
     if (why.code == Code::kUnavailable || (why.code == Code::kCorrupt && damage_may_pass)) co_return std::unexpected(std::move(why));
   }
   // While damage may pass, the listing and the carrying have stopped at any.
-  if (!damage_may_pass || (!to_come.empty() && to_come.back()->trimmed()))
+  if (!damage_may_pass || !carried || (!to_come.empty() && to_come.back()->trimmed()))
     CO_RETURN_IF_ERROR(co_await leave_damaged_end(source, node.id, &to_come, damage_may_pass));
   Version last;  // The newest content that is yet to come.
   for (const wire::VersionRecord* header : to_come) {
@@ -247,7 +252,11 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   if (plan.overtaken) CO_RETURN_IF_ERROR(co_await name_overtaken(source, node, head, plan));
   for (std::span left(to_come); !left.empty();) {
     size_t damaged = 0;
-    CO_ASSIGN_OR_RETURN(VersionRecords some, co_await next_whole(source, left, damage_may_pass, &damaged));
+    auto next = co_await next_whole(source, left, damage_may_pass, &damaged);
+    if (!next && is_beyond_reach(next.error(), damage_may_pass)) {
+      for (const wire::VersionRecord* header : left) leave_out(node.id, *header, /*damaged=*/true);
+    }
+    CO_ASSIGN_OR_RETURN(VersionRecords some, std::move(next));
     const auto passed = left.first(some.front().trimmed() ? 0 : damaged);
     for (size_t i = 0; i < passed.size(); ++i) {
       const Version version = from_wire(passed[i]->version());
@@ -284,6 +293,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
         whole.clear_edit_record();
         whole.clear_tag();
       }
+      if (is_content && version < last) CO_RETURN_IF_ERROR(co_await end_lacked_before(source, node.id, version));
       auto fate = co_await bring_one(source, node, head, std::move(whole), version < last);
       if (!fate) co_return std::unexpected(as_passing(node.id, fate.error()));
       head = fate->as;
@@ -299,10 +309,38 @@ Task<Status> Rescue::leave_damaged_end(std::string source, FileId file, Headers*
     size_t damaged = 0;
     const auto newest = co_await next_whole(source, std::span(*to_come).last(1), damage_may_pass, &damaged);
     if (newest && !newest->front().trimmed()) break;
-    if (newest) continue;
-    if (!is_beyond_reach(newest.error(), damage_may_pass)) co_return std::unexpected(newest.error());
-    fates_[{file, from_wire(to_come->back()->version())}] = {.damaged = true};
+    if (!newest && !is_beyond_reach(newest.error(), damage_may_pass)) co_return std::unexpected(newest.error());
+    leave_out(file, *to_come->back(), /*damaged=*/!newest);
   }
+  co_return Status{};
+}
+
+void Rescue::leave_out(FileId file, const wire::VersionRecord& header, bool damaged) {
+  const Version version = from_wire(header.version());
+  if (damaged) fates_[{file, version}] = {.damaged = true};
+  if (is_checkpoint(header)) return;
+  Version& oldest = left_out_.try_emplace(file, version).first->second;
+  oldest = std::min(oldest, version);
+}
+
+bool Rescue::ends_without(const Node& file, Version announced) const {
+  const auto left = left_out_.find(file.id);
+  if (left == left_out_.end() || left->second > announced) return false;
+  Version brought;
+  for (auto at = fates_.lower_bound({file.id, {}}); at != fates_.end() && at->first.first == file.id; ++at)
+    brought = std::max({brought, at->second.as, at->second.stand_in});
+  return file.announced <= brought || catalogue_->newest_on_other_half(file);
+}
+
+// Else the log would take what comes now for older than that one, if the rescue is cut short.
+Task<Status> Rescue::end_lacked_before(std::string source, FileId file, Version version) {
+  const Server* acting = catalogue_->server(source);
+  const auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, file);
+  if (proposer_ == nullptr || !job || !job->to || job->kind == JobKind::kDelete || job->to >= version) co_return Status{};
+  wire::Command ended;
+  ended.mutable_jobs_done()->set_target(source);
+  end_versions(*job, &ended);
+  if (const auto done = co_await proposer_->propose(std::move(ended)); !done) co_return fail(Code::kUnavailable, done.error().message);
   co_return Status{};
 }
 
@@ -374,6 +412,8 @@ Task<Result<Version>> Rescue::bring_version(std::string source, Node node, Versi
   brought->set_tag(record.tag());
   brought->set_edit_record(record.edit_record());
   brought->set_time_us(record.time_us());
+  const bool stands_in = record.tag() == recovered_tag(record.time_us(), from_wire(record.version()));
+  if (!stands_in) *brought->mutable_came_from() = record.version();
   CO_ASSIGN_OR_RETURN(auto done, co_await this->put(std::move(source), std::move(put), std::move(record)));
   co_return from_wire(done.version());
 }

@@ -11,6 +11,7 @@
 #include "common/env/side_by_side.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/command_level.h"
 #include "nm/replication/aside_copies.h"
 #include "nm/replication/aside_teller.h"
 #include "nm/replication/hint_delivery.h"
@@ -67,7 +68,7 @@ Resync::Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* pro
       links_(links),
       worker_(worker_of(target_)),
       worker_of_(worker_of),
-      rescue_(&env.executor, target_, catalogue, links, worker_of),
+      rescue_(&env.executor, target_, catalogue, links, worker_of, proposer),
       told_(told) {}
 
 Task<Status> Resync::run() {
@@ -475,11 +476,13 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
     // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.
     const auto& had = diverged[file.file_id()].versions();
     if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) {
-      auto* item = settled.mutable_jobs_done()->add_items();
-      item->set_object_id(file.file_id());
-      *item->mutable_to() = to_wire(job->to);
-      item->set_newest_lsn(number(job->newest_lsn));
-      item->set_bytes(job->bytes);
+      wire::JobDone* item = end_versions(*job, &settled);
+      // Else SYNC would take a local copy of it for stored, and SYNC --back would replace that.
+      if (const auto node = catalogue_->node(id); node && job->kind != JobKind::kDelete && rescue_.ends_without(*node, job->to)) {
+        settled.mutable_jobs_done()->set_lost_disk(target_);
+        item->set_lost(true);
+        item->set_only_checkpoints_since(proposer_->all_know(kLevelOfKeptMissing));
+      }
     }
   }
   sum_up_rescued(&settled);

@@ -21,6 +21,7 @@
 #include "ss/links/known_names.h"
 #include "ss/links/second_copies.h"
 #include "ss/links/sync_writes.h"
+#include "ss/serving/ancestry.h"
 
 namespace understudy {
 namespace {
@@ -335,6 +336,7 @@ Result<Task<Result<VersionInfo>>> ClientCalls::put_content(wire::PutRequest& req
   change.kept_bytes = asker.kept_bytes;
   change.more_follow = asker.name_node && request.more_follow();
   if (asker.name_node) change.made_us = request.brought().time_us();
+  if (asker.name_node) change.came_from = from_wire(request.brought().came_from());
   change.rescued = change.made_us != 0;
   // What comes back from the half that alone had it stays what it was.
   if (auto kind = request.brought().kind();
@@ -453,24 +455,6 @@ Result<VersionInfo> ClientCalls::newest(FileId file, Version at_least) const {
   return head;
 }
 
-// Whether the newest version goes back to `version`, or to what came back of it. Of an epoch all versions stand in one
-// line, so the last one of it that the newest goes back to tells; what retention has forgotten is taken to be there.
-static bool goes_back_to(FileStore* store, FileId file, const wire::MemberStatReply& stat, Version version) {
-  auto is_it = [version](const wire::VersionNumber& one) { return from_wire(one) == version; };
-  if (std::ranges::any_of(stat.came_back(), is_it)) return true;
-  if (std::ranges::any_of(stat.divergent(), is_it)) return false;
-  Version older;  // The newest one that it goes back to and that is no newer than `version`'s epoch.
-  for (const auto& one : stat.recent()) {
-    const Version ancestor = from_wire(one);
-    if (ancestor.epoch <= version.epoch) older = std::max(older, ancestor);
-  }
-  if (const Version head = from_wire(stat.head()); head.epoch <= version.epoch) older = std::max(older, head);
-  if (older) return older >= version;
-  // The line may have begun in a later epoch. Behind a first tombstone, UNDELETE has brought the other half's content.
-  const auto oldest = store->info(file, from_wire(stat.recent().empty() ? stat.head() : *stat.recent().rbegin()));
-  return !oldest || oldest->parent || oldest->is_tombstone;
-}
-
 Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   FileId file{request.file_id()};
   Epoch epoch{request.epoch()};
@@ -478,8 +462,8 @@ Task<Result<Reply>> ClientCalls::read(wire::ReadRequest request, Asker asker) {
   // A version is what it is, also one that was set aside and no newest one stands before.
   Version asked = from_wire(request.version());
   if (asked && asked == from_wire(request.at_least())) {
-    CO_ASSIGN_OR_RETURN(const wire::MemberStatReply stat, state_->store->member_stat(file));
-    if (!goes_back_to(state_->store, file, stat, asked)) {
+    CO_ASSIGN_OR_RETURN(const bool goes_back, co_await goes_back_to(state_->store, file, asked));
+    if (!goes_back) {
       co_return fail(Code::kConflict, "the file does not go on from version " + asked.to_string());
     }
     wire::ReadReply message;

@@ -119,6 +119,7 @@ class StoreEngine final : public FileStore {
     return versions_.checkpoints(file, std::move(tag));
   }
   Task<Result<int64_t>> made_us(FileId file, Version version) override { return versions_.made_us(file, version); }
+  Task<Result<Version>> came_from(FileId file, Version version) override { return versions_.came_from(file, version); }
   Task<Result<LineSize>> line_size(FileId file, LineSizing how) override {
     return versions_.line_size(file, how);
   }

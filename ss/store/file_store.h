@@ -58,7 +58,8 @@ struct Change {
   uint64_t sent_ms_ago = 0;  // Of a repeat: when it was first sent.
   bool more_follow = false;  // Of what comes back from the other half, a newer one is yet to follow.
   bool rescued = false;      // It comes back from the other half.
-  int64_t made_us = 0;       // Of what comes back: when it was made there.
+  int64_t made_us = 0;       // Of what comes back: when it was made there,
+  Version came_from{};       // and its number there.
   uint32_t kept_bytes = 0;   // Of a PUT: so many at its beginning were the whole of the newest version.
 };
 
@@ -268,6 +269,8 @@ class FileStore {
   virtual Task<Result<LineSize>> line_size(FileId file, LineSizing how) = 0;
   // When it was made: here, or, if it came back and was never the newest here, on the other half.
   virtual Task<Result<int64_t>> made_us(FileId file, Version version) = 0;
+  // Its number on the other half, if it came back from there; else none.
+  virtual Task<Result<Version>> came_from(FileId file, Version version) = 0;
 
   // ---- Sync durability (ss/links/sync_writes.h)
   // Originated versions of that durability from `from` on, in log order: file, version and parent.

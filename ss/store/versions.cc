@@ -246,6 +246,12 @@ Task<Result<int64_t>> Versions::made_us(FileId file, Version version) {
   co_return stored->record().made_us() != 0 ? stored->record().made_us() : row.time_us;
 }
 
+Task<Result<Version>> Versions::came_from(FileId file, Version version) {
+  CO_ASSIGN_OR_RETURN(const VersionRow row, durable_row(file, version));
+  CO_ASSIGN_OR_RETURN(const StoredVersionRef stored, co_await contents_.load(row.lsn, 0));
+  co_return from_wire(stored->record().came_from());
+}
+
 Task<Result<LineSince>> Versions::line_since(FileId file, int64_t since_us, int64_t latest_us) {
   LineSince line;
   Turns turns(env_, kLookedUpAtOnce);

@@ -22,6 +22,7 @@ class Versions {
   Task<Result<std::vector<wire::Checkpoint>>> checkpoints(FileId file, std::string tag);
   Task<Result<wire::HistoryReply>> history(wire::HistoryRequest request);
   Task<Result<int64_t>> made_us(FileId file, Version version);
+  Task<Result<Version>> came_from(FileId file, Version version);
   Task<Result<LineSize>> line_size(FileId file, LineSizing how);
   Task<Result<LineSince>> line_since(FileId file, int64_t since_us, int64_t latest_us);
   Result<Version> content_version(FileId file, Version version);

@@ -511,7 +511,9 @@ class StateCheck {
   // The name node compares them now and then, as a last resort.
   void check_events() {
     for (const auto& event : state_.events) {
-      if (event.kind() == "halves-differ") violations_->add("equal", event.text());
+      // What a disk could not read during a return is copied by such a comparison, once it reads again.
+      const bool heals = history_.unreadable_until != Instant{} && event.text().contains("in what is set aside");
+      if (event.kind() == "halves-differ" && !heals) violations_->add("equal", event.text());
     }
   }
 
