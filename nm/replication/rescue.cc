@@ -241,7 +241,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
     Error why = as_passing(node.id, carried.error());
     if (why.code == Code::kUnavailable || (why.code == Code::kCorrupt && damage_may_pass)) co_return std::unexpected(std::move(why));
   }
-  // While damage may pass, the listing and the carrying have stopped at any.
+  // The look costs round trips. While damage may pass, the listing or the carrying has met any that there is.
   if (!damage_may_pass || !carried || (!to_come.empty() && to_come.back()->trimmed()))
     CO_RETURN_IF_ERROR(co_await leave_damaged_end(source, node.id, &to_come, damage_may_pass));
   Version last;  // The newest content that is yet to come.

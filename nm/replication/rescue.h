@@ -44,9 +44,9 @@ class Rescue {
   // `damage_may_pass`: CORRUPT at once for what either half cannot read, which then is not given up.
   // A version that is given up stays where it is. If a whole one is behind it, a stand-in comes for it (rescue_plan.h).
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
-  // Behind it: the content of that announced version could not be read, and the file stands at an older one.
+  // After bring_back(): whether that announced version could not be read, and the file has an older content.
   bool ends_without(const Node& file, Version announced) const;
-  // The same as bring_back() where none of them can be the newest again. `source` may be any half, of another pair too. fates() then tells of these alone.
+  // As bring_back(), where none of them can be the newest again. `source` may be any half, of another pair too. fates() then tells of these alone.
   Task<Status> keep_all_beside(std::string source, Ahead ahead);
   // As bring_back(), for versions that the target has set aside, from `oldest` to `newest`. They stay where they are. `source` may be the target;
   // then its partner, `other`, gets their chunks first.
