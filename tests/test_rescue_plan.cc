@@ -101,6 +101,40 @@ TEST(RescuePlan, ACopyOfSomethingOlderOvertakesNothing) {
   EXPECT_EQ(text(plan_rescue(older, {record(2, 1, 'w', 20), record(2, 2, 'w', 7)})), "beside - 1.2");
 }
 
+std::string coming(const Records& source, const Records& target) {
+  std::string text;
+  for (const auto* one : yet_to_come(target, plan_rescue(source, target))) text += std::to_string(one->request().sequence()) + " ";
+  return text;
+}
+
+TEST(RescuePlan, ACheckpointComesOnlyBehindTheContentThatItNames) {
+  EXPECT_EQ(coming({}, kTarget), "7 8 9 ");
+  EXPECT_EQ(coming({record(2, 1, 'w', 7)}, kTarget), "8 9 ");
+  EXPECT_EQ(coming({record(2, 1, 'w', 7), record(2, 2, 'w', 9)}, kTarget), "");
+  EXPECT_EQ(coming({record(1, 2, 'w', 20)}, {record(2, 1, 'c', 8), record(2, 2, 'w', 9)}), "9 ");
+  Records trimmed = kTarget;
+  trimmed[0].set_trimmed(true);
+  EXPECT_EQ(coming({}, trimmed), "9 ");
+  auto stand_in = record(2, 1, 'w', 7);
+  stand_in.set_tag(recovered_tag(0, {Epoch{1}, 2}));
+  EXPECT_EQ(coming({stand_in}, kTarget), "9 ");
+}
+
+TEST(RescuePlan, AnAppendComesAsSuchOnlyOntoItsParent) {
+  const auto comes_as = [](RescuePlan plan) {
+    wire::VersionRecord next;
+    next.set_kind(wire::CHANGE_APPEND);
+    fit_onto_line(&plan, &next);
+    EXPECT_EQ(plan.onto, RescuePlan::Onto::kItsParent);
+    return next.kind();
+  };
+  EXPECT_EQ(comes_as({}), wire::CHANGE_APPEND);
+  EXPECT_EQ(comes_as({.onto = RescuePlan::Onto::kOvertaken}), wire::CHANGE_PUT);
+  EXPECT_EQ(comes_as({.onto = RescuePlan::Onto::kTombstone}), wire::CHANGE_UNDELETE);
+  EXPECT_EQ(comes_as({.passes_some = true}), wire::CHANGE_PUT);
+  EXPECT_EQ(comes_as({.has_gaps = true}), wire::CHANGE_PUT);
+}
+
 // Requests without a number are no proof of anything.
 TEST(RescuePlan, NobodysRequestsAreDifferentOnes) {
   EXPECT_EQ(text(plan_rescue({record(2, 1, 'w', 0)}, {record(1, 2, 'w', 0)})), "beside -");

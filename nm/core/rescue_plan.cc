@@ -15,6 +15,44 @@ size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions) {
   return 0;
 }
 
+std::vector<const wire::VersionRecord*> yet_to_come(const std::vector<wire::VersionRecord>& versions, const RescuePlan& plan) {
+  std::vector<const wire::VersionRecord*> to_come;
+  bool any_content = false;
+  bool behind_own = plan.onto == RescuePlan::Onto::kItsParent && !plan.passes_some;  // The content before is the newest by then.
+  bool behind_stand_in = false;
+  const size_t newest_whole = newest_whole_content(versions);
+  for (size_t i = 0; i < versions.size(); ++i) {
+    const wire::VersionRecord& header = versions[i];
+    if (!is_checkpoint(header)) behind_stand_in = plan.stand_ins.contains(i);
+    if (plan.came[i]) {
+      if (is_checkpoint(header)) continue;
+      if (any_content) behind_own = false;
+      if (!any_content) to_come.clear();  // Checkpoints of a content before it.
+      continue;
+    }
+    if (i < newest_whole && header.trimmed()) {
+      behind_own = behind_own && is_checkpoint(header);
+      continue;
+    }
+    if (header.parent_trimmed()) behind_own = false;
+    const bool misplaced = is_checkpoint(header) && (!behind_own || behind_stand_in);
+    if (misplaced || header.kind() == wire::CHANGE_DELETE) continue;
+    to_come.push_back(&header);
+    if (!is_checkpoint(header)) any_content = behind_own = true;
+  }
+  return to_come;
+}
+
+void fit_onto_line(RescuePlan* plan, wire::VersionRecord* next) {
+  using enum RescuePlan::Onto;
+  const RescuePlan::Onto onto = std::exchange(plan->onto, kItsParent);
+  if (onto == kItsParent && (is_checkpoint(*next) || !(plan->passes_some || plan->has_gaps))) return;
+  next->set_kind(onto == kTombstone ? wire::CHANGE_UNDELETE : wire::CHANGE_PUT);
+  next->clear_undo_target();
+  next->clear_edit_record();
+  next->clear_tag();
+}
+
 wire::VersionRecord in_place_of(const wire::VersionRecord& damaged, wire::VersionRecord whole, bool stands_in) {
   *whole.mutable_version() = damaged.version();
   *whole.mutable_request() = damaged.request();

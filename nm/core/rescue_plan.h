@@ -37,6 +37,13 @@ inline bool is_checkpoint(const wire::VersionRecord& record) { return record.kin
 // has taken it, as far as the partner once had them too.
 size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions);
 
+// Those of the target's `versions` that are yet to go onto the line, oldest first. A checkpoint is left out if the content
+// that it names will not be the newest when its turn comes.
+std::vector<const wire::VersionRecord*> yet_to_come(const std::vector<wire::VersionRecord>& versions, const RescuePlan& plan);
+
+// For the next one to come. Unless it goes onto its parent, it is no append to that content and no edit of it, but a put.
+void fit_onto_line(RescuePlan* plan, wire::VersionRecord* next);
+
 // What comes for a damaged version: its request, with the content of `whole`. A *stand-in* changes nothing, and its
 // tag is the name under which the damaged one is set aside. With a later content it would carry out requests
 // that the line does not know yet.

@@ -39,6 +39,16 @@ Fate fate_of(const wire::VersionRecord& version, Version as) {
 
 }  // namespace
 
+// A file's line at the acting primary, while versions go onto it.
+struct Rescue::Line {
+  std::string source;
+  Node node;
+  Version head;
+  RescuePlan plan;
+  std::map<Version, Version> came{};  // As which the target's versions stand in it.
+  Version last{};                     // The target's newest content that is to come.
+};
+
 // The primary may just be getting its lease, or be giving it away, or its disk be full: to be tried again. Nobody
 // waits for room for a file that was purged.
 Error Rescue::as_passing(FileId file, const Error& error) {
@@ -197,59 +207,20 @@ Task<Status> Rescue::name_overtaken(std::string source, Node node, Version head,
 // made it: so a client that repeats one of them still gets one answer, and each checkpoint names
 // what it named. Nobody reads them before the newest is there: an older content would have
 // a newer number than what a session saw.
-// A damaged one cannot just be left out: its request would take effect again if it were repeated.
 Task<Status> Rescue::bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
                            bool damage_may_pass) {
-  using enum RescuePlan::Onto;
   left_out_.erase(node.id);
-  std::map<Version, Version> came;
-  Headers to_come;
-  size_t contents = 0;
-  bool behind_own = plan.onto == kItsParent && !plan.passes_some;  // The content before is the newest when its turn comes.
-  bool behind_stand_in = false;
-  const size_t newest_whole = newest_whole_content(*versions);
-  for (size_t i = 0; i < versions->size(); ++i) {
-    const wire::VersionRecord& header = (*versions)[i];
-    if (header.kind() != wire::CHANGE_CHECKPOINT) behind_stand_in = plan.stand_ins.contains(i);
-    if (plan.came[i]) {
-      came[from_wire(header.version())] = plan.came[i];
-      if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
-      if (contents == 0) to_come.clear();  // Checkpoints, as below.
-      if (contents > 0) behind_own = false;
-      continue;
-    }
-    if (i < newest_whole && header.trimmed()) {
-      behind_own = behind_own && header.kind() == wire::CHANGE_CHECKPOINT;
-      continue;
-    }
-    if (header.parent_trimmed()) behind_own = false;
-    // Such a checkpoint would name another content. So it goes beside the line.
-    const bool misplaced = (!behind_own || behind_stand_in) && header.kind() == wire::CHANGE_CHECKPOINT;
-    if (misplaced || header.kind() == wire::CHANGE_DELETE) continue;
-    to_come.push_back(&header);
-    if (header.kind() == wire::CHANGE_CHECKPOINT) continue;
-    ++contents;
-    behind_own = true;
-  }
-  // The older ones are hidden for a while only, so no chunks travel in that time.
-  Headers ahead = contents > 1 ? to_come : Headers();
-  std::erase_if(ahead, [](const auto* header) { return header->trimmed(); });
-  auto carrying = carry_all(executor_, std::move(ahead), std::bind_front(&ReplicationWorker::carry_big, worker_of_(source), target_));
-  // Of any other error: the whole ones still come.
-  const Status carried = co_await carrying;
-  if (!carried) {
-    Error why = as_passing(node.id, carried.error());
-    if (why.code == Code::kUnavailable || (why.code == Code::kCorrupt && damage_may_pass)) co_return std::unexpected(std::move(why));
-  }
-  // The look costs round trips. While damage may pass, the listing or the carrying has met any that there is.
-  if (!damage_may_pass || !carried || (!to_come.empty() && to_come.back()->trimmed()))
-    CO_RETURN_IF_ERROR(co_await leave_damaged_end(source, node.id, &to_come, damage_may_pass));
-  Version last;  // The newest content that is yet to come.
-  for (const wire::VersionRecord* header : to_come) {
-    if (!is_checkpoint(*header)) last = from_wire(header->version());
-  }
+  Headers to_come = yet_to_come(*versions, plan);
+  CO_RETURN_IF_ERROR(co_await get_ready(source, node.id, &to_come, damage_may_pass));
   if (to_come.empty()) co_return Status{};
   if (plan.overtaken) CO_RETURN_IF_ERROR(co_await name_overtaken(source, node, head, plan));
+  Line line{.source = source, .node = node, .head = head, .plan = std::move(plan)};
+  for (size_t i = 0; i < versions->size(); ++i) {
+    if (line.plan.came[i]) line.came[from_wire((*versions)[i].version())] = line.plan.came[i];
+  }
+  for (const wire::VersionRecord* header : to_come) {
+    if (!is_checkpoint(*header)) line.last = from_wire(header->version());
+  }
   for (std::span left(to_come); !left.empty();) {
     size_t damaged = 0;
     auto next = co_await next_whole(source, left, damage_may_pass, &damaged);
@@ -257,50 +228,70 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
       for (const wire::VersionRecord* header : left) leave_out(node.id, *header, /*damaged=*/true);
     }
     CO_ASSIGN_OR_RETURN(VersionRecords some, std::move(next));
-    const auto passed = left.first(some.front().trimmed() ? 0 : damaged);
-    for (size_t i = 0; i < passed.size(); ++i) {
-      const Version version = from_wire(passed[i]->version());
-      if (is_checkpoint(*passed[i])) {
-        fates_[{node.id, version}] = {.damaged = true};
-        continue;
-      }
-      // A whole checkpoint of it has its very content.
-      const bool named = is_checkpoint(some.front()) &&
-                         std::ranges::all_of(passed.subspan(i + 1), [](const auto* next) { return is_checkpoint(*next); });
-      Result<wire::VersionRecord> content = some.front();
-      if (!named) content = co_await content_at(links_, source, node.id, head);
-      if (!content) co_return std::unexpected(content.error());
-      wire::VersionRecord record = in_place_of(*passed[i], *std::move(content), /*stands_in=*/!named);
-      if (std::exchange(plan.onto, kItsParent) == kTombstone) record.set_kind(wire::CHANGE_UNDELETE);
-      const auto put = co_await bring_version(source, node, head, std::move(record), version < last);
-      if (!put) co_return std::unexpected(as_passing(node.id, put.error()));
-      head = came[version] = *put;
-      fates_[{node.id, version}] = named ? Fate{.as = head} : Fate{.damaged = true, .stand_in = head};
-      plan.has_gaps = true;
-    }
+    if (!some.front().trimmed()) CO_RETURN_IF_ERROR(co_await pass_damaged(&line, left.first(damaged), &some.front()));
     left = left.subspan(damaged + some.size());
-    for (wire::VersionRecord& whole : some) {
-      const Version version = from_wire(whole.version());
-      if (whole.trimmed()) co_return fail(Code::kNotFound, "the content of version " + version.to_string() + " is gone");
-      if (auto target = came.find(from_wire(whole.undo_target())); target != came.end()) {
-        *whole.mutable_undo_target() = to_wire(target->second);
-      }
-      // It is no append to that one, and no edit of it.
-      const bool is_content = whole.kind() != wire::CHANGE_CHECKPOINT;
-      if (const auto onto = std::exchange(plan.onto, kItsParent); onto != kItsParent || (is_content && (plan.passes_some || plan.has_gaps))) {
-        whole.set_kind(onto == kTombstone ? wire::CHANGE_UNDELETE : wire::CHANGE_PUT);
-        whole.clear_undo_target();
-        whole.clear_edit_record();
-        whole.clear_tag();
-      }
-      if (is_content && version < last) CO_RETURN_IF_ERROR(co_await end_lacked_before(source, node.id, version));
-      auto fate = co_await bring_one(source, node, head, std::move(whole), version < last);
-      if (!fate) co_return std::unexpected(as_passing(node.id, fate.error()));
-      head = fate->as;
-      if (is_content) came[version] = head;
-      fates_[{node.id, version}] = *std::move(fate);
-    }
+    for (wire::VersionRecord& whole : some) CO_RETURN_IF_ERROR(co_await bring_whole(&line, std::move(whole)));
   }
+  co_return Status{};
+}
+
+Task<Status> Rescue::get_ready(std::string source, FileId file, Headers* to_come, bool damage_may_pass) {
+  // The older ones are hidden for a while only, so no chunks travel in that time.
+  const auto contents = std::ranges::count_if(*to_come, [](const auto* header) { return !is_checkpoint(*header); });
+  Headers ahead = contents > 1 ? *to_come : Headers();
+  std::erase_if(ahead, [](const auto* header) { return header->trimmed(); });
+  auto carrying = carry_all(executor_, std::move(ahead), std::bind_front(&ReplicationWorker::carry_big, worker_of_(source), target_));
+  // Of any other error: the whole ones still come.
+  const Status carried = co_await carrying;
+  if (!carried) {
+    Error why = as_passing(file, carried.error());
+    if (why.code == Code::kUnavailable || (why.code == Code::kCorrupt && damage_may_pass)) co_return std::unexpected(std::move(why));
+  }
+  // The look costs round trips. While damage may pass, the listing or the carrying has met any that there is.
+  if (damage_may_pass && carried && (to_come->empty() || !to_come->back()->trimmed())) co_return Status{};
+  co_return co_await leave_damaged_end(std::move(source), file, to_come, damage_may_pass);
+}
+
+// A damaged content cannot just be left out: its request would take effect again if it were repeated.
+Task<Status> Rescue::pass_damaged(Line* line, std::span<const wire::VersionRecord*> damaged, const wire::VersionRecord* next) {
+  const FileId file = line->node.id;
+  for (size_t i = 0; i < damaged.size(); ++i) {
+    const Version version = from_wire(damaged[i]->version());
+    if (is_checkpoint(*damaged[i])) {
+      fates_[{file, version}] = {.damaged = true};
+      continue;
+    }
+    // A whole checkpoint of it has its very content.
+    const bool named =
+        is_checkpoint(*next) && std::ranges::all_of(damaged.subspan(i + 1), [](const auto* later) { return is_checkpoint(*later); });
+    Result<wire::VersionRecord> content = *next;
+    if (!named) content = co_await content_at(links_, line->source, file, line->head);
+    if (!content) co_return std::unexpected(content.error());
+    wire::VersionRecord record = in_place_of(*damaged[i], *std::move(content), /*stands_in=*/!named);
+    if (std::exchange(line->plan.onto, RescuePlan::Onto::kItsParent) == RescuePlan::Onto::kTombstone) record.set_kind(wire::CHANGE_UNDELETE);
+    const auto put = co_await bring_version(line->source, line->node, line->head, std::move(record), version < line->last);
+    if (!put) co_return std::unexpected(as_passing(file, put.error()));
+    line->head = line->came[version] = *put;
+    fates_[{file, version}] = named ? Fate{.as = *put} : Fate{.damaged = true, .stand_in = *put};
+    line->plan.has_gaps = true;
+  }
+  co_return Status{};
+}
+
+Task<Status> Rescue::bring_whole(Line* line, wire::VersionRecord whole) {
+  const FileId file = line->node.id;
+  const Version version = from_wire(whole.version());
+  if (whole.trimmed()) co_return fail(Code::kNotFound, "the content of version " + version.to_string() + " is gone");
+  if (auto target = line->came.find(from_wire(whole.undo_target())); target != line->came.end())
+    *whole.mutable_undo_target() = to_wire(target->second);
+  const bool is_content = !is_checkpoint(whole), more_follow = version < line->last;
+  fit_onto_line(&line->plan, &whole);
+  if (is_content && more_follow) CO_RETURN_IF_ERROR(co_await end_lacked_before(line->source, file, version));
+  auto fate = co_await bring_one(line->source, line->node, line->head, std::move(whole), more_follow);
+  if (!fate) co_return std::unexpected(as_passing(file, fate.error()));
+  line->head = fate->as;
+  if (is_content) line->came[version] = fate->as;
+  fates_[{file, version}] = *std::move(fate);
   co_return Status{};
 }
 

@@ -74,6 +74,7 @@ class Rescue {
 
  private:
   using Headers = std::vector<const wire::VersionRecord*>;
+  struct Line;
 
   Task<Result<VersionRecords>> list_ahead(Ahead ahead, bool damage_may_pass);
   // `versions` outlives it, here and below.
@@ -81,6 +82,11 @@ class Rescue {
   // CONFLICT: the file changed at the source meanwhile.
   Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
                      bool damage_may_pass);
+  // Carries their chunks ahead where that is needed, and sees that the last of them is whole.
+  Task<Status> get_ready(std::string source, FileId file, Headers* to_come, bool damage_may_pass);
+  // Puts something in the place of each damaged content. `next`: the whole version behind them.
+  Task<Status> pass_damaged(Line* line, std::span<const wire::VersionRecord*> damaged, const wire::VersionRecord* next);
+  Task<Status> bring_whole(Line* line, wire::VersionRecord whole);
   // Takes the newest ones off that the target cannot give, so that no reader is asked to wait for them.
   Task<Status> leave_damaged_end(std::string source, FileId file, Headers* to_come, bool damage_may_pass);
   void leave_out(FileId file, const wire::VersionRecord& header, bool damaged);
