@@ -120,6 +120,14 @@ TEST(RescuePlan, ACheckpointComesOnlyBehindTheContentThatItNames) {
   EXPECT_EQ(coming({stand_in}, kTarget), "9 ");
 }
 
+TEST(RescuePlan, ACheckpointHasTheContentBeforeIt) {
+  const auto at = [](uint64_t counter) { return Version{Epoch{1}, counter}; };
+  EXPECT_EQ(content_of(kTarget, at(3)), at(2));
+  EXPECT_EQ(content_of(kTarget, at(4)), at(4));
+  EXPECT_EQ(content_of(kTarget, at(5)), at(5));
+  EXPECT_EQ(content_of({record(1, 3, 'c', 8)}, at(3)), Version{});
+}
+
 TEST(RescuePlan, AnAppendComesAsSuchOnlyOntoItsParent) {
   const auto comes_as = [](RescuePlan plan) {
     wire::VersionRecord next;

@@ -149,7 +149,9 @@ Task<void> Seen::tell(Answer answer, Version missed) {
       note_(what + "is on neither half, and may have been lost with a disk (EVENTS tell); " + now);
     co_return;
   }
-  const bool changed_since = answer.version > missed;
+  // Else only a rescue that was cut short has raised the number.
+  const bool changed_since =
+      answer.version > missed && (answer.parent || !told || !told->location().newest_absent());
   note_(what + (away ? "is on a half that is away; " : "is on a half that is coming back; ") + now +
         (changed_since ? ", and the other will stand beside it as a checkpoint" : ""));
 }

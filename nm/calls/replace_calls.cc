@@ -16,6 +16,7 @@
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/hinted_chunks.h"
 #include "nm/replication/job_pages.h"
+#include "nm/replication/lost_versions.h"
 #include "nm/replication/remote_hints.h"
 #include "nm/replication/replication_worker.h"
 
@@ -81,7 +82,11 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   ServerLinks::LoneAside lone_aside;
   const std::string left_name = left == nullptr ? "" : left->name;
   if (left != nullptr) {
-    lacks = co_await lacking(left->id);
+    const ServerId left_id = left->id;
+    // Where that fails, too much is counted.
+    if (catalogue_->half(left_name).acting == left && links_->peer(left_name))
+      (void)co_await settle_held(env_, catalogue_, proposer_, links_, left_name);
+    lacks = co_await lacking(left_id);
     lone_aside = co_await still_lone_aside(&env_.executor, links_, request.server(), left_name);
   }
   const SomeFiles& alone = lacks.alone;

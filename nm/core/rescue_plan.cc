@@ -15,6 +15,15 @@ size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions) {
   return 0;
 }
 
+Version content_of(const std::vector<wire::VersionRecord>& versions, Version version) {
+  Version content;
+  for (const wire::VersionRecord& one : versions) {
+    if (!is_checkpoint(one)) content = from_wire(one.version());
+    if (from_wire(one.version()) == version) return content;
+  }
+  return version;
+}
+
 std::vector<const wire::VersionRecord*> yet_to_come(const std::vector<wire::VersionRecord>& versions, const RescuePlan& plan) {
   std::vector<const wire::VersionRecord*> to_come;
   bool any_content = false;

@@ -37,6 +37,9 @@ inline bool is_checkpoint(const wire::VersionRecord& record) { return record.kin
 // has taken it, as far as the partner once had them too.
 size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions);
 
+// The content that `version` has or names, which is itself unless `versions` show it to be a checkpoint. None: it is before them.
+Version content_of(const std::vector<wire::VersionRecord>& versions, Version version);
+
 // Those of the target's `versions` that are yet to go onto the line, oldest first. A checkpoint is left out if the content
 // that it names will not be the newest when its turn comes.
 std::vector<const wire::VersionRecord*> yet_to_come(const std::vector<wire::VersionRecord>& versions, const RescuePlan& plan);

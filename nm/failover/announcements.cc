@@ -74,7 +74,7 @@ void keep_known_attributes(Catalogue* catalogue, wire::Announced* announced) {
   }
 }
 
-// A version that a rescue has brought on its way to a newer one is, like a checkpoint, no newer content than
+// An outdated version that a rescue has brought is, like a checkpoint, no newer content than
 // the one that is missing. Whether there is any of either.
 bool count_as_checkpoints(wire::Announced* announced) {
   bool any = false;

@@ -6,6 +6,7 @@
 #include "common/env/side_by_side.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
+#include "nm/core/rescue_plan.h"
 #include "nm/replication/job_pages.h"
 #include "nm/replication/queue_jobs.h"
 #include "nm/replication/undeletes.h"
@@ -17,9 +18,16 @@ namespace {
 
 constexpr int kRecentMax = 64;  // Beyond these, a half lists only the last version of each epoch.
 
+bool is_among(const google::protobuf::RepeatedPtrField<wire::VersionNumber>& versions, Version version) {
+  return std::ranges::any_of(versions, [version](const auto& one) { return from_wire(one) == version; });
+}
+
+bool has_left_aside(const wire::MemberStatReply& stat, Version version) {
+  return is_among(stat.divergent(), version) && !is_among(stat.came_back(), version);
+}
+
 bool holds(const wire::MemberStatReply& stat, Version version) {
-  auto is_it = [&](const auto& one) { return from_wire(one) == version; };
-  if (is_it(stat.head()) || std::ranges::any_of(stat.recent(), is_it) || std::ranges::any_of(stat.divergent(), is_it)) return true;
+  if (from_wire(stat.head()) == version || is_among(stat.recent(), version) || is_among(stat.divergent(), version)) return true;
   if (stat.recent_size() < kRecentMax) return false;
   // What lies before all that it lists is taken to be there.
   return version < from_wire(*stat.recent().rbegin()) || is_in_line(half_view(stat), version);
@@ -35,9 +43,8 @@ Task<Result<wire::MemberStatReply>> stat_of(ServerLinks* links, std::string serv
 bool lacks(const wire::MemberStatReply& stat, Version version) {
   if (!stat.has_file()) return true;
   const Version head = from_wire(stat.head());
-  auto is_it = [&](const auto& one) { return from_wire(one) == version; };
-  if (head < version) return std::ranges::none_of(stat.divergent(), is_it);
-  if (head == version || stat.deleted() || std::ranges::any_of(stat.divergent(), is_it)) return false;
+  if (head < version) return !is_among(stat.divergent(), version);
+  if (head == version || stat.deleted() || is_among(stat.divergent(), version)) return false;
   Version newest = head.epoch == version.epoch ? head : Version{};
   for (const auto& one : stat.recent()) {
     if (from_wire(one).epoch == version.epoch) newest = std::max(newest, from_wire(one));
@@ -61,16 +68,33 @@ void tell_lost(Catalogue* catalogue, const Job& job, const std::string& target, 
 struct LookedFor {
   Result<wire::MemberStatReply> here;
   bool is_lost = false;
+  bool is_left_aside = false;  // By the last half that was asked.
 };
 
 // At the source, and then at the other half, if one is named.
 Task<void> look_for(ServerLinks* links, std::string source, std::string other, Job job, LookedFor* found) {
   found->here = co_await stat_of(links, std::move(source), job.object);
   found->is_lost = found->here && !holds(*found->here, job.to);
-  if (!found->is_lost || other.empty()) co_return;
+  found->is_left_aside = found->here && has_left_aside(*found->here, job.to);
+  if (other.empty() || !(found->is_lost || found->is_left_aside)) co_return;
   auto there = co_await stat_of(links, std::move(other), job.object);
   if (!there) found->here = std::unexpected(there.error());
-  found->is_lost = there && !holds(*there, job.to);
+  found->is_lost = found->is_lost && there && !holds(*there, job.to);
+  found->is_left_aside = there && has_left_aside(*there, job.to);
+}
+
+// Whether a rescue has brought it into that line, which a half that is gone cannot tell any more.
+Task<bool> came_into(HeaderPages line, Version version) {
+  while (true) {
+    const auto page = co_await line.next();
+    if (!page || page->empty()) co_return false;
+    if (std::ranges::any_of(*page, [version](const auto& record) { return from_wire(record.came_from()) == version; })) co_return true;
+  }
+}
+
+bool is_still_listed(Catalogue* catalogue, const Job& job) {
+  const auto node = catalogue->node(job.object);
+  return node && catalogue->newest_on_other_half(*node);
 }
 
 }  // namespace
@@ -82,6 +106,27 @@ wire::JobDone* end_versions(const Job& job, wire::Command* command) {
   item->set_newest_lsn(number(job.newest_lsn));
   item->set_bytes(job.bytes);
   return item;
+}
+
+Task<Status> end_left_aside(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
+                            wire::Command* command) {
+  std::vector<bool> with_content(jobs.size());
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    if (jobs[i].kind == JobKind::kDelete || !is_still_listed(catalogue, jobs[i])) continue;
+    HeaderPages missing(links, holder, jobs[i].object, jobs[i].from, jobs[i].to);
+    missing.list_damaged();
+    const auto versions = co_await missing.all();
+    if (!versions && versions.error().code == Code::kUnavailable) co_return std::unexpected(versions.error());
+    with_content[i] = !versions || content_of(*versions, jobs[i].to);
+  }
+  // Looked at again without a wait behind it, because the files may be written meanwhile.
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    wire::JobDone* item = end_versions(jobs[i], command);
+    if (!with_content[i] || !is_still_listed(catalogue, jobs[i])) continue;
+    item->set_lost(true);
+    item->set_only_checkpoints_since(catalogue->node(jobs[i].object)->announced > jobs[i].to && proposer->all_know(kLevelOfKeptMissing));
+  }
+  co_return Status{};
 }
 
 Task<Status> settle_held(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string acting) {
@@ -101,7 +146,10 @@ Task<Status> settle_held(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     ended.mutable_jobs_done()->set_target(acting);
     for (size_t i = 0; i < page.size(); ++i) {
       CO_ASSIGN_OR_RETURN(const auto here, std::move(found[i].here));
-      if (is_in_line(half_view(here), page[i].to)) end_versions(page[i], &ended);
+      bool held = is_in_line(half_view(here), page[i].to);
+      if (const Version head = from_wire(here.head()); !held && !here.deleted() && head > page[i].to)
+        held = co_await came_into(HeaderPages(links, acting, page[i].object, page[i].from, head), page[i].to);
+      if (held) end_versions(page[i], &ended);
     }
     const Pair* now = catalogue->half(acting).pair;
     if (now == nullptr || now->epoch != epoch) co_return fail(Code::kStaleEpoch, "another epoch has begun");
@@ -136,18 +184,23 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     }
     co_await side_by_side(&env.executor, std::move(tasks));
     NewJobs names;
+    std::vector<Job> left_aside;
     for (size_t i = 0; i < page.size(); ++i) {
       const Job& job = page[i];
-      const bool is_lost = found[i].is_lost;
+      if (found[i].is_left_aside) {
+        left_aside.push_back(job);
+        continue;
+      }
       CO_ASSIGN_OR_RETURN(auto here, std::move(found[i].here));
       auto* item = end_versions(job, &ended);
-      item->set_lost(is_lost);
-      if (!is_lost) continue;
-      if (!here.deleted() && from_wire(here.head()) > job.to && proposer->all_know(kLevelOfKeptMissing)) {
+      if (!found[i].is_lost) continue;
+      if (!here.deleted() && from_wire(here.head()) > job.to) {
         const HeaderPages since(links, source, job.object, job.from, from_wire(here.head()));
+        if (co_await came_into(since, job.to)) continue;
         const auto content = co_await newest_content(since, OldContents::kPassedOver);
-        item->set_only_checkpoints_since(content && *content < job.to);
+        item->set_only_checkpoints_since(content && *content < job.to && proposer->all_know(kLevelOfKeptMissing));
       }
+      item->set_lost(true);
       // The name that an UNDELETE gave travels in its version alone.
       if (const auto node = catalogue->node(job.object); node && node->returned_index != 0) {
         wire::NewJob* name = names.Add();
@@ -165,8 +218,9 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       const std::string how = own_loss ? "is on neither half, and is lost" : "was only on the earlier disk of " + target + ", and is lost with it";
       tell_lost(catalogue, job, target, how, here, &ended);
     }
-    if (ended.jobs_done().items_size() == 0) continue;
     if (!names.empty()) CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, source, std::move(names)));
+    CO_RETURN_IF_ERROR(co_await end_left_aside(catalogue, proposer, links, gone ? source : target, std::move(left_aside), &ended));
+    if (ended.jobs_done().items_size() == 0) continue;
     auto outcome = co_await proposer->propose(std::move(ended));
     if (!outcome) co_return std::unexpected(outcome.error());
   }

@@ -5,6 +5,7 @@
 #pragma once
 
 #include <string>
+#include <vector>
 
 #include "common/env/env.h"
 #include "common/env/task.h"
@@ -19,11 +20,17 @@ struct Job;
 // Adds the end of that job's versions to the JobsDone of `command`.
 wire::JobDone* end_versions(const Job& job, wire::Command* command);
 
+// The same of the acting primary's jobs for versions that `holder` has set aside, and that did not come back. One counts as lost if the
+// file's row still tells of its content: else SYNC would take a local copy of it for stored, and SYNC --back would replace that.
+Task<Status> end_left_aside(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
+                            wire::Command* command);
+
 // `source` acts; `target` is its other half, compared and settled by now, or gone for good. All pointers outlive it.
 Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,
                          bool gone);
 
-// Ends the jobs of the acting primary for versions that it has: the failover came before its confirmation.
+// Ends the jobs of the acting primary for versions that it has: the failover came before its confirmation, or a rescue
+// was cut short behind them.
 Task<Status> settle_held(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string acting);
 
 // STALE_EPOCH, so that the client asks again: the acting primary of that pair has lost a version of the file that is promised as a hint. No other hint

@@ -8,7 +8,6 @@
 #include "common/base/recovered.h"
 #include "common/wire/chunk_carrier.h"
 #include "nm/catalogue/catalogue.h"
-#include "nm/replication/lost_versions.h"
 
 namespace understudy {
 namespace {
@@ -31,11 +30,28 @@ Task<Result<wire::VersionRecord>> content_at(ServerLinks* links, std::string ser
   co_return wire::VersionRecord();
 }
 
+// Where a version that `server` has set aside left the line. Those before it that came back stand there under other numbers.
+Task<Result<Version>> fork_before(ServerLinks* links, std::string server, FileId file, Version version) {
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(file));
+  CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links, server, wire::MEMBER_STAT, ask));
+  std::set<Version> came_back;
+  for (const auto& one : stat.came_back()) came_back.insert(from_wire(one));
+  while (true) {
+    CO_ASSIGN_OR_RETURN(const auto record, co_await fetch_version(links, server, file, version));
+    const Version parent = from_wire(record.parent());
+    if (parent >= version || !came_back.contains(parent)) co_return parent;
+    version = *came_back.lower_bound({parent.epoch, 0});  // Within an epoch there is one line.
+  }
+}
+
 Fate fate_of(const wire::VersionRecord& version, Version as) {
   Fate fate{.as = as};
   if (version.kind() == wire::CHANGE_CHECKPOINT) fate.tag = fate.kept_as = version.tag();
   return fate;
 }
+
+Fate damaged_fate(const wire::VersionRecord& version) { return {.tag = fate_of(version, {}).tag, .damaged = true}; }
 
 }  // namespace
 
@@ -47,6 +63,7 @@ struct Rescue::Line {
   RescuePlan plan;
   std::map<Version, Version> came{};  // As which the target's versions stand in it.
   Version last{};                     // The target's newest content that is to come.
+  std::optional<Version> missing{};   // If the line lacks an announced version: its content.
 };
 
 // The primary may just be getting its lease, or be giving it away, or its disk be full: to be tried again. Nobody
@@ -66,6 +83,7 @@ Result<uint64_t> Rescue::epoch_at(const std::string& server) const {
 
 Task<Result<RescuePlan>> Rescue::make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass) {
   RescuePlanner planner(*versions);
+  if (!damage_may_pass) at_source.list_damaged();
   while (true) {
     auto changes = co_await at_source.next();
     const Code why = changes ? Code{} : changes.error().code;
@@ -133,8 +151,8 @@ Task<Status> Rescue::bring_from_beside(std::string source, std::string other, Fi
   wire::MemberStatRequest ask;
   ask.set_file_id(number(file));
   CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links_, source, wire::MEMBER_STAT, ask));
-  CO_ASSIGN_OR_RETURN(const auto first, co_await fetch_version(links_, target_, file, oldest));
-  const Version common = from_wire(first.parent()), head = from_wire(stat.head());
+  CO_ASSIGN_OR_RETURN(const Version common, co_await fork_before(links_, target_, file, oldest));
+  const Version head = from_wire(stat.head());
   HeaderPages beside(links_, target_, file, common, newest);
   CO_ASSIGN_OR_RETURN(const VersionRecords versions, co_await beside.all());
   const HeaderPages line(links_, source, file, common, head);
@@ -209,23 +227,27 @@ Task<Status> Rescue::name_overtaken(std::string source, Node node, Version head,
 // a newer number than what a session saw.
 Task<Status> Rescue::bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
                            bool damage_may_pass) {
-  left_out_.erase(node.id);
   Headers to_come = yet_to_come(*versions, plan);
   CO_RETURN_IF_ERROR(co_await get_ready(source, node.id, &to_come, damage_may_pass));
-  if (to_come.empty()) co_return Status{};
-  if (plan.overtaken) CO_RETURN_IF_ERROR(co_await name_overtaken(source, node, head, plan));
-  Line line{.source = source, .node = node, .head = head, .plan = std::move(plan)};
+  Line line{.source = source, .node = node, .head = head, .plan = plan};
   for (size_t i = 0; i < versions->size(); ++i) {
-    if (line.plan.came[i]) line.came[from_wire((*versions)[i].version())] = line.plan.came[i];
+    if (plan.came[i]) line.came[from_wire((*versions)[i].version())] = plan.came[i];
   }
   for (const wire::VersionRecord* header : to_come) {
     if (!is_checkpoint(*header)) line.last = from_wire(header->version());
   }
+  // The one that was to overtake may have turned out to be damaged.
+  const bool too_old = plan.onto == RescuePlan::Onto::kOvertaken && line.last < from_wire(plan.overtaken->version());
+  if (to_come.empty() || too_old) co_return Status{};
+  const auto lost = catalogue_->lost().find(node.id);
+  const Version announced = std::max(catalogue_->lacked_by_acting(node), lost == catalogue_->lost().end() ? Version{} : lost->second.version);
+  if (announced) line.missing = content_of(*versions, announced);
+  if (plan.overtaken) CO_RETURN_IF_ERROR(co_await name_overtaken(source, node, head, std::move(plan)));
   for (std::span left(to_come); !left.empty();) {
     size_t damaged = 0;
     auto next = co_await next_whole(source, left, damage_may_pass, &damaged);
     if (!next && is_beyond_reach(next.error(), damage_may_pass)) {
-      for (const wire::VersionRecord* header : left) leave_out(node.id, *header, /*damaged=*/true);
+      for (const wire::VersionRecord* header : left) fates_[{node.id, from_wire(header->version())}] = damaged_fate(*header);
     }
     CO_ASSIGN_OR_RETURN(VersionRecords some, std::move(next));
     if (!some.front().trimmed()) CO_RETURN_IF_ERROR(co_await pass_damaged(&line, left.first(damaged), &some.front()));
@@ -258,7 +280,7 @@ Task<Status> Rescue::pass_damaged(Line* line, std::span<const wire::VersionRecor
   for (size_t i = 0; i < damaged.size(); ++i) {
     const Version version = from_wire(damaged[i]->version());
     if (is_checkpoint(*damaged[i])) {
-      fates_[{file, version}] = {.damaged = true};
+      fates_[{file, version}] = damaged_fate(*damaged[i]);
       continue;
     }
     // A whole checkpoint of it has its very content.
@@ -269,7 +291,7 @@ Task<Status> Rescue::pass_damaged(Line* line, std::span<const wire::VersionRecor
     if (!content) co_return std::unexpected(content.error());
     wire::VersionRecord record = in_place_of(*damaged[i], *std::move(content), /*stands_in=*/!named);
     if (std::exchange(line->plan.onto, RescuePlan::Onto::kItsParent) == RescuePlan::Onto::kTombstone) record.set_kind(wire::CHANGE_UNDELETE);
-    const auto put = co_await bring_version(line->source, line->node, line->head, std::move(record), version < line->last);
+    const auto put = co_await bring_version(line, std::move(record));
     if (!put) co_return std::unexpected(as_passing(file, put.error()));
     line->head = line->came[version] = *put;
     fates_[{file, version}] = named ? Fate{.as = *put} : Fate{.damaged = true, .stand_in = *put};
@@ -284,10 +306,9 @@ Task<Status> Rescue::bring_whole(Line* line, wire::VersionRecord whole) {
   if (whole.trimmed()) co_return fail(Code::kNotFound, "the content of version " + version.to_string() + " is gone");
   if (auto target = line->came.find(from_wire(whole.undo_target())); target != line->came.end())
     *whole.mutable_undo_target() = to_wire(target->second);
-  const bool is_content = !is_checkpoint(whole), more_follow = version < line->last;
+  const bool is_content = !is_checkpoint(whole);
   fit_onto_line(&line->plan, &whole);
-  if (is_content && more_follow) CO_RETURN_IF_ERROR(co_await end_lacked_before(line->source, file, version));
-  auto fate = co_await bring_one(line->source, line->node, line->head, std::move(whole), more_follow);
+  auto fate = co_await bring_one(line, std::move(whole));
   if (!fate) co_return std::unexpected(as_passing(file, fate.error()));
   line->head = fate->as;
   if (is_content) line->came[version] = fate->as;
@@ -301,37 +322,8 @@ Task<Status> Rescue::leave_damaged_end(std::string source, FileId file, Headers*
     const auto newest = co_await next_whole(source, std::span(*to_come).last(1), damage_may_pass, &damaged);
     if (newest && !newest->front().trimmed()) break;
     if (!newest && !is_beyond_reach(newest.error(), damage_may_pass)) co_return std::unexpected(newest.error());
-    leave_out(file, *to_come->back(), /*damaged=*/!newest);
+    if (!newest) fates_[{file, from_wire(to_come->back()->version())}] = damaged_fate(*to_come->back());
   }
-  co_return Status{};
-}
-
-void Rescue::leave_out(FileId file, const wire::VersionRecord& header, bool damaged) {
-  const Version version = from_wire(header.version());
-  if (damaged) fates_[{file, version}] = {.damaged = true};
-  if (is_checkpoint(header)) return;
-  Version& oldest = left_out_.try_emplace(file, version).first->second;
-  oldest = std::min(oldest, version);
-}
-
-bool Rescue::ends_without(const Node& file, Version announced) const {
-  const auto left = left_out_.find(file.id);
-  if (left == left_out_.end() || left->second > announced) return false;
-  Version brought;
-  for (auto at = fates_.lower_bound({file.id, {}}); at != fates_.end() && at->first.first == file.id; ++at)
-    brought = std::max({brought, at->second.as, at->second.stand_in});
-  return file.announced <= brought || catalogue_->newest_on_other_half(file);
-}
-
-// Else the log would take what comes now for older than that one, if the rescue is cut short.
-Task<Status> Rescue::end_lacked_before(std::string source, FileId file, Version version) {
-  const Server* acting = catalogue_->server(source);
-  const auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, file);
-  if (proposer_ == nullptr || !job || !job->to || job->kind == JobKind::kDelete || job->to >= version) co_return Status{};
-  wire::Command ended;
-  ended.mutable_jobs_done()->set_target(source);
-  end_versions(*job, &ended);
-  if (const auto done = co_await proposer_->propose(std::move(ended)); !done) co_return fail(Code::kUnavailable, done.error().message);
   co_return Status{};
 }
 
@@ -344,18 +336,18 @@ Task<Result<VersionRecords>> Rescue::next_whole(std::string source, std::span<co
   }
 }
 
-Task<Result<Fate>> Rescue::bring_one(std::string source, Node node, Version expected, wire::VersionRecord record, bool more_follow) {
+Task<Result<Fate>> Rescue::bring_one(const Line* line, wire::VersionRecord record) {
   Fate fate = fate_of(record, {});
   if (record.kind() != wire::CHANGE_CHECKPOINT) {
-    CO_ASSIGN_OR_RETURN(fate.as, co_await bring_version(source, node, expected, std::move(record), more_follow));
+    CO_ASSIGN_OR_RETURN(fate.as, co_await bring_version(line, std::move(record)));
     co_return fate;
   }
-  auto named = co_await bring_checkpoint(source, node, expected, record);
+  auto named = co_await bring_checkpoint(line->source, line->node, line->head, record);
   if (!named && named.error().code == Code::kExists) {
     // Somebody gave that name to another content since.
     fate.kept_as = recovered_tag(record.time_us(), from_wire(record.version()));
     record.set_tag(fate.kept_as);
-    named = co_await bring_checkpoint(source, node, expected, std::move(record));
+    named = co_await bring_checkpoint(line->source, line->node, line->head, std::move(record));
   }
   CO_ASSIGN_OR_RETURN(fate.as, std::move(named));
   co_return fate;
@@ -384,28 +376,29 @@ Task<Result<Version>> Rescue::bring_checkpoint(std::string source, Node node, Ve
   co_return from_wire(done.version());
 }
 
-Task<Result<Version>> Rescue::bring_version(std::string source, Node node, Version expected, wire::VersionRecord record,
-                                            bool more_follow) {
-  CO_ASSIGN_OR_RETURN(uint64_t under, epoch_at(source));
+Task<Result<Version>> Rescue::bring_version(const Line* line, wire::VersionRecord record) {
+  CO_ASSIGN_OR_RETURN(uint64_t under, epoch_at(line->source));
+  const Version version = from_wire(record.version());
   wire::PutRequest put;
-  put.set_file_id(number(node.id));
+  put.set_file_id(number(line->node.id));
   put.set_epoch(under);
   *put.mutable_request() = record.request();
-  *put.mutable_name() = short_name_record(*catalogue_, node);
+  *put.mutable_name() = short_name_record(*catalogue_, line->node);
   put_attributes(put, attributes_of(record));
   put.set_user(record.user());
-  put.set_exclusive(!expected);
-  if (expected) *put.mutable_expected() = to_wire(expected);
-  put.set_more_follow(more_follow);
+  put.set_exclusive(!line->head);
+  if (line->head) *put.mutable_expected() = to_wire(line->head);
+  put.set_more_follow(version < line->last);
   auto* brought = put.mutable_brought();
   brought->set_kind(record.kind());
   *brought->mutable_undo_target() = record.undo_target();
   brought->set_tag(record.tag());
   brought->set_edit_record(record.edit_record());
   brought->set_time_us(record.time_us());
-  const bool stands_in = record.tag() == recovered_tag(record.time_us(), from_wire(record.version()));
+  const bool stands_in = record.tag() == recovered_tag(record.time_us(), version);
   if (!stands_in) *brought->mutable_came_from() = record.version();
-  CO_ASSIGN_OR_RETURN(auto done, co_await this->put(std::move(source), std::move(put), std::move(record)));
+  if (line->missing) brought->set_outdated(stands_in || version < *line->missing);
+  CO_ASSIGN_OR_RETURN(auto done, co_await this->put(line->source, std::move(put), std::move(record)));
   co_return from_wire(done.version());
 }
 

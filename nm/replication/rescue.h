@@ -29,9 +29,9 @@ class Rescue {
  public:
   using WorkerOf = ReplicationWorker::WorkerOf;
 
-  // All pointers outlive it. `target`: the returning half. With a `proposer` it ends the acting primary's jobs for what has come back.
-  Rescue(Executor* executor, std::string target, Catalogue* catalogue, ServerLinks* links, WorkerOf worker_of, Proposer* proposer = nullptr)
-      : executor_(executor), target_(std::move(target)), catalogue_(catalogue), links_(links), worker_of_(std::move(worker_of)), proposer_(proposer) {}
+  // All pointers outlive it. `target`: the returning half.
+  Rescue(Executor* executor, std::string target, Catalogue* catalogue, ServerLinks* links, WorkerOf worker_of)
+      : executor_(executor), target_(std::move(target)), catalogue_(catalogue), links_(links), worker_of_(std::move(worker_of)) {}
 
   struct Ahead {
     FileId file = kNoFile;
@@ -44,8 +44,6 @@ class Rescue {
   // `damage_may_pass`: CORRUPT at once for what either half cannot read, which then is not given up.
   // A version that is given up stays where it is. If a whole one is behind it, a stand-in comes for it (rescue_plan.h).
   Task<Status> bring_back(std::string source, Ahead ahead, bool damage_may_pass);
-  // After bring_back(): whether that announced version could not be read, and the file has an older content.
-  bool ends_without(const Node& file, Version announced) const;
   // As bring_back(), where none of them can be the newest again. `source` may be any half, of another pair too. fates() then tells of these alone.
   Task<Status> keep_all_beside(std::string source, Ahead ahead);
   // As bring_back(), for versions that the target has set aside, from `oldest` to `newest`. They stay where they are. `source` may be the target;
@@ -89,9 +87,6 @@ class Rescue {
   Task<Status> bring_whole(Line* line, wire::VersionRecord whole);
   // Takes the newest ones off that the target cannot give, so that no reader is asked to wait for them.
   Task<Status> leave_damaged_end(std::string source, FileId file, Headers* to_come, bool damage_may_pass);
-  void leave_out(FileId file, const wire::VersionRecord& header, bool damaged);
-  // Ends the acting primary's job for an announced version, if that is older than `version`.
-  Task<Status> end_lacked_before(std::string source, FileId file, Version version);
   // As with_chunks(), from the first of them that the target can give. `damaged` counts those before it.
   Task<Result<VersionRecords>> next_whole(std::string source, std::span<const wire::VersionRecord*> headers, bool damage_may_pass,
                                           size_t* damaged);
@@ -100,11 +95,10 @@ class Rescue {
   // Those that have no fate yet.
   Task<Status> keep_rest_beside(std::string source, FileId file, const VersionRecords* versions);
   // Its fate tells as what it came.
-  Task<Result<Fate>> bring_one(std::string source, Node node, Version expected, wire::VersionRecord record, bool more_follow);
+  Task<Result<Fate>> bring_one(const Line* line, wire::VersionRecord record);
   // Some from the first on, and at least that one, whose chunks `to` has by then.
   Task<Result<VersionRecords>> with_chunks(std::string from, std::string to, VersionRecords records);
-  Task<Result<Version>> bring_version(std::string source, Node node, Version expected, wire::VersionRecord record,
-                                      bool more_follow);
+  Task<Result<Version>> bring_version(const Line* line, wire::VersionRecord record);
   // With what the record holds, or names and was carried there before.
   Task<Result<wire::VersionReply>> put(std::string source, wire::PutRequest put, wire::VersionRecord record);
   Task<Result<Version>> bring_checkpoint(std::string source, Node node, Version expected, wire::VersionRecord record);
@@ -116,8 +110,6 @@ class Rescue {
   Catalogue* catalogue_;
   ServerLinks* links_;
   WorkerOf worker_of_;
-  Proposer* proposer_;
-  std::map<FileId, Version> left_out_;  // From this one on, none of its contents could be read.
   Fates fates_;
   FileId no_room_ = kNoFile;
 };

@@ -11,7 +11,6 @@
 #include "common/env/side_by_side.h"
 #include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
-#include "nm/core/command_level.h"
 #include "nm/replication/aside_copies.h"
 #include "nm/replication/aside_teller.h"
 #include "nm/replication/hint_delivery.h"
@@ -68,7 +67,7 @@ Resync::Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* pro
       links_(links),
       worker_(worker_of(target_)),
       worker_of_(worker_of),
-      rescue_(&env.executor, target_, catalogue, links, worker_of, proposer),
+      rescue_(&env.executor, target_, catalogue, links, worker_of),
       told_(told) {}
 
 Task<Status> Resync::run() {
@@ -468,6 +467,7 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
   // The acting primary never gets what was set aside, so nothing waits for it any more.
   wire::Command settled;
   if (acting != nullptr) settled.mutable_jobs_done()->set_target(acting->name);
+  std::vector<Job> left_aside;
   for (const auto& file : done->files()) {
     FileId id{file.file_id()};
     if (file.keeps_less()) keep_less_.insert(id);
@@ -476,15 +476,16 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
     // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.
     const auto& had = diverged[file.file_id()].versions();
     if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) {
-      wire::JobDone* item = end_versions(*job, &settled);
-      // Else SYNC would take a local copy of it for stored, and SYNC --back would replace that.
-      if (const auto node = catalogue_->node(id); node && job->kind != JobKind::kDelete && rescue_.ends_without(*node, job->to)) {
-        settled.mutable_jobs_done()->set_lost_disk(target_);
-        item->set_lost(true);
-        item->set_only_checkpoints_since(proposer_->all_know(kLevelOfKeptMissing));
+      const auto fate = rescue_.fates().find({id, job->to});
+      if (fate != rescue_.fates().end() && fate->second.as) {
+        end_versions(*job, &settled);
+      } else {
+        left_aside.push_back(*job);
       }
     }
   }
+  if (!left_aside.empty()) settled.mutable_jobs_done()->set_lost_disk(target_);
+  CO_RETURN_IF_ERROR(co_await end_left_aside(catalogue_, proposer_, links_, target_, std::move(left_aside), &settled));
   sum_up_rescued(&settled);
   if (settled.jobs_done().items_size() == 0) settled.mutable_add_events();
   co_return co_await propose_with_events(proposer_, std::move(settled));

@@ -37,7 +37,7 @@ class HeaderPages {
 };
 
 // The newest content of a line; none: there is none, or it was trimmed.
-// kPassedOver: those of an UNDELETE do not count, nor those that a rescue brought on its way to a newer one.
+// kPassedOver: those of an UNDELETE do not count, nor the outdated ones that a rescue brought.
 enum class OldContents : uint8_t { kCount, kPassedOver };
 Task<Result<Version>> newest_content(HeaderPages line, OldContents old = OldContents::kCount);
 

@@ -12,9 +12,15 @@ Task<Result<bool>> goes_back_to(FileStore* store_outliving, FileId file, Version
   CO_ASSIGN_OR_RETURN(const wire::MemberStatReply stat, store_outliving->member_stat(file));
   auto is_it = [version](const wire::VersionNumber& one) { return from_wire(one) == version; };
   if (std::ranges::any_of(stat.came_back(), is_it)) co_return true;
-  if (std::ranges::any_of(stat.divergent(), is_it)) co_return false;
   std::vector<Version> line{from_wire(stat.head())};  // Newest first.
   for (const auto& one : stat.recent()) line.push_back(from_wire(one));
+  if (std::ranges::any_of(stat.divergent(), is_it)) {
+    // It stays beside the line also when it is brought back from there.
+    for (const Version later : line) {
+      if (later > version && co_await store_outliving->came_from(file, later) == version) co_return true;
+    }
+    co_return false;
+  }
   const auto older = std::ranges::find_if(line, [&](Version one) { return one.epoch <= version.epoch; });
   if (older == line.end() || !*older) {
     // The line may have begun in a later epoch. Behind a first tombstone, UNDELETE has brought the other
