@@ -130,5 +130,14 @@ TEST_F(PairDown, TakingAccessAwayWaitsForIt) {
   writing.end_input();
 }
 
+TEST_F(PairDown, OfSeveralGivesOnlyTheFirstWaits) {
+  for (const char* line : {"CREATE /a", "CREATE /b"}) perform(line);
+  cut_off_both(10s);
+  const Ran first = run("GIVE /a bob"), second = run("GIVE /b bob");
+  EXPECT_GT(first.took, 2s);
+  EXPECT_LT(second.took, 1s);
+  EXPECT_THAT(second.output, HasSubstr("could not be told"));
+}
+
 }  // namespace
 }  // namespace understudy::sim

@@ -258,7 +258,7 @@ Task<wire::ChangeReply> PeopleCalls::less_than_before(wire::CommandOutcome outco
   wire::ChangeReply reply;
   reply.set_object_id(outcome.object_id());
   reply.set_raft_index(outcome.raft_index());
-  auto told = co_await taken_.end(std::move(outcome), {});
+  auto told = co_await taken_.end_in_row(std::move(outcome));
   if (!told) reply.set_text(told.error().message);
   co_return reply;
 }
