@@ -98,6 +98,11 @@ TEST_F(UndeleteTree, AFolderWhoseNameIsTakenStaysWhole) {
   expect_absent("/t/sub/c");
   does("DELETEFOLDER -r /t/sub");
   EXPECT_THAT(fails("UNDELETE -r --dry-run /t"), HasSubstr("an earlier /t/sub: with 1 file"));
+  for (const char* line : {"CREATEFOLDER /t/sub", "CREATE /t/sub/x", "DELETEFOLDER -r /t/sub",
+                           "CREATEFOLDER /t/sub", "DELETEFOLDER -r /t/sub"})
+    does(line);
+  EXPECT_THAT(fails("UNDELETE -r --dry-run /t"),
+              HasSubstr("an earlier /t/sub (and 2 before it): with 2 files"));
 }
 
 TEST_F(UndeleteTree, AnOlderFolderOfTheSameNameIsInNobodysWay) {

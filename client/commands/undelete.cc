@@ -43,6 +43,10 @@ class TreeReturn {
     int64_t deleted_us = 0;
     std::string only_for;  // Its owner, if the user can by no means bring it back.
   };
+  struct Earlier {
+    uint64_t count = 0;
+    Entry all;
+  };
   using Deleted = const std::pair<const std::string, Entry>*;
 
   Task<Status> until_deletions_ended();
@@ -50,6 +54,7 @@ class TreeReturn {
   Task<void> look_ahead(std::span<const Deleted> some);
   Task<void> begin_to_bring(std::span<const Deleted> some);
   void add(const wire::DeletedFile& deleted);
+  void tell_earlier();
   Status may_bring(const std::string& path, const Entry& entry) const;
   Task<void> make_places(std::set<std::string> folders);
   void note_place(const std::string& folder, const Status& usable);
@@ -60,8 +65,9 @@ class TreeReturn {
   Shell* shell_;
   wire::WhoAmIReply me_;
   std::string top_;
-  std::string removed_above_;                        // A removed folder that `top_` may have been in.
-  std::map<std::string, Entry> last_;                // What was deleted last under each path.
+  std::string removed_above_;               // A removed folder that `top_` may have been in.
+  std::map<std::string, Entry> last_;       // What was deleted last under each path.
+  std::map<std::string, Earlier> earlier_;  // What was deleted there before, if a folder is among them.
   std::map<std::string, bool> places_{{"/", true}};  // Folders, and whether anything can come back into them.
   std::map<std::string, int64_t> staying_;  // Removed folders that do not come back, and when they went.
   std::map<std::string, Result<wire::Location>> ahead_;  // What look_ahead() has found.
@@ -121,8 +127,19 @@ void TreeReturn::add(const wire::DeletedFile& deleted) {
                     may ? "" : deleted.owner()};
   const auto [later, fresh] = last_.try_emplace(path, entry);
   // Programs save a file by deleting it and making it anew.
-  if (!fresh && (is_folder || later->second.is_folder))
-    tree_.check(path, stays("an earlier " + printable_whole(path), entry));
+  if (fresh || !(is_folder || later->second.is_folder)) return;
+  Earlier& earlier = earlier_[path];
+  ++earlier.count;
+  earlier.all.files += entry.files;
+  earlier.all.is_folder = earlier.all.is_folder || (is_folder && entry.files > 0);
+}
+
+// One line for each path: a folder that a nightly SYNC makes and removes has many.
+void TreeReturn::tell_earlier() {
+  for (const auto& [path, earlier] : earlier_) {
+    const std::string more = earlier.count > 1 ? fmt::format(" (and {} before it)", earlier.count - 1) : "";
+    tree_.check(path, stays("an earlier " + printable_whole(path) + more, earlier.all));
+  }
 }
 
 // Its name is another entry's. Of a file that is as a rule its newer self; of a folder, files are missing.
@@ -288,6 +305,7 @@ Task<Status> TreeReturn::run(std::string top, int64_t since_us) {
   CO_ASSIGN_OR_RETURN(me_, co_await shell_->session.ask<wire::WhoAmIReply>(wire::WHO_AM_I, {}));
   CO_RETURN_IF_ERROR(co_await until_deletions_ended());
   CO_RETURN_IF_ERROR(co_await list(since_us));
+  tell_earlier();
   const auto there = co_await shell_->session.look_up(top_, false);
   if (!there && there.error().code != Code::kNotFound) co_return std::unexpected(there.error());
   if (!there && !removed_above_.empty()) {
