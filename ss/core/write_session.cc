@@ -115,11 +115,12 @@ Status WriteSession::insert(uint64_t word_index, BytesView content) {
   if (blocks_.empty()) blocks_.emplace_back();
   Block& block = blocks_[place.block];
   const bool in_word = in_word_before(place.block);
+  const bool joins_next = !at_tail && !is_blank(inserted.back());
+  const uint64_t more = words_begun(inserted, place.offset == 0 ? in_word : !is_blank(block.bytes[place.offset - 1])) - joins_next;
   block.bytes.insert(place.offset, inserted);
   size_bytes_ += inserted.size();
-  words_ -= block.words;
-  block.words = words_begun(block.bytes, in_word);
-  words_ += block.words;
+  block.words += more;
+  words_ += more;
   if (block.bytes.size() > kBlockSizeMax) {
     auto blocks = cut(block.bytes, in_word);
     const auto at = blocks_.erase(blocks_.begin() + static_cast<ptrdiff_t>(place.block));
