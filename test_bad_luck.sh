@@ -36,6 +36,7 @@ refused 'an empty folder under a live name' 1 '^error: UNAUTHENTICATED: ss1 has 
 refused 'a second backup' 1 '^error: EXISTS: ss1 has a backup' "$ss" --name other --backup-of ss1 --data "$folder/e2" --nm "$at" "${token[@]}"
 refused 'a name that is none' 1 '^error: INVALID: a/b' "$ss" --name a/b --data "$folder/e3" --nm "$at" "${token[@]}"
 check 'the cluster stops' understudy down
+refused 'a command says that it does not run' 3 'none is running \(understudy up --data' "$bin/understudy" --data "$cluster" --timeout 200ms STATUS
 cp -r "$cluster" "$another"
 check 'and starts again' understudy up
 at=$(cat "$cluster/nm1/address")

@@ -111,6 +111,7 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   session_options.timeout = options.timeout;
   session_options.on_authorities = [net](std::vector<Bytes> fingerprints) { net->follow(std::move(fingerprints)); };
   session_options.believes_anew = [net] { return net->read_again(); };
+  if (!options.data.empty() && options.data != kDataFolder) session_options.why_no_name_node = std::bind_front(why_unreached, options.data);
   KnownNameNodes known(options.name_nodes);
   session_options.name_nodes = known.all();
   session_options.on_name_nodes = [&known](std::vector<Address> all) { known.heard(std::move(all)); };

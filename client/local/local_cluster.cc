@@ -293,6 +293,17 @@ std::string default_data_folder() {
   return std::string(home ? home : "/root") + "/.local/share/understudy";
 }
 
+std::string why_unreached(const std::string& data) {
+  const NameNodePlaces places = described_name_nodes(data);
+  for (const auto& [number, address] : places) {
+    const fs::path folder = fs::path(data) / ("nm" + std::to_string(number));
+    // Another user's process may not be looked at.
+    const pid_t pid = std::atoi(text_of(folder / "pid").c_str());
+    if (!has_file(folder, "lock") || (pid > 0 && (kill(pid, 0) == 0 || errno != ESRCH))) return "";
+  }
+  return places.empty() ? "" : "none is running (understudy up --data " + data + " starts the cluster)";
+}
+
 Result<std::vector<Address>> read_name_nodes(const std::string& data) {
   std::vector<Address> addresses;
   for (auto& [number, address] : described_name_nodes(data)) addresses.push_back(std::move(address));

@@ -24,6 +24,9 @@ std::string folder_of_last_leader(const std::string& data);
 // From DIR/cluster.json. NOT_FOUND if there is no cluster.
 Result<std::vector<Address>> read_name_nodes(const std::string& data);
 
+// For a client that reaches no name node: what to do, if the cluster in that folder has none running. Else empty.
+std::string why_unreached(const std::string& data);
+
 // A name node's options, "--durability" to "sync".
 using OptionValues = std::map<std::string, std::string>;
 

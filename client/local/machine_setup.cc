@@ -33,7 +33,6 @@ namespace fs = std::filesystem;
 
 constexpr char kUser[] = "understudy";
 constexpr char kConfigFolder[] = "/etc/understudy";
-constexpr char kDataFolder[] = "/var/lib/understudy";
 constexpr auto kStartedWithin = 60s;
 constexpr uint64_t kPort = 7400;
 constexpr uint64_t kMetricsBehind = 10;  // A server's metrics are on its port and so much.

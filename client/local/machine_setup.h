@@ -18,6 +18,8 @@
 
 namespace understudy::client {
 
+inline constexpr char kDataFolder[] = "/var/lib/understudy";
+
 struct MachineSetUp {
   std::string text;                  // For people.
   std::vector<std::string> started;  // Servers.

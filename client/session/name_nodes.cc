@@ -215,6 +215,8 @@ Task<Result<Reply>> NameNodes::ask(uint16_t type, Bytes request, Duration patien
     if (!missing.empty() && !outcome.sent) reason = missing;
     // Users know servers by their names, and this one by none.
     if (!outcome.sent) reason = "no name node: " + reason;
+    if (const std::string why = !outcome.sent && why_unreached_ ? why_unreached_() : ""; !why.empty())
+      reason += "; " + why;
     // A new leader is named a moment before it is ready.
     if (std::exchange(led, led_) != led_) waiting.hurry();
     waiting.shares(links_->attempts(), "a name node");

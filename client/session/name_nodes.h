@@ -34,6 +34,8 @@ class NameNodes {
   void on_known(std::function<void(std::vector<Address>)> hear) { on_known_ = std::move(hear); }
   // Hears, before that, at which address one has said so.
   void on_heard(std::function<void(const Address&)> hear) { on_heard_ = std::move(hear); }
+  // Asked when none can be reached. What it says is added to the reason.
+  void on_unreached(std::function<std::string()> why) { why_unreached_ = std::move(why); }
   // Whether one has answered anything since.
   bool answered_since(Instant at) const { return answered_at_ >= at; }
 
@@ -55,6 +57,7 @@ class NameNodes {
   Instant answered_at_{};
   std::function<void(std::vector<Address>)> on_known_;
   std::function<void(const Address&)> on_heard_;
+  std::function<std::string()> why_unreached_;
   Address leader_;  // As the one with the latest term says; empty: none is known.
   Address led_;     // The last one that was known.
   // By their own word. The leader may have more addresses than the one that the others name.

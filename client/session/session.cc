@@ -70,6 +70,7 @@ Session::Session(Env& env, SessionOptions options)
       dropping_(env.executor) {
   links_.on_authorities(options_.on_authorities);
   links_.on_distrust(options_.believes_anew);
+  name_nodes_.on_unreached(options_.why_no_name_node);
   name_nodes_.on_known(options_.on_name_nodes);
   name_nodes_.on_heard(options_.on_name_node_heard);
 }

@@ -47,6 +47,8 @@ struct SessionOptions {
   std::function<void(std::vector<Address>)> on_name_nodes;
   // Hears, before that, at which address one has said so.
   std::function<void(const Address&)> on_name_node_heard;
+  // Asked when no name node can be reached: why, if that is known on this machine.
+  std::function<std::string()> why_no_name_node{};
   // Called when a server is not believed. True: other authorities count by now, and it is dialled once more.
   std::function<bool()> believes_anew{};
 };
