@@ -32,13 +32,14 @@
 //   begins       An epoch begins with every version that was acknowledged in sync mode, in the line of its file.
 //   equal        Both halves of a pair hold the same versions in the same line; of the past, unless EVENTS tells that some
 //                may be missing. They know the names that the name node has, and never differed while they counted as in sync.
-//   listed       The name node knows the newest version of each file.
+//   listed       The name node knows the newest version of each file, and its size, unless it counts a newer content as lost.
 //   left-behind  When all is done no lock, session, upload, job or hint is left, nothing half removed.
 //   bounded      Queues never get longer than what there is to do, hints never larger than their budget.
 //   ends         Every request is answered, the healed cluster gets in sync, and WAIT ends.
 #pragma once
 
 #include <map>
+#include <optional>
 #include <set>
 #include <string>
 #include <vector>
@@ -73,6 +74,7 @@ struct FinalState {
   struct File {
     bool deleted = false;
     Version head;
+    std::optional<uint64_t> size_bytes;  // Of its newest content.
     uint64_t name_version = 0;
     std::vector<Version> line;     // Newest first; checkpoints and all.
     std::vector<Version> aside;

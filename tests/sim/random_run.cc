@@ -148,6 +148,10 @@ class Run {
           final_.names[id] = node->meta_version;
           if (file.head > node->announced && !file.deleted)
             violated("listed", node->name + ": " + half.server + " has " + file.head.to_string() + ", the catalogue " + node->announced.to_string());
+          if (!file.deleted && file.size_bytes && *file.size_bytes != node->size_bytes && !cluster_.catalogue()->lost().contains(id)) {
+            violated("listed", node->name + ": " + half.server + " has " + std::to_string(*file.size_bytes) + " bytes in " + file.head.to_string() +
+                                   ", the catalogue " + std::to_string(node->size_bytes) + " in " + node->announced.to_string());
+          }
           if (node->kind == NodeKind::kFile && pair_of(id) != half.pair) {
             violated("left-behind", half.server + ": a file that moved away, " + node->name);
           }

@@ -37,6 +37,7 @@ class Survey {
     file.name_version = digest.meta_version();
     // Of a folder, or a file that got no version, only the name is known.
     if (file.head) {
+      if (const auto newest = store_->info(id, {})) file.size_bytes = newest->size_bytes;
       file.line.push_back(file.head);
       for (auto& version : digest.recent()) file.line.push_back(from_wire(version));
       auto line = co_await look_at_records(id, file.head);
