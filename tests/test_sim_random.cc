@@ -11,16 +11,12 @@
 #include "tests/sim/invariants.h"
 #include "tests/sim/random_run.h"
 #include "tests/sim/run_shrink.h"
+#include "tests/sim/script.h"
 
 namespace understudy::sim {
 namespace {
 
 using namespace std::chrono_literals;
-
-uint64_t from_environment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr || *text == '\0' ? otherwise : std::strtoull(text, nullptr, 10);
-}
 
 bool is_set(const char* name) { return std::getenv(name) != nullptr && *std::getenv(name) != '\0'; }
 
@@ -61,7 +57,7 @@ struct Totals {
 // Seed, commit and the shortest script that breaks the same.
 void tell_failure(const std::string& name, const RunScript& script, const RunReport& report) {
   const std::string commit = is_set("SIM_COMMIT") ? std::getenv("SIM_COMMIT") : "unknown (SIM_COMMIT)";
-  RunScript shorter = shortest(script, report, std::chrono::seconds(from_environment("SHRINK_SECONDS", 20)));
+  RunScript shorter = shortest(script, report, std::chrono::seconds(number_from_environment("SHRINK_SECONDS", 20)));
   RunReport again = play_apart(shorter);
   std::string text = "# " + name + ", commit " + commit + "\n";
   for (const std::string& violation : again.violations) text += "# " + violation + "\n";
@@ -95,8 +91,8 @@ TEST(Campaign, NothingPromisedIsBroken) {
     EXPECT_TRUE(report.violations.empty()) << report.to_string();
     return;
   }
-  uint64_t first = from_environment("SEED", from_environment("FIRST", 1));
-  uint64_t count = is_set("SEED") ? 1 : from_environment("SEEDS", 8);
+  uint64_t first = number_from_environment("SEED", number_from_environment("FIRST", 1));
+  uint64_t count = is_set("SEED") ? 1 : number_from_environment("SEEDS", 8);
   for (uint64_t seed = first; seed < first + count; ++seed) {
     const PlanOptions options{.moves = is_set("MOVES"), .disks = is_set("DISKS"), .turns = is_set("TURNS"), .copies = is_set("COPIES"),
                               .lines = is_set("NARROW"), .far = is_set("FAR"), .fills = is_set("FILLS"), .sides = is_set("SIDES"),

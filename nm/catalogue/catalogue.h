@@ -646,6 +646,7 @@ class Catalogue {
   void add_jobs(const wire::AddJobs& command, Change& change);
   void announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item, const Change& change, const wire::Announced& command);
   bool keeps_row(const Node& file, bool by_checkpoint);
+  void renew_row(FileId file, const Server& acting, const wire::AnnounceItem& newest);
   void has_tombstone(ServerId target, const wire::AnnounceItem& item);
   // hints.cc
   void set_durability(const wire::SetDurability& command, Change& change);

@@ -192,6 +192,18 @@ void Catalogue::has_tombstone(ServerId target, const wire::AnnounceItem& item) {
   end_hints(target, job->object, job->to);
 }
 
+// No announcement does that for a content whose number is lower than an announced one.
+void Catalogue::renew_row(FileId file, const Server& acting, const wire::AnnounceItem& newest) {
+  const auto old = store_->node(file);
+  if (!old || old->pair != acting.pair || !newest_on_other_half(*old) || pair(old->pair)->acting != acting.id || lost().contains(file)) return;
+  Node node = *old;
+  node.size_bytes = newest.size_bytes();
+  node.announced_by = acting.id;
+  node.announced_lsn = acting.announced_lsn;
+  note_attributes(node, newest);
+  store_->update_node(*old, node);
+}
+
 void Catalogue::jobs_done(const wire::JobsDone& command, Change& change) {
   Server* target = store_->server_named(command.target());
   if (!target) return change.refuse(Code::kNotFound, command.target() + ": no such server");
@@ -203,6 +215,7 @@ void Catalogue::jobs_done(const wire::JobsDone& command, Change& change) {
     if (node && (node->announced <= from_wire(item.to()) || item.only_checkpoints_since())) {
       store_->put_lost(file, {node->pair, from_wire(item.to()), command.lost_disk(), change.now_us});
     }
+    if (item.has_newest()) renew_row(file, *target, item.newest());
     if (item.has_apart_since()) store_->note_apart(file, from_wire(item.apart_since()));
     gone += job_done(target->id, item);
     end_hints(target->id, FileId{item.object_id()}, from_wire(item.to()));

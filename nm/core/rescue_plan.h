@@ -33,6 +33,9 @@ struct RescuePlan {
 
 inline bool is_checkpoint(const wire::VersionRecord& record) { return record.kind() == wire::CHANGE_CHECKPOINT; }
 
+// Of a version in the acting primary's line; see in_place_of().
+inline bool is_stand_in(const wire::VersionRecord& record) { return record.more_follow() && !record.has_came_from() && !record.tag().empty(); }
+
 // Of a half's versions, oldest first: those before this index that have no content are passed over. Retention
 // has taken it, as far as the partner once had them too.
 size_t newest_whole_content(const std::vector<wire::VersionRecord>& versions);

@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/env/side_by_side.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/rescue_plan.h"
 #include "nm/replication/hinted_chunks.h"
 #include "nm/replication/job_pages.h"
 #include "nm/replication/missing_versions.h"
@@ -376,8 +377,9 @@ Task<Result<bool>> HintDelivery::partner_has_lost(std::string target, ServerId i
 Task<Result<bool>> HintDelivery::goes_before_own(std::string target, ServerId id, Job job, Version head, Passing passing) {
   if (passing == Passing::kAll || job.kind == JobKind::kDelete) co_return true;
   if (passing == Passing::kLostByPartner) co_return co_await partner_has_lost(std::move(target), id, job);
-  const HeaderPages line(links_, std::move(target), job.object, job.from, head);
-  const auto content = co_await newest_content(line);
+  HeaderPages line(links_, std::move(target), job.object, job.from, head);
+  line.list_damaged();
+  const auto content = co_await newest_content(line, OldContents::kEvenGone);
   if (!content && content.error().code == Code::kUnavailable) co_return std::unexpected(content.error());
   const Version own = content.value_or(Version{});
   for (std::vector<Hint> some; !(some = chain(id, job, kHintsInCall)).empty(); job.from = some.back().version) {
@@ -387,7 +389,10 @@ Task<Result<bool>> HintDelivery::goes_before_own(std::string target, ServerId id
       auto record = co_await places_->record_of(hint);
       if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
       if (!record) co_return false;  // Nothing behind it fits.
-      if (record->version().kind() != wire::CHANGE_CHECKPOINT && (hint.sync || hint.version > own)) co_return true;
+      const wire::VersionRecord& version = record->version();
+      if (is_checkpoint(version) || (!hint.sync && is_stand_in(version))) continue;
+      // What a rescue has brought is as old as its original, whatever its number.
+      if (hint.sync || (version.has_came_from() ? from_wire(version.came_from()) >= own : hint.version > own)) co_return true;
     }
   }
   co_return false;

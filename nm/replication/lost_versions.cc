@@ -22,10 +22,6 @@ bool is_among(const google::protobuf::RepeatedPtrField<wire::VersionNumber>& ver
   return std::ranges::any_of(versions, [version](const auto& one) { return from_wire(one) == version; });
 }
 
-bool has_left_aside(const wire::MemberStatReply& stat, Version version) {
-  return is_among(stat.divergent(), version) && !is_among(stat.came_back(), version);
-}
-
 bool holds(const wire::MemberStatReply& stat, Version version) {
   if (from_wire(stat.head()) == version || is_among(stat.recent(), version) || is_among(stat.divergent(), version)) return true;
   if (stat.recent_size() < kRecentMax) return false;
@@ -68,33 +64,79 @@ void tell_lost(Catalogue* catalogue, const Job& job, const std::string& target, 
 struct LookedFor {
   Result<wire::MemberStatReply> here;
   bool is_lost = false;
-  bool is_left_aside = false;  // By the last half that was asked.
 };
 
 // At the source, and then at the other half, if one is named.
 Task<void> look_for(ServerLinks* links, std::string source, std::string other, Job job, LookedFor* found) {
   found->here = co_await stat_of(links, std::move(source), job.object);
   found->is_lost = found->here && !holds(*found->here, job.to);
-  found->is_left_aside = found->here && has_left_aside(*found->here, job.to);
-  if (other.empty() || !(found->is_lost || found->is_left_aside)) co_return;
+  if (!found->is_lost || other.empty()) co_return;
   auto there = co_await stat_of(links, std::move(other), job.object);
   if (!there) found->here = std::unexpected(there.error());
-  found->is_lost = found->is_lost && there && !holds(*there, job.to);
-  found->is_left_aside = there && has_left_aside(*there, job.to);
+  found->is_lost = there && !holds(*there, job.to);
 }
 
-// Whether a rescue has brought it into that line, which a half that is gone cannot tell any more.
+// Whether a rescue has brought it into that line, or has passed it. A half that is gone cannot tell that any more.
 Task<bool> came_into(HeaderPages line, Version version) {
-  while (true) {
+  for (bool with_gaps = false;;) {
     const auto page = co_await line.next();
     if (!page || page->empty()) co_return false;
-    if (std::ranges::any_of(*page, [version](const auto& record) { return from_wire(record.came_from()) == version; })) co_return true;
+    for (const wire::VersionRecord& record : *page) {
+      const Version from = from_wire(record.came_from());
+      if (from == version || (!with_gaps && from.epoch == version.epoch && from > version)) co_return true;
+      with_gaps = with_gaps || is_stand_in(record);
+    }
   }
 }
 
 bool is_still_listed(Catalogue* catalogue, const Job& job) {
   const auto node = catalogue->node(job.object);
-  return node && catalogue->newest_on_other_half(*node);
+  return job.kind != JobKind::kDelete && node && catalogue->newest_on_other_half(*node);
+}
+
+// Whether the content of that job's version is one that `holder` has set aside, and could not give.
+Task<Result<bool>> stays_with(ServerLinks* links, std::string holder, Job job, wire::MemberStatReply at_source) {
+  HeaderPages missing(links, holder, job.object, job.from, job.to);
+  missing.list_damaged();
+  const auto versions = co_await missing.all();
+  if (!versions && versions.error().code == Code::kUnavailable) co_return std::unexpected(versions.error());
+  const Version content = versions ? content_of(*versions, job.to) : job.to;
+  if (!content || holds(at_source, content)) co_return false;
+  // That list leaves out what has come back under another number.
+  wire::ListAsideRequest ask;
+  ask.set_after_file_id(number(job.object) - 1);
+  ask.set_partition(partition_of(job.object));
+  ask.set_limit(1);
+  CO_ASSIGN_OR_RETURN(const auto aside, co_await call_server<wire::ListAsideReply>(links, holder, wire::LIST_ASIDE, ask));
+  co_return !aside.files().empty() && aside.files(0).file_id() == number(job.object) && is_among(aside.files(0).versions(), content);
+}
+
+// What is to become of a row that tells of a version which the acting primary's line will never have. Nothing: it stays as it is.
+struct RowFate {
+  bool lost = false;
+  std::optional<wire::AnnounceItem> newest{};
+};
+
+Task<Result<RowFate>> fate_of_row(ServerLinks* links, std::string source, std::string holder, Job job) {
+  CO_ASSIGN_OR_RETURN(const auto here, co_await stat_of(links, source, job.object));
+  if (from_wire(here.head()) == job.to) co_return RowFate();
+  if (!holder.empty()) {
+    CO_ASSIGN_OR_RETURN(const bool lost, co_await stays_with(links, holder, job, here));
+    if (lost) co_return RowFate{.lost = true};
+  }
+  for (Version at = here.deleted() ? Version{} : from_wire(here.head()); at;) {
+    const auto record = co_await fetch_version(links, source, job.object, at);
+    if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
+    if (!record || from_wire(record->parent()) >= at) break;
+    at = from_wire(record->parent());
+    if (is_checkpoint(*record)) continue;
+    wire::AnnounceItem newest;
+    newest.set_size_bytes(record->size_bytes());
+    newest.set_time_us(record->time_us());
+    put_attributes(newest, attributes_of(*record));
+    co_return RowFate{.newest = std::move(newest)};
+  }
+  co_return RowFate();
 }
 
 }  // namespace
@@ -108,21 +150,21 @@ wire::JobDone* end_versions(const Job& job, wire::Command* command) {
   return item;
 }
 
-Task<Status> end_left_aside(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
-                            wire::Command* command) {
-  std::vector<bool> with_content(jobs.size());
+Task<Status> end_settled(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
+                         wire::Command* command) {
+  const std::string source = command->jobs_done().target();
+  std::vector<Result<RowFate>> fates(jobs.size());
+  std::vector<Task<void>> tasks;
   for (size_t i = 0; i < jobs.size(); ++i) {
-    if (jobs[i].kind == JobKind::kDelete || !is_still_listed(catalogue, jobs[i])) continue;
-    HeaderPages missing(links, holder, jobs[i].object, jobs[i].from, jobs[i].to);
-    missing.list_damaged();
-    const auto versions = co_await missing.all();
-    if (!versions && versions.error().code == Code::kUnavailable) co_return std::unexpected(versions.error());
-    with_content[i] = !versions || content_of(*versions, jobs[i].to);
+    if (is_still_listed(catalogue, jobs[i])) tasks.push_back(result_into(fate_of_row(links, source, holder, jobs[i]), &fates[i]));
   }
-  // Looked at again without a wait behind it, because the files may be written meanwhile.
+  co_await side_by_side(&env.executor, std::move(tasks));
   for (size_t i = 0; i < jobs.size(); ++i) {
+    CO_ASSIGN_OR_RETURN(RowFate fate, std::move(fates[i]));
     wire::JobDone* item = end_versions(jobs[i], command);
-    if (!with_content[i] || !is_still_listed(catalogue, jobs[i])) continue;
+    if (fate.newest && proposer->all_know(kLevelOfRenewedRows)) *item->mutable_newest() = *std::move(fate.newest);
+    if (!fate.lost || !is_still_listed(catalogue, jobs[i])) continue;  // It may have been written meanwhile.
+    command->mutable_jobs_done()->set_lost_disk(holder);
     item->set_lost(true);
     item->set_only_checkpoints_since(catalogue->node(jobs[i].object)->announced > jobs[i].to && proposer->all_know(kLevelOfKeptMissing));
   }
@@ -184,16 +226,15 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     }
     co_await side_by_side(&env.executor, std::move(tasks));
     NewJobs names;
-    std::vector<Job> left_aside;
+    std::vector<Job> settled;
     for (size_t i = 0; i < page.size(); ++i) {
       const Job& job = page[i];
-      if (found[i].is_left_aside) {
-        left_aside.push_back(job);
+      if (!found[i].is_lost) {
+        settled.push_back(job);
         continue;
       }
       CO_ASSIGN_OR_RETURN(auto here, std::move(found[i].here));
       auto* item = end_versions(job, &ended);
-      if (!found[i].is_lost) continue;
       if (!here.deleted() && from_wire(here.head()) > job.to) {
         const HeaderPages since(links, source, job.object, job.from, from_wire(here.head()));
         if (co_await came_into(since, job.to)) continue;
@@ -219,7 +260,7 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       tell_lost(catalogue, job, target, how, here, &ended);
     }
     if (!names.empty()) CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, source, std::move(names)));
-    CO_RETURN_IF_ERROR(co_await end_left_aside(catalogue, proposer, links, gone ? source : target, std::move(left_aside), &ended));
+    CO_RETURN_IF_ERROR(co_await end_settled(env, catalogue, proposer, links, gone ? "" : target, std::move(settled), &ended));
     if (ended.jobs_done().items_size() == 0) continue;
     auto outcome = co_await proposer->propose(std::move(ended));
     if (!outcome) co_return std::unexpected(outcome.error());

@@ -20,10 +20,11 @@ struct Job;
 // Adds the end of that job's versions to the JobsDone of `command`.
 wire::JobDone* end_versions(const Job& job, wire::Command* command);
 
-// The same of the acting primary's jobs for versions that `holder` has set aside, and that did not come back. One counts as lost if the
-// file's row still tells of its content: else SYNC would take a local copy of it for stored, and SYNC --back would replace that.
-Task<Status> end_left_aside(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
-                            wire::Command* command);
+// The same of jobs of the acting primary, the target of `command`, whose versions its other half `holder` has settled (empty: that one is gone).
+// SYNC compares with a file's row, so none is left to tell of another content than the newest: it is renewed, or else the file counts as lost,
+// if the holder could not give that content.
+Task<Status> end_settled(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
+                         wire::Command* command);
 
 // `source` acts; `target` is its other half, compared and settled by now, or gone for good. All pointers outlive it.
 Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,

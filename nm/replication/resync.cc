@@ -467,7 +467,7 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
   // The acting primary never gets what was set aside, so nothing waits for it any more.
   wire::Command settled;
   if (acting != nullptr) settled.mutable_jobs_done()->set_target(acting->name);
-  std::vector<Job> left_aside;
+  std::vector<Job> jobs;
   for (const auto& file : done->files()) {
     FileId id{file.file_id()};
     if (file.keeps_less()) keep_less_.insert(id);
@@ -475,17 +475,9 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
     auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, id);
     // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.
     const auto& had = diverged[file.file_id()].versions();
-    if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) {
-      const auto fate = rescue_.fates().find({id, job->to});
-      if (fate != rescue_.fates().end() && fate->second.as) {
-        end_versions(*job, &settled);
-      } else {
-        left_aside.push_back(*job);
-      }
-    }
+    if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) jobs.push_back(*job);
   }
-  if (!left_aside.empty()) settled.mutable_jobs_done()->set_lost_disk(target_);
-  CO_RETURN_IF_ERROR(co_await end_left_aside(catalogue_, proposer_, links_, target_, std::move(left_aside), &settled));
+  CO_RETURN_IF_ERROR(co_await end_settled(env_, catalogue_, proposer_, links_, target_, std::move(jobs), &settled));
   sum_up_rescued(&settled);
   if (settled.jobs_done().items_size() == 0) settled.mutable_add_events();
   co_return co_await propose_with_events(proposer_, std::move(settled));

@@ -57,7 +57,7 @@ Task<Result<Version>> newest_content(HeaderPages line, OldContents old) {
       if (record.kind() == wire::CHANGE_DELETE || record.kind() == wire::CHANGE_CHECKPOINT) continue;
       const bool is_old = record.kind() == wire::CHANGE_UNDELETE || is_outdated(record);
       if (is_old && old == OldContents::kPassedOver) continue;
-      newest = record.trimmed() ? Version{} : from_wire(record.version());
+      newest = record.trimmed() && old != OldContents::kEvenGone ? Version{} : from_wire(record.version());
     }
   }
 }

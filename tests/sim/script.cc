@@ -16,11 +16,6 @@ namespace {
 constexpr std::string_view kSeparator = "----";
 constexpr uint64_t kFirstSeed = 1;
 
-uint64_t number_from_environment(const char* name, uint64_t otherwise) {
-  const char* text = std::getenv(name);
-  return text == nullptr || *text == '\0' ? otherwise : std::strtoull(text, nullptr, 10);
-}
-
 bool is_blank(std::string_view line) { return line.find_first_not_of(" \t") == std::string_view::npos; }
 
 // Ends in a newline, and has no blank line inside.
@@ -101,6 +96,11 @@ std::string render_script(const Script& script) {
     if (i + 1 < script.blocks.size() || !script.after.empty()) text += "\n";
   }
   return text + script.after;
+}
+
+uint64_t number_from_environment(const char* name, uint64_t otherwise) {
+  const char* text = std::getenv(name);
+  return text == nullptr || *text == '\0' ? otherwise : std::strtoull(text, nullptr, 10);
 }
 
 ScriptCommand parse_command(std::string_view line) {

@@ -48,6 +48,8 @@ struct ScriptCommand {
 };
 ScriptCommand parse_command(std::string_view line);
 
+uint64_t number_from_environment(const char* name, uint64_t otherwise);
+
 // "250us", "100ms", "5s", "2m", "1h"
 Result<Duration> parse_duration(std::string_view text);
 
