@@ -105,6 +105,7 @@ Task<Status> AsideCopies::make_newest(Rescue* rescue, std::string from, std::str
   wire::Command told;
   told.mutable_add_events();
   for (const auto& [which, fate] : rescue->fates()) {
+    if (fate.damaged && !fate.stand_in) continue;  // Nothing has changed for it since it was set aside.
     wire::SetAsideDone one;
     one.set_file_id(number(file));
     *one.add_versions() = to_wire(which.second);
