@@ -101,6 +101,14 @@ TEST(RescuePlan, ACopyOfSomethingOlderOvertakesNothing) {
   EXPECT_EQ(text(plan_rescue(older, {record(2, 1, 'w', 20), record(2, 2, 'w', 7)})), "beside - 1.2");
 }
 
+TEST(RescuePlan, ACopyIsAsOldAsItsOriginal) {
+  auto copy = record(3, 1, 'w', 7);
+  *copy.mutable_came_from() = record(1, 2, 'w', 7).version();
+  EXPECT_EQ(text(plan_rescue({record(1, 4, 'w', 9)}, {copy})), "beside -");
+  *copy.mutable_came_from() = record(2, 1, 'w', 7).version();
+  EXPECT_EQ(text(plan_rescue({record(1, 4, 'w', 9)}, {copy})), "bring - onto 9");
+}
+
 std::string coming(const Records& source, const Records& target) {
   std::string text;
   for (const auto* one : yet_to_come(target, plan_rescue(source, target))) text += std::to_string(one->request().sequence()) + " ";

@@ -87,7 +87,9 @@ RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
     if (passed_over || is_checkpoint(target[i]) || target[i].kind() == wire::CHANGE_DELETE) continue;
     contents_.push_back(request);
     newest_ = from_wire(target[i].version());
-    if (request && target[i].kind() != wire::CHANGE_UNDELETE) newest_written_ = newest_;
+    if (!request || target[i].kind() == wire::CHANGE_UNDELETE || is_stand_in(target[i])) continue;
+    // A copy is as old as its original, whose request retention may have taken from the other line.
+    newest_written_ = target[i].has_came_from() ? from_wire(target[i].came_from()) : newest_;
   }
 }
 

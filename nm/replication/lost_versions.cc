@@ -118,12 +118,14 @@ struct RowFate {
 };
 
 Task<Result<RowFate>> fate_of_row(ServerLinks* links, std::string source, std::string holder, Job job) {
-  CO_ASSIGN_OR_RETURN(const auto here, co_await stat_of(links, source, job.object));
-  if (from_wire(here.head()) == job.to) co_return RowFate();
+  auto stat = co_await stat_of(links, source, job.object);
+  if (stat && from_wire(stat->head()) == job.to) co_return RowFate();
   if (!holder.empty()) {
-    CO_ASSIGN_OR_RETURN(const bool lost, co_await stays_with(links, holder, job, here));
+    // Also if the source has just failed: nobody looks at its jobs once the holder acts.
+    CO_ASSIGN_OR_RETURN(const bool lost, co_await stays_with(links, holder, job, stat.value_or(wire::MemberStatReply())));
     if (lost) co_return RowFate{.lost = true};
   }
+  CO_ASSIGN_OR_RETURN(const auto here, std::move(stat));
   for (Version at = here.deleted() ? Version{} : from_wire(here.head()); at;) {
     const auto record = co_await fetch_version(links, source, job.object, at);
     if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
@@ -159,8 +161,13 @@ Task<Status> end_settled(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     if (is_still_listed(catalogue, jobs[i])) tasks.push_back(result_into(fate_of_row(links, source, holder, jobs[i]), &fates[i]));
   }
   co_await side_by_side(&env.executor, std::move(tasks));
+  Status all;
   for (size_t i = 0; i < jobs.size(); ++i) {
-    CO_ASSIGN_OR_RETURN(RowFate fate, std::move(fates[i]));
+    if (!fates[i]) {
+      all = std::unexpected(fates[i].error());
+      continue;
+    }
+    RowFate& fate = *fates[i];
     wire::JobDone* item = end_versions(jobs[i], command);
     if (fate.newest && proposer->all_know(kLevelOfRenewedRows)) *item->mutable_newest() = *std::move(fate.newest);
     if (!fate.lost || !is_still_listed(catalogue, jobs[i])) continue;  // It may have been written meanwhile.
@@ -168,7 +175,7 @@ Task<Status> end_settled(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     item->set_lost(true);
     item->set_only_checkpoints_since(catalogue->node(jobs[i].object)->announced > jobs[i].to && proposer->all_know(kLevelOfKeptMissing));
   }
-  co_return Status{};
+  co_return all;
 }
 
 Task<Status> settle_held(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string acting) {

@@ -22,7 +22,7 @@ wire::JobDone* end_versions(const Job& job, wire::Command* command);
 
 // The same of jobs of the acting primary, the target of `command`, whose versions its other half `holder` has settled (empty: that one is gone).
 // SYNC compares with a file's row, so none is left to tell of another content than the newest: it is renewed, or else the file counts as lost,
-// if the holder could not give that content.
+// if the holder could not give that content. After an error `command` has the jobs that could be decided.
 Task<Status> end_settled(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
                          wire::Command* command);
 

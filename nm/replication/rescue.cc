@@ -35,13 +35,13 @@ Task<Result<Version>> fork_before(ServerLinks* links, std::string server, FileId
   wire::MemberStatRequest ask;
   ask.set_file_id(number(file));
   CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links, server, wire::MEMBER_STAT, ask));
-  std::set<Version> aside;
-  for (const auto& one : stat.divergent()) aside.insert(from_wire(one));
+  std::set<Version> came_back;
+  for (const auto& one : stat.came_back()) came_back.insert(from_wire(one));
   while (true) {
     CO_ASSIGN_OR_RETURN(const auto record, co_await fetch_version(links, server, file, version));
     const Version parent = from_wire(record.parent());
-    if (parent >= version || !aside.contains(parent)) co_return parent;
-    version = *aside.lower_bound({parent.epoch, 0});  // Within an epoch there is one line.
+    if (parent >= version || !came_back.contains(parent)) co_return parent;
+    version = *came_back.lower_bound({parent.epoch, 0});  // Within an epoch there is one line.
   }
 }
 
