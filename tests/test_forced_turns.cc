@@ -122,17 +122,19 @@ class ForcedTurns {
 
 void check_runs(bool rots) {
   const uint64_t first = number_from_environment("FIRST", 1);
-  for (uint64_t seed = first; seed < first + number_from_environment("SEEDS", 40); ++seed) {
+  for (uint64_t seed = first; seed < first + number_from_environment("SEEDS", 50); ++seed) {
     ForcedTurns turns(seed, rots);
     turns.play();
     const std::string in_sync = turns.does("until in-sync 200s");
     turns.does("run 70s");
     const std::string pair = turns.does("pair");
-    turns.does("as erin: GET -r /t copy");
+    const std::string got = turns.does("as erin: GET -r /t copy");
     const std::string compared = turns.does("as erin: SYNC --dry-run copy /t");
     turns.does("events lost rescued divergent");
     SCOPED_TRACE(fmt::format("FIRST={}\n{}", seed, turns.story()));
     EXPECT_EQ(in_sync, "");
+    // A damaged file may be left out.
+    EXPECT_THAT(got, testing::ContainsRegex(rots ? "got /t: [5-8] files" : "got /t: 8 files"));
     EXPECT_THAT(compared, HasSubstr(" 0 changes to make"));
     if (!rots) EXPECT_THAT(pair, Not(HasSubstr("lost with a disk")));
   }

@@ -47,7 +47,7 @@ void put_attributes(Message& message, const Attributes& attributes) {
 // Whether its content is in chunks that travel on their own, before the record.
 inline bool is_big(const wire::VersionRecord& record) { return record.chunks_size() > 0 && record.inline_content().empty(); }
 
-inline bool is_outdated(const wire::VersionRecord& record) { return record.has_outdated() ? record.outdated() : record.more_follow(); }
+inline bool is_before_missing(const wire::VersionRecord& record) { return record.has_before_missing() ? record.before_missing() : record.more_follow(); }
 
 // The target has that version now.
 inline bool is_taken(const wire::ApplyOutcome& outcome) {

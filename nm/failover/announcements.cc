@@ -74,8 +74,8 @@ void keep_known_attributes(Catalogue* catalogue, wire::Announced* announced) {
   }
 }
 
-// An outdated version that a rescue has brought is, like a checkpoint, no newer content than
-// the one that is missing. Whether there is any of either.
+// A rescued version from before the one that is missing is, like a checkpoint, no newer content than
+// that one. Whether there is any of either.
 bool count_as_checkpoints(wire::Announced* announced) {
   bool any = false;
   for (wire::AnnounceItem& item : *announced->mutable_items()) {

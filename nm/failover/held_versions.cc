@@ -18,7 +18,7 @@ wire::AnnounceItem as_held(const wire::VersionRecord& version) {
   *item.mutable_parent() = version.parent();
   item.set_size_bytes(version.size_bytes());
   item.set_kind(version.kind());
-  item.set_more_follow(is_outdated(version));
+  item.set_more_follow(is_before_missing(version));
   item.set_held(true);
   if (version.kind() == wire::CHANGE_CHECKPOINT) return item;
   item.set_time_us(version.time_us());

@@ -55,7 +55,7 @@ Task<Result<Version>> newest_content(HeaderPages line, OldContents old) {
     if (page.empty()) co_return newest;
     for (const auto& record : page) {
       if (record.kind() == wire::CHANGE_DELETE || record.kind() == wire::CHANGE_CHECKPOINT) continue;
-      const bool is_old = record.kind() == wire::CHANGE_UNDELETE || is_outdated(record);
+      const bool is_old = record.kind() == wire::CHANGE_UNDELETE || is_before_missing(record);
       if (is_old && old == OldContents::kPassedOver) continue;
       newest = record.trimmed() && old != OldContents::kEvenGone ? Version{} : from_wire(record.version());
     }

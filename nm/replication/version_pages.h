@@ -37,7 +37,7 @@ class HeaderPages {
 };
 
 // The newest content of a line; none: there is none, or it was trimmed.
-// kPassedOver: those of an UNDELETE do not count, nor the outdated ones that a rescue brought.
+// kPassedOver: those of an UNDELETE do not count, nor rescued ones from before a missing version.
 // kEvenGone: a trimmed one counts too, and so a damaged one of a line that lists those.
 enum class OldContents : uint8_t { kCount, kPassedOver, kEvenGone };
 Task<Result<Version>> newest_content(HeaderPages line, OldContents old = OldContents::kCount);

@@ -337,7 +337,7 @@ Result<Task<Result<VersionInfo>>> ClientCalls::put_content(wire::PutRequest& req
   change.more_follow = asker.name_node && request.more_follow();
   if (asker.name_node) change.made_us = request.brought().time_us();
   if (asker.name_node) change.came_from = from_wire(request.brought().came_from());
-  change.outdated = asker.name_node && request.brought().has_outdated() ? request.brought().outdated() : change.more_follow;
+  change.before_missing = asker.name_node && request.brought().has_before_missing() ? request.brought().before_missing() : change.more_follow;
   change.rescued = change.made_us != 0;
   // What comes back from the half that alone had it stays what it was.
   if (auto kind = request.brought().kind();

@@ -11,7 +11,7 @@ inline constexpr uint64_t kRescued = 4;   // Set aside, and came back as a newer
 inline constexpr uint64_t kTrimmed = 8;
 inline constexpr uint64_t kSync = 16;     // Its writer was promised two machines.
 inline constexpr uint64_t kMoreFollow = 32;  // It came back, and a newer one was yet to.
-inline constexpr uint64_t kOutdatedDiffers = 64;  // From kMoreFollow, which else tells both.
+inline constexpr uint64_t kBeforeMissingDiffers = 64;  // From kMoreFollow, which else tells both.
 
 // The same in SQL, where & binds tighter than =. Its partial indexes need the literal text, such as "flags & 8".
 #define IN_LINE "c.flags & 2 = 0"      // Not kAside.
@@ -42,7 +42,7 @@ inline VersionRow change_of(const SqliteStatement& row, int at = 0) {
   change.rescued = flags & kRescued;
   change.sync = flags & kSync;
   change.more_follow = flags & kMoreFollow;
-  change.outdated = change.more_follow != ((flags & kOutdatedDiffers) != 0);
+  change.before_missing = change.more_follow != ((flags & kBeforeMissingDiffers) != 0);
   change.trimmed = flags & kTrimmed;
   change.size_bytes = row.column_uint64(at + 11);
   change.new_bytes = row.column_uint64(at + 12);

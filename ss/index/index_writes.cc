@@ -61,7 +61,7 @@ Status IndexDb::put_changes(std::span<const VersionRow> rows) {
         .bind(row.kind)
         .bind((row.originated ? kOriginated : 0) | (row.aside ? kAside : 0) | (row.trimmed ? kTrimmed : 0) |
               (row.sync ? kSync : 0) | (row.more_follow ? kMoreFollow : 0) |
-              (row.outdated != row.more_follow ? kOutdatedDiffers : 0))
+              (row.before_missing != row.more_follow ? kBeforeMissingDiffers : 0))
         .bind(row.size_bytes)
         .bind(row.new_bytes)
         .bind_text(row.user)

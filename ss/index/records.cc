@@ -78,7 +78,7 @@ VersionRow version_row(const wire::LocalVersion& local) {
   row.trimmed = version.trimmed();
   row.given_up = version.given_up();
   row.more_follow = version.more_follow();
-  row.outdated = is_outdated(version);
+  row.before_missing = is_before_missing(version);
   row.size_bytes = version.size_bytes();
   row.new_bytes = local.new_bytes();
   row.user = version.user();

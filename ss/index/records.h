@@ -56,7 +56,7 @@ struct VersionRow {
   bool sync = false;     // Its writer was promised two machines.
   bool trimmed = false;  // Its content is gone.
   bool more_follow = false;  // It came back, and a newer one was yet to.
-  bool outdated = false;     // It came back, and is older than an announced version that was missing.
+  bool before_missing = false;     // It came back, and is older than an announced version that was missing.
   uint64_t size_bytes = 0;
   uint64_t new_bytes = 0;  // About what a half that has the parent lacks.
   std::string user;

@@ -75,7 +75,7 @@ Result<StoredVersionRef> Changes::append_change(const Change& change, const Head
   if (change.sync) record.set_durability(wire::DURABILITY_SYNC);
   record.set_more_follow(change.more_follow);
   if (change.more_follow) record.set_made_us(change.made_us);
-  if (change.outdated != change.more_follow) record.set_outdated(change.outdated);
+  if (change.before_missing != change.more_follow) record.set_before_missing(change.before_missing);
   if (change.came_from) *record.mutable_came_from() = to_wire(change.came_from);
   if (change.undo_target) *record.mutable_undo_target() = to_wire(change.undo_target);
 

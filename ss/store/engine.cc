@@ -221,7 +221,7 @@ static void put_version(const VersionRow& row, wire::AnnounceItem& item) {
   item.set_bytes(row.new_bytes);
   item.set_size_bytes(row.size_bytes);
   item.set_kind(static_cast<wire::ChangeKind>(row.kind));
-  item.set_more_follow(row.outdated);
+  item.set_more_follow(row.before_missing);
   if (!row.checkpoint()) item.set_time_us(row.time_us);
   put_attributes(item, attributes_of_row(row));
 }

@@ -60,7 +60,7 @@ struct Change {
   bool rescued = false;      // It comes back from the other half.
   int64_t made_us = 0;       // Of what comes back: when it was made there,
   Version came_from{};       // and its number there.
-  bool outdated = false;     // What comes back is older than an announced version that is missing.
+  bool before_missing = false;     // What comes back is older than an announced version that is missing.
   uint32_t kept_bytes = 0;   // Of a PUT: so many at its beginning were the whole of the newest version.
 };
 

@@ -478,7 +478,7 @@ Task<Status> Repair::bring_version(VersionRow row, Attempt* repair, std::map<Lsn
     wire::VersionRecord known = what_the_index_knows(row);
     if (row.sync) known.set_durability(wire::DURABILITY_SYNC);
     known.set_more_follow(row.more_follow);
-    if (row.outdated != row.more_follow) known.set_outdated(row.outdated);
+    if (row.before_missing != row.more_follow) known.set_before_missing(row.before_missing);
     record = in_place_of(row, std::move(known));
     source = "the index, since it has no content";
   }
