@@ -64,6 +64,17 @@ check 'and nothing of the download stays' has_no_part
 exec 9>&-
 wait $terminal
 
+# ---- A single command says why it waits, but only to a terminal.
+mkdir tree
+for name in a b c; do head -c 2M big >"tree/$name"; done
+script -qfec "$bin/understudy --data $cluster --timeout 4s PUT -r tree /tree" screen </dev/null >/dev/null 2>&1 &
+terminal=$!
+understudy --timeout 4s PUT -r tree /unwatched 2>errors
+wait $terminal
+check 'a terminal is told what a command waits for' shown 'waiting: '
+check 'of each reason once' eval '[ -z "$(sed -n "s/.*waiting: //p" screen | sed "s,^/tree/.: ,," | sort | uniq -d)" ]'
+check 'a log file is not told' eval 'grep -q UNAVAILABLE errors && ! grep waiting: errors'
+
 # ---- The terminal's modes. It outlives the shell, as in a login.
 kill -CONT "$(pid_of ss1)" "$(pid_of ss1_backup)"
 rm screen

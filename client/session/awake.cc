@@ -1,5 +1,7 @@
 #include "client/session/awake.h"
 
+#include "common/base/path.h"
+
 namespace understudy::client {
 namespace {
 
@@ -27,6 +29,13 @@ void Awake::tick() {
   now();
   timer_.reset();
   if (watches_ > 0) timer_ = env_.clock.schedule(seen_ + kTick, [this] { tick(); });
+}
+
+void Awake::waits_for(std::string_view reason, const std::string& path) {
+  if (!on_wait_) return;
+  const std::string about = path.empty() ? "" : printable(path) + ": ";
+  if (reason.starts_with(about)) reason.remove_prefix(about.size());
+  if (said_.emplace(reason).second) on_wait_(about + std::string(reason));
 }
 
 Awake::Silence::Silence(Awake* awake, const std::string& who) : awake_(awake) {

@@ -4,7 +4,9 @@
 
 #include <functional>
 #include <optional>
+#include <set>
 #include <string>
+#include <string_view>
 
 #include "common/env/env.h"
 #include "common/env/sync.h"
@@ -25,14 +27,12 @@ class Awake {
   // Stands still over a sleep that fell into a Watch.
   Instant now();
 
-  // Who hears what is waited for, from now on; each thing once.
+  // Who hears what is waited for, from now on. Each reason is told once, with the first path that it holds up.
   void on_wait(std::function<void(std::string)> hears) {
     on_wait_ = std::move(hears);
     said_.clear();
   }
-  void waits_for(const std::string& what) {
-    if (on_wait_ && what != said_) on_wait_(said_ = what);
-  }
+  void waits_for(std::string_view reason, const std::string& path = "");
   // Somebody is asked; said if no answer has come after a second.
   class Silence {
    public:
@@ -70,7 +70,7 @@ class Awake {
   int watches_ = 0;
   std::optional<TimerId> timer_;
   std::function<void(std::string)> on_wait_;
-  std::string said_;
+  std::set<std::string> said_;
 };
 
 // Until `changed` is notified, or `at`. That wakes all who wait for it.

@@ -1,6 +1,5 @@
 #include "client/session/patience.h"
 
-#include "common/base/path.h"
 #include "common/env/wait_until.h"
 #include "common/wire/convert.h"
 #include "common/wire/request_types.h"
@@ -33,7 +32,7 @@ Task<bool> Patience::again(std::string reason, Notifier* news_outliving) {
   }
   if (!told_ && awake_->now() - begun_ > kSilence) {
     told_ = true;
-    awake_->waits_for((what_.empty() ? "" : printable(what_) + ": ") + reason_);
+    awake_->waits_for(reason_, what_);
   }
   Duration pause = backoff_.next();
   if (awake_->now() + pause > until_) co_return false;

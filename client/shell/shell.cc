@@ -43,6 +43,8 @@ class Shell::ForThisCommand {
   ForThisCommand(Shell* shell, const Command& command)
       : shell_(shell), json_(shell->out.json()), quiet_(shell->out.quiet()), session_(shell->session.options()) {
     shell->last_note_.clear();
+    if (shell->mode == Mode::kInteractive || shell->out.console().on_terminal(Console::Stream::kError))
+      shell->session.on_wait([shell](std::string what) { shell->out.note("waiting: " + what); });
     if (command.program.empty()) return;
     auto options = parse_options(command.program);
     if (!options) {
@@ -189,7 +191,6 @@ Task<void> Shell::watch_interrupt(Running* running, std::function<Future<int>()>
 }
 
 Task<Status> Shell::run_interruptible(Command command, std::function<Future<int>()> interrupted) {
-  session.on_wait([this](std::string what) { out.note("waiting: " + what); });
   Running running(env);
   running.tasks.spawn(run_into(&running, std::move(command)));
   running.tasks.spawn(watch_interrupt(&running, std::move(interrupted)));
