@@ -195,7 +195,8 @@ void Catalogue::has_tombstone(ServerId target, const wire::AnnounceItem& item) {
 // No announcement does that for a content whose number is lower than an announced one.
 void Catalogue::renew_row(FileId file, const Server& acting, const wire::AnnounceItem& newest) {
   const auto old = store_->node(file);
-  if (!old || old->pair != acting.pair || !newest_on_other_half(*old) || pair(old->pair)->acting != acting.id || lost().contains(file)) return;
+  if (!old || old->pair != acting.pair || pair(old->pair)->acting != acting.id || lost().contains(file)) return;
+  if (newest.has_version() ? from_wire(newest.version()) != old->announced : !newest_on_other_half(*old)) return;
   Node node = *old;
   node.size_bytes = newest.size_bytes();
   node.announced_by = acting.id;

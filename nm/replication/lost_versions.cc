@@ -115,7 +115,35 @@ Task<Result<bool>> stays_with(ServerLinks* links, std::string holder, Job job, w
 struct RowFate {
   bool lost = false;
   std::optional<wire::AnnounceItem> newest{};
+  Version content{};  // Of which `newest` tells.
 };
+
+// What a row is to tell of the line that ends at that head.
+Task<Result<RowFate>> row_of_line(ServerLinks* links, std::string source, FileId file, wire::MemberStatReply here) {
+  for (Version at = here.deleted() ? Version{} : from_wire(here.head()); at;) {
+    const auto record = co_await fetch_version(links, source, file, at);
+    if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
+    if (!record || from_wire(record->parent()) >= at) break;
+    at = from_wire(record->parent());
+    if (is_checkpoint(*record)) continue;
+    wire::AnnounceItem newest;
+    newest.set_size_bytes(record->size_bytes());
+    newest.set_time_us(record->time_us());
+    put_attributes(newest, attributes_of(*record));
+    co_return RowFate{.newest = std::move(newest), .content = from_wire(record->version())};
+  }
+  co_return RowFate();
+}
+
+// A checkpoint has left the row as it was while that job lasted, and the announcement of its content may have come too late to count.
+Task<Result<RowFate>> row_behind_checkpoint(ServerLinks* links, std::string source, Node file) {
+  const auto here = co_await stat_of(links, source, file.id);
+  if (!here || from_wire(here->head()) != file.announced) co_return RowFate();
+  RowFate fate = (co_await row_of_line(links, source, file.id, *here)).value_or(RowFate());
+  if (!fate.newest || fate.content == file.announced) co_return RowFate();
+  *fate.newest->mutable_version() = to_wire(file.announced);
+  co_return fate;
+}
 
 Task<Result<RowFate>> fate_of_row(ServerLinks* links, std::string source, std::string holder, Job job) {
   auto stat = co_await stat_of(links, source, job.object);
@@ -125,20 +153,8 @@ Task<Result<RowFate>> fate_of_row(ServerLinks* links, std::string source, std::s
     CO_ASSIGN_OR_RETURN(const bool lost, co_await stays_with(links, holder, job, stat.value_or(wire::MemberStatReply())));
     if (lost) co_return RowFate{.lost = true};
   }
-  CO_ASSIGN_OR_RETURN(const auto here, std::move(stat));
-  for (Version at = here.deleted() ? Version{} : from_wire(here.head()); at;) {
-    const auto record = co_await fetch_version(links, source, job.object, at);
-    if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
-    if (!record || from_wire(record->parent()) >= at) break;
-    at = from_wire(record->parent());
-    if (is_checkpoint(*record)) continue;
-    wire::AnnounceItem newest;
-    newest.set_size_bytes(record->size_bytes());
-    newest.set_time_us(record->time_us());
-    put_attributes(newest, attributes_of(*record));
-    co_return RowFate{.newest = std::move(newest)};
-  }
-  co_return RowFate();
+  CO_ASSIGN_OR_RETURN(auto here, std::move(stat));
+  co_return co_await row_of_line(links, source, job.object, std::move(here));
 }
 
 }  // namespace
@@ -158,7 +174,11 @@ Task<Status> end_settled(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
   std::vector<Result<RowFate>> fates(jobs.size());
   std::vector<Task<void>> tasks;
   for (size_t i = 0; i < jobs.size(); ++i) {
-    if (is_still_listed(catalogue, jobs[i])) tasks.push_back(result_into(fate_of_row(links, source, holder, jobs[i]), &fates[i]));
+    if (is_still_listed(catalogue, jobs[i])) {
+      tasks.push_back(result_into(fate_of_row(links, source, holder, jobs[i]), &fates[i]));
+    } else if (const auto node = catalogue->node(jobs[i].object); node && proposer->all_know(kLevelOfRowsAsSeen)) {
+      tasks.push_back(result_into(row_behind_checkpoint(links, source, *node), &fates[i]));
+    }
   }
   co_await side_by_side(&env.executor, std::move(tasks));
   Status all;
