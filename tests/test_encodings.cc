@@ -156,6 +156,17 @@ TEST_F(EncodingsTest, OlderEncodingsTakeWhatIsCertainOrNamed) {
   EXPECT_TRUE(says(write(0, 0, "\xE9"), "not valid UTF-8"));
 }
 
+TEST_F(EncodingsTest, NoWriterTurnsATextIntoBinaryData) {
+  save("One.");
+  EXPECT_TRUE(says(write(0, 0, Bytes("a\0b", 3)), "control character \\x00"));
+  EXPECT_EQ(write(0, 0, "\x01"), "done");
+  EXPECT_EQ(write(0, 0, "Still"), "done");
+  const Bytes older = in("WINDOWS-1252", "Grüße.");
+  save(older);
+  EXPECT_TRUE(says(write(0, 0, "\x01"), "control character \\x01"));
+  EXPECT_EQ(saved(), older);
+}
+
 TEST_F(EncodingsTest, WhatIsNoTextIsNamed) {
   const Bytes zipped("\x1F\x8B\x08\x00\x00\x00\x00\x00\x00\x03\xCB\x48\xCD", 13);
   save(zipped);

@@ -226,6 +226,7 @@ Status EditSessions::insert_line(Session* session, uint64_t word, BytesView type
     return fail(Code::kUnavailable, "too much text is open at this server; try again later");
   }
   ASSIGN_OR_RETURN(const Bytes content, session->style.typed(typed));
+  RETURN_IF_ERROR(session->style.check_stays_text(content));
   RETURN_IF_ERROR(writing.insert(word, content));
   text_bytes_ += writing.size_bytes() - size_before;
   return {};
