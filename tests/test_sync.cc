@@ -195,6 +195,14 @@ TEST_F(SyncTest, KeysOfAClusterAreLeftOut) {
   EXPECT_THAT(does("VIEWFOLDER /t"), Not(HasSubstr("backup")));
 }
 
+TEST_F(SyncTest, WhatAKilledDownloadHasLeftIsNotStored) {
+  file("/in/.understudy-0123456789abcdef.part", "half a film");
+  file("/in/.understudy-notes.part", "somebody's own");
+  EXPECT_THAT(does("SYNC /in /t"), HasSubstr("cdef.part is an unfinished download; left out"));
+  EXPECT_THAT(does("VIEWFOLDER /t"), Not(HasSubstr("cdef.part")));
+  EXPECT_EQ(does("READ /t/.understudy-notes.part"), "somebody's own");
+}
+
 TEST_F(SyncTest, FoldersWithSomeOfAServersNamesAreStored) {
   for (const char* path :
        {"/in/pkg/lock/lock.go", "/in/pkg/store/store.go", "/in/shop/catalogue.db", "/in/shop/lock"})

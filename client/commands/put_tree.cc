@@ -14,6 +14,7 @@
 #include "client/commands/small_files.h"
 #include "client/commands/tree.h"
 #include "client/files/data_folder.h"
+#include "client/files/local_io.h"
 #include "client/files/namesakes.h"
 #include "client/files/quick_check.h"
 
@@ -411,6 +412,10 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
   // A name without a content makes way at the name node, unless somebody is writing it. SYNC replaces any.
   if (there && there->pending && info.kind != FileInfo::Kind::kFile && !options_.replace) there = nullptr;
   std::string local = join_local(folder->local, name);
+  if (info.kind == FileInfo::Kind::kFile && is_temporary_name(name)) {
+    shell_->out.note("note: " + printable_whole(local) + " is an unfinished download; left out");
+    co_return;
+  }
   std::string remote = join_remote(folder->remote, name);
   std::optional<uint32_t> mode;
   if (there && there->info.kind == info.kind) {

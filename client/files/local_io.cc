@@ -161,6 +161,11 @@ void remove_unfinished_files() {
 // A long name leaves no room for an ending, so a temporary name is its own.
 std::string temporary_name(Env& env) { return fmt::format(".understudy-{:016x}.part", env.random.next()); }
 
+bool is_temporary_name(std::string_view name) {
+  constexpr std::string_view kBefore = ".understudy-", kBehind = ".part";
+  return name.size() == kBefore.size() + 16 + kBehind.size() && name.starts_with(kBefore) && name.ends_with(kBehind);
+}
+
 Status by_final_name(Error error, const std::string& temporary, const std::string& name) {
   if (const size_t at = error.message.find(temporary); at != std::string::npos)
     error.message.replace(at, temporary.size(), printable(name));

@@ -89,6 +89,7 @@ Status clear_the_way(Folder& folder, const std::string& name, bool dry_run = fal
 
 // For what gets its real name when it is whole.
 std::string temporary_name(Env& env);
+bool is_temporary_name(std::string_view name);
 // That name is gone by the time that somebody reads of it.
 Status by_final_name(Error error, const std::string& temporary, const std::string& name);
 
