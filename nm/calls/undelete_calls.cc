@@ -261,7 +261,7 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
 // Each half may have what the other one lacks, if the one that deleted it failed right then.
 Task<Result<wire::VersionReply>> NamespaceCalls::bring_back(Node node, std::string acting, std::string other,
                                                             wire::UndeleteFileRequest ask, bool* stays_deleted) {
-  Rescue rescue(&env_.executor, other, catalogue_, links_, [this](const std::string& name) { return failover_->worker(name); });
+  Rescue rescue(&env_.executor, other, catalogue_, proposer_, links_, [this](const std::string& name) { return failover_->worker(name); });
   auto found = co_await rescue.find_deleted(acting, node.id, node.announced);
   if (found && found->version) co_return co_await rescue.undelete(acting, *std::move(found), std::move(ask));
   const bool asked_for = ask.request().client() != 0;  // Else a return that was begun goes on, and waits for room.

@@ -61,7 +61,7 @@ Task<void> AsideCopies::copy(std::string from, std::string to, AsideFiles has, A
 
 Task<void> AsideCopies::copy_file(std::string from, std::string to, FileId file,
                                   std::vector<Version> versions, std::unique_ptr<LineWindow::Share> share) {
-  Rescue rescue(&env_.executor, from, catalogue_, links_, worker_of_);
+  Rescue rescue(&env_.executor, from, catalogue_, proposer_, links_, worker_of_);
   const auto [oldest, newest] = std::ranges::minmax(versions);
   Status went = co_await make_newest(&rescue, from, to, file, oldest, newest);
   bool together = true;  // Until one is big, or fails.

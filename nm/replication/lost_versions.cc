@@ -118,6 +118,14 @@ struct RowFate {
   Version content{};  // Of which `newest` tells.
 };
 
+wire::AnnounceItem row_of(const wire::VersionRecord& record) {
+  wire::AnnounceItem row;
+  row.set_size_bytes(record.size_bytes());
+  row.set_time_us(record.time_us());
+  put_attributes(row, attributes_of(record));
+  return row;
+}
+
 // What a row is to tell of the line that ends at that head.
 Task<Result<RowFate>> row_of_line(ServerLinks* links, std::string source, FileId file, wire::MemberStatReply here) {
   for (Version at = here.deleted() ? Version{} : from_wire(here.head()); at;) {
@@ -126,11 +134,7 @@ Task<Result<RowFate>> row_of_line(ServerLinks* links, std::string source, FileId
     if (!record || from_wire(record->parent()) >= at) break;
     at = from_wire(record->parent());
     if (is_checkpoint(*record)) continue;
-    wire::AnnounceItem newest;
-    newest.set_size_bytes(record->size_bytes());
-    newest.set_time_us(record->time_us());
-    put_attributes(newest, attributes_of(*record));
-    co_return RowFate{.newest = std::move(newest), .content = from_wire(record->version())};
+    co_return RowFate{.newest = row_of(*record), .content = from_wire(record->version())};
   }
   co_return RowFate();
 }
@@ -306,6 +310,33 @@ Status check_hints_fit(Catalogue* catalogue, PairId id, FileId file) {
 
 bool lost_on_both(const wire::MemberStatReply& here, const wire::MemberStatReply& there, Version version) {
   return version && lacks(here, version) && lacks(there, version);
+}
+
+Version known_to_be_missing(Catalogue* catalogue, const Node& file) {
+  const auto lost = catalogue->lost().find(file.id);
+  return std::max(catalogue->lacked_by_acting(file), lost == catalogue->lost().end() ? Version{} : lost->second.version);
+}
+
+Task<Status> note_unannounced_loss(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, Version head, std::string holder,
+                                   wire::VersionRecord damaged) {
+  const FileId file{damaged.file_id()};
+  const auto node = catalogue->node(file);
+  if (!node || from_wire(damaged.version()) <= known_to_be_missing(catalogue, *node) || !proposer->all_know(kLevelOfRowsAsSeen)) co_return Status{};
+  // A write that was announced before the look at the row shows here; a later one keeps the command from counting, or ends the loss.
+  CO_ASSIGN_OR_RETURN(const auto here, co_await stat_of(links, source, file));
+  if (from_wire(here.head()) != head) co_return fail(Code::kConflict, "the file has changed at " + source);
+  wire::Command command;
+  command.mutable_jobs_done()->set_target(source);
+  command.mutable_jobs_done()->set_lost_disk(holder);
+  auto* item = command.mutable_jobs_done()->add_items();
+  item->set_object_id(number(file));
+  *item->mutable_to() = damaged.version();
+  item->set_lost(true);
+  *item->mutable_newest() = row_of(damaged);
+  *item->mutable_newest()->mutable_version() = to_wire(node->announced);
+  const auto noted = co_await proposer->propose(std::move(command));
+  if (!noted || noted->count() == 0) co_return fail(Code::kUnavailable, "a loss on " + holder + " is yet to be noted");
+  co_return Status{};
 }
 
 Task<Status> tell_damaged(Catalogue* catalogue, Proposer* proposer, std::string source, Job job, wire::MemberStatReply left) {

@@ -16,6 +16,7 @@ namespace understudy {
 
 class Catalogue;
 struct Job;
+struct Node;
 
 // Adds the end of that job's versions to the JobsDone of `command`.
 wire::JobDone* end_versions(const Job& job, wire::Command* command);
@@ -40,6 +41,14 @@ Status check_hints_fit(Catalogue* catalogue, PairId pair, FileId file);
 
 // Whether neither half has it any more, nor had it in the line of its head.
 bool lost_on_both(const wire::MemberStatReply& here, const wire::MemberStatReply& there, Version version);
+
+// The newest version of the file that its acting primary lacks, or that is lost, as far as the log knows; or none.
+Version known_to_be_missing(Catalogue* catalogue, const Node& file);
+
+// `damaged` would have followed `head` at `source`, which acts, but `holder` cannot give it. If it was never announced, it counts as lost from now on,
+// as an announced one does when its job ends. CONFLICT, UNAVAILABLE: the file has changed meanwhile.
+Task<Status> note_unannounced_loss(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, Version head, std::string holder,
+                                   wire::VersionRecord damaged);
 
 // That version was on `source` only, which acts, and is damaged where it stood; `left` is what it has.
 Task<Status> tell_damaged(Catalogue* catalogue, Proposer* proposer, std::string source, Job job, wire::MemberStatReply left);

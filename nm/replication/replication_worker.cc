@@ -285,7 +285,7 @@ Duration ReplicationWorker::shortest_trip(const std::string& server) const {
 
 // The jobs that can go on. An old copy that has to wait is in no other job's way.
 Task<std::vector<Job>> ReplicationWorker::without_needed_copies(std::vector<Job> jobs) {
-  Rescue rescue(&env_.executor, target_, catalogue_, links_, worker_of_);
+  Rescue rescue(&env_.executor, target_, catalogue_, proposer_, links_, worker_of_);
   std::vector<Job> rest;
   for (const Job& job : jobs) {
     const RefusedJobs::Attempt began = attempt();
@@ -558,7 +558,7 @@ Task<void> ReplicationWorker::offer_again(wire::Command told) {
 
 // What only the target has behind `keep`. No comparison has found it if the file was deleted on both halves then.
 Task<Status> ReplicationWorker::set_aside(std::string source, FileId file, Version keep, Version head) {
-  Rescue rescue(&env_.executor, target_, catalogue_, links_, worker_of_);
+  Rescue rescue(&env_.executor, target_, catalogue_, proposer_, links_, worker_of_);
   // The job does not wait for room there: the next comparison tries again.
   if (catalogue_->node(file) || catalogue_->deleted_node(file)) {
     const Status kept = co_await rescue.keep_all_beside(std::move(source), {file, keep, head, {}});

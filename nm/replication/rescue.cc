@@ -8,6 +8,7 @@
 #include "common/base/recovered.h"
 #include "common/wire/chunk_carrier.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/replication/lost_versions.h"
 
 namespace understudy {
 namespace {
@@ -49,6 +50,11 @@ Fate fate_of(const wire::VersionRecord& version, Version as) {
   Fate fate{.as = as};
   if (version.kind() == wire::CHANGE_CHECKPOINT) fate.tag = fate.kept_as = version.tag();
   return fate;
+}
+
+const wire::VersionRecord* last_content(const std::vector<const wire::VersionRecord*>& headers) {
+  const auto last = std::find_if(headers.rbegin(), headers.rend(), [](const auto* header) { return !is_checkpoint(*header); });
+  return last == headers.rend() ? nullptr : *last;
 }
 
 Fate damaged_fate(const wire::VersionRecord& version) { return {.tag = fate_of(version, {}).tag, .damaged = true}; }
@@ -229,20 +235,19 @@ Task<Status> Rescue::name_overtaken(std::string source, Node node, Version head,
 Task<Status> Rescue::bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
                            bool damage_may_pass) {
   Headers to_come = yet_to_come(*versions, plan);
+  const wire::VersionRecord* newest = last_content(to_come);
   CO_RETURN_IF_ERROR(co_await get_ready(source, node.id, &to_come, damage_may_pass));
+  if (newest != last_content(to_come) && !newest->trimmed())
+    CO_RETURN_IF_ERROR(co_await note_unannounced_loss(catalogue_, proposer_, links_, source, head, target_, *newest));
   Line line{.source = source, .node = node, .head = head, .plan = plan};
   for (size_t i = 0; i < versions->size(); ++i) {
     if (plan.came[i]) line.came[from_wire((*versions)[i].version())] = plan.came[i];
   }
-  for (const wire::VersionRecord* header : to_come) {
-    if (!is_checkpoint(*header)) line.last = from_wire(header->version());
-  }
+  if (const wire::VersionRecord* last = last_content(to_come)) line.last = from_wire(last->version());
   // The one that was to overtake may have turned out to be damaged.
   const bool too_old = plan.onto == RescuePlan::Onto::kOvertaken && line.last < from_wire(plan.overtaken->version());
   if (to_come.empty() || too_old) co_return Status{};
-  const auto lost = catalogue_->lost().find(node.id);
-  const Version announced = std::max(catalogue_->lacked_by_acting(node), lost == catalogue_->lost().end() ? Version{} : lost->second.version);
-  if (announced) line.missing = content_of(*versions, announced);
+  if (const Version announced = known_to_be_missing(catalogue_, node)) line.missing = content_of(*versions, announced);
   if (plan.overtaken) CO_RETURN_IF_ERROR(co_await name_overtaken(source, node, head, std::move(plan)));
   for (std::span left(to_come); !left.empty();) {
     size_t damaged = 0;
@@ -289,6 +294,8 @@ Task<Status> Rescue::pass_damaged(Line* line, std::span<const wire::VersionRecor
         is_checkpoint(*next) && std::ranges::all_of(damaged.subspan(i + 1), [](const auto* later) { return is_checkpoint(*later); });
     Result<wire::VersionRecord> content = *next;
     if (!named) content = co_await content_at(links_, line->source, file, line->head);
+    // What the file holds there may be damaged too.
+    if (!content && is_beyond_reach(content.error(), /*damage_may_pass=*/false)) content = *next;
     if (!content) co_return std::unexpected(content.error());
     wire::VersionRecord record = in_place_of(*damaged[i], *std::move(content), /*stands_in=*/!named);
     if (std::exchange(line->plan.onto, RescuePlan::Onto::kItsParent) == RescuePlan::Onto::kTombstone) record.set_kind(wire::CHANGE_UNDELETE);

@@ -30,8 +30,8 @@ class Rescue {
   using WorkerOf = ReplicationWorker::WorkerOf;
 
   // All pointers outlive it. `target`: the returning half.
-  Rescue(Executor* executor, std::string target, Catalogue* catalogue, ServerLinks* links, WorkerOf worker_of)
-      : executor_(executor), target_(std::move(target)), catalogue_(catalogue), links_(links), worker_of_(std::move(worker_of)) {}
+  Rescue(Executor* executor, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, WorkerOf worker_of)
+      : executor_(executor), target_(std::move(target)), catalogue_(catalogue), proposer_(proposer), links_(links), worker_of_(std::move(worker_of)) {}
 
   struct Ahead {
     FileId file = kNoFile;
@@ -108,6 +108,7 @@ class Rescue {
   Executor* executor_;
   std::string target_;
   Catalogue* catalogue_;
+  Proposer* proposer_;
   ServerLinks* links_;
   WorkerOf worker_of_;
   Fates fates_;

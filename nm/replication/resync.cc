@@ -67,7 +67,7 @@ Resync::Resync(Env& env, std::string target, Catalogue* catalogue, Proposer* pro
       links_(links),
       worker_(worker_of(target_)),
       worker_of_(worker_of),
-      rescue_(&env.executor, target_, catalogue, links, worker_of),
+      rescue_(&env.executor, target_, catalogue, proposer, links, worker_of),
       told_(told) {}
 
 Task<Status> Resync::run() {
@@ -362,7 +362,7 @@ std::optional<Rescue::Ahead> Resync::lost_of_deleted(FileId id, const HalfView& 
 // A full disk does not hold the return up for them.
 Task<Status> Resync::keep_for_undelete(std::string source, std::vector<Rescue::Ahead> files) {
   for (const Rescue::Ahead& file : files) {
-    Rescue rescue(&env_.executor, target_, catalogue_, links_, worker_of_);
+    Rescue rescue(&env_.executor, target_, catalogue_, proposer_, links_, worker_of_);
     const Status kept = co_await rescue.keep_all_beside(source, file);
     if (!kept && kept.error().code == Code::kUnavailable && rescue.no_room() == kNoFile) co_return kept;
     if (!kept) log_warning("kept on " + target_ + " only: " + kept.error().to_string());
