@@ -215,6 +215,19 @@ TEST_F(ChangedPartsTest, ATouchedFileTravelsNeitherWay) {
   }
 }
 
+TEST_F(ChangedPartsTest, NoHalfReadsATouchedFileBecauseItsClientIsSlow) {
+  const Bytes content = some_bytes(1, 900'000);
+  store(content);
+  const auto reads = [&] {
+    const int64_t before = answers_[wire::READ];
+    carried_onto(content, content);
+    return answers_[wire::READ] - before;
+  };
+  const int64_t quick = reads();
+  disk().set_latency({10us, 10us}, {10us, 10us}, {300ms, 300ms});
+  EXPECT_EQ(reads(), quick);
+}
+
 TEST_F(ChangedPartsTest, AFileWithAnotherModeIsNotReadAnywhere) {
   const Bytes content = some_bytes(1, 8 * kMiB);
   store(content);

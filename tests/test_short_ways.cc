@@ -190,6 +190,25 @@ TEST_F(ShortWays, SmallFoldersAtTwoPairsAreFetchedByPaths) {
     EXPECT_EQ(world_.host("alice").disk.peek(fmt::format("/out/{}/x/f", n)), std::to_string(n));
 }
 
+TEST_F(ShortWays, OneGetOfManyFilesAsksEachAtItsPair) {
+  constexpr int kFiles = 400;
+  start();
+  cluster_.start("ss2");
+  world_.run_for(5s);
+  perform("CREATEFOLDER /t");
+  for (int pair = 1; pair <= 2; ++pair) {
+    for (int n = pair; n <= kFiles; n += 2)
+      world_.host("alice").disk.put(fmt::format("/in{}/{}", pair, n), "x");
+    perform(fmt::format("SETPLACE /t ss{}", pair));
+    perform(fmt::format("PUT -r /in{} /t", pair));
+  }
+  world_.run_for(2s);
+  std::string line = "GET";
+  for (int n = 1; n <= kFiles; ++n) line += fmt::format(" /t/{}", n);
+  perform(line + " /in1");
+  EXPECT_GT(by_name_, kFiles * 4 / 5);
+}
+
 TEST_F(ShortWays, ATreeIsReadByPathsAsFarAsOneMay) {
   start();
   ASSERT_TRUE(cluster_.add_users({"bob"}));

@@ -68,7 +68,8 @@ Task<Status> put_given(Shell* shell, GivenFile file, Progress progress) {
 Task<Status> get_given(Shell* shell, GivenFile file, Progress progress) {
   DownloadOptions options;
   options.progress = std::move(progress);
-  return get_file(shell, std::move(file.remote), std::move(file.local), std::move(options));
+  const auto expected = shell->session.expect_at(file.remote, std::move(file.pair));
+  co_return co_await get_file(shell, std::move(file.remote), std::move(file.local), std::move(options));
 }
 
 using ByName = std::map<std::string, std::string>;

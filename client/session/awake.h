@@ -27,7 +27,8 @@ class Awake {
   // Stands still over a sleep that fell into a Watch.
   Instant now();
 
-  // Who hears what is waited for, from now on. Each reason is told once, with the first path that it holds up.
+  // Who hears what is waited for, from now on. Each reason is told once, with the first path that it holds
+  // up.
   void on_wait(std::function<void(std::string)> hears) {
     on_wait_ = std::move(hears);
     said_.clear();

@@ -13,6 +13,7 @@
 namespace understudy::client {
 namespace {
 
+constexpr uint64_t kBegunAgainBytesMax = 16 << 20;
 // How often it begins anew before it gives up.
 constexpr int kRestartsMax = 5;
 constexpr uint64_t kComparedMin = 512;  // Less travels sooner than it is compared.
@@ -178,8 +179,8 @@ Task<Status> fetch_rest(Session* session, ChunkHasher* hasher, Window* window,
 
 // A server keeps a version for two minutes after each piece; the sink may take longer than that.
 Task<void> Session::keep_pinned(std::string path, ReadWant want, std::string asked) {
-  for (Duration pause = std::chrono::milliseconds(200);; pause = kSignOfLifeEvery, asked.clear()) {
-    co_await sleep_for(env_, pause);
+  for (;; asked.clear()) {
+    co_await sleep_for(env_, asked.empty() ? kSignOfLifeEvery : std::chrono::milliseconds(200));
     const auto location = co_await locations_.follow(&path, number(want.file), wire::RIGHT_READ);
     if (!location) continue;
     wire::ReadRequest request;
@@ -248,8 +249,13 @@ Task<Result<ReadAnswer>> Session::download(std::string path, DownloadOptions opt
     if (options.size) options.size(to - from);
     uint64_t got = range_size(*start);
     TaskGroup keeping(env_.executor);
-    if (got < to - from)
-      keeping.spawn(keep_pinned(path, {from + got, 1, start->version, start->file}, start->server));
+    if (got < to - from) {
+      // Telling the other half costs it a read. A small local file is rather begun again if that half lacks
+      // the version.
+      const bool is_cheap = first.listed && !options.version && to <= kBegunAgainBytesMax;
+      keeping.spawn(
+          keep_pinned(path, {from + got, 1, start->version, start->file}, is_cheap ? "" : start->server));
+    }
     Status status;
     if (got > 0) {
       auto writing = write_range(&*start, sink);

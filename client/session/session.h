@@ -210,7 +210,7 @@ class Session {
   Task<Result<wire::VersionReply>> upload(std::string path, Source* source, UploadOptions options);
   Task<Result<ReadAnswer>> download(std::string path, DownloadOptions options, Sink* sink);
   // Until it is cancelled, retention leaves that version of that file on both halves: either may have to go on with it.
-  // `asked`: the one that has just answered.
+  // `asked`: the one that has just answered. If one is named, the other hears of it soon.
   Task<void> keep_pinned(std::string path, ReadWant want, std::string asked);
   // As read(), with the bytes of what the sink replaces if those are the same.
   Task<Result<ReadAnswer>> read_unless_same(std::string path, ReadWant want, Sink* sink);

@@ -271,7 +271,8 @@ Result<Bytes> TextStyle::typed(BytesView text) const {
 
 Status TextStyle::check_stays_text(BytesView typed) const {
   const bool eight_bit = eight_bit_ || named_ != nullptr || !is_valid_utf8(typed);
-  const auto control = std::ranges::find_if(typed, [=](char c) { return c == 0 || (eight_bit && understudy::is_binary(c)); });
+  const auto control =
+      std::ranges::find_if(typed, [=](char c) { return c == 0 || (eight_bit && understudy::is_binary(c)); });
   if (control == typed.end()) return {};
   return fail(Code::kInvalid, "the control character " + printable(BytesView(&*control, 1)) +
                                   " would make the file binary data; leave it out, and give lines in UTF-8");

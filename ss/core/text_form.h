@@ -98,7 +98,8 @@ class TextStyle {
   Status say(const std::string& encoding);
   // What was typed, in UTF-8, with the file's own ends of lines. INVALID: it has no place in the file.
   Result<Bytes> typed(BytesView text) const;
-  // INVALID if the file would count as binary data with what was typed, so that nobody could edit it any more.
+  // INVALID if the file would count as binary data with what was typed, so that nobody could edit it any
+  // more.
   Status check_stays_text(BytesView typed) const;
   // The file's bytes for a text in UTF-8, and the other way; of an 8-bit encoding that nobody named both are
   // the bytes as they stand.

@@ -56,7 +56,7 @@ Result<PlacedFolder> Versions::folder_below(FileId top, std::string_view way) {
 Result<FileId> Versions::file_named(FileId folder, std::string_view name) {
   ASSIGN_OR_RETURN(auto object, core_.index().file_named(folder, name));
   if (object && object->head && !object->head->deleted()) return object->id;
-  return fail(Code::kNotFound, "no file of that name in " + name_of(folder) + " here");
+  return fail(Code::kNotFound, "no file has that name here");
 }
 
 Task<Result<ChunkRefs>> Versions::chunks(FileId file, Version version) {
