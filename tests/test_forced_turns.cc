@@ -28,6 +28,20 @@ class ForcedTurns {
   }
   const std::string& story() const { return story_; }
 
+  // Files that neither have what was written last nor say so. SYNC --back would replace its last copy.
+  std::vector<std::string> silently_older() {
+    std::vector<std::string> paths;
+    const std::string events = does("events lost rescued divergent");
+    for (const auto& [path, written] : last_written_) {
+      // Nobody knows of a record that has rotted before it was announced or indexed.
+      if (rots_ && !events.contains(path + ": " + written.version + " ")) continue;
+      const std::string read = does("as frank: READ " + path);
+      if (read.contains(written.mark) || read.contains("CORRUPT")) continue;
+      if (!does("as frank: INFO " + path).contains("was lost on")) paths.push_back(path);
+    }
+    return paths;
+  }
+
   void play() {
     does(random_.one_in(2) ? "start nm" : "start nm --hints off");
     for (const char* line :
@@ -55,9 +69,12 @@ class ForcedTurns {
     const std::string path = fmt::format("/t/f{}", file), mark = fmt::format("text{:03}", ++changes_);
     const std::string text = mark + std::string(changes_, 'x');  // No two have one size.
     const uint64_t kind = random_.below(with_name_node ? 13 : 12);
+    if (kind < 7 || kind >= 11) last_written_.erase(path);
     if (kind < 7) {
-      does(kind < 5 ? fmt::format("as alice: PUT - {} < {}", path, text)
-                    : fmt::format("as alice: APPEND {} {}", path, text));
+      const std::string answer = does(kind < 5 ? fmt::format("as alice: PUT - {} < {}", path, text)
+                                               : fmt::format("as alice: APPEND {} {}", path, text));
+      if (const size_t at = answer.rfind(", version "); at != std::string::npos)
+        last_written_[path] = {mark, answer.substr(at + 2, answer.find(',', at + 2) - at - 2)};
       written_[acting_].push_back(mark);
     } else if (kind < 11) {
       does(fmt::format("as alice: CHECKPOINT {} tag{}", path, changes_));
@@ -117,6 +134,10 @@ class ForcedTurns {
   std::string story_;
   std::string acting_ = "ss1", away_ = "ss1_backup";
   std::map<std::string, std::vector<std::string>> written_;
+  struct Written {
+    std::string mark, version;
+  };
+  std::map<std::string, Written> last_written_;  // By path, unless something else has changed the file since.
   size_t changes_ = 0;
 };
 
@@ -130,9 +151,10 @@ void check_runs(bool rots) {
     const std::string pair = turns.does("pair");
     const std::string got = turns.does("as erin: GET -r /t copy");
     const std::string compared = turns.does("as erin: SYNC --dry-run copy /t");
-    turns.does("events lost rescued divergent");
+    const std::vector<std::string> older = turns.silently_older();
     SCOPED_TRACE(fmt::format("FIRST={}\n{}", seed, turns.story()));
     EXPECT_EQ(in_sync, "");
+    EXPECT_THAT(older, testing::IsEmpty());
     // A damaged file may be left out.
     EXPECT_THAT(got, testing::ContainsRegex(rots ? "got /t: [5-8] files" : "got /t: 8 files"));
     EXPECT_THAT(compared, HasSubstr(" 0 changes to make"));
