@@ -61,6 +61,7 @@ class DropHints;
 class DropPair;
 class InitCluster;
 class JobDone;
+class NewJob;
 class JobsDone;
 class MemberFailed;
 class MemberInSync;
@@ -646,7 +647,7 @@ class Catalogue {
   void add_jobs(const wire::AddJobs& command, Change& change);
   void announce_item(const Server& server, const Pair& pair, const wire::AnnounceItem& item, const Change& change, const wire::Announced& command);
   bool keeps_row(const Node& file, bool by_checkpoint);
-  bool announce_lost(const Server& acting, const std::string& holder, const wire::JobDone& item, const Change& change);
+  bool announce_late(const Server& acting, const wire::NewJob& job);
   void renew_row(FileId file, const Server& acting, const wire::AnnounceItem& newest);
   void has_tombstone(ServerId target, const wire::AnnounceItem& item);
   // hints.cc

@@ -205,24 +205,6 @@ void Catalogue::renew_row(FileId file, const Server& acting, const wire::Announc
   store_->update_node(*old, node);
 }
 
-// The row comes to be as if that version had been announced before it was lost. False: something else was announced first.
-bool Catalogue::announce_lost(const Server& acting, const std::string& holder, const wire::JobDone& item, const Change& change) {
-  const auto old = store_->node(FileId{item.object_id()});
-  const Server* announcer = store_->server_named(holder);
-  if (!old || announcer == nullptr || old->pair != acting.pair || pair(old->pair)->acting != acting.id) return false;
-  if (old->announced != from_wire(item.newest().version())) return false;
-  Node node = *old;
-  if (node.state == NodeState::kPending) node.state = NodeState::kLive;
-  node.announced = std::max(node.announced, from_wire(item.to()));
-  node.announced_by = announcer->id;
-  node.announced_lsn = kNoLsn;
-  node.size_bytes = item.newest().size_bytes();
-  note_attributes(node, item.newest());
-  store_->update_node(*old, node);
-  store_->put_lost(node.id, {node.pair, from_wire(item.to()), holder, change.now_us});
-  return true;
-}
-
 void Catalogue::jobs_done(const wire::JobsDone& command, Change& change) {
   Server* target = store_->server_named(command.target());
   if (!target) return change.refuse(Code::kNotFound, command.target() + ": no such server");
@@ -230,10 +212,6 @@ void Catalogue::jobs_done(const wire::JobsDone& command, Change& change) {
   uint64_t gone = 0;
   for (const auto& item : command.items()) {
     const FileId file{item.object_id()};
-    if (item.lost() && item.newest().has_version()) {
-      gone += announce_lost(*target, command.lost_disk(), item, change);
-      continue;
-    }
     auto node = item.lost() ? store_->node(file) : std::nullopt;
     if (node && (node->announced <= from_wire(item.to()) || item.only_checkpoints_since())) {
       store_->put_lost(file, {node->pair, from_wire(item.to()), command.lost_disk(), change.now_us});
@@ -276,6 +254,22 @@ bool Catalogue::job_done(ServerId target, const wire::JobDone& item) {
   return false;
 }
 
+// The row comes to be as if the other half had announced that version before it failed. False: something else came first.
+bool Catalogue::announce_late(const Server& acting, const wire::NewJob& job) {
+  const auto old = store_->node(FileId{job.object_id()});
+  if (!old || old->pair != acting.pair || pair(old->pair)->acting != acting.id) return false;
+  if (old->announced != from_wire(job.unannounced().version())) return false;
+  Node node = *old;
+  if (node.state == NodeState::kPending) node.state = NodeState::kLive;
+  node.announced = std::max(node.announced, from_wire(job.to()));
+  node.announced_by = pair(old->pair)->other_half(acting.id);
+  node.announced_lsn = kNoLsn;
+  node.size_bytes = job.unannounced().size_bytes();
+  note_attributes(node, job.unannounced());
+  store_->update_node(*old, node);
+  return true;
+}
+
 void Catalogue::add_jobs(const wire::AddJobs& command, Change& change) {
   Server* target = store_->server_named(command.target());
   if (!target) return change.refuse(Code::kNotFound, command.target() + ": no such server");
@@ -297,6 +291,7 @@ void Catalogue::add_jobs(const wire::AddJobs& command, Change& change) {
     FileId object{item.object_id()};
     if (kind != JobKind::kDelete && !store_->node(object)) continue;  // Removed meanwhile, with a job of its own.
     if (!store_->places().empty() && item.has_to() && is_elsewhere(object, target->pair)) continue;  // It moved away meanwhile.
+    if (item.has_unannounced() && !announce_late(*target, item)) continue;
     queue({.target = target->id,
            .object = object,
            .sequence = places[item.object_id()],

@@ -34,7 +34,7 @@ inline constexpr uint32_t kLevelOfMovesInto = 15;        // MoveNode.only_into.
 inline constexpr uint32_t kLevelOfSparedDeleted = 16;    // ForgetDeleted.after_us.
 inline constexpr uint32_t kLevelOfSameNodes = 16;        // SetOwner.top, RemoveIntent.only_id.
 inline constexpr uint32_t kLevelOfRenewedRows = 17;      // JobDone.newest.
-inline constexpr uint32_t kLevelOfRowsAsSeen = 18;       // JobDone.newest.version.
+inline constexpr uint32_t kLevelOfRowsAsSeen = 18;       // JobDone.newest.version, NewJob.unannounced.
 inline constexpr uint32_t kCommandLevel = kLevelOfRowsAsSeen;
 
 }  // namespace understudy

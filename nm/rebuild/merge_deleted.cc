@@ -19,6 +19,8 @@ bool CatalogueRebuild::forgotten(const Node& node, const std::vector<Seen>& all)
     return members_[seen.server].pair != node.pair && from_wire(seen.object.head());
   });
   if (node.kind == NodeKind::kFile && moved) return false;
+  // Or no version is left of it, and its name is to say so.
+  if (store_->lost.contains(node.id)) return false;
   // Or it is still to be rescued from the half that had it alone.
   if (node.kind == NodeKind::kFile && uncompared_.contains(node.announced_by)) return false;
   return std::ranges::any_of(whole_, [&](const std::string& name) {

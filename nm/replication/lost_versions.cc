@@ -317,25 +317,31 @@ Version known_to_be_missing(Catalogue* catalogue, const Node& file) {
   return std::max(catalogue->lacked_by_acting(file), lost == catalogue->lost().end() ? Version{} : lost->second.version);
 }
 
-Task<Status> note_unannounced_loss(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, Version head, std::string holder,
-                                   wire::VersionRecord damaged) {
+Task<Status> announce_damaged(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, Version common, Version head,
+                              wire::VersionRecord damaged) {
   const FileId file{damaged.file_id()};
+  const auto is_due = [&](const std::optional<Node>& node) {
+    const Server* acting = catalogue->server(source);
+    return node && acting != nullptr && node->pair == acting->pair && from_wire(damaged.version()) > known_to_be_missing(catalogue, *node);
+  };
   const auto node = catalogue->node(file);
-  if (!node || from_wire(damaged.version()) <= known_to_be_missing(catalogue, *node) || !proposer->all_know(kLevelOfRowsAsSeen)) co_return Status{};
-  // A write that was announced before the look at the row shows here; a later one keeps the command from counting, or ends the loss.
+  if (!is_due(node) || !proposer->all_know(kLevelOfRowsAsSeen)) co_return Status{};
+  // A write that was announced before the look at the row shows here. A later one keeps the job from being queued, or takes the row.
   CO_ASSIGN_OR_RETURN(const auto here, co_await stat_of(links, source, file));
   if (from_wire(here.head()) != head) co_return fail(Code::kConflict, "the file has changed at " + source);
-  wire::Command command;
-  command.mutable_jobs_done()->set_target(source);
-  command.mutable_jobs_done()->set_lost_disk(holder);
-  auto* item = command.mutable_jobs_done()->add_items();
-  item->set_object_id(number(file));
-  *item->mutable_to() = damaged.version();
-  item->set_lost(true);
-  *item->mutable_newest() = row_of(damaged);
-  *item->mutable_newest()->mutable_version() = to_wire(node->announced);
-  const auto noted = co_await proposer->propose(std::move(command));
-  if (!noted || noted->count() == 0) co_return fail(Code::kUnavailable, "a loss on " + holder + " is yet to be noted");
+  NewJobs jobs;
+  wire::NewJob* job = jobs.Add();
+  job->set_object_id(number(file));
+  job->set_kind(common ? wire::JOB_WRITE : wire::JOB_CREATE);
+  *job->mutable_from() = to_wire(common);
+  *job->mutable_to() = damaged.version();
+  job->set_bytes(damaged.size_bytes());
+  *job->mutable_unannounced() = row_of(damaged);
+  *job->mutable_unannounced()->mutable_version() = to_wire(node->announced);
+  const Status queued = co_await queue_jobs(proposer, source, std::move(jobs));
+  if (!queued) co_return fail(Code::kUnavailable, queued.error().message);
+  const auto now = catalogue->node(file);
+  if (is_due(now) && now->announced != node->announced) co_return fail(Code::kUnavailable, "a file has changed during its rescue");
   co_return Status{};
 }
 
