@@ -53,6 +53,9 @@ check 'a user is added' env UNDERSTUDY_NEW_PASSWORD=$secret "$cli" --nm "$at" --
 check 'logs in' env UNDERSTUDY_PASSWORD=$secret "$cli" --nm "$at" LOGIN ann
 check 'and is known the next time' is_ann
 check 'by a file that is their own' [ "$(stat -c %a "$kept")" = 600 ]
+mkdir -p "$folder/blocked/understudy/credentials.lock"
+refused 'a log-in that cannot be saved is no success' 1 '^error: INVALID: the log-in is not kept' \
+  env XDG_CONFIG_HOME="$folder/blocked" UNDERSTUDY_PASSWORD=$secret "$cli" --nm "$at" --ca "$cluster/nm1/ca.pem" LOGIN ann
 chmod 644 "$kept"
 check 'whose mode is mended' eval 'is_ann && [ "$(stat -c %a "$kept")" = 600 ]'
 cp "$kept" "$folder/stolen"

@@ -83,7 +83,13 @@ Task<Status> run_login(Shell* shell, Command command) {
   auto entering = shell->session.login(user, std::move(password));
   CO_RETURN_IF_ERROR(co_await entering);
   // Only here: a password that is given for one command makes nobody else of whoever comes next.
-  if (auto* keeper = shell->session.options().keeper) keeper->choose(shell->session.options().user);
+  auto* keeper = shell->session.options().keeper;
+  if (keeper != nullptr) keeper->choose(shell->session.options().user);
+  if (const Status kept = keeper == nullptr ? Status() : keeper->last_choice(); !kept) {
+    if (shell->mode == Shell::Mode::kOneShot)
+      co_return fail(Code::kInvalid, "the log-in is not kept: " + kept.error().message + "; mend that, or give --user to each command");
+    shell->out.note("note: the log-in ends with this program: " + kept.error().message);
+  }
   shell->out.done("logged in as " + user, Json().text("user", user));
   co_return Status{};
 }

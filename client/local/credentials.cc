@@ -104,25 +104,28 @@ Result<Login> Credentials::find(const std::string& user) {
   return login;
 }
 
-void Credentials::rewrite(const std::function<void(std::vector<Entry>&)>& change) {
-  if (file_.empty()) return;
+Status Credentials::rewrite(const std::function<void(std::vector<Entry>&)>& change) {
+  if (file_.empty()) return fail(Code::kInvalid, "HOME is not set");
   if (data_.empty()) make_folders_above(file_);
   int lock = open((file_ + ".lock").c_str(), O_RDWR | O_CREAT | O_CLOEXEC | O_NOFOLLOW, 0600);
-  if (lock < 0) return;
+  if (lock < 0) return fail(Code::kInvalid, file_ + ".lock cannot be written: " + std::strerror(errno));
   flock(lock, LOCK_EX);
-  if (auto entries = read()) {
+  auto entries = read();
+  Status written = entries ? Status() : std::unexpected(entries.error());
+  if (entries) {
     change(*entries);
     std::string text;
     for (const Entry& entry : *entries) {
       text += entry.cluster + " " + entry.user + " " + entry.token + (entry.chosen.empty() ? "" : " chosen") + "\n";
     }
-    (void)replace_text(file_, text, 0600);
+    written = replace_text(file_, text, 0600);
   }
   close(lock);
+  return written;
 }
 
 void Credentials::keep(const std::string& user, const Bytes& token) {
-  rewrite([&](std::vector<Entry>& entries) {
+  (void)rewrite([&](std::vector<Entry>& entries) {
     Entry kept{cluster_, user, base64(token), ""};
     std::erase_if(entries, [&](const Entry& entry) {
       const bool same = entry.cluster == cluster_ && entry.user == user;
@@ -141,7 +144,7 @@ Bytes Credentials::kept(const std::string& user) {
 }
 
 void Credentials::choose(const std::string& user) {
-  rewrite([&](std::vector<Entry>& entries) {
+  last_choice_ = rewrite([&](std::vector<Entry>& entries) {
     std::erase_if(entries, [&](const Entry& entry) { return entry.cluster == cluster_ && entry.user == kNobody; });
     for (Entry& entry : entries) {
       if (entry.cluster == cluster_) entry.chosen = entry.user == user ? "chosen" : "";
@@ -151,7 +154,7 @@ void Credentials::choose(const std::string& user) {
 }
 
 void Credentials::forget(const std::string& user) {
-  rewrite([&](std::vector<Entry>& entries) {
+  (void)rewrite([&](std::vector<Entry>& entries) {
     std::erase_if(entries, [&](const Entry& entry) { return entry.cluster == cluster_ && (entry.user == user || entry.user == kNobody); });
     if (!data_.empty() || user != found_) return;
     // Whoever leaves is nobody then, not the administrator who was here before.

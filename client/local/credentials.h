@@ -38,6 +38,7 @@ class Credentials final : public TokenKeeper {
   void keep(const std::string& user, const Bytes& token) override;
   Bytes kept(const std::string& user) override;
   void choose(const std::string& user) override;
+  Status last_choice() const override { return last_choice_; }
   void password_changed(const std::string& user) override;
   void forget(const std::string& user) override;
 
@@ -49,13 +50,14 @@ class Credentials final : public TokenKeeper {
     std::string chosen;
   };
   Result<std::vector<Entry>> read() const;
-  // Under the file's lock; a failure costs a log-in the next time.
-  void rewrite(const std::function<void(std::vector<Entry>&)>& change);
+  // Under the file's lock. A token that is not kept costs a log-in the next time.
+  Status rewrite(const std::function<void(std::vector<Entry>&)>& change);
 
   std::string data_;
   std::string cluster_;
   std::string file_;
   std::string found_;  // Whom the program began as: another one is chosen.
+  Status last_choice_;
 };
 
 }  // namespace understudy::client

@@ -23,6 +23,8 @@ class TokenKeeper {
   virtual Bytes kept(const std::string& /*user*/) { return {}; }
   // LOGIN: who the commands to come are by, unless they say so.
   virtual void choose(const std::string& user) = 0;
+  // Why that could not be kept.
+  virtual Status last_choice() const { return {}; }
   virtual void password_changed(const std::string& user) = 0;
   // LOGOUT.
   virtual void forget(const std::string& user) = 0;
