@@ -250,7 +250,7 @@ std::vector<std::string> storage_servers(uint32_t pairs) {
   return names;
 }
 
-std::vector<std::string> server_folders(const fs::path& data) {
+std::vector<std::string> folders_named_like_servers(const fs::path& data) {
   std::vector<std::string> names;
   std::error_code error;
   for (const auto& entry : fs::directory_iterator(data, error)) {
@@ -258,6 +258,19 @@ std::vector<std::string> server_folders(const fs::path& data) {
     if (name.starts_with("nm") || name.starts_with("ss")) names.push_back(name);
   }
   std::ranges::sort(names);
+  return names;
+}
+
+// Not `ss1.old` or `nm1-copy`. One with a name of its own, which `up` does not give, counts once a server has run in it.
+std::vector<std::string> server_folders(const fs::path& data) {
+  std::vector<std::string> names = folders_named_like_servers(data);
+  std::erase_if(names, [&](const std::string& name) {
+    const size_t end = std::min(name.find_first_not_of("0123456789", 2), name.size());
+    const std::string_view rest = std::string_view(name).substr(end);
+    if (end > 2 && (rest.empty() || rest == kBackupEnding)) return false;
+    const bool is_set_aside = end > 2 && std::isalpha(static_cast<unsigned char>(rest[0])) == 0;
+    return is_set_aside || !(has_file(data / name, "store") || has_file(data / name, "catalogue.db"));
+  });
   return names;
 }
 
@@ -581,7 +594,7 @@ bool stop_server(const std::string& folder, const std::string& name, Duration pa
 Result<std::vector<std::string>> stop_cluster(const std::string& folder, Duration patience) {
   fs::path data = absolute_folder(folder);
   std::vector<std::string> stopped;
-  std::vector<std::string> names = server_folders(data);
+  std::vector<std::string> names = folders_named_like_servers(data);
   if (names.empty()) return fail(Code::kNotFound, "no cluster in " + folder);
   // Storage servers first: they give their leases back to the name node. A home
   // primary stops last of its pair, so that nothing changes hands on the way.
