@@ -556,9 +556,16 @@ Task<Status> Balancer::stop_moving(std::string from) {
 std::string Balancer::waits_for_half(const Pair& pair) const {
   if (pair.epoch == kNoEpoch && pair.home == kNoServer)
     return pair.name + ", which has never run: start it anywhere with an empty folder";
+  const auto is_gone = [this](ServerId half) {
+    return catalogue_->server(half) == nullptr || is_given_up(*catalogue_->server(half));
+  };
+  if (is_gone(pair.home) && is_gone(pair.backup) && catalogue_->places().count_at(pair.id) > 0)
+    return fmt::format(
+        "{0}, which has no disk left: start it anywhere with an empty folder, and say PROMOTE {0} --force",
+        pair.name);
   for (ServerId half : {pair.home, pair.backup}) {
     const Server* server = catalogue_->server(half);
-    if (server == nullptr || is_given_up(*server) || (server->in_sync && !server->failed)) continue;
+    if (is_gone(half) || (server->in_sync && !server->failed)) continue;
     if (!server->failed) return server->name + ", which is being filled";
     return fmt::format("{0}, which is away: start it, or say REPLACE {0} if it does not come back",
                        server->name);
