@@ -361,22 +361,32 @@ Status HintDelivery::check_keepers(ServerId kept_for, const std::vector<Job>& jo
   return {};
 }
 
-// Any of the hints of a job. Two failovers leave an acting primary with a job that spans versions of its own line.
-Task<Result<bool>> HintDelivery::partner_has_lost(std::string target, ServerId id, Job job) {
+// The worst of the hints of a job; a promised one is lost unless it is in the line. Two failovers leave an acting primary with a job that spans versions of its own line.
+Task<Result<HintDelivery::AtPartner>> HintDelivery::at_partner(std::string target, ServerId id, Job job) {
   const Server* partner = catalogue_->half(target).partner;
-  if (partner == nullptr) co_return true;
+  if (partner == nullptr) co_return AtPartner::kLost;
   wire::MemberStatRequest ask;
   ask.set_file_id(number(job.object));
   CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links_, partner->name, wire::MEMBER_STAT, ask));
   const HalfView line = half_view(stat);
-  const auto is_lost = [&](const Hint& hint) { return hint.version > job.from && !is_in_line(line, hint.version); };
-  co_return std::ranges::any_of(catalogue_->hints(id, job.object), is_lost);
+  AtPartner found = AtPartner::kInLine;
+  for (const Hint& hint : catalogue_->hints(id, job.object)) {
+    if (hint.version <= job.from || is_in_line(line, hint.version)) continue;
+    const auto is_it = [&](const wire::VersionNumber& one) { return from_wire(one) == hint.version; };
+    if (hint.sync || std::ranges::none_of(stat.divergent(), is_it)) co_return AtPartner::kLost;
+    found = AtPartner::kSetAside;
+  }
+  co_return found;
 }
 
 // Whether the hints of a job go before what its target alone has of that file, up to `head`.
 Task<Result<bool>> HintDelivery::goes_before_own(std::string target, ServerId id, Job job, Version head, Passing passing) {
   if (passing == Passing::kAll || job.kind == JobKind::kDelete) co_return true;
-  if (passing == Passing::kLostByPartner) co_return co_await partner_has_lost(std::move(target), id, job);
+  if (passing == Passing::kLostByPartner) {
+    CO_ASSIGN_OR_RETURN(const AtPartner there, co_await at_partner(target, id, job));
+    // What it has only set aside is safe, and takes no newer content's place.
+    if (there != AtPartner::kSetAside) co_return there == AtPartner::kLost;
+  }
   HeaderPages line(links_, std::move(target), job.object, job.from, head);
   line.list_damaged();
   const auto content = co_await newest_content(line, OldContents::kEvenGone);

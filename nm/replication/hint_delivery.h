@@ -131,12 +131,13 @@ class HintDelivery {
   enum class Passing : uint8_t {
     kContents,        // Those that are promised, or newer than that.
     kPromisedToo,     // Also a promised checkpoint.
-    kLostByPartner,   // Any, unless the partner has it: then the comparison of the halves decides.
+    kLostByPartner,   // Any that the partner has lost. Of one that it has set aside, as kContents. Else the comparison of the halves decides.
     kAll,
   };
   Task<Result<bool>> goes_before_own(std::string target, ServerId id, Job job, Version head, Passing passing);
   Task<Result<bool>> make_way(std::string target, ServerId id, Job job, Version head, Passing passing);
-  Task<Result<bool>> partner_has_lost(std::string target, ServerId id, Job job);
+  enum class AtPartner : uint8_t { kInLine, kSetAside, kLost };
+  Task<Result<AtPartner>> at_partner(std::string target, ServerId id, Job job);
   Task<Result<std::vector<Done>>> bring_past_own(std::string target, ServerId id, std::vector<Job> jobs, Passing passing);
   struct Restored {
     bool all = true;

@@ -139,6 +139,10 @@ Task<Result<RowFate>> row_of_line(ServerLinks* links, std::string source, FileId
   co_return RowFate();
 }
 
+bool may_be_checkpoint(const Fates* rescued, const Job& job) {
+  return rescued == nullptr || !rescued->contains({job.object, job.to}) || !rescued->at({job.object, job.to}).tag.empty();
+}
+
 // A checkpoint has left the row as it was while that job lasted, and the announcement of its content may have come too late to count.
 Task<Result<RowFate>> row_behind_checkpoint(ServerLinks* links, std::string source, Node file) {
   const auto here = co_await stat_of(links, source, file.id);
@@ -173,16 +177,18 @@ wire::JobDone* end_versions(const Job& job, wire::Command* command) {
 }
 
 Task<Status> end_settled(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
-                         wire::Command* command) {
+                         const Fates* rescued, wire::Command* command) {
   const std::string source = command->jobs_done().target();
   std::vector<Result<RowFate>> fates(jobs.size());
   std::vector<Task<void>> tasks;
   for (size_t i = 0; i < jobs.size(); ++i) {
     if (is_still_listed(catalogue, jobs[i])) {
       tasks.push_back(result_into(fate_of_row(links, source, holder, jobs[i]), &fates[i]));
-    } else if (const auto node = catalogue->node(jobs[i].object); node && proposer->all_know(kLevelOfRowsAsSeen)) {
-      tasks.push_back(result_into(row_behind_checkpoint(links, source, *node), &fates[i]));
+      continue;
     }
+    const auto node = catalogue->node(jobs[i].object);
+    if (node && may_be_checkpoint(rescued, jobs[i]) && proposer->all_know(kLevelOfRowsAsSeen))
+      tasks.push_back(result_into(row_behind_checkpoint(links, source, *node), &fates[i]));
   }
   co_await side_by_side(&env.executor, std::move(tasks));
   Status all;
@@ -291,7 +297,7 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
       tell_lost(catalogue, job, target, how, here, &ended);
     }
     if (!names.empty()) CO_RETURN_IF_ERROR(co_await queue_jobs(proposer, source, std::move(names)));
-    CO_RETURN_IF_ERROR(co_await end_settled(env, catalogue, proposer, links, gone ? "" : target, std::move(settled), &ended));
+    CO_RETURN_IF_ERROR(co_await end_settled(env, catalogue, proposer, links, gone ? "" : target, std::move(settled), nullptr, &ended));
     if (ended.jobs_done().items_size() == 0) continue;
     auto outcome = co_await proposer->propose(std::move(ended));
     if (!outcome) co_return std::unexpected(outcome.error());

@@ -10,6 +10,7 @@
 #include "common/env/env.h"
 #include "common/env/task.h"
 #include "nm/catalogue/proposer.h"
+#include "nm/servers/server_calls.h"
 #include "nm/servers/server_links.h"
 
 namespace understudy {
@@ -23,9 +24,9 @@ wire::JobDone* end_versions(const Job& job, wire::Command* command);
 
 // The same of jobs of the acting primary, the target of `command`, whose versions its other half `holder` has settled (empty: that one is gone).
 // SYNC compares with a file's row, so none is left to tell of another content than the newest: it is renewed, or else the file counts as lost,
-// if the holder could not give that content. After an error `command` has the jobs that could be decided.
+// if the holder could not give that content. After an error `command` has the jobs that could be decided. `rescued`: null, or it spares some looks.
 Task<Status> end_settled(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string holder, std::vector<Job> jobs,
-                         wire::Command* command);
+                         const Fates* rescued, wire::Command* command);
 
 // `source` acts; `target` is its other half, compared and settled by now, or gone for good. All pointers outlive it.
 Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, std::string target,

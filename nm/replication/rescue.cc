@@ -406,7 +406,9 @@ Task<Result<Version>> Rescue::bring_version(const Line* line, wire::VersionRecor
   brought->set_time_us(record.time_us());
   const bool stands_in = record.tag() == recovered_tag(record.time_us(), version);
   if (!stands_in) *brought->mutable_came_from() = record.version();
-  if (line->missing) brought->set_before_missing(stands_in || version < *line->missing);
+  // The copy of a copy is still older than what is lost.
+  const bool before_lost = is_before_missing(record) && catalogue_->lost().contains(line->node.id);
+  if (line->missing) brought->set_before_missing(stands_in || before_lost || version < *line->missing);
   CO_ASSIGN_OR_RETURN(auto done, co_await this->put(line->source, std::move(put), std::move(record)));
   co_return from_wire(done.version());
 }

@@ -477,7 +477,7 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
     const auto& had = diverged[file.file_id()].versions();
     if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) jobs.push_back(*job);
   }
-  const Status ended = co_await end_settled(env_, catalogue_, proposer_, links_, target_, std::move(jobs), &settled);
+  const Status ended = co_await end_settled(env_, catalogue_, proposer_, links_, target_, std::move(jobs), &rescue_.fates(), &settled);
   sum_up_rescued(&settled);
   if (settled.jobs_done().items_size() == 0) settled.mutable_add_events();
   CO_RETURN_IF_ERROR(co_await propose_with_events(proposer_, std::move(settled)));
