@@ -267,6 +267,11 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
         "with its earlier disk";
   }
   if (unannounced && unborn.count > 0) text += ", such as the first version of " + named(unborn);
+  // It may be the other one whose disk is gone.
+  if (has_files && !is_last && !links_->peer(other_name)) {
+    text += text.empty() ? "" : "; ";
+    text += other_name + " is away too: if you still have the old folder, keep it until that one runs";
+  }
   reply.set_text(text);
   co_return reply;
 }
