@@ -133,6 +133,31 @@ TEST_F(PartitionCopies, BringDeletedFilesInFewRoundTrips) {
   EXPECT_LT(world_.now() - began, 2s);
 }
 
+// The first attempt leaves a tombstone at the target, and by the next one the file has another.
+TEST_F(PartitionCopies, BringWhatCameBetweenTwoDeletions) {
+  bool applied = false;
+  cluster_.watch_answers([&](const std::string& server, uint16_t type, const Reply&) {
+    applied |= server == "ss2_backup" && type == wire::APPLY;
+  });
+  begin({}, 8);
+  ASSERT_TRUE(put("first"));
+  world_.net().set_link("nm", "ss2", {.latency_min = 100ms, .latency_max = 100ms});
+  move("ss2", 0s);
+  ASSERT_TRUE(run("DELETE /a").starts_with("deleted"));
+  applied = false;
+  ASSERT_TRUE(world_.run_until([&] { return applied; }, 1min));
+  world_.kill(*world_.find_process("ss2_backup"));
+  world_.run_for(5s);
+  ASSERT_FALSE(cluster_.catalogue()->moves().empty());
+  for (const char* line : {"UNDELETE /a", "APPEND /a second", "DELETE /a"})
+    ASSERT_FALSE(run(line).contains("error")) << line;
+  cluster_.start("ss2_backup");
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->moves().empty(); }, 5min));
+  run("UNDELETE /a");
+  EXPECT_TRUE(run("INFO /a").contains("ss2_backup"));
+  EXPECT_TRUE(run("READ /a").contains("second"));
+}
+
 TEST_F(PartitionCopies, BringTheAppendsOfABigFileInFewRoundTrips) {
   begin({}, 5 << 20);
   SimClient& alice = cluster_.client("alice");

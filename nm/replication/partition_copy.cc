@@ -110,8 +110,11 @@ Task<Status> PartitionCopy::compare() {
     CO_ASSIGN_OR_RETURN(Listing there, co_await list(target, move_.begun, 0));
     for (const auto& [id, file] : here.files) {
       auto known = there.files.find(id);
-      const HalvesPlan plan =
-          compare_halves(half_view(file), known == there.files.end() ? HalfView{} : half_view(known->second));
+      HalfView own = half_view(file);
+      HalfView copy = known == there.files.end() ? HalfView{} : half_view(known->second);
+      // Between halves any two tombstones are alike. Here the source's versions for an UNDELETE would go.
+      if (own.deleted && copy.deleted && own.head != copy.head) own.deleted = copy.deleted = false;
+      const HalvesPlan plan = compare_halves(own, copy);
       if (!plan.set_aside && !plan.job && !plan.metadata) continue;
       const Version head = from_wire(file.head());
       auto [at, fresh] = wanted.try_emplace(id, Wanted{.file = FileId{id}, .from = head, .listed = head});
