@@ -42,7 +42,7 @@ mkdir -p "$folder/tree"
 for i in $(seq 400); do head -c $((20000 + i * 100)) /dev/urandom >"$folder/tree/$i"; done
 pairs=4
 check 'four pairs start' understudy up --pairs 4 --heartbeat-interval 300ms --heartbeat-misses 15
-mkdir "$cluster/ssh-keys" "$cluster/ss1.old" && cp "$cluster/ss1/store" "$cluster/ss1.old"
+mkdir "$cluster/ssh-keys" "$cluster/ss1.old" && cp "$cluster"/ss1/{store,server.pem} "$cluster/ss1.old"
 check 'other folders beside theirs are no servers' eval 'understudy up 2>&1 | grep -q "were running already"'
 rm -r "$cluster/ssh-keys" "$cluster/ss1.old"
 check 'a tree of 16 MB' understudy PUT -r "$folder/tree" /tree

@@ -25,6 +25,7 @@
 #include "client/shell/options.h"
 #include "common/base/amounts.h"
 #include "common/base/json.h"
+#include "common/tls/certificates.h"
 
 extern char** environ;
 
@@ -250,7 +251,7 @@ std::vector<std::string> storage_servers(uint32_t pairs) {
   return names;
 }
 
-std::vector<std::string> folders_named_like_servers(const fs::path& data) {
+std::vector<std::string> server_folders(const fs::path& data) {
   std::vector<std::string> names;
   std::error_code error;
   for (const auto& entry : fs::directory_iterator(data, error)) {
@@ -261,17 +262,16 @@ std::vector<std::string> folders_named_like_servers(const fs::path& data) {
   return names;
 }
 
-// Not `ss1.old` or `nm1-copy`. One with a name of its own, which `up` does not give, counts once a server has run in it.
-std::vector<std::string> server_folders(const fs::path& data) {
-  std::vector<std::string> names = folders_named_like_servers(data);
-  std::erase_if(names, [&](const std::string& name) {
-    const size_t end = std::min(name.find_first_not_of("0123456789", 2), name.size());
-    const std::string_view rest = std::string_view(name).substr(end);
-    if (end > 2 && (rest.empty() || rest == kBackupEnding)) return false;
-    const bool is_set_aside = end > 2 && std::isalpha(static_cast<unsigned char>(rest[0])) == 0;
-    return is_set_aside || !(has_file(data / name, "store") || has_file(data / name, "catalogue.db"));
-  });
-  return names;
+// Not `ssh-keys`, nor `ss1.old`. A name that `up` does not give counts if a server has run under it.
+bool is_storage_folder(const fs::path& data, const std::string& name) {
+  if (!name.starts_with("ss")) return false;
+  const size_t end = std::min(name.find_first_not_of("0123456789", 2), name.size());
+  if (end > 2 && (end == name.size() || name.substr(end) == kBackupEnding)) return true;
+  if (!has_file(data / name, "store")) return false;
+  const auto certificates = parse_pem_certificates(text_of(data / name / "server.pem"));
+  if (!certificates || certificates->empty()) return end == 2 || !has_file(data, name.substr(0, end));
+  const auto facts = read_certificate(certificates->front());
+  return !facts || facts->name == name;
 }
 
 fs::path absolute_folder(const std::string& data) {
@@ -461,7 +461,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
   std::vector<std::string> names = storage_servers(options.pairs);
   // Those of an earlier, larger start belong to the cluster too, also a half whose disk is gone.
   for (const std::string& name : server_folders(data)) {
-    if (!name.starts_with("ss") || has_retired(data / name)) continue;
+    if (!is_storage_folder(data, name) || has_retired(data / name)) continue;
     const std::string home = name.substr(0, name.size() - (name.ends_with(kBackupEnding) ? kBackupEnding.size() : 0));
     for (const std::string& half : {home, home + std::string(kBackupEnding)}) {
       if (!contains(names, half)) names.push_back(half);
@@ -594,7 +594,7 @@ bool stop_server(const std::string& folder, const std::string& name, Duration pa
 Result<std::vector<std::string>> stop_cluster(const std::string& folder, Duration patience) {
   fs::path data = absolute_folder(folder);
   std::vector<std::string> stopped;
-  std::vector<std::string> names = folders_named_like_servers(data);
+  std::vector<std::string> names = server_folders(data);
   if (names.empty()) return fail(Code::kNotFound, "no cluster in " + folder);
   // Storage servers first: they give their leases back to the name node. A home
   // primary stops last of its pair, so that nothing changes hands on the way.

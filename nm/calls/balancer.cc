@@ -566,6 +566,8 @@ std::string Balancer::waits_for_half(const Pair& pair) const {
   for (ServerId half : {pair.home, pair.backup}) {
     const Server* server = catalogue_->server(half);
     if (is_gone(half) || (server->in_sync && !server->failed)) continue;
+    if (!server->failed && is_gone(pair.other_half(half)))
+      return fmt::format("{}, which nobody can fill: say PROMOTE {} --force", server->name, pair.name);
     if (!server->failed) return server->name + ", which is being filled";
     return fmt::format("{0}, which is away: start it, or say REPLACE {0} if it does not come back",
                        server->name);

@@ -270,7 +270,8 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   // It may be the other one whose disk is gone.
   if (has_files && !is_last && !links_->peer(other_name)) {
     text += text.empty() ? "" : "; ";
-    text += other_name + " is away too: if you still have the old folder, keep it until that one runs";
+    text += fmt::format("{0} is away too: keep {1}'s old folder, if you have it, until {0} runs again",
+                        other_name, request.server());
   }
   reply.set_text(text);
   co_return reply;
