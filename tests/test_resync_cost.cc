@@ -4,6 +4,7 @@
 
 #include "nm/catalogue/catalogue.h"
 #include "tests/sim/cluster.h"
+#include "tests/sim/some_bytes.h"
 #include "tests/sim/filled_files.h"
 
 namespace understudy::sim {
@@ -101,6 +102,26 @@ TEST_P(ResyncCost, AnEmptyHalfGetsContentsBeforeTheTombstonesOfPurgedFiles) {
   EXPECT_GT(lag().jobs, 1200u);
   ASSERT_TRUE(until_in_sync(true));
   EXPECT_TRUE(std::ranges::equal(cluster_.digest("ss1")->partitions(), cluster_.digest("ss1_backup")->partitions()));
+}
+
+// Their jobs tell of no bytes, and a half keeps chunks without a version for ten minutes only.
+TEST_P(ResyncCost, DeletedFilesTravelOnceOverASlowLine) {
+  constexpr uint64_t kDeleted = 12;
+  start();
+  for (uint64_t n = 0; n < kDeleted; ++n) {
+    world_.host("alice").disk.put("/f", some_bytes(n, kBigBytes));
+    for (const std::string line : {"PUT /f /f", "DELETE /f"}) ASSERT_FALSE(perform(line).contains("error:"));
+  }
+  ASSERT_TRUE(until_in_sync(true));
+  world_.kill(*world_.find_process("ss1_backup"));
+  ASSERT_TRUE(until_in_sync(false));
+  ASSERT_FALSE(perform("REPLACE ss1_backup").contains("error:"));
+  for (const char* from : {"nm", "ss1"}) world_.net().set_link(from, "ss1_backup", {.bytes_per_second = 30'000});
+  const Instant began = world_.now();
+  cluster_.start("ss1_backup", {"--data", "/anew"});
+  const Duration once = std::chrono::seconds(kDeleted * kBigBytes / 30'000);
+  while (!until_in_sync(true) && world_.now() < began + 2 * once) continue;
+  EXPECT_LT((world_.now() - began) / 1s, once / 1s * 5 / 4);
 }
 
 TEST_P(ResyncCost, AFileIsNotSentAgainAndAgainToAHalfOverItsQuota) {

@@ -1,6 +1,7 @@
 // The versions of a batch on their way from the acting primary to the worker's target: relayed, or pulled by
 // it.
 #include <algorithm>
+#include <utility>
 
 #include "common/base/log.h"
 #include "common/wire/durability.pb.h"
@@ -22,6 +23,33 @@ Job rest_of(Job job, const Job& carried) {
   job.from = carried.to;
   job.bytes -= std::min(job.bytes, carried.bytes);
   return job;
+}
+
+// A job does not count the past of a file that is new to its target, nor a deleted file at all. All chunks of
+// a batch go before its versions, and a half does not keep them for long without. So the big files beyond
+// `bytes_max` go afterwards.
+std::vector<Job> put_off_whole_files(const std::vector<Job>& jobs, uint64_t bytes_max,
+                                     wire::FetchReply* fetched) {
+  std::vector<Job> later;
+  uint64_t taken = 0;
+  for (size_t i = 0; i < jobs.size(); ++i) {
+    wire::FetchedFile* file = fetched->mutable_files(static_cast<int>(i));
+    if (jobs[i].from || file->has_enclosed()) continue;
+    uint64_t bytes = 0;
+    const wire::VersionRecord* before = nullptr;
+    for (const wire::VersionRecord& version : file->versions()) {
+      if (is_big(version)) bytes += bytes_to_carry(version, std::exchange(before, &version));
+    }
+    bytes -= std::min(bytes, jobs[i].bytes);
+    if (bytes == 0 || taken < bytes_max) {
+      taken += bytes;
+      continue;
+    }
+    file->Clear();
+    file->set_outcome(wire::FetchedFile::NOT_YET);
+    later.push_back(jobs[i]);
+  }
+  return later;
 }
 
 }  // namespace
@@ -147,6 +175,7 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   if (!fetched) batch_.carried(batch_.bytes, fetching, false);
   if (!fetched) co_return false;
   if (fetched->files_size() != static_cast<int>(jobs.size())) co_return false;
+  std::vector<Job> later = put_off_whole_files(jobs, job_bytes_.bytes, &*fetched);
   auto in_parts = rest_in_parts(fetch, *fetched);
   const Job first = jobs.front();
 
@@ -245,6 +274,11 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
     co_await carry_rest(&ends, rest_of(first, jobs.front()), *std::move(in_parts));
   }
   co_await repair_all(source, std::move(misfits));
+  // In the next batch they might stand behind the same file that cannot be brought.
+  if (!later.empty() && paused_ == 0 && source == acting_half()) {
+    co_await commit_done();
+    any |= co_await carry_versions(source, std::move(later), rest);
+  }
   // In the next batch the job of a file that is written all the time would have a newer version to wait for.
   if (!rest && !pushed.empty() && pushed.size() < jobs.size() && source == acting_half()) {
     co_await commit_done();
