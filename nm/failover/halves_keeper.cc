@@ -220,6 +220,12 @@ Task<void> HalvesKeeper::compare_aside(std::string name) {
   links_->set_lone_aside(acting_name, only_in(*here, *there));
   links_->set_lone_aside(half, only_in(*there, *here));
   known->listed_with = told;
+  // Of a partition that comes or goes the halves may have heard differently.
+  const auto moves = [&](const auto& lone) { return catalogue_->is_moving(now->id, partition_of(lone.first)); };
+  if (std::ranges::any_of(links_->lone_aside(acting_name), moves) || std::ranges::any_of(links_->lone_aside(half), moves)) {
+    known->listed_with = {};
+    co_return;
+  }
   if (damaged || !known->were_damaged) co_return;
   // Of a deleted file, one half may have in its line what the other has beside its own.
   const auto is_here = [&](const auto& lone) {
