@@ -47,6 +47,20 @@ class ShortWays : public OnePair {
       put(file(top, n), file(top, n));
     }
   }
+  // /t/1, /t/2 and so on, each with `below` behind it, lie at the pairs in turn. Each holds its number.
+  void spread(int files, int pairs, const std::string& below = "") {
+    start();
+    for (int pair = 2; pair <= pairs; ++pair) cluster_.start(fmt::format("ss{}", pair));
+    world_.run_for(5s);
+    perform("CREATEFOLDER /t");
+    for (int pair = 1; pair <= pairs; ++pair) {
+      for (int n = pair; n <= files; n += pairs)
+        world_.host("alice").disk.put(fmt::format("/in{}/{}{}", pair, n, below), std::to_string(n));
+      perform(fmt::format("SETPLACE /t ss{}", pair));
+      perform(fmt::format("PUT -r /in{} /t", pair));
+    }
+    world_.run_for(2s);
+  }
   uint64_t bytes_to_compare_a_tree() {
     for (int n = 0; n < 1000; ++n) world_.host("alice").disk.put(fmt::format("/tree/photo-{}.jpg", n), "x");
     for (const char* line : {"SYNC /tree /tree", "WAIT"}) perform(line);
@@ -155,17 +169,7 @@ TEST_F(ShortWays, NeighboursAreReadByNameAsFarAsOneMay) {
 
 TEST_F(ShortWays, AFolderThatLiesAtThreePairsIsReadByNames) {
   constexpr int kFiles = 1500;
-  start();
-  for (const char* name : {"ss2", "ss3"}) cluster_.start(name);
-  world_.run_for(5s);
-  perform("CREATEFOLDER /t");
-  for (int pair = 1; pair <= 3; ++pair) {
-    for (int n = pair; n <= kFiles; n += 3)
-      world_.host("alice").disk.put(fmt::format("/in{}/{}", pair, n), "x");
-    perform(fmt::format("SETPLACE /t ss{}", pair));
-    perform(fmt::format("PUT -r /in{} /t", pair));
-  }
-  world_.run_for(2s);
+  spread(kFiles, 3);
   perform("GET -r /t /out");
   // Those that leave before the first answer ask the name node.
   EXPECT_GT(by_name_, kFiles * 2 / 3);
@@ -173,17 +177,7 @@ TEST_F(ShortWays, AFolderThatLiesAtThreePairsIsReadByNames) {
 
 TEST_F(ShortWays, SmallFoldersAtTwoPairsAreFetchedByPaths) {
   constexpr int kFiles = 1500;
-  start();
-  cluster_.start("ss2");
-  world_.run_for(5s);
-  perform("CREATEFOLDER /t");
-  for (int pair = 1; pair <= 2; ++pair) {
-    for (int n = pair; n <= kFiles; n += 2)
-      world_.host("alice").disk.put(fmt::format("/in{}/{}/x/f", pair, n), std::to_string(n));
-    perform(fmt::format("SETPLACE /t ss{}", pair));
-    perform(fmt::format("PUT -r /in{} /t", pair));
-  }
-  world_.run_for(2s);
+  spread(kFiles, 2, "/x/f");
   perform("GET -r /t /out");
   EXPECT_GT(by_name_, kFiles * 2 / 3);
   for (int n = 1; n <= kFiles; ++n)
@@ -192,17 +186,7 @@ TEST_F(ShortWays, SmallFoldersAtTwoPairsAreFetchedByPaths) {
 
 TEST_F(ShortWays, OneGetOfManyFilesAsksEachAtItsPair) {
   constexpr int kFiles = 400;
-  start();
-  cluster_.start("ss2");
-  world_.run_for(5s);
-  perform("CREATEFOLDER /t");
-  for (int pair = 1; pair <= 2; ++pair) {
-    for (int n = pair; n <= kFiles; n += 2)
-      world_.host("alice").disk.put(fmt::format("/in{}/{}", pair, n), "x");
-    perform(fmt::format("SETPLACE /t ss{}", pair));
-    perform(fmt::format("PUT -r /in{} /t", pair));
-  }
-  world_.run_for(2s);
+  spread(kFiles, 2);
   std::string line = "GET";
   for (int n = 1; n <= kFiles; ++n) line += fmt::format(" /t/{}", n);
   perform(line + " /in1");
