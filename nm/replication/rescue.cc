@@ -256,7 +256,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
       for (const wire::VersionRecord* header : left) fates_[{node.id, from_wire(header->version())}] = damaged_fate(*header);
     }
     CO_ASSIGN_OR_RETURN(VersionRecords some, std::move(next));
-    if (!some.front().trimmed()) CO_RETURN_IF_ERROR(co_await pass_damaged(&line, left.first(damaged), &some.front(), damage_may_pass));
+    if (!some.front().trimmed()) CO_RETURN_IF_ERROR(co_await pass_damaged(&line, left.first(damaged), &some.front()));
     left = left.subspan(damaged + some.size());
     for (wire::VersionRecord& whole : some) CO_RETURN_IF_ERROR(co_await bring_whole(&line, std::move(whole)));
   }
@@ -281,8 +281,7 @@ Task<Status> Rescue::get_ready(std::string source, FileId file, Headers* to_come
 }
 
 // A damaged content cannot just be left out: its request would take effect again if it were repeated.
-Task<Status> Rescue::pass_damaged(Line* line, std::span<const wire::VersionRecord*> damaged, const wire::VersionRecord* next,
-                                  bool damage_may_pass) {
+Task<Status> Rescue::pass_damaged(Line* line, std::span<const wire::VersionRecord*> damaged, const wire::VersionRecord* next) {
   const FileId file = line->node.id;
   for (size_t i = 0; i < damaged.size(); ++i) {
     const Version version = from_wire(damaged[i]->version());
@@ -295,8 +294,6 @@ Task<Status> Rescue::pass_damaged(Line* line, std::span<const wire::VersionRecor
         is_checkpoint(*next) && std::ranges::all_of(damaged.subspan(i + 1), [](const auto* later) { return is_checkpoint(*later); });
     Result<wire::VersionRecord> content = *next;
     if (!named) content = co_await content_at(links_, line->source, file, line->head);
-    // What the file holds there may be damaged too.
-    if (!content && is_beyond_reach(content.error(), damage_may_pass)) content = *next;
     if (!content) co_return std::unexpected(content.error());
     wire::VersionRecord record = in_place_of(*damaged[i], *std::move(content), /*stands_in=*/!named);
     if (std::exchange(line->plan.onto, RescuePlan::Onto::kItsParent) == RescuePlan::Onto::kTombstone) record.set_kind(wire::CHANGE_UNDELETE);

@@ -83,7 +83,7 @@ class Rescue {
   // Carries their chunks ahead where that is needed, and sees that the last of them is whole.
   Task<Status> get_ready(std::string source, FileId file, Headers* to_come, bool damage_may_pass);
   // Puts something in the place of each damaged content. `next`: the whole version behind them.
-  Task<Status> pass_damaged(Line* line, std::span<const wire::VersionRecord*> damaged, const wire::VersionRecord* next, bool damage_may_pass);
+  Task<Status> pass_damaged(Line* line, std::span<const wire::VersionRecord*> damaged, const wire::VersionRecord* next);
   Task<Status> bring_whole(Line* line, wire::VersionRecord whole);
   // Takes the newest ones off that the target cannot give, so that no reader is asked to wait for them.
   Task<Status> leave_damaged_end(std::string source, FileId file, Headers* to_come, bool damage_may_pass);
