@@ -128,6 +128,7 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
       fates_[{ahead.file, from_wire(versions[i].version())}] =
           plan.stand_ins.contains(i) ? Fate{.damaged = true, .stand_in = plan.came[i]} : fate_of(versions[i], plan.came[i]);
     }
+    if (std::ranges::any_of(plan.came, [](Version as) { return static_cast<bool>(as); })) CO_RETURN_IF_ERROR(co_await note_named(source, ahead.file));
     auto node = catalogue_->node(ahead.file);
     if (plan.bring && node && node->kind == NodeKind::kFile && node->state != NodeState::kDeleting) {
       Status brought = co_await bring(source, *node, head, &versions, std::move(plan), damage_may_pass);
@@ -145,6 +146,20 @@ Task<Status> Rescue::bring_back(std::string source, Ahead ahead, bool damage_may
     head = now;
   }
   co_return co_await keep_rest_beside(std::move(source), ahead.file, &versions);
+}
+
+// An old copy may bring again what was set aside before it came back. Both halves are to list the same checkpoints.
+Task<Status> Rescue::note_named(std::string source, FileId file) {
+  wire::MemberStatRequest ask;
+  ask.set_file_id(number(file));
+  CO_ASSIGN_OR_RETURN(const auto stat, co_await call_server<wire::MemberStatReply>(links_, source, wire::MEMBER_STAT, ask));
+  std::set<Version> named;
+  for (const auto& version : stat.divergent()) named.insert(from_wire(version));
+  for (const auto& version : stat.came_back()) named.erase(from_wire(version));
+  for (const Version version : named) {
+    if (const auto fate = fates_.find({file, version}); fate != fates_.end()) fate->second.named_there = true;
+  }
+  co_return Status{};
 }
 
 Task<Status> Rescue::bring_from_beside(std::string source, std::string other, FileId file, Version oldest, Version newest) {

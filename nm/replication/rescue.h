@@ -77,6 +77,7 @@ class Rescue {
   Task<Result<VersionRecords>> list_ahead(Ahead ahead, bool damage_may_pass);
   // `versions` outlives it, here and below.
   Task<Result<RescuePlan>> make_plan(HeaderPages at_source, const VersionRecords* versions, bool damage_may_pass);
+  Task<Status> note_named(std::string source, FileId file);
   // CONFLICT: the file changed at the source meanwhile.
   Task<Status> bring(std::string source, Node node, Version head, const VersionRecords* versions, RescuePlan plan,
                      bool damage_may_pass);

@@ -443,7 +443,7 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
     const FileId file{item.file_id()};
     auto fate = rescue_.fates().lower_bound({file, Version{}});
     for (; fate != rescue_.fates().end() && fate->first.first == file; ++fate) {
-      if (fate->second.as || fate->second.trimmed) *item.add_came() = to_wire(fate->first.second);
+      if ((fate->second.as && !fate->second.named_there) || fate->second.trimmed) *item.add_came() = to_wire(fate->first.second);
       if (!fate->second.overtaken) continue;
       wire::SetAsideDone own;
       own.set_file_id(item.file_id());

@@ -73,6 +73,7 @@ struct Fate {
   bool trimmed = false;    // Its content was not kept any more, and a newer one is.
   bool damaged = false;    // It cannot be read, and stays where it is.
   Version stand_in;        // Of a damaged one: what came under its request.
+  bool named_there = false;  // It came back, and the acting primary has it as a checkpoint too.
 };
 using Fates = std::map<std::pair<FileId, Version>, Fate>;
 
