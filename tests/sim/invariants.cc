@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <set>
 
+#include "common/base/no_partner.h"
 #include "tests/sim/linearizable.h"
 #include "tests/sim/own_names.h"
 
@@ -52,7 +53,13 @@ struct Told {
 
 // ---- Errors ------------------------------------------------------------------------
 
-void check_errors(const History& history, Violations* violations) {
+bool was_damaged_without_partner(const FinalState& state, const Op& op) {
+  return std::ranges::any_of(state.events, [&](const wire::Event& event) {
+    return event.kind() == "damaged" && event.path() == op.path && event.text().ends_with(kIsNotConnected);
+  });
+}
+
+void check_errors(const History& history, const FinalState& state, Violations* violations) {
   for (const Op& op : history.ops()) {
     if (op.outcome != Op::Outcome::kRefused && op.outcome != Op::Outcome::kUnknown) continue;
     bool passing = op.outcome == Op::Outcome::kUnknown || op.code == Code::kUnavailable || op.code == Code::kNoSpace;
@@ -60,7 +67,7 @@ void check_errors(const History& history, Violations* violations) {
     if (passing && history.setting.calm && op.kind != Op::Kind::kEdit) violations->add("error", to_string(op) + ": while acting primaries were moved as planned");
     bool fine = passing || op.code == Code::kNotFound;
     fine |= op.code == Code::kDenied && history.setting.guests.contains(op.session);
-    fine |= op.code == Code::kCorrupt && (op.begun < history.unreadable_until || may_be_rotten(history, op));
+    fine |= op.code == Code::kCorrupt && (op.begun < history.unreadable_until || may_be_rotten(history, op) || was_damaged_without_partner(state, op));
     switch (op.kind) {
       case Op::Kind::kPut:
       case Op::Kind::kPutDocument:
@@ -642,7 +649,7 @@ void check_answers(const History& history, const FinalState& state, Violations* 
   std::set<size_t> sessions;
   for (const Op& op : history.ops()) sessions.insert(op.session);
   for (size_t session : sessions) check_own_names(history, session, violations);
-  check_errors(history, violations);
+  check_errors(history, state, violations);
   check_order(history, Told(state), violations);
   check_linearizable(history, violations);
   check_gone(history, violations);
