@@ -34,8 +34,9 @@ class ResyncCost : public testing::TestWithParam<std::string> {
     }
     return false;
   }
-  void start() {
-    cluster_.start("nm", {"--hints", "off", "--replication-path", GetParam()});
+  void start(std::vector<std::string> options = {}) {
+    options.insert(options.end(), {"--hints", "off", "--replication-path", GetParam()});
+    cluster_.start("nm", options);
     cluster_.start("ss1");
     cluster_.start("ss1_backup");
     ASSERT_TRUE(until_in_sync(true));
@@ -119,6 +120,25 @@ TEST_P(ResyncCost, DeletedFilesTravelOnceOverASlowLine) {
   for (const char* from : {"nm", "ss1"}) world_.net().set_link(from, "ss1_backup", {.bytes_per_second = 30'000});
   const Instant began = world_.now();
   cluster_.start("ss1_backup", {"--data", "/anew"});
+  const Duration once = std::chrono::seconds(kDeleted * kBigBytes / 30'000);
+  while (!until_in_sync(true) && world_.now() < began + 2 * once) continue;
+  EXPECT_LT((world_.now() - began) / 1s, once / 1s * 5 / 4);
+}
+
+TEST_P(ResyncCost, FilesThatWereReplacedAndDeletedTravelOnceAtALowRate) {
+  constexpr uint64_t kDeleted = 12;
+  start({"--resync-rate", "30000"});
+  world_.host("alice").disk.put("/f", "small");
+  for (uint64_t n = 0; n < kDeleted; ++n) ASSERT_FALSE(perform(fmt::format("PUT /f /f{}", n)).contains("error:"));
+  ASSERT_TRUE(until_in_sync(true));
+  world_.kill(*world_.find_process("ss1_backup"));
+  ASSERT_TRUE(until_in_sync(false));
+  for (uint64_t n = 0; n < kDeleted; ++n) {
+    world_.host("alice").disk.put("/f", some_bytes(n, kBigBytes));
+    for (const char* verb : {"PUT /f", "DELETE"}) ASSERT_FALSE(perform(fmt::format("{} /f{}", verb, n)).contains("error:"));
+  }
+  const Instant began = world_.now();
+  cluster_.start("ss1_backup");
   const Duration once = std::chrono::seconds(kDeleted * kBigBytes / 30'000);
   while (!until_in_sync(true) && world_.now() < began + 2 * once) continue;
   EXPECT_LT((world_.now() - began) / 1s, once / 1s * 5 / 4);

@@ -34,10 +34,12 @@ std::vector<Job> put_off_whole_files(const std::vector<Job>& jobs, uint64_t byte
   uint64_t taken = 0;
   for (size_t i = 0; i < jobs.size(); ++i) {
     wire::FetchedFile* file = fetched->mutable_files(static_cast<int>(i));
-    if (jobs[i].from || file->has_enclosed()) continue;
+    if ((jobs[i].from && jobs[i].kind != JobKind::kDelete) || file->has_enclosed()) continue;
     uint64_t bytes = 0;
     const wire::VersionRecord* before = nullptr;
     for (const wire::VersionRecord& version : file->versions()) {
+      // The target has most of it.
+      if (before == nullptr && jobs[i].from && version.kind() != wire::CHANGE_PUT) before = &version;
       if (is_big(version)) bytes += bytes_to_carry(version, std::exchange(before, &version));
     }
     bytes -= std::min(bytes, jobs[i].bytes);
@@ -45,7 +47,7 @@ std::vector<Job> put_off_whole_files(const std::vector<Job>& jobs, uint64_t byte
       taken += bytes;
       continue;
     }
-    file->Clear();
+    wire::FetchedFile().Swap(file);  // Frees its memory.
     file->set_outcome(wire::FetchedFile::NOT_YET);
     later.push_back(jobs[i]);
   }
