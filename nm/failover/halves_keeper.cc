@@ -34,18 +34,6 @@ wire::Command halves_differ(const std::string& pair, const std::string& half, co
   return command;
 }
 
-ServerLinks::LoneAside only_in(const AsideFiles& these, const AsideFiles& those) {
-  ServerLinks::LoneAside alone;
-  for (const auto& [file, versions] : these) {
-    std::set<Version> rest(versions.begin(), versions.end());
-    if (const auto shared = those.find(file); shared != those.end()) {
-      for (const Version version : shared->second) rest.erase(version);
-    }
-    if (!rest.empty()) alone[FileId{file}] = std::move(rest);
-  }
-  return alone;
-}
-
 }  // namespace
 
 HalvesKeeper::HalvesKeeper(Env& env, Duration interval, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
@@ -220,23 +208,24 @@ Task<void> HalvesKeeper::compare_aside(std::string name) {
   links_->set_lone_aside(acting_name, only_in(*here, *there));
   links_->set_lone_aside(half, only_in(*there, *here));
   known->listed_with = told;
-  // Of a partition that comes or goes the halves may have heard differently.
+  const auto any_lone = [&](const auto& is_so) {
+    return std::ranges::any_of(links_->lone_aside(acting_name), is_so) || std::ranges::any_of(links_->lone_aside(half), is_so);
+  };
+  // Of a partition that comes or goes the halves may have heard differently. Its move takes from both.
   const auto moves = [&](const auto& lone) { return catalogue_->is_moving(now->id, partition_of(lone.first)); };
-  if (std::ranges::any_of(links_->lone_aside(acting_name), moves) || std::ranges::any_of(links_->lone_aside(half), moves)) {
-    known->listed_with = {};
-    co_return;
-  }
+  const bool any_moves = any_lone(moves);
+  if (any_moves) known->listed_with = {};
   if (damaged || !known->were_damaged) co_return;
   // Of a deleted file, one half may have in its line what the other has beside its own.
   const auto is_here = [&](const auto& lone) {
     const auto node = catalogue_->node(lone.first);
-    return node && node->pair == now->id;
+    return node && node->pair == now->id && !moves(lone);
   };
-  if (std::ranges::any_of(links_->lone_aside(acting_name), is_here) || std::ranges::any_of(links_->lone_aside(half), is_here)) {
+  if (any_lone(is_here)) {
     known->listed_with = {};
     if (!co_await failover_->compare_anew(half, incarnation, halves_differ(name, half, "in what is set aside"))) co_return;
   }
-  known->were_damaged = false;
+  known->were_damaged = any_moves;
 }
 
 Task<void> HalvesKeeper::run() {

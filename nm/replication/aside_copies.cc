@@ -1,6 +1,7 @@
 #include "nm/replication/aside_copies.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 #include "common/base/log.h"
@@ -29,15 +30,30 @@ Task<Status> AsideCopies::even_out(std::string acting, std::string other) {
   co_return reached_;
 }
 
-Task<Result<AsideFiles>> list_aside(ServerLinks* links, std::string server) {
+ServerLinks::LoneAside only_in(const AsideFiles& these, const AsideFiles& those) {
+  ServerLinks::LoneAside alone;
+  for (const auto& [file, versions] : these) {
+    std::set<Version> rest(versions.begin(), versions.end());
+    if (const auto shared = those.find(file); shared != those.end()) {
+      for (const Version version : shared->second) rest.erase(version);
+    }
+    if (!rest.empty()) alone[FileId{file}] = std::move(rest);
+  }
+  return alone;
+}
+
+Task<Result<AsideFiles>> list_aside(ServerLinks* links, std::string server,
+                                    std::optional<uint32_t> partition) {
   AsideFiles files;
   wire::ListAsideRequest request;
   request.set_limit(kAsideFilesInPage);
+  if (partition) request.set_partition(*partition);
   while (true) {
     CO_ASSIGN_OR_RETURN(auto page,
                         co_await call_server<wire::ListAsideReply>(links, server, wire::LIST_ASIDE, request));
     for (const auto& file : page.files()) {
       request.set_after_file_id(file.file_id());
+      if (partition && partition_of(FileId{file.file_id()}) != *partition) continue;  // Of an older server.
       for (const auto& version : file.versions()) files[file.file_id()].push_back(from_wire(version));
     }
     if (!page.more() || page.files_size() == 0) co_return files;

@@ -7,6 +7,7 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -19,7 +20,9 @@ namespace understudy {
 
 using AsideFiles = std::map<uint64_t, std::vector<Version>>;
 // Without the originals of rescued versions. `links` outlives it.
-Task<Result<AsideFiles>> list_aside(ServerLinks* links, std::string server);
+Task<Result<AsideFiles>> list_aside(ServerLinks* links, std::string server,
+                                    std::optional<uint32_t> partition = {});
+ServerLinks::LoneAside only_in(const AsideFiles& these, const AsideFiles& those);
 
 class AsideCopies {
  public:

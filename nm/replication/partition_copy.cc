@@ -27,7 +27,6 @@ constexpr uint64_t kFetchedByAll = 16 << 20;
 constexpr uint64_t kFetchedAtLeast = 16 << 10;
 // At most, as a storage server counts the records of its first version and its deletion.
 constexpr uint64_t kFetchedOfDeleted = 2 << 10;
-constexpr uint32_t kAsideInListing = 1000;
 
 bool is_unreadable(const Status& status) {
   return !status && (status.error().code == Code::kCorrupt || status.error().code == Code::kNotFound);
@@ -450,21 +449,28 @@ Task<Status> PartitionCopy::bring_aside() {
                   " has cannot be read: " + kept.error().to_string());
     at = damaged ? apart_.erase(at) : std::next(at);
   }
-  wire::ListAsideRequest request;
-  request.set_limit(kAsideInListing);
-  request.set_partition(move_.partition);
-  while (true) {
-    CO_ASSIGN_OR_RETURN(
-        auto page, co_await call_server<wire::ListAsideReply>(links_, source_, wire::LIST_ASIDE, request));
-    for (const auto& file : page.files()) {
-      request.set_after_file_id(file.file_id());
-      if (partition_of(FileId{file.file_id()}) != move_.partition) continue;
-      std::vector<Version> versions;
-      for (const auto& version : file.versions()) versions.push_back(from_wire(version));
-      CO_RETURN_IF_ERROR(co_await keep_all_aside(FileId{file.file_id()}, std::move(versions)));
+  CO_ASSIGN_OR_RETURN(AsideFiles here, co_await list_aside(links_, source_, move_.partition));
+  for (const auto& [file, versions] : here)
+    CO_RETURN_IF_ERROR(co_await keep_all_aside(FileId{file}, versions));
+  co_return co_await bring_lone_aside(std::move(here));
+}
+
+// What the source's other half could not read at its return is set aside there alone.
+Task<Status> PartitionCopy::bring_lone_aside(AsideFiles at_source) {
+  const Server* partner = catalogue_->half(source_).partner;
+  if (partner == nullptr || partner->store_id.empty()) co_return Status{};
+  const std::string other = partner->name;
+  CO_ASSIGN_OR_RETURN(const AsideFiles there, co_await list_aside(links_, other, move_.partition));
+  for (const auto& [file, versions] : only_in(there, at_source)) {
+    if (!catalogue_->node(file) && !catalogue_->deleted_node(file)) continue;  // Purged.
+    for (const Version version : versions) {
+      Status kept = co_await keep_aside(other, number(file), to_wire(version), Asked::kIfThere);
+      if (is_unreadable(kept))
+        kept = co_await keep_aside(other, number(file), to_wire(version), Asked::kWhatIsLeft);
+      CO_RETURN_IF_ERROR(kept);
     }
-    if (!page.more() || page.files_size() == 0) co_return Status{};
   }
+  co_return Status{};
 }
 
 // Small ones go many at once. From the first on that is big or cannot be read, they go one by one.

@@ -12,6 +12,7 @@
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/types.h"
+#include "nm/replication/aside_copies.h"
 #include "nm/replication/deleted_apart.h"
 #include "nm/replication/move_pace.h"
 #include "nm/replication/partition_pull.h"
@@ -95,6 +96,7 @@ class PartitionCopy {
                           std::set<uint64_t>* misfits);
   Task<void> apply_at(std::string target, const wire::ApplyRequest* request, Result<wire::ApplyReply>* reply);
   Task<Status> bring_aside();
+  Task<Status> bring_lone_aside(AsideFiles at_source);
   // A version that is gone by now is an error for kWhole alone. kWhatIsLeft: in the end, without its content.
   enum class Asked : uint8_t { kWhole, kIfThere, kWhatIsLeft };
   Task<Status> keep_aside(std::string source, uint64_t file, wire::VersionNumber number, Asked asked);
