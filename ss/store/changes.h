@@ -101,6 +101,7 @@ class Changes {
   Status append_content(FileId file, Content& content, wire::VersionRecord& record, uint64_t* new_bytes);
 
   Task<Result<StoredVersionRef>> load_durable_head(FileId file);
+  Task<Result<Version>> durable_head_version(FileId file);
   // The newest version, and where it stands (ss/core/undo.h).
   Task<Result<std::pair<Version, Version>>> place_of_head(FileId file);
   // CORRUPT: this head came without its content, which was damaged before it was copied.

@@ -36,6 +36,16 @@ Task<Result<std::pair<Version, Version>>> Changes::place_of_head(FileId file) {
   co_return std::pair(row->version, row->version);
 }
 
+// For a change that takes nothing from it, so it may be damaged.
+Task<Result<Version>> Changes::durable_head_version(FileId file) {
+  const auto head = co_await load_durable_head(file);
+  if (head) co_return (*head)->version();
+  if (head.error().code != Code::kCorrupt) co_return std::unexpected(head.error());
+  CO_ASSIGN_OR_RETURN(const auto row, core_.index().head(file));
+  if (!row || row->deleted()) co_return std::unexpected(head.error());
+  co_return row->version;
+}
+
 Status Changes::has_content(const StoredVersionRef& head) {
   if (!head || head->deleted() || !head->record().trimmed()) return {};
   return fail(Code::kCorrupt, fmt::format("{}: version {} {}", name_of(head->file()),
@@ -213,13 +223,13 @@ Task<Result<VersionInfo>> Changes::revert(Change change) {
       CO_ASSIGN_OR_RETURN(auto first, co_await first_answer(change.file, change.request));
       if (first) co_return *first;
     }
-    CO_ASSIGN_OR_RETURN(StoredVersionRef head, co_await load_durable_head(change.file));
+    CO_ASSIGN_OR_RETURN(const Version newest, co_await durable_head_version(change.file));
     CO_ASSIGN_OR_RETURN(auto found, co_await versions_.checkpoints(change.file, change.tag));
     const Version target = from_wire(found[0].version());
     CO_ASSIGN_OR_RETURN(StoredVersionRef named, co_await versions_.load_version(change.file, target));
     CO_RETURN_IF_ERROR(co_await check_room_for(change, named));
     CO_ASSIGN_OR_RETURN(Head now, core_.head_of(change.file));
-    if (now.version != head->version()) continue;
+    if (now.version != newest) continue;
     CO_ASSIGN_OR_RETURN(bool stays, core_.content_stays(change.file, target));
     if (!stays) {
       co_await core_.not_trimming(change.file);
