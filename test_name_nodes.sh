@@ -173,6 +173,16 @@ check "a stop" understudy down
 check "and a start with one" understudy up
 check "it has all names" [ "$(understudy VIEWFOLDER /n | wc -l)" = "$(wc -l <"$folder/done")" ]
 
+# ---- One that was started without --join first.
+"$bin/understudy-nm" --data "$folder/own" --listen 127.0.0.1:0 >"$folder/output.own" 2>&1 </dev/null &
+own=$!
+until_true 30 test -e "$folder/own/name-node-token"
+kill $own
+wait $own
+timeout 30 "$bin/understudy-nm" --data "$folder/own" --listen 127.0.0.1:0 --join "$(cat "$cluster/nm1/address")" \
+  --join-token "$cluster/nm1/name-node-token" >"$folder/output.own" 2>&1 </dev/null
+check "a name node that has founded a cluster does not pass for a member" grep -q 'start it with an empty folder' "$folder/output.own"
+
 # ---- One that was let in, and died before it got anything: nobody found it where it said that it is.
 late() {
   "$bin/understudy-nm" --data "$folder/late" --join "$(cat "$cluster/nm1/address")" --join-token "$cluster/nm1/name-node-token" "$@" >>"$folder/output.late" 2>&1 </dev/null &

@@ -57,6 +57,13 @@ Task<Result<Asked<Answer>>> ask_one(Env& env, Address address, uint16_t type, Re
 
 }  // namespace
 
+Task<Result<JoinToken>> read_join_token(Env& env, std::string path) {
+  CO_ASSIGN_OR_RETURN(const Bytes text, co_await read_small_file(env, path, kTokenFileMax));
+  auto token = parse_join_token(text);
+  if (!token) co_return fail(Code::kInvalid, path + ": " + token.error().message);
+  co_return token;
+}
+
 Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options) {
   wire::JoinNameNodesRequest request;
   request.set_address(options.address);
@@ -69,13 +76,11 @@ Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options) {
           "a further name node shows a token: give --join-token FILE, a copy of name-node-token in the "
           "first one's data folder");
     }
-    CO_ASSIGN_OR_RETURN(Bytes text, co_await read_small_file(env, options.token_file, kTokenFileMax));
-    auto token = parse_join_token(text);
-    if (!token) co_return fail(Code::kInvalid, options.token_file + ": " + token.error().message);
-    request.set_token_id(token->id);
-    request.set_token_secret(token->secret);
+    CO_ASSIGN_OR_RETURN(const JoinToken token, co_await read_join_token(env, options.token_file));
+    request.set_token_id(token.id);
+    request.set_token_secret(token.secret);
     TlsMaterial nobody;
-    nobody.fingerprints = {token->authority};
+    nobody.fingerprints = {token.authority};
     CO_RETURN_IF_ERROR(options.tls->credentials()->set(std::move(nobody)));
   }
   Duration again = kJoinAgainMin;

@@ -26,6 +26,8 @@ struct JoinOptions {
   std::vector<Address>* heard_of = nullptr;  // Gets the addresses of the group that it lacks.
 };
 
+Task<Result<JoinToken>> read_join_token(Env& env, std::string path);
+
 // Goes on until one of them answers. What it got stands in the folder then: member, and authority.pem.
 Task<Result<MemberIdentity>> join_name_nodes(Env& env, JoinOptions options);
 

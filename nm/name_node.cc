@@ -489,6 +489,7 @@ Task<Status> NameNode::open() {
     CO_RETURN_IF_ERROR(co_await open_authority());  // While it asked it showed nothing.
     CO_RETURN_IF_ERROR(co_await open_log());
   }
+  if (!fresh) CO_RETURN_IF_ERROR(co_await check_not_founded());
   // Once: it may have others again when it opens the next time, filled anew by them.
   if (std::exchange(options_.alone, false) && has_others()) CO_RETURN_IF_ERROR(co_await go_on_alone());
   if (copy_noticed_ || catalogue_->is_copy()) CO_RETURN_IF_ERROR(co_await take_over_names(authority_.get()));

@@ -288,6 +288,7 @@ class NameNode : public Proposer {
   Task<Status> go_on_alone();
   Task<Status> open_authority();
   Task<Status> make_up_for_authority();
+  Task<Status> check_not_founded();
   Status check_member_file() const;
   Task<Status> follow_authority();
   Task<void> keep_authority();
