@@ -164,8 +164,8 @@ class Session {
     } else if (reply.error().code == Code::kUnavailable) {
       locations_.folders()->pause();
     }
-    // UNDELETE makes a version.
-    if (reply && reply->has_version()) {
+    // UNDELETE makes a version, but not of what went with its folder. That one's number may be a checkpoint's.
+    if (reply && reply->has_version() && !reply->durability().empty()) {
       wire::VersionReply made;
       made.set_file_id(reply->object_id());
       *made.mutable_version() = reply->version();
