@@ -75,6 +75,16 @@ TEST_F(TreesTest, WhatStandsInTheWayMakesWay) {
   EXPECT_EQ(disk().list("/elsewhere").value(), std::vector<std::string>{"kept"});
 }
 
+TEST_F(TreesTest, UndoTakesAModeBack) {
+  file("/in/f", "private", {.mode = 0600, .modified = {}});
+  does("SYNC /in /t");
+  set("/in/f", {.mode = 0666, .modified = {}});
+  does("SYNC /in /t");
+  does("UNDO /t/f");
+  does("GET -r /t /out");
+  EXPECT_EQ(disk().info("/out/f")->mode & 0777, 0600u);
+}
+
 class ShortRetentionTest : public TreesTest {
  protected:
   ShortRetentionTest() { name_node_options_ = {"--retain-deleted", "1s"}; }

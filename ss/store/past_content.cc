@@ -102,6 +102,7 @@ Task<Result<VersionInfo>> Changes::undo(Change change) {
       continue;
     }
     change.undo_target = stands_at(before->record());
+    change.attributes.mode = attributes_of(before->record()).mode;
     co_return co_await submit(std::move(change), content_of(before));
   }
 }
