@@ -58,6 +58,7 @@ class TreeReturn {
   Status may_bring(const std::string& path, const Entry& entry) const;
   Task<void> make_places(std::set<std::string> folders);
   void note_place(const std::string& folder, const Status& usable);
+  std::string older_folder_above(const std::string& path, const Entry& entry) const;
   Task<Status> bring(std::string path, Entry entry);
   Status stays(const std::string& what, const Entry& entry);
   Status report();
@@ -70,6 +71,7 @@ class TreeReturn {
   std::map<std::string, Earlier> earlier_;  // What was deleted there before, if a folder is among them.
   std::map<std::string, bool> places_{{"/", true}};  // Folders, and whether anything can come back into them.
   std::map<std::string, int64_t> staying_;  // Removed folders that do not come back, and when they went.
+  std::map<std::string, int64_t> came_;     // The same of those that did.
   std::map<std::string, Result<wire::Location>> ahead_;  // What look_ahead() has found.
   uint64_t stay_ = 0;                                    // Files.
   Tree tree_;                                            // Last: its tasks use the rest.
@@ -211,6 +213,15 @@ Task<void> TreeReturn::make_places(std::set<std::string> folders) {
   }
 }
 
+// One that was removed before the entry was deleted, and has come back; empty: none.
+std::string TreeReturn::older_folder_above(const std::string& path, const Entry& entry) const {
+  for (std::string above = folder_of(path); above != "/"; above = folder_of(above)) {
+    if (const auto came = came_.find(above); came != came_.end())
+      return came->second < entry.deleted_us ? above : "";
+  }
+  return "";
+}
+
 Task<Status> TreeReturn::bring(std::string path, Entry entry) {
   Result<wire::ChangeReply> back;
   if (!tree_.dry_run) {
@@ -219,7 +230,15 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
     back = fail(Code::kExists, "");
   }
   if (entry.is_folder && !back) staying_[path] = entry.deleted_us;
-  if (!back && back.error().code == Code::kExists) co_return stays(printable_whole(path), entry);
+  if (entry.is_folder && back) came_[path] = entry.deleted_us;
+  if (!back && back.error().code == Code::kExists) {
+    const std::string older = older_folder_above(path, entry);
+    if (older.empty()) co_return stays(printable_whole(path), entry);
+    stay_ += entry.files;
+    co_return fail(Code::kExists, fmt::format("{}: stays deleted, and is newer than the one that came back "
+                                              "with {}; MOVE that away, and UNDELETE again",
+                                              printable_whole(path), printable_whole(older)));
+  }
   if (!back) stay_ += entry.files;
   CO_RETURN_IF_ERROR(back);
   if (tree_.dry_run) tree_.would("undelete", path);
