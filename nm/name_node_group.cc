@@ -86,14 +86,17 @@ Task<Status> NameNode::join(bool again) {
   co_return Status{};
 }
 
-// Its first start may have lacked --join by mistake. With a token of its own it waits for others that are yet to join.
+// Its first start may have lacked --join by mistake. With a token of its own it waits for others that are yet
+// to join.
 Task<Status> NameNode::check_not_founded() {
   if (options_.join.empty() || raft_->raft().membership().size() != 1) co_return Status{};
   if (authority_ && !catalogue_->has_servers() && !options_.join_token_file.empty()) {
     const auto token = co_await read_join_token(env_, options_.join_token_file);
     if (token && std::ranges::count(authority_->fingerprints(), token->authority) == 0) {
-      co_return fail(Code::kInvalid, options_.folder + ": has founded a cluster of its own, by a start without --join, and " +
-                                         options_.join_token_file + " is of another one; to join that, start it with an empty folder");
+      co_return fail(Code::kInvalid,
+                     options_.folder + ": has founded a cluster of its own, by a start without --join, and " +
+                         options_.join_token_file +
+                         " is of another one; to join that, start it with an empty folder");
     }
   }
   log_info("the only name node of its cluster; --join lets it into another one only with an empty folder");

@@ -200,11 +200,11 @@ std::string PeopleCalls::what_else_gives(FileId object, const wire::SetAccessReq
   }
   // Groups stand in lists by their own names.
   if (request.user().starts_with('@')) return {};
-  if (catalogue_->right_of(*node, request.user()) <= static_cast<Right>(request.right()))
+  const bool administrator = catalogue_->is_administrator(request.user());
+  // That everybody may make names at the top opens nothing below it.
+  if ((object == kRootFolder && !administrator) || catalogue_->right_of(*node, request.user()) <= static_cast<Right>(request.right()))
     return request.right() == wire::RIGHT_NONE && node->kind == NodeKind::kFolder ? what_stays_open(object, request.user()) : "";
-  const char* why = object == kRootFolder ? "as everybody may make names at the top" : "by a group";
-  return fmt::format("{} has access all the same, {}", request.user(),
-                     catalogue_->is_administrator(request.user()) ? "as an administrator" : why);
+  return fmt::format("{} has access all the same, {}", request.user(), administrator ? "as an administrator" : "by a group");
 }
 
 // What somebody has made in a shared folder stays theirs. Nobody is to wait for a walk through a large tree.
@@ -297,6 +297,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_group(wire::SetGroupRequest req
   *group->mutable_add() = request.add();
   *group->mutable_remove() = request.remove();
   group->set_drop(request.drop());
+  group->set_tells_servers(request.drop() && proposer_->all_know(kLevelOfToldGroupEnds));
   CO_ASSIGN_OR_RETURN(auto outcome, co_await change(std::move(command), request.request(), user));
   const uint64_t count = outcome.count();
   TaskGroup remembering(env_.executor);

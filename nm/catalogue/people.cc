@@ -136,11 +136,17 @@ void Catalogue::set_group(const wire::SetGroup& command, Change& change) {
   const bool known = people.has_group(command.group());
   if (command.drop()) {
     if (!known) return change.refuse(Code::kNotFound, shown + ": no such group; GROUPS shows them");
-    for (std::optional<FileId> object; (object = people.object_with(shown, object));) {
+    std::vector<FileId> deleted;
+    for (auto object = people.object_with(shown, {}); object; object = people.object_with(shown, FileId{number(*object) + 1})) {
       if (auto path = path_of(*object)) {
         return change.refuse(Code::kConflict, fmt::format("{} has access to {}; REMACCESS {} {} first", shown, printable(*path), printable(*path), shown));
       }
-      people.erase_access(*object, shown);  // Of what is deleted.
+      command.tells_servers() ? deleted.push_back(*object) : people.erase_access(*object, shown);
+    }
+    // A deleted file tells the servers its list when it comes back. What is in a removed folder tells nothing then.
+    for (const FileId object : deleted) {
+      const auto there = store_->node(object);
+      there ? change_access(*there, shown, Right::kNone, change) : people.erase_access(object, shown);
     }
     people.erase_group(command.group());
     people_changes_ = change.index;

@@ -35,6 +35,7 @@ inline constexpr uint32_t kLevelOfSparedDeleted = 16;    // ForgetDeleted.after_
 inline constexpr uint32_t kLevelOfSameNodes = 16;        // SetOwner.top, RemoveIntent.only_id.
 inline constexpr uint32_t kLevelOfRenewedRows = 17;      // JobDone.newest.
 inline constexpr uint32_t kLevelOfRowsAsSeen = 18;       // JobDone.newest.version, NewJob.unannounced.
-inline constexpr uint32_t kCommandLevel = kLevelOfRowsAsSeen;
+inline constexpr uint32_t kLevelOfToldGroupEnds = 19;    // SetGroup.tells_servers.
+inline constexpr uint32_t kCommandLevel = kLevelOfToldGroupEnds;
 
 }  // namespace understudy

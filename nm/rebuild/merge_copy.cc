@@ -129,7 +129,11 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       store_->update_node(*buried, moved);
       store_->hide_node(moved);
     }
-    if (buried && name.meta_version() > buried->meta_version && check_name(name.name())) {
+    // Of one that was deleted since the copy, the folder may have moved.
+    const auto deletion = buried ? store_->deletion(id) : std::nullopt;
+    const bool just_buried =
+        deletion && deletion->deleted_us >= now_us_ && name.meta_version() == buried->meta_version;
+    if (buried && (name.meta_version() > buried->meta_version || just_buried) && check_name(name.name())) {
       auto renamed = scratch_->statement("INSERT OR REPLACE INTO renamed_deleted VALUES(?1, ?2, ?3)");
       (void)renamed.bind(number(id))
           .bind(name.meta_version())
@@ -174,6 +178,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
         name.readers_size() + name.writers_size() != told.readers_size() + told.writers_size())
       retold_.push_back(id);
     node->owner = name.owner();
+    if (old) store_->people().give_requests(id, old->owner, node->owner);
     replace_access_list(id, name);
     note_users(name);
     note_removed(*node, name);

@@ -176,6 +176,7 @@ Status CatalogueRebuild::rename_deleted() {
     if (std::string last = path_when_deleted(*store_, node_of(name)); !last.empty()) path = std::move(last);
     Node node = *buried;
     node.owner = name.owner();
+    store_->people().give_requests(id, buried->owner, node.owner);
     node.meta_version = name.meta_version();
     node.placed_us = name.placed_us();
     node.access_generation = std::max(node.access_generation, name.access_generation());

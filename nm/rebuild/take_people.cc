@@ -104,6 +104,7 @@ void CatalogueRebuild::take_user(const wire::UserMark& mark, const std::optional
   const bool another =
       user ? mark.created_us() != 0 && mark.created_us() != user->created_us : mark.generation() > 1;
   if (another && name != kFirstUser) removed_since_.insert(name);
+  if (mark.removed() || removed_since_.contains(name)) store_->people().forget_requests_of(name);
   UserRow row = user.value_or(
       UserRow{.name = name, .administrator = false, .generation = 0, .created_us = now_us_, .password = {}});
   if (mark.created_us() != 0) row.created_us = mark.created_us();
@@ -175,7 +176,7 @@ void CatalogueRebuild::retell_names() {
 }
 
 // No server hears what becomes of deleted files when their user is removed. The next user of that name is not
-// to get them.
+// to get them. Nor is a new group that has an ended one's name, which nothing tells from the old one.
 void CatalogueRebuild::take_deleted_from_removed() {
   constexpr uint32_t kAtOnce = 1000;
   auto& people = store_->people();
@@ -188,8 +189,10 @@ void CatalogueRebuild::take_deleted_from_removed() {
     for (const DeletedFile& file : page) {
       if (file.kind != NodeKind::kFile) continue;
       if (is_gone(file.owner)) people.give(file.id, file.owner, kFirstUser);
+      const bool unheard = !restored_us_ || file.deleted_us <= *restored_us_ || file.deleted_us >= now_us_;
       for (const AccessRow& row : people.access_list(file.id, "", kAccessListMax)) {
-        if (is_gone(row.user)) people.erase_access(file.id, row.user);
+        if (is_gone(row.user) || (unheard && row.user.starts_with('@')))
+          people.erase_access(file.id, row.user);
       }
     }
     if (page.size() < kAtOnce) return;
