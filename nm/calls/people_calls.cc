@@ -334,6 +334,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::request_access(wire::RequestAccessR
   wire::Command command;
   command.mutable_ask_access()->set_path(request.path());
   command.mutable_ask_access()->set_right(request.right());
+  command.mutable_ask_access()->set_numbers_anew(proposer_->all_know(kLevelOfRequestsAnew));
   auto outcome = co_await change(std::move(command), request.request(), user);
   co_return change_reply(outcome, request.path());
 }

@@ -414,6 +414,9 @@ void Catalogue::ask_access(const wire::AskAccess& command, Change& change) {
     return change.refuse(Code::kConflict, fmt::format("{} requests of {} wait for an answer already",
                                                       kRequestsOfUserMax, change.user));
   }
+  // The owner approves by a number, and may have seen the request before.
+  if (before && before->right != wanted && command.numbers_anew())
+    people.erase_request(std::exchange(before, {})->id);
   uint64_t id = people.put_request({.id = before ? before->id : 0,
                                     .object = there.id,
                                     .user = change.user,
