@@ -75,6 +75,16 @@ TEST_F(TreesTest, WhatStandsInTheWayMakesWay) {
   EXPECT_EQ(disk().list("/elsewhere").value(), std::vector<std::string>{"kept"});
 }
 
+TEST_F(TreesTest, ATreeThatIsNamedByALinkGetsItsMode) {
+  file("/in/real/f", "one");
+  ASSERT_TRUE(disk().make_link("real", "/in/link"));
+  does("SYNC /in /t");
+  set("/in/real", {.mode = 0700, .modified = {}});
+  does("SYNC /in/real /t/link");
+  does("GET -r /t/real /out");
+  EXPECT_EQ(disk().info("/out")->mode & 0777, 0700u);
+}
+
 TEST_F(TreesTest, UndoTakesAModeBack) {
   file("/in/f", "private", {.mode = 0600, .modified = {}});
   does("SYNC /in /t");

@@ -126,6 +126,15 @@ TEST_F(UndeleteTree, TheFolderMayBeNamedThroughALink) {
   EXPECT_THAT(does("UNDELETE -r /t2/to/sub"), HasSubstr("/t/sub: 2 files"));
 }
 
+TEST_F(UndeleteTree, ALinkInAFoldersPlaceLeadsToWhatWasDeletedLast) {
+  file("/links/keep", "something");
+  ASSERT_TRUE(disk().make_link("/t2", "/links/sub"));
+  for (const char* line :
+       {"PUT /in/a /t2/c", "SYNC --delete /links /t", "DELETE /t/sub/c", "UNDELETE /t/sub/c"})
+    does(line);
+  EXPECT_EQ(does("READ /t2/c"), "/in/a");
+}
+
 TEST_F(UndeleteTree, ManyShareTheirWaits) {
   for (int n = 0; n < 1100; ++n) file("/many/f" + std::to_string(n), "content");
   file("/one/f0", "content");

@@ -76,6 +76,10 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
       command = command_of(change.create_link(), user);
     } else if (change.has_set_attributes()) {
       command = command_of(change.set_attributes());
+      // A link may lead to the tree.
+      const FileId top{request.tree().id()};
+      if (top != kNoFile && top != kRootFolder && change.set_attributes().path() == request.tree().path())
+        command.mutable_set_attributes()->set_path(catalogue_->path_of(top).value_or(request.tree().path()));
     } else if (change.has_move()) {
       const wire::MoveRequest& move = change.move();
       CO_RETURN_IF_ERROR(co_await check_paths_fit(env_, catalogue_, move.from(), move.to(), progress));

@@ -51,16 +51,24 @@ Task<bool> until_return_is_announced(Env& env, Catalogue* catalogue, FileId file
   }
 }
 
-// What was deleted is kept under its real path, to which the typed one may lead through a link.
+// Of what was deleted last under that path, if anything is kept.
+std::optional<int64_t> deleted_us_at(Catalogue* catalogue, const std::string& path) {
+  std::optional<int64_t> last;
+  if (const auto deleted = catalogue->deleted_at(path)) last = deleted->deleted_us;
+  if (const auto removed = catalogue->removed_at(path)) last = std::max(last, std::optional(removed->folder.removed_us));
+  return last;
+}
+
+// What was deleted is kept under its real path, to which the typed one may lead through a link. That link may
+// stand where a folder was, from which something of the same name is kept.
 std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
   const auto names = split_path(typed);
-  const auto kept = [catalogue](const std::string& path) { return catalogue->deleted_at(path) || catalogue->removed_at(path); };
-  if (!names || names->empty() || kept(typed)) return typed;
+  if (!names || names->empty()) return typed;
   const auto folder = catalogue->find(folder_of(typed), /*follow_link=*/true);
   const auto above = folder ? catalogue->path_of(folder->id) : std::unexpected(folder.error());
   if (!above) return typed;
   const std::string real = (*above == "/" ? "" : *above) + "/" + names->back();
-  return kept(real) ? real : typed;
+  return real != typed && deleted_us_at(catalogue, real) > deleted_us_at(catalogue, typed) ? real : typed;
 }
 
 // Who asked for it is not there to hear the note.
@@ -285,7 +293,7 @@ Task<Result<wire::VersionReply>> NamespaceCalls::bring_back(Node node, std::stri
 // That of the folder, or what was asked for.
 bool NamespaceCalls::is_sync(const wire::UndeleteRequest& request) {
   if (request.durability() == wire::DURABILITY_SYNC) return true;
-  auto folder = catalogue_->find(folder_of(request.path()));
+  auto folder = catalogue_->find(folder_of(request.path()), /*follow_link=*/true);
   return folder && place_of(*folder).durability() == wire::DURABILITY_SYNC;
 }
 
