@@ -1,6 +1,7 @@
 #include "nm/calls/cluster_calls.h"
 
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <set>
@@ -299,7 +300,9 @@ Task<Result<wire::ExplainReply>> ClusterCalls::explain(wire::ExplainRequest requ
   }
   const auto [pair, acting, other] = catalogue_->halves(node->pair);
   if (node->kind != NodeKind::kFile || pair == nullptr) {
-    reply.add_lines("a name: it stands in the name node's log, and in every storage server's");
+    const auto lacking = catalogue_->yet_to_get_name(node->id);
+    reply.add_lines(lacking.empty() ? "a name: it stands in the name node's log, and in every storage server's"
+                                    : fmt::format("a name: it stands in the name node's log, and is yet to reach {}", fmt::join(lacking, ", ")));
     co_return reply;
   }
   if (auto lost = catalogue_->lost().find(node->id); lost != catalogue_->lost().end()) {

@@ -388,6 +388,8 @@ class Catalogue {
   bool never_gave(FileId id) const;
   // Somebody can tell.
   bool has_servers() const;
+  // The servers that may not have that folder or link as it is now.
+  std::vector<std::string> yet_to_get_name(FileId object);
   bool is_copy() const { return store_->is_copy; }
   bool log_begins_anew() const { return store_->log_begins_anew; }
   // copies.cc: a database that says of itself that it is a copy, of all that is applied now.

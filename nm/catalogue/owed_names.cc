@@ -53,6 +53,14 @@ void Catalogue::queue_part_of_names(ServerId target, OwedNames owed) {
   store_->put_owed_names(target, owed);
 }
 
+std::vector<std::string> Catalogue::yet_to_get_name(FileId object) {
+  std::vector<std::string> names;
+  for (const auto& [id, server] : store_->servers) {
+    if (job(id, object) || store_->owed_names.contains(id)) names.push_back(server.name);
+  }
+  return names;
+}
+
 // Behind each command. The next part comes when the first half of the last one is done, so that the queue
 // never runs dry.
 void Catalogue::queue_owed_names() {
