@@ -129,11 +129,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       store_->update_node(*buried, moved);
       store_->hide_node(moved);
     }
-    // Of one that was deleted since the copy, the folder may have moved.
-    const auto deletion = buried ? store_->deletion(id) : std::nullopt;
-    const bool just_buried =
-        deletion && deletion->deleted_us >= now_us_ && name.meta_version() == buried->meta_version;
-    if (buried && (name.meta_version() > buried->meta_version || just_buried) && check_name(name.name())) {
+    if (buried && name.meta_version() > buried->meta_version && check_name(name.name())) {
       auto renamed = scratch_->statement("INSERT OR REPLACE INTO renamed_deleted VALUES(?1, ?2, ?3)");
       (void)renamed.bind(number(id))
           .bind(name.meta_version())

@@ -180,6 +180,8 @@ void CatalogueRebuild::retell_names() {
 void CatalogueRebuild::take_deleted_from_removed() {
   constexpr uint32_t kAtOnce = 1000;
   auto& people = store_->people();
+  // Earlier than now if a server has come late. This log knows what has become of the groups since.
+  const auto restored_us = static_cast<int64_t>(store_->listed.at(kNoServer).start);
   auto is_gone = [&](const std::string& name) {
     if (name.starts_with('@')) return !people.has_group(name.substr(1));
     return removed_since_.contains(name) || !people.user(name);
@@ -189,7 +191,8 @@ void CatalogueRebuild::take_deleted_from_removed() {
     for (const DeletedFile& file : page) {
       if (file.kind != NodeKind::kFile) continue;
       if (is_gone(file.owner)) people.give(file.id, file.owner, kFirstUser);
-      const bool unheard = !restored_us_ || file.deleted_us <= *restored_us_ || file.deleted_us >= now_us_;
+      const bool unheard =
+          restored_us == now_us_ || file.deleted_us <= restored_us || file.deleted_us >= now_us_;
       for (const AccessRow& row : people.access_list(file.id, "", kAccessListMax)) {
         if (is_gone(row.user) || (unheard && row.user.starts_with('@')))
           people.erase_access(file.id, row.user);
