@@ -251,6 +251,8 @@ class Run {
   void check_begin(const std::string& name) {
     FileStore* store = cluster_.server(name)->state()->store;
     const Epoch epoch = cluster_.server(name)->state()->fence.serving();
+    // Between two leaders there may be only an old catalogue, in which files have not moved yet.
+    if (cluster_.catalogue() != nullptr && cluster_.catalogue()->applied_index() < number(epoch)) return;
     const std::string pair = name.substr(0, name.find('_'));
     std::map<FileId, Version> newest;
     std::map<FileId, std::set<Version>> made;
