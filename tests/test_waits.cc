@@ -62,6 +62,20 @@ TEST_P(Waits, ALinkIsFollowed) {
   EXPECT_GT(end(begin("WAIT /link")), 8s);
 }
 
+TEST_P(Waits, ALinkWaitsForNoOtherPair) {
+  end(begin("CREATE /f"));
+  for (const char* name : {"ss2", "ss2_backup"}) cluster_.start(name);
+  world_.run_for(5s);
+  world_.kill(*world_.find_process("ss2_backup"));
+  wire::CreateLinkRequest link;
+  link.set_path("/link");
+  link.set_target("f");
+  SimClient& alice = cluster_.client("alice");
+  ASSERT_TRUE(alice.await(alice.session().change(wire::CREATE_LINK, link), 5s).value());
+  world_.run_for(5s);
+  EXPECT_LT(end(begin("WAIT /link 5s")), 1s);
+}
+
 TEST_P(Waits, AMoveMakesItWaitForNothingElse) {
   for (const char* line : {"CREATEFOLDER /t", "CREATE /t/small"}) end(begin(line));
   put_big(3s);

@@ -168,7 +168,7 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_scope(Goals* outliving, Ins
   const NodeKind kind = node ? node->kind : NodeKind::kFolder;
   std::vector<PairId> pairs;
   if (kind == NodeKind::kFile) pairs.push_back(node->pair);
-  if (kind == NodeKind::kFolder && scope != kRootFolder) {
+  if (kind != NodeKind::kFile && scope != kRootFolder) {
     pairs = co_await pairs_for_folder(scope, end, &goals);
   } else if (kind != NodeKind::kFile) {
     pairs = catalogue_->pair_ids();
