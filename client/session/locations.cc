@@ -18,6 +18,7 @@ using namespace std::chrono_literals;
 // So long a name node may take before a known location is used without its answer, which counts all the same
 // once it comes. Leases last for some seconds only: they are not to be spent waiting.
 constexpr Duration kAnswerWithin = 500ms;
+constexpr Duration kLineMax = 1s;  // What a long line adds to that.
 constexpr Duration kTripThere = 20ms;
 constexpr Duration kExplainWithin = 2s;
 constexpr size_t kKnownMax = 10'000;
@@ -116,8 +117,9 @@ Task<bool> Locations::confirmed(std::string path, wire::Right right) {
     tasks_.spawn(ask_again(path, right, question));
   }
   // One that was waited for in vain gets the time of a trip there, in case that it is back.
+  const Duration usual = kAnswerWithin + std::min(name_nodes_->round_trip_max(), kLineMax);
   const Instant patience =
-      env_.clock.now() + (name_nodes_->answered_since(alone_since_) ? kAnswerWithin : kTripThere);
+      env_.clock.now() + (name_nodes_->answered_since(alone_since_) ? usual : kTripThere);
   while (!question->end && env_.clock.now() < patience) {
     co_await wait_until(env_, &question->changed, patience);
   }
@@ -214,19 +216,6 @@ Task<Result<wire::Location>> Locations::follow(std::string* path, uint64_t file_
     *path = moved_[file_id] = reply.path();
   }
   keep(*path, std::move(answer.message), good_until(reply, asked));
-  co_return std::move(*reply.mutable_location());
-}
-
-Task<Result<wire::Location>> Locations::glance(std::string path, uint64_t file_id) {
-  if (knows_now(path) && known_[path].location().file_id() == file_id) co_return known_[path].location();
-  const Bytes question = by_id(path, file_id, wire::RIGHT_WRITE).SerializeAsString();
-  const Instant asked = env_.clock.now();
-  auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question, kAnswerWithin);
-  CO_ASSIGN_OR_RETURN(Reply answer, std::move(outcome.result));
-  wire::LocateReply reply;
-  if (!reply.ParseFromString(answer.message) || reply.location().file_id() != file_id)
-    co_return std::unexpected(garbled());
-  if (reply.path().empty()) keep(path, std::move(answer.message), good_until(reply, asked));
   co_return std::move(*reply.mutable_location());
 }
 

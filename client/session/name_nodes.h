@@ -37,6 +37,7 @@ class NameNodes {
   // Asked when none can be reached. What it says is added to the reason.
   void on_unreached(std::function<std::string()> why) { why_unreached_ = std::move(why); }
   // Whether one has answered anything since.
+  Duration round_trip_max() const { return links_->round_trip_max(addresses_[answering_]); }
   bool answered_since(Instant at) const { return answered_at_ >= at; }
 
  private:

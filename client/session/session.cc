@@ -676,7 +676,10 @@ Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
   if (!located && (located.error().code == Code::kDenied || located.error().code == Code::kNotFound))
     co_return CallOutcome{std::unexpected(located.error()), false};
   const bool same = located && located->epoch() == edit.location.epoch();
-  Bytes message = primary_.filled(request)(same ? *located : edit.location);
+  wire::Location location = same ? *located : edit.location;
+  // Without an answer the edit is not given up, and gets the most that its folder can ask for.
+  location.set_durability(located ? located->durability() : wire::DURABILITY_SYNC);
+  Bytes message = primary_.filled(request)(location);
   auto outcome = co_await call_for_edit(edit, wire::EDIT_COMMIT, std::move(message));
   wire::VersionReply reply;
   if (outcome.result && reply.ParseFromString(outcome.result->message)) {

@@ -427,9 +427,11 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
         commit.set_size_bytes(staging.size_bytes);
         patience.progressed();
         // Its server hears neither of the removal of its folder, nor of a new durability.
-        const auto now = co_await locations_->glance(path, location.file_id());
+        auto now = co_await locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
         if (now) location.set_durability(now->durability());
-        if (!now && now.error().code == Code::kNotFound) {
+        if (!now && now.error().code != Code::kNotFound)
+          co_return std::unexpected(patience.unless_sent(std::move(now).error()));
+        if (!now) {
           staged_at.reset();
           ++restarts;
           reason = "its file was deleted";
