@@ -66,6 +66,7 @@ TEST_F(Slips, AnUploadEndsThoughTheNameNodeHasJustDied) {
   upload.end_input();
   ASSERT_TRUE(world_.run_until([&] { return upload.ended(); }, 5min));
   EXPECT_EQ(upload.status(), 0) << upload.output();
+  EXPECT_THAT(upload.output(), HasSubstr("no name node answers"));
 }
 
 TEST_F(Slips, SkippedFilesOfASyncTreeAreNotTakenForSafe) {

@@ -23,6 +23,14 @@ constexpr Duration kTripThere = 20ms;
 constexpr Duration kExplainWithin = 2s;
 constexpr size_t kKnownMax = 10'000;
 
+Duration answer_within(const NameNodes& name_nodes) {
+  return kAnswerWithin + std::min(name_nodes.round_trip_max(), kLineMax);
+}
+
+std::string taken_to_stay(const std::string& path) {
+  return fmt::format("note: no name node answers; {} is taken to be where it was", printable(path));
+}
+
 wire::LocateRequest by_id(const std::string& path, uint64_t file_id, wire::Right right) {
   wire::LocateRequest question;
   question.set_path(path);
@@ -117,9 +125,9 @@ Task<bool> Locations::confirmed(std::string path, wire::Right right) {
     tasks_.spawn(ask_again(path, right, question));
   }
   // One that was waited for in vain gets the time of a trip there, in case that it is back.
-  const Duration usual = kAnswerWithin + std::min(name_nodes_->round_trip_max(), kLineMax);
   const Instant patience =
-      env_.clock.now() + (name_nodes_->answered_since(alone_since_) ? usual : kTripThere);
+      env_.clock.now() +
+      (name_nodes_->answered_since(alone_since_) ? answer_within(*name_nodes_) : kTripThere);
   while (!question->end && env_.clock.now() < patience) {
     co_await wait_until(env_, &question->changed, patience);
   }
@@ -133,7 +141,7 @@ wire::Location Locations::use_alone(const std::string& path) {
   const Instant now = env_.clock.now();
   if (now >= known.told_at + kLocationLife) {
     known.told_at = now;
-    note_(fmt::format("note: no name node answers; {} is taken to be where it was", printable(path)));
+    note_(taken_to_stay(path));
   }
   known.until = std::min(now + kLocationLife, known.alone_until);
   // Whether access was taken away since, only the acting primary can know.
@@ -216,6 +224,24 @@ Task<Result<wire::Location>> Locations::follow(std::string* path, uint64_t file_
     *path = moved_[file_id] = reply.path();
   }
   keep(*path, std::move(answer.message), good_until(reply, asked));
+  co_return std::move(*reply.mutable_location());
+}
+
+Task<Result<wire::Location>> Locations::glance(std::string path, wire::Location before) {
+  const uint64_t file_id = before.file_id();
+  if (knows_now(path) && known_[path].location().file_id() == file_id) co_return known_[path].location();
+  const Bytes question = by_id(path, file_id, wire::RIGHT_WRITE).SerializeAsString();
+  const Instant asked = env_.clock.now();
+  auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question, answer_within(*name_nodes_));
+  if (!outcome.result && outcome.result.error().code == Code::kUnavailable) {
+    note_(taken_to_stay(path));
+    co_return before;
+  }
+  CO_ASSIGN_OR_RETURN(Reply answer, std::move(outcome.result));
+  wire::LocateReply reply;
+  if (!reply.ParseFromString(answer.message) || reply.location().file_id() != file_id)
+    co_return std::unexpected(garbled());
+  if (reply.path().empty()) keep(path, std::move(answer.message), good_until(reply, asked));
   co_return std::move(*reply.mutable_location());
 }
 

@@ -52,6 +52,9 @@ class Locations {
                                       bool by_name = false);
   // Tells the user if `path` does not lead to that file any more; one quick question.
   Task<void> note_if_moved(std::string path, uint64_t file_id);
+  // Like follow() for a writer, but it asks once and waits only a moment: the lease of its server may be
+  // running out. Without an answer it gives `before`, and tells the user.
+  Task<Result<wire::Location>> glance(std::string path, wire::Location before);
   // Never from what is known; of folders and links too.
   Task<Result<wire::Location>> look_up(std::string path, bool follow_link, bool behind_own = false);
   // Whether another server serves the file now than `known` says, or others are to be `asked`; one quick

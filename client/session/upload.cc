@@ -427,7 +427,9 @@ Task<Result<wire::VersionReply>> Upload::run(std::string path) {
         commit.set_size_bytes(staging.size_bytes);
         patience.progressed();
         // Its server hears neither of the removal of its folder, nor of a new durability.
-        auto now = co_await locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
+        auto now = co_await locations_->glance(path, location);
+        if (!now && now.error().code != Code::kNotFound)
+          now = co_await locations_->follow(&path, location.file_id(), wire::RIGHT_WRITE);
         if (now) location.set_durability(now->durability());
         if (!now && now.error().code != Code::kNotFound)
           co_return std::unexpected(patience.unless_sent(std::move(now).error()));
