@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 
 #include "common/base/path.h"
 #include "nm/catalogue/catalogue.h"
@@ -184,12 +185,12 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_access(wire::SetAccessRequest r
   }
   CO_RETURN_IF_ERROR(co_await taken_.end(*outcome, {}));
   auto reply = change_reply(outcome, request.path());
-  reply->set_text(what_else_gives(FileId{outcome->object_id()}, request));
+  reply->set_text(what_else_gives(FileId{outcome->object_id()}, request, outcome->count() > 0));
   co_return reply;
 }
 
 // What a list does not say the one of a folder above may.
-std::string PeopleCalls::what_else_gives(FileId object, const wire::SetAccessRequest& request) {
+std::string PeopleCalls::what_else_gives(FileId object, const wire::SetAccessRequest& request, bool took_some) {
   auto node = catalogue_->node(object);
   if (!node) return {};
   for (const auto& grant : catalogue_->who_may(*node)) {
@@ -198,26 +199,37 @@ std::string PeopleCalls::what_else_gives(FileId object, const wire::SetAccessReq
     return fmt::format("{} may {} it all the same, by {}", grant.user, grant.right == Right::kRead ? "read" : "write",
                        grant.owner ? "owning " + folder : "the list of " + folder);
   }
+  const auto left = static_cast<Right>(request.right());
   // Groups stand in lists by their own names.
-  if (request.user().starts_with('@')) return {};
-  const bool administrator = catalogue_->is_administrator(request.user());
-  // That everybody may make names at the top opens nothing below it.
-  if ((object == kRootFolder && !administrator) || catalogue_->right_of(*node, request.user()) <= static_cast<Right>(request.right()))
-    return request.right() == wire::RIGHT_NONE && node->kind == NodeKind::kFolder ? what_stays_open(object, request.user()) : "";
-  return fmt::format("{} has access all the same, {}", request.user(), administrator ? "as an administrator" : "by a group");
+  if (!request.user().starts_with('@')) {
+    if (catalogue_->is_administrator(request.user())) return request.user() + " has access all the same, as an administrator";
+    // That everybody may make names at the top opens nothing below it.
+    if (object != kRootFolder && catalogue_->right_of(*node, request.user()) > left) return request.user() + " has access all the same, by a group";
+  }
+  const bool took = left == Right::kNone || took_some;
+  return took && node->kind == NodeKind::kFolder ? what_stays_open(object, request.user(), left) : "";
 }
 
 // What somebody has made in a shared folder stays theirs. Nobody is to wait for a walk through a large tree.
-std::string PeopleCalls::what_stays_open(FileId folder, const std::string& user) {
+std::string PeopleCalls::what_stays_open(FileId folder, const std::string& who, Right left) {
   constexpr uint32_t kLookedAt = 1000;
+  const bool group = who.starts_with('@');
+  std::set<std::string> users{who};
+  for (const GroupRow& row : group ? catalogue_->groups() : std::vector<GroupRow>()) {
+    if (row.name == who.substr(1)) users = {row.members.begin(), row.members.end()};
+  }
+  if (const auto top = catalogue_->node(folder); top && group)
+    std::erase_if(users, [&](const std::string& user) { return catalogue_->right_of(*top, user) == Right::kOwn; });
   TreePieces tree(catalogue_, folder);
   for (const auto& [node, path_size] : tree.next(kLookedAt)) {
-    if (node.kind == NodeKind::kLink || catalogue_->right_of(node, user) == Right::kNone) continue;
+    const bool owns = users.contains(node.owner);
+    if (!owns && (group || node.kind == NodeKind::kLink || catalogue_->right_of(node, who) <= left)) continue;
     const std::string path = printable(catalogue_->path_of(node.id).value_or(""));
-    if (node.owner == user) return fmt::format("{} still owns {}, and perhaps more in there; GIVE changes that", user, path);
-    return fmt::format("{} still has access to {}, and perhaps to more in there; INFO says why", user, path);
+    if (owns) return fmt::format("{} still owns {}, and perhaps more in there; GIVE changes that", node.owner, path);
+    return fmt::format("{} still has access to {}, and perhaps to more in there; INFO says why", who, path);
   }
-  return tree.more() ? fmt::format("what {} owns in there, or was given access to separately, stays open", user) : "";
+  if (!tree.more()) return "";
+  return group ? "what its members own in there stays open to them" : fmt::format("what {} owns in there, or was given access to separately, stays open", who);
 }
 
 Task<Result<wire::ChangeReply>> PeopleCalls::set_owner(wire::SetOwnerRequest request, std::string user, Progress progress) {

@@ -56,8 +56,8 @@ class PeopleCalls {
   Task<std::vector<uint64_t>> find_held(Look look, std::string user, bool first_only, Progress progress);
   Task<Result<wire::CommandOutcome>> change(wire::Command command, wire::RequestNumber request, std::string user);
   Task<Result<wire::ChangeReply>> end_removal(wire::RemoveUserRequest request, std::string user, uint64_t count);
-  std::string what_stays_open(FileId folder, const std::string& user);
-  std::string what_else_gives(FileId object, const wire::SetAccessRequest& request);
+  std::string what_stays_open(FileId folder, const std::string& who, Right left);
+  std::string what_else_gives(FileId object, const wire::SetAccessRequest& request, bool took_some);
   // The answer to a command that took something from somebody, and is done whether servers can be told or not.
   Task<wire::ChangeReply> less_than_before(wire::CommandOutcome outcome);
   Task<Result<uint64_t>> give_all_in(FileId top, std::string from, std::string to, std::string user, Progress progress);
