@@ -128,6 +128,10 @@ void TreeReturn::add(const wire::DeletedFile& deleted) {
   const Entry entry{is_folder, is_folder ? deleted.files() : 1, deleted.size_bytes(), deleted.deleted_us(),
                     may ? "" : deleted.owner()};
   const auto [later, fresh] = last_.try_emplace(path, entry);
+  if (!fresh && may && !later->second.only_for.empty()) {
+    later->second = entry;  // Somebody else's hides nothing.
+    return;
+  }
   // Programs save a file by deleting it and making it anew.
   if (fresh || !(is_folder || later->second.is_folder)) return;
   Earlier& earlier = earlier_[path];

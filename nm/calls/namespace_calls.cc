@@ -163,6 +163,10 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
   reply.set_through_link(!links.empty());
   CO_RETURN_IF_ERROR(TreeGuard(catalogue_, request.tree()).check(request.path()));
   bool create = request.create() != wire::LocateRequest::LOOK_UP;
+  if (create && found && found->state == NodeState::kPending && found->owner != user) {
+    (void)co_await drop_name_of_another(request.path(), user);
+    found = catalogue_->find(request.path(), request.follow_link());
+  }
   if (const FileId wanted{request.file_id()}; wanted != kNoFile && !create && (!found || found->id != wanted)) {
     const auto path = catalogue_->path_of(wanted);
     if (path) found = catalogue_->find(*path);

@@ -136,10 +136,10 @@ class NamespaceCalls {
   Task<Result<wire::VersionReply>> bring_back(Node node, std::string acting, std::string other,
                                               wire::UndeleteFileRequest ask, bool* stays_deleted);
   bool is_sync(const wire::UndeleteRequest& request);
-  std::string no_second_copy(const std::string& path);
+  std::string no_second_copy(const std::string& path, const std::string& owner);
   Task<bool> keep_deleted();
   bool has_expired(const std::string& path);
-  Task<Result<wire::ChangeReply>> undelete_folder(wire::UndeleteRequest request, std::string user, Progress progress);
+  Task<Result<wire::ChangeReply>> undelete_folder(wire::UndeleteRequest request, std::string user, std::string owner, Progress progress);
   // Names that never got a version, and that nobody is bringing a content for.
   Task<void> expire_names();
   Task<bool> end_removals();
@@ -151,6 +151,7 @@ class NamespaceCalls {
   Task<void> make_way(std::string path, std::string user);
   Task<void> make_way(wire::CreateFolderRequest creation, std::string user);
   Task<void> make_way(wire::MoveRequest move, std::string user);
+  Task<bool> drop_name_of_another(std::string path, std::string user);
   bool is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker, Duration within) const;
   Task<void> forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker, Progress progress);
   // Until everything that acting primaries have acknowledged by now is announced. `reply` is told which cannot be asked.

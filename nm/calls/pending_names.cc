@@ -78,6 +78,18 @@ Task<void> NamespaceCalls::make_way(std::string path, std::string user) {
   if (!is_wanted(number(there->id), {}, kSoughtFor)) (void)co_await take_back(there->id, user, {});
 }
 
+// Else whoever began an upload and gave it up would own the next file of that name. True: it is gone.
+Task<bool> NamespaceCalls::drop_name_of_another(std::string path, std::string user) {
+  const auto there = catalogue_->find(path);
+  if (!there || there->state != NodeState::kPending || there->owner == user) co_return false;
+  if (env_.clock.now() < began_ + kSoughtFor || is_wanted(number(there->id), {}, kSoughtFor)) co_return false;
+  const auto folder = catalogue_->node(there->parent);
+  if (!folder || catalogue_->right_of(*folder, user) < Right::kWrite ||
+      may_have_gone_with_a_disk(*catalogue_, *there))
+    co_return false;
+  co_return (co_await forget_unborn(number(there->id), user, env_.clock.now() + kForgetPatience)).has_value();
+}
+
 Task<void> NamespaceCalls::make_way(wire::CreateFolderRequest creation, std::string user) {
   std::string path = creation.path();
   while (creation.parents()) {

@@ -59,16 +59,42 @@ std::optional<int64_t> deleted_us_at(Catalogue* catalogue, const std::string& pa
   return last;
 }
 
-// What was deleted is kept under its real path, to which the typed one may lead through a link. That link may
-// stand where a folder was, from which something of the same name is kept.
+// What was deleted is kept under its real path, to which the typed one may lead through a link. What is kept under
+// the typed path itself comes first, unless the other may have been deleted through that link since.
 std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
   const auto names = split_path(typed);
   if (!names || names->empty()) return typed;
-  const auto folder = catalogue->find(folder_of(typed), /*follow_link=*/true);
-  const auto above = folder ? catalogue->path_of(folder->id) : std::unexpected(folder.error());
+  std::vector<FileId> links;
+  const auto folder = catalogue->find(folder_of(typed), /*follow_link=*/true, &links);
+  if (!folder || links.empty()) return typed;
+  const auto above = catalogue->path_of(folder->id);
   if (!above) return typed;
   const std::string real = (*above == "/" ? "" : *above) + "/" + names->back();
-  return real != typed && deleted_us_at(catalogue, real) > deleted_us_at(catalogue, typed) ? real : typed;
+  std::optional<int64_t> first_until_us = deleted_us_at(catalogue, typed);
+  if (const auto link = catalogue->node(links.front()); link && first_until_us) first_until_us = std::max(*first_until_us, link->created_us);
+  return deleted_us_at(catalogue, real) > first_until_us ? real : typed;
+}
+
+// The last that was deleted under a path, by itself or with a folder; of `owner`, unless that is empty.
+struct LastDeleted {
+  std::optional<DeletedFile> file;
+  std::optional<Catalogue::RemovedNode> removed;
+
+  LastDeleted(Catalogue* catalogue, const std::string& path, const std::string& owner)
+      : file(catalogue->deleted_at(path, owner)), removed(catalogue->removed_at(path, owner)) {
+    if (file && removed) file->deleted_us > removed->folder.removed_us ? removed.reset() : file.reset();
+  }
+  bool concerns(const std::string& user) const {
+    if (file) return file->owner == user || file->deleted_by == user;
+    return removed && (removed->node.owner == user || removed->folder.removed_by == user);
+  }
+};
+
+// The user, if what is theirs under that path is hidden by somebody else's, or by a later folder without it. Else empty.
+std::string owner_to_ask_for(Catalogue* catalogue, const std::string& path, const std::string& user) {
+  const LastDeleted last(catalogue, path, "");
+  if (last.concerns(user) || ((last.file || last.removed) && catalogue->is_administrator(user))) return "";
+  return LastDeleted(catalogue, path, user).concerns(user) ? user : "";
 }
 
 // Who asked for it is not there to hear the note.
@@ -106,39 +132,41 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::undelete(wire::UndeleteRequest r
   while ((co_await forget_expired()).value_or(false) && has_expired(path_of_deleted(catalogue_, request.path()))) progress.made(env_);
   request.set_path(path_of_deleted(catalogue_, request.path()));
   co_await make_way(request.path(), user);
-  auto removed = catalogue_->removed_at(request.path());
-  auto deleted = catalogue_->deleted_at(request.path());
-  if (removed && !(deleted && deleted->deleted_us > removed->folder.removed_us)) {
-    auto bringing = undelete_folder(std::move(request), std::move(user), progress);
+  std::string owner = proposer_->all_know(kLevelOfOwnDeleted) ? owner_to_ask_for(catalogue_, request.path(), user) : "";
+  if (LastDeleted(catalogue_, request.path(), owner).removed) {
+    auto bringing = undelete_folder(std::move(request), std::move(user), std::move(owner), progress);
     co_return co_await bringing;
   }
   const bool sync = is_sync(request);
-  if (auto refusal = sync ? no_second_copy(request.path()) : std::string(); !refusal.empty()) {
+  if (auto refusal = sync ? no_second_copy(request.path(), owner) : std::string(); !refusal.empty()) {
     co_return fail(Code::kStaleEpoch, printable(request.path()) + ": durability sync cannot be had: " + refusal);
   }
   wire::Command intent;
   *intent.mutable_request() = request.request();
   intent.set_user(user);
   intent.mutable_undelete_intent()->set_path(request.path());
+  intent.mutable_undelete_intent()->set_of_owner(owner);
   intent.mutable_undelete_intent()->set_also_deleter(proposer_->all_know(kLevelOfDeleters));
   auto begun = co_await proposer_->propose(std::move(intent));
   if (!begun) co_return std::unexpected(begun.error());
   auto reply = co_await end_undelete(begun->object_id(), from_wire(begun->version()), request.request(), user,
                                      env_.clock.now() + kPatience, sync);
   if (!reply && (reply.error().code == Code::kNotFound || reply.error().code == Code::kConflict || reply.error().code == Code::kNoSpace)) {
-    const auto next = reply.error().code == Code::kNotFound ? catalogue_->deleted_at(request.path()) : std::nullopt;
+    const auto next = reply.error().code == Code::kNotFound ? catalogue_->deleted_at(request.path(), owner) : std::nullopt;
     const char* advice = next && number(next->id) != begun->object_id() ? "; an earlier file had that name too: UNDELETE again for it" : "";
     co_return fail(reply.error().code, printable(request.path()) + ": " + reply.error().message + advice);
   }
   co_return reply;
 }
 
-Task<Result<wire::ChangeReply>> NamespaceCalls::undelete_folder(wire::UndeleteRequest request, std::string user, Progress progress) {
+Task<Result<wire::ChangeReply>> NamespaceCalls::undelete_folder(wire::UndeleteRequest request, std::string user, std::string owner,
+                                                                Progress progress) {
   wire::Command command;
   auto* back = command.mutable_undelete_folder();
   back->set_path(request.path());
   back->set_also_deleter(proposer_->all_know(kLevelOfDeleters));
-  const auto removed = catalogue_->removed_at(request.path());
+  back->set_of_owner(owner);
+  const auto removed = catalogue_->removed_at(request.path(), owner);
   if (removed && removed->node.kind == NodeKind::kFile) {
     back->set_files(1);
     back->set_bytes(removed->node.size_bytes);
@@ -298,8 +326,8 @@ bool NamespaceCalls::is_sync(const wire::UndeleteRequest& request) {
 }
 
 // Why the file of that path cannot be written on two machines now; empty: it can, or there is none.
-std::string NamespaceCalls::no_second_copy(const std::string& path) {
-  auto deleted = catalogue_->deleted_at(path);
+std::string NamespaceCalls::no_second_copy(const std::string& path, const std::string& owner) {
+  auto deleted = catalogue_->deleted_at(path, owner);
   auto node = deleted ? catalogue_->deleted_node(deleted->id) : std::nullopt;
   const Server* acting = node ? catalogue_->halves(node->pair).acting : nullptr;
   return acting == nullptr || !second_copy_refusal_ ? "" : second_copy_refusal_(acting->name);

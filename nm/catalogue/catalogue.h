@@ -205,12 +205,12 @@ class Catalogue {
   std::optional<RemovedFolder> removed_folder(FileId folder) { return answered(store_->removed_folder(folder)); }
   // In folders that are going for good; of `owner` unless empty.
   TreeSize going_size(std::string_view owner) const { return store_->going_size(owner); }
-  // What has that path in one of those that can come back, the last one removed.
+  // What has that path in one of those that can come back, the last one removed. Without `owner` only the last folder of each path counts.
   struct RemovedNode {
     RemovedFolder folder;
     Node node;
   };
-  std::optional<RemovedNode> removed_at(std::string_view path);
+  std::optional<RemovedNode> removed_at(std::string_view path, std::string_view owner = {});
   std::optional<int64_t> oldest_removed_us() { return answered(store_->oldest_removed_us()); }
   // Those that can come back and were removed before that time; of `owner` unless empty.
   std::vector<FileId> removed_folders(int64_t before_us, std::string_view owner, uint32_t limit, int64_t after_us = INT64_MIN) {
@@ -226,7 +226,7 @@ class Catalogue {
   std::optional<std::vector<DeletedFile>> deleted_around(const std::string& path, uint32_t limit) {
     return answered(store_->deleted_around(path, limit));
   }
-  std::optional<DeletedFile> deleted_at(std::string_view path) { return answered(store_->deleted_at(path)); }
+  std::optional<DeletedFile> deleted_at(std::string_view path, std::string_view owner = {}) { return answered(store_->deleted_at(path, owner)); }
   std::optional<DeletedFile> deletion(FileId id) { return answered(store_->deletion(id)); }
   std::optional<Node> deleted_node(FileId id) { return answered(store_->deleted_node(id)); }
   // The path that it had; empty: it is none of them.

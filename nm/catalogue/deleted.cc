@@ -65,7 +65,7 @@ bool Catalogue::takes_back_own_deletion(const std::string& deleter, int64_t dele
 
 void Catalogue::undelete_intent(const wire::UndeleteIntent& command, Change& change) {
   const std::string shown = printable(command.path());
-  auto deleted = store_->deleted_at(command.path());
+  auto deleted = store_->deleted_at(command.path(), command.of_owner());
   auto found = place(command.path(), false);
   if (!deleted && (!found || !found->there)) {
     return change.refuse(Code::kNotFound, shown + ": no deleted file of that name is kept; VIEW --deleted lists them");

@@ -50,7 +50,7 @@ Catalogue::Trash Catalogue::trash(uint32_t limit, std::optional<FileId> behind, 
   return trash;
 }
 
-std::optional<Catalogue::RemovedNode> Catalogue::removed_at(std::string_view path) {
+std::optional<Catalogue::RemovedNode> Catalogue::removed_at(std::string_view path, std::string_view owner) {
   auto names = split_path(path);
   if (!names) return std::nullopt;
   std::optional<RemovedNode> last;
@@ -58,18 +58,21 @@ std::optional<Catalogue::RemovedNode> Catalogue::removed_at(std::string_view pat
   for (size_t i = 0; i < names->size(); ++i) {
     prefix += "/" + (*names)[i];
     auto folder = store_->removed_from(prefix);
-    if (!folder || (last && last->folder.removed_us >= folder->removed_us)) continue;
-    auto node = store_->node(folder->id);
-    for (size_t below = i + 1; node && below < names->size(); ++below)
-      node = store_->child(node->id, (*names)[below]);
-    if (node) last = RemovedNode{*std::move(folder), *std::move(node)};
+    while (folder && !(last && last->folder.removed_us >= folder->removed_us)) {
+      auto node = store_->node(folder->id);
+      for (size_t below = i + 1; node && below < names->size(); ++below)
+        node = store_->child(node->id, (*names)[below]);
+      if (node && (owner.empty() || node->owner == owner)) last = RemovedNode{*folder, *std::move(node)};
+      if (owner.empty()) break;
+      folder = store_->removed_from(prefix, &*folder);
+    }
   }
   return answered(std::move(last));
 }
 
 void Catalogue::undelete_folder(const wire::UndeleteFolder& command, Change& change) {
   const std::string shown = printable(command.path());
-  auto removed = removed_at(command.path());
+  auto removed = removed_at(command.path(), command.of_owner());
   if (!removed)
     return change.refuse(Code::kNotFound,
                          shown + ": nothing deleted of that name is kept; VIEW --deleted lists what is");

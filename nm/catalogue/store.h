@@ -198,8 +198,8 @@ class CatalogueStore {
   void hide_node(const Node& node);
   std::string deleted_path(FileId id);
   std::optional<Node> deleted_node(FileId id);
-  // The last one deleted under that path.
-  std::optional<DeletedFile> deleted_at(std::string_view path);
+  // The last one deleted under that path; of that owner, if one is named.
+  std::optional<DeletedFile> deleted_at(std::string_view path, std::string_view owner = {});
   // What was noted of it, also while it is being deleted or brought back.
   std::optional<DeletedFile> deletion(FileId id);
   // Newest first, behind (after_us, after_id) if that is not (0, 0); of `owner` unless empty.
@@ -216,8 +216,8 @@ class CatalogueStore {
   void put_removed(const RemovedFolder& folder);
   void erase_removed(FileId folder);
   std::optional<RemovedFolder> removed_folder(FileId folder);
-  // The last one removed from that path that can come back.
-  std::optional<RemovedFolder> removed_from(std::string_view path);
+  // The last one removed from that path that can come back; before `later`, if that is given.
+  std::optional<RemovedFolder> removed_from(std::string_view path, const RemovedFolder* later = nullptr);
   std::vector<FileId> removed_folders(int64_t after_us, int64_t before_us, std::string_view owner, uint32_t limit);
   // One whose content is to go.
   std::optional<RemovedFolder> next_to_empty(std::optional<FileId> behind);

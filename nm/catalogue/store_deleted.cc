@@ -132,12 +132,13 @@ std::optional<Node> CatalogueStore::dig_up_node(FileId id) {
   return node;
 }
 
-std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path) {
+std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path, std::string_view owner) {
   if (deleted_paths_.contains(path)) settle();
   while (true) {
-    auto find = db_->statement("SELECT " DELETED_COLUMNS " FROM deleted WHERE path = ?1 AND " BURIED
+    auto find = db_->statement("SELECT " DELETED_COLUMNS
+                               " FROM deleted WHERE path = ?1 AND ?2 IN ('', owner) AND " BURIED
                                "ORDER BY deleted_us DESC, id DESC LIMIT 1");
-    find.bind_text(path);
+    find.bind_text(path).bind_text(owner);
     if (!step(find)) return std::nullopt;
     auto found = deleted_of(find);
     if (!waiting(found.id) && !deletions_.contains(found.id)) return found;

@@ -76,11 +76,13 @@ std::optional<RemovedFolder> CatalogueStore::removed_folder(FileId folder) {
   return removed_of(find);
 }
 
-std::optional<RemovedFolder> CatalogueStore::removed_from(std::string_view path) {
-  auto find = db_->statement(
-      "SELECT " REMOVED_COLUMNS
-      " FROM trashed WHERE fate = 1 AND path = ?1 ORDER BY removed_us DESC, folder DESC LIMIT 1");
-  find.bind_text(path);
+std::optional<RemovedFolder> CatalogueStore::removed_from(std::string_view path, const RemovedFolder* later) {
+  auto find = db_->statement("SELECT " REMOVED_COLUMNS
+                             " FROM trashed WHERE fate = 1 AND path = ?1 AND (removed_us, folder) < (?2, ?3) "
+                             "ORDER BY removed_us DESC, folder DESC LIMIT 1");
+  find.bind_text(path)
+      .bind(static_cast<uint64_t>(later != nullptr ? later->removed_us : INT64_MAX))
+      .bind(later != nullptr ? number(later->id) : 0);
   if (!step(find)) return std::nullopt;
   return removed_of(find);
 }

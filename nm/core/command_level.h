@@ -37,6 +37,7 @@ inline constexpr uint32_t kLevelOfRenewedRows = 17;      // JobDone.newest.
 inline constexpr uint32_t kLevelOfRowsAsSeen = 18;       // JobDone.newest.version, NewJob.unannounced.
 inline constexpr uint32_t kLevelOfToldGroupEnds = 19;    // SetGroup.tells_servers.
 inline constexpr uint32_t kLevelOfRequestsAnew = 19;     // AskAccess.numbers_anew.
+inline constexpr uint32_t kLevelOfOwnDeleted = 19;       // of_owner.
 inline constexpr uint32_t kCommandLevel = kLevelOfToldGroupEnds;
 
 }  // namespace understudy
