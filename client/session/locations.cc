@@ -27,10 +27,6 @@ Duration answer_within(const NameNodes& name_nodes) {
   return kAnswerWithin + std::min(name_nodes.round_trip_max(), kLineMax);
 }
 
-std::string taken_to_stay(const std::string& path) {
-  return fmt::format("note: no name node answers; {} is taken to be where it was", printable(path));
-}
-
 wire::LocateRequest by_id(const std::string& path, uint64_t file_id, wire::Right right) {
   wire::LocateRequest question;
   question.set_path(path);
@@ -136,12 +132,16 @@ Task<bool> Locations::confirmed(std::string path, wire::Right right) {
   co_return false;
 }
 
+void Locations::note_no_answer(const std::string& path) {
+  note_(fmt::format("note: no name node answers; {} is taken to be where it was", printable(path)));
+}
+
 wire::Location Locations::use_alone(const std::string& path) {
   Known& known = known_[path];
   const Instant now = env_.clock.now();
   if (now >= known.told_at + kLocationLife) {
     known.told_at = now;
-    note_(taken_to_stay(path));
+    note_no_answer(path);
   }
   known.until = std::min(now + kLocationLife, known.alone_until);
   // Whether access was taken away since, only the acting primary can know.
@@ -234,7 +234,7 @@ Task<Result<wire::Location>> Locations::glance(std::string path, wire::Location 
   const Instant asked = env_.clock.now();
   auto outcome = co_await name_nodes_->ask_once(wire::LOCATE, question, answer_within(*name_nodes_));
   if (!outcome.result && outcome.result.error().code == Code::kUnavailable) {
-    note_(taken_to_stay(path));
+    note_no_answer(path);
     co_return before;
   }
   CO_ASSIGN_OR_RETURN(Reply answer, std::move(outcome.result));

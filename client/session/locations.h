@@ -55,6 +55,7 @@ class Locations {
   // Like follow() for a writer, but it asks once and waits only a moment: the lease of its server may be
   // running out. Without an answer it gives `before`, and tells the user.
   Task<Result<wire::Location>> glance(std::string path, wire::Location before);
+  void note_no_answer(const std::string& path);
   // Never from what is known; of folders and links too.
   Task<Result<wire::Location>> look_up(std::string path, bool follow_link, bool behind_own = false);
   // Whether another server serves the file now than `known` says, or others are to be `asked`; one quick

@@ -677,8 +677,8 @@ Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
     co_return CallOutcome{std::unexpected(located.error()), false};
   const bool same = located && located->epoch() == edit.location.epoch();
   wire::Location location = same ? *located : edit.location;
-  // Without an answer the edit is not given up, and gets the most that its folder can ask for.
-  location.set_durability(located ? located->durability() : wire::DURABILITY_SYNC);
+  if (located) location.set_durability(located->durability());
+  if (!located) locations_.note_no_answer(edit.path);
   Bytes message = primary_.filled(request)(location);
   auto outcome = co_await call_for_edit(edit, wire::EDIT_COMMIT, std::move(message));
   wire::VersionReply reply;
