@@ -86,20 +86,6 @@ Task<Result<wire::LocateFilesReply>> NamespaceCalls::locate_files(wire::LocateFi
     file->set_owner(user);
   }
   CO_ASSIGN_OR_RETURN(auto outcomes, co_await propose_together(std::move(making)));
-  for (int i = 0; i < request.paths_size(); ++i) {
-    wire::CommandOutcome& outcome = outcomes[static_cast<size_t>(i)];
-    if (outcome.code() != 0 || outcome.created()) continue;
-    const auto there = catalogue_->node(FileId{outcome.object_id()});
-    if (!there || there->state != NodeState::kPending ||
-        !co_await drop_name_of_another(request.paths(i), user))
-      continue;
-    wire::Command anew;
-    anew.set_user(user);
-    anew.mutable_create_file()->set_path(request.paths(i));
-    anew.mutable_create_file()->set_pair(new_files_.pair_for(request.paths(i)));
-    anew.mutable_create_file()->set_owner(user);
-    if (auto made = co_await proposer_->propose(std::move(anew))) outcome = *std::move(made);
-  }
   wire::LocateFilesReply reply;
   std::map<PairId, uint32_t> places;
   for (int i = 0; i < request.paths_size(); ++i) {

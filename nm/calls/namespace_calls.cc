@@ -163,10 +163,6 @@ Task<Result<wire::LocateReply>> NamespaceCalls::locate(wire::LocateRequest reque
   reply.set_through_link(!links.empty());
   CO_RETURN_IF_ERROR(TreeGuard(catalogue_, request.tree()).check(request.path()));
   bool create = request.create() != wire::LocateRequest::LOOK_UP;
-  if (create && found && found->state == NodeState::kPending && found->owner != user) {
-    (void)co_await drop_name_of_another(request.path(), user);
-    found = catalogue_->find(request.path(), request.follow_link());
-  }
   if (const FileId wanted{request.file_id()}; wanted != kNoFile && !create && (!found || found->id != wanted)) {
     const auto path = catalogue_->path_of(wanted);
     if (path) found = catalogue_->find(*path);
@@ -419,6 +415,8 @@ Task<Result<wire::RemovedFile>> NamespaceCalls::remove_at_primary(uint64_t objec
     auto node = catalogue_->node(FileId{object_id});
     if (!node) co_return fail(Code::kNotFound, "the file is gone already");
     if (!generation) generation = node->access_generation;
+    // At each turn: the other half may act by now.
+    if (only_unborn && place_of(*node).newest_absent()) co_return fail(Code::kUnavailable, "a version may be on the half that is away");
     const auto [pair, acting, other] = catalogue_->halves(node->pair);
     if (acting != nullptr && failover_->monitor().serving(pair->name)) {
       wire::DeleteFileRequest ask;

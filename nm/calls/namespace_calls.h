@@ -151,7 +151,6 @@ class NamespaceCalls {
   Task<void> make_way(std::string path, std::string user);
   Task<void> make_way(wire::CreateFolderRequest creation, std::string user);
   Task<void> make_way(wire::MoveRequest move, std::string user);
-  Task<bool> drop_name_of_another(std::string path, std::string user);
   bool is_wanted(uint64_t file, const std::weak_ptr<Peer>& asker, Duration within) const;
   Task<void> forget_unborn_in(FileId folder, std::string user, std::weak_ptr<Peer> asker, Progress progress);
   // Until everything that acting primaries have acknowledged by now is announced. `reply` is told which cannot be asked.

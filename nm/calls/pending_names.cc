@@ -78,18 +78,6 @@ Task<void> NamespaceCalls::make_way(std::string path, std::string user) {
   if (!is_wanted(number(there->id), {}, kSoughtFor)) (void)co_await take_back(there->id, user, {});
 }
 
-// Else whoever began an upload and gave it up would own the next file of that name. True: it is gone.
-Task<bool> NamespaceCalls::drop_name_of_another(std::string path, std::string user) {
-  const auto there = catalogue_->find(path);
-  if (!there || there->state != NodeState::kPending || there->owner == user) co_return false;
-  if (env_.clock.now() < began_ + kSoughtFor || is_wanted(number(there->id), {}, kSoughtFor)) co_return false;
-  const auto folder = catalogue_->node(there->parent);
-  if (!folder || catalogue_->right_of(*folder, user) < Right::kWrite ||
-      may_have_gone_with_a_disk(*catalogue_, *there))
-    co_return false;
-  co_return (co_await forget_unborn(number(there->id), user, env_.clock.now() + kForgetPatience)).has_value();
-}
-
 Task<void> NamespaceCalls::make_way(wire::CreateFolderRequest creation, std::string user) {
   std::string path = creation.path();
   while (creation.parents()) {
@@ -125,8 +113,6 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::forget_unborn(uint64_t object_id
   auto node = catalogue_->node(FileId{object_id});
   if (!node || node->kind != NodeKind::kFile) co_return fail(Code::kNotFound, "no such file any more");
   if (node->announced) co_return fail(Code::kExists, "the file has a version");
-  if (place_of(*node).newest_absent())
-    co_return fail(Code::kUnavailable, "a version may be on the half that is away");
   auto removed = co_await remove_at_primary(object_id, {}, user, end, /*only_unborn=*/true);
   if (!removed) co_return std::unexpected(removed.error());
   wire::Command done;
