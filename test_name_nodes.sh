@@ -181,7 +181,7 @@ kill $own
 wait $own
 timeout 30 "$bin/understudy-nm" --data "$folder/own" --listen 127.0.0.1:0 --join "$(cat "$cluster/nm1/address")" \
   --join-token "$cluster/nm1/name-node-token" >"$folder/output.own" 2>&1 </dev/null
-check "a name node that has founded a cluster does not pass for a member" grep -q 'start it with an empty folder' "$folder/output.own"
+check "a name node that has founded a cluster does not pass for a member" grep -q 'has founded a cluster of its own' "$folder/output.own"
 
 # ---- One that was let in, and died before it got anything: nobody found it where it said that it is.
 late() {

@@ -51,13 +51,24 @@ Task<bool> until_return_is_announced(Env& env, Catalogue* catalogue, FileId file
   }
 }
 
-// Of what was deleted last under that path, if anything is kept.
-std::optional<int64_t> deleted_us_at(Catalogue* catalogue, const std::string& path) {
-  std::optional<int64_t> last;
-  if (const auto deleted = catalogue->deleted_at(path)) last = deleted->deleted_us;
-  if (const auto removed = catalogue->removed_at(path)) last = std::max(last, std::optional(removed->folder.removed_us));
-  return last;
-}
+// The last that was deleted under a path, by itself or with a folder; of `owner`, unless that is empty.
+struct LastDeleted {
+  std::optional<DeletedFile> file;
+  std::optional<Catalogue::RemovedNode> removed;
+
+  LastDeleted(Catalogue* catalogue, const std::string& path, const std::string& owner = "")
+      : file(catalogue->deleted_at(path, owner)), removed(catalogue->removed_at(path, owner)) {
+    if (file && removed) file->deleted_us > removed->folder.removed_us ? removed.reset() : file.reset();
+  }
+  std::optional<int64_t> deleted_us() const {
+    if (file) return file->deleted_us;
+    return removed ? std::optional(removed->folder.removed_us) : std::nullopt;
+  }
+  bool concerns(const std::string& user) const {
+    if (file) return file->owner == user || file->deleted_by == user;
+    return removed && (removed->node.owner == user || removed->folder.removed_by == user);
+  }
+};
 
 // What was deleted is kept under its real path, to which the typed one may lead through a link. What is kept under
 // the typed path itself comes first, unless the other may have been deleted through that link since.
@@ -70,30 +81,15 @@ std::string path_of_deleted(Catalogue* catalogue, const std::string& typed) {
   const auto above = catalogue->path_of(folder->id);
   if (!above) return typed;
   const std::string real = (*above == "/" ? "" : *above) + "/" + names->back();
-  std::optional<int64_t> first_until_us = deleted_us_at(catalogue, typed);
+  std::optional<int64_t> first_until_us = LastDeleted(catalogue, typed).deleted_us();
   if (const auto link = catalogue->node(links.front()); link && first_until_us) first_until_us = std::max(*first_until_us, link->created_us);
-  return deleted_us_at(catalogue, real) > first_until_us ? real : typed;
+  return LastDeleted(catalogue, real).deleted_us() > first_until_us ? real : typed;
 }
-
-// The last that was deleted under a path, by itself or with a folder; of `owner`, unless that is empty.
-struct LastDeleted {
-  std::optional<DeletedFile> file;
-  std::optional<Catalogue::RemovedNode> removed;
-
-  LastDeleted(Catalogue* catalogue, const std::string& path, const std::string& owner)
-      : file(catalogue->deleted_at(path, owner)), removed(catalogue->removed_at(path, owner)) {
-    if (file && removed) file->deleted_us > removed->folder.removed_us ? removed.reset() : file.reset();
-  }
-  bool concerns(const std::string& user) const {
-    if (file) return file->owner == user || file->deleted_by == user;
-    return removed && (removed->node.owner == user || removed->folder.removed_by == user);
-  }
-};
 
 // The user, if what is theirs under that path is hidden by somebody else's, or by a later folder without it. Else empty.
 std::string owner_to_ask_for(Catalogue* catalogue, const std::string& path, const std::string& user) {
-  const LastDeleted last(catalogue, path, "");
-  if (last.concerns(user) || ((last.file || last.removed) && catalogue->is_administrator(user))) return "";
+  const LastDeleted last(catalogue, path);
+  if (last.concerns(user) || (last.deleted_us() && catalogue->is_administrator(user))) return "";
   return LastDeleted(catalogue, path, user).concerns(user) ? user : "";
 }
 
