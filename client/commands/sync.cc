@@ -123,16 +123,21 @@ Task<Result<bool>> same_content(Tree* tree, std::string local, std::string path,
 
 Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, DiskTraits traits, std::string path,
                                   uint32_t mode_bits, Version listed) {
-  auto asking = shell->session.stat(std::move(path), false);
+  auto asking = shell->session.stat(path, false);
   auto stat = co_await asking;
   if (!stat && stat.error().code == Code::kNotFound) co_return false;
   if (!stat) co_return std::unexpected(std::move(stat).error());
-  if (from_wire(stat->version()) < listed) co_return false;
   TreeEntry there{
       .kind = FileInfo::Kind::kFile, .size_bytes = stat->size_bytes(), .attributes = attributes_of(*stat)};
   if (there.attributes.mode) *there.attributes.mode &= mode_bits;
   here.mode &= mode_bits;
-  co_return difference(entry_of(traits.completed(here, there.attributes)), there) == Difference::kNone;
+  if (difference(entry_of(traits.completed(here, there.attributes)), there) != Difference::kNone)
+    co_return false;
+  if (from_wire(stat->version()) >= listed) co_return true;
+  // The listed version is a checkpoint, or it is missing. Only a read tells which.
+  auto reading = shell->session.read(std::move(path), {});
+  const auto read = co_await reading;
+  co_return read && !read->lost && !lacks_listed(*read, listed) && read->version == from_wire(stat->version());
 }
 
 Task<Status> run_sync(Shell* shell, Command command) {
