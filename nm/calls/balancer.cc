@@ -29,6 +29,7 @@ constexpr size_t kQueued = 64;               // Moves that wait at once; the pla
 constexpr uint64_t kBytesOfAFile = 512;      // Beside its content, so that files without any count too.
 constexpr uint64_t kBytesOfAMove = 1 << 20;  // Could be copied in the time that an empty partition takes.
 constexpr uint64_t kFilesLookedAt = 2'000'000;
+constexpr uint32_t kEventsLookedAt = 10'000;
 constexpr int64_t kRetiredShownUs = int64_t{7 * 24 * 3600} * 1'000'000;
 
 Error not_all_know() {
@@ -55,6 +56,21 @@ bool is_doubled(const Catalogue& catalogue) {
 // its first server on, but its share only with the second.
 bool may_be_joining(const Catalogue& catalogue, const Pair& pair) {
   return pair.files == 0 || (!has_both(pair) && is_doubled(catalogue));
+}
+
+// Whether the balancing that is under way was begun by a BALANCE. A restore may have forgotten a SETPLACE
+// since.
+bool was_asked_for(Catalogue* catalogue) {
+  bool asked = false;
+  const uint64_t last = catalogue->last_event();
+  for (const EventRow& row :
+       catalogue->events(last - std::min<uint64_t>(last, kEventsLookedAt), kEventsLookedAt)) {
+    wire::Event event;
+    if (!event.ParseFromString(row.content)) continue;
+    if (event.kind() == "balancing") asked = event.pair().empty();
+    if (event.kind() == "stays" || event.kind() == "restored" || event.kind() == "rebuilt") asked = false;
+  }
+  return asked;
 }
 
 // 0: not known.
@@ -100,6 +116,7 @@ Balancer::Balancer(Env& env, bool by_itself, Catalogue* catalogue, Proposer* pro
       links_(links),
       failover_(failover),
       moves_(moves),
+      asked_(catalogue->is_balancing() && was_asked_for(catalogue)),
       wake_(env.executor) {
   for (const auto& [id, pair] : catalogue->pairs()) {
     if (!may_be_joining(*catalogue, pair)) seen_.insert(id);
@@ -305,9 +322,12 @@ Task<void> Balancer::step() {
     plan_again_at_ = {};
     if (began_left_.moves == 0) {
       began_ = env_.clock.now();
-      began_left_ = left_to_move();
-      for (const auto& [id, move] : catalogue_->moves())
+      // What waits in the queue is planned anew.
+      began_left_ = {.moves = left_.size(), .bytes = planned.plan.bytes};
+      for (const auto& [id, move] : catalogue_->moves()) {
+        began_left_.moves += move.is_begun();
         began_left_.bytes += move.state == MoveState::kCopying ? move.bytes : 0;
+      }
     }
   }
   const auto waiting = static_cast<size_t>(

@@ -87,7 +87,7 @@ class Balancer {
 
   // The plan that is being carried out.
   bool planned_ = false;
-  bool asked_ = false;            // By a BALANCE, while this one leads.
+  bool asked_;                    // By a BALANCE.
   bool anew_ = false;             // Nothing of it is in the queue yet.
   std::set<uint64_t> took_part_;  // When it was made.
   std::deque<BalanceMove> left_;  // What is not in the queue yet.
