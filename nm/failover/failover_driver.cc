@@ -129,10 +129,12 @@ std::string FailoverDriver::why_not(const Server& before) const {
   return monitor_.refused_at(before.name) ? " has no room left on its disk" : " failed";
 }
 
-Task<void> FailoverDriver::begin_epoch(Effect effect, Begins begins) {
+Task<void> FailoverDriver::begin_epoch(Effect effect, Begins begins, wire::RequestNumber request, std::string user) {
   const bool forced = begins == Begins::kByForce;
   const auto [pair, before, other] = catalogue_->halves(effect.pair);
   wire::Command command;
+  if (forced) *command.mutable_request() = std::move(request);
+  command.set_user(std::move(user));
   auto* begin = command.mutable_begin_epoch();
   begin->set_pair(effect.pair);
   begin->set_server(effect.server);
@@ -429,10 +431,10 @@ Task<Status> FailoverDriver::renew_epoch(std::string name) {
   co_return Status{};
 }
 
-Task<Status> FailoverDriver::begin_by_force(std::string pair, std::string server) {
+Task<Status> FailoverDriver::begin_by_force(std::string pair, std::string server, wire::RequestNumber request, std::string user) {
   Effects effects = monitor_.force(pair, server, env_.clock.now());
   if (effects.empty()) co_return still_leased(pair);
-  co_await begin_epoch(std::move(effects.front()), Begins::kByForce);
+  co_await begin_epoch(std::move(effects.front()), Begins::kByForce, std::move(request), std::move(user));
   const Server* acts = catalogue_->halves(pair).acting;
   if (acts == nullptr || acts->name != server) co_return fail(Code::kUnavailable, pair + ": " + server + " was not promoted");
   co_return Status{};

@@ -64,7 +64,7 @@ class FailoverDriver {
   // The pair's preferred primary was changed in the log.
   void move_wanted(const std::string& pair);
   // An operator has that half act (forced_promotion.h). STALE_EPOCH: a lease may live.
-  Task<Status> begin_by_force(std::string pair, std::string server);
+  Task<Status> begin_by_force(std::string pair, std::string server, wire::RequestNumber request, std::string user);
   // The pair's acting primary goes on under a new epoch.
   Task<Status> renew_epoch(std::string pair);
   // Jobs were queued for somebody: look.
@@ -110,7 +110,7 @@ class FailoverDriver {
   void perform(Effects effects);
   // kFilled: the log does not say yet that it is in sync.
   enum class Begins : uint8_t { kInSync, kFilled, kByForce };
-  Task<void> begin_epoch(Effect effect, Begins begins);
+  Task<void> begin_epoch(Effect effect, Begins begins, wire::RequestNumber request = {}, std::string user = {});
   std::string why_not(const Server& before) const;
   Task<void> member_failed(Effect effect);
   Task<void> hold_back(std::string server, Incarnation incarnation);

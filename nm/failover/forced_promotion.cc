@@ -4,6 +4,8 @@
 #include <tuple>
 #include <utility>
 
+#include "common/base/amounts.h"
+#include "common/wire/convert.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/replication/hint_delivery.h"
@@ -17,6 +19,22 @@ namespace {
 std::unexpected<Error> hints_wait(const std::string& server, const Error& why) {
   return fail(Code::kStaleEpoch,
               "what is kept for " + server + " cannot be brought to it now (" + why.message + ")");
+}
+
+// `other`: who may hold more.
+wire::PromoteReply reply_of(const Pair& pair, const std::string& name, const std::string& other,
+                            uint64_t maybe_lost) {
+  wire::PromoteReply reply;
+  reply.set_acting_primary(name);
+  reply.set_epoch(number(pair.epoch));
+  reply.set_files_maybe_lost(maybe_lost);
+  std::string text = name + " is acting primary by force";
+  if (!other.empty()) {
+    text += "; what only " + other + " holds is missing until it returns: the newest of " +
+            counted(maybe_lost, "file") + ", and perhaps more that it never announced";
+  }
+  reply.set_text(std::move(text));
+  return reply;
 }
 
 }  // namespace
@@ -77,11 +95,12 @@ Task<Status> ForcedPromotion::bring_hints(std::string server) {
   co_return hints_wait(server, restored.error());
 }
 
-Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest request, Progress progress) {
+Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest request, std::string user,
+                                                          Progress progress) {
   std::shared_ptr<UnderWay> under_way = under_way_[request.pair()];
   if (!under_way) {
     under_way = under_way_[request.pair()] = std::make_shared<UnderWay>(Notifier(env_.executor));
-    tasks_.spawn(carry_out(request.pair(), under_way));
+    tasks_.spawn(carry_out(request, std::move(user), under_way));
   }
   TaskGroup telling(env_.executor);
   telling.spawn(Progress::all_the_time(env_, progress));
@@ -92,13 +111,25 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::promote(wire::PromoteRequest r
   co_return *under_way->outcome;
 }
 
-Task<void> ForcedPromotion::carry_out(std::string pair, std::shared_ptr<UnderWay> under_way) {
-  under_way->outcome = co_await force(pair);
-  under_way_.erase(pair);
+Task<void> ForcedPromotion::carry_out(wire::PromoteRequest request, std::string user,
+                                      std::shared_ptr<UnderWay> under_way) {
+  under_way->outcome = co_await force(request, std::move(user));
+  under_way_.erase(request.pair());
   under_way->ended.notify_all();
 }
 
-Task<Result<wire::PromoteReply>> ForcedPromotion::force(std::string pair_name) {
+std::optional<wire::PromoteReply> ForcedPromotion::answer_again(const wire::PromoteRequest& request,
+                                                                const std::string& user) const {
+  const auto first = catalogue_->first_answer(from_wire(request.request()), user);
+  const auto [pair, acting, other] = catalogue_->halves(request.pair());
+  if (!first || first->code() != 0 || acting == nullptr) return std::nullopt;
+  const bool is_away = other != nullptr && !links_->peer(other->name);
+  return reply_of(*pair, acting->name, is_away ? other->name : "", catalogue_->lag(acting->id).files);
+}
+
+Task<Result<wire::PromoteReply>> ForcedPromotion::force(wire::PromoteRequest request, std::string user) {
+  if (auto again = answer_again(request, user)) co_return *std::move(again);
+  const std::string& pair_name = request.pair();
   const Pair* pair = catalogue_->pair(pair_name);
   if (pair == nullptr) co_return fail(Code::kNotFound, pair_name + ": no such pair");
   if (failover_->monitor().serving(pair->name)) {
@@ -128,21 +159,13 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::force(std::string pair_name) {
     // Its jobs tell of what was announced while it was away, not of what it had and lost.
     CO_ASSIGN_OR_RETURN(maybe_lost, co_await queue_missing(env_, catalogue_, proposer_, links_, name));
   }
-  CO_RETURN_IF_ERROR(co_await failover_->begin_by_force(pair_name, name));
-  wire::PromoteReply reply;
-  reply.set_acting_primary(name);
-  reply.set_epoch(number(catalogue_->pair(pair_name)->epoch));
-  reply.set_files_maybe_lost(maybe_lost);
-  std::string text = name + " is acting primary by force";
-  if (!other.empty()) {
-    text += "; what only " + other + " holds is missing until it returns: the newest of " +
-            std::to_string(maybe_lost) + (maybe_lost == 1 ? " file" : " files") +
-            ", and perhaps more that it never announced";
-  } else if (looked && maybe_lost > 0) {
-    text += has_partner ? "; EVENTS and INFO name what the other half does not have either"
-                        : "; EVENTS and INFO name what is lost";
+  CO_RETURN_IF_ERROR(co_await failover_->begin_by_force(pair_name, name, request.request(), std::move(user)));
+  wire::PromoteReply reply = reply_of(*catalogue_->pair(pair_name), name, other, maybe_lost);
+  if (other.empty() && looked && maybe_lost > 0) {
+    reply.mutable_text()->append(has_partner
+                                     ? "; EVENTS and INFO name what the other half does not have either"
+                                     : "; EVENTS and INFO name what is lost");
   }
-  reply.set_text(text);
   co_return reply;
 }
 

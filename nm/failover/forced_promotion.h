@@ -36,15 +36,18 @@ class ForcedPromotion {
         tasks_(env.executor) {}
 
   // With many hints it takes minutes. Who asks for the same pair meanwhile gets the same answer.
-  Task<Result<wire::PromoteReply>> promote(wire::PromoteRequest request, Progress progress);
+  Task<Result<wire::PromoteReply>> promote(wire::PromoteRequest request, std::string user, Progress progress);
 
  private:
   struct UnderWay {
     Notifier ended;
     std::optional<Result<wire::PromoteReply>> outcome;
   };
-  Task<void> carry_out(std::string pair, std::shared_ptr<UnderWay> under_way);
-  Task<Result<wire::PromoteReply>> force(std::string pair);
+  Task<void> carry_out(wire::PromoteRequest request, std::string user, std::shared_ptr<UnderWay> under_way);
+  Task<Result<wire::PromoteReply>> force(wire::PromoteRequest request, std::string user);
+  // To a repeat of a request that another leader has carried out.
+  std::optional<wire::PromoteReply> answer_again(const wire::PromoteRequest& request,
+                                                 const std::string& user) const;
   // Who it is to be, by name.
   Task<Result<std::string>> choose(std::string pair);
   Result<const Server*> half_to_force(const Pair& pair) const;
