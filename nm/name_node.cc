@@ -553,7 +553,7 @@ Task<Status> NameNode::lead() {
   cluster_ = std::make_unique<ClusterCalls>(env_, NameNodeFacts{me_.number, address_, options_.folder, options_.durability}, catalogue_.get(), this, &links_,
                                             failover_.get(), names_.get(), hint_places_.get(), &changing_members_);
   group_ = std::make_unique<GroupCalls>(env_, GroupFacts{me_, shown_address(), options_.folder}, catalogue_.get(), raft_.get(), this, trust_.get(), troubles_.get(),
-                                        members_.get(), &changing_members_);
+                                        &silent_members_, members_.get(), &changing_members_);
   address_checks_ = std::make_unique<AddressChecks>(env_, catalogue_.get(), this, &links_);
   stopped_servers_ = std::make_unique<StoppedServers>(env_, catalogue_.get(), this, troubles_.get());
   failover_->begin();

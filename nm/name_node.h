@@ -30,6 +30,7 @@
 #include "common/wire/settled_names.pb.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/core/pair_monitor.h"
+#include "nm/core/silent_members.h"
 #include "nm/disk_scrub.h"
 #include "nm/failover/durability_settings.h"
 #include "nm/catalogue/proposer.h"
@@ -327,6 +328,7 @@ class NameNode : public Proposer {
   Bytes told_leadership_;
   LatestConnections latest_;
   std::map<raft::MemberId, std::string> machines_;  // Of the other name nodes.
+  SilentMembers silent_members_;
   KnownLevels levels_{env_, options_.folder};
   uint32_t level_in_use_ = 0;  // It never falls: a command may have been made before an older program came.
   Semaphore opening_hints_;

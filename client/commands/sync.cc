@@ -137,7 +137,8 @@ Task<Result<bool>> same_on_server(Shell* shell, FileInfo here, DiskTraits traits
   // The listed version is a checkpoint, or it is missing. Only a read tells which.
   auto reading = shell->session.read(std::move(path), {});
   const auto read = co_await reading;
-  co_return read && !read->lost && !lacks_listed(*read, listed) && read->version == from_wire(stat->version());
+  co_return read && !read->lost && !lacks_listed(*read, listed) &&
+      read->version == from_wire(stat->version());
 }
 
 Task<Status> run_sync(Shell* shell, Command command) {

@@ -17,6 +17,7 @@
 #include "nm/catalogue/given_up.h"
 #include "nm/core/command_level.h"
 #include "nm/core/reachable_address.h"
+#include "nm/core/silent_members.h"
 #include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
 #include "nm/servers/told_troubles.h"
@@ -65,7 +66,7 @@ bool may_keep_only_copies(Catalogue& catalogue, raft::MemberId member) {
 }  // namespace
 
 GroupCalls::GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-                       TrustCalls* trust, ToldTroubles* troubles, MemberLinks* links,
+                       TrustCalls* trust, ToldTroubles* troubles, SilentMembers* silent, MemberLinks* links,
                        Semaphore* changing_members)
     : env_(env),
       facts_(std::move(facts)),
@@ -74,6 +75,7 @@ GroupCalls::GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNod
       proposer_(proposer),
       trust_(trust),
       troubles_(troubles),
+      silent_(silent),
       links_(links),
       leads_since_(env.clock.now()),
       changing_members_(changing_members) {}
@@ -85,7 +87,8 @@ std::vector<NameNodeMember> GroupCalls::members() const {
 bool GroupCalls::answers(raft::MemberId member) const {
   const auto progress = raft_->raft().progress();
   return std::ranges::any_of(progress, [&](const auto& one) {
-    return one.member.id == member && one.answered_at + kGoneAfter > env_.clock.now();
+    return one.member.id == member && one.answered_at + kGoneAfter > env_.clock.now() &&
+           (one.answered_at > leads_since_ || !troubles_->is_away(name_node_member(one.member).name()));
   });
 }
 
@@ -272,7 +275,11 @@ Task<void> GroupCalls::tell_who_is_away() {
     if (one.member.role != raft::Role::kVoter) continue;
     const std::string name = name_node_member(one.member).name();
     const bool self = one.member.id == facts_.self.id;
-    const bool away = !self && one.answered_at + kAwayToldAfter < env_.clock.now();
+    const Instant now = env_.clock.now();
+    const Instant silent_since = silent_->look(one.member.id, one.answered_at, leads_since_, now);
+    // It is not told again with each short turn.
+    const bool away =
+        !self && (troubles_->is_away(name) ? one.answered_at : silent_since) + kAwayToldAfter < now;
     const bool forked = raft_->has_forked(one.member.id);
     const auto told = away_.find(one.member.id);
     if (away && (told == away_.end() || (forked && !told->second))) {

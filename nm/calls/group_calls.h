@@ -26,6 +26,7 @@ class MemberLinks;
 class MetricsPage;
 class Peer;
 class RaftNode;
+class SilentMembers;
 class ToldTroubles;
 class TrustCalls;
 
@@ -39,7 +40,8 @@ class GroupCalls {
  public:
   // All pointers outlive it. `trust`: nullptr without certificates.
   GroupCalls(Env& env, GroupFacts facts, Catalogue* catalogue, RaftNode* raft, Proposer* proposer,
-             TrustCalls* trust, ToldTroubles* troubles, MemberLinks* links, Semaphore* changing_members);
+             TrustCalls* trust, ToldTroubles* troubles, SilentMembers* silent, MemberLinks* links,
+             Semaphore* changing_members);
 
   // Makes voters of those that have everything, and tells who is away.
   Task<void> run();
@@ -83,6 +85,7 @@ class GroupCalls {
   Proposer* proposer_;
   TrustCalls* trust_;
   ToldTroubles* troubles_;
+  SilentMembers* silent_;
   MemberLinks* links_;
   Instant leads_since_;
   Semaphore* changing_members_;

@@ -12,6 +12,7 @@ namespace {
 constexpr Duration kLaterUploads = std::chrono::hours(1);
 // A quota does not show in the free space of a disk, nor does its end.
 constexpr Duration kSparedFor = std::chrono::minutes(10);
+constexpr Duration kToActOnIt = std::chrono::seconds(1);  // On the end of the earlier name node's leases.
 
 }  // namespace
 
@@ -493,6 +494,14 @@ bool PairMonitor::is_down(const std::string& name, Instant now) const {
     const Member* m = member(server);
     const bool may_act = m->in_sync || server == at->second.acting;
     return may_act && (m->alive || m->registering > 0 || now < m->last_answer + 2 * settings_.failure_timeout);
+  });
+}
+
+bool PairMonitor::is_finding_out(Instant now) const {
+  if (now >= earlier_leases_end_ + kToActOnIt) return false;
+  return std::ranges::any_of(members_, [&](const auto& one) {
+    const Member& m = one.second;
+    return m.alive ? !serving(m.pair) && pairs_.at(m.pair).epoch != kNoEpoch : !m.failed;
   });
 }
 

@@ -140,6 +140,9 @@ class PairMonitor {
   // When it last had no room for an epoch, unless it has got some since.
   std::optional<Instant> refused_at(const std::string& server) const;
   bool hand_back_waits(const std::string& pair) const;  // For a long upload.
+  // This name node is new, and has yet to find out whether a silent server has failed, or who is to act for a pair.
+  // The next leader would begin to count that silence anew.
+  bool is_finding_out(Instant now) const;
   // When silence alone will allow the next promotion of this pair; past: now.
   Instant lease_over_at(const std::string& pair) const;
   const MonitorSettings& settings() const { return settings_; }

@@ -129,6 +129,7 @@ LeadMover::Heirs LeadMover::heirs_elsewhere() const {
 
 void LeadMover::lead_elsewhere() {
   if (env_.clock.now() < keeps_lead_until_ || tasks_.size() > 0 || !can_lead_elsewhere()) return;
+  if (monitor_->is_finding_out(env_.clock.now())) return;
   keeps_lead_until_ = env_.clock.now() + kLeadsAtLeast;
   log_info("a name node on another machine is to lead: it has to hold what a storage server here writes");
   Heirs heirs = best_first(heirs_elsewhere());
