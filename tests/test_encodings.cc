@@ -156,6 +156,70 @@ TEST_F(EncodingsTest, OlderEncodingsTakeWhatIsCertainOrNamed) {
   EXPECT_TRUE(says(write(0, 0, "\xE9"), "not valid UTF-8"));
 }
 
+// iconv holds their letters back, to join them with the marks that follow.
+TEST_F(EncodingsTest, HebrewAndVietnameseKeepEveryByte) {
+  save(in("WINDOWS-1258", "Xin chào các anh\r\n"));
+  EXPECT_EQ(write(0, 0, "Ơ", "windows-1258"), "done");
+  EXPECT_EQ(saved(), in("WINDOWS-1258", "Ơ Xin chào các anh\r\n"));
+  for (const char* encoding : {"WINDOWS-1255", "WINDOWS-1258"}) {
+    Bytes letters;
+    for (int byte = 'A'; byte <= 0xFF; ++byte) {
+      const Bytes letter(1, static_cast<char>(byte));
+      if (convert_text(letter, encoding, "UTF-8")) letters += letter;
+    }
+    Bytes pairs;
+    for (const char first : letters) {
+      for (const char second : letters) pairs.append({first, second});
+    }
+    save(pairs);
+    EXPECT_EQ(write(0, 0, "A", encoding), "done");
+    EXPECT_TRUE(saved() == "A " + pairs) << encoding;
+  }
+}
+
+// In each of these, some bytes are the UTF-8 of another script's full stop.
+TEST_F(EncodingsTest, LettersOfOlderEncodingsCloseNoSentence) {
+  for (const auto& [encoding, text] :
+       {std::pair("SHIFT_JIS", "ありがとうございます。よろしく。"),
+        std::pair("EUC-JP", "ファイルを読み込みます。"), std::pair("CP866", "русский,среда")}) {
+    const Bytes word = in(encoding, text);
+    for (const uint64_t sentences : {1, 10'000}) {
+      SCOPED_TRACE(encoding + (" " + std::to_string(sentences)));
+      Bytes before;
+      for (uint64_t i = 0; i < sentences; ++i) before += word + ". ";
+      save(before + word + " " + word);
+      EXPECT_EQ(stat().sentences(), sentences + 1);
+      EXPECT_EQ(write(sentences, 1, "OK"), "done");
+      EXPECT_EQ(write(0, 0, "A"), "done");
+      EXPECT_TRUE(saved() == "A " + before + word + " OK " + word);
+    }
+  }
+  save("今天天气很好。我们去公园吧！好吗？\xFF");
+  EXPECT_EQ(stat().sentences(), 4u) << "UTF-8 with a broken byte";
+}
+
+TEST_F(EncodingsTest, AnAppendLooksBeyondAFirstChunkThatTellsNothing) {
+  const auto filler = [](size_t size) {
+    Bytes text;
+    while (text.size() < size) text += "Line " + std::to_string(text.size()) + ". ";
+    return text;
+  };
+  const Bytes before = filler(20'000) + "Caf\xE9.\r\n" + filler(200'000);
+  save(before);
+  ASSERT_EQ(write(0, 0, "X"), "done");
+  ASSERT_EQ(write(stat().sentences() - 1, 0, "X"), "done");
+  EXPECT_TRUE(says(append("thé"), "Windows-1252"));
+  EXPECT_EQ(append("end\n"), "done");
+  EXPECT_TRUE(saved().ends_with("end\r\n"));
+
+  save(filler(200'000));
+  ASSERT_EQ(write(0, 0, "X"), "done");
+  ASSERT_EQ(append("café"), "done");
+  EXPECT_TRUE(says(append("thé", true, "windows-1252"), "in UTF-8"));
+  save("Un caf\xE9");
+  EXPECT_TRUE(says(append("thé"), "Windows-1252")) << "its last byte";
+}
+
 TEST_F(EncodingsTest, NoWriterTurnsATextIntoBinaryData) {
   save("One.");
   EXPECT_TRUE(says(write(0, 0, Bytes("a\0b", 3)), "control character \\x00"));
@@ -200,6 +264,9 @@ TEST_F(EncodingsTest, ChineseAndJapaneseHaveSentencesAndNoBlanks) {
   EXPECT_EQ(shown_, "我们去公园吧！");
   EXPECT_EQ(write(3, 0, "再见。"), "done");
   EXPECT_EQ(saved(), "今天天气很好。明天我们去公园吧！好吗？再见。");
+  save(in("UTF-16LE", "\uFEFF好。𠮷田です。"));
+  EXPECT_EQ(write(0, 1, "abc"), "done");
+  EXPECT_EQ(saved(), in("UTF-16LE", "\uFEFF好。abc𠮷田です。"));
 }
 
 // As after an upgrade: the sentence was opened at a server that knows no other closers than '.', '!' and '?'.
@@ -221,6 +288,9 @@ TEST_F(EncodingsTest, ASentenceThatWasCountedOtherwiseIsNotTakenAgain) {
   save("你好。再见. Yes.");
   EXPECT_EQ(again(0), "CONFLICT");
   EXPECT_EQ(again(1), "再见.");
+  save(in("CP866", "Это русский. Да."));
+  EXPECT_EQ(again(1), "CONFLICT");
+  EXPECT_EQ(again(2), in("CP866", "Да."));
   save("Hello. Yes, öfter.");
   EXPECT_EQ(again(0), "Yes, öfter.");
 }

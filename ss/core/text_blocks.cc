@@ -77,8 +77,8 @@ TextCounts count_blocks(BytesView& text, TextEnd& end, TextTraits& traits) {
     traits.returns += ones(returns);
     traits.feeds += ones(feeds);
     traits.returns_and_feeds += ones(feeds & behind(returns, end.after_return));
-    traits.beyond_ascii |= high != 0;
-    traits.beyond_utf8 |= (high & ~wide.bytes) != 0;
+    traits.beyond_utf8 += ones(high & ~wide.bytes);
+    traits.wide += wide.count;
     traits.wide_closers |= wide.closers != 0;
     Mask rare = MASK_OF(block < 0x20) & ~blanks;
     for (; rare != 0 && !(traits.zeros && traits.controls); rare &= rare - 1) {

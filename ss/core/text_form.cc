@@ -139,7 +139,9 @@ Character beyond_ascii(Encoding encoding, BytesView text) {
     if (code == kNoCharacter) return {.valid = false, .code = 0xFFFD};
     return {.kind = kind_of(code), .size = static_cast<uint8_t>(text.size() - rest.size()), .code = code};
   }
-  if (text.size() < 2) return {.valid = false, .code = 0xFFFD};
+  if (encoding == Encoding::kBytes && is_ascii(text.substr(0, 1)))
+    return first_character(Encoding::kUtf8, text);
+  if (encoding == Encoding::kBytes || text.size() < 2) return {.valid = false, .code = 0xFFFD};
   const char16_t unit = unit_at(encoding, text, 0);
   return {.kind = kind_of(unit), .size = 2, .counts = (unit & 0xFC00) != 0xDC00, .code = unit};
 }
@@ -147,6 +149,7 @@ Character beyond_ascii(Encoding encoding, BytesView text) {
 bool is_binary(char c) { return static_cast<uint8_t>(c) < 0x20 && !is_text_control(static_cast<uint8_t>(c)); }
 
 size_t cut_at_end(Encoding encoding, BytesView text) {
+  if (encoding == Encoding::kBytes) return 0;
   if (encoding != Encoding::kUtf8) return text.size() % 2;
   for (size_t back = 1; back <= std::min<size_t>(3, text.size()); ++back) {
     const auto byte = static_cast<uint8_t>(text[text.size() - back]);
@@ -159,6 +162,7 @@ size_t cut_at_end(Encoding encoding, BytesView text) {
 }
 
 size_t cut_at_begin(Encoding encoding, BytesView text, uint64_t offset) {
+  if (encoding == Encoding::kBytes) return 0;
   if (encoding != Encoding::kUtf8) return std::min<size_t>(offset % 2, text.size());
   size_t size = 0;
   while (size < std::min<size_t>(3, text.size()) && (static_cast<uint8_t>(text[size]) & 0xC0) == 0x80) ++size;
@@ -190,9 +194,9 @@ TextStyle::TextStyle(TextForm form, const TextTraits& traits, uint64_t size_byte
   if (traits.feeds > 0 && traits.feeds == traits.returns_and_feeds) lines_ = Lines::kReturnAndFeed;
   if (traits.feeds == 0 && traits.returns > 0) lines_ = Lines::kReturn;
   if (form_.encoding != Encoding::kUtf8) return;
-  beyond_ascii_ = traits.beyond_ascii;
-  eight_bit_ = traits.beyond_utf8;
-  no_text_ = traits.zeros || (traits.beyond_utf8 && traits.controls) || form.if_no_text == kIso2022 ||
+  beyond_ascii_ = traits.beyond_ascii();
+  eight_bit_ = traits.beyond_utf8 > 0;
+  no_text_ = traits.zeros || (eight_bit_ && traits.controls) || form.if_no_text == kIso2022 ||
              form.if_no_text == kAsianUtf16;
 }
 
@@ -298,8 +302,12 @@ Bytes TextStyle::edge_from_file(BytesView text) const {
   if (form_.encoding == Encoding::kUtf8) return Bytes(text);
   // Half a pair of UTF-16 is as good as any letter.
   Bytes edge;
-  for (; text.size() >= 2; text.remove_prefix(2)) {
-    edge += convert_text(text.substr(0, 2), iconv_name(form_.encoding), "UTF-8").value_or("x");
+  while (text.size() >= 2) {
+    const bool is_pair = text.size() >= 4 && (unit_at(form_.encoding, text, 0) & 0xFC00) == 0xD800 &&
+                         (unit_at(form_.encoding, text, 2) & 0xFC00) == 0xDC00;
+    const BytesView character = text.substr(0, is_pair ? 4 : 2);
+    edge += convert_text(character, iconv_name(form_.encoding), "UTF-8").value_or("x");
+    text.remove_prefix(character.size());
   }
   return edge;
 }

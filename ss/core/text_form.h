@@ -19,6 +19,8 @@ enum class Encoding : uint8_t {
   kUtf8,  // And whatever has ASCII's characters in ASCII's places.
   kUtf16Le,
   kUtf16Be,
+  kBytes,  // No file's form, but a way to count one: no byte beyond ASCII closes a sentence, alone or with
+           // others.
 };
 
 enum class CharacterKind : uint8_t { kBlank, kCloser, kOther };
@@ -72,11 +74,14 @@ struct TextTraits {
   uint64_t returns = 0;            // CR,
   uint64_t feeds = 0;              // LF,
   uint64_t returns_and_feeds = 0;  // and both, one behind the other.
-  bool beyond_utf8 = false;        // Bytes that are no UTF-8.
+  uint64_t beyond_utf8 = 0;        // Bytes that are no UTF-8,
+  uint64_t wide = 0;               // and characters beyond ASCII that are.
   bool zeros = false;
   bool controls = false;      // That no text has.
-  bool beyond_ascii = false;  // Characters,
-  bool wide_closers = false;  // and closers among them.
+  bool wide_closers = false;  // Among the wide characters.
+  bool beyond_ascii() const { return beyond_utf8 + wide > 0; }
+  // Letters of an older encoding have spelled them by chance. Not so in UTF-8 with a few bytes broken.
+  bool has_false_closers() const { return wide_closers && 4 * beyond_utf8 >= wide; }
   bool operator==(const TextTraits&) const = default;
 };
 

@@ -31,8 +31,7 @@ TextSummary TextSummary::of(BytesView text, Encoding encoding) {
       traits.zeros |= character.code == 0;
       traits.controls |= is_binary(static_cast<char>(character.code));
     } else if (character.code >= 0x80) {
-      traits.beyond_utf8 |= !character.valid;
-      traits.beyond_ascii = true;
+      ++(character.valid ? traits.wide : traits.beyond_utf8);
       traits.wide_closers |= character.closes();
     }
     after_return = character.code == '\r';
@@ -86,10 +85,10 @@ void TextSummary::append(const TextSummary& next) {
   traits_.returns += next.traits_.returns;
   traits_.feeds += next.traits_.feeds;
   traits_.returns_and_feeds += next.traits_.returns_and_feeds + (ends_with_return_ && next.begins_with_feed_);
-  traits_.beyond_utf8 |= next.traits_.beyond_utf8;
+  traits_.beyond_utf8 += next.traits_.beyond_utf8;
   traits_.zeros |= next.traits_.zeros;
   traits_.controls |= next.traits_.controls;
-  traits_.beyond_ascii |= next.traits_.beyond_ascii;
+  traits_.wide += next.traits_.wide;
   traits_.wide_closers |= next.traits_.wide_closers;
   bytes_ += next.bytes_;
   ends_in_word_ = next.ends_in_word_;

@@ -13,8 +13,6 @@ namespace {
 // So often a text that changes meanwhile is looked at before its gate is closed for it.
 constexpr int kLooks = 3;
 constexpr uint32_t kCharacterSizeMax = 4;
-// Raised whenever sentences of a text get other numbers than before.
-constexpr uint32_t kCounting = 1;
 
 std::string is_over(const std::string& why) {
   return "this WRITE is over" + (why.empty() ? "" : ": " + why) + "; nothing was changed, WRITE it again";
@@ -64,9 +62,9 @@ Task<Result<EditSessions::Opened>> EditSessions::place_again(VersionInfo head, w
                                         ", in which the sentence was opened, or it is too long ago; WRITE it again");
   }
   // Whoever does not say how it was counted may have opened it at a server that counts otherwise.
-  if (sentence_then && request.counting() != kCounting) {
-    CO_ASSIGN_OR_RETURN(const bool same, co_await index_->counted_as_before(file, then));
-    if (!same) {
+  if (sentence_then) {
+    CO_ASSIGN_OR_RETURN(const auto counting, co_await index_->counting(file, then));
+    if (request.counting() != counting.number && !counting.is_plain) {
       co_return fail(Code::kConflict, "sentence " + std::to_string(sentence) +
                                           " may be another one here than where it was opened; WRITE it again");
     }
@@ -139,6 +137,7 @@ Task<Result<wire::EditOpenReply>> EditSessions::open(ConnectionId owner, wire::E
   CO_ASSIGN_OR_RETURN(TextStyle style, co_await index_->style(file, head.version, head.size_bytes));
   CO_RETURN_IF_ERROR(style.check());
   CO_RETURN_IF_ERROR(style.say(request.encoding()));
+  CO_ASSIGN_OR_RETURN(const auto counting, co_await index_->counting(file, head.version));
   auto placing = from_wire(request.version()) ? place_again(head, request) : place_in(file, head.version, request.sentence());
   CO_ASSIGN_OR_RETURN(Opened opened, co_await placing);
   CO_ASSIGN_OR_RETURN(opened.text, style.from_file(std::move(opened.text)));
@@ -164,7 +163,7 @@ Task<Result<wire::EditOpenReply>> EditSessions::open(ConnectionId owner, wire::E
   *reply.mutable_version() = to_wire(head.version);
   reply.set_sentence(opened.place.ordinal);
   reply.set_words(writing.words());
-  reply.set_counting(kCounting);
+  reply.set_counting(counting.number);
   wire::SentenceBytes* place = reply.mutable_place();
   place->set_offset(opened.place.span.offset);
   place->set_size(opened.place.span.size);

@@ -16,6 +16,7 @@ constexpr uint64_t kChunkEntryBytes = sizeof(PartSummary) + 160;
 // What edits have written since the last look. A walk that reads more has chunks read ahead, and its version kept.
 constexpr uint64_t kShortWalkBytes = 1 << 20;
 constexpr uint64_t kRunsOnBytes = 1 << 10;
+constexpr TextForm kAsBytes{.encoding = Encoding::kBytes};
 
 std::unexpected<Error> too_short() { return fail(Code::kCorrupt, "the file is shorter than its version says"); }
 
@@ -90,6 +91,7 @@ TextIndex::ChunkKey::As TextIndex::as_of(const std::optional<TextForm>& form, ui
   using As = ChunkKey::As;
   if (!form) return As::kFirst;
   if (form->encoding == Encoding::kUtf8) return As::kUtf8;
+  if (form->encoding == Encoding::kBytes) return As::kBytes;
   const bool odd = offset % 2 != 0;
   if (form->encoding == Encoding::kUtf16Le) return odd ? As::kUtf16LeOdd : As::kUtf16Le;
   return odd ? As::kUtf16BeOdd : As::kUtf16Be;
@@ -142,7 +144,8 @@ Task<Result<PartSummary>> TextIndex::add_up(Walk* walk, Part list) {
 
 Task<Result<PartSummary>> TextIndex::summary_of(Walk* walk, Part part) {
   if (walk->turns.is_over(kStepsOfAChunk)) co_await walk->turns.others();
-  if (part.offset == 0) walk->form.reset();
+  const bool tells_form = part.offset == 0 && walk->form != kAsBytes;
+  if (tells_form) walk->form.reset();
   const ChunkKey key{walk->file, part.ref.hash, as_of(walk->form, part.offset), part.level > 0};
   PartSummary summary;
   if (const PartSummary* known = chunks_.find(key)) {
@@ -152,8 +155,32 @@ Task<Result<PartSummary>> TextIndex::summary_of(Walk* walk, Part part) {
     CO_ASSIGN_OR_RETURN(summary, co_await summing);
     chunks_.put(key, summary, kChunkEntryBytes + summary.before.size(), bytes_max_);
   }
-  if (part.offset == 0) walk->form = summary.form;
+  if (tells_form) walk->form = summary.form;
   co_return summary;
+}
+
+Task<Result<TextScan>> TextIndex::scan_all(Walk* walk, const Text* text_outliving) {
+  const Text& text = *text_outliving;
+  std::optional<TextScan> scan;
+  if (walk->form) scan.emplace(*walk->form);
+  if (text.top.entries.empty() && text.size_bytes > 0) {
+    // Inline: not worth remembering but in `text`.
+    CO_ASSIGN_OR_RETURN(Bytes bytes, co_await store_->read(walk->file, text.version, 0, static_cast<uint32_t>(text.size_bytes)));
+    if (bytes.size() != text.size_bytes) co_return too_short();
+    CO_ASSIGN_OR_RETURN(const PartSummary all, co_await scan_bytes(walk, 0, std::move(bytes)));
+    if (!scan) scan.emplace(all.form);
+    scan->add(all);
+  }
+  for (Part part{.level = text.top.level}; const ChunkRefInfo& entry : text.top.entries) {
+    part.ref = entry;
+    CO_ASSIGN_OR_RETURN(const PartSummary next, co_await summary_of(walk, part));
+    if (!scan) scan.emplace(next.form);
+    scan->add(next);
+    part.offset += entry.file_bytes();
+  }
+  if (!scan) scan.emplace(TextForm());
+  scan->end();
+  co_return *std::move(scan);
 }
 
 Task<Result<TextIndex::TextRef>> TextIndex::build(FileId file, Version version) {
@@ -164,27 +191,19 @@ Task<Result<TextIndex::TextRef>> TextIndex::build(FileId file, Version version) 
     CO_ASSIGN_OR_RETURN(text->top, co_await store_->top_list(file, version));
   }
   Walk walk{file, version, Turns(env_, kChunksInTurn)};
-  std::optional<TextScan> scan;
-  if (text->top.entries.empty() && info.size_bytes > 0) {
-    // Inline: not worth remembering but in `text`.
-    CO_ASSIGN_OR_RETURN(Bytes bytes, co_await store_->read(file, version, 0, static_cast<uint32_t>(info.size_bytes)));
-    if (bytes.size() != info.size_bytes) co_return too_short();
-    CO_ASSIGN_OR_RETURN(const PartSummary all, co_await scan_bytes(&walk, 0, std::move(bytes)));
-    scan.emplace(all.form).add(all);
+  CO_ASSIGN_OR_RETURN(TextScan scan, co_await scan_all(&walk, text.get()));
+  const TextTraits traits = scan.whole().traits();
+  text->style = TextStyle(scan.form(), traits, info.size_bytes);
+  text->counting.is_plain = scan.form() == TextForm() && !traits.wide_closers;
+  const bool is_unmarked = scan.form().encoding == Encoding::kUtf8 && scan.form().mark_size == 0;
+  if (is_unmarked && traits.has_false_closers() && text->style.check()) {
+    walk.form = kAsBytes;
+    CO_ASSIGN_OR_RETURN(scan, co_await scan_all(&walk, text.get()));
+    text->counting.number = 2;
   }
-  for (Part part{.level = text->top.level}; const ChunkRefInfo& entry : text->top.entries) {
-    part.ref = entry;
-    CO_ASSIGN_OR_RETURN(const PartSummary next, co_await summary_of(&walk, part));
-    if (!scan) scan.emplace(next.form);
-    scan->add(next);
-    part.offset += entry.file_bytes();
-  }
-  if (!scan) scan.emplace(TextForm());
-  scan->end();
-  text->end = scan->at();
-  text->counts = scan->whole().counts();
-  text->style = TextStyle(scan->form(), scan->whole().traits(), info.size_bytes);
-  text->as_before = scan->form() == TextForm() && !scan->whole().traits().wide_closers;
+  text->counted_as = scan.form();
+  text->end = scan.at();
+  text->counts = scan.whole().counts();
   texts_.put(file, text, sizeof(Text) + 160 + text->top.entries.size() * sizeof(ChunkRefInfo), bytes_max_);
   co_return text;
 }
@@ -235,9 +254,9 @@ Task<Result<TextStyle>> TextIndex::style(FileId file, Version version, uint64_t 
   co_return described.style;
 }
 
-Task<Result<bool>> TextIndex::counted_as_before(FileId file, Version version) {
+Task<Result<TextIndex::Counting>> TextIndex::counting(FileId file, Version version) {
   CO_ASSIGN_OR_RETURN(TextRef text, co_await this->text(file, version));
-  co_return text->as_before;
+  co_return text->counting;
 }
 
 Task<Result<ScanPoint>> TextIndex::end(FileId file, Version version) {
@@ -265,15 +284,15 @@ Task<Result<TextIndex::Part>> TextIndex::chunk_with(Walk* walk, TopList list, ui
 Task<Status> TextIndex::prepare(FileId file, Version version, uint64_t ordinal) {
   CO_ASSIGN_OR_RETURN(TextRef text, co_await this->text(file, version));
   if (text->top.entries.empty()) co_return Status{};
-  TextScan scan(text->style.form());
-  Walk walk{file, version, Turns(env_, kChunksInTurn), text->style.form()};
+  TextScan scan(text->counted_as);
+  Walk walk{file, version, Turns(env_, kChunksInTurn), text->counted_as};
   CO_RETURN_IF_ERROR(co_await chunk_with(&walk, text->top, ordinal, &scan));
   co_return Status{};
 }
 
 Task<Result<Sentence>> TextIndex::find(FileId file, Version version, uint64_t ordinal) {
   CO_ASSIGN_OR_RETURN(TextRef text, co_await this->text(file, version));
-  const TextForm form = text->style.form();
+  const TextForm form = text->counted_as;
   if (ordinal >= text->end.sentences) co_return SentenceFinder(ordinal, text->end, form.encoding).finish();
   TextScan scan(form);
   Part chunk{.ref = {.size = static_cast<uint32_t>(text->size_bytes)}};

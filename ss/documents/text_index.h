@@ -39,8 +39,13 @@ class TextIndex {
   Task<Result<Description>> describe(FileId file, Version version, uint64_t size_bytes);
   // Whether it is text, and how to write in it.
   Task<Result<TextStyle>> style(FileId file, Version version, uint64_t size_bytes);
-  // Its sentences are the same to a server that knows only '.', '!' and '?', and no encoding but its own.
-  Task<Result<bool>> counted_as_before(FileId file, Version version);
+  // The rules by which its sentences are counted. A new number is added whenever some texts get others.
+  struct Counting {
+    uint32_t number = 1;  // 2: byte by byte.
+    // They are the same to a server that knows only '.', '!' and '?', and no encoding but its own.
+    bool is_plain = false;
+  };
+  Task<Result<Counting>> counting(FileId file, Version version);
   // How a scan of the whole version ends.
   Task<Result<ScanPoint>> end(FileId file, Version version);
   // Scans what find() would have to, but for the sentence's own chunk.
@@ -60,7 +65,8 @@ class TextIndex {
     ScanPoint end;
     TextCounts counts;
     TextStyle style;
-    bool as_before = false;  // counted_as_before().
+    TextForm counted_as;
+    Counting counting;
   };
   using TextRef = std::shared_ptr<const Text>;
   // The most recently used of something, up to so many bytes.
@@ -81,7 +87,7 @@ class TextIndex {
     FileId file = kNoFile;
     ChunkHash hash;
     // What was looked for: the form of a file that begins with it, or characters from there on.
-    enum class As : uint8_t { kFirst, kUtf8, kUtf16Le, kUtf16LeOdd, kUtf16Be, kUtf16BeOdd } as = As::kFirst;
+    enum class As : uint8_t { kFirst, kUtf8, kUtf16Le, kUtf16LeOdd, kUtf16Be, kUtf16BeOdd, kBytes } as = As::kFirst;
     bool is_list = false;
     bool operator==(const ChunkKey&) const = default;
   };
@@ -106,6 +112,8 @@ class TextIndex {
 
   Task<Result<TextRef>> text(FileId file, Version version);
   Task<Result<TextRef>> build(FileId file, Version version);
+  // `walk`: without a form, or with that of kBytes.
+  Task<Result<TextScan>> scan_all(Walk* walk, const Text* text_outliving);
   // By the first bytes of a large file alone.
   Task<Result<TextStyle>> beginning(FileId file, Version version, uint64_t size_bytes);
   static ChunkKey::As as_of(const std::optional<TextForm>& form, uint64_t offset);

@@ -6,29 +6,26 @@ namespace understudy {
 namespace {
 
 constexpr size_t kScannedAtOnce = 64 << 10;
+constexpr uint64_t kLookedAtInDoubt = 1 << 20;
 constexpr size_t kKnownMax = 4096;
+
+// Of a part that ends the file: no character goes on behind it.
+TextTraits traits_at_end(const PartSummary& last, Encoding encoding) {
+  TextTraits traits = last.whole.traits();
+  if (encoding == Encoding::kUtf8) traits.beyond_utf8 += last.behind.size();
+  return traits;
+}
+
+void add_letters(TextTraits& traits, const TextTraits& more) {
+  traits.beyond_utf8 += more.beyond_utf8;
+  traits.wide += more.wide;
+}
 
 }  // namespace
 
 Task<Result<Bytes>> TypedText::behind(StoredVersionRef before, std::string encoding, Bytes text) {
-  const uint64_t size_bytes = before->record().size_bytes();
-  PartSummary beginning;
-  if (before->is_inline()) {
-    beginning = PartSummary::of_first(before->inline_content);
-  } else if (size_bytes > 0) {
-    CO_ASSIGN_OR_RETURN(ChunkRun first, co_await contents_.chunk_run(before, 0, 1));
-    CO_ASSIGN_OR_RETURN(beginning, co_await beginning_of(before->file(), first.chunks[0]));
-  }
-  TextTraits traits = beginning.whole.traits();
-  const bool ascii = std::ranges::none_of(text, [](char c) { return static_cast<uint8_t>(c) >= 0x80; });
-  if (!before->is_inline() && size_bytes > 0 && !ascii && beginning.form.encoding == Encoding::kUtf8) {
-    CO_ASSIGN_OR_RETURN(ChunkRun last, co_await contents_.chunk_run(before, size_bytes - 1, size_bytes));
-    CO_ASSIGN_OR_RETURN(Bytes end, co_await contents_.read_chunk(before->file(), last.chunks[0]));
-    const auto tail = PartSummary::of(
-        BytesView(end).substr(end.size() - std::min(end.size(), kScannedAtOnce)), 0, Encoding::kUtf8);
-    traits.beyond_utf8 |= tail.whole.traits().beyond_utf8;
-  }
-  TextStyle style(beginning.form, traits, size_bytes);
+  const bool letters = std::ranges::any_of(text, [](char c) { return static_cast<uint8_t>(c) >= 0x80; });
+  CO_ASSIGN_OR_RETURN(TextStyle style, co_await style_of(std::move(before), letters, text.contains('\n')));
   CO_RETURN_IF_ERROR(style.say(encoding));
   CO_ASSIGN_OR_RETURN(Bytes typed, style.typed(text));
   CO_ASSIGN_OR_RETURN(Bytes bytes, style.to_file(std::move(typed)));
@@ -37,25 +34,67 @@ Task<Result<Bytes>> TypedText::behind(StoredVersionRef before, std::string encod
   co_return bytes;
 }
 
-Task<Result<PartSummary>> TypedText::beginning_of(FileId file, ChunkRefInfo first) {
-  if (auto known = beginnings_.find(file); known != beginnings_.end() && known->second.first == first.hash) {
-    co_return known->second.second;
+Task<Result<TextStyle>> TypedText::style_of(StoredVersionRef version, bool letters, bool lines) {
+  const uint64_t size_bytes = version->record().size_bytes();
+  if (version->is_inline() || size_bytes == 0) {
+    const PartSummary all = PartSummary::of_first(version->inline_content);
+    co_return TextStyle(all.form, traits_at_end(all, all.form.encoding), size_bytes);
   }
+  CO_ASSIGN_OR_RETURN(const PartSummary first, co_await beginning_of(version, 1, &first_chunks_));
+  TextTraits traits = first.whole.traits();
+  letters = letters && first.form.encoding == Encoding::kUtf8;
+  if (letters) {
+    CO_ASSIGN_OR_RETURN(const TextTraits last, co_await end_of(version));
+    add_letters(traits, last);
+  }
+  letters = letters && !traits.beyond_ascii();
+  lines = lines && traits.feeds + traits.returns == 0;
+  if (!letters && !lines) co_return TextStyle(first.form, traits, size_bytes);
+  // Damage there is no reason to refuse what goes behind the end.
+  if (const auto more = co_await beginning_of(version, kLookedAtInDoubt, &first_mibs_)) {
+    const TextTraits& found = more->whole.traits();
+    if (letters) add_letters(traits, found);
+    if (lines) {
+      traits.feeds = found.feeds;
+      traits.returns = found.returns;
+      traits.returns_and_feeds = found.returns_and_feeds;
+    }
+  }
+  co_return TextStyle(first.form, traits, size_bytes);
+}
+
+Task<Result<TextTraits>> TypedText::end_of(StoredVersionRef version) {
+  const uint64_t size_bytes = version->record().size_bytes();
+  CO_ASSIGN_OR_RETURN(const ChunkRun last, co_await contents_.chunk_run(version, size_bytes - 1, size_bytes));
+  CO_ASSIGN_OR_RETURN(const Bytes chunk, co_await contents_.read_chunk(version->file(), last.chunks[0]));
+  const BytesView end = BytesView(chunk).substr(chunk.size() - std::min(chunk.size(), kScannedAtOnce));
+  co_return traits_at_end(PartSummary::of(end, 0, Encoding::kUtf8), Encoding::kUtf8);
+}
+
+Task<Result<PartSummary>> TypedText::beginning_of(StoredVersionRef version, uint64_t bytes,
+                                                  Beginnings* known) {
+  const FileId file = version->file();
+  CO_ASSIGN_OR_RETURN(ChunkRun first, co_await contents_.chunk_run(version, 0, bytes));
+  if (const auto same = known->find(file); same != known->end() && same->second.first == first.chunks)
+    co_return same->second.second;
   struct Looking {
-    Bytes chunk;
+    Bytes text;
     PartSummary summary;
   };
   auto looking = std::make_shared<Looking>();
-  CO_ASSIGN_OR_RETURN(looking->chunk, co_await contents_.read_chunk(file, first));
-  auto look = [looking] { looking->summary = PartSummary::of_first(looking->chunk); };
-  if (looking->chunk.size() <= kScannedAtOnce) {
+  for (const ChunkRefInfo& chunk : first.chunks) {
+    CO_ASSIGN_OR_RETURN(const Bytes piece, co_await contents_.read_chunk(file, chunk));
+    looking->text += piece;
+  }
+  auto look = [looking] { looking->summary = PartSummary::of_first(looking->text); };
+  if (looking->text.size() <= kScannedAtOnce) {
     look();
   } else {
     auto looked = env_.workers.run(look);
     co_await looked;
   }
-  if (beginnings_.size() >= kKnownMax) beginnings_.clear();
-  beginnings_.insert_or_assign(file, std::pair(first.hash, looking->summary));
+  if (known->size() >= kKnownMax) known->clear();
+  known->insert_or_assign(file, std::pair(std::move(first.chunks), looking->summary));
   co_return looking->summary;
 }
 

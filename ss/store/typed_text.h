@@ -1,5 +1,5 @@
-// Text that was typed goes behind a file in the file's own encoding. Which one that is, its
-// first chunk says, and its last where that leaves a doubt: however long the file is.
+// Text that was typed goes behind a file in the file's own encoding, with its ends of lines. Its first chunk
+// says which those are; where that leaves a doubt, its end and its first MiB do: however long the file is.
 #pragma once
 
 #include <string>
@@ -18,12 +18,18 @@ class TypedText {
   Task<Result<Bytes>> behind(StoredVersionRef before, std::string encoding, Bytes text);
 
  private:
-  Task<Result<PartSummary>> beginning_of(FileId file, ChunkRefInfo first);
+  // The first chunks of files that text was appended to. Never iterated.
+  using Beginnings = std::unordered_map<FileId, std::pair<ChunkRefs, PartSummary>>;
+
+  // `letters`, `lines`: what is typed has some beyond ASCII, or ends of lines.
+  Task<Result<TextStyle>> style_of(StoredVersionRef version, bool letters, bool lines);
+  // Of the chunks that have so many first bytes.
+  Task<Result<PartSummary>> beginning_of(StoredVersionRef version, uint64_t bytes, Beginnings* known);
+  Task<Result<TextTraits>> end_of(StoredVersionRef version);
 
   Env& env_;
   Contents& contents_;
-  // The first chunks of files that text was appended to, by their hashes. Never iterated.
-  std::unordered_map<FileId, std::pair<ChunkHash, PartSummary>> beginnings_;
+  Beginnings first_chunks_, first_mibs_;
 };
 
 }  // namespace understudy
