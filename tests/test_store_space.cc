@@ -1,5 +1,6 @@
 // A store's space: what retention takes, what comes back of deleted files, and what
 // compaction gives back, with the power going and calls failing at every point of it.
+#include "common/base/disk_marks.h"
 #include "common/segment_log/log_format.h"
 #include "ss/core/purge.h"
 #include "tests/away_partner.h"
@@ -621,6 +622,40 @@ TEST_F(StoreSpaceTest, WhoReadsAVersionPieceByPieceComesToItsEnd) {
   world_.run_for(1h);
   EXPECT_LT(stored(), 600'000u);
 }
+
+enum class Way : uint8_t { kSmallPut, kPut, kUpload };
+
+Task<void> write_until_full(StoreOnHost* ss, Way way, uint64_t* files, int* ended) {
+  for (bool fits = true; fits;) {
+    const uint64_t file = ++*files;
+    Bytes bytes = some_bytes(file, way == Way::kSmallPut ? kInlineSizeMax : kChunkSizeMax);
+    if (way == Way::kUpload) {
+      fits = (co_await (*ss)->stage(FileId{file}, std::move(bytes))).has_value();
+    } else {
+      fits = (co_await (*ss)->put(ss->change(file), std::move(bytes))).has_value();
+    }
+  }
+  ++*ended;
+}
+
+class ManyWriters : public StoreSpaceTest, public testing::WithParamInterface<Way> {};
+
+// Each of them sees room when it comes.
+TEST_P(ManyWriters, LeaveTheLastOfTheDiskFree) {
+  ss_.disk().set_quota(40 << 20);
+  ASSERT_TRUE(ss_.open());
+  const int writers = GetParam() == Way::kSmallPut ? 300 : 30;
+  uint64_t files = 0;
+  int ended = 0;
+  for (int i = 0; i < writers; ++i) ss_.spawn(write_until_full(&ss_, GetParam(), &files, &ended));
+  ASSERT_TRUE(world_.run_until([&] { return ended == writers; }, 1min));
+  world_.run_for(1s);
+  const uint64_t free_bytes = ss_.disk().space().free_bytes;
+  EXPECT_LT(free_bytes, kContentLeavesFree);
+  EXPECT_GT(free_bytes, kContentLeavesFree - 2 * kChunkSizeMax);
+}
+
+INSTANTIATE_TEST_SUITE_P(Ways, ManyWriters, testing::Values(Way::kSmallPut, Way::kPut, Way::kUpload));
 
 TEST_F(StoreSpaceTest, AFullDiskGetsRoomByDeleting) {
   ss_.disk().set_quota(60 << 20);

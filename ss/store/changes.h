@@ -74,6 +74,7 @@ class Changes {
   static Status check_epoch(const Change& change, const Head& head);
   Result<StoredVersionRef> append_change(const Change& change, const Head& head, Content content);
   Task<Result<VersionInfo>> put_in_chunks(Change change, Bytes bytes);
+  Task<Result<VersionInfo>> submit_if_it_fits(Change change, Content content);
   // `fresh` outlives the task.
   Task<void> note_kept(FileId file, uint32_t kept_bytes, const std::vector<HashedChunk>* fresh);
   Task<Result<VersionInfo>> finish(StoredVersionRef version);

@@ -202,7 +202,7 @@ class StoreCore {
   FileStoreOptions options_;
   std::unique_ptr<FileLock> lock_;
   SpaceReserve reserve_;
-  DiskRoom room_{env_, options_.folder, &reserve_};
+  DiskRoom room_{env_, options_.folder, &reserve_, &log_};
   AgeClock ages_;
   StoreId store_id_;
   bool compresses_ = false;

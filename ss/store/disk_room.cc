@@ -5,6 +5,7 @@
 #include <algorithm>
 
 #include "common/base/disk_marks.h"
+#include "common/segment_log/segment_log.h"
 #include "ss/core/purge.h"
 #include "ss/core/retention.h"
 
@@ -24,7 +25,20 @@ void DiskRoom::look() {
   const Instant now = env_.clock.now();
   if (now < known_until_) return;
   known_until_ = now + kSpaceKnownFor;
+  if (log_ != nullptr) counted_ = log_->durable_end();
   if (auto space = env_.disk.space(folder_)) space_ = *space;
+}
+
+bool DiskRoom::is_in_doubt() {
+  if (!for_content() || !space_ || log_->end() <= counted_) return false;
+  return number(log_->end()) - number(counted_) > space_->free_bytes - kContentLeavesFree;
+}
+
+Task<void> DiskRoom::settled() {
+  for (bool goes_on = true; goes_on && is_in_doubt(); known_until_ = {}) {
+    auto flushed = log_->flush();
+    goes_on = (co_await flushed).has_value();
+  }
 }
 
 Scarcity DiskRoom::scarcity() {

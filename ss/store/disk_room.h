@@ -2,6 +2,7 @@
 // figures mean is decided in ss/core/scarcity.h.
 #pragma once
 
+#include <memory>
 #include <optional>
 #include <string>
 
@@ -13,16 +14,22 @@
 
 namespace understudy {
 
+class SegmentLog;
+
 class DiskRoom {
  public:
-  // The reserve outlives it.
-  DiskRoom(Env& env, std::string folder, SpaceReserve* reserve)
-      : env_(env), folder_(std::move(folder)), reserve_(reserve) {}
+  // The log is there before content comes; it and the reserve are there while this is used.
+  DiskRoom(Env& env, std::string folder, SpaceReserve* reserve, const std::unique_ptr<SegmentLog>* log)
+      : env_(env), folder_(std::move(folder)), reserve_(reserve), log_(*log) {}
 
   Scarcity scarcity();
   // The last of a full disk is for deletions and epochs.
   Status for_content();
   uint64_t content_bytes();
+  // What was appended since the last look may have taken the rest of the room for content.
+  bool is_in_doubt();
+  // Before content is appended: until for_content() tells of all that came before it.
+  Task<void> settled();
   // A quota, or a lack of inodes, shows only when a chunk is written, for which nobody waits. So that refusal
   // holds for a moment, unless the free bytes explain it or have become more.
   void note_refused_chunk(const Error& why);
@@ -44,7 +51,9 @@ class DiskRoom {
   Env& env_;
   const std::string folder_;
   SpaceReserve* reserve_;
+  const std::unique_ptr<SegmentLog>& log_;
   std::optional<DiskSpace> space_;
+  Lsn counted_ = kNoLsn;  // The log up to there is on the disk that `space_` tells of.
   Instant known_until_{};
   Status refused_;
   Instant refused_until_{};

@@ -21,7 +21,13 @@ Task<Result<VersionInfo>> Changes::put(Change change, Bytes bytes) {
   if (bytes.size() > kInlineSizeMax) return put_in_chunks(std::move(change), std::move(bytes));
   Content content;
   content.inline_content = std::move(bytes);
+  if (core_.room().is_in_doubt()) return submit_if_it_fits(std::move(change), std::move(content));
   return submit(std::move(change), std::move(content));
+}
+
+Task<Result<VersionInfo>> Changes::submit_if_it_fits(Change change, Content content) {
+  co_await core_.room().settled();
+  co_return co_await submit(std::move(change), std::move(content));
 }
 
 Task<Result<VersionInfo>> Changes::put_in_chunks(Change change, Bytes bytes) {
@@ -30,7 +36,7 @@ Task<Result<VersionInfo>> Changes::put_in_chunks(Change change, Bytes bytes) {
   content.fresh = co_await contents_.hash_chunks(std::move(bytes));
   for (const HashedChunk& chunk : content.fresh) co_await contents_.verify_stored(change.file, chunk.ref());
   if (change.kept_bytes > kInlineSizeMax) co_await note_kept(change.file, change.kept_bytes, &content.fresh);
-  co_return co_await submit(std::move(change), std::move(content));
+  co_return co_await submit_if_it_fits(std::move(change), std::move(content));
 }
 
 // What did not have to come from the client need not go to the other half.
@@ -69,6 +75,7 @@ Task<Result<VersionInfo>> Changes::append(Change change, Bytes bytes) {
     auto building =
         change.typed ? typed_content(before, change.encoding, bytes) : appended_content(before, bytes);
     Result<Content> content = co_await building;
+    co_await core_.room().settled();
     CO_ASSIGN_OR_RETURN(const bool unchanged, is_head(change.file, before, refusals));
     // Somebody else's change came first, or the disk refused `before`: append behind what is there now.
     if (!unchanged) continue;
@@ -146,6 +153,8 @@ Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::N
   if (wanted && info.hash != *wanted) co_return fail(Code::kNotFound, "that is another chunk; send it whole");
   co_await contents_.verify_stored(file, info);
   co_await core_.log().room(StoreCore::kBufferedMax);
+  co_await core_.room().settled();
+  CO_RETURN_IF_ERROR(core_.has_room());
   if (is_new) {
     CO_ASSIGN_OR_RETURN(const auto known, contents_.place_of(file, info.hash));
     if (!known) is_new(info.hash, hashed[0].bytes);

@@ -98,6 +98,8 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
   if (hashed[0].hash != hash)
     co_return fail(Code::kCorrupt, name_of(file) + ": a chunk arrived that has another hash");
   co_await core_.log().room(StoreCore::kBufferedMax);
+  co_await core_.room().settled();
+  CO_RETURN_IF_ERROR(has_room_for(file));
   core_.pins().forget_idle(env_.clock.now());
   if (level > 0) CO_RETURN_IF_ERROR(hold_all_under(file, hashed[0].bytes, level));
   // Durable with its version at the latest, as in stage().
