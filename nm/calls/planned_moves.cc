@@ -109,7 +109,10 @@ Task<Result<wire::MovePrimaryReply>> ClusterCalls::move_primary(wire::MovePrimar
     } else if (!links_->peer(target->name)) {
       reply.set_why(target->name + " is not running");
     } else {
-      reply.set_why(target->name + (target->in_sync ? " is taking over" : " is not in sync yet"));
+      const RefusedJobs& refused = failover_->worker(target->name)->refused();
+      reply.set_why(target->name + (refused.size() > 0 ? " does not take all that it lacks (" + refused.why() + ")"
+                                    : target->in_sync  ? " is taking over"
+                                                       : " is not in sync yet"));
       if (!target->in_sync) reply.set_taken_lsn(progress_of(target->name));
     }
     if (env_.clock.now() >= end || !waits_) co_return reply;
