@@ -198,6 +198,25 @@ TEST_F(EncodingsTest, LettersOfOlderEncodingsCloseNoSentence) {
   EXPECT_EQ(stat().sentences(), 4u) << "UTF-8 with a broken byte";
 }
 
+TEST_F(EncodingsTest, LettersOfOlderEncodingsMoveNoOpenSentence) {
+  for (const auto& [first, typed, encoding] : {std::tuple(in("CP866", "русский"), in("CP866", "русский"), ""),
+                                               std::tuple(Bytes("One"), in("CP866", "русский"), ""),
+                                               std::tuple(Bytes("One"), Bytes("كيف؟"), "windows-1256")}) {
+    save(first + " word. Two. Three.");
+    wire::EditOpenRequest open;
+    open.set_file_id(kText);
+    open.set_epoch(7);
+    open.set_sentence(2);
+    const auto opened = ask<wire::EditOpenReply>(client(), wire::EDIT_OPEN, open);
+    ASSERT_TRUE(opened);
+    ASSERT_EQ(write(0, 1, typed, encoding), "done");
+    EXPECT_TRUE(says(write(2, 0, "x"), "sentence 2 is being written")) << first;
+    wire::EditAbortRequest abort;
+    abort.set_session(opened->session());
+    ASSERT_TRUE(ask<wire::Done>(client(), wire::EDIT_ABORT, abort));
+  }
+}
+
 TEST_F(EncodingsTest, AnAppendLooksBeyondAFirstChunkThatTellsNothing) {
   const auto filler = [](size_t size) {
     Bytes text;
@@ -216,6 +235,12 @@ TEST_F(EncodingsTest, AnAppendLooksBeyondAFirstChunkThatTellsNothing) {
   ASSERT_EQ(write(0, 0, "X"), "done");
   ASSERT_EQ(append("café"), "done");
   EXPECT_TRUE(says(append("thé", true, "windows-1252"), "in UTF-8"));
+  // These two letters are UTF-8 by chance.
+  save(filler(20'000) + in("WINDOWS-1251", "Привіт. ") + filler(200'000));
+  ASSERT_EQ(write(0, 0, "X"), "done");
+  ASSERT_EQ(append(" Ні", true, "windows-1251"), "done");
+  EXPECT_TRUE(says(append(" Так"), "Windows-1252"));
+  EXPECT_EQ(append(" Так", true, "windows-1251"), "done");
   save("Un caf\xE9");
   EXPECT_TRUE(says(append("thé"), "Windows-1252")) << "its last byte";
 }

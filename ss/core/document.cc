@@ -61,13 +61,13 @@ TextCounts count_text(BytesView text) {
   return counts;
 }
 
-int64_t sentences_begun(BytesView text) {
+int64_t sentences_begun(BytesView text, Encoding encoding) {
   TextEnd end;
   TextTraits traits;
-  auto begun = static_cast<int64_t>(count_blocks(text, end, traits).sentences);
+  auto begun = static_cast<int64_t>(encoding == Encoding::kUtf8 ? count_blocks(text, end, traits).sentences : 0);
   SentenceScanner scanner(end.state);
   while (!text.empty()) {
-    const Character character = first_character(Encoding::kUtf8, text);
+    const Character character = first_character(encoding, text);
     begun += scanner.step(character.kind);
     text.remove_prefix(character.size);
   }

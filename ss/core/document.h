@@ -71,7 +71,7 @@ TextCounts count_text(BytesView text);
 // How many sentences a run of bytes accounts for, by which commits shift the ordinals
 // behind them: words left open at its end run on into the next sentence, which then
 // begins with them.
-int64_t sentences_begun(BytesView text);
+int64_t sentences_begun(BytesView text, Encoding encoding = Encoding::kUtf8);
 
 // A longer sentence cannot be opened for writing, nor any of a longer file.
 inline constexpr uint64_t kSentenceSizeMax = 16 << 20;

@@ -196,6 +196,7 @@ TextStyle::TextStyle(TextForm form, const TextTraits& traits, uint64_t size_byte
   if (form_.encoding != Encoding::kUtf8) return;
   beyond_ascii_ = traits.beyond_ascii();
   eight_bit_ = traits.beyond_utf8 > 0;
+  wide_closers_ = traits.wide_closers && (form_.mark_size > 0 || !traits.has_false_closers());
   no_text_ = traits.zeros || (eight_bit_ && traits.controls) || form.if_no_text == kIso2022 ||
              form.if_no_text == kAsianUtf16;
 }
@@ -296,6 +297,12 @@ Result<Bytes> TextStyle::from_file(Bytes bytes) const {
     return fail(Code::kInvalid, "there is something in it that is no character of " +
                                     std::string(converted()) + "; use GET and PUT");
   return *std::move(text);
+}
+
+Encoding TextStyle::counted_as(BytesView sentence) const {
+  if (named_ != nullptr) return Encoding::kBytes;
+  if (form_.encoding != Encoding::kUtf8 || wide_closers_) return Encoding::kUtf8;
+  return eight_bit_ || !is_valid_utf8(sentence) ? Encoding::kBytes : Encoding::kUtf8;
 }
 
 Bytes TextStyle::edge_from_file(BytesView text) const {

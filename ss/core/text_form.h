@@ -113,6 +113,8 @@ class TextStyle {
   // The same of a few bytes beside a place between characters, where half a character may stand at the far
   // end.
   Bytes edge_from_file(BytesView text) const;
+  // How to count a sentence that is being written, so that the file's own count agrees.
+  Encoding counted_as(BytesView sentence) const;
 
  private:
   // Its name, if texts have to be converted for it; else nullptr.
@@ -123,6 +125,7 @@ class TextStyle {
   bool no_text_ = false;
   bool eight_bit_ = false;
   bool beyond_ascii_ = false;
+  bool wide_closers_ = false;    // True ones.
   const char* named_ = nullptr;  // The 8-bit encoding, by iconv's name.
   bool half_at_end_ = false;     // UTF-16 with an odd number of bytes.
 };

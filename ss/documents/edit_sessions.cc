@@ -143,7 +143,7 @@ Task<Result<wire::EditOpenReply>> EditSessions::open(ConnectionId owner, wire::E
   CO_ASSIGN_OR_RETURN(opened.text, style.from_file(std::move(opened.text)));
   // A long text takes a while to look at; others have their turns between.
   const bool is_long = opened.text.size() > kTextShownMax;
-  const int64_t begun = sentences_begun(opened.text);
+  const int64_t begun = sentences_begun(opened.text, style.counted_as(opened.text));
   if (is_long) co_await yield_now(env_);
   WriteSession writing(opened.text);
   if (is_long) co_await yield_now(env_);

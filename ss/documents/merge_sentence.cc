@@ -16,7 +16,7 @@ Task<Result<VersionInfo>> merge_sentence(FileStore* store, Change change, Append
     const Bytes written = writing.result(style.edge_from_file(before), style.edge_from_file(behind));
     ASSIGN_OR_RETURN(Bytes inserted, style.to_file(written));
     splice.inserted_size = inserted.size();
-    splice.sentence_shift = sentences_begun(written) - begun_before;
+    splice.sentence_shift = sentences_begun(written, style.counted_as(written)) - begun_before;
     return Edit::Written{std::move(inserted), encode_edit_record(place.ordinal, splice)};
   };
   edit.appended = [&](Version version) { appended(version, splice); };

@@ -47,7 +47,8 @@ Task<Result<TextStyle>> TypedText::style_of(StoredVersionRef version, bool lette
     CO_ASSIGN_OR_RETURN(const TextTraits last, co_await end_of(version));
     add_letters(traits, last);
   }
-  letters = letters && !traits.beyond_ascii();
+  // A short last chunk of an older encoding may be UTF-8 by chance.
+  letters = letters && traits.beyond_utf8 == 0 && first.whole.traits().wide == 0;
   lines = lines && traits.feeds + traits.returns == 0;
   if (!letters && !lines) co_return TextStyle(first.form, traits, size_bytes);
   // Damage there is no reason to refuse what goes behind the end.
