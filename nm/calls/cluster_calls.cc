@@ -142,7 +142,7 @@ wire::PairStatus ClusterCalls::pair_status(const Pair& pair) {
     status.set_files_at_risk(std::max(status.files_at_risk(), pair.files));
     status.set_bytes_at_risk(std::max(status.bytes_at_risk(), pair.bytes));
   }
-  for (const auto& [file, lost] : catalogue_->lost()) status.set_lost_files(status.lost_files() + (lost.pair == pair.id ? 1 : 0));
+  status.set_lost_files(catalogue_->lost_files(pair.id));
   // Old news is for INFO and EVENTS.
   if (!pair.lost_disk.empty() && catalogue_->now_us() - pair.lost_us < kLostShownUs) {
     status.mutable_lost_disk()->set_server(pair.lost_disk);

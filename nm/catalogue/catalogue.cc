@@ -138,6 +138,10 @@ Bytes Catalogue::apply_to_transaction(uint64_t index, BytesView bytes) {
   return outcome;
 }
 
+uint64_t Catalogue::lost_files(PairId pair) const {
+  return static_cast<uint64_t>(std::ranges::count_if(lost(), [&](const auto& one) { return one.second.pair == pair; }));
+}
+
 std::optional<wire::CommandOutcome> Catalogue::first_answer(const RequestId& request, std::string_view asker) {
   auto first = request ? store_->answer(request) : std::nullopt;
   if (!first) return std::nullopt;

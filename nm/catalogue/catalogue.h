@@ -447,6 +447,7 @@ class Catalogue {
   // ---- Durability and hints.
   // Of files whose newest version was lost with a disk.
   const std::map<FileId, LostVersion>& lost() const { return store_->lost; }
+  uint64_t lost_files(PairId pair) const;
   // The newest announced version that the file's acting primary lacks; or none.
   Version lacked_by_acting(const Node& file);
   // The same, unless the file was written since.

@@ -124,7 +124,12 @@ std::optional<wire::PromoteReply> ForcedPromotion::answer_again(const wire::Prom
   const auto [pair, acting, other] = catalogue_->halves(request.pair());
   if (!first || first->code() != 0 || acting == nullptr) return std::nullopt;
   const bool is_away = other != nullptr && !links_->peer(other->name);
-  return reply_of(*pair, acting->name, is_away ? other->name : "", catalogue_->lag(acting->id).files);
+  if (is_away) return reply_of(*pair, acting->name, other->name, catalogue_->lag(acting->id).files);
+  // Their jobs may have ended since.
+  const uint64_t maybe_lost = catalogue_->lag(acting->id).files + catalogue_->lost_files(pair->id);
+  wire::PromoteReply reply = reply_of(*pair, acting->name, "", maybe_lost);
+  if (maybe_lost > 0) reply.mutable_text()->append("; EVENTS and INFO name what is lost");
+  return reply;
 }
 
 Task<Result<wire::PromoteReply>> ForcedPromotion::force(wire::PromoteRequest request, std::string user) {
