@@ -41,7 +41,7 @@ Task<void> end_on_signal(Future<int> signal, TaskGroup* commands, Session* sessi
   *ending = true;
   commands->cancel();  // Else the end of a pipe, whose writer got the signal too, would complete an upload.
   co_await session->remove_unwritten_names();
-  _exit(number == SIGINT ? kExitInterrupted : 128 + number);
+  exit_after_signal(number);
 }
 
 std::string history_file() {

@@ -25,10 +25,9 @@ using CommandFunction = Task<Status> (*)(Shell* shell, Command command);
 // The one of each command: client/commands/commands.cc.
 CommandFunction function_of(CommandId id);
 
-// 0 done, 1 refused, 2 usage, 3 UNAVAILABLE, 130 interrupted.
+// 0 done, 1 refused, 2 usage, 3 UNAVAILABLE.
 inline constexpr int kExitDone = 0;
 inline constexpr int kExitUsage = 2;
-inline constexpr int kExitInterrupted = 130;
 int exit_status(const Error& error);
 
 class Shell {

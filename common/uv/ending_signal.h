@@ -10,4 +10,8 @@ namespace understudy {
 // short. If it hangs, in a write to a full pipe say, the signal kills it. To be called once.
 Future<int> ending_signal(UvRuntime* runtime, bool at_prompt);
 
+// With status 128 + `number`. After ^C on a terminal the signal itself ends the process: only then does the
+// script that started it end too.
+[[noreturn]] void exit_after_signal(int number);
+
 }  // namespace understudy
