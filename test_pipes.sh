@@ -48,7 +48,12 @@ if [ "$(stat -f -c %T /dev/shm)" = tmpfs ]; then
   check 'which is not to fill the memory' grep 'is in memory' said
 fi
 check 'a spool that is named has to be there' grep 'NOT_FOUND: --spool: missing' <(echo | understudy APPEND /big - --spool missing 2>&1)
-check 'and is not taken for text' grep 'INVALID: --spool' <(echo | understudy APPEND /big --spool off - 2>&1)
+check 'also before the -' grep 'NOT_FOUND: --spool: missing' <(echo | understudy APPEND /big --spool missing - 2>&1)
+check 'a pipe with a name is pointed to PUT -' grep 'use PUT -' <(understudy PUT <(echo) /named 2>&1)
+echo between | understudy PUT - /line 2>/dev/null
+{ echo before && understudy GET /line /dev/stdout && echo after; } >>log
+check 'GET to /dev/stdout replaces no file' [ "$(xargs <log)" = 'before between after' ]
+check 'a comment behind a command deletes nothing' grep 'a line of its own; nothing was changed' <(echo 'DELETE --skip-missing /x # not /line' | understudy -q 2>&1)
 
 mkdir many
 touch many/a-name-that-is-long-enough-to-fill-a-pipe-soon-{1..6000}

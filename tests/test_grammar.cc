@@ -71,6 +71,7 @@ TEST(Grammar, refusals_say_what_to_do) {
   EXPECT_EQ(refusal("ADDACCESS -R /f"), "usage INVALID: ADDACCESS needs more arguments; use: ADDACCESS -R|-W f user|@group");
   EXPECT_EQ(refusal(R"(CHECKPOINT f "t\xff")"), "INVALID: t\\xff is not valid UTF-8");
   EXPECT_EQ(refusal(R"(APPEND f "t\xff")"), "accepted");
+  EXPECT_EQ(refusal(R"(GET /f "a\x00b")"), "INVALID: a\\x00b: no path has a NUL");
   EXPECT_EQ(refusal("PROMOTE ss1"), "accepted");
   EXPECT_EQ(refusal("PROMOTE ss1 --force"), "accepted");
 }
@@ -98,6 +99,9 @@ TEST(Grammar, options_of_the_program_stand_behind_the_command_too) {
   EXPECT_EQ(put->program, (Strings{"--durability", "sync", "--json"}));
   EXPECT_EQ(parse("APPEND f text --json")->arguments, (Strings{"f", "text", "--json"})) << "text as ever";
   EXPECT_EQ(parse("APPEND f - --durability sync -q")->arguments, (Strings{"f", "-"}));
+  EXPECT_EQ(parse("APPEND f --durability sync - -q")->arguments, (Strings{"f", "-"}));
+  EXPECT_EQ(parse("APPEND f -q")->arguments, (Strings{"f", "-q"}));
+  EXPECT_EQ(parse("APPEND f - -")->arguments, (Strings{"f", "-", "-"}));
   EXPECT_EQ(parse("APPEND f - -q is quiet")->arguments, (Strings{"f", "-", "-q", "is", "quiet"}));
   EXPECT_EQ(parse("SEARCH x --json").value_or(Command()).program, Strings{"--json"});
   EXPECT_EQ(parse("DELETE -- --json")->arguments, Strings{"--json"});

@@ -204,7 +204,8 @@ Task<Status> run_get(Shell* shell, Command command) {
   DownloadOptions options;
   options.size = [&bar](uint64_t size) { bar.set_total(size); };
   options.progress = [&bar, shell](uint64_t done) { bar.show(done, shell->env.clock.now()); };
-  if (local == "-") {
+  // Else a file that standard output goes to would be replaced.
+  if (local == "-" || local == "/dev/stdout") {
     shell->out.flush();
     OutputSink sink(shell->env, shell->out.console());
     auto downloading = shell->session.download(path, options, &sink);
@@ -255,13 +256,11 @@ Task<Status> run_append(Shell* shell, Command command) {
     reply = co_await appending;
   } else {
     CO_RETURN_IF_ERROR(check_no_spool(command));
-    if (command.arguments[1].starts_with("--spool") && command.arguments.back() == "-")
-      co_return fail(Code::kInvalid, "--spool stands before the file or behind the -; to append these words, quote them as one");
     Bytes text;
     for (size_t i = 1; i < command.arguments.size(); ++i) text += (i > 1 ? " " : "") + command.arguments[i];
     if (text.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than 1 MiB of text; use APPEND f -");
-    if (command.arguments[1] == "-" && text.starts_with("- --"))
-      shell->out.urgent_note("note: standard input is not read: what follows the - is not all options, so it is appended as text");
+    if (text.starts_with("- --") || (text.starts_with("--") && text.ends_with(" -")))
+      shell->out.urgent_note("note: standard input is not read: what stands beside the - is not all options, so it is appended as text");
     auto appending = shell->session.append_text(path, std::move(text), command.value("--encoding").value_or(""));
     reply = co_await appending;
   }

@@ -43,6 +43,9 @@ Task<Result<std::vector<GivenName>>> find_given(Shell* shell, std::vector<std::s
     const auto found = co_await looking;
     for (size_t i = 0; i < some.size(); ++i) {
       const auto& one = found[i];
+      if (!one && is_missing(one.error()) && last_name(some[i]) == "#" &&
+          shell->mode != Shell::Mode::kOneShot)
+        co_return refuse_all({Code::kNotFound, "#: no such name, and a comment needs a line of its own"});
       if (!one && skips_missing && is_missing(one.error())) continue;
       if (!one) co_return refuse_all(one.error());
       if (!met.insert(one->file_id()).second) continue;

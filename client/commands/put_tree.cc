@@ -575,7 +575,11 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     tree_.check(folder.local, folder.top ? listed : tree_.unless_vanished_here(folder.local, listed));
     co_return;
   }
-  if (folder.top && options_.remove && is_blank(*names) &&
+  // A restore that was killed may have left nothing else.
+  const auto is_blank_here = [&] {
+    return is_blank(*names) || std::ranges::all_of(*names, is_temporary_name);
+  };
+  if (folder.top && options_.remove && is_blank_here() &&
       !std::ranges::includes(*names, names_in(there), std::less<>())) {
     tree_.stopped = {Code::kNotEmpty,
                      printable_whole(folder.local) + " is empty, and " + printable_whole(folder.remote) +

@@ -89,6 +89,8 @@ Result<FileInfo> behind_links(Env& env, std::string& path, Follow follow) {
     auto info = env.disk.info(path);
     if (!info || info->kind != FileInfo::Kind::kLink) return info;
     const std::string& target = info->link_target;
+    // Of /dev/fd/63, say.
+    if (target.starts_with("pipe:[")) return FileInfo{.kind = FileInfo::Kind::kOther};
     path = target.starts_with('/') ? target : path.substr(0, path.size() - last_name(path).size()) + target;
   }
   return fail(Code::kInvalid, printable(path) + ": too many links");

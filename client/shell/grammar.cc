@@ -214,10 +214,11 @@ const OptionSpec* find_program_option(std::string_view name) {
   return nullptr;
 }
 
-// `APPEND f - -q` reads standard input, while `APPEND f - milk` adds an item to a list.
+// `APPEND f - -q` and `APPEND f -q -` read standard input, while `APPEND f - milk` adds an item to a list.
 bool is_input_with_options(const CommandSpec& spec, const std::vector<Word>& words, size_t at) {
-  if (at >= words.size() || words[at].text != "-") return false;
-  while (++at < words.size()) {
+  bool input = false;
+  for (; at < words.size(); ++at) {
+    if (words[at].text == "-" && !std::exchange(input, true)) continue;
     if (words[at].quoted || words[at].text.size() < 2 || words[at].text[0] != '-') return false;
     const size_t equals = words[at].text.find('=');
     const OptionWord own = match_option(spec, words[at].text);
@@ -225,7 +226,7 @@ bool is_input_with_options(const CommandSpec& spec, const std::vector<Word>& wor
     if (option == nullptr) return false;
     if (!option->value.empty() && equals == std::string::npos) ++at;
   }
-  return true;
+  return input;
 }
 
 std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
@@ -289,7 +290,10 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
     ArgumentKind kind = spec.kinds.empty() ? ArgumentKind::kText : spec.kinds[std::min(argument, spec.kinds.size() - 1)];
     return kind == ArgumentKind::kText || kind == ArgumentKind::kServer;
   };
+  const bool has_local_path = std::ranges::count(spec.kinds, ArgumentKind::kLocalPath) > 0;
   for (size_t i = 0; i < count; ++i) {
+    if (has_local_path && command.arguments[i].contains('\0'))
+      return std::unexpected(Refusal{{Code::kInvalid, printable(command.arguments[i]) + ": no path has a NUL"}, false});
     if (is_text(i) && !is_valid_utf8(command.arguments[i])) {
       return std::unexpected(Refusal{{Code::kInvalid, printable(command.arguments[i]) + " is not valid UTF-8"}, false});
     }
