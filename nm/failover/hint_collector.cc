@@ -86,7 +86,7 @@ Task<bool> HintCollector::collect_for_pair(PairId id, Sizes sizes) {
   if (acting == nullptr || other == nullptr || keeper_->is_unable(*pair, *acting)) co_return false;
   const std::string target = other->name, source = acting->name, pair_name = pair->name;
   const Epoch epoch = pair->epoch;
-  if (sizes == Sizes::kSmall) co_await keeper_->expire(target);
+  if (sizes == Sizes::kSmall) co_await keeper_->expire(target, source);
   if (keeper_->is_here(target) || !failover_->is_alive(source) || !settings_.hints ||
       !failover_->monitor().serving(pair_name))
     co_return false;

@@ -255,7 +255,8 @@ int64_t HintKeeper::oldest_kept_us() const {
   return catalogue_->now_us() - std::chrono::duration_cast<std::chrono::microseconds>(settings_.hint_ttl).count();
 }
 
-Task<void> HintKeeper::expire(std::string target) {
+Task<void> HintKeeper::expire(std::string target, std::string source) {
+  if (!is_here(source) || !links_->told_of_no_damage(source)) co_return;
   const uint64_t dropped = co_await drop_before(target, oldest_kept_us());
   co_await tell_expired(std::move(target), dropped, "expired");
 }

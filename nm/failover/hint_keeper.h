@@ -63,7 +63,8 @@ class HintKeeper {
   uint64_t room_for_expiring() const;
   // In NM time: what is older is not kept.
   int64_t oldest_kept_us() const;
-  Task<void> expire(std::string target);
+  // Not while they may be the only whole copy of what `source` wrote.
+  Task<void> expire(std::string target, std::string source);
   Task<Status> check_readable(std::string source, const wire::VersionRecord* version);
   bool is_here(const std::string& server) const;
   bool is_collected_for(const std::string& target) const;

@@ -95,6 +95,9 @@ class ServerLinks {
   bool told_of_damage(const std::string& server) const {
     return damaged_.contains(server) && damaged_.at(server);
   }
+  bool told_of_no_damage(const std::string& server) const {
+    return damaged_.contains(server) && !damaged_.at(server);
+  }
   // What it has set aside and its partner has not, as last compared.
   using LoneAside = std::map<FileId, std::set<Version>>;
   void set_lone_aside(const std::string& server, LoneAside versions) { lone_aside_[server] = std::move(versions); }
