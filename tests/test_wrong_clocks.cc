@@ -43,6 +43,15 @@ TEST_F(WrongClocks, APassInTheFuturePutsNoOtherOff) {
   EXPECT_FALSE(scrubs_within(11min));
 }
 
+TEST_F(WrongClocks, AServerThatBootsAtTheSameDateIsScrubbed) {
+  start();
+  world_.run_for(20min);
+  reboot("ss1", -1h);
+  EXPECT_TRUE(scrubs_within(11min));
+  reboot("ss1", 0h);
+  EXPECT_FALSE(scrubs_within(11min));
+}
+
 TEST_F(WrongClocks, VersionsFromTheFutureOpenNoPastToANewReader) {
   start();
   ASSERT_TRUE(cluster_.add_users({"bob"}));

@@ -135,22 +135,25 @@ Task<void> Scrubber::run(ScrubOptions options) {
 }
 
 // The clock may be corrected meanwhile. If it stays behind the last pass, nobody knows how long ago that was.
-Task<void> Scrubber::until_due(Duration interval) {
+// A machine without a clock battery boots at the same date each day: its last pass seems to lie behind its
+// start.
+Task<void> Scrubber::until_due(Duration interval, bool since_start) {
   constexpr Duration kClockReadEvery = std::chrono::minutes(1), kCorrectedWithin = std::chrono::minutes(10);
   const Instant began = env_.clock.now();
   while (true) {
     const Duration waited = env_.clock.now() - began;
     const Duration ago = std::chrono::microseconds(core_.wall_us() - scrub_.last_end_us());
     const Duration left = interval - std::max(ago, waited);
-    if (left <= Duration::zero() || (waited >= kCorrectedWithin && ago < -interval)) co_return;
+    if (left <= Duration::zero() || (waited >= kCorrectedWithin && ago < (since_start ? waited : -interval)))
+      co_return;
     co_await sleep_for(env_, std::min(left, kClockReadEvery));
   }
 }
 
 Task<void> Scrubber::keep_scrubbing(ScrubOptions options) {
-  while (!core_.failure()) {
+  for (bool first = true; !core_.failure(); first = false) {
     // A pass that was begun goes on at once.
-    if (scrub_position_ == kNoLsn) co_await until_due(options.interval);
+    if (scrub_position_ == kNoLsn) co_await until_due(options.interval, first);
     auto passed = co_await scrub_pass(options);
     if (!passed) {
       log_warning("the scrubber was stopped: " + passed.error().to_string());

@@ -40,7 +40,7 @@ class Scrubber {
   size_t lacking() const { return empty_versions_.lacking() + lost_chunks_.lacking(); }
   Task<void> bring_contents();
   Task<void> keep_repairing(Duration every);
-  Task<void> until_due(Duration interval);
+  Task<void> until_due(Duration interval, bool since_start);
   Task<void> keep_scrubbing(ScrubOptions options);
   Task<Status> scrub_pass(ScrubOptions options);
   Task<Status> scrub_segment(Lsn base, Lsn upto, Pace* pace);
