@@ -100,7 +100,7 @@ Task<void> NamespaceCalls::expire_names() {
   const Instant now = env_.clock.now();
   if (now < began_ + kSoughtFor) co_return;  // Who was asking before is not known.
   std::erase_if(sought_, [&](const auto& one) { return one.second.front().at + kSoughtFor < now; });
-  for (const Node& node : pending_pages_.next(catalogue_, catalogue_->time_us() - kPendingLifeUs)) {
+  for (const Node& node : pending_pages_.next(catalogue_, catalogue_->now_us() - kPendingLifeUs)) {
     if (sought_.contains(number(node.id)) || may_have_gone_with_a_disk(*catalogue_, node)) continue;
     (void)co_await forget_unborn(number(node.id), node.owner, env_.clock.now());
   }

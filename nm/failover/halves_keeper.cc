@@ -20,6 +20,7 @@ constexpr int kAttempts = 3;
 constexpr uint32_t kRefusedMax = kPartitions / 4;  // With more, too little would be compared.
 constexpr Duration kAttemptAfter = 2s;
 constexpr Duration kLookEvery = 1s;
+constexpr Duration kComparedFirstWithin = 10min;  // A name node may never lead for a whole interval.
 
 // What storage servers may tell of themselves.
 constexpr std::string_view kReported[] = {"repaired", "damaged", "compacted", "disk-full", "disk-has-room", "disk-hangs"};
@@ -230,7 +231,7 @@ Task<void> HalvesKeeper::compare_aside(std::string name) {
 
 Task<void> HalvesKeeper::run() {
   const bool compares = interval_ != Duration::zero();
-  Instant next = env_.clock.now() + interval_;
+  Instant next = env_.clock.now() + std::min(interval_, kComparedFirstWithin);
   while (true) {
     auto pause = sleep_for(env_, compares ? std::min<Duration>(interval_, kLookEvery) : kLookEvery);
     co_await pause;
