@@ -19,6 +19,11 @@ void DiskNews::heard(const std::string& name_node, bool has_others, const wire::
                                      " \"The name node's disk is damaged\" in docs/operations.md"));
 }
 
+void DiskNews::has_no_room_for_copy(const std::string& leader, const std::string& follower) {
+  telling_.spawn(tell("refused", leader + " has no room for the copy of the catalogue that " + follower +
+                                     " needs; make room there, or let another one lead: NAMENODES --lead"));
+}
+
 void DiskNews::describe(wire::StatusReply* status) const {
   for (auto& node : *status->mutable_name_nodes()) {
     const auto told = damaged_at_.find(node.name());

@@ -24,6 +24,7 @@ class DiskNews {
   DiskNews(Env& env, Proposer* proposer) : env_(env), proposer_(proposer), telling_(env.executor) {}
 
   void heard(const std::string& name_node, bool has_others, const wire::DiskNewsRequest& news);
+  void has_no_room_for_copy(const std::string& leader, const std::string& follower);
   void describe(wire::StatusReply* status) const;
 
  private:

@@ -296,6 +296,7 @@ class NameNode : public Proposer {
   Task<void> see_whether_lost(raft::MemberId member);
   Task<void> keep_levels();
   Task<void> let_go_of_hints();
+  Task<void> let_go_of_hints_as_told();
 
   // name_node_mending.cc
   bool mended_lately() const;

@@ -471,7 +471,10 @@ Task<Result<Reply>> NameNode::from_member(raft::MemberId from, uint16_t type, By
     case wire::FETCH_CATALOGUE: {
       CO_ASSIGN_OR_RETURN(auto request, parse_message<wire::FetchCatalogueRequest>(message));
       auto reading = copies_->piece(from, std::move(request));
-      co_return co_await reading;
+      auto piece = co_await reading;
+      if (leading_ && !piece && piece.error().code == Code::kNoSpace)
+        disk_news_->has_no_room_for_copy(me_.name(), members_->name_of(from));
+      co_return piece;
     }
     case wire::READ_HINT: {
       CO_ASSIGN_OR_RETURN(auto request, parse_message<wire::ReadHintRequest>(message));
@@ -488,6 +491,15 @@ Task<Result<Reply>> NameNode::from_member(raft::MemberId from, uint16_t type, By
       wire::AuthorityReply stored;
       if (authority_ && authority_->is_stored()) stored.set_trust_generation(authority_->generation());
       co_return make_reply(stored);
+    }
+    case wire::NEEDED_HINTS: {
+      CO_RETURN_IF_ERROR(co_await raft_->barrier());
+      if (!leading_) co_return fail(Code::kUnavailable, me_.name() + " does not lead");
+      wire::NeededHintsReply reply;
+      reply.set_term(raft_->leads_in());
+      reply.set_first_expiring(number(catalogue_->first_hint_lsn(/*sync=*/false, from)));
+      reply.set_first_promised(number(catalogue_->first_hint_lsn(/*sync=*/true, from)));
+      co_return make_reply(reply);
     }
     case wire::DISK_NEWS: {
       CO_ASSIGN_OR_RETURN(auto news, parse_message<wire::DiskNewsRequest>(message));
@@ -524,12 +536,29 @@ Task<void> NameNode::let_go_of_hints() {
   while (true) {
     auto pause = sleep_for(env_, kLookAtHintsEvery);
     co_await pause;
+    if (!leading_ && hint_store_ && raft_->raft().room() != raft::Room::kEnough)
+      co_await let_go_of_hints_as_told();
     // Also if it has none: to make their logs takes twenty syncs, for which everybody would wait when it
     // begins to lead.
     if (leading_ || !decided() || !co_await open_hints()) continue;
     for (bool sync : {false, true}) {
       if (!leading_ && decided()) co_await hint_store_->trim(sync, catalogue_->first_hint_lsn(sync, me_.id));
     }
+  }
+}
+
+// On a full disk its own catalogue stands still, and the hints may be what fills that disk. Whatever it
+// proposed is of an earlier term than the leader's, and has not led since if the term is still the same.
+Task<void> NameNode::let_go_of_hints_as_told() {
+  const raft::MemberId leader = raft_->raft().leader();
+  if (leader == raft::kNobody || leader == me_.id || raft_->has_forked(leader)) co_return;
+  if (hint_store_->trimmable_bytes(false) + hint_store_->trimmable_bytes(true) == 0) co_return;
+  const auto answer = co_await members_->ask(leader, wire::NEEDED_HINTS, {}, kLookAtHintsEvery);
+  if (!answer) co_return;
+  const auto needed = parse_message<wire::NeededHintsReply>(answer->message);
+  for (const bool sync : {false, true}) {
+    if (!needed || needed->term() != raft_->term()) co_return;
+    co_await hint_store_->trim(sync, Lsn{sync ? needed->first_promised() : needed->first_expiring()});
   }
 }
 

@@ -3,6 +3,7 @@
 
 #include "nm/name_node.h"
 #include "tests/one_pair_fixture.h"
+#include "tests/sim/some_bytes.h"
 
 namespace understudy::sim {
 namespace {
@@ -162,6 +163,42 @@ TEST_F(FullNameNodes, ALeaderOverItsQuotaPassesTheLeadOn) {
   world_.run_for(5s);
   EXPECT_NE(cluster_.leader(), leader);
   perform("CREATE /second");
+}
+
+TEST_F(FullNameNodes, AFullFollowerLetsGoOfHintsThatWereHandedOff) {
+  begin({"nm2", "nm3"}, 0, 1);
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.host("alice").disk.put("/big", some_bytes(1, 60 << 20));
+  EXPECT_THAT(perform("PUT --durability sync /big /big"), HasSubstr("also on nm1"));
+  perform("NAMENODES --lead nm2");
+  fill({"nm"});
+  for (int i = 0; i < 100; ++i) perform("CREATE /" + std::to_string(i));
+  world_.run_for(20s);
+  EXPECT_THAT(says("STATUS"), HasSubstr("DISK FULL")) << "they are needed still";
+  cluster_.start("ss1_backup");
+  world_.run_for(1min);
+  EXPECT_THAT(says("EVENTS"), HasSubstr("handed off to ss1_backup"));
+  EXPECT_THAT(says("STATUS"), Not(HasSubstr("DISK FULL")));
+}
+
+TEST_F(FullNameNodes, ACopyForANewOneThatDoesNotFitIsNotTriedOverAndOver) {
+  start({}, {"--reserve", "0", "--snapshot-entries", "30"});
+  cluster_.client("alice");
+  for (int i = 0; i < 50'000; ++i)
+    world_.host("alice").disk.put("/many/" + std::string(240, 'n') + std::to_string(i), "x");
+  for (const char* line : {"PUT -r /many /many", "WAIT"}) perform(line);
+  world_.run_for(1min);
+  world_.host("nm").disk.leave_free(20 << 20);
+  cluster_.start("nm2", {"--reserve", "0"});
+  world_.run_for(1min);
+  EXPECT_THAT(says("EVENTS"), HasSubstr("nm1 has no room for the copy of the catalogue that nm2 needs"));
+  const auto writes = [&] { return world_.host("nm").disk.calls(DiskCall::kWrite); };
+  const uint64_t before = writes();
+  world_.run_for(2min);
+  EXPECT_LT(writes() - before, 1000u);
+  world_.host("nm").disk.set_quota(std::nullopt);
+  world_.run_for(1min);
+  EXPECT_THAT(says("EVENTS"), HasSubstr("nm2 has everything, and votes"));
 }
 
 TEST_F(FullNameNodes, OneWithRoomIsElectedFirst) {

@@ -219,7 +219,7 @@ void Audit::answered(const Peer& peer, uint16_t type, const std::string& what, s
   // Servers among themselves, every second or more often: they would push all else out of the trail.
   if (type == wire::RAFT) return;
   const bool is_heartbeat = type == wire::HEARTBEAT || type == wire::SIDE_HEARTBEAT;
-  if (result && (is_heartbeat || type == wire::CONTACTS || type == wire::DISK_NEWS)) return;
+  if (result && (is_heartbeat || type == wire::CONTACTS || type == wire::DISK_NEWS || type == wire::NEEDED_HINTS)) return;
   Outcome outcome;
   if (!result) outcome.refusal = result.error();
   if (what.starts_with(kNext)) {

@@ -17,6 +17,7 @@ constexpr Duration kCopyTimeout = std::chrono::minutes(10);   // To make one of 
 constexpr Duration kLeftAfter = std::chrono::minutes(1);
 constexpr Duration kPieceAgainAfter = std::chrono::milliseconds(200);
 constexpr Duration kLookEvery = std::chrono::seconds(10);
+constexpr Duration kUnfitAgainAfter = std::chrono::minutes(10);  // A quota may not show in the free space.
 constexpr const char* kDatabaseParts[] = {"", "-wal", "-shm", "-journal"};
 
 // To free the blocks of a large copy takes longer than a leader may be silent. What stays is found again.
@@ -109,10 +110,16 @@ Task<Result<uint64_t>> MemberCopies::make(raft::MemberId reader) {
   CO_RETURN_IF_ERROR(env_.disk.make_folder(folder_));
   // The log must know the term of whatever the copy ends with.
   auto hold = co_await raft_->hold_snapshots();
+  const uint64_t free_bytes = env_.disk.space(folder_).value_or(DiskSpace{}).free_bytes;
+  const auto no_room = fail(Code::kNoSpace, "no room for a copy of the catalogue");
+  if (env_.clock.now() < unfit_.again_at && free_bytes <= unfit_.free_bytes + unfit_.free_bytes / 4)
+    co_return no_room;
   auto index = co_await catalogue_->copy_for_member(path_of(id));
   if (!index) {
     remove_database(env_, path_of(id));
-    co_return index;
+    if (index.error().code != Code::kNoSpace) co_return index;
+    unfit_ = {free_bytes, env_.clock.now() + kUnfitAgainAfter};
+    co_return no_room;
   }
   Copy copy{.reader = reader, .snapshot = raft_->snapshot_at(*index), .size = 0, .read_at = env_.clock.now()};
   Status complete = Catalogue::note_beginning(env_, path_of(id), copy.snapshot);

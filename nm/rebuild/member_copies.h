@@ -25,7 +25,7 @@ class MemberCopies {
   MemberCopies(Env& env, std::string folder, Catalogue* catalogue, RaftNode* raft);
   ~MemberCopies();
 
-  // Who begins anew needs its earlier copy no more.
+  // Who begins anew needs its earlier copy no more. NO_SPACE: this disk has no room for one.
   Task<Result<Reply>> piece(raft::MemberId reader, wire::FetchCatalogueRequest request);
   // Until it is destroyed: what nobody reads any more goes.
   Task<void> run();
@@ -36,6 +36,11 @@ class MemberCopies {
     raft::Snapshot snapshot;
     uint64_t size = 0;
     Instant read_at{};
+  };
+  // How large a copy gets shows only when it is made.
+  struct Unfit {
+    uint64_t free_bytes = 0;
+    Instant again_at{};
   };
   class Making;
   std::string path_of(uint64_t copy) const { return folder_ + "/" + std::to_string(copy); }
@@ -51,6 +56,7 @@ class MemberCopies {
   RaftNode* raft_;
   std::map<uint64_t, Copy> copies_;
   std::set<uint64_t> making_;
+  Unfit unfit_;  // When one last filled the disk.
 };
 
 inline constexpr char kNoRoomForCopy[] = "its disk has no room for a second catalogue";
