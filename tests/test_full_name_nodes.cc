@@ -172,7 +172,9 @@ TEST_F(FullNameNodes, AFullFollowerLetsGoOfHintsThatWereHandedOff) {
   EXPECT_THAT(perform("PUT --durability sync /big /big"), HasSubstr("also on nm1"));
   perform("NAMENODES --lead nm2");
   fill({"nm"});
-  for (int i = 0; i < 100; ++i) perform("CREATE /" + std::to_string(i));
+  for (int i = 0; i < 8000; ++i)
+    world_.host("alice").disk.put("/many/" + std::string(240, 'n') + std::to_string(i), "x");
+  perform("PUT -r /many /many");
   world_.run_for(20s);
   EXPECT_THAT(says("STATUS"), HasSubstr("DISK FULL")) << "they are needed still";
   cluster_.start("ss1_backup");
