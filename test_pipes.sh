@@ -53,7 +53,7 @@ check 'a pipe with a name is pointed to PUT -' grep 'use PUT -' <(understudy PUT
 echo between | understudy PUT - /line 2>/dev/null
 { echo before && understudy GET /line /dev/stdout && echo after; } >>log
 check 'GET to /dev/stdout replaces no file' [ "$(xargs <log)" = 'before between after' ]
-check 'a comment behind a command deletes nothing' grep 'a line of its own; nothing was changed' <(echo 'DELETE --skip-missing /x # not /line' | understudy -q 2>&1)
+check 'a comment behind a command deletes nothing' grep 'a line of its own; nothing was changed' <(echo 'DELETE --skip-missing /x #not /line' | understudy -q 2>&1)
 
 mkdir many
 touch many/a-name-that-is-long-enough-to-fill-a-pipe-soon-{1..6000}

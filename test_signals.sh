@@ -77,27 +77,21 @@ check 'a log file is not told' eval 'grep -q UNAVAILABLE errors && ! grep waitin
 
 # ---- ^C on a script's terminal.
 cat >nightly <<END
-trap '' HUP
-"$bin/understudy" --data "$cluster" PUT - /behind <"$folder/output" &
 "$bin/understudy" --data "$cluster" GET /big copy
 touch went-on
 END
 rm screen
-exec 8<>output
 # This drill's background would hand down that SIGINT is ignored.
-env --default-signal=INT script -qfec "exec bash nightly" screen <input >/dev/null 2>&1 8>&- &
+env --default-signal=INT script -qfec "exec bash nightly" screen <input >/dev/null 2>&1 &
 terminal=$!
 exec 9>input
 check 'a script has begun a download' until_true 20 has_part
-check 'and an upload in its background' eval 'timeout 20 head -c 100K big >&8'
 printf '\003' >&9
 check '^C ends the script' until_true 20 ended $terminal
 check 'before its next line' [ ! -e went-on ]
 check 'with nothing left of the download' has_no_part
 exec 9>&-
 kill -CONT "$(pid_of ss1)" "$(pid_of ss1_backup)"
-exec 8>&-
-check 'what is in its background goes on' until_true 30 eval 'understudy READ /behind | cmp - <(head -c 100K big)'
 
 # ---- The terminal's modes. It outlives the shell, as in a login.
 rm screen

@@ -100,6 +100,8 @@ TEST(Grammar, options_of_the_program_stand_behind_the_command_too) {
   EXPECT_EQ(parse("APPEND f text --json")->arguments, (Strings{"f", "text", "--json"})) << "text as ever";
   EXPECT_EQ(parse("APPEND f - --durability sync -q")->arguments, (Strings{"f", "-"}));
   EXPECT_EQ(parse("APPEND f --durability sync - -q")->arguments, (Strings{"f", "-"}));
+  for (const char* line : {"APPEND f --spool -", "APPEND f -q --durabilty sync -", "APPEND f -q text -"})
+    EXPECT_FALSE(parse(line)) << line;
   EXPECT_EQ(parse("APPEND f -q")->arguments, (Strings{"f", "-q"}));
   EXPECT_EQ(parse("APPEND f - -")->arguments, (Strings{"f", "-", "-"}));
   EXPECT_EQ(parse("APPEND f - -q is quiet")->arguments, (Strings{"f", "-", "-q", "is", "quiet"}));

@@ -78,6 +78,7 @@ TEST_F(SyncTest, WhatCouldNotBeComparedStays) {
   ASSERT_TRUE(disk().make_folder("/empty"));
   EXPECT_THAT(fails("SYNC --delete /empty /t"),
               HasSubstr("a disk that is not mounted looks like that; nothing was deleted"));
+  ASSERT_TRUE(disk().make_folder("/empty/lost+found"));
   file("/empty/.understudy-0123456789abcdef.part", "of a restore that was killed");
   EXPECT_THAT(fails("SYNC --delete /empty /t"), HasSubstr("nothing was deleted"));
   EXPECT_EQ(does("READ /t/a"), "/in/a");

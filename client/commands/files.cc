@@ -205,7 +205,7 @@ Task<Status> run_get(Shell* shell, Command command) {
   options.size = [&bar](uint64_t size) { bar.set_total(size); };
   options.progress = [&bar, shell](uint64_t done) { bar.show(done, shell->env.clock.now()); };
   // Else a file that standard output goes to would be replaced.
-  if (local == "-" || local == "/dev/stdout") {
+  if (local == "-" || local == "/dev/stdout" || local == "/dev/fd/1" || local == "/proc/self/fd/1") {
     shell->out.flush();
     OutputSink sink(shell->env, shell->out.console());
     auto downloading = shell->session.download(path, options, &sink);
@@ -259,8 +259,8 @@ Task<Status> run_append(Shell* shell, Command command) {
     Bytes text;
     for (size_t i = 1; i < command.arguments.size(); ++i) text += (i > 1 ? " " : "") + command.arguments[i];
     if (text.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than 1 MiB of text; use APPEND f -");
-    if (text.starts_with("- --") || (text.starts_with("--") && text.ends_with(" -")))
-      shell->out.urgent_note("note: standard input is not read: what stands beside the - is not all options, so it is appended as text");
+    if (command.arguments[1] == "-" && text.starts_with("- --"))
+      shell->out.urgent_note("note: standard input is not read: what follows the - is not all options, so it is appended as text");
     auto appending = shell->session.append_text(path, std::move(text), command.value("--encoding").value_or(""));
     reply = co_await appending;
   }

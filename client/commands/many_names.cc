@@ -31,8 +31,11 @@ bool is_missing(const Error& error) {
 // Each once. Links come last, the deepest first, since the paths of others may lead through them.
 Task<Result<std::vector<GivenName>>> find_given(Shell* shell, std::vector<std::string> paths,
                                                 bool skips_missing) {
+  std::set<std::string> may_be_comments;
   for (std::string& path : paths) {
+    const bool is_marked = path.starts_with('#') && shell->mode != Shell::Mode::kOneShot;
     CO_ASSIGN_OR_RETURN(path, shell->path(path));
+    if (is_marked) may_be_comments.insert(path);
   }
   std::vector<GivenName> names, links;
   std::set<uint64_t> met;
@@ -43,9 +46,10 @@ Task<Result<std::vector<GivenName>>> find_given(Shell* shell, std::vector<std::s
     const auto found = co_await looking;
     for (size_t i = 0; i < some.size(); ++i) {
       const auto& one = found[i];
-      if (!one && is_missing(one.error()) && last_name(some[i]) == "#" &&
-          shell->mode != Shell::Mode::kOneShot)
-        co_return refuse_all({Code::kNotFound, "#: no such name, and a comment needs a line of its own"});
+      if (!one && is_missing(one.error()) && may_be_comments.contains(some[i])) {
+        co_return refuse_all({Code::kNotFound, printable(last_name(some[i])) +
+                                                   ": no such name, and a comment needs a line of its own"});
+      }
       if (!one && skips_missing && is_missing(one.error())) continue;
       if (!one) co_return refuse_all(one.error());
       if (!met.insert(one->file_id()).second) continue;

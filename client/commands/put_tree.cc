@@ -575,9 +575,11 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     tree_.check(folder.local, folder.top ? listed : tree_.unless_vanished_here(folder.local, listed));
     co_return;
   }
-  // A restore that was killed may have left nothing else.
   const auto is_blank_here = [&] {
-    return is_blank(*names) || std::ranges::all_of(*names, is_temporary_name);
+    // A restore that was killed may have left nothing else.
+    std::vector<std::string> stored = *names;
+    std::erase_if(stored, is_temporary_name);
+    return is_blank(stored);
   };
   if (folder.top && options_.remove && is_blank_here() &&
       !std::ranges::includes(*names, names_in(there), std::less<>())) {

@@ -229,6 +229,14 @@ bool is_input_with_options(const CommandSpec& spec, const std::vector<Word>& wor
   return input;
 }
 
+// Whoever has mistyped an option before the - does not mean all that as text.
+bool is_meant_as_input(const CommandSpec& spec, const std::vector<Word>& words, size_t at) {
+  if (at + 1 >= words.size() || words[at].quoted || words.back().quoted || words.back().text != "-") return false;
+  const std::string& first = words[at].text;
+  if (first.size() < 2 || first[0] != '-') return false;
+  return !match_option(spec, first).options.empty() || find_program_option(first.substr(0, first.find('='))) != nullptr;
+}
+
 std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
   Command command;
   command.spec = find_command(words.front().text);
@@ -239,7 +247,7 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
     const Word& word = words[i];
     bool may_be_option = !options_ended && !word.quoted && word.text.size() > 1 && word.text[0] == '-';
     if (!may_be_option) {
-      if (spec.text_last && command.arguments.empty() && !is_input_with_options(spec, words, i + 1)) options_ended = true;
+      if (spec.text_last && command.arguments.empty() && !is_input_with_options(spec, words, i + 1) && !is_meant_as_input(spec, words, i + 1)) options_ended = true;
       command.arguments.push_back(word.text);
       continue;
     }
@@ -277,6 +285,8 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
     }
   }
   size_t count = command.arguments.size();
+  if (spec.text_last && !options_ended && count > 2)
+    return bad_usage(spec, "only options stand between the file and the -; to append these words, quote them as one");
   if (count < spec.arguments_min) return bad_usage(spec, std::string(spec.name) + " needs more arguments");
   auto too_many = [count](uint8_t most) { return most != 255 && count > most; };
   if (too_many(spec.arguments_max)) return bad_usage(spec, std::string(spec.name) + " takes fewer arguments");

@@ -16,7 +16,6 @@ constexpr unsigned kTidyingSeconds = 5;
 std::array<void (*)(int), NSIG> handlers_of_loop;
 std::atomic<int> first_signal = 0;
 std::atomic<bool> first_was_typed = false;
-bool in_background = false;  // A script has started this with &, or ignores SIGINT itself.
 
 void die(int /*alarm*/) {
   std::signal(first_signal, SIG_DFL);
@@ -25,10 +24,8 @@ void die(int /*alarm*/) {
 
 // In the handler itself, because the loop may be what hangs.
 void set_deadline(int number, siginfo_t* info, void* /*context*/) {
-  const bool typed = number == SIGINT && info->si_code == SI_KERNEL;
-  if (typed && in_background) return;
   if (int none = 0; first_signal.compare_exchange_strong(none, number)) {
-    first_was_typed = typed;
+    first_was_typed = number == SIGINT && info->si_code == SI_KERNEL;
     std::signal(SIGALRM, die);
     alarm(kTidyingSeconds);
   }
@@ -46,10 +43,10 @@ struct sigaction action_of(int number) {
 Future<int> ending_signal(UvRuntime* runtime, bool at_prompt) {
   std::vector<int> signals = {SIGTERM};
   if (action_of(SIGHUP).sa_handler != SIG_IGN) signals.push_back(SIGHUP);
-  in_background = action_of(SIGINT).sa_handler == SIG_IGN;
   // A wait ends with its signal, and would leave the next one its default action.
   for (const int number : signals) runtime->at_signal(number, [] {});
   runtime->at_signal(SIGINT, [] {});
+  // Also in a script's background, which ignores it: whoever writes its input may end by it.
   if (!at_prompt) signals.push_back(SIGINT);
   for (const int number : signals) {
     struct sigaction action = action_of(number);
