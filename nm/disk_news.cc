@@ -21,7 +21,7 @@ void DiskNews::heard(const std::string& name_node, bool has_others, const wire::
 
 void DiskNews::has_no_room_for_copy(const std::string& leader, const std::string& follower) {
   telling_.spawn(tell("refused", leader + " has no room for the copy of the catalogue that " + follower +
-                                     " needs; make room there, or let another one lead: NAMENODES --lead"));
+                                     " needs; make room there, or let one with room lead"));
 }
 
 void DiskNews::describe(wire::StatusReply* status) const {

@@ -536,8 +536,7 @@ Task<void> NameNode::let_go_of_hints() {
   while (true) {
     auto pause = sleep_for(env_, kLookAtHintsEvery);
     co_await pause;
-    if (!leading_ && hint_store_ && raft_->raft().room() != raft::Room::kEnough)
-      co_await let_go_of_hints_as_told();
+    if (!leading_ && raft_->raft().room() != raft::Room::kEnough) co_await let_go_of_hints_as_told();
     // Also if it has none: to make their logs takes twenty syncs, for which everybody would wait when it
     // begins to lead.
     if (leading_ || !decided() || !co_await open_hints()) continue;
@@ -550,6 +549,7 @@ Task<void> NameNode::let_go_of_hints() {
 // On a full disk its own catalogue stands still, and the hints may be what fills that disk. Whatever it
 // proposed is of an earlier term than the leader's, and has not led since if the term is still the same.
 Task<void> NameNode::let_go_of_hints_as_told() {
+  if ((co_await hints_if_any()).value_or(nullptr) == nullptr) co_return;
   const raft::MemberId leader = raft_->raft().leader();
   if (leader == raft::kNobody || leader == me_.id || raft_->has_forked(leader)) co_return;
   if (hint_store_->trimmable_bytes(false) + hint_store_->trimmable_bytes(true) == 0) co_return;

@@ -192,7 +192,7 @@ TEST_F(FullNameNodes, ACopyForANewOneThatDoesNotFitIsNotTriedOverAndOver) {
   world_.run_for(1min);
   world_.host("nm").disk.leave_free(20 << 20);
   cluster_.start("nm2", {"--reserve", "0"});
-  world_.run_for(1min);
+  world_.run_for(5min);
   EXPECT_THAT(says("EVENTS"), HasSubstr("nm1 has no room for the copy of the catalogue that nm2 needs"));
   const auto writes = [&] { return world_.host("nm").disk.calls(DiskCall::kWrite); };
   const uint64_t before = writes();

@@ -1,5 +1,6 @@
 #include "nm/rebuild/member_copies.h"
 
+#include <algorithm>
 #include <cstdlib>
 #include <vector>
 
@@ -17,7 +18,7 @@ constexpr Duration kCopyTimeout = std::chrono::minutes(10);   // To make one of 
 constexpr Duration kLeftAfter = std::chrono::minutes(1);
 constexpr Duration kPieceAgainAfter = std::chrono::milliseconds(200);
 constexpr Duration kLookEvery = std::chrono::seconds(10);
-constexpr Duration kUnfitAgainAfter = std::chrono::minutes(10);  // A quota may not show in the free space.
+constexpr Duration kUnfitPauseMin = std::chrono::seconds(10), kUnfitPauseMax = std::chrono::minutes(10);
 constexpr const char* kDatabaseParts[] = {"", "-wal", "-shm", "-journal"};
 
 // To free the blocks of a large copy takes longer than a leader may be silent. What stays is found again.
@@ -112,15 +113,24 @@ Task<Result<uint64_t>> MemberCopies::make(raft::MemberId reader) {
   auto hold = co_await raft_->hold_snapshots();
   const uint64_t free_bytes = env_.disk.space(folder_).value_or(DiskSpace{}).free_bytes;
   const auto no_room = fail(Code::kNoSpace, "no room for a copy of the catalogue");
+  const auto in_turn = fail(Code::kUnavailable, "no room for two copies of the catalogue at once");
+  const bool alone = !has_others();
+  if (!alone && unfit_.beside_others) co_return in_turn;
   if (env_.clock.now() < unfit_.again_at && free_bytes <= unfit_.free_bytes + unfit_.free_bytes / 4)
     co_return no_room;
+  const uint64_t begun = ++begun_;
   auto index = co_await catalogue_->copy_for_member(path_of(id));
   if (!index) {
     remove_database(env_, path_of(id));
     if (index.error().code != Code::kNoSpace) co_return index;
-    unfit_ = {free_bytes, env_.clock.now() + kUnfitAgainAfter};
+    unfit_.beside_others = true;
+    if (!alone || begun != begun_) co_return in_turn;
+    unfit_.free_bytes = free_bytes;
+    unfit_.pause = std::clamp(4 * unfit_.pause, kUnfitPauseMin, kUnfitPauseMax);
+    unfit_.again_at = env_.clock.now() + unfit_.pause;
     co_return no_room;
   }
+  unfit_ = {.beside_others = unfit_.beside_others};
   Copy copy{.reader = reader, .snapshot = raft_->snapshot_at(*index), .size = 0, .read_at = env_.clock.now()};
   Status complete = Catalogue::note_beginning(env_, path_of(id), copy.snapshot);
   auto info = env_.disk.info(path_of(id));

@@ -40,11 +40,14 @@ class MemberCopies {
   // How large a copy gets shows only when it is made.
   struct Unfit {
     uint64_t free_bytes = 0;
+    Duration pause{};
     Instant again_at{};
+    bool beside_others = false;
   };
   class Making;
   std::string path_of(uint64_t copy) const { return folder_ + "/" + std::to_string(copy); }
   Task<Result<uint64_t>> make(raft::MemberId reader);
+  bool has_others() const { return making_.size() > 1 || !copies_.empty(); }
   void forget(uint64_t copy);
   void forget_copies_of(raft::MemberId reader);
   // Also what is left of those whose making was cut short.
@@ -56,7 +59,8 @@ class MemberCopies {
   RaftNode* raft_;
   std::map<uint64_t, Copy> copies_;
   std::set<uint64_t> making_;
-  Unfit unfit_;  // When one last filled the disk.
+  uint64_t begun_ = 0;
+  Unfit unfit_;  // Since one has filled the disk.
 };
 
 inline constexpr char kNoRoomForCopy[] = "its disk has no room for a second catalogue";
