@@ -211,7 +211,9 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
 
 // No server has listed its newest version.
 void CatalogueRebuild::note_if_lost(const Node& file, PairId pair) {
-  const auto has_hints = [](const auto& of_server) { return of_server.second.hints > 0; };
+  const auto has_hints = [&](const auto& of_server) {
+    return !store_->hints(of_server.first, file.id, file.announced, {}, 1).empty();
+  };
   if (!summary_.absent.empty() || file.state != NodeState::kLive || store_->lost.contains(file.id) ||
       std::ranges::any_of(store_->hint_totals, has_hints))
     return;

@@ -189,7 +189,10 @@ void CatalogueRebuild::end_copy() {
     const bool alone = filled && acting->first == id && partner != store_->servers.end() &&
                        !members_.contains(partner->second.name);
     const std::vector<Job> lacking = alone ? lacking_alone(members_[server.name]) : std::vector<Job>();
-    store_->forget_jobs(id, filled);
+    // Its folder may be an old copy, or have damage that nobody knows of yet.
+    const bool hints_go =
+        filled && whole_.contains(acting->second.name) && store_->hint_totals[id].sync_hints == 0;
+    store_->forget_jobs(id, hints_go);
     for (const Job& job : lacking) store_->put_job(std::nullopt, job);
   }
   queue_unequal_tombstones();
