@@ -547,7 +547,8 @@ Task<Status> NameNode::lead() {
   marks_ = std::make_unique<MarkTeller>(env_, catalogue_.get(), &links_);
   people_ = std::make_unique<PeopleCalls>(env_, catalogue_.get(), this, &links_, failover_.get(), sessions_.get(), marks_.get());
   read_notes_ = std::make_unique<ReadNotes>(env_, this);
-  halves_ = std::make_unique<HalvesKeeper>(env_, options_.compare_interval, catalogue_.get(), this, &links_, failover_.get());
+  halves_ = std::make_unique<HalvesKeeper>(env_, options_.compare_interval, catalogue_.get(), this, &links_, failover_.get(),
+                                           hint_places_.get());
   moves_ = std::make_unique<PartitionMoves>(env_, options_.move_bytes_per_s, options_.durability.direct, catalogue_.get(), this, &links_, failover_.get());
   balancer_ = std::make_unique<Balancer>(env_, options_.balances_by_itself, catalogue_.get(), this, &links_, failover_.get(), moves_.get());
   cluster_ = std::make_unique<ClusterCalls>(env_, NameNodeFacts{me_.number, address_, options_.folder, options_.durability}, catalogue_.get(), this, &links_,

@@ -7,6 +7,7 @@
 #include "common/base/no_partner.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/failover/failover_driver.h"
+#include "nm/replication/hinted_repair.h"
 #include "nm/replication/aside_copies.h"
 #include "nm/servers/server_calls.h"
 
@@ -38,8 +39,8 @@ wire::Command halves_differ(const std::string& pair, const std::string& half, co
 }  // namespace
 
 HalvesKeeper::HalvesKeeper(Env& env, Duration interval, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                           FailoverDriver* failover)
-    : env_(env), interval_(interval), catalogue_(catalogue), proposer_(proposer), links_(links), failover_(failover) {}
+                           FailoverDriver* failover, HintPlaces* hints)
+    : env_(env), interval_(interval), catalogue_(catalogue), proposer_(proposer), links_(links), failover_(failover), hints_(hints) {}
 
 std::string HalvesKeeper::partner_of(const std::string& name) const {
   const Server* other = catalogue_->half(name).partner;
@@ -56,6 +57,10 @@ Task<Result<Reply>> HalvesKeeper::partner_fetch(wire::PartnerFetchRequest reques
       answer.mutable_name()->set_meta_version(catalogue_->applied_index());
     }
     co_return make_reply(answer);
+  }
+  if (const Server* half = catalogue_->half(request.server()).partner) {
+    auto hinted = co_await fetch_from_hints(env_, catalogue_, hints_, half->id, request);
+    if (hinted) co_return *std::move(hinted);
   }
   const std::string partner = partner_of(request.server());
   if (partner.empty()) co_return fail(Code::kUnavailable, request.server() + std::string(kHasNoPartner));

@@ -1,5 +1,5 @@
 // Keeps the halves of pairs equal beyond replication: relays what one of them lost to
-// damage from the other, and compares both by digest every so often.
+// damage from the other or from its hints, and compares both by digest every so often.
 //
 // A comparison counts only where nothing moved between its two digests: one log
 // position, no jobs, one epoch. Where they differ, the half that does not act is
@@ -21,12 +21,13 @@ namespace understudy {
 
 class Catalogue;
 class FailoverDriver;
+class HintPlaces;
 
 class HalvesKeeper {
  public:
   // All pointers outlive it. Compares every `interval`; 0: never.
   HalvesKeeper(Env& env, Duration interval, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-               FailoverDriver* failover);
+               FailoverDriver* failover, HintPlaces* hints);
 
   Task<Result<Reply>> partner_fetch(wire::PartnerFetchRequest request);
   Task<Result<Reply>> report_damage(wire::ReportDamageRequest request);
@@ -51,6 +52,7 @@ class HalvesKeeper {
   Proposer* proposer_;
   ServerLinks* links_;
   FailoverDriver* failover_;
+  HintPlaces* hints_;
   std::map<std::string, Compared> compared_;
   struct Aside {
     bool were_damaged = true;  // Since the halves were last evened out. Of the time before this leader nothing is known.

@@ -22,6 +22,7 @@ using namespace std::chrono_literals;
 
 constexpr size_t kUnreadableMax = 4096;  // A bound on memory.
 constexpr Duration kHintsLookedAtEvery = 100ms;
+constexpr Duration kWholeBeforeExpiry = 1h;
 
 // While it lives, no job is carried to the target: its versions are being restored.
 struct Paused {
@@ -256,7 +257,13 @@ int64_t HintKeeper::oldest_kept_us() const {
 }
 
 Task<void> HintKeeper::expire(std::string target, std::string source) {
-  if (!is_here(source) || !links_->told_of_no_damage(source)) co_return;
+  const Instant now = env_.clock.now();
+  const bool has_all = is_here(source) && links_->told_of_no_damage(source);
+  if (!has_all) whole_since_.erase(source);
+  if (!has_all || is_here(target)) co_return;
+  // After a time without power both halves come within minutes, and the scrubber has yet to look.
+  const Instant since = whole_since_.try_emplace(source, now).first->second;
+  if (now - since < std::min<Duration>(settings_.hint_ttl, kWholeBeforeExpiry)) co_return;
   const uint64_t dropped = co_await drop_before(target, oldest_kept_us());
   co_await tell_expired(std::move(target), dropped, "expired");
 }

@@ -115,6 +115,7 @@ class HintKeeper {
   std::set<std::string> uncompared_;  // In sync by a restore, and yet to act.
   std::map<std::string, Epoch> compared_in_;  // The last epoch in which have_compared() was called.
   std::set<std::string> gave_way_;  // Nothing is collected for them until they are back: it would only go again.
+  std::map<std::string, Instant> whole_since_;  // Acting primaries that are here and tell of no damage.
   UnfitHints unfit_;
   std::map<FileId, ChunkHash> unreadable_;  // At which the last hint of each file failed.
   // Big files that need no further whole hint, by the last start of the half whose disk is given up.

@@ -70,6 +70,19 @@ Task<Result<SentChunk>> HintedChunks::chunk_or_patch(ChunkRefInfo ref, uint32_t 
   co_return sent.bytes.size() > bytes_max ? SentChunk() : std::move(sent);
 }
 
+Task<std::optional<Bytes>> HintedChunks::find(ChunkRefs refs, uint32_t level, Bytes hash) {
+  for (const ChunkRefInfo& ref : refs) {
+    const bool is_it = ref.hash.view() == hash;
+    if (!places_.contains(ref.hash) || (level == 0 && !is_it)) continue;
+    auto chunk = co_await read(ref, level);
+    if (!chunk) continue;
+    if (is_it) co_return std::move(chunk->bytes);
+    auto found = co_await find(parse_list(chunk->bytes, level - 1).value_or(ChunkRefs()), level - 1, hash);
+    if (found) co_return found;
+  }
+  co_return std::nullopt;
+}
+
 Task<Status> HintedChunks::read_all(ChunkRefs refs, uint32_t level, Enclosing* into) {
   for (const ChunkRefInfo& ref : refs) {
     if (!places_.contains(ref.hash)) continue;

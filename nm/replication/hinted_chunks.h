@@ -34,6 +34,8 @@ class HintedChunks final : public ChunkSource {
   // NOT_FOUND: the target was taken to have it.
   Task<Result<Bytes>> chunk(ChunkRefInfo ref, uint32_t level) override;
   Task<Result<SentChunk>> chunk_or_patch(ChunkRefInfo ref, uint32_t bytes_max) override;
+  // The chunk or list with that hash, among these and below them, as far as the hints keep them.
+  Task<std::optional<Bytes>> find(ChunkRefs refs, uint32_t level, Bytes hash);
   // Reads all that the hints keep of these, and below them, and forgets it.
   Task<Status> verify(ChunkRefs refs, uint32_t level);
   // The same of a version that was added, which outlives it. Nothing: one cannot be read or has a patch, or they are more than `bytes_max`.
