@@ -96,7 +96,8 @@ TEST_F(HangingDisks, APrimaryWithoutAPartnerStays) {
   world_.run_for(5s);
   hang("ss1", "alice", "APPEND /f b");
   world_.run_for(3min);
-  EXPECT_EQ(told("disk-hangs"), 0);
+  EXPECT_EQ(told("disk-hangs"), 1);
+  EXPECT_EQ(told("failed"), 1) << "only its partner";
 }
 
 TEST_F(HangingDisks, HalvesOnOneDiskDoNotBothLeave) {

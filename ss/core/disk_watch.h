@@ -19,11 +19,11 @@ class DiskWatch {
   // a partner that can go on is of more use where it is.
   void looked(bool stands_still, bool partner_can_go_on) {
     waited_ = stands_still ? waited_ + kLookEvery : Duration::zero();
-    const bool too_long = limit_ > Duration::zero() && waited_ >= limit_;
-    stays_away_ = too_long && (stays_away_ || partner_can_go_on);
+    stays_away_ = hangs() && (stays_away_ || partner_can_go_on);
   }
   // Told early, so that two halves on one disk that hangs do not both leave.
   bool waits() const { return limit_ > Duration::zero() && waited_ >= limit_ / 4; }
+  bool hangs() const { return limit_ > Duration::zero() && waited_ >= limit_; }
   bool stays_away() const { return stays_away_; }
 
  private:

@@ -127,17 +127,17 @@ Task<void> NameNodeLink::watch_disk(Partner* told) {
     const Lsn durable = state_->store->durable_lsn();
     if (!std::exchange(waiting, true)) beside.spawn(await_disk(&waiting));
     co_await sleep_for(state_->env, DiskWatch::kLookEvery);
-    const bool was_away = disk_.stays_away();
+    const bool was_away = disk_.stays_away(), hung = disk_.hangs();
     disk_.looked(waiting && state_->store->durable_lsn() == durable, registered_ && partner_can_go_on_);
-    if (was_away == disk_.stays_away()) continue;
-    if (was_away) {
+    if (was_away == disk_.stays_away() && hung == disk_.hangs()) continue;
+    if (!disk_.hangs()) {
       log_info("the disk answers again");
       continue;
     }
     wire::Event event;
     event.set_kind("disk-hangs");
     event.set_text("its disk has not finished a write for " + format_age(state_->options.disk_limit / 1ms) +
-                   ", and it stays away until it does");
+                   (disk_.stays_away() ? ", and it stays away until it does" : ", and no other half can go on for it"));
     told->report(std::move(event));
   }
 }

@@ -106,6 +106,7 @@ class StoreCore {
   const Status& files_there() const { return files_there_; }
   // Refuses content sooner: the last of a full disk is for deletions and epochs.
   Status has_room();
+  bool is_out_of_inodes() const { return room_.is_out_of_inodes(); }
   Status last_chunks_fitted() { return room_.last_chunks_fitted(); }
   uint64_t room_bytes() { return writable() ? room_.content_bytes() : 0; }
   // For a tombstone of that time on `head` that does not purge it.

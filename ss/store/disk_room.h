@@ -26,6 +26,8 @@ class DiskRoom {
   // The last of a full disk is for deletions and epochs.
   Status for_content();
   uint64_t content_bytes();
+  // At the last look. Content fits until the log needs another file.
+  bool is_out_of_inodes() const { return space_ && space_->out_of_inodes; }
   // What was appended since the last look may have taken the rest of the room for content.
   bool is_in_doubt();
   // Before content is appended: until for_content() tells of all that came before it.

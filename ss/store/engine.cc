@@ -128,7 +128,8 @@ Task<void> StoreEngine::watch_room() {
 
 // A disk is full while content is refused, whether or not the reserve was needed.
 void StoreEngine::tell_room() {
-  const Status room = core_.has_room();
+  Status room = core_.has_room();
+  if (room && core_.is_out_of_inodes()) room = fail(Code::kNoSpace, "its disk is out of inodes; remove files of other programs");
   if (core_.failure() || told_full_.value_or(false) == !room) return;
   told_full_ = !room;
   wire::Event event;
