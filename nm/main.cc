@@ -285,7 +285,7 @@ int run(int argc, char** argv) {
   app.add_option("--heartbeat-interval", flags.heartbeat_interval, "Time between heartbeats");
   app.add_option("--heartbeat-misses", flags.heartbeat_misses, "Missed heartbeats that make a server failed")->transform(as_count());
   app.add_option("--edit-idle-limit", flags.edit_idle_limit, "An open sentence is dropped when its writer was idle for longer");
-  app.add_option("--stopped-alarm", flags.stopped_alarm, "How long a storage server may be stopped before an event tells of it; 0s: never");
+  app.add_option("--stopped-alarm", flags.stopped_alarm, "How long a storage server may be stopped, or files stay on one machine, before an event tells of it; 0s: never");
   app.add_option("--compare-interval", flags.compare_interval, "Between two comparisons of the halves of a pair by digest; 0s: never");
   app.add_option("--scrub-rate", flags.scrub_rate, "Bytes a second at which its own disk is verified; 0: never")
       ->transform(as_size());

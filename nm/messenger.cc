@@ -60,7 +60,8 @@ void Messenger::heard(const wire::Event& event) {
     const bool routine = stopped_.erase(event.server()) > 0 && is_over;
     if (is_over) troubled_.erase(event.server());
     if (!is_over) troubled_.insert(event.server());
-    if (!routine || plan_.has_turns_to_spare(env_.clock.now())) plan_.add(event_line(event));
+    if (!routine || plan_.has_turns_to_spare(env_.clock.now()))
+      plan_.add(event_line(event), event.kind() + " " + event.server() + " " + event.pair());
   }
   changed_.notify_all();
 }

@@ -40,6 +40,7 @@
 #include "nm/raft/raft_node.h"
 #include "nm/servers/address_checks.h"
 #include "nm/servers/contacts.h"
+#include "nm/servers/lasting_troubles.h"
 #include "nm/servers/stopped_servers.h"
 #include "nm/servers/told_troubles.h"
 #include "nm/servers/mark_teller.h"
@@ -260,6 +261,7 @@ Task<void> NameNode::answer_the_last() {
 void NameNode::close_parts() {
   drop_connections();
   stopped_servers_.reset();
+  lasting_troubles_.reset();
   address_checks_.reset();
   group_.reset();
   trust_.reset();
@@ -557,11 +559,14 @@ Task<Status> NameNode::lead() {
                                         &silent_members_, members_.get(), &changing_members_);
   address_checks_ = std::make_unique<AddressChecks>(env_, catalogue_.get(), this, &links_);
   stopped_servers_ = std::make_unique<StoppedServers>(env_, catalogue_.get(), this, troubles_.get());
+  lasting_troubles_ = std::make_unique<LastingTroubles>(env_, catalogue_.get(), this, troubles_.get(),
+                                                        [this] { return cluster_->known_status(); });
   failover_->begin();
   tasks_.spawn(failover_->run());
   if (trust_) tasks_.spawn(trust_->run());
   tasks_.spawn(halves_->run());
   tasks_.spawn(stopped_servers_->run(options_.stopped_alarm));
+  tasks_.spawn(lasting_troubles_->run(options_.stopped_alarm));
   tasks_.spawn(marks_->run());
   tasks_.spawn(moves_->run());
   tasks_.spawn(balancer_->run());
@@ -571,6 +576,8 @@ Task<Status> NameNode::lead() {
   tasks_.spawn(group_->run());
   tasks_.spawn(lead_mover_->run());
   tasks_.spawn(reserve_.keep([this](bool drawn) { tasks_.spawn(tell_reserve(drawn)); }, troubles_->is_full(me_.name())));
+  tasks_.spawn(watch_room());
+  tasks_.spawn(watch_proposals());
   tasks_.spawn(hints_->run());
   disk_news_ = std::make_unique<DiskNews>(env_, this);
   for (bool sync : {false, true}) tasks_.spawn(watch_hint_store(sync));
@@ -670,6 +677,7 @@ Task<void> NameNode::watch_files() {
 }
 
 Task<void> NameNode::tell_reserve(bool drawn) {
+  if (drawn ? troubles_->is_full(me_.name()) : lacks_room_for_names()) co_return;
   wire::Command command;
   command.mutable_add_events();
   auto* event = command.add_events();

@@ -91,6 +91,7 @@ class SyncCalls;
 class FailoverDriver;
 class ForcedPromotion;
 class AddressChecks;
+class LastingTroubles;
 class StoppedServers;
 class GroupCalls;
 class ToldTroubles;
@@ -311,6 +312,9 @@ class NameNode : public Proposer {
   void look_for_lost_hints(LogSide side);
   void found_on_disk(bool repaired, std::string text);
   Task<void> tell_of_disk();
+  bool lacks_room_for_names();
+  Task<void> watch_room();
+  Task<void> watch_proposals();
 
   Env& env_;
   NameNodeOptions options_;
@@ -401,6 +405,7 @@ class NameNode : public Proposer {
   std::unique_ptr<GroupCalls> group_;
   std::unique_ptr<AddressChecks> address_checks_;
   std::unique_ptr<StoppedServers> stopped_servers_;
+  std::unique_ptr<LastingTroubles> lasting_troubles_;
   std::unique_ptr<Listener> listener_;
   Promise<Status> ended_;
   Promise<Unit> started_;

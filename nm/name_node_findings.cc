@@ -1,4 +1,4 @@
-// How the cluster hears of what a name node's scrubbers find on its disk.
+// How the cluster hears of a name node's disk: what its scrubbers find, and that it is full or hangs.
 #include "common/base/amounts.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
@@ -10,8 +10,15 @@
 #include "nm/raft/member_links.h"
 #include "nm/raft/raft_node.h"
 #include "nm/replication/hint_store.h"
+#include "nm/servers/told_troubles.h"
 
 namespace understudy {
+namespace {
+
+constexpr Duration kDiskLookedAtEvery = std::chrono::seconds(2);
+constexpr int kLooksUntilSure = 30;  // Counted, because a process that was suspended has not waited.
+
+}  // namespace
 
 Task<Result<HintStore*>> NameNode::hints_if_any() {
   auto is_listed = [this](bool sync) { return catalogue_->hints_outside(sync, me_.id, kNoLsn, kNoLsn) > 0; };
@@ -56,6 +63,51 @@ Task<void> NameNode::tell_of_disk() {
       if (!told && told.error().code != Code::kInvalid) continue;
     }
     untold_.mutable_findings()->DeleteSubrange(0, count);
+  }
+}
+
+bool NameNode::lacks_room_for_names() {
+  raft_->look_at_space();
+  return raft_->raft().room() != raft::Room::kEnough;
+}
+
+// Names are refused before the reserve, which tells of itself, is drawn on. The room goes up and down with
+// the catalogue's checkpoints, so it has to last.
+Task<void> NameNode::watch_room() {
+  for (int looks_with_room = 0;;) {
+    co_await sleep_for(env_, kDiskLookedAtEvery);
+    const bool full = lacks_room_for_names();
+    const bool whole = reserve_.held_bytes() >= reserve_.wanted_bytes();
+    looks_with_room = full || !whole ? 0 : std::min(looks_with_room + 1, kLooksUntilSure);
+    const bool is_news = troubles_->is_full(me_.name()) ? looks_with_room == kLooksUntilSure : full;
+    if (!is_news || reserve_.drawn()) continue;
+    wire::Command command;
+    command.mutable_add_events();
+    auto* event = command.add_events();
+    event->set_kind(full ? "disk-full" : "disk-has-room");
+    event->set_server(me_.name());
+    event->set_text(me_.name() + (full ? ": the disk is full; make room" : ": the disk has room"));
+    (void)co_await propose(std::move(command));
+  }
+}
+
+// No event can be written then, so only --notify hears of it.
+Task<void> NameNode::watch_proposals() {
+  uint64_t ended_before = 0;
+  for (int looks = 0;;) {
+    co_await sleep_for(env_, kDiskLookedAtEvery);
+    const Attempts proposals = raft_->metrics().proposals;
+    const bool none_done = std::exchange(ended_before, proposals.done) == proposals.done;
+    looks = none_done && proposals.active > 0 ? std::min(looks + 1, kLooksUntilSure + 1) : 0;
+    if (looks != kLooksUntilSure || !event_watcher_) continue;
+    wire::Event event;
+    event.set_time_us(env_.clock.wall().time_since_epoch().count());
+    event.set_kind("disk-hangs");
+    event.set_server(me_.name());
+    event.set_text(
+        me_.name() +
+        ": its log has taken no change for a minute, so no server can fail over; look at its disk");
+    event_watcher_(event);
   }
 }
 

@@ -56,6 +56,18 @@ TEST_F(FullDiskEvents, ANameNodeThatStartsWithRoomSaysSoOnce) {
   EXPECT_EQ(told("nm1"), kOver);
 }
 
+TEST_F(FullDiskEvents, ANameNodeThatRefusesNamesSaysSoBeforeItNeedsItsReserve) {
+  world_.host("nm").disk.leave_free(3 << 20);
+  world_.run_for(5s);
+  EXPECT_EQ(told("nm1"), kFull);
+  restart("nm", 3 << 20);
+  world_.run_for(2min);
+  EXPECT_EQ(told("nm1"), kFull);
+  world_.host("nm").disk.set_quota(std::nullopt);
+  world_.run_for(2min);
+  EXPECT_EQ(told("nm1"), kOver);
+}
+
 TEST_F(FullDiskEvents, OfANameNodeThatHasGivenUpTheLeadTheNextOneTells) {
   for (const char* name : {"nm2", "nm3"}) cluster_.start(name);
   world_.run_for(10s);

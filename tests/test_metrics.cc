@@ -53,5 +53,19 @@ TEST(NoticePlan, OfAFloodTheRestIsCounted) {
   EXPECT_EQ(plan.next(now + 10min)->text, "later");
 }
 
+TEST(NoticePlan, AServerThatComesAndGoesHidesNoOther) {
+  NoticePlan plan;
+  for (int i = 0; i < 20; ++i) {
+    for (const char* topic : {"failed a", "in-sync a"}) plan.add(topic, topic);
+    if (i == 10) plan.add("failed b", "failed b");
+  }
+  const auto notices = plan.untold();
+  EXPECT_EQ(std::ranges::count(notices, "failed b", &NoticePlan::Notice::text), 1);
+  EXPECT_EQ(notices.back().text, "in-sync a");
+  uint64_t counted = 0;
+  for (const auto& notice : notices) counted += 1 + notice.left_out;
+  EXPECT_EQ(counted, 41u);
+}
+
 }  // namespace
 }  // namespace understudy

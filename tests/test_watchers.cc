@@ -192,6 +192,61 @@ TEST_F(Stopped, AServerThatWasGivenUpIsNotMissed) {
   EXPECT_EQ(alarms_after(20min), 0);
 }
 
+class Lasting : public OnePair {
+ protected:
+  void SetUp() override {
+    start();
+    put("/f", "one");
+    perform("WAIT");
+  }
+  std::string told_after(Duration time) {
+    world_.run_for(time);
+    std::string kinds;
+    for (const wire::Event& event : cluster_.events()) {
+      const bool is_one =
+          event.kind() == "at-risk" || event.kind() == "on-both" || event.kind() == "restarts";
+      if (is_one && NoticePlan::matters(event.kind())) kinds += event.kind() + " ";
+    }
+    return kinds;
+  }
+  void restart(const std::string& name) {
+    world_.kill(*world_.find_process(name));
+    cluster_.start(name);
+  }
+};
+
+TEST_F(Lasting, APairThatGetsNoNewHalfIsToldOnce) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  EXPECT_EQ(told_after(20min), "") << "`failed` has told of it";
+  perform("REPLACE ss1_backup");
+  EXPECT_EQ(told_after(14min), "");
+  EXPECT_EQ(told_after(3min), "at-risk ");
+  restart("nm");
+  EXPECT_EQ(told_after(20min), "at-risk ");
+  cluster_.start("ss1_backup", {"--data", "/anew"});
+  EXPECT_EQ(told_after(2min), "at-risk on-both ");
+}
+
+TEST_F(Lasting, AServerThatStartsAgainAndAgainIsToldOnce) {
+  world_.run_for(1min);
+  for (int starts = 1; starts < 30; ++starts) {
+    restart("ss1");
+    EXPECT_EQ(told_after(40s), starts < 4 ? "" : "restarts ");
+  }
+}
+
+TEST_F(Lasting, ANameNodeWhoseDiskHangsSendsAMessage) {
+  std::string kinds;
+  cluster_.name_nodes().at("nm")->set_event_watcher({},
+                                                    [&](const auto& event) { kinds += event.kind() + " "; });
+  world_.run_for(3min);
+  world_.host("nm").disk.set_latency({10us, 10us}, {1h, 1h}, {10us, 10us});
+  cluster_.client("alice").begin("CREATEFOLDER /d");
+  world_.run_for(5min);
+  EXPECT_EQ(kinds, "disk-hangs ");
+  world_.kill(*world_.find_process("nm"));
+}
+
 class GroupWatchers : public OnePair {
  protected:
   void SetUp() override {

@@ -31,24 +31,28 @@ class NoticePlan {
     std::string text;
     uint64_t left_out = 0;  // Events before it of which nobody was told.
     size_t failures = 0;
+    std::string topic{};  // Its kind, and whom it is about.
   };
 
   static bool matters(std::string_view kind) {
-    constexpr std::array<std::string_view, 27> kKinds = {
-        "failed",         "promoted",       "in-sync",      "set-back",   "refused",     "disk-full",
-        "disk-has-room",  "damaged",        "lost",         "lost-disk",  "behind",      "divergent",
-        "certificate",    "expired",        "restored",     "rebuilt",    "password",    "halves-differ",
-        "name-node-away", "name-node-back", "line-broken",  "disk-hangs", "unreachable", "retired",
-        "no-leader",      "leader-back",    "still-stopped"};
+    constexpr std::array<std::string_view, 30> kKinds = {
+        "failed",         "promoted",       "in-sync",       "set-back",   "refused",     "disk-full",
+        "disk-has-room",  "damaged",        "lost",          "lost-disk",  "behind",      "divergent",
+        "certificate",    "expired",        "restored",      "rebuilt",    "password",    "halves-differ",
+        "name-node-away", "name-node-back", "line-broken",   "disk-hangs", "unreachable", "retired",
+        "no-leader",      "leader-back",    "still-stopped", "at-risk",    "on-both",     "restarts"};
     return std::ranges::find(kKinds, kind) != kKinds.end();
   }
 
-  void add(std::string text, uint64_t left_out = 0) {
-    if (waiting_.size() < kAtOnce) {
-      waiting_.push_back({std::move(text), left_out});
-    } else {
-      waiting_.back() = {std::move(text), waiting_.back().left_out + 1 + left_out};
-    }
+  // Without room, one goes that a later one repeats, so that a server that comes and goes hides no other.
+  void add(std::string text, std::string topic = {}) {
+    waiting_.push_back({.text = std::move(text), .topic = std::move(topic)});
+    if (waiting_.size() <= kAtOnce) return;
+    size_t goes = kAtOnce;
+    while (goes > 0 && !is_repeated(goes - 1)) --goes;
+    const auto gone = waiting_.begin() + static_cast<ptrdiff_t>((goes == 0 ? kAtOnce : goes) - 1);
+    waiting_.back().left_out = gone->left_out + 1;
+    waiting_.erase(gone);
   }
 
   // One that was untold at a restart. These come first, and take no turn.
@@ -109,6 +113,10 @@ class NoticePlan {
     Notice notice = std::move(notices->front());
     notices->pop_front();
     return notice;
+  }
+  bool is_repeated(size_t at) const {
+    return std::any_of(waiting_.begin() + static_cast<ptrdiff_t>(at) + 1, waiting_.end(),
+                       [&](const Notice& later) { return later.topic == waiting_[at].topic; });
   }
   Instant first_turn() const { return told_.size() < kAtOnce ? Instant::min() : told_.front() + kWithin; }
 

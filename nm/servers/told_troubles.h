@@ -23,6 +23,10 @@ class ToldTroubles {
     read();
     return away_.contains(name_node);
   }
+  bool is_at_risk(const std::string& pair) {
+    read();
+    return at_risk_.contains(pair);
+  }
   // Storage servers whose last word is `left`, with the id of that event.
   const std::map<std::string, uint64_t>& stopped() {
     read();
@@ -47,13 +51,15 @@ class ToldTroubles {
     if (event.kind() == "disk-has-room") full_.erase(event.server());
     if (event.kind() == "name-node-away") away_.insert(event.server());
     if (event.kind() == "name-node-back") away_.erase(event.server());
+    if (event.kind() == "at-risk") at_risk_.insert(event.pair());
+    if (event.kind() == "on-both" || event.kind() == "retired") at_risk_.erase(event.pair());
     if (event.kind() == "left") stopped_[event.server()] = row.id;
     if (event.kind() == "registered" || event.kind() == "still-stopped") stopped_.erase(event.server());
   }
 
   Catalogue* catalogue_;
   uint64_t read_upto_ = 0;
-  std::set<std::string> full_, away_;
+  std::set<std::string> full_, away_, at_risk_;
   std::map<std::string, uint64_t> stopped_;
 };
 
