@@ -145,6 +145,8 @@ class CatalogueRebuild {
   void choose_acting(Pair& pair);
   std::vector<Job> lacking_alone(const Member& acting);
   void take_keys();
+  bool is_filled_by_acting(const Server& server);
+  bool keeps_hints(const Server& server);
   void end_copy();
 
   // merge_deleted.cc

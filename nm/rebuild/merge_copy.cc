@@ -211,12 +211,13 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
 
 // No server has listed its newest version.
 void CatalogueRebuild::note_if_lost(const Node& file, PairId pair) {
-  const auto has_hints = [&](const auto& of_server) {
-    return !store_->hints(of_server.first, file.id, file.announced, {}, 1).empty();
-  };
-  if (!summary_.absent.empty() || file.state != NodeState::kLive || store_->lost.contains(file.id) ||
-      std::ranges::any_of(store_->hint_totals, has_hints))
-    return;
+  if (!summary_.absent.empty() || file.state != NodeState::kLive || store_->lost.contains(file.id)) return;
+  for (const auto& [id, server] : store_->servers) {
+    // Without a promise the acting primary does not wait for them: it gets them only by a later comparison.
+    const bool come_first = !is_filled_by_acting(server) || store_->hint_totals[id].sync_hints > 0;
+    if (come_first && keeps_hints(server) && !store_->hints(id, file.id, file.announced, {}, 1).empty())
+      return;
+  }
   const auto writer = store_->servers.find(file.announced_by);
   const std::string& disk = writer != store_->servers.end() ? writer->second.name : store_->pairs[pair].name;
   store_->put_lost(file.id, {pair, file.announced, disk, now_us_});

@@ -108,7 +108,7 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   auto other = store_->servers.find(pair.other_half(best->id));
   const bool other_exists = other != store_->servers.end() && !other->second.store_id.empty();
   const bool other_here = other_exists && members_.contains(other->second.name);
-  // Promised versions may be in hints alone, and end_copy() drops the hints of a pair that has an acting
+  // Promised versions may be in hints alone, and end_copy() may drop the hints of a pair that has an acting
   // primary.
   const bool other_is_lost = other != store_->servers.end() &&
                              (!other_exists || (other_here && members_[other->second.name].request.empty()));
@@ -176,23 +176,31 @@ void CatalogueRebuild::take_keys() {
   }
 }
 
+bool CatalogueRebuild::is_filled_by_acting(const Server& server) {
+  const auto acting = store_->servers.find(store_->pairs[server.pair].acting);
+  return members_.contains(server.name) && acting != store_->servers.end() &&
+         members_.contains(acting->second.name);
+}
+
+// What the copy keeps for a half may be all that there is: the acting primary may be away, an old copy, or
+// have damage that nobody knows of yet. But the hints of an outdated catalogue may be of files that have
+// moved since.
+bool CatalogueRebuild::keeps_hints(const Server& server) {
+  if (!is_filled_by_acting(server)) return true;
+  if (summary_.was_older || !summary_.late.empty()) return false;
+  const Server& acting = store_->servers[store_->pairs[server.pair].acting];
+  return store_->hint_totals[server.id].sync_hints > 0 || !whole_.contains(acting.name);
+}
+
 // What the copy must not bring back to life.
 void CatalogueRebuild::end_copy() {
   if (summary_.was_older) store_->forget_secrets();
   for (const auto& [id, server] : store_->servers) {
-    // With the acting primary here everybody is filled from it; else what the copy keeps for a half may be
-    // all that there is.
-    const auto acting = store_->servers.find(store_->pairs[server.pair].acting);
-    const bool filled = members_.contains(server.name) && acting != store_->servers.end() &&
-                        members_.contains(acting->second.name);
     const auto partner = store_->servers.find(store_->pairs[server.pair].other_half(id));
-    const bool alone = filled && acting->first == id && partner != store_->servers.end() &&
-                       !members_.contains(partner->second.name);
+    const bool alone = is_filled_by_acting(server) && store_->pairs[server.pair].acting == id &&
+                       partner != store_->servers.end() && !members_.contains(partner->second.name);
     const std::vector<Job> lacking = alone ? lacking_alone(members_[server.name]) : std::vector<Job>();
-    // Its folder may be an old copy, or have damage that nobody knows of yet.
-    const bool hints_go =
-        filled && whole_.contains(acting->second.name) && store_->hint_totals[id].sync_hints == 0;
-    store_->forget_jobs(id, hints_go);
+    store_->forget_jobs(id, /*hints_too=*/!keeps_hints(server));
     for (const Job& job : lacking) store_->put_job(std::nullopt, job);
   }
   queue_unequal_tombstones();
