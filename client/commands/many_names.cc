@@ -29,13 +29,14 @@ bool is_missing(const Error& error) {
 }
 
 // Each once. Links come last, the deepest first, since the paths of others may lead through them.
-Task<Result<std::vector<GivenName>>> find_given(Shell* shell, std::vector<std::string> paths,
-                                                bool skips_missing) {
-  std::set<std::string> may_be_comments;
+Task<Result<std::vector<GivenName>>> find_given(Shell* shell, Command command, bool skips_missing) {
+  std::vector<std::string> paths = std::move(command.arguments);
   for (std::string& path : paths) {
-    const bool is_marked = path.starts_with('#') && shell->mode != Shell::Mode::kOneShot;
     CO_ASSIGN_OR_RETURN(path, shell->path(path));
-    if (is_marked) may_be_comments.insert(path);
+  }
+  std::set<std::string> may_be_comments;
+  for (const std::string& word : command.may_be_comments) {
+    if (shell->mode != Shell::Mode::kOneShot) may_be_comments.insert(shell->path(word).value_or(""));
   }
   std::vector<GivenName> names, links;
   std::set<uint64_t> met;
@@ -153,7 +154,7 @@ void tell_moved(Shell* shell, const std::string& from, std::string to, const wir
 
 Task<Status> delete_many(Shell* shell, Command command) {
   const bool skips = command.has("--skip-missing");
-  CO_ASSIGN_OR_RETURN(auto names, co_await find_given(shell, std::move(command.arguments), skips));
+  CO_ASSIGN_OR_RETURN(auto names, co_await find_given(shell, std::move(command), skips));
   std::map<std::string, std::vector<GivenName>> of_pairs;
   std::vector<GivenName> links;
   for (GivenName& name : names) {
@@ -175,7 +176,7 @@ Task<Status> move_many(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(const std::string into, shell->path(command.arguments.back()));
   command.arguments.pop_back();
   CO_ASSIGN_OR_RETURN(const uint64_t target, co_await find_folder(shell, into, "MOVE only moves"));
-  CO_ASSIGN_OR_RETURN(auto names, co_await find_given(shell, std::move(command.arguments), skips));
+  CO_ASSIGN_OR_RETURN(auto names, co_await find_given(shell, std::move(command), skips));
   std::set<uint64_t> given;
   for (const GivenName& name : names) given.insert(name.id);
   if (given.contains(target) || std::ranges::find(names, into, &GivenName::path) != names.end())

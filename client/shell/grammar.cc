@@ -217,8 +217,8 @@ const OptionSpec* find_program_option(std::string_view name) {
 // `APPEND f - -q` and `APPEND f -q -` read standard input, while `APPEND f - milk` adds an item to a list.
 bool is_input_with_options(const CommandSpec& spec, const std::vector<Word>& words, size_t at) {
   bool input = false;
-  for (; at < words.size(); ++at) {
-    if (words[at].text == "-" && !std::exchange(input, true)) continue;
+  for (const size_t first = at; at < words.size(); ++at) {
+    if (words[at].text == "-" && (at == first || !words[at].quoted) && !std::exchange(input, true)) continue;
     if (words[at].quoted || words[at].text.size() < 2 || words[at].text[0] != '-') return false;
     const size_t equals = words[at].text.find('=');
     const OptionWord own = match_option(spec, words[at].text);
@@ -248,6 +248,7 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
     bool may_be_option = !options_ended && !word.quoted && word.text.size() > 1 && word.text[0] == '-';
     if (!may_be_option) {
       if (spec.text_last && command.arguments.empty() && !is_input_with_options(spec, words, i + 1) && !is_meant_as_input(spec, words, i + 1)) options_ended = true;
+      if (!word.quoted && word.text.starts_with('#')) command.may_be_comments.push_back(word.text);
       command.arguments.push_back(word.text);
       continue;
     }
