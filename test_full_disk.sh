@@ -87,6 +87,7 @@ shown_without_inodes() { # SERVER ITS_LINE
   understudy STATUS | grep "$2 .*NO INODES"
 }
 check 'STATUS tells of a storage server without inodes' until_true 20 shown_without_inodes ss1_backup ss1_backup
+check 'EVENTS too' until_true 20 told disk-full ss1_backup
 check 'and of a name node' until_true 20 shown_without_inodes nm1 'name node'
 check 'and of no other' member_is ss1 out_of_inodes false
 rm -r "$cluster"/*/many

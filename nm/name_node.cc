@@ -677,7 +677,7 @@ Task<void> NameNode::watch_files() {
 }
 
 Task<void> NameNode::tell_reserve(bool drawn) {
-  if (drawn ? troubles_->is_full(me_.name()) : lacks_room_for_names()) co_return;
+  if (drawn == troubles_->is_full(me_.name()) || (!drawn && lacks_room_for_names())) co_return;
   wire::Command command;
   command.mutable_add_events();
   auto* event = command.add_events();

@@ -74,13 +74,14 @@ bool NameNode::lacks_room_for_names() {
 // Names are refused before the reserve, which tells of itself, is drawn on. The room goes up and down with
 // the catalogue's checkpoints, so it has to last.
 Task<void> NameNode::watch_room() {
-  for (int looks_with_room = 0;;) {
+  for (int looks_with_room = 0, looks_wanted = 1;;) {
     co_await sleep_for(env_, kDiskLookedAtEvery);
     const bool full = lacks_room_for_names();
     const bool whole = reserve_.held_bytes() >= reserve_.wanted_bytes();
     looks_with_room = full || !whole ? 0 : std::min(looks_with_room + 1, kLooksUntilSure);
-    const bool is_news = troubles_->is_full(me_.name()) ? looks_with_room == kLooksUntilSure : full;
+    const bool is_news = troubles_->is_full(me_.name()) ? looks_with_room >= looks_wanted : full;
     if (!is_news || reserve_.drawn()) continue;
+    looks_wanted = full ? kLooksUntilSure : 1;
     wire::Command command;
     command.mutable_add_events();
     auto* event = command.add_events();

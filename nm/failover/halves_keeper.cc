@@ -58,10 +58,19 @@ Task<Result<Reply>> HalvesKeeper::partner_fetch(wire::PartnerFetchRequest reques
     }
     co_return make_reply(answer);
   }
-  if (const Server* half = catalogue_->half(request.server()).partner) {
+  // A version that has a hint is one that the partner lacks. Of a chunk only a search tells.
+  Result<Reply> chunk = fail(Code::kNotFound, "");
+  if (request.has_chunk()) chunk = co_await fetch_from_partner(request);
+  if (const Server* half = catalogue_->half(request.server()).partner; half != nullptr && !chunk) {
     auto hinted = co_await fetch_from_hints(env_, catalogue_, hints_, half->id, request);
     if (hinted) co_return *std::move(hinted);
   }
+  if (request.has_chunk()) co_return chunk;
+  co_return co_await fetch_from_partner(std::move(request));
+}
+
+Task<Result<Reply>> HalvesKeeper::fetch_from_partner(wire::PartnerFetchRequest request) {
+  wire::PartnerFetchReply answer;
   const std::string partner = partner_of(request.server());
   if (partner.empty()) co_return fail(Code::kUnavailable, request.server() + std::string(kHasNoPartner));
   std::shared_ptr<Peer> peer = links_->peer(partner);

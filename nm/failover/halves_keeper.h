@@ -41,6 +41,7 @@ class HalvesKeeper {
 
  private:
   std::string partner_of(const std::string& server) const;
+  Task<Result<Reply>> fetch_from_partner(wire::PartnerFetchRequest request);
   // Nothing: it moved, or a half is not here.
   Task<std::optional<bool>> equal(std::string pair);
   Task<void> compare(std::string pair);

@@ -259,7 +259,8 @@ int64_t HintKeeper::oldest_kept_us() const {
 Task<void> HintKeeper::expire(std::string target, std::string source) {
   const Instant now = env_.clock.now();
   const bool has_all = is_here(source) && links_->told_of_no_damage(source);
-  if (!has_all) whole_since_.erase(source);
+  whole_since_.erase(target);
+  if (!has_all || is_here(target)) whole_since_.erase(source);
   if (!has_all || is_here(target)) co_return;
   // After a time without power both halves come within minutes, and the scrubber has yet to look.
   const Instant since = whole_since_.try_emplace(source, now).first->second;

@@ -115,7 +115,7 @@ Task<Result<uint64_t>> MemberCopies::make(raft::MemberId reader) {
   const auto no_room = fail(Code::kNoSpace, "no room for a copy of the catalogue");
   const auto in_turn = fail(Code::kUnavailable, "no room for two copies of the catalogue at once");
   const bool alone = !has_others();
-  if (!alone && unfit_.beside_others) co_return in_turn;
+  if (!alone && env_.clock.now() < in_turn_until_) co_return in_turn;
   if (env_.clock.now() < unfit_.again_at && free_bytes <= unfit_.free_bytes + unfit_.free_bytes / 4)
     co_return no_room;
   const uint64_t begun = ++begun_;
@@ -123,14 +123,14 @@ Task<Result<uint64_t>> MemberCopies::make(raft::MemberId reader) {
   if (!index) {
     remove_database(env_, path_of(id));
     if (index.error().code != Code::kNoSpace) co_return index;
-    unfit_.beside_others = true;
+    in_turn_until_ = env_.clock.now() + kUnfitPauseMax;
     if (!alone || begun != begun_) co_return in_turn;
     unfit_.free_bytes = free_bytes;
     unfit_.pause = std::clamp(4 * unfit_.pause, kUnfitPauseMin, kUnfitPauseMax);
     unfit_.again_at = env_.clock.now() + unfit_.pause;
     co_return no_room;
   }
-  unfit_ = {.beside_others = unfit_.beside_others};
+  unfit_ = {};
   Copy copy{.reader = reader, .snapshot = raft_->snapshot_at(*index), .size = 0, .read_at = env_.clock.now()};
   Status complete = Catalogue::note_beginning(env_, path_of(id), copy.snapshot);
   auto info = env_.disk.info(path_of(id));

@@ -42,7 +42,6 @@ class MemberCopies {
     uint64_t free_bytes = 0;
     Duration pause{};
     Instant again_at{};
-    bool beside_others = false;
   };
   class Making;
   std::string path_of(uint64_t copy) const { return folder_ + "/" + std::to_string(copy); }
@@ -60,6 +59,7 @@ class MemberCopies {
   std::map<uint64_t, Copy> copies_;
   std::set<uint64_t> making_;
   uint64_t begun_ = 0;
+  Instant in_turn_until_{};
   Unfit unfit_;  // Since one has filled the disk.
 };
 
