@@ -139,6 +139,13 @@ Task<Result<RowFate>> row_of_line(ServerLinks* links, std::string source, FileId
   co_return RowFate();
 }
 
+// The half that is `ahead` may have announced checkpoints of that content, and never the content itself.
+bool lacks_only_checkpoints_of(Catalogue* catalogue, const Node& file, const VersionRecords& ahead, Version content) {
+  if (!catalogue->lacked_by_acting(file) || catalogue->lost().contains(file.id)) return false;
+  const Job job = *catalogue->job(catalogue->pair(file.pair)->acting, file.id);
+  return job.from >= content && content_of(ahead, job.to) == content;
+}
+
 bool may_be_checkpoint(const Fates* rescued, const Job& job) {
   return rescued == nullptr || !rescued->contains({job.object, job.to}) || !rescued->at({job.object, job.to}).tag.empty();
 }
@@ -323,12 +330,14 @@ Version known_to_be_missing(Catalogue* catalogue, const Node& file) {
   return std::max(catalogue->lacked_by_acting(file), lost == catalogue->lost().end() ? Version{} : lost->second.version);
 }
 
-Task<Status> announce_damaged(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, Version common, Version head,
-                              wire::VersionRecord damaged) {
+Task<Status> announce_damaged(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, Version head,
+                              const VersionRecords* ahead, wire::VersionRecord damaged) {
   const FileId file{damaged.file_id()};
+  const Version version = from_wire(damaged.version()), common = from_wire(ahead->front().parent());
   const auto is_due = [&](const std::optional<Node>& node) {
     const Server* acting = catalogue->server(source);
-    return node && acting != nullptr && node->pair == acting->pair && from_wire(damaged.version()) > known_to_be_missing(catalogue, *node);
+    if (!node || acting == nullptr || node->pair != acting->pair) return false;
+    return version > known_to_be_missing(catalogue, *node) || lacks_only_checkpoints_of(catalogue, *node, *ahead, version);
   };
   const auto node = catalogue->node(file);
   if (!is_due(node) || !proposer->all_know(kLevelOfRowsAsSeen)) co_return Status{};
@@ -339,6 +348,8 @@ Task<Status> announce_damaged(Catalogue* catalogue, Proposer* proposer, ServerLi
   wire::NewJob* job = jobs.Add();
   job->set_object_id(number(file));
   job->set_kind(common ? wire::JOB_WRITE : wire::JOB_CREATE);
+  // No other kind moves the beginning of a job that waits.
+  if (lacks_only_checkpoints_of(catalogue, *node, *ahead, version)) job->set_kind(wire::JOB_SYNC);
   *job->mutable_from() = to_wire(common);
   *job->mutable_to() = damaged.version();
   job->set_bytes(damaged.size_bytes());

@@ -46,10 +46,11 @@ bool lost_on_both(const wire::MemberStatReply& here, const wire::MemberStatReply
 // The newest version of the file that its acting primary lacks, or that is lost, as far as the log knows; or none.
 Version known_to_be_missing(Catalogue* catalogue, const Node& file);
 
-// `damaged` would be the newest content at `source`, which acts and stands at `head`, but its other half cannot give it. Both have `common`.
+// `damaged` would be the newest content at `source`, which acts and stands at `head`, but its other half cannot give it. It is among `ahead`,
+// which only that half has, and which outlive the call.
 // If it was never announced, it is now: so it counts as missing, and then as lost. CONFLICT, UNAVAILABLE: the file has changed meanwhile.
-Task<Status> announce_damaged(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, Version common, Version head,
-                              wire::VersionRecord damaged);
+Task<Status> announce_damaged(Catalogue* catalogue, Proposer* proposer, ServerLinks* links, std::string source, Version head,
+                              const std::vector<wire::VersionRecord>* ahead, wire::VersionRecord damaged);
 
 // That version was on `source` only, which acts, and is damaged where it stood; `left` is what it has.
 Task<Status> tell_damaged(Catalogue* catalogue, Proposer* proposer, std::string source, Job job, wire::MemberStatReply left);

@@ -253,7 +253,7 @@ Task<Status> Rescue::bring(std::string source, Node node, Version head, const Ve
   const wire::VersionRecord* newest = last_content(to_come);
   CO_RETURN_IF_ERROR(co_await get_ready(source, node.id, &to_come, damage_may_pass));
   if (newest != last_content(to_come) && !newest->trimmed())
-    CO_RETURN_IF_ERROR(co_await announce_damaged(catalogue_, proposer_, links_, source, from_wire(versions->front().parent()), head, *newest));
+    CO_RETURN_IF_ERROR(co_await announce_damaged(catalogue_, proposer_, links_, source, head, versions, *newest));
   Line line{.source = source, .node = node, .head = head, .plan = plan};
   for (size_t i = 0; i < versions->size(); ++i) {
     if (plan.came[i]) line.came[from_wire((*versions)[i].version())] = plan.came[i];
