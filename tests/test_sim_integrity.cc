@@ -135,6 +135,16 @@ TEST_F(SimIntegrity, HalvesAreComparedBesideAFileThatOneRefuses) {
   EXPECT_FALSE(told("halves-differ", "ss1", 10s));
 }
 
+TEST_F(SimIntegrity, ANameNodeThatRunsForLessThanItsIntervalComparesTheHalves) {
+  world_.kill(*world_.find_process("nm"));
+  cluster_.start("nm", {"--compare-interval", "24h"});
+  ASSERT_TRUE(in_sync());
+  world_.run_for(1min);
+  const int64_t before_us = cluster_.status()->pairs(0).compared_us();
+  world_.run_for(10min);
+  EXPECT_GT(cluster_.status()->pairs(0).compared_us(), before_us);
+}
+
 // Clients share the read of a chunk, so that one is asked for as by the other half.
 Task<void> read_into(FileStore* store, FileId file, std::vector<std::string>* said) {
   const auto chunks = co_await store->chunks(file, {});
