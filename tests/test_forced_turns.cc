@@ -141,29 +141,33 @@ class ForcedTurns {
   size_t changes_ = 0;
 };
 
+void check_run(uint64_t seed, bool rots) {
+  ForcedTurns turns(seed, rots);
+  turns.play();
+  const std::string in_sync = turns.does("until in-sync 200s");
+  turns.does("run 70s");
+  const std::string pair = turns.does("pair");
+  const std::string got = turns.does("as erin: GET -r /t copy");
+  const std::string compared = turns.does("as erin: SYNC --dry-run copy /t");
+  const std::vector<std::string> older = turns.silently_older();
+  SCOPED_TRACE(fmt::format("FIRST={}\n{}", seed, turns.story()));
+  EXPECT_EQ(in_sync, "");
+  EXPECT_THAT(older, testing::IsEmpty());
+  // A damaged file may be left out.
+  EXPECT_THAT(got, testing::ContainsRegex(rots ? "got /t: [5-8] files" : "got /t: 8 files"));
+  EXPECT_THAT(compared, HasSubstr(" 0 changes to make"));
+  if (!rots) EXPECT_THAT(pair, Not(HasSubstr("lost with a disk")));
+}
+
 void check_runs(bool rots) {
   const uint64_t first = number_from_environment("FIRST", 1);
-  for (uint64_t seed = first; seed < first + number_from_environment("SEEDS", 50); ++seed) {
-    ForcedTurns turns(seed, rots);
-    turns.play();
-    const std::string in_sync = turns.does("until in-sync 200s");
-    turns.does("run 70s");
-    const std::string pair = turns.does("pair");
-    const std::string got = turns.does("as erin: GET -r /t copy");
-    const std::string compared = turns.does("as erin: SYNC --dry-run copy /t");
-    const std::vector<std::string> older = turns.silently_older();
-    SCOPED_TRACE(fmt::format("FIRST={}\n{}", seed, turns.story()));
-    EXPECT_EQ(in_sync, "");
-    EXPECT_THAT(older, testing::IsEmpty());
-    // A damaged file may be left out.
-    EXPECT_THAT(got, testing::ContainsRegex(rots ? "got /t: [5-8] files" : "got /t: 8 files"));
-    EXPECT_THAT(compared, HasSubstr(" 0 changes to make"));
-    if (!rots) EXPECT_THAT(pair, Not(HasSubstr("lost with a disk")));
-  }
+  for (uint64_t seed = first; seed < first + number_from_environment("SEEDS", 50); ++seed)
+    check_run(seed, rots);
 }
 
 TEST(ForcedTurns, RowsTellWhatFilesHoldAndNothingIsLost) { check_runs(false); }
 TEST(ForcedTurns, WithDamageARowTellsWhatItsFileHoldsOrALoss) { check_runs(true); }
+TEST(ForcedTurns, AHintOntoAVersionThatWasSetAsideHoldsNoReturnUp) { check_run(1807, true); }
 
 }  // namespace
 }  // namespace understudy::sim

@@ -413,8 +413,8 @@ Task<Result<bool>> HintDelivery::make_way(std::string target, ServerId id, Job j
   CO_ASSIGN_OR_RETURN(const bool goes_before, co_await goes_before_own(target, id, job, head, passing));
   if (!goes_before) co_return false;
   const Status aside = co_await aside_.set_aside(target, job.object, job.from, head, {});
-  // NOT_FOUND: an older copy of its folder, which lacks what the hints go onto. The other files still get theirs.
-  if (!aside && aside.error().code != Code::kNotFound) co_return std::unexpected(aside.error());
+  // What the hints go onto is not in an older copy of its folder (NOT_FOUND), or was set aside (CONFLICT). The other files still get theirs.
+  if (!aside && aside.error().code != Code::kNotFound && aside.error().code != Code::kConflict) co_return std::unexpected(aside.error());
   co_return true;
 }
 
