@@ -100,11 +100,11 @@ TEST(Grammar, options_of_the_program_stand_behind_the_command_too) {
   EXPECT_EQ(parse("APPEND f text --json")->arguments, (Strings{"f", "text", "--json"})) << "text as ever";
   EXPECT_EQ(parse("APPEND f - --durability sync -q")->arguments, (Strings{"f", "-"}));
   EXPECT_EQ(parse("APPEND f --durability sync - -q")->arguments, (Strings{"f", "-"}));
-  for (const char* line : {"APPEND f --spool -", "APPEND f -q --durabilty sync -", "APPEND f -q text -"})
+  for (const char* line : {"APPEND f --spool -", "APPEND f -q --durabilty sync -", "APPEND f -q text -", "APPEND f -q x -- y -"})
     EXPECT_FALSE(parse(line)) << line;
   EXPECT_EQ(parse("APPEND f -q")->arguments, (Strings{"f", "-q"}));
   EXPECT_EQ(parse("APPEND f -q '-'")->arguments, (Strings{"f", "-q", "-"}));
-  EXPECT_EQ(parse("DELETE '#a' #b c")->may_be_comments, Strings{"#b"});
+  EXPECT_EQ(parse("DELETE '#a' #b #c# ## #d")->may_be_comments, (Strings{"#b", "##"}));
   EXPECT_EQ(parse("APPEND f - -")->arguments, (Strings{"f", "-", "-"}));
   EXPECT_EQ(parse("APPEND f - -q is quiet")->arguments, (Strings{"f", "-", "-q", "is", "quiet"}));
   EXPECT_EQ(parse("SEARCH x --json").value_or(Command()).program, Strings{"--json"});

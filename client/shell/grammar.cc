@@ -237,18 +237,27 @@ bool is_meant_as_input(const CommandSpec& spec, const std::vector<Word>& words, 
   return !match_option(spec, first).options.empty() || find_program_option(first.substr(0, first.find('='))) != nullptr;
 }
 
+// Editors call their unsaved work #name#.
+bool may_begin_comment(const Word& word) {
+  const bool is_enclosed = word.text.ends_with('#') && word.text.find_first_not_of('#') != std::string::npos;
+  return !word.quoted && word.text.starts_with('#') && !is_enclosed;
+}
+
 std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
   Command command;
   command.spec = find_command(words.front().text);
   if (command.spec == nullptr) return no_command(words.front().text);
   const CommandSpec& spec = *command.spec;
-  bool options_ended = false;
+  bool options_ended = false, reads_input = false;
   for (size_t i = 1; i < words.size(); ++i) {
     const Word& word = words[i];
     bool may_be_option = !options_ended && !word.quoted && word.text.size() > 1 && word.text[0] == '-';
     if (!may_be_option) {
-      if (spec.text_last && command.arguments.empty() && !is_input_with_options(spec, words, i + 1) && !is_meant_as_input(spec, words, i + 1)) options_ended = true;
-      if (!word.quoted && word.text.starts_with('#')) command.may_be_comments.push_back(word.text);
+      if (spec.text_last && command.arguments.empty() && !options_ended) {
+        reads_input = is_input_with_options(spec, words, i + 1) || is_meant_as_input(spec, words, i + 1);
+        options_ended = !reads_input;
+      }
+      if (may_begin_comment(word) && i + 1 < words.size()) command.may_be_comments.push_back(word.text);
       command.arguments.push_back(word.text);
       continue;
     }
@@ -286,7 +295,7 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
     }
   }
   size_t count = command.arguments.size();
-  if (spec.text_last && !options_ended && count > 2)
+  if (reads_input && count > 2)
     return bad_usage(spec, "only options stand between the file and the -; to append these words, quote them as one");
   if (count < spec.arguments_min) return bad_usage(spec, std::string(spec.name) + " needs more arguments");
   auto too_many = [count](uint8_t most) { return most != 255 && count > most; };
