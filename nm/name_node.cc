@@ -677,7 +677,6 @@ Task<void> NameNode::watch_files() {
 }
 
 Task<void> NameNode::tell_reserve(bool drawn) {
-  if (drawn == troubles_->is_full(me_.name()) || (!drawn && lacks_room_for_names())) co_return;
   wire::Command command;
   command.mutable_add_events();
   auto* event = command.add_events();
@@ -685,6 +684,7 @@ Task<void> NameNode::tell_reserve(bool drawn) {
   event->set_server(me_.name());
   event->set_text(event->server() + ": " + reserve_.words());
   log_warning(event->kind() + ": " + event->text());
+  if (drawn == troubles_->is_full(me_.name()) || (!drawn && lacks_room_for_names())) co_return;
   auto told = co_await propose(command);
   // The log and the catalogue may notice later than the reserve that there is room.
   while (!told && told.error().code == Code::kNoSpace) {
