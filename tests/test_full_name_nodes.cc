@@ -24,6 +24,14 @@ class FullNameNodes : public OnePair {
     for (int i = 0; i <= files; ++i) world_.host("alice").disk.put("/in/" + std::to_string(i), "x");
     for (const char* line : {"PUT -r /in /t", "WAIT"}) perform(line);
   }
+  void begin_with_big_catalogue() {
+    start({}, {"--reserve", "0", "--snapshot-entries", "30"});
+    cluster_.client("alice");
+    for (int i = 0; i < 50'000; ++i)
+      world_.host("alice").disk.put("/many/" + std::string(240, 'n') + std::to_string(i), "x");
+    for (const char* line : {"PUT -r /many /many", "WAIT"}) perform(line);
+    world_.run_for(1min);
+  }
   void fill(const std::vector<std::string>& hosts) {
     for (const std::string& host : hosts) world_.host(host).disk.leave_free(0);
     world_.run_for(3s);
@@ -184,12 +192,7 @@ TEST_F(FullNameNodes, AFullFollowerLetsGoOfHintsThatWereHandedOff) {
 }
 
 TEST_F(FullNameNodes, ACopyForANewOneThatDoesNotFitIsNotTriedOverAndOver) {
-  start({}, {"--reserve", "0", "--snapshot-entries", "30"});
-  cluster_.client("alice");
-  for (int i = 0; i < 50'000; ++i)
-    world_.host("alice").disk.put("/many/" + std::string(240, 'n') + std::to_string(i), "x");
-  for (const char* line : {"PUT -r /many /many", "WAIT"}) perform(line);
-  world_.run_for(1min);
+  begin_with_big_catalogue();
   world_.host("nm").disk.leave_free(20 << 20);
   cluster_.start("nm2", {"--reserve", "0"});
   world_.run_for(5min);
@@ -201,6 +204,18 @@ TEST_F(FullNameNodes, ACopyForANewOneThatDoesNotFitIsNotTriedOverAndOver) {
   world_.host("nm").disk.set_quota(std::nullopt);
   world_.run_for(1min);
   EXPECT_THAT(says("EVENTS"), HasSubstr("nm2 has everything, and votes"));
+}
+
+TEST_F(FullNameNodes, TwoNewOnesGetTheirCopiesInTurnIfOnlyOneFits) {
+  begin_with_big_catalogue();
+  SimDisk& disk = world_.host("nm").disk;
+  disk.leave_free(disk.find("/data/catalogue.db")->content.size() * 3 / 2);
+  for (const char* name : {"nm2", "nm3"}) cluster_.start(name, {"--reserve", "0"});
+  world_.run_for(2min);
+  const std::string events = says("EVENTS");
+  EXPECT_THAT(events, HasSubstr("nm2 has everything, and votes"));
+  EXPECT_THAT(events, HasSubstr("nm3 has everything, and votes"));
+  EXPECT_THAT(events, Not(HasSubstr("no room for the copy")));
 }
 
 TEST_F(FullNameNodes, OneWithRoomIsElectedFirst) {
