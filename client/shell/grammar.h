@@ -69,7 +69,7 @@ struct Command {
   // Those of the program that stood among them, as on its command line; and of which words they were.
   std::vector<std::string> program;
   std::vector<size_t> program_words;
-  std::vector<std::string> may_be_comments;  // Arguments that begin with # and are not quoted.
+  std::vector<std::string> may_be_comments;  // Arguments with which a comment may have been begun.
 
   bool has(std::string_view option) const { return value(option).has_value(); }
   // The last one given; empty for a flag.
