@@ -168,6 +168,7 @@ void check_runs(bool rots) {
 TEST(ForcedTurns, RowsTellWhatFilesHoldAndNothingIsLost) { check_runs(false); }
 TEST(ForcedTurns, WithDamageARowTellsWhatItsFileHoldsOrALoss) { check_runs(true); }
 TEST(ForcedTurns, AHintOntoAVersionThatWasSetAsideHoldsNoReturnUp) { check_run(1807, true); }
+TEST(ForcedTurns, ARescueThatWasCutShortGoesOnPastADamagedVersion) { check_run(1863, true); }
 
 }  // namespace
 }  // namespace understudy::sim

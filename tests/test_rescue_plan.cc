@@ -70,6 +70,17 @@ TEST(RescuePlan, WhatWasWrittenBeforeIsOvertaken) {
   EXPECT_EQ(text(plan_rescue({first, record(3, 1, 'w', 22)}, later)), "beside - -");
 }
 
+TEST(RescuePlan, OneThatWasCutShortGoesOnPastWhatGotNoName) {
+  const Records later = {record(2, 1, 'w', 7), record(2, 2, 'w', 9)};
+  auto unreadable = record(1, 2, 'w', 20), copy = record(3, 1, 'w', 7), stand_in = copy;
+  unreadable.set_trimmed(true);
+  *copy.mutable_came_from() = later[0].version();
+  stand_in.set_tag(recovered_tag(later[0].time_us(), {Epoch{2}, 1}));
+  EXPECT_EQ(text(plan_rescue({unreadable, copy}, later)), "bring 3.1 - past 20");
+  EXPECT_EQ(text(plan_rescue({unreadable, stand_in}, later)), "bring 3.1 - past 20");
+  EXPECT_EQ(text(plan_rescue({unreadable, record(3, 1, 'w', 7)}, later)), "beside 3.1 -");
+}
+
 TEST(RescuePlan, ARequestThatBothCarriedOutStopsNothingNewer) {
   const Records later = {record(1, 2, 'w', 6), record(1, 3, 'w', 7), record(3, 1, 'w', 9)};
   const auto own = record(2, 1, 'w', 20), repeated = record(2, 2, 'w', 7);

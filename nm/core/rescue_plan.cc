@@ -93,12 +93,20 @@ RescuePlanner::RescuePlanner(const std::vector<wire::VersionRecord>& target) {
   }
 }
 
+bool RescuePlanner::was_brought(const wire::VersionRecord& change) const {
+  const auto [first, end] = made_by_.equal_range(from_wire(change.request()));
+  return std::any_of(first, end, [&](const auto& same) {
+    const auto [time_us, version] = made_[same.second];
+    return from_wire(change.came_from()) == version || change.tag() == recovered_tag(time_us, version);
+  });
+}
+
 bool RescuePlanner::lets_them_come(const wire::VersionRecord& change) {
   using enum RescuePlan::Onto;
   const RequestId request = from_wire(change.request());
   if (next_ == contents_.size()) return false;
-  // A rescue names what it overtakes first. Else a client has repeated its request here.
-  const bool in_turn = plan_.onto != kOvertaken || named_ == from_wire(plan_.overtaken->version());
+  // A rescue names what it overtakes first, if that can be read. Else a client has repeated its request here.
+  const bool in_turn = plan_.onto != kOvertaken || named_ == from_wire(plan_.overtaken->version()) || was_brought(change);
   if (request && contents_[next_] == request && in_turn) {
     ++next_;
     plan_.onto = kItsParent;

@@ -68,6 +68,7 @@ class RescuePlanner {
   const RescuePlan& plan() const { return plan_; }
 
  private:
+  bool was_brought(const wire::VersionRecord& change) const;  // For one of the target's, by an earlier rescue.
   bool lets_them_come(const wire::VersionRecord& change);
 
   RescuePlan plan_;
