@@ -415,6 +415,7 @@ Task<Result<bool>> HintDelivery::make_way(std::string target, ServerId id, Job j
   const Status aside = co_await aside_.set_aside(target, job.object, job.from, head, {});
   // What the hints go onto is not in an older copy of its folder (NOT_FOUND), or was set aside (CONFLICT). The other files still get theirs.
   if (!aside && aside.error().code != Code::kNotFound && aside.error().code != Code::kConflict) co_return std::unexpected(aside.error());
+  if (aside) CO_RETURN_IF_ERROR(co_await begin_anew(target, id, job));
   co_return true;
 }
 

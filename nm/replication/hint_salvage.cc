@@ -1,5 +1,5 @@
-// Both disks of a pair are lost, and with them the versions that hints go onto. A hint that has its whole
-// content needs none: it begins its file anew, as if retention had taken all before it.
+// The versions that hints go onto are lost: with both disks of a pair, or by damage. A hint that has its
+// whole content needs none: it begins its file anew, as if retention had taken all before it.
 #include <algorithm>
 #include <array>
 
@@ -84,7 +84,6 @@ Task<Status> HintDelivery::salvage_file(std::string target, std::string other, J
   co_return co_await end_jobs(target, std::move(jobs), std::move(ended));
 }
 
-// Onto `job.from`, whatever its parent was.
 Task<Result<HintDelivery::Done>> HintDelivery::bring_first_whole(std::string target, Job job) {
   const Version promised = catalogue_->last_promised(job.target, job.object);
   const std::vector<Hint> hints = catalogue_->hints(job.target, job.object);
@@ -92,22 +91,37 @@ Task<Result<HintDelivery::Done>> HintDelivery::bring_first_whole(std::string tar
     if (hint.version <= job.from) continue;
     if (!hint.sync && (hint.version < promised || places_->reader(hint.name_node) == nullptr)) continue;
     CO_RETURN_IF_ERROR(places_->check_there(hint.name_node));
-    std::vector<Read> read = {{.wanted = {0, hint}}};
-    co_await read_hint(read.data(), /*with_chunks=*/false);
-    auto& record = read[0].record;
-    if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
-    const Pair* pair = catalogue_->half(target).pair;
-    if (!record || !may_be_whole(*record) || pair == nullptr) continue;
-    record->mutable_version()->set_parent_trimmed(true);
-    *record->mutable_version()->mutable_parent() = to_wire(job.from);
-    wire::ApplyRequest request;
-    request.set_epoch(number(pair->epoch));
-    request.set_pair(pair->name);
-    std::vector<Done> done(1);
-    CO_RETURN_IF_ERROR(co_await apply(target, std::move(request), std::move(read), &done, {}));
-    if (done[0].upto || done[0].head || !done[0].refused.empty()) co_return done[0];
+    CO_ASSIGN_OR_RETURN(const Done done, co_await bring_whole(target, hint, job.from));
+    if (done.upto || done.head || !done.refused.empty()) co_return done;
   }
   co_return Done{};
+}
+
+Task<Result<HintDelivery::Done>> HintDelivery::bring_whole(std::string target, Hint hint, Version onto) {
+  std::vector<Read> read = {{.wanted = {0, hint}}};
+  co_await read_hint(read.data(), /*with_chunks=*/false);
+  auto& record = read[0].record;
+  if (!record && record.error().code == Code::kUnavailable) co_return std::unexpected(record.error());
+  const Pair* pair = catalogue_->half(target).pair;
+  if (!record || !may_be_whole(*record) || pair == nullptr) co_return Done{};
+  record->mutable_version()->set_parent_trimmed(true);
+  *record->mutable_version()->mutable_parent() = to_wire(onto);
+  wire::ApplyRequest request;
+  request.set_epoch(number(pair->epoch));
+  request.set_pair(pair->name);
+  std::vector<Done> done(1);
+  CO_RETURN_IF_ERROR(co_await apply(target, std::move(request), std::move(read), &done, {}));
+  co_return done[0];
+}
+
+// Only the first: the job then goes on as if it had come in the usual way, also after a power cut right here.
+Task<Status> HintDelivery::begin_anew(std::string target, ServerId id, Job job) {
+  CO_ASSIGN_OR_RETURN(const Version head, co_await head_at(links_, target, job.object));
+  const std::vector<Hint> first = chain(id, job, 1);
+  if (head >= job.from || first.empty() || places_->reader(first[0].name_node) == nullptr) co_return Status{};
+  CO_ASSIGN_OR_RETURN(const Done done, co_await bring_whole(target, first[0], head));
+  if (!done.refused.empty()) co_return fail(Code::kNoSpace, target + ": " + done.refused);
+  co_return Status{};
 }
 
 }  // namespace understudy
