@@ -46,6 +46,10 @@ for program in nm 'ss --name ss2'; do
 done
 check 'STATUS tells of an address that leads nowhere' until_true 30 status_says 'ss1_backup .*UNREACHABLE'
 check 'and so does an event' until_true 30 bash -c "'$bin/understudy' --data '$cluster' --nm $(address_of nm1) EVENTS | grep 'unreachable: ss1_backup'"
+end_by KILL ss1
+start ss ss1 --name ss1 --nm "$(address_of nm1)" --advertise "$(address_of nm2)"
+check 'also if only its port is wrong' until_true 30 status_says 'ss1  .*UNREACHABLE'
+check 'STATUS says that the halves share a machine' status_says 'pair ss1: .*both halves run on one machine'
 
 # In a network of its own a name has two addresses, and what is sent to the first one vanishes.
 second_address_answers() {

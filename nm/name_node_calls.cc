@@ -435,13 +435,14 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
   CO_RETURN_IF_ERROR(co_await check_newest(server, session->peer.get(), request));
   if (trust_) CO_RETURN_IF_ERROR(trust_->check_key(identity, request.store_id()));
   const Address shown = request.address();
+  const bool advertises = request.advertises();
   request.set_address(reachable_address(shown, session->peer->address(), address_));
   if (request.address() != shown && is_this_machine(host_of(request.address()))) {
     log_warning(server + " listens on " + shown + " and reaches the name node by " + request.address() +
                 ", so clients find it on this machine only; others need its --advertise HOST:PORT");
   }
   CO_ASSIGN_OR_RETURN(auto reply, co_await registration_->take(session->peer, session->number, std::move(request)));
-  address_checks_->registered(server, shown);
+  address_checks_->registered(server, shown, advertises);
   session->server = server;
   vouched_for_ = true;
   vouched_.notify_all();

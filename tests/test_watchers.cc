@@ -227,6 +227,17 @@ TEST_F(Lasting, APairThatGetsNoNewHalfIsToldOnce) {
   EXPECT_EQ(told_after(2min), "at-risk on-both ");
 }
 
+TEST_F(Lasting, RiskEndsWithTheLastFileAndIsToldAnewWithTheNext) {
+  world_.kill(*world_.find_process("ss1_backup"));
+  world_.run_for(1min);
+  perform("REPLACE ss1_backup");
+  EXPECT_EQ(told_after(17min), "at-risk ");
+  perform("DELETE /f");
+  EXPECT_EQ(told_after(1min), "at-risk on-both ");
+  put("/g", "two");
+  EXPECT_EQ(told_after(17min), "at-risk on-both at-risk ");
+}
+
 TEST_F(Lasting, AServerThatStartsAgainAndAgainIsToldOnce) {
   world_.run_for(1min);
   for (int starts = 1; starts < 30; ++starts) {

@@ -265,7 +265,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
       object.time("compared", pair.compared_us()).truth("halves_differ", pair.halves_differ());
       object.count("lost_files", pair.lost_files()).text("lost_disk", pair.lost_disk().server());
       object.time("lost_disk_at", pair.lost_disk().time_us());
-      object.truth("hand_back_waits", pair.hand_back_waits());
+      object.truth("hand_back_waits", pair.hand_back_waits()).truth("on_one_machine", pair.on_one_machine());
       object.truth("retiring", pair.retiring()).count("partitions", pair.partitions());
       pairs.push_back(object);
     }
@@ -330,6 +330,7 @@ void show_status(Shell* shell, const wire::StatusReply& status) {
     if (!pair.relayed().empty()) line += "; through the name node for now: " + pair.relayed();
     if (pair.compared_us() > 0) line += ", halves found equal " + format_time(pair.compared_us());
     if (pair.halves_differ()) line += ", HALVES DIFFER, being settled";
+    if (pair.on_one_machine()) line += "; both halves run on one machine";
     shell->out.line(line);
     if (pair.lost_files() > 0) {
       shell->out.line(fmt::format("  {} lost the newest version with a disk, and {} not written since: EVENTS and INFO name {}",

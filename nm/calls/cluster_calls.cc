@@ -17,6 +17,7 @@
 #include "common/env/side_by_side.h"
 #include "nm/calls/version_doubts.h"
 #include "nm/catalogue/catalogue.h"
+#include "nm/core/machines.h"
 #include "nm/failover/failover_driver.h"
 #include "nm/calls/namespace_calls.h"
 #include "nm/calls/prospects.h"
@@ -106,6 +107,11 @@ wire::MemberStatus ClusterCalls::member_status(const Pair& pair, const Server& s
   return status;
 }
 
+static bool share_machine(const Server* one, const Server* other) {
+  if (one == nullptr || other == nullptr || one->replaced || other->replaced) return false;
+  return !one->machine.empty() && whole_machine(one->machine) == whole_machine(other->machine);
+}
+
 wire::PairStatus ClusterCalls::pair_status(const Pair& pair) {
   wire::PairStatus status;
   status.set_pair(pair.name);
@@ -115,6 +121,7 @@ wire::PairStatus ClusterCalls::pair_status(const Pair& pair) {
   status.set_stale(!status.serving());
   status.set_hand_back_waits(failover_->monitor().hand_back_waits(pair.name));
   if (const Server* preferred = catalogue_->server(pair.preferred)) status.set_preferred(preferred->name);
+  status.set_on_one_machine(share_machine(catalogue_->server(pair.home), catalogue_->server(pair.backup)));
   bool unknown = false;
   for (ServerId id : {pair.home, pair.backup}) {
     const Server* server = catalogue_->server(id);

@@ -15,13 +15,13 @@ constexpr int kAddressTries = 3;
 
 }  // namespace
 
-void AddressChecks::registered(const std::string& server, const Address& shown) {
+void AddressChecks::registered(const std::string& server, const Address& shown, bool typed) {
   const std::shared_ptr<Peer> peer = links_->peer(server);
   const Server* known = catalogue_->server(server);
   if (!peer || known == nullptr) return;
   const Address from = host_of(peer->address());
   const bool other_family = host_of(shown) == "0.0.0.0" && from.starts_with('[');
-  if (host_of(known->address) == from && !known->address.ends_with(":0") && !other_family) return;
+  if (!typed && host_of(known->address) == from && !known->address.ends_with(":0") && !other_family) return;
   tasks_.spawn(check(server, known->address, peer));
 }
 

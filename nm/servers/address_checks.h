@@ -1,5 +1,6 @@
 // Heartbeats and copies use the connection that a storage server made, so they say nothing of the address at
-// which clients look for it. Where that is another host than it comes from, the name node tries it.
+// which clients look for it. Where that was typed, or is another host than it comes from, the name node tries
+// it.
 #pragma once
 
 #include <map>
@@ -20,8 +21,9 @@ class AddressChecks {
   AddressChecks(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links)
       : env_(env), catalogue_(catalogue), proposer_(proposer), links_(links), tasks_(env.executor) {}
 
-  // Of a server that has just registered, and showed that address.
-  void registered(const std::string& server, const Address& shown);
+  // Of a server that has just registered, and showed that address; `typed`: as somebody gave it to the
+  // server.
+  void registered(const std::string& server, const Address& shown, bool typed);
 
  private:
   Task<void> check(std::string server, Address address, std::weak_ptr<Peer> connection);

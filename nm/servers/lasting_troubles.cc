@@ -55,10 +55,15 @@ void LastingTroubles::look_at_pair(const wire::PairStatus& pair, Duration limit,
       why = member.server() + " is not in sync";
     }
   }
-  if (why.empty() || has_own_event || catalogue_->pair(name)->files == 0) {
+  const bool is_empty = catalogue_->pair(name)->files == 0;
+  if (why.empty() || has_own_event || is_empty) {
     at_risk_since_.erase(name);
-    if (why.empty() && !has_own_event && troubles_->is_at_risk(name))
+    if (!troubles_->is_at_risk(name)) return;
+    if (why.empty() && !has_own_event) {
       add_event(told, "on-both", name, "", "the files of pair " + name + " are on both machines again");
+    } else if (is_empty) {
+      add_event(told, "on-both", name, "", "pair " + name + " has no files any more");
+    }
     return;
   }
   const Instant now = env_.clock.now();

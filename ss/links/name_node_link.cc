@@ -324,6 +324,7 @@ wire::RegisterRequest NameNodeLink::registration() {
   request.set_store_id(state_->store->store_id());
   request.set_incarnation(incarnation_);
   request.set_address(address_);
+  request.set_advertises(!state_->options.advertise.empty());
   request.set_machine(self.machine);
   request.set_pid(self.pid);
   request.set_pid_start_time(self.start_time);
