@@ -35,12 +35,13 @@ class NoticePlan {
   };
 
   static bool matters(std::string_view kind) {
-    constexpr std::array<std::string_view, 30> kKinds = {
+    constexpr std::array<std::string_view, 31> kKinds = {
         "failed",         "promoted",       "in-sync",       "set-back",   "refused",     "disk-full",
         "disk-has-room",  "damaged",        "lost",          "lost-disk",  "behind",      "divergent",
         "certificate",    "expired",        "restored",      "rebuilt",    "password",    "halves-differ",
         "name-node-away", "name-node-back", "line-broken",   "disk-hangs", "unreachable", "retired",
-        "no-leader",      "leader-back",    "still-stopped", "at-risk",    "on-both",     "restarts"};
+        "no-leader",      "leader-back",    "still-stopped", "at-risk",    "on-both",     "restarts",
+        "upkeep-fails"};
     return std::ranges::find(kKinds, kind) != kKinds.end();
   }
 

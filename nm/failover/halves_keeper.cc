@@ -24,7 +24,7 @@ constexpr Duration kLookEvery = 1s;
 constexpr Duration kComparedFirstWithin = 10min;  // A name node may never lead for a whole interval.
 
 // What storage servers may tell of themselves.
-constexpr std::string_view kReported[] = {"repaired", "damaged", "compacted", "disk-full", "disk-has-room", "disk-hangs"};
+constexpr std::string_view kReported[] = {"repaired", "damaged", "compacted", "disk-full", "disk-has-room", "disk-hangs", "upkeep-fails"};
 
 wire::Command halves_differ(const std::string& pair, const std::string& half, const std::string& how) {
   wire::Command command;

@@ -6,6 +6,7 @@
 #include "common/base/log.h"
 #include "common/env/aside.h"
 #include "ss/store/compressible.h"
+#include "ss/store/upkeep.h"
 
 namespace understudy {
 namespace {
@@ -68,17 +69,20 @@ Task<Result<std::vector<SegmentFacts>>> Compactor::segment_facts() {
 
 Task<void> Compactor::keep() {
   Duration after_no_room = kCompactEvery;  // Whoever took it may have given it back a moment later.
+  Upkeep upkeep(&core_, "compaction", "no space is given back");
   while (!core_.failure()) {
     auto sleep = sleep_for(env_, std::clamp<Duration>(kRestAfterLook * look_took_, kCompactEvery, kRestMax));
     co_await sleep;
     if (core_.failure()) co_return;
     auto compacted = co_await compact_one();
     tell();
-    if (compacted) after_no_room = kCompactEvery;
-    if (compacted) continue;
+    if (compacted) {
+      after_no_room = kCompactEvery;
+      upkeep.went_on();
+      continue;
+    }
     after_no_room = std::min(2 * after_no_room, kAfterFailure);
-    // Nothing was lost or changed; a damaged segment is named by whoever checks it.
-    log_warning("compaction: " + compacted.error().to_string());
+    upkeep.failed(compacted.error());  // Nothing was lost or changed.
     auto pause = sleep_for(env_, compacted.error().code == Code::kNoSpace ? after_no_room : kAfterFailure);
     co_await pause;
   }
@@ -169,6 +173,7 @@ Task<Status> Compactor::compact_one() {
       if (packed.error().code != Code::kCorrupt) co_return packed;
       log_warning("compaction leaves a segment alone for now: " + packed.error().to_string());
       leave_alone(part.base);
+      met_damage(part.base);
     }
   }
 }

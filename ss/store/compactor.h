@@ -4,6 +4,7 @@
 // has to know.
 #pragma once
 
+#include <functional>
 #include <map>
 
 #include "ss/core/compaction.h"
@@ -17,6 +18,8 @@ class Compactor {
 
   // Packs what is worth it; runs until destroyed.
   Task<void> keep();
+  // Called for a segment that could not be packed because it is damaged.
+  std::function<void(Lsn base)> met_damage;
   // For some minutes.
   void leave_alone(Lsn base);
   // Something damaged was repaired: a segment that was left alone for it may be packed now.

@@ -43,6 +43,7 @@ StoreEngine::StoreEngine(Env& env, FileStoreOptions options)
   };
   core_.may_be_owed = std::bind_front(&EmptyVersions::may_be_owed, &empty_versions_);
   core_.list_came = std::bind_front(&Trimmer::note_list, &trimmer_);
+  compactor_.met_damage = std::bind_front(&Repair::look_through_soon, &repair_);
 }
 
 StoreEngine::~StoreEngine() = default;

@@ -573,6 +573,8 @@ Task<void> Repair::mend_frame(Lsn base) {
     if (note_unreadable(base)) co_await look_through(base);
     co_return;
   }
+  if (mended) unframed_.erase(base);
+  if (!mended && !unframed_.insert(base).second) co_return;
   wire::Event event;
   event.set_kind(mended ? "repaired" : "damaged");
   event.set_text(fmt::format(

@@ -61,6 +61,7 @@ class Repair final : public Mender {
   bool opens(Lsn base);
   // Reads a segment at once: where the disk lost a block it may have lost more.
   Task<void> look_through(Lsn base);
+  void look_through_soon(Lsn in_segment);
   // A chunk's bytes may have been wrong before they got their checksum.
   Task<bool> is_sound(LogRecord record);
 
@@ -106,7 +107,6 @@ class Repair final : public Mender {
   Task<void> before_refusal(Lsn from, Lsn to);
   Task<void> mend_now(Lsn from, Lsn to);
   void mend_soon(Lsn from, Lsn to);
-  void look_through_soon(Lsn in_segment);
   Task<void> try_again(bool only_untried);
   void keep_as_damaged(const Attempt& repair);
   Task<Status> mend(std::vector<Attempt>* repairs);
@@ -133,7 +133,8 @@ class Repair final : public Mender {
   Notifier more_suspected_;
   // Segments of which the disk could not read a part. They are mended as a whole, and tried once a minute.
   std::map<Lsn, Instant> unreadable_since_;
-  std::set<Lsn> unopened_;     // Segments whose files could not be opened when that was last tried.
+  std::set<Lsn> unopened_;  // Segments whose files could not be opened when that was last tried.
+  std::set<Lsn> unframed_;  // Those of which an event has told that their frames could not be written anew.
   bool unknown_said_ = false;  // What small records say was said again, for what the index was never told.
   uint64_t repaired_ = 0;
 };

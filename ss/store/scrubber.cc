@@ -11,6 +11,7 @@
 #include "common/env/env_util.h"
 #include "common/segment_log/log_reader.h"
 #include "ss/store/number_lines.h"
+#include "ss/store/upkeep.h"
 
 namespace understudy {
 namespace {
@@ -151,12 +152,15 @@ Task<void> Scrubber::until_due(Duration interval, bool since_start) {
 }
 
 Task<void> Scrubber::keep_scrubbing(ScrubOptions options) {
+  Upkeep upkeep(&core_, "scrubbing", "damage may go unseen");
   for (bool first = true; !core_.failure(); first = false) {
     // A pass that was begun goes on at once.
     if (scrub_position_ == kNoLsn) co_await until_due(options.interval, first);
+    const Lsn began_at = scrub_position_;
     auto passed = co_await scrub_pass(options);
+    if (passed || scrub_position_ > began_at) upkeep.went_on();
     if (!passed) {
-      log_warning("the scrubber was stopped: " + passed.error().to_string());
+      upkeep.failed(passed.error());
       auto sleep = sleep_for(env_, kTryAgain);
       co_await sleep;
     }
@@ -219,6 +223,11 @@ Task<Status> Scrubber::scrub_segment(Lsn base, Lsn upto, Pace* pace) {
   if (!opened && opened.error().code == Code::kCorrupt && core_.log().is_packed(base)) {
     co_await repair_.mend_frame(base);
     opened = co_await core_.log().open_segment(base, scrub_position_, upto);
+  }
+  if (!opened && opened.error().code == Code::kCorrupt) {
+    // Its frame counts as damaged, and must not keep the rest of the disk from being verified.
+    co_await repair_.look_through(base);
+    co_return Status{};
   }
   // Compaction may have taken it meanwhile.
   if (!opened && opened.error().code == Code::kNotFound) co_return Status{};

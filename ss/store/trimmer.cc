@@ -7,6 +7,7 @@
 #include "common/base/log.h"
 #include "common/env/aside.h"
 #include "ss/core/purge.h"
+#include "ss/store/upkeep.h"
 
 namespace understudy {
 namespace {
@@ -90,6 +91,7 @@ Task<void> Trimmer::keep() {
   started_ = env_.clock.now();
   end_at_start_ = core_.log().durable_end();
   chunk_freer_.keep_unfinished();
+  Upkeep upkeep(&core_, "retention", "older versions and deleted files stay");
   while (!core_.failure()) {
     if (!behind) {
       auto sleep = sleep_for(env_, kTrimEvery);
@@ -110,9 +112,8 @@ Task<void> Trimmer::keep() {
       if (!stepped) more = std::unexpected(std::move(stepped).error());
     }
     behind = more && *more;
-    if (!more && more.error().code != Code::kNoSpace && more.error().code != Code::kUnavailable) {
-      log_warning("looking for what retention takes: " + more.error().to_string());
-    }
+    if (more && next) upkeep.went_on();
+    if (!more && more.error().code != Code::kNoSpace && more.error().code != Code::kUnavailable) upkeep.failed(more.error());
   }
 }
 
