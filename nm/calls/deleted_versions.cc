@@ -135,13 +135,21 @@ wire::Event lost_event(const LostDeleted& lost, const std::string& server) {
   return event;
 }
 
+static std::string older_note(Version last, const std::string& where) {
+  return fmt::format("this is an older content: its last version, {}, {}", last.to_string(), where);
+}
+
+OlderContent older_than_damaged(Version last, const std::string& half, bool may_pass) {
+  if (may_pass) return {older_note(last, "is on " + half + ", whose disk cannot read now")};
+  return {older_note(last, "is damaged on " + half + " (see EVENTS)"), last};
+}
+
 Task<OlderContent> older_content(ServerLinks* links, std::string acting, std::string other, DeletedFile file,
                                  Version tombstone) {
   const Version last = last_version(file, tombstone);
   if (!last) co_return OlderContent{};
   const auto note = [last](const std::string& where, Version lost = {}) {
-    return OlderContent{
-        fmt::format("this is an older content: its last version, {}, {}", last.to_string(), where), lost};
+    return OlderContent{older_note(last, where), lost};
   };
   const auto here = co_await ask_half(links, acting, file.id);
   if (!here) co_return OlderContent{};

@@ -41,6 +41,8 @@ struct OlderContent {
 // `other` is the half beside `acting`, if that has a disk.
 Task<OlderContent> older_content(ServerLinks* links, std::string acting, std::string other, DeletedFile file,
                                  Version tombstone);
+// If only `half` has the last one, and cannot read it.
+OlderContent older_than_damaged(Version last, const std::string& half, bool may_pass);
 
 // The file has come back as version `back`. A lost version marks it until it is written. One that is away
 // gets a job, like any that the acting primary lacks.

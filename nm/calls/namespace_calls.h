@@ -44,6 +44,7 @@ class Capabilities;
 class FailoverDriver;
 class Peer;
 struct Node;
+struct OlderContent;
 struct Pair;
 
 // Files that a request is busy with; housekeeping leaves them to it.
@@ -132,9 +133,9 @@ class NamespaceCalls {
   Task<Result<wire::ChangeReply>> end_undelete(uint64_t object_id, Version deleted, wire::RequestNumber request,
                                                std::string user, Instant end, bool sync = false);
   // What brings it back at the acting primary. NOT_FOUND: nobody has its content. With `stays_deleted` set nothing was
-  // changed: who may have the content is away (CONFLICT), or the disk is full (NO_SPACE).
+  // changed: who may have the content is away (CONFLICT), or the disk is full (NO_SPACE). `older` is set if it finds the last content damaged.
   Task<Result<wire::VersionReply>> bring_back(Node node, std::string acting, std::string other,
-                                              wire::UndeleteFileRequest ask, bool* stays_deleted);
+                                              wire::UndeleteFileRequest ask, bool* stays_deleted, OlderContent* older);
   bool is_sync(const wire::UndeleteRequest& request);
   std::string no_second_copy(const std::string& path, const std::string& owner);
   Task<bool> keep_deleted();

@@ -226,8 +226,9 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
       ask.set_durability(sync ? wire::DURABILITY_SYNC : place_of(*node).durability());
       bool stays_deleted = false;
       auto bringing = second_copy_unknown ? call_server<wire::VersionReply>(links_, acting->name, wire::UNDELETE_FILE, ask)
-                             : bring_back(*node, acting->name, may_have, ask, &stays_deleted);
+                             : bring_back(*node, acting->name, may_have, ask, &stays_deleted, &older);
       auto version = co_await bringing;
+      reply.set_text(older.note);
       if (version) {
         *reply.mutable_version() = version->version();
         reply.set_durability(version->durability());
@@ -292,9 +293,10 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::end_undelete(uint64_t object_id,
 
 // Each half may have what the other one lacks, if the one that deleted it failed right then.
 Task<Result<wire::VersionReply>> NamespaceCalls::bring_back(Node node, std::string acting, std::string other,
-                                                            wire::UndeleteFileRequest ask, bool* stays_deleted) {
+                                                            wire::UndeleteFileRequest ask, bool* stays_deleted, OlderContent* older) {
   Rescue rescue(&env_.executor, other, catalogue_, proposer_, links_, [this](const std::string& name) { return failover_->worker(name); });
   auto found = co_await rescue.find_deleted(acting, node.id, node.announced);
+  if (found && found->damaged) *older = older_than_damaged(found->damaged, other, found->may_pass);
   if (found && found->version) co_return co_await rescue.undelete(acting, *std::move(found), std::move(ask));
   const bool asked_for = ask.request().client() != 0;  // Else a return that was begun goes on, and waits for room.
   auto version = co_await call_server<wire::VersionReply>(links_, acting, wire::UNDELETE_FILE, ask);

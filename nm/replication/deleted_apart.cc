@@ -19,8 +19,11 @@ Task<Result<VersionRecords>> deleted_apart(Catalogue* catalogue, ServerLinks* li
     acting.deleted = own.deleted = false;
     const HalvesPlan plan = compare_halves(acting, own);
     if (!plan.set_aside || !catalogue->deleted_node(FileId{id})) continue;
-    HeaderPages line(links, other, FileId{id}, plan.keep, own.head);
+    HeaderPages line(links, other, FileId{id}, plan.keep, own.head), with_damaged = line;
+    with_damaged.list_damaged();
     auto headers = co_await line.all();
+    if (!headers && headers.error().code == Code::kCorrupt && !disk_cannot_read(headers.error()))
+      headers = co_await with_damaged.all();
     if (!headers && (headers.error().code == Code::kUnavailable || disk_cannot_read(headers.error())))
       co_return std::unexpected(headers.error());
     if (!headers) {

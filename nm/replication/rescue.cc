@@ -4,6 +4,7 @@
 #include <set>
 #include <utility>
 
+#include "common/base/disk_cannot_read.h"
 #include "common/base/log.h"
 #include "common/base/recovered.h"
 #include "common/wire/chunk_carrier.h"
@@ -453,6 +454,24 @@ static Task<Result<Version>> newer_beside(ServerLinks* links, std::string server
   co_return Version{};
 }
 
+struct NewestContent {
+  Version version;
+  bool damaged = false;
+  bool may_pass = false;
+};
+
+// A damaged record before it does not hide it.
+static Task<Result<NewestContent>> newest_despite_damage(HeaderPages line) {
+  const auto whole = co_await newest_content(line);
+  if (whole) co_return NewestContent{*whole};
+  if (whole.error().code != Code::kCorrupt) co_return std::unexpected(whole.error());
+  line.list_damaged();
+  CO_ASSIGN_OR_RETURN(const Version readable, co_await newest_content(line));
+  if (readable) co_return NewestContent{readable};
+  CO_ASSIGN_OR_RETURN(const Version newest, co_await newest_content(line, OldContents::kEvenGone));
+  co_return NewestContent{newest, true, disk_cannot_read(whole.error())};
+}
+
 Task<Result<Rescue::Deleted>> Rescue::find_deleted(std::string source, FileId file, Version deleted) {
   wire::MemberStatRequest ask;
   ask.set_file_id(number(file));
@@ -477,9 +496,14 @@ Task<Result<Rescue::Deleted>> Rescue::find_deleted(std::string source, FileId fi
   if (!plan.set_aside) co_return found;
   const HeaderPages at_target(links_, target_, file, plan.keep, other.head);
   const HeaderPages at_source(links_, source, file, plan.keep, plan.job ? own.head : plan.keep);
-  CO_ASSIGN_OR_RETURN(const Version content, co_await newest_content(at_target));
-  CO_ASSIGN_OR_RETURN(const Version changed, co_await newest_content(at_source));
-  if (content > std::max({plan.keep, changed, beside_line})) found.from = target_, found.version = content;
+  CO_ASSIGN_OR_RETURN(const NewestContent content, co_await newest_despite_damage(at_target));
+  CO_ASSIGN_OR_RETURN(const NewestContent changed, co_await newest_despite_damage(at_source));
+  if (content.version <= std::max({plan.keep, changed.version, beside_line})) co_return found;
+  if (content.damaged) {
+    found.damaged = content.version, found.may_pass = content.may_pass;
+  } else {
+    found.from = target_, found.version = content.version;
+  }
   co_return found;
 }
 

@@ -65,6 +65,8 @@ class Rescue {
     Version version;     // None: nothing, `source` brings it back itself.
     Version head;        // Of `source`; none: it has nothing of the file.
     bool asked = false;  // Whether the target has told what it has.
+    Version damaged;     // A newer content than what comes back, which only the target has, and cannot read.
+    bool may_pass = false;  // Its disk reads nothing just now.
   };
   Task<Result<Deleted>> find_deleted(std::string source, FileId file, Version deleted);
   // Brings that to `source` as the version that answers the UNDELETE. CONFLICT, EXISTS: another one came first.
