@@ -118,6 +118,7 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
   const bool is_last = other == nullptr || other->replaced;
   const bool unfilled = has_files && !is_last && !catalogue_->contents_known(other->id);
   const bool uncounted = unfilled && !failover_->worker(other_name)->is_compared();
+  const bool is_hinted = uncounted && catalogue_->hint_totals(other->id).hints > 0;
   const uint64_t files = has_files ? pair->files - std::min(pair->files, lacks.wholly_hinted) : 0;
   // What a damaged half waits for has no jobs yet.
   const uint64_t awaited = other == nullptr ? 0 : failover_->damaged_halves().files_awaited(*other);
@@ -242,9 +243,9 @@ Task<Result<wire::ChangeReply>> ClusterCalls::replace(wire::ReplaceRequest reque
         counted(known, "file"), outcome->pair());
   } else if (uncounted && files > 0) {
     text = fmt::format(
-        "what {} lacks of {} is lost with its earlier disk: EVENTS and INFO name them after PROMOTE {} "
+        "what {} lacks of {}{} is lost with its earlier disk: EVENTS and INFO name them after PROMOTE {} "
         "--force",
-        other_name, counted(files, "file"), outcome->pair());
+        other_name, counted(files, "file"), is_hinted ? ", and no hint has," : "", outcome->pair());
   } else if (known > 0) {
     // Hints may have what a damaged half waits for.
     text = fmt::format("the newest version of {} {} lost with its earlier disk: EVENTS and INFO name them",

@@ -143,10 +143,12 @@ class CatalogueRebuild {
   void merge_members();
   bool may_have_acted(const Server& absent);
   void choose_acting(Pair& pair);
+  Version listed_head(const std::string& server, FileId file);
   std::vector<Job> lacking_alone(const Member& acting);
   void take_keys();
   bool is_filled_by_acting(const Server& server);
   bool keeps_hints(const Server& server);
+  void drop_outdated_hints(const Server& server);
   void end_copy();
 
   // merge_deleted.cc

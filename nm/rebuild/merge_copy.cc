@@ -213,6 +213,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
 void CatalogueRebuild::note_if_lost(const Node& file, PairId pair) {
   if (!summary_.absent.empty() || file.state != NodeState::kLive || store_->lost.contains(file.id)) return;
   for (const auto& [id, server] : store_->servers) {
+    if (server.pair != pair) continue;
     // Without a promise the acting primary does not wait for them: it gets them only by a later comparison.
     const bool come_first = !is_filled_by_acting(server) || store_->hint_totals[id].sync_hints > 0;
     if (come_first && keeps_hints(server) && !store_->hints(id, file.id, file.announced, {}, 1).empty())

@@ -84,8 +84,10 @@ void CatalogueRebuild::merge_members() {
   for (auto& [id, pair] : store_->pairs) choose_acting(pair);
 }
 
-// Since the copy was made. Only its partner can tell that no epoch has begun.
+// Since a copy was made it always may: its partner would not have heard of that, being dead or cut off. A
+// catalogue that only takes in a late server knows of all epochs but those which that server tells of.
 bool CatalogueRebuild::may_have_acted(const Server& absent) {
+  if (store_->is_copy || summary_.was_older) return true;
   const Pair& pair = store_->pairs[absent.pair];
   const auto other = store_->servers.find(pair.other_half(absent.id));
   const auto partner = other == store_->servers.end() ? members_.end() : members_.find(other->second.name);
@@ -108,19 +110,25 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   auto other = store_->servers.find(pair.other_half(best->id));
   const bool other_exists = other != store_->servers.end() && !other->second.store_id.empty();
   const bool other_here = other_exists && members_.contains(other->second.name);
-  // Promised versions may be in hints alone, and end_copy() may drop the hints of a pair that has an acting
-  // primary.
+  // Nothing has happened since the copy was made: what it says of them still holds.
+  const bool newest = summary_.late.empty() && summary_.absent.empty();
+  // If nobody here has served the last epoch, promised versions may be in hints alone. A half gets those
+  // before it acts, not afterwards.
   const bool other_is_lost = other != store_->servers.end() &&
                              (!other_exists || (other_here && members_[other->second.name].request.empty()));
-  if (other_is_lost && store_->hint_totals[best->id].sync_hints > 0 &&
+  if ((other_is_lost || (other_here && !newest)) && store_->hint_totals[best->id].sync_hints > 0 &&
       Epoch{best->request.epoch()} < pair.epoch) {
     pair.acting = kNoServer;
     first.in_sync = false;
+    if (!other_is_lost) {
+      other->second.in_sync = false;
+      store_->set_unfilled(other->first, true);  // It is an old copy.
+    }
     return;
   }
-  // Nothing has happened since the copy was made: what it says of them still holds.
-  const bool newest = summary_.late.empty() && summary_.absent.empty();
-  const bool in_doubt = other_exists && !other_here && !best->request.serving();
+  // One that hung or was cut off still holds an epoch that is over.
+  const bool superseded = Epoch{best->request.epoch()} < pair.epoch && pair.acting != best->id;
+  const bool in_doubt = other_exists && !other_here && (!best->request.serving() || superseded);
   pair.epoch = std::max(pair.epoch, Epoch{best->request.epoch()});
   pair.objects_before = store_->cluster.next_object;
   if (newest && pair.acting != kNoServer) {
@@ -140,21 +148,23 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   store_->set_unfilled(other->first, true);
 }
 
+Version CatalogueRebuild::listed_head(const std::string& server, FileId file) {
+  auto row = scratch_->statement("SELECT content FROM seen WHERE id = ?1 AND server = ?2");
+  row.bind(number(file)).bind_text(server);
+  wire::ListedObject object;
+  if (row.step().value_or(false)) (void)object.ParseFromString(Bytes(row.column_bytes(0)));
+  return from_wire(object.head());
+}
+
 // The jobs which tell that only its partner has a version. Those of a late one may be long done.
 std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
-  auto listed_head = [&](FileId file) {
-    auto row = scratch_->statement("SELECT content FROM seen WHERE id = ?1 AND server = ?2");
-    row.bind(number(file)).bind_text(acting.request.server());
-    wire::ListedObject object;
-    if (row.step().value_or(false)) (void)object.ParseFromString(Bytes(row.column_bytes(0)));
-    return from_wire(object.head());
-  };
   std::vector<Job> kept;
   for (auto page = store_->jobs(acting.id, 0, kJobsReadAtOnce); !page.empty();
        page = store_->jobs(acting.id, page.back().sequence, kJobsReadAtOnce)) {
     for (const Job& job : page) {
       const auto node = job.to && job.kind != JobKind::kDelete ? store_->node(job.object) : std::nullopt;
-      if (node && node->pair == acting.pair && (!acting.late || listed_head(job.object) < job.to))
+      if (node && node->pair == acting.pair &&
+          (!acting.late || listed_head(acting.request.server(), job.object) < job.to))
         kept.push_back(job);
     }
   }
@@ -183,13 +193,27 @@ bool CatalogueRebuild::is_filled_by_acting(const Server& server) {
 }
 
 // What the copy keeps for a half may be all that there is: the acting primary may be away, an old copy, or
-// have damage that nobody knows of yet. But the hints of an outdated catalogue may be of files that have
-// moved since.
+// have damage that nobody knows of yet.
 bool CatalogueRebuild::keeps_hints(const Server& server) {
   if (!is_filled_by_acting(server)) return true;
-  if (summary_.was_older || !summary_.late.empty()) return false;
   const Server& acting = store_->servers[store_->pairs[server.pair].acting];
   return store_->hint_totals[server.id].sync_hints > 0 || !whole_.contains(acting.name);
+}
+
+// Where servers know more than the catalogue, a file may have moved or gone since, or the half has it by now.
+void CatalogueRebuild::drop_outdated_hints(const Server& server) {
+  for (auto page = store_->jobs(server.id, 0, kJobsReadAtOnce); !page.empty();
+       page = store_->jobs(server.id, page.back().sequence, kJobsReadAtOnce)) {
+    for (const Job& job : page) {
+      const std::vector<Hint> hints = store_->hints(server.id, job.object);
+      if (hints.empty()) continue;
+      const auto node =
+          job.kind == JobKind::kDelete ? store_->deleted_node(job.object) : store_->node(job.object);
+      if (node && node->pair == server.pair && listed_head(server.name, job.object) < hints.back().version)
+        continue;
+      for (const Hint& hint : hints) store_->erase_hint(hint);
+    }
+  }
 }
 
 // What the copy must not bring back to life.
@@ -200,7 +224,10 @@ void CatalogueRebuild::end_copy() {
     const bool alone = is_filled_by_acting(server) && store_->pairs[server.pair].acting == id &&
                        partner != store_->servers.end() && !members_.contains(partner->second.name);
     const std::vector<Job> lacking = alone ? lacking_alone(members_[server.name]) : std::vector<Job>();
-    store_->forget_jobs(id, /*hints_too=*/!keeps_hints(server));
+    const bool keeps = keeps_hints(server);
+    if (keeps && is_filled_by_acting(server) && (summary_.was_older || !summary_.late.empty()))
+      drop_outdated_hints(server);
+    store_->forget_jobs(id, /*hints_too=*/!keeps);
     for (const Job& job : lacking) store_->put_job(std::nullopt, job);
   }
   queue_unequal_tombstones();
