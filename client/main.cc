@@ -21,12 +21,14 @@
 #include "client/terminal/console.h"
 #include "client/terminal/line_editor.h"
 #include "client/terminal/terminal_modes.h"
+#include "common/base/settings_text.h"
 #include "common/base/sha256_lanes.h"
 #include "common/base/amounts.h"
 #include "common/base/letters.h"
 #include "common/base/log.h"
 #include "common/base/version.h"
 #include "common/uv/ending_signal.h"
+#include "common/uv/typed_path.h"
 #include "common/uv/uv_runtime.h"
 
 namespace understudy::client {
@@ -120,6 +122,7 @@ Task<void> run_client(UvRuntime* runtime, ClientNet* net, ClientOptions options,
   session_options.sync = options.sync;
   Session session(env, session_options);
   Shell shell(env, &session, out);
+  shell.typed_path = typed_path;
   if (const char* folder = std::getenv("TMPDIR"); folder && *folder) shell.spool_folder = folder;
   const bool interactive = options.command.empty() && isatty(0);
   bool ending = false;
@@ -180,6 +183,10 @@ int run_up(const ClientOptions& options, Output& out) {
     (void)wait_for_cluster(options, *up, name_nodes, {up->data, started, std::nullopt});  // What is still wrong in the end is told then.
   });
   if (!cluster) return fail_with(out, cluster.error());
+  for (const auto& [name, value] : up->name_node_options) {
+    const std::string words = name == "--retain-age" || name == "--retain-deleted" ? surprising_time(name, value) : "";
+    if (!words.empty()) out.urgent_note("note: " + words);
+  }
   if (!cluster->not_taken.empty()) {
     out.note("note: nm1 runs already; " + cluster->not_taken + " counts only when given at its start: understudy down, then up");
   }
@@ -206,7 +213,8 @@ int run_down(const ClientOptions& options, Output& out) {
       return fail_with(out, {Code::kInvalid, use_of("down")}, true);
     }
     if (words[i] == "--data") {
-      data = words[i + 1];
+      if (words[i + 1].empty()) return fail_with(out, {Code::kInvalid, kEmptyData}, true);
+      data = typed_path(words[i + 1]);
       continue;
     }
     auto time = parse_time(words[i + 1]);
@@ -233,7 +241,7 @@ Result<std::string> find_name_nodes(ClientOptions& options) {
   if (!options.name_nodes.empty()) return options.data;
   const char* variable = std::getenv("UNDERSTUDY_NM");
   if (options.data.empty() && variable && *variable) {
-    options.name_nodes = split_addresses(variable);
+    options.name_nodes = split_list(variable);
     if (!options.name_nodes.empty()) return "";
   }
   const bool named = !options.data.empty();
@@ -258,6 +266,8 @@ int run(const std::vector<std::string>& arguments) {
     return fail_with(out, parsed.error().error, parsed.error().usage);
   }
   ClientOptions options = *std::move(parsed);
+  options.data = typed_path(options.data);
+  options.ca = typed_path(options.ca);
   Output out(options.json, options.quiet);
   (void)log_open({.level = LogLevel::kOff});  // Standard error cannot fail to open.
   if (options.help || options.version) {

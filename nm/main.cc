@@ -14,6 +14,7 @@
 
 #include "common/base/amounts.h"
 #include "common/base/host_port.h"
+#include "common/base/settings_text.h"
 #include "common/base/version.h"
 #include "common/cli/allocator.h"
 #include "common/cli/amount_options.h"
@@ -26,6 +27,7 @@
 #include "common/uv/copied_folder.h"
 #include "common/uv/server_process.h"
 #include "common/uv/service.h"
+#include "common/uv/typed_path.h"
 #include "common/uv/uv_runtime.h"
 #include "common/wire/audit.h"
 #include "common/wire/request_metrics.h"
@@ -64,17 +66,6 @@ struct Flags : ServerFlags {
   std::string session_life = "12h", capability_life = "60s", key_life = "24h";
 };
 
-// "a,b" as names.
-std::vector<std::string> names_of(std::string_view text) {
-  std::vector<std::string> names;
-  for (size_t at = 0; at <= text.size();) {
-    size_t comma = std::min(text.find(',', at), text.size());
-    if (comma > at) names.emplace_back(text.substr(at, comma - at));
-    at = comma + 1;
-  }
-  return names;
-}
-
 // `all`: what stands for no limit.
 Result<std::chrono::milliseconds> retention_time(const std::string& option, const std::string& text, int64_t all) {
   if (text == "all") return std::chrono::milliseconds(all);
@@ -102,8 +93,8 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   ASSIGN_OR_RETURN(options.scrub.interval, parse_time("--scrub-interval", flags.scrub_interval));
   if (options.scrub.interval < std::chrono::seconds(1)) return fail(Code::kInvalid, "--scrub-interval is 1s or more");
   options.scrub.bytes_per_second = flags.scrub_rate;
-  options.rebuild_from = names_of(flags.rebuild_from);
-  options.rebuild_without = names_of(flags.rebuild_without);
+  options.rebuild_from = split_list(flags.rebuild_from);
+  options.rebuild_without = split_list(flags.rebuild_without);
   if (options.rebuild_from.empty() && !options.rebuild_without.empty()) {
     return fail(Code::kInvalid, "--rebuild-without goes with --rebuild-from-servers");
   }
@@ -146,7 +137,7 @@ Status check(const Flags& flags, NameNodeOptions& options) {
   options.clients_max = share_descriptors().clients;
   options.listen = flags.listen;
   ASSIGN_OR_RETURN(options.advertise, parse_advertise(flags.advertise));
-  options.join = names_of(flags.join);
+  options.join = split_list(flags.join);
   options.join_token_file = flags.join_token;
   options.alone = flags.alone;
   options.reserve_bytes = flags.reserve_bytes;
@@ -206,6 +197,9 @@ Task<void> serve(UvRuntime* runtime, NameNodeOptions options, Flags flags, Statu
   RequestMetrics requests(audit ? &*audit : nullptr);
   node.set_observer(&requests);
   if (!flags.insecure.empty()) log_warning(kInsecureWarning);
+  for (const std::string& words : {surprising_time("--retain-age", flags.retain_age), surprising_time("--retain-deleted", flags.retain_deleted)}) {
+    if (!words.empty()) log_warning(words);
+  }
   runtime->at_signal(SIGHUP, [lines = audit_file.get()] {
     log_open_anew();
     if (lines) lines->open_anew();
@@ -274,10 +268,11 @@ int run(int argc, char** argv) {
   app.set_version_flag("--version", std::string(kProgram) + " " + kVersion);
   add_config_option(app);
   add_manual_option(app, kProgram);
-  app.add_option("--data", flags.data, "Data folder")->required();
+  app.add_option("--data", flags.data, "Data folder")->required()->transform(typed_path);
   app.add_option("--listen", flags.listen, "Address to listen on; port 0 lets the kernel choose");
   app.add_option("--join", flags.join, "HOST:PORT[,HOST:PORT...] of name nodes that are there: this one joins them, or looks for them there");
-  app.add_option("--join-token", flags.join_token, "A file with what lets it join: a copy of name-node-token in a name node's data folder");
+  app.add_option("--join-token", flags.join_token, "A file with what lets it join: a copy of name-node-token in a name node's data folder")
+      ->transform(typed_path);
   app.add_option("--advertise", flags.advertise, "HOST[:PORT] at which the others reach this name node, where that is not --listen");
   app.add_flag("--alone", flags.alone, "All other name nodes are lost for good: go on without them; what only they had is lost with them");
   app.add_option("--id", flags.id, "")->transform(as_count())->group("");  // Of before: there was one name node only.

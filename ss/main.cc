@@ -12,6 +12,7 @@
 #include "common/base/amounts.h"
 #include "common/base/host_port.h"
 #include "common/base/log.h"
+#include "common/base/settings_text.h"
 #include "common/base/sha256_lanes.h"
 #include "common/base/version.h"
 #include "common/cli/allocator.h"
@@ -23,6 +24,7 @@
 #include "common/tls/tls_net.h"
 #include "common/uv/copied_folder.h"
 #include "common/uv/server_process.h"
+#include "common/uv/typed_path.h"
 #include "common/uv/uv_runtime.h"
 #include "common/wire/audit.h"
 #include "common/wire/request_metrics.h"
@@ -182,7 +184,7 @@ int run_main(int argc, char** argv) {
   add_config_option(app);
   add_manual_option(app, kProgram);
   app.add_option("--name", server.name, "This server: ss1, or ss1_backup for its backup");
-  app.add_option("--data", server.folder, "The data folder; made if missing")->required();
+  app.add_option("--data", server.folder, "The data folder; made if missing")->required()->transform(typed_path);
   app.add_option("--nm", name_nodes, "Name nodes: HOST:PORT[,HOST:PORT...]");
   app.add_option("--listen", server.listen, "Where clients connect; port 0: the kernel chooses")
       ->capture_default_str();
@@ -200,7 +202,8 @@ int run_main(int argc, char** argv) {
                  "Bytes of the disk kept for deletions when others fill it; 0: none; otherwise a 32nd of the disk, at most 64M")
       ->transform(as_size())->check(CLI::Range(uint64_t{0}, uint64_t{1} << 40));
   app.add_option("--join-token", arguments.join_token,
-                 "FILE with a join token (the name node's data folder has one); needed once, until there is a certificate");
+                 "FILE with a join token (the name node's data folder has one); needed once, until there is a certificate")
+      ->transform(typed_path);
   app.add_flag("--insecure{yes}", flags.insecure, "Plaintext, on this machine only; --insecure=force: anywhere");
   app.add_option("--scrub-rate", arguments.scrub_rate, "Bytes per second that are read and verified in the background; 0: none")
       ->capture_default_str();
@@ -252,11 +255,7 @@ int run_main(int argc, char** argv) {
     std::fprintf(stderr, "error: %s\n", taken.error().to_string().c_str());
     return kExitUsage;
   }
-  for (size_t at = 0; at <= name_nodes.size();) {
-    size_t comma = std::min(name_nodes.find(',', at), name_nodes.size());
-    if (comma > at) server.name_nodes.push_back(name_nodes.substr(at, comma - at));
-    at = comma + 1;
-  }
+  server.name_nodes = split_list(name_nodes);
   if (server.name_nodes.empty()) {
     std::fprintf(stderr, "error: INVALID: --nm names no name node; give HOST:PORT\n");
     return kExitUsage;

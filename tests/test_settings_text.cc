@@ -32,7 +32,14 @@ TEST(SettingsText, TakesWhatPeopleWrite) {
   EXPECT_EQ(read("[DEFAULT]\ndurability=[\"sync\"]\nlisten = [ '[::1]:1', b:2, ]\ndata=[::1]"),
             "durability=sync|listen=[::1]:1,b:2|data=[::1]|");
   EXPECT_EQ(read("data=[ -e f ] || tell [us]"), "data=[ -e f ] || tell [us]|");
+  EXPECT_EQ(read(R"(data="/my tools/tell" "a file")"), R"(data="/my tools/tell" "a file"|)");
+  EXPECT_EQ(read(R"(data="echo "a b" \"c\" > f")"), R"(data=echo "a b" \"c\" > f|)");
   EXPECT_EQ(read(""), "");
+}
+
+TEST(SettingsText, ListsMayHaveBlanks) {
+  EXPECT_THAT(split_list(" a:1, b:2 ,,\tc:3,"), testing::ElementsAre("a:1", "b:2", "c:3"));
+  EXPECT_THAT(split_list(" "), testing::IsEmpty());
 }
 
 TEST(SettingsText, NamesLineAndCauseOfWhatItDoesNotKnow) {

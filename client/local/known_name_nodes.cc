@@ -10,6 +10,7 @@
 
 #include "client/local/config_folder.h"
 #include "client/shell/options.h"
+#include "common/base/settings_text.h"
 
 namespace understudy::client {
 namespace {
@@ -32,7 +33,7 @@ KnownNameNodes::KnownNameNodes(std::vector<Address> given)
     : file_(known_file()), given_(join_addresses(given)), first_(std::move(given)) {
   std::ifstream file(file_);
   for (std::string cluster, known; file >> cluster >> known;) {
-    if (cluster == given_) add_missing(&known_, split_addresses(known));
+    if (cluster == given_) add_missing(&known_, split_list(known));
   }
 }
 

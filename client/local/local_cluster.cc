@@ -16,7 +16,6 @@
 #include <filesystem>
 #include <fstream>
 #include <map>
-#include <sstream>
 #include <thread>
 
 #include "client/local/file_text.h"
@@ -25,7 +24,9 @@
 #include "client/shell/options.h"
 #include "common/base/amounts.h"
 #include "common/base/json.h"
+#include "common/base/settings_text.h"
 #include "common/tls/certificates.h"
+#include "common/uv/typed_path.h"
 
 extern char** environ;
 
@@ -222,16 +223,26 @@ namespace {
 
 OptionValues kept_options(const fs::path& data) {
   OptionValues options;
-  std::istringstream lines(text_of(data / kOptionsFile));
-  for (std::string line; std::getline(lines, line);) {
-    size_t equals = line.find('=');
-    if (equals != line.npos && !line.starts_with('#')) options["--" + line.substr(0, equals)] = line.substr(equals + 1);
-  }
+  for (Setting& setting : parse_plain_settings(text_of(data / kOptionsFile))) options["--" + setting.name] = std::move(setting.value);
   return options;
 }
 
 // These are of one start only.
 bool is_kept(const std::string& option) { return option != "--listen" && !option.starts_with("--rebuild-"); }
+
+constexpr char kMetricsPublic[] = "--metrics-public";  // It takes no word behind it.
+
+void add_option(const std::string& name, const std::string& value, std::vector<std::string>* arguments) {
+  if (name == kMetricsPublic) return arguments->push_back(name + "=" + value);
+  arguments->insert(arguments->end(), {name, value});
+}
+
+// Port 0 stays the kernel's choice.
+Address ports_above(const Address& address, uint32_t by) {
+  const size_t digits = address.rfind(':') + 1;
+  const uint64_t port = parse_count(address.substr(digits), "a port").value_or(0);
+  return port == 0 ? address : address.substr(0, digits) + std::to_string(port + by);
+}
 
 Status keep_options(const fs::path& data, const OptionValues& options) {
   std::string text;
@@ -335,6 +346,10 @@ Result<UpOptions> parse_up(const std::vector<std::string>& arguments, std::strin
       options.insecure = name;
       continue;
     }
+    if (name == kMetricsPublic) {
+      options.name_node_options[name] = "true";
+      continue;
+    }
     if (name == "--alone" || name == "--set-password") {
       return fail(Code::kInvalid, name + " is for one name node: understudy-nm --data DIR/nm1 " + name + ", or with the folder of another");
     }
@@ -342,8 +357,12 @@ Result<UpOptions> parse_up(const std::vector<std::string>& arguments, std::strin
       return fail(Code::kInvalid, use_of("up"));
     }
     const std::string& value = arguments[++i];
+    if (value.empty() && (name == "--data" || name == "--config")) {
+      return fail(Code::kInvalid, name == "--data" ? kEmptyData : "--config is empty; give a file");
+    }
+    if (name != "--data" && value.contains('\n')) return fail(Code::kInvalid, name + " is kept as one line; put several into a script");
     if (name == "--data") {
-      options.data = value;
+      options.data = typed_path(value);
     } else if (name == "--compress") {
       if (value != "on" && value != "off" && value != "auto") return fail(Code::kInvalid, "--compress takes on, off or auto");
       options.compress = value;
@@ -355,7 +374,7 @@ Result<UpOptions> parse_up(const std::vector<std::string>& arguments, std::strin
       if (count < 1 || count > 64) return fail(Code::kInvalid, name + " takes 1 to 64");
       (name == "--pairs" ? options.pairs : options.name_nodes) = static_cast<uint32_t>(count);
     } else {
-      options.name_node_options[name] = name == "--config" ? absolute_folder(value).string() : value;
+      options.name_node_options[name] = name == "--config" ? absolute_folder(typed_path(value)).string() : value;
     }
   }
   return options;
@@ -414,7 +433,7 @@ Result<NameNodePlaces> start_further_name_nodes(const fs::path& data, const UpOp
     }
     std::vector<std::string> arguments;
     for (const auto& [option, value] : wanted) {
-      if (is_kept(option)) arguments.insert(arguments.end(), {option, value});
+      if (is_kept(option)) add_option(option, option == "--metrics" ? ports_above(value, number - 1) : value, &arguments);
     }
     // A member tells the others of a new address. An empty folder takes the place of the one that had the old address.
     RETURN_IF_ERROR(wait_for_folder(folder));
@@ -509,7 +528,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
       if (!others.empty() && options.insecure.empty()) {
         arguments.insert(arguments.end(), {"--join-token", newest_token(data, "name-node-token").string()});
       }
-      for (const auto& [name, value] : wanted) arguments.insert(arguments.end(), {name, value});
+      for (const auto& [name, value] : wanted) add_option(name, value, &arguments);
       if (!options.insecure.empty()) arguments.push_back(options.insecure);
       if (!wanted.contains("--listen")) arguments.insert(arguments.end(), {"--listen", address});
       return start_server(name_node.string(), "nm1", std::move(arguments));

@@ -7,6 +7,7 @@
 #include "common/base/amounts.h"
 #include "common/base/letters.h"
 #include "common/base/path.h"
+#include "common/base/settings_text.h"
 #include "common/base/user_name.h"
 
 namespace understudy::client {
@@ -94,16 +95,6 @@ const MachineAct* find_machine_act(std::string_view name) {
 
 std::string use_of(std::string_view act) { return "use: understudy " + std::string(find_machine_act(act)->usage); }
 
-std::vector<Address> split_addresses(std::string_view list) {
-  std::vector<Address> addresses;
-  while (!list.empty()) {
-    size_t comma = list.find(',');
-    if (comma != 0) addresses.emplace_back(list.substr(0, comma));
-    list = comma == list.npos ? "" : list.substr(comma + 1);
-  }
-  return addresses;
-}
-
 std::string join_addresses(std::span<const Address> addresses) {
   std::string list;
   for (const Address& address : addresses) list += (list.empty() ? "" : ",") + address;
@@ -113,6 +104,7 @@ std::string join_addresses(std::span<const Address> addresses) {
 std::expected<ClientOptions, Refusal> parse_options(const std::vector<std::string>& arguments) {
   ClientOptions options;
   size_t at = 0;
+  bool has_empty_data = false;  // As from a variable that is not set: it must not mean another cluster.
   for (; at < arguments.size() && arguments[at].starts_with('-'); ++at) {
     std::string name = arguments[at];
     if (name == "--") {
@@ -136,10 +128,11 @@ std::expected<ClientOptions, Refusal> parse_options(const std::vector<std::strin
       value = arguments[++at];
     }
     if (name == "--nm") {
-      options.name_nodes = split_addresses(*value);
+      options.name_nodes = split_list(*value);
       if (options.name_nodes.empty()) return bad_option("--nm needs HOST:PORT");
     } else if (name == "--data") {
       options.data = *value;
+      has_empty_data = value->empty();
     } else if (name == "--ca") {
       options.ca = *value;
     } else if (name == "--trust-first") {
@@ -180,6 +173,7 @@ std::expected<ClientOptions, Refusal> parse_options(const std::vector<std::strin
       options.version = true;
     }
   }
+  if (has_empty_data && options.name_nodes.empty()) return bad_option(kEmptyData);
   options.command.assign(arguments.begin() + at, arguments.end());
   if (options.command.empty()) return options;
   if (const MachineAct* act = find_machine_act(options.command.front())) {

@@ -44,8 +44,9 @@ const MachineAct* find_machine_act(std::string_view name);
 // What is said when one of them is given wrong arguments.
 std::string use_of(std::string_view act);
 
+inline constexpr char kEmptyData[] = "--data is empty; give a folder";
+
 // "a:1,b:2"
-std::vector<Address> split_addresses(std::string_view list);
 std::string join_addresses(std::span<const Address> addresses);
 
 }  // namespace understudy::client

@@ -80,9 +80,23 @@ class Shell::ForThisCommand {
   Status refused_;
 };
 
+static std::span<std::string> local_paths(Command* command) {
+  const std::span all(command->arguments);
+  switch (command->spec->id) {
+    case CommandId::kPut: return all.first(all.size() - 1);
+    case CommandId::kGet: return all.last(1);
+    case CommandId::kSync: return command->has("--back") ? all.last(1) : all.first(1);
+    default: return {};
+  }
+}
+
 Task<Status> Shell::run_command(Command command) {
   const ForThisCommand options(this, command);
   CO_RETURN_IF_ERROR(options.refused());
+  // On the command line the user's own shell has had its say.
+  if (mode != Mode::kOneShot) {
+    for (std::string& path : local_paths(&command)) path = typed_path(path);
+  }
   auto running = function_of(command.spec->id)(this, std::move(command));
   co_return co_await running;
 }
@@ -248,14 +262,14 @@ Task<Completion> Shell::find_completion(std::string line) {
       if (spec.name.starts_with(upper)) found.push_back({std::string(spec.name)});
     }
   } else if (kind == ArgumentKind::kLocalPath) {
-    auto names = env.disk.list(typed_folder.empty() ? "." : typed_folder);
+    auto names = env.disk.list(typed_folder.empty() ? "." : typed_path(typed_folder));
     for (size_t i = 0; names && i < names->size(); ++i) {
       if (!(*names)[i].starts_with(start)) continue;
       if (found.size() == kChoicesMax) {
         found.push_back({word + "…", false});
         break;
       }
-      auto info = env.disk.info(typed_folder + (*names)[i]);
+      auto info = env.disk.info(typed_path(typed_folder) + (*names)[i]);
       offer((*names)[i], info && info->kind == FileInfo::Kind::kFolder);
     }
   } else if (kind == ArgumentKind::kPath || kind == ArgumentKind::kFolder) {

@@ -58,6 +58,8 @@ class Shell {
   Mode mode = Mode::kOneShot;
   std::string folder = "/";
   std::string spool_folder = "/var/tmp";
+  // What a local path means that was typed here.
+  std::function<std::string(std::string)> typed_path = std::identity();
   bool exiting = false;
 
   // What a path typed by the user means.

@@ -75,6 +75,16 @@ Result<Duration> parse_time(std::string_view option, std::string_view text) {
   return time;
 }
 
+std::string surprising_time(std::string_view option, std::string_view text) {
+  text = without_blanks(text);
+  const auto time = parse_time(text);
+  if (!time) return "";
+  const bool is_bare = text.find_first_not_of("0123456789.") == text.npos;
+  if (!is_bare && !text.ends_with('M')) return "";
+  const std::string means = *time == Duration::zero() ? "no time at all" : is_bare ? "seconds" : "minutes";
+  return fmt::format("{} {} means {}; days are written as 30d, and no limit as all", option, text, means);
+}
+
 Result<uint64_t> parse_size(std::string_view text) {
   static const Measure kMeasures[] = {{{"", "b", "byte", "bytes"}, 1},
                                       {{"k", "kb", "ki", "kib"}, uint64_t{1} << 10},

@@ -18,6 +18,8 @@ namespace understudy {
 Result<Duration> parse_time(std::string_view text);
 // The same; the refusal names the option.
 Result<Duration> parse_time(std::string_view option, std::string_view text);
+// For a time that people think of in days or months: says what `30` or `6M` comes to; else nothing.
+std::string surprising_time(std::string_view option, std::string_view text);
 // In bytes.
 Result<uint64_t> parse_size(std::string_view text);
 // `what` opens the refusal: "a sentence".

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <map>
 #include <numeric>
+#include <ranges>
 #include <utility>
 
 #include "common/base/path.h"
@@ -10,6 +11,7 @@
 namespace understudy {
 namespace {
 
+constexpr std::string_view kByteOrderMark = "\xef\xbb\xbf";
 constexpr std::string_view kBlanks = " \t\r\v\f";
 
 std::string_view trimmed(std::string_view text) {
@@ -37,7 +39,11 @@ std::string_view without_comment(std::string_view line) {
 std::string_view unquoted(std::string_view value) {
   if (value.size() < 2 || (value.front() != '"' && value.front() != '\'') || value.back() != value.front())
     return value;
-  return value.substr(1, value.size() - 2);
+  // `"/my tools/tell" "a file"` is a command whose first word ends there.
+  const size_t closed = value.find(value.front(), 1);
+  const bool ends_a_word = closed > 1 && closed + 1 < value.size() && kBlanks.contains(value[closed + 1]) &&
+                           !kBlanks.contains(value[closed - 1]) && value[closed - 1] != '\\';
+  return ends_a_word ? value : value.substr(1, value.size() - 2);
 }
 
 // `["a", "b"]` is `a,b`. `[::1]` is an address, and `[ -e f ] || tell [us]` a command.
@@ -79,6 +85,27 @@ size_t letters_between(std::string_view a, std::string_view b) {
 
 }  // namespace
 
+std::vector<std::string> split_list(std::string_view list) {
+  std::vector<std::string> items;
+  for (const auto part : std::views::split(list, ',')) {
+    if (const auto item = trimmed(std::string_view(part)); !item.empty()) items.emplace_back(item);
+  }
+  return items;
+}
+
+std::vector<Setting> parse_plain_settings(std::string_view text) {
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
+  std::vector<Setting> settings;
+  for (const auto part : std::views::split(text, '\n')) {
+    const std::string_view line = trimmed(std::string_view(part));
+    const size_t separator = line.find_first_of("=:");
+    if (separator == line.npos || line.starts_with('#')) continue;
+    settings.push_back(
+        {plain_name(trimmed(line.substr(0, separator))), std::string(trimmed(line.substr(separator + 1)))});
+  }
+  return settings;
+}
+
 std::string nearest_word(std::string_view word, const std::vector<std::string>& known) {
   constexpr size_t kWordMax = 64;
   std::string nearest;
@@ -99,7 +126,7 @@ Result<std::vector<Setting>> parse_settings(std::string_view text, const std::st
   if (text.starts_with("\xff\xfe") || text.starts_with("\xfe\xff") || text.substr(0, 64).contains('\0')) {
     return fail(Code::kInvalid, file + ": is UTF-16 text, or none at all; save it as UTF-8");
   }
-  if (text.starts_with("\xef\xbb\xbf")) text.remove_prefix(3);
+  if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   std::vector<Setting> settings;
   std::map<std::string, size_t> line_of;
   size_t number = 0;

@@ -28,6 +28,13 @@ struct KnownSetting {
 Result<std::vector<Setting>> parse_settings(std::string_view text, const std::string& file,
                                             const std::vector<KnownSetting>& known);
 
+// Of a file that a program wrote, and somebody may have edited: a value is the rest of its line, with all
+// quotes and `#`. A line without a value is left out.
+std::vector<Setting> parse_plain_settings(std::string_view text);
+
+// "a, b" as a and b.
+std::vector<std::string> split_list(std::string_view list);
+
 // The one of `known` that was probably meant; empty if none is near.
 std::string nearest_word(std::string_view word, const std::vector<std::string>& known);
 

@@ -14,7 +14,7 @@ constexpr size_t kSessionKeySize = 32;
 constexpr size_t kPasswordSaltSize = 16;
 constexpr size_t kFirstPasswordSize = 20;
 
-constexpr char kLogInFirst[] = "log in first: LOGIN name, or give --user NAME and its password";
+constexpr char kLogInFirst[] = "log in first: LOGIN name, or give --user NAME and its password in UNDERSTUDY_PASSWORD";
 
 std::string readable_password(Random& random) {
   constexpr std::string_view kLetters = "abcdefghijkmnpqrstuvwxyz23456789";  // 5 bits each.

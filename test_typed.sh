@@ -1,0 +1,51 @@
+#!/usr/bin/env bash
+# Options, paths and files of settings as people type and save them.
+. "$(dirname "${BASH_SOURCE[0]}")/scripts/drill.sh"
+export HOME=$folder/home XDG_CONFIG_HOME=$folder/config XDG_DATA_HOME=$folder/default
+cluster=$HOME/store
+mkdir -p "$HOME" "$folder/work" && cd "$folder/work" || exit 1
+
+says() { # TEXT COMMAND…
+  "${@:2}" 2>&1 | grep -- "$1"
+}
+is_bad_usage() { # TEXT ARGUMENT…
+  local said status
+  said=$("$bin/understudy" "${@:2}" 2>&1)
+  status=$?
+  echo "status $status: $said"
+  [ $status = 2 ] && [[ $said == *"$1"* ]]
+}
+script() { understudy -q <<<"$1"; }
+
+check 'an empty --data starts no cluster' is_bad_usage '--data is empty' up --data ''
+check 'stops none' is_bad_usage '--data is empty' down --data=
+check 'and is not the default one' is_bad_usage '--data is empty' --data '' STATUS
+check 'an empty --config is refused' is_bad_usage '--config is empty' up --data "$cluster" --config ''
+check 'and so is an option of two lines' is_bad_usage 'one line' up --data "$cluster" --notify $'true\ntrue'
+
+check 'up says what a bare number means' says 'retain-deleted 30 means seconds' \
+  "$bin/understudy" up '--data=~/store' --retain-deleted 30 --metrics-public --metrics 127.0.0.1:0
+check '~ is the home folder' test -s "$cluster/nm1/address"
+
+echo words >"$HOME/note"
+check 'also in a script' script $'PUT ~/note /note\nGET /note ~/again\nSYNC --back / ~/tree'
+check 'whose files are there' cmp "$HOME/again" "$HOME/tree/note"
+check 'and nothing is called ~' test ! -e '~'
+mkdir '~'
+check 'a folder of that name stays in use' script 'GET /note ~/here'
+check 'and gets the file' test -s './~/here'
+rm -r './~'
+
+address=$(cat "$cluster/nm1/address")
+check 'a list of name nodes may have blanks' understudy --nm " $address, $address" --timeout 5s READ /note
+
+check 'the cluster stops' understudy down
+printf '\xef\xbb\xbfretain-deleted = 30d \r\n# ours\r\ndurability: sync\r\n' >"$cluster/name-node-options"
+check 'it starts with options that an editor has saved' understudy up
+check 'and they count' says 'durability sync' understudy STATUS
+
+printf 'data=~/other\nlisten=127.0.0.1:0\n' >settings
+"$bin/understudy-nm" --config settings >/dev/null 2>&1 &
+disown
+check 'a server takes ~ in its settings' until_true 30 test -s "$HOME/other/address"
+finish
