@@ -24,15 +24,15 @@ check 'an empty --config is refused' is_bad_usage '--config is empty' up --data 
 check 'and so is an option of two lines' is_bad_usage 'one line' up --data "$cluster" --notify $'true\ntrue'
 
 check 'up says what a bare number means' says 'retain-deleted 30 means seconds' \
-  "$bin/understudy" up '--data=~/store' --retain-deleted 30 --metrics-public --metrics 127.0.0.1:0
+  "$bin/understudy" up '--data=~/store' --retain-deleted 30 --metrics-public --metrics=127.0.0.1:0
 check '~ is the home folder' test -s "$cluster/nm1/address"
 
 echo words >"$HOME/note"
 check 'also in a script' script $'PUT ~/note /note\nGET /note ~/again\nSYNC --back / ~/tree'
 check 'whose files are there' cmp "$HOME/again" "$HOME/tree/note"
 check 'and nothing is called ~' test ! -e '~'
-mkdir '~'
-check 'a folder of that name stays in use' script 'GET /note ~/here'
+check 'in quotes it is a name like any other' script 'SYNC --back / "~"'
+check 'such a folder stays in use' script 'GET /note ~/here'
 check 'and gets the file' test -s './~/here'
 rm -r './~'
 
@@ -40,7 +40,7 @@ address=$(cat "$cluster/nm1/address")
 check 'a list of name nodes may have blanks' understudy --nm " $address, $address" --timeout 5s READ /note
 
 check 'the cluster stops' understudy down
-printf '\xef\xbb\xbfretain-deleted = 30d \r\n# ours\r\ndurability: sync\r\n' >"$cluster/name-node-options"
+printf '\xef\xbb\xbfretain-deleted = 30d \r\nNote: ours\r\ndurability: sync\r\n' >"$cluster/name-node-options"
 check 'it starts with options that an editor has saved' understudy up
 check 'and they count' says 'durability sync' understudy STATUS
 

@@ -18,6 +18,7 @@ TEST(Completion, NamesWithBlanksGoInQuotes) {
   EXPECT_EQ(completed("READ it", {{"it's mine"}}), "READ \"it's mine\" ");
   EXPECT_EQ(completed("CD my", {{"my folder/", false}}), "CD 'my folder/");
   EXPECT_EQ(completed("READ 'my folder/a", {{"my folder/a b"}}), "READ 'my folder/a b' ");
+  EXPECT_EQ(completed("PUT ~/my", {{"~/my notes"}}), "PUT ~/'my notes' ");
   EXPECT_EQ(completed("READ pla", {{"plain"}}), "READ plain ");
 }
 

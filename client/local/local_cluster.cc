@@ -230,13 +230,6 @@ OptionValues kept_options(const fs::path& data) {
 // These are of one start only.
 bool is_kept(const std::string& option) { return option != "--listen" && !option.starts_with("--rebuild-"); }
 
-constexpr char kMetricsPublic[] = "--metrics-public";  // It takes no word behind it.
-
-void add_option(const std::string& name, const std::string& value, std::vector<std::string>* arguments) {
-  if (name == kMetricsPublic) return arguments->push_back(name + "=" + value);
-  arguments->insert(arguments->end(), {name, value});
-}
-
 // Port 0 stays the kernel's choice.
 Address ports_above(const Address& address, uint32_t by) {
   const size_t digits = address.rfind(':') + 1;
@@ -338,16 +331,20 @@ Result<std::vector<Address>> read_name_nodes(const std::string& data) {
   return addresses;
 }
 
-Result<UpOptions> parse_up(const std::vector<std::string>& arguments, std::string data) {
+Result<UpOptions> parse_up(std::vector<std::string> arguments, std::string data) {
   UpOptions options{.data = std::move(data)};
   for (size_t i = 0; i < arguments.size(); ++i) {
+    if (const size_t equals = arguments[i].find('='); equals != std::string::npos && arguments[i] != "--insecure=force") {
+      arguments.insert(arguments.begin() + static_cast<ptrdiff_t>(i) + 1, arguments[i].substr(equals + 1));
+      arguments[i].resize(equals);
+    }
     const std::string& name = arguments[i];
     if (name == "--insecure" || name == "--insecure=force") {
       options.insecure = name;
       continue;
     }
-    if (name == kMetricsPublic) {
-      options.name_node_options[name] = "true";
+    if (name == "--metrics-public") {
+      options.name_node_options[name] = name;  // Each is passed on with a value, and a flag may stand twice.
       continue;
     }
     if (name == "--alone" || name == "--set-password") {
@@ -433,7 +430,7 @@ Result<NameNodePlaces> start_further_name_nodes(const fs::path& data, const UpOp
     }
     std::vector<std::string> arguments;
     for (const auto& [option, value] : wanted) {
-      if (is_kept(option)) add_option(option, option == "--metrics" ? ports_above(value, number - 1) : value, &arguments);
+      if (is_kept(option)) arguments.insert(arguments.end(), {option, option == "--metrics" ? ports_above(value, number - 1) : value});
     }
     // A member tells the others of a new address. An empty folder takes the place of the one that had the old address.
     RETURN_IF_ERROR(wait_for_folder(folder));
@@ -528,7 +525,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
       if (!others.empty() && options.insecure.empty()) {
         arguments.insert(arguments.end(), {"--join-token", newest_token(data, "name-node-token").string()});
       }
-      for (const auto& [name, value] : wanted) add_option(name, value, &arguments);
+      for (const auto& [name, value] : wanted) arguments.insert(arguments.end(), {name, value});
       if (!options.insecure.empty()) arguments.push_back(options.insecure);
       if (!wanted.contains("--listen")) arguments.insert(arguments.end(), {"--listen", address});
       return start_server(name_node.string(), "nm1", std::move(arguments));

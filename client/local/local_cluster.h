@@ -39,7 +39,7 @@ struct UpOptions {
   OptionValues name_node_options;  // Passed on, and kept in DIR for later starts.
 };
 // Arguments behind `up`. INVALID.
-Result<UpOptions> parse_up(const std::vector<std::string>& arguments, std::string data);
+Result<UpOptions> parse_up(std::vector<std::string> arguments, std::string data);
 
 struct StartedCluster {
   std::vector<Address> name_nodes;

@@ -10,6 +10,8 @@ namespace {
 
 // A word in quotes, which stay open unless it `ends`.
 std::string put_in_line(const std::string& word, bool ends) {
+  if (word.starts_with("~/"))
+    return "~/" + put_in_line(word.substr(2), ends);  // In quotes it is no home folder.
   const bool plain =
       word.find_first_of(" \t'\"") == word.npos && !word.starts_with('#') && !word.starts_with('-');
   if (plain) return word + (ends ? " " : "");

@@ -143,6 +143,7 @@ std::expected<std::vector<Word>, Refusal> split_line(std::string_view line) {
       return std::unexpected(Refusal{{Code::kInvalid, "a line of more than 524,288 words; use PUT, or APPEND f -"}, false});
     }
     Word word;
+    word.at_home = rest.starts_with('~');
     while (!rest.empty() && !is_separator(rest.front())) {
       char c = rest.front();
       rest.remove_prefix(1);
@@ -258,6 +259,7 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
         options_ended = !reads_input;
       }
       if (may_begin_comment(word) && i + 1 < words.size()) command.may_be_comments.push_back(word.text);
+      if (word.at_home) command.at_home.insert(command.arguments.size());
       command.arguments.push_back(word.text);
       continue;
     }

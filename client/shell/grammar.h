@@ -6,6 +6,7 @@
 
 #include <cstdint>
 #include <optional>
+#include <set>
 #include <span>
 #include <string>
 #include <string_view>
@@ -70,6 +71,7 @@ struct Command {
   std::vector<std::string> program;
   std::vector<size_t> program_words;
   std::vector<std::string> may_be_comments;  // Arguments with which a comment may have been begun.
+  std::set<size_t> at_home{};                // Which arguments are such words.
 
   bool has(std::string_view option) const { return value(option).has_value(); }
   // The last one given; empty for a flag.
@@ -80,6 +82,7 @@ struct Command {
 struct Word {
   std::string text;
   bool quoted = false;  // In any part: never an option.
+  bool at_home = false;  // In a line, it begins with a ~ outside quotes.
   bool operator==(const Word&) const = default;
 };
 

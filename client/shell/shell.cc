@@ -80,22 +80,21 @@ class Shell::ForThisCommand {
   Status refused_;
 };
 
-static std::span<std::string> local_paths(Command* command) {
-  const std::span all(command->arguments);
-  switch (command->spec->id) {
-    case CommandId::kPut: return all.first(all.size() - 1);
-    case CommandId::kGet: return all.last(1);
-    case CommandId::kSync: return command->has("--back") ? all.last(1) : all.first(1);
-    default: return {};
+static bool is_local_path(const Command& command, size_t argument) {
+  const bool is_last = argument + 1 == command.arguments.size();
+  switch (command.spec->id) {
+    case CommandId::kPut: return !is_last;
+    case CommandId::kGet: return is_last;
+    case CommandId::kSync: return is_last == command.has("--back");
+    default: return false;
   }
 }
 
 Task<Status> Shell::run_command(Command command) {
   const ForThisCommand options(this, command);
   CO_RETURN_IF_ERROR(options.refused());
-  // On the command line the user's own shell has had its say.
-  if (mode != Mode::kOneShot) {
-    for (std::string& path : local_paths(&command)) path = typed_path(path);
+  for (const size_t i : command.at_home) {
+    if (is_local_path(command, i)) command.arguments[i] = typed_path(command.arguments[i]);
   }
   auto running = function_of(command.spec->id)(this, std::move(command));
   co_return co_await running;
