@@ -52,6 +52,10 @@ std::optional<wire::ListFoldersReply::Doubt> doubt_about(Catalogue* catalogue, S
     if (server == nullptr) continue;
     if (half == pair.acting && !failover.is_alive(server->name))
       widen(number(pair.epoch) + 1, catalogue->now_us());
+    if (links->turned_away().contains(server->name)) {
+      widen(number(pair.epoch) + 1, catalogue->now_us());
+      doubt.set_knows_more_names(server->name);
+    }
     if (!server->may_have_unannounced || failover.returning().only_lags(server->name, server->incarnation))
       continue;
     widen(number(pair.epoch), failed_at_us(catalogue, pair, server->name));

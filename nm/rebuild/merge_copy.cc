@@ -189,7 +189,10 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       node->mode_and_ns = old->mode_and_ns;
       node->modified_us = old->modified_us;
     }
-    if (node->announced > old->announced) store_->erase_lost(id);
+    const auto lost = store_->lost.find(id);
+    const bool has_moved = lost != store_->lost.end() && lost->second.pair != node->pair &&
+                           node->announced >= lost->second.version;
+    if (node->announced > old->announced || has_moved) store_->erase_lost(id);
     if (old->announced > node->announced) {
       // Only who is away can have it.
       if (old->announced > from_wire(choice.newest->object.head())) note_if_lost(*old, node->pair);

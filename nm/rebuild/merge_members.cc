@@ -202,6 +202,8 @@ bool CatalogueRebuild::keeps_hints(const Server& server) {
 
 // Where servers know more than the catalogue, a file may have moved or gone since, or the half has it by now.
 void CatalogueRebuild::drop_outdated_hints(const Server& server) {
+  const auto other = store_->servers.find(store_->pairs[server.pair].other_half(server.id));
+  const std::string partner = other == store_->servers.end() ? "" : other->second.name;
   for (auto page = store_->jobs(server.id, 0, kJobsReadAtOnce); !page.empty();
        page = store_->jobs(server.id, page.back().sequence, kJobsReadAtOnce)) {
     for (const Job& job : page) {
@@ -209,7 +211,10 @@ void CatalogueRebuild::drop_outdated_hints(const Server& server) {
       if (hints.empty()) continue;
       const auto node =
           job.kind == JobKind::kDelete ? store_->deleted_node(job.object) : store_->node(job.object);
-      if (node && node->pair == server.pair && listed_head(server.name, job.object) < hints.back().version)
+      const bool has_left =
+          hints.front().parent && !listed_head(server.name, job.object) && !listed_head(partner, job.object);
+      if (node && node->pair == server.pair && !has_left &&
+          listed_head(server.name, job.object) < hints.back().version)
         continue;
       for (const Hint& hint : hints) store_->erase_hint(hint);
     }

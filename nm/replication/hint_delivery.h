@@ -153,7 +153,7 @@ class HintDelivery {
   Task<Result<Done>> bring_first_whole(std::string target, Job job);
   // Onto `onto`, whatever its parent was. Nothing comes of one that needs a content before it.
   Task<Result<Done>> bring_whole(std::string target, Hint hint, Version onto);
-  // After making way: if what the job's first hint goes onto could not stay, being damaged, that hint comes without it.
+  // After making way: if what the job's first hint goes onto could not stay, being damaged, and the partner's disk is gone, that hint comes without it.
   Task<Status> begin_anew(std::string target, ServerId id, Job job);
   Task<Status> end_jobs(std::string target, std::vector<Job> jobs, std::vector<Done> done);
 

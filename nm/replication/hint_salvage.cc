@@ -116,6 +116,9 @@ Task<Result<HintDelivery::Done>> HintDelivery::bring_whole(std::string target, H
 
 // Only the first: the job then goes on as if it had come in the usual way, also after a power cut right here.
 Task<Status> HintDelivery::begin_anew(std::string target, ServerId id, Job job) {
+  // A partner that may return brings the file's past too. With equal heads no comparison would ask for that.
+  const Server* partner = catalogue_->half(target).partner;
+  if (partner != nullptr && !is_given_up(*partner)) co_return Status{};
   CO_ASSIGN_OR_RETURN(const Version head, co_await head_at(links_, target, job.object));
   const std::vector<Hint> first = chain(id, job, 1);
   if (head >= job.from || first.empty() || places_->reader(first[0].name_node) == nullptr) co_return Status{};
