@@ -102,7 +102,9 @@ fi
 # ---- What was never compared stays, and what is equal needs no right to change it.
 by_user mkdir -p blank/lost+found
 check 'a disk that was just formatted deletes nothing' grep -q NOT_EMPTY <(understudy SYNC --delete blank /tree 2>&1)
-check 'but is synced again and again' eval 'understudy SYNC --delete blank /blank && understudy SYNC --delete blank /blank'
+by_user mkdir piped && by_user mkfifo piped/pipe
+check 'nor does a folder with nothing that can be stored' grep -q NOT_EMPTY <(understudy SYNC --delete piped /tree 2>&1)
+check 'such a disk is synced again and again' eval 'understudy SYNC --delete blank /blank && understudy SYNC --delete blank /blank'
 check 'nor does its copy delete' grep -q NOT_EMPTY <(understudy SYNC --back --delete /blank out 2>&1)
 if [ ${#ordinary[@]} != 0 ]; then
   by_user bash -c 'mkdir -p none closed mixed && touch closed/mine && chmod 600 closed'

@@ -36,6 +36,10 @@ check 'such a folder stays in use' script 'GET /note ~/here'
 check 'and gets the file' test -s './~/here'
 rm -r './~'
 
+check 'one WRITE tells of lines that it did not use' says 'behind its end' \
+  understudy -q WRITE /note 0 <<<$'0 few\nETIRW\n\n0 more\nETIRW'
+check 'and of no empty ones' test -z "$(understudy -q WRITE /note 0 2>&1 <<<$'0 a\r\nETIRW\r\n\r')"
+
 address=$(cat "$cluster/nm1/address")
 check 'a list of name nodes may have blanks' understudy --nm " $address, $address" --timeout 5s READ /note
 

@@ -157,6 +157,18 @@ Task<Status> write_sentence(Shell* shell, Command command, Reading* reading) {
   co_return status;
 }
 
+// On the command line nobody reads on behind ETIRW. Only what has come already is looked at, so it never waits.
+Task<void> tell_of_unused_lines(Shell* shell) {
+  while (shell->input.has_line()) {
+    auto reading = shell->input.next_line();
+    const auto text = co_await reading;
+    if (!text || !*text) co_return;
+    if (const auto line = parse_edit_line(**text); line && line->kind == EditLine::Kind::kNothing) continue;
+    shell->out.urgent_note("note: this WRITE did not use the lines behind its end; for several edits, give understudy a script");
+    co_return;
+  }
+}
+
 void show_lock(Shell* shell, const wire::OpenSentence& open) {
   if (shell->out.json()) {
     Json object;
@@ -194,6 +206,7 @@ Task<Status> run_write(Shell* shell, Command command) {
     auto skipping = shell->skip_edit_lines();
     co_await skipping;
   }
+  if (reading.ended && shell->mode == Shell::Mode::kOneShot) co_await tell_of_unused_lines(shell);
   co_return status;
 }
 

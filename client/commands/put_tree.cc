@@ -575,13 +575,13 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     tree_.check(folder.local, folder.top ? listed : tree_.unless_vanished_here(folder.local, listed));
     co_return;
   }
-  const auto is_blank_here = [&] {
+  const auto is_nobodys_data = [&](const std::string& name) {
     // A restore that was killed may have left nothing else.
-    std::vector<std::string> stored = *names;
-    std::erase_if(stored, is_temporary_name);
-    return is_blank(stored);
+    if (name == kLostAndFound || is_temporary_name(name)) return true;
+    const auto info = (*open)->info(name);
+    return info && info->kind == FileInfo::Kind::kOther;
   };
-  if (folder.top && options_.remove && is_blank_here() &&
+  if (folder.top && options_.remove && std::ranges::all_of(*names, is_nobodys_data) &&
       !std::ranges::includes(*names, names_in(there), std::less<>())) {
     tree_.stopped = {Code::kNotEmpty,
                      printable_whole(folder.local) + " is empty, and " + printable_whole(folder.remote) +

@@ -35,10 +35,12 @@ bool same_time(const FileTime& one, const FileTime& other);
 // Equal for all times that are the same.
 int64_t second_of(const FileTime& time);
 
+inline constexpr char kLostAndFound[] = "lost+found";
+
 // Of a folder's names: it is empty, or the top of a disk that has just been formatted.
 template <class Names>
 bool is_blank(const Names& names) {
-  return names.empty() || (names.size() == 1 && names.front() == "lost+found");
+  return names.empty() || (names.size() == 1 && names.front() == kLostAndFound);
 }
 
 }  // namespace understudy::client
