@@ -297,7 +297,8 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
         held_back + counted(failed, "name") + " could not be fetched, as listed; all else is done"};
   } else if (!tree_->doubts.who_knows_more_names().empty()) {
     shell_->out.urgent_note("note: " + held_back +
-                            "that server may have files that are not listed; start it, or REPLACE it");
+                            "that server may have files that are not listed; start it, or REPLACE it; if "
+                            "it runs, see EVENTS");
   } else if (tree_->spared > 0) {
     shell_->out.urgent_note("note: " + held_back + "local files stayed in place of the stored ones");
   } else if (tree_->gone > 0) {

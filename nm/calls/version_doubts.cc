@@ -52,7 +52,7 @@ std::optional<wire::ListFoldersReply::Doubt> doubt_about(Catalogue* catalogue, S
     if (server == nullptr) continue;
     if (half == pair.acting && !failover.is_alive(server->name))
       widen(number(pair.epoch) + 1, catalogue->now_us());
-    if (links->turned_away().contains(server->name)) {
+    if (links->turned_away().contains(server->name) && !server->replaced) {
       widen(number(pair.epoch) + 1, catalogue->now_us());
       doubt.set_knows_more_names(server->name);
     }
