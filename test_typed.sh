@@ -38,15 +38,19 @@ rm -r './~'
 
 check 'one WRITE tells of lines that it did not use' says 'behind its end' \
   understudy -q WRITE /note 0 <<<$'0 few\nETIRW\n\n0 more\nETIRW'
+check 'also of one without a line end' says 'behind its end' \
+  understudy -q WRITE /note 0 < <(printf '0 few\nETIRW\n0 more')
 check 'and of no empty ones' test -z "$(understudy -q WRITE /note 0 2>&1 <<<$'0 a\r\nETIRW\r\n\r')"
 
 address=$(cat "$cluster/nm1/address")
 check 'a list of name nodes may have blanks' understudy --nm " $address, $address" --timeout 5s READ /note
 
 check 'the cluster stops' understudy down
-printf '\xef\xbb\xbfretain-deleted = 30d \r\nNote: ours\r\ndurability: sync\r\n' >"$cluster/name-node-options"
+printf '\xef\xbb\xbfretain-deleted = 30d \r\nnote: ours\r\n  durability = sync\r\n' >"$cluster/name-node-options"
 check 'it starts with options that an editor has saved' understudy up
 check 'and they count' says 'durability sync' understudy STATUS
+check 'it stops again' understudy down
+check 'a flag of the name node takes no word behind it' says '^{' understudy up --metrics-public --json
 
 printf 'data=~/other\nlisten=127.0.0.1:0\n' >settings
 "$bin/understudy-nm" --config settings >/dev/null 2>&1 &

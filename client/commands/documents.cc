@@ -1,4 +1,6 @@
 // WRITE ... ETIRW, the editing of one sentence; LOCKS, who edits which; STREAM.
+#include <ranges>
+
 #include "client/commands/commands.h"
 #include "client/session/sentence_edit.h"
 #include "common/base/amounts.h"
@@ -158,14 +160,11 @@ Task<Status> write_sentence(Shell* shell, Command command, Reading* reading) {
 }
 
 // On the command line nobody reads on behind ETIRW. Only what has come already is looked at, so it never waits.
-Task<void> tell_of_unused_lines(Shell* shell) {
-  while (shell->input.has_line()) {
-    auto reading = shell->input.next_line();
-    const auto text = co_await reading;
-    if (!text || !*text) co_return;
-    if (const auto line = parse_edit_line(**text); line && line->kind == EditLine::Kind::kNothing) continue;
+void tell_of_unused_lines(Shell* shell) {
+  for (const auto text : std::views::split(shell->input.ahead(), '\n')) {
+    if (const auto line = parse_edit_line(std::string_view(text)); line && line->kind == EditLine::Kind::kNothing) continue;
     shell->out.urgent_note("note: this WRITE did not use the lines behind its end; for several edits, give understudy a script");
-    co_return;
+    return;
   }
 }
 
@@ -206,7 +205,7 @@ Task<Status> run_write(Shell* shell, Command command) {
     auto skipping = shell->skip_edit_lines();
     co_await skipping;
   }
-  if (reading.ended && shell->mode == Shell::Mode::kOneShot) co_await tell_of_unused_lines(shell);
+  if (reading.ended && shell->mode == Shell::Mode::kOneShot) tell_of_unused_lines(shell);
   co_return status;
 }
 

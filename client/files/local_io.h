@@ -22,6 +22,8 @@ class StandardInput {
   Task<Result<std::optional<std::string>>> next_line();
   // A whole one has been read already.
   bool has_line() const { return buffer_.find('\n', at_) != Bytes::npos; }
+  // What has been read already and not taken; it may end inside a line.
+  std::string_view ahead() const { return std::string_view(buffer_).substr(at_); }
 
  private:
   Env& env_;

@@ -65,7 +65,7 @@ Command split_act(std::vector<std::string>* words) {
     const std::string word = (*words)[i];
     const std::string name = word.substr(0, word.find('='));
     const bool is_flag = name == "--json" || name == "-q";
-    if (!is_flag && (!name.starts_with("--") || name == "--insecure")) continue;
+    if (!is_flag && (!name.starts_with("--") || name == "--insecure" || name == "--metrics-public")) continue;
     if (!is_flag && name != word) {
       (*words)[i] = name;
       words->insert(words->begin() + i + 1, word.substr(name.size() + 1));

@@ -98,12 +98,9 @@ std::vector<Setting> parse_plain_settings(std::string_view text) {
   std::vector<Setting> settings;
   for (const auto part : std::views::split(text, '\n')) {
     const std::string_view line = trimmed(std::string_view(part));
-    const size_t separator = line.find_first_of("=:");
+    const size_t separator = line.find('=');
     if (separator == line.npos || line.starts_with('#')) continue;
     const std::string_view name = trimmed(line.substr(0, separator));
-    // As in `Note: ask first`.
-    if (line[separator] == ':' && name.find_first_not_of("abcdefghijklmnopqrstuvwxyz-") != name.npos)
-      continue;
     settings.push_back({plain_name(name), std::string(trimmed(line.substr(separator + 1)))});
   }
   return settings;

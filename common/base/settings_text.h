@@ -29,7 +29,7 @@ Result<std::vector<Setting>> parse_settings(std::string_view text, const std::st
                                             const std::vector<KnownSetting>& known);
 
 // Of a file that a program wrote, and somebody may have edited: a value is the rest of its line, with all
-// quotes and `#`. A line without a value is left out.
+// quotes and `#`. A line without `=` is somebody's note, and is left out.
 std::vector<Setting> parse_plain_settings(std::string_view text);
 
 // "a, b" as a and b.
