@@ -10,6 +10,12 @@ namespace {
 
 constexpr int kJobsReadAtOnce = 1000;
 
+void for_each_job(auto& store, ServerId target, const auto& visit) {
+  for (auto page = store.jobs(target, 0, kJobsReadAtOnce); !page.empty();
+       page = store.jobs(target, page.back().sequence, kJobsReadAtOnce))
+    std::ranges::for_each(page, visit);
+}
+
 }  // namespace
 
 std::vector<std::string> CatalogueRebuild::known_servers() const {
@@ -116,10 +122,15 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   // before it acts, not afterwards.
   const bool other_is_lost = other != store_->servers.end() &&
                              (!other_exists || (other_here && members_[other->second.name].request.empty()));
-  if ((other_is_lost || (other_here && !newest)) && store_->hint_totals[best->id].sync_hints > 0 &&
-      Epoch{best->request.epoch()} < pair.epoch) {
+  const bool missed_epoch = Epoch{best->request.epoch()} < pair.epoch;
+  const bool both_old =
+      missed_epoch && other_here &&
+      (has_promise_without_base(first, other->second) || has_promise_without_base(other->second, first));
+  if (both_old || (missed_epoch && (other_is_lost || (other_here && !newest)) &&
+                   store_->hint_totals[best->id].sync_hints > 0)) {
     pair.acting = kNoServer;
     first.in_sync = false;
+    if (both_old) store_->set_unfilled(best->id, true);
     if (!other_is_lost) {
       other->second.in_sync = false;
       store_->set_unfilled(other->first, true);  // It is an old copy.
@@ -127,7 +138,7 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
     return;
   }
   // One that hung or was cut off still holds an epoch that is over.
-  const bool superseded = Epoch{best->request.epoch()} < pair.epoch && pair.acting != best->id;
+  const bool superseded = missed_epoch && pair.acting != best->id;
   const bool in_doubt = other_exists && !other_here && (!best->request.serving() || superseded);
   pair.epoch = std::max(pair.epoch, Epoch{best->request.epoch()});
   pair.objects_before = store_->cluster.next_object;
@@ -156,18 +167,30 @@ Version CatalogueRebuild::listed_head(const std::string& server, FileId file) {
   return from_wire(object.head());
 }
 
+// A promised hint onto a version that neither half has. It can come only whole, which needs a pair that
+// waits.
+bool CatalogueRebuild::has_promise_without_base(const Server& server, const Server& partner) {
+  if (store_->hint_totals[server.id].sync_hints == 0) return false;
+  bool found = false;
+  for_each_job(*store_, server.id, [&](const Job& job) {
+    const std::vector<Hint> hints = store_->hints(server.id, job.object);
+    if (job.kind == JobKind::kDelete || std::ranges::none_of(hints, &Hint::sync)) return;
+    const Version held =
+        std::max(listed_head(server.name, job.object), listed_head(partner.name, job.object));
+    found |= held < hints.front().parent;
+  });
+  return found;
+}
+
 // The jobs which tell that only its partner has a version. Those of a late one may be long done.
 std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
   std::vector<Job> kept;
-  for (auto page = store_->jobs(acting.id, 0, kJobsReadAtOnce); !page.empty();
-       page = store_->jobs(acting.id, page.back().sequence, kJobsReadAtOnce)) {
-    for (const Job& job : page) {
-      const auto node = job.to && job.kind != JobKind::kDelete ? store_->node(job.object) : std::nullopt;
-      if (node && node->pair == acting.pair &&
-          (!acting.late || listed_head(acting.request.server(), job.object) < job.to))
-        kept.push_back(job);
-    }
-  }
+  for_each_job(*store_, acting.id, [&](const Job& job) {
+    const auto node = job.to && job.kind != JobKind::kDelete ? store_->node(job.object) : std::nullopt;
+    if (node && node->pair == acting.pair &&
+        (!acting.late || listed_head(acting.request.server(), job.object) < job.to))
+      kept.push_back(job);
+  });
   return kept;
 }
 
@@ -204,21 +227,18 @@ bool CatalogueRebuild::keeps_hints(const Server& server) {
 void CatalogueRebuild::drop_outdated_hints(const Server& server) {
   const auto other = store_->servers.find(store_->pairs[server.pair].other_half(server.id));
   const std::string partner = other == store_->servers.end() ? "" : other->second.name;
-  for (auto page = store_->jobs(server.id, 0, kJobsReadAtOnce); !page.empty();
-       page = store_->jobs(server.id, page.back().sequence, kJobsReadAtOnce)) {
-    for (const Job& job : page) {
-      const std::vector<Hint> hints = store_->hints(server.id, job.object);
-      if (hints.empty()) continue;
-      const auto node =
-          job.kind == JobKind::kDelete ? store_->deleted_node(job.object) : store_->node(job.object);
-      const bool has_left =
-          hints.front().parent && !listed_head(server.name, job.object) && !listed_head(partner, job.object);
-      if (node && node->pair == server.pair && !has_left &&
-          listed_head(server.name, job.object) < hints.back().version)
-        continue;
-      for (const Hint& hint : hints) store_->erase_hint(hint);
-    }
-  }
+  for_each_job(*store_, server.id, [&](const Job& job) {
+    const std::vector<Hint> hints = store_->hints(server.id, job.object);
+    if (hints.empty()) return;
+    const auto node =
+        job.kind == JobKind::kDelete ? store_->deleted_node(job.object) : store_->node(job.object);
+    const bool has_left =
+        hints.front().parent && !listed_head(server.name, job.object) && !listed_head(partner, job.object);
+    if (node && node->pair == server.pair && !has_left &&
+        listed_head(server.name, job.object) < hints.back().version)
+      return;
+    for (const Hint& hint : hints) store_->erase_hint(hint);
+  });
 }
 
 // What the copy must not bring back to life.
