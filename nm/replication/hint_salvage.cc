@@ -61,7 +61,7 @@ Task<Status> HintDelivery::salvage_file(std::string target, std::string other, J
   CO_ASSIGN_OR_RETURN(job.from, co_await head_at(links_, target, job.object));
   if (!other.empty()) {
     CO_ASSIGN_OR_RETURN(const Version there, co_await head_at(links_, other, job.object));
-    if (there > job.from) co_return Status{};
+    if (there > job.from && there >= job.to) co_return Status{};
   }
   Done done;
   if (job.from < job.to && chain(job.target, job, 1).empty()) {
