@@ -167,8 +167,14 @@ Version CatalogueRebuild::listed_head(const std::string& server, FileId file) {
   return from_wire(object.head());
 }
 
-// A promised hint onto a version that neither half has. It can come only whole, which needs a pair that
-// waits.
+// By any server, with this version or a later one.
+bool CatalogueRebuild::is_listed(FileId file, Version version) {
+  return std::ranges::any_of(members_,
+                             [&](const auto& member) { return listed_head(member.first, file) >= version; });
+}
+
+// A promised hint onto a version that neither half has, of a file that has not moved to another pair since.
+// It can come only whole, which needs a pair that waits.
 bool CatalogueRebuild::has_promise_without_base(const Server& server, const Server& partner) {
   if (store_->hint_totals[server.id].sync_hints == 0) return false;
   bool found = false;
@@ -177,7 +183,7 @@ bool CatalogueRebuild::has_promise_without_base(const Server& server, const Serv
     if (job.kind == JobKind::kDelete || std::ranges::none_of(hints, &Hint::sync)) return;
     const Version held =
         std::max(listed_head(server.name, job.object), listed_head(partner.name, job.object));
-    found |= held < hints.front().parent;
+    found |= held < hints.front().parent && !is_listed(job.object, hints.back().version);
   });
   return found;
 }
