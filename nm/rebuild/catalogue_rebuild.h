@@ -149,6 +149,7 @@ class CatalogueRebuild {
   bool is_filled_by_acting(const Server& server);
   bool keeps_hints(const Server& server);
   void drop_outdated_hints(const Server& server);
+  void drop_hints_of_moved(const Server& server);
   bool is_listed(FileId file, Version version);
   bool has_promise_without_base(const Server& server, const Server& partner);
   void end_copy();

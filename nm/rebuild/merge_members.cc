@@ -247,6 +247,22 @@ void CatalogueRebuild::drop_outdated_hints(const Server& server) {
   });
 }
 
+// Of a pair that waits only these are surely done with: another pair has the file, with that version.
+void CatalogueRebuild::drop_hints_of_moved(const Server& server) {
+  for_each_job(*store_, server.id, [&](const Job& job) {
+    const std::vector<Hint> hints = store_->hints(server.id, job.object);
+    if (hints.empty()) return;
+    auto node = store_->node(job.object);
+    if (!node) node = store_->deleted_node(job.object);
+    const bool is_there = node && std::ranges::any_of(members_, [&](const auto& member) {
+                            return member.second.pair == node->pair &&
+                                   listed_head(member.first, job.object) >= hints.back().version;
+                          });
+    if (!is_there || node->pair == server.pair) return;
+    for (const Hint& hint : hints) store_->erase_hint(hint);
+  });
+}
+
 // What the copy must not bring back to life.
 void CatalogueRebuild::end_copy() {
   if (summary_.was_older) store_->forget_secrets();
@@ -256,8 +272,8 @@ void CatalogueRebuild::end_copy() {
                        partner != store_->servers.end() && !members_.contains(partner->second.name);
     const std::vector<Job> lacking = alone ? lacking_alone(members_[server.name]) : std::vector<Job>();
     const bool keeps = keeps_hints(server);
-    if (keeps && is_filled_by_acting(server) && (summary_.was_older || !summary_.late.empty()))
-      drop_outdated_hints(server);
+    if (keeps && (summary_.was_older || !summary_.late.empty()))
+      is_filled_by_acting(server) ? drop_outdated_hints(server) : drop_hints_of_moved(server);
     store_->forget_jobs(id, /*hints_too=*/!keeps);
     for (const Job& job : lacking) store_->put_job(std::nullopt, job);
   }
