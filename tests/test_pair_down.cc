@@ -43,9 +43,9 @@ class PairDown : public OnePair {
     std::string output;
     Duration took{};
   };
-  Ran run(const std::string& line) {
+  Ran run(const std::string& line, const std::string& user = "alice") {
     const Instant began = world_.now();
-    CommandRun& command = cluster_.client("alice").begin(line);
+    CommandRun& command = cluster_.client(user).begin(line);
     command.end_input();
     CHECK(world_.run_until([&] { return command.ended(); }, 10min));
     return {command.status(), command.output(), world_.now() - began};
@@ -64,6 +64,23 @@ TEST_F(PairDown, ListingsDoNotWaitForIt) {
   world_.net().heal_all();
   world_.run_for(30s);
   EXPECT_EQ(perform("VIEWFOLDER /d"), "f\n");
+}
+
+TEST_F(PairDown, ANameThatARefusedPutHasLeftMakesWay) {
+  perform("DELETE /d/f");
+  perform("ADDACCESS -W /d bob");
+  cut_off_both(10s);
+  SimClient& writer = cluster_.client("bob");
+  CommandRun& put = writer.begin("PUT - /d/f");
+  put.type("Others.");
+  put.end_input();
+  ASSERT_TRUE(world_.run_until([&] { return put.ended(); }, 2min));
+  ASSERT_EQ(put.status(), 3) << put.output();
+  world_.kill(writer.process());
+  world_.net().heal_all();
+  world_.run_for(30s);
+  EXPECT_EQ(run("UNDELETE /d/f", "admin").output, "brought /d/f back\n");
+  EXPECT_EQ(read("alice", "/d/f"), "Some words.");
 }
 
 TEST_F(PairDown, ALongListingShowsWhatNobodyTells) {

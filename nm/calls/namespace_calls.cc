@@ -61,7 +61,8 @@ NamespaceCalls::NamespaceCalls(Env& env, Catalogue* catalogue, Proposer* propose
       sync_by_default_(sync_by_default),
       taken_(env, catalogue, links, failover),
       new_files_(env, catalogue, proposer, links, failover),
-      began_(env.clock.now()) {}
+      began_(env.clock.now()),
+      objects_before_(catalogue->objects_made()) {}
 
 wire::Location NamespaceCalls::location(const Node& node, const std::string& user, uint64_t session) {
   wire::Location location = place_of(node);

@@ -189,6 +189,7 @@ class NamespaceCalls {
   OwnChanges leaving_{env_};  // Removals and moves.
   NewFiles new_files_;
   const Instant began_;
+  const uint64_t objects_before_;  // Made before it began.
   FollowedLinks followed_{began_};
   struct Sought {
     Instant at{};

@@ -71,9 +71,11 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::take_back(FileId file, std::stri
 
 // If it stays, the command that needs the name says so.
 Task<void> NamespaceCalls::make_way(std::string path, std::string user) {
-  if (env_.clock.now() < began_ + kSoughtFor) co_return;  // Who was asking before is not known.
   const auto there = catalogue_->find(path);
   if (!there || there->kind != NodeKind::kFile || there->state != NodeState::kPending) co_return;
+  // Who was asking an earlier leader is not known.
+  if (env_.clock.now() < began_ + kSoughtFor && (number(there->id) & kObjectCountMask) < objects_before_)
+    co_return;
   // A writer that is stopped, by ^Z say, may go on for as long as its server keeps the upload.
   if (!is_wanted(number(there->id), {}, kSoughtFor)) (void)co_await take_back(there->id, user, {});
 }
