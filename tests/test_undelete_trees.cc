@@ -114,6 +114,19 @@ TEST_F(UndeleteTree, AnOlderFolderOfTheSameNameIsInNobodysWay) {
   does("READ /t/sub/c");
 }
 
+TEST_F(UndeleteTree, ADryRunKnowsWhatComesBackWithAFolder) {
+  for (const char* line :
+       {"CREATEFOLDER -p /d/s", "CREATEFOLDER /d/was", "CREATE /d/a", "CREATE /d/free", "CREATE /d/s/b",
+        "CREATE /d/was/x", "DELETE /d/a /d/free /d/was/x", "CREATE /d/a", "DELETEFOLDER -r /d/s",
+        "CREATEFOLDER /d/s", "CREATE /d/s/c", "DELETEFOLDER /d/was", "CREATE /d/was", "DELETEFOLDER -r /d"})
+    does(line);
+  const auto says =
+      AllOf(HasSubstr("4 files, 1 folder, 0 bytes; still deleted: 3 files"), HasSubstr("/d/a stays deleted"),
+            HasSubstr("/d/s: with 1 file in it, stays deleted"), HasSubstr("/d/was: is no folder any more"));
+  EXPECT_THAT(fails("UNDELETE -r --dry-run /d"), says);
+  EXPECT_THAT(fails("UNDELETE -r /d"), says);
+}
+
 TEST_F(UndeleteTree, APartOfARemovedFolderIsNotCalledGone) {
   does("DELETEFOLDER -r /t");
   EXPECT_THAT(fails("UNDELETE -r /t/sub"), HasSubstr("/t was removed with all that was in it"));

@@ -42,6 +42,7 @@ class TreeReturn {
     uint64_t bytes = 0;
     int64_t deleted_us = 0;
     std::string only_for;  // Its owner, if the user can by no means bring it back.
+    uint64_t id = 0;
   };
   struct Earlier {
     uint64_t count = 0;
@@ -52,13 +53,14 @@ class TreeReturn {
   Task<Status> until_deletions_ended();
   Task<Status> list(int64_t since_us);
   Task<void> look_ahead(std::span<const Deleted> some);
+  Task<void> foresee(std::vector<std::string> paths);
   Task<void> begin_to_bring(std::span<const Deleted> some);
   void add(const wire::DeletedFile& deleted);
   void tell_earlier();
   Status may_bring(const std::string& path, const Entry& entry) const;
   Task<void> make_places(std::set<std::string> folders);
   void note_place(const std::string& folder, const Status& usable);
-  std::string older_folder_above(const std::string& path, const Entry& entry) const;
+  std::string came_above(const std::string& path) const;
   Task<Status> bring(std::string path, Entry entry);
   Status stays(const std::string& what, const Entry& entry);
   Status report();
@@ -71,7 +73,7 @@ class TreeReturn {
   std::map<std::string, Earlier> earlier_;  // What was deleted there before, if a folder is among them.
   std::map<std::string, bool> places_{{"/", true}};  // Folders, and whether anything can come back into them.
   std::map<std::string, int64_t> staying_;  // Removed folders that do not come back, and when they went.
-  std::map<std::string, int64_t> came_;     // The same of those that did.
+  std::set<std::string> came_;              // Those that did.
   std::map<std::string, Result<wire::Location>> ahead_;  // What look_ahead() has found.
   uint64_t stay_ = 0;                                    // Files.
   Tree tree_;                                            // Last: its tasks use the rest.
@@ -125,8 +127,12 @@ void TreeReturn::add(const wire::DeletedFile& deleted) {
     removed_above_ = path;
   if (path != top_ && !path.starts_with(join_remote(top_, ""))) return;
   const bool may = me_.administrator() || deleted.owner() == me_.user() || deleted.deleted_by() == me_.user();
-  const Entry entry{is_folder, is_folder ? deleted.files() : 1, deleted.size_bytes(), deleted.deleted_us(),
-                    may ? "" : deleted.owner()};
+  const Entry entry{is_folder,
+                    is_folder ? deleted.files() : 1,
+                    deleted.size_bytes(),
+                    deleted.deleted_us(),
+                    may ? "" : deleted.owner(),
+                    deleted.object_id()};
   const auto [later, fresh] = last_.try_emplace(path, entry);
   if (!fresh && may && !later->second.only_for.empty()) {
     later->second = entry;  // Somebody else's hides nothing.
@@ -217,11 +223,10 @@ Task<void> TreeReturn::make_places(std::set<std::string> folders) {
   }
 }
 
-// One that was removed before the entry was deleted, and has come back; empty: none.
-std::string TreeReturn::older_folder_above(const std::string& path, const Entry& entry) const {
+// The nearest removed folder that has come back; empty: none.
+std::string TreeReturn::came_above(const std::string& path) const {
   for (std::string above = folder_of(path); above != "/"; above = folder_of(above)) {
-    if (const auto came = came_.find(above); came != came_.end())
-      return came->second < entry.deleted_us ? above : "";
+    if (came_.contains(above)) return above;
   }
   return "";
 }
@@ -234,10 +239,11 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
     back = fail(Code::kExists, "");
   }
   if (entry.is_folder && !back) staying_[path] = entry.deleted_us;
-  if (entry.is_folder && back) came_[path] = entry.deleted_us;
+  if (entry.is_folder && back) came_.insert(path);
   if (!back && back.error().code == Code::kExists) {
-    const std::string older = older_folder_above(path, entry);
-    if (older.empty()) co_return stays(printable_whole(path), entry);
+    const std::string older = came_above(path);
+    if (older.empty() || last_.at(older).deleted_us >= entry.deleted_us)
+      co_return stays(printable_whole(path), entry);
     stay_ += entry.files;
     co_return fail(Code::kExists, fmt::format("{}: stays deleted, and is newer than the one that came back "
                                               "with {}; MOVE that away, and UNDELETE again",
@@ -273,8 +279,33 @@ Task<void> TreeReturn::look_ahead(std::span<const Deleted> some) {
     for (size_t i = 0; i < paths.size(); ++i) {
       if (!found[i] && Tree::ends_all(found[i].error()))
         co_return tree_.check(paths[i], std::unexpected(found[i].error()));
-      ahead_.emplace(std::move(paths[i]), std::move(found[i]));
+      ahead_.emplace(paths[i], std::move(found[i]));
     }
+    if (tree_.dry_run) co_await foresee(std::move(paths));
+  }
+}
+
+// What would stand at those paths by now, having come back with a folder.
+Task<void> TreeReturn::foresee(std::vector<std::string> paths) {
+  std::erase_if(paths, [this](const std::string& path) { return came_above(path).empty(); });
+  if (paths.empty()) co_return;
+  wire::ListDeletedRequest request;
+  request.set_all(true);
+  request.set_limit(1);
+  for (const std::string& path : paths) {
+    const std::string folder = came_above(path);
+    wire::PathInRemoved* wanted = request.add_look_for();
+    wanted->set_folder_id(last_.at(folder).id);
+    wanted->set_path(path.substr(folder.size()));
+  }
+  auto asking = shell_->session.ask<wire::ListDeletedReply>(wire::LIST_DELETED, request.SerializeAsString());
+  const auto reply = co_await asking;
+  if (!reply) co_return tree_.check(paths.front(), std::unexpected(reply.error()));
+  // An older name node tells nothing.
+  for (size_t i = 0; i < paths.size() && i < static_cast<size_t>(reply->found_size()); ++i) {
+    wire::Location there;
+    there.set_kind(reply->found(static_cast<int>(i)));
+    if (there.kind() != wire::KIND_NONE) ahead_.at(paths[i]) = std::move(there);
   }
 }
 

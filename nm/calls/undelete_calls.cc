@@ -105,6 +105,18 @@ Task<void> tell_of_older_content(Catalogue* catalogue, Proposer* proposer, FileI
   (void)co_await proposer->propose(std::move(command));
 }
 
+// No link is followed.
+wire::NodeKind kind_at(Catalogue* catalogue, const wire::PathInRemoved& wanted) {
+  const auto names = split_path(wanted.path());
+  if (!names) return wire::KIND_NONE;
+  std::optional<Node> node;
+  for (const std::string& name : *names) {
+    node = catalogue->child_named(node ? node->id : FileId{wanted.folder_id()}, name);
+    if (!node) break;
+  }
+  return node && node->state != NodeState::kPending ? static_cast<wire::NodeKind>(node->kind) : wire::KIND_NONE;
+}
+
 Task<bool> is_deleting_in(Env& env, Catalogue* catalogue, std::string top) {
   constexpr uint32_t kInTurn = 256;
   if (!top.ends_with('/')) top += '/';
@@ -333,6 +345,9 @@ std::string NamespaceCalls::no_second_copy(const std::string& path, const std::s
 
 Task<Result<wire::ListDeletedReply>> NamespaceCalls::list_deleted(wire::ListDeletedRequest request, std::string user) {
   wire::ListDeletedReply reply;
+  if (static_cast<uint32_t>(request.look_for_size()) > kAtOnce)
+    co_return fail(Code::kInvalid, "more than " + std::to_string(kAtOnce) + " paths to look for at once");
+  for (const auto& wanted : request.look_for()) reply.add_found(kind_at(catalogue_, wanted));
   if (const std::string& top = request.deleting_in(); !top.empty())
     reply.set_deleting(leaving_.has(user, top) || co_await is_deleting_in(env_, catalogue_, top));
   const uint32_t limit = page_size(request.limit());
