@@ -156,6 +156,19 @@ TEST_F(EncodingsTest, OlderEncodingsTakeWhatIsCertainOrNamed) {
   EXPECT_TRUE(says(write(0, 0, "\xE9"), "not valid UTF-8"));
 }
 
+TEST_F(EncodingsTest, ABrokenByteLeavesATextUtf8) {
+  for (const int lines : {1, 10'000}) {
+    Bytes before;
+    for (int i = 0; i < lines; ++i) before += "Größere Grüße für 5 €. ";
+    before += "Abgerissen \xC3";
+    save(before);
+    EXPECT_EQ(stat().encoding(), "");
+    EXPECT_EQ(append(" Tschüs"), "done");
+    EXPECT_EQ(write(0, 0, "Schön。", "utf-8"), "done");
+    EXPECT_TRUE(saved() == "Schön。" + before + " Tschüs");
+  }
+}
+
 // iconv holds their letters back, to join them with the marks that follow.
 TEST_F(EncodingsTest, HebrewAndVietnameseKeepEveryByte) {
   save(in("WINDOWS-1258", "Xin chào các anh\r\n"));

@@ -196,6 +196,7 @@ TextStyle::TextStyle(TextForm form, const TextTraits& traits, uint64_t size_byte
   if (form_.encoding != Encoding::kUtf8) return;
   beyond_ascii_ = traits.beyond_ascii();
   eight_bit_ = traits.beyond_utf8 > 0;
+  broken_utf8_ = eight_bit_ && traits.is_mostly_utf8();
   wide_closers_ = traits.wide_closers && (form_.mark_size > 0 || !traits.has_false_closers());
   no_text_ = traits.zeros || (eight_bit_ && traits.controls) || form.if_no_text == kIso2022 ||
              form.if_no_text == kAsianUtf16;
@@ -203,7 +204,7 @@ TextStyle::TextStyle(TextForm form, const TextTraits& traits, uint64_t size_byte
 
 std::string TextStyle::name() const {
   if (no_text_) return form_.if_no_text == nullptr ? "binary data" : form_.if_no_text;
-  if (eight_bit_) return "an older encoding, such as Windows-1252";
+  if (eight_bit_ && !broken_utf8_) return "an older encoding, such as Windows-1252";
   return form_.encoding == Encoding::kUtf8 ? "" : iconv_name(form_.encoding);
 }
 
@@ -223,6 +224,7 @@ Status TextStyle::say(const std::string& encoding) {
   if (said == "LATIN1" || said == "LATIN-1") said = "ISO-8859-1";
   const std::string found = iconv_name(form_.encoding);
   // UTF-16 is of either order.
+  if (broken_utf8_ && said == found) return {};
   if (!eight_bit_ && (said == found || (form_.encoding != Encoding::kUtf8 && said == "UTF-16"))) return {};
   const auto known = std::ranges::find(kNamed, said, [](const char* name) { return std::string(name); });
   const bool is_unicode = said.starts_with("UTF-");
@@ -258,7 +260,7 @@ Result<Bytes> TextStyle::typed(BytesView text) const {
       return fail(Code::kInvalid, printable(rest.substr(0, first_character(Encoding::kUtf8, rest).size)) +
                                       " has no place in " + named_ + ", which the file is in");
     }
-  } else if (eight_bit_ && !is_ascii(text)) {
+  } else if (eight_bit_ && !broken_utf8_ && !is_ascii(text)) {
     return fail(Code::kInvalid, "the file is not in UTF-8 but in " + name() +
                                     "; say which with --encoding NAME, or type only letters without accents");
   }
@@ -301,7 +303,7 @@ Result<Bytes> TextStyle::from_file(Bytes bytes) const {
 
 Encoding TextStyle::counted_as(BytesView sentence) const {
   if (named_ != nullptr) return Encoding::kBytes;
-  if (form_.encoding != Encoding::kUtf8 || wide_closers_) return Encoding::kUtf8;
+  if (form_.encoding != Encoding::kUtf8 || wide_closers_ || broken_utf8_) return Encoding::kUtf8;
   return eight_bit_ || !is_valid_utf8(sentence) ? Encoding::kBytes : Encoding::kUtf8;
 }
 

@@ -80,8 +80,10 @@ struct TextTraits {
   bool controls = false;      // That no text has.
   bool wide_closers = false;  // Among the wide characters.
   bool beyond_ascii() const { return beyond_utf8 + wide > 0; }
-  // Letters of an older encoding have spelled them by chance. Not so in UTF-8 with a few bytes broken.
-  bool has_false_closers() const { return wide_closers && 4 * beyond_utf8 >= wide; }
+  // With at most a few bytes broken.
+  bool is_mostly_utf8() const { return 4 * beyond_utf8 < wide; }
+  // Letters of an older encoding have spelled them by chance.
+  bool has_false_closers() const { return wide_closers && !is_mostly_utf8(); }
   bool operator==(const TextTraits&) const = default;
 };
 
@@ -123,7 +125,8 @@ class TextStyle {
   TextForm form_;
   Lines lines_ = Lines::kFeed;
   bool no_text_ = false;
-  bool eight_bit_ = false;
+  bool eight_bit_ = false;    // Some bytes are no UTF-8,
+  bool broken_utf8_ = false;  // though the text is.
   bool beyond_ascii_ = false;
   bool wide_closers_ = false;    // True ones.
   const char* named_ = nullptr;  // The 8-bit encoding, by iconv's name.
