@@ -22,6 +22,9 @@ check 'stops none' is_bad_usage '--data is empty' down --data=
 check 'and is not the default one' is_bad_usage '--data is empty' --data '' STATUS
 check 'an empty --config is refused' is_bad_usage '--config is empty' up --data "$cluster" --config ''
 check 'and so is an option of two lines' is_bad_usage 'one line' up --data "$cluster" --notify $'true\ntrue'
+check 'an option that the name node refuses is a wrong command line' \
+  is_bad_usage 'durability' up --data "$cluster" --durability snyc
+check 'and leaves no server behind' test ! -e "$cluster/nm1"
 
 check 'up says what a bare number means' says 'retain-deleted 30 means seconds' \
   "$bin/understudy" up '--data=~/store' --retain-deleted 30 --metrics-public --metrics=127.0.0.1:0
@@ -51,6 +54,15 @@ check 'it starts with options that an editor has saved' understudy up
 check 'and they count' says 'durability sync' understudy STATUS
 check 'it stops again' understudy down
 check 'a flag of the name node takes no word behind it' says '^{' understudy up --metrics-public --json
+understudy down >/dev/null
+check 'but it takes a no' says 'say --metrics-public' understudy up --metrics-public=no --metrics 0.0.0.0:0
+check 'and a yes' understudy up --metrics-public=true
+understudy down >/dev/null
+
+cluster=$HOME/three
+printf 'hint-ttl: 1d\r\nMetrics = "127.0.0.1:0"  # ours\r\n' >with-metrics
+check 'three name nodes start with metrics in their settings' understudy up --name-nodes 3 --config with-metrics
+check 'where up chooses the port of the last' grep -qxz -- --metrics "/proc/$(pid_of nm3)/cmdline"
 
 printf 'data=~/other\nlisten=127.0.0.1:0\n' >settings
 "$bin/understudy-nm" --config settings >/dev/null 2>&1 &

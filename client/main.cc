@@ -182,7 +182,7 @@ int run_up(const ClientOptions& options, Output& out) {
   auto cluster = start_cluster(*up, [&](const std::vector<Address>& name_nodes, const std::vector<std::string>& started) {
     (void)wait_for_cluster(options, *up, name_nodes, {up->data, started, std::nullopt});  // What is still wrong in the end is told then.
   });
-  if (!cluster) return fail_with(out, cluster.error());
+  if (!cluster) return fail_with(out, cluster.error(), is_wrong_option(cluster.error()));
   for (const auto& [name, value] : up->name_node_options) {
     const std::string words = name == "--retain-age" || name == "--retain-deleted" ? surprising_time(name, value) : "";
     if (!words.empty()) out.urgent_note("note: " + words);

@@ -22,6 +22,7 @@
 #include "client/local/free_address.h"
 #include "client/shell/grammar.h"
 #include "client/shell/options.h"
+#include "client/shell/shell.h"
 #include "common/base/amounts.h"
 #include "common/base/json.h"
 #include "common/base/settings_text.h"
@@ -41,9 +42,11 @@ constexpr auto kSecondSignalLimit = 5s;
 constexpr auto kFolderLimit = 5s;
 constexpr auto kElectionLimit = 3s;
 constexpr std::string_view kOptionsFile = "name-node-options";
+constexpr std::string_view kMetricsPublic = "--metrics-public";
 constexpr std::string_view kNameNodeProgram = "understudy-nm";
 constexpr std::string_view kStorageProgram = "understudy-ss";
 constexpr std::string_view kBackupEnding = "_backup";
+constexpr std::string_view kEndedWords = " ended at once: ";
 constexpr std::string_view kRetiredWords = "has retired with its pair";
 
 bool contains(const std::vector<std::string>& names, std::string_view name) {
@@ -70,7 +73,7 @@ Error ended_at_once(const fs::path& folder, const std::string& name) {
   if (words.empty() && fs::space(folder, error).available == 0) {
     return {Code::kNoSpace, name + " cannot start: no space left in " + folder.string() + "; make room"};
   }
-  return {Code::kUnavailable, name + " ended at once: " + (words.empty() ? "see " + (folder / "log").string() : words)};
+  return {Code::kUnavailable, name + std::string(kEndedWords) + (words.empty() ? "see " + (folder / "log").string() : words)};
 }
 
 std::string_view program_of(const std::string& server) {
@@ -177,7 +180,7 @@ bool StartPatience::lasts() {
 Result<Address> start_server(const std::string& data, const std::string& name, std::vector<std::string> arguments, const std::string& as_user) {
   const fs::path folder = data;
   std::error_code error;
-  fs::create_directories(folder, error);
+  const bool is_new = fs::create_directories(folder, error);
   if (error) {
     bool denied = error == std::errc::permission_denied;
     return fail(denied ? Code::kDenied : Code::kInvalid, folder.string() + ": " + error.message());
@@ -197,11 +200,18 @@ Result<Address> start_server(const std::string& data, const std::string& name, s
     std::string address = text_of(folder / "address");
     if (address.ends_with('\n')) return address.substr(0, address.find('\n'));
     int status = 0;
-    if (waitpid(*pid, &status, WNOHANG) == *pid) return std::unexpected(ended_at_once(folder, name));
+    if (waitpid(*pid, &status, WNOHANG) == *pid) {
+      Error why = ended_at_once(folder, name);
+      if (!WIFEXITED(status) || WEXITSTATUS(status) != kExitUsage) return std::unexpected(std::move(why));
+      if (is_new && fs::remove(folder / "stderr", error)) fs::remove(folder, error);
+      return fail(Code::kInvalid, why.message);
+    }
     std::this_thread::sleep_for(5ms);
   }
   return fail(Code::kUnavailable, name + " does not listen; see " + (folder / "log").string());
 }
+
+bool is_wrong_option(const Error& error) { return error.code == Code::kInvalid && error.message.contains(kEndedWords); }
 
 Status write_description(const std::string& folder, const NameNodePlaces& name_nodes, const std::vector<std::string>& storage_servers,
                          const std::string& ca) {
@@ -235,6 +245,24 @@ Address ports_above(const Address& address, uint32_t by) {
   const size_t digits = address.rfind(':') + 1;
   const uint64_t port = parse_count(address.substr(digits), "a port").value_or(0);
   return port == 0 ? address : address.substr(0, digits) + std::to_string(port + by);
+}
+
+// For the name node of that number.
+std::vector<std::string> arguments_of(OptionValues options, uint32_t number) {
+  if (number > 1) std::erase_if(options, [](const auto& option) { return !is_kept(option.first); });
+  if (number > 1 && options.contains("--config")) {
+    const Address metrics = find_setting(text_of(options["--config"]), "metrics");
+    if (!metrics.empty()) options.emplace("--metrics", metrics);
+  }
+  std::vector<std::string> arguments;
+  for (const auto& [name, value] : options) {
+    if (name == kMetricsPublic) {
+      arguments.push_back(value == name ? name : name + "=" + value);
+    } else {
+      arguments.insert(arguments.end(), {name, name == "--metrics" && number > 1 ? ports_above(value, number - 1) : value});
+    }
+  }
+  return arguments;
 }
 
 Status keep_options(const fs::path& data, const OptionValues& options) {
@@ -334,6 +362,12 @@ Result<std::vector<Address>> read_name_nodes(const std::string& data) {
 Result<UpOptions> parse_up(std::vector<std::string> arguments, std::string data) {
   UpOptions options{.data = std::move(data)};
   for (size_t i = 0; i < arguments.size(); ++i) {
+    if (const std::string flag(kMetricsPublic); arguments[i] == flag || arguments[i].starts_with(flag + "=")) {
+      const auto on = parse_switch(arguments[i].substr(std::min(flag.size() + 1, arguments[i].size())));
+      if (!on) return fail(Code::kInvalid, flag + " takes true or false, or stands alone");
+      options.name_node_options[flag] = *on ? flag : "false";  // As older programs keep it.
+      continue;
+    }
     if (const size_t equals = arguments[i].find('='); equals != std::string::npos && arguments[i] != "--insecure=force") {
       arguments.insert(arguments.begin() + static_cast<ptrdiff_t>(i) + 1, arguments[i].substr(equals + 1));
       arguments[i].resize(equals);
@@ -341,10 +375,6 @@ Result<UpOptions> parse_up(std::vector<std::string> arguments, std::string data)
     const std::string& name = arguments[i];
     if (name == "--insecure" || name == "--insecure=force") {
       options.insecure = name;
-      continue;
-    }
-    if (name == "--metrics-public") {
-      options.name_node_options[name] = name;  // Each is passed on with a value, and a flag may stand twice.
       continue;
     }
     if (name == "--alone" || name == "--set-password") {
@@ -428,10 +458,7 @@ Result<NameNodePlaces> start_further_name_nodes(const fs::path& data, const UpOp
       cluster->name_nodes.push_back(places[number] = first_line_of(folder / "address"));
       continue;
     }
-    std::vector<std::string> arguments;
-    for (const auto& [option, value] : wanted) {
-      if (is_kept(option)) arguments.insert(arguments.end(), {option, option == "--metrics" ? ports_above(value, number - 1) : value});
-    }
+    std::vector<std::string> arguments = arguments_of(wanted, number);
     // A member tells the others of a new address. An empty folder takes the place of the one that had the old address.
     RETURN_IF_ERROR(wait_for_folder(folder));
     const bool stays = known.contains(number) && (!has_file(folder, "catalogue.db") || can_listen_on(known.at(number)));
@@ -520,12 +547,11 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
       others = join_addresses(std::span(cluster.name_nodes.size() > 1 ? cluster.name_nodes : *known).subspan(1));
     }
     auto start_at = [&](const Address& address) {
-      std::vector<std::string> arguments;
-      if (!others.empty()) arguments = {"--join", others};
+      std::vector<std::string> arguments = arguments_of(wanted, 1);
+      if (!others.empty()) arguments.insert(arguments.end(), {"--join", others});
       if (!others.empty() && options.insecure.empty()) {
         arguments.insert(arguments.end(), {"--join-token", newest_token(data, "name-node-token").string()});
       }
-      for (const auto& [name, value] : wanted) arguments.insert(arguments.end(), {name, value});
       if (!options.insecure.empty()) arguments.push_back(options.insecure);
       if (!wanted.contains("--listen")) arguments.insert(arguments.end(), {"--listen", address});
       return start_server(name_node.string(), "nm1", std::move(arguments));

@@ -51,6 +51,9 @@ struct StartedCluster {
 using WaitForNames = std::function<void(const std::vector<Address>&, const std::vector<std::string>& started)>;
 Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForNames& wait_for_names);
 
+// Whether it has failed because a server refused its options.
+bool is_wrong_option(const Error& error);
+
 // Of the first `asked` pairs, how many have not retired. A server may learn of that only at its start.
 uint32_t pairs_in_service(const std::string& data, uint32_t asked);
 

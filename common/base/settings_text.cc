@@ -163,4 +163,22 @@ Result<std::vector<Setting>> parse_settings(std::string_view text, const std::st
   return settings;
 }
 
+std::string find_setting(std::string_view text, const std::string& name) {
+  while (!text.empty()) {
+    const size_t end = std::min(text.find_first_of("\r\n"), text.size());
+    const auto found = parse_settings(text.substr(0, end), "", {{name}});
+    if (found && !found->empty()) return found->front().value;
+    text.remove_prefix(std::min(end + 1, text.size()));
+  }
+  return "";
+}
+
+std::optional<bool> parse_switch(std::string_view value) {
+  std::string word(value);
+  for (char& c : word) c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
+  if (word == "false" || word == "no" || word == "off" || word == "0") return false;
+  if (word == "true" || word == "yes" || word == "on" || word == "1" || word.empty()) return true;
+  return std::nullopt;
+}
+
 }  // namespace understudy

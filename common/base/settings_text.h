@@ -5,6 +5,7 @@
 #pragma once
 
 #include <cstddef>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -27,6 +28,12 @@ struct KnownSetting {
 // (then the nearest one is named) or comes twice.
 Result<std::vector<Setting>> parse_settings(std::string_view text, const std::string& file,
                                             const std::vector<KnownSetting>& known);
+
+// One value of such a file, whatever else it has; empty: none.
+std::string find_setting(std::string_view text, const std::string& name);
+
+// The value of a setting that may stand alone; nothing: it says neither yes nor no.
+std::optional<bool> parse_switch(std::string_view value);
 
 // Of a file that a program wrote, and somebody may have edited: a value is the rest of its line, with all
 // quotes and `#`. A line without `=` is somebody's note, and is left out.

@@ -3,8 +3,6 @@
 #pragma once
 
 #include <CLI/CLI.hpp>
-#include <algorithm>
-#include <initializer_list>
 #include <iterator>
 #include <string>
 #include <vector>
@@ -35,9 +33,9 @@ class ConfigFile final : public CLI::Config {
       item.name = setting.name;
       item.inputs = {setting.value};
       if (app_->get_option("--" + setting.name)->get_expected_min() == 0) {
-        if (is_one_of(setting.value, {"false", "no", "off", "0"})) continue;
-        if (is_one_of(setting.value, {"true", "yes", "on", "1", ""}))
-          item.inputs = {"{}"};  // CLI11's word for a flag without a value.
+        const std::optional<bool> on = parse_switch(setting.value);
+        if (on == false) continue;
+        if (on) item.inputs = {"{}"};  // CLI11's word for a flag without a value.
       }
       items.push_back(std::move(item));
     }
@@ -46,10 +44,6 @@ class ConfigFile final : public CLI::Config {
   std::string to_config(const CLI::App*, bool, bool, std::string) const override { return {}; }
 
  private:
-  static bool is_one_of(const std::string& value, std::initializer_list<std::string_view> words) {
-    return std::find(words.begin(), words.end(), CLI::detail::to_lower(value)) != words.end();
-  }
-
   const CLI::App* app_;
 };
 
