@@ -88,7 +88,11 @@ TEST_F(Slips, AFileThatIsTakenForAFolderIsNotWrittenOver) {
 TEST_F(Slips, AnAppendSaysThatAMistypedOptionIsText) {
   does("CREATE /log");
   EXPECT_THAT(does("APPEND /log - --durabilty sync"), HasSubstr("standard input is not read"));
-  EXPECT_THAT(does("APPEND /log - milk"), testing::Not(HasSubstr("note")));
+  for (const std::string text : {"--durability sync hello", "hello --durability=sync", "hello -q", "-- -5"})
+    EXPECT_THAT(does("APPEND /log " + text), HasSubstr("is appended as text; options")) << text;
+  for (const std::string words :
+       {"/log - milk", "/log grep -q x -- --force", "/log '--json'", "-- /log --json"})
+    EXPECT_THAT(does("APPEND " + words), testing::Not(HasSubstr("note"))) << words;
 }
 
 TEST_F(Slips, UndeleteInAFolderMadeAnewNamesTheRemovedOne) {

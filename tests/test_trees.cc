@@ -85,6 +85,21 @@ TEST_F(TreesTest, ATreeThatIsNamedByALinkGetsItsMode) {
   EXPECT_EQ(disk().info("/out")->mode & 0777, 0700u);
 }
 
+TEST_F(TreesTest, AFolderForAllKeepsItsModeAndAPrivateOneIsNotOpenedSilently) {
+  for (const char* path : {"/in/f", "/all/other", "/home/own"}) file(path, "one");
+  set("/in", {.mode = 0755, .modified = {}});
+  does("SYNC /in /t");
+  for (const std::string fetch : {"GET -r /t ", "SYNC --back /t "}) {
+    set("/all", {.mode = 01777, .modified = {}});
+    set("/home", {.mode = 0700, .modified = {}});
+    does(fetch + "/all");
+    EXPECT_EQ(disk().info("/all")->mode & 07777, 01777u) << fetch;
+    EXPECT_THAT(run(fetch + "/home").output(), HasSubstr("chmod 700 takes that back"));
+    EXPECT_THAT(run(fetch + "/home").output(), testing::Not(HasSubstr("note")));
+  }
+  EXPECT_THAT(run("SYNC --back --dry-run /t /all").output(), testing::Not(HasSubstr("get /all")));
+}
+
 TEST_F(TreesTest, UndoTakesAModeBack) {
   file("/in/f", "private", {.mode = 0600, .modified = {}});
   does("SYNC /in /t");

@@ -259,8 +259,11 @@ Task<Status> run_append(Shell* shell, Command command) {
     Bytes text;
     for (size_t i = 1; i < command.arguments.size(); ++i) text += (i > 1 ? " " : "") + command.arguments[i];
     if (text.size() > kChunkSizeMax) co_return fail(Code::kInvalid, "more than 1 MiB of text; use APPEND f -");
-    if (command.arguments[1] == "-" && text.starts_with("- --"))
+    if (command.arguments[1] == "-" && text.starts_with("- --")) {
       shell->out.urgent_note("note: standard input is not read: what follows the - is not all options, so it is appended as text");
+    } else if (!command.option_in_text.empty()) {
+      shell->out.urgent_note("note: " + printable(command.option_in_text) + " is appended as text; options, and --, go before the file");
+    }
     auto appending = shell->session.append_text(path, std::move(text), command.value("--encoding").value_or(""));
     reply = co_await appending;
   }

@@ -483,8 +483,8 @@ Task<Status> get_tree(Shell* shell, std::string path, std::string local, SyncOpt
   }
   CO_ASSIGN_OR_RETURN(auto target, open_target(shell->env, local, /*make=*/true));
   Tree tree(shell, "GET -r " + printable(path));
-  auto getting = get_into(&tree, options, {local, path, attributes_of(location.name()), location.file_id()},
-                          std::move(target));
+  FolderPair top = top_to_fetch(&tree, location, path, local, target.get());
+  auto getting = get_into(&tree, options, std::move(top), std::move(target));
   co_await getting;
   co_return tree.report("got", path);
 }

@@ -132,4 +132,25 @@ Status rename_local(const std::shared_ptr<Folder>& top, const std::string& from,
   return out_of->rename(last_name(from), *into, last_name(to));
 }
 
+FolderPair top_to_fetch(Tree* tree, const wire::Location& stored, std::string path, std::string local,
+                        Folder* target) {
+  constexpr uint32_t kForAll = 01777, kOfOthers = 0077;
+  FolderPair top{std::move(local), std::move(path), attributes_of(stored.name()), stored.file_id()};
+  if (target == nullptr || top.remote == "/" || !top.attributes.mode) return top;
+  const auto here = target->info(".");
+  if (!here || !tree->disks.traits_of(*target).modes) return top;
+  const uint32_t has = here->mode & kFolderModeTaken, wanted = *top.attributes.mode & kFolderModeTaken;
+  if ((has & kForAll) == kForAll && has != wanted) {
+    top.attributes.mode.reset();
+    tree->shell->out.note(fmt::format("note: {} is a folder for all users, and keeps its mode {:o}",
+                                      printable_whole(top.local), has));
+  } else if ((has & kOfOthers) == 0 && (wanted & kOfOthers) != 0 &&
+             !target->list().value_or(std::vector<std::string>()).empty()) {
+    tree->shell->out.urgent_note(
+        fmt::format("note: {} gets the mode {:o} of {}, and is private no more; chmod {:o} takes that back",
+                    printable_whole(top.local), wanted, printable_whole(top.remote), has));
+  }
+  return top;
+}
+
 }  // namespace understudy::client

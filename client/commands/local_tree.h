@@ -31,4 +31,9 @@ Result<std::shared_ptr<Folder>> open_above(std::shared_ptr<Folder> folder, const
 Status rename_local(const std::shared_ptr<Folder>& top, const std::string& from, const std::string& to,
                     const std::map<std::string, Attributes>& new_folders);
 
+// The top of a tree that is fetched into `target`, which may be null. A folder for all, as /tmp, keeps its
+// mode; if one that is in use is opened to others, a note says so.
+FolderPair top_to_fetch(Tree* tree, const wire::Location& stored, std::string path, std::string local,
+                        Folder* target);
+
 }  // namespace understudy::client

@@ -434,7 +434,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   tree.dry_run = options.dry_run;
   tree.doubts = settled.doubts;
   tree.has_settled = true;
-  const FolderPair top{local, path, attributes_of(location.name()), location.file_id()};
+  const FolderPair top = top_to_fetch(&tree, location, path, local, target.get());
   if (options.dry_run && target && path != "/") {
     const auto here = shell->env.disk.info(join_local(local, "."));
     const uint32_t bits = tree.disks.traits_of(*target).mode_bits(kFolderModeTaken);

@@ -230,12 +230,25 @@ bool is_input_with_options(const CommandSpec& spec, const std::vector<Word>& wor
   return input;
 }
 
+bool names_an_option(const CommandSpec& spec, const Word& word) {
+  if (word.quoted || word.text.size() < 2 || word.text[0] != '-') return false;
+  return !match_option(spec, word.text).options.empty() || find_program_option(word.text.substr(0, word.text.find('='))) != nullptr;
+}
+
+// Of the text that begins at `at`. A short one counts only at either end: `grep -q` is a part of many a line.
+std::string option_in_text(const CommandSpec& spec, const std::vector<Word>& words, size_t at) {
+  for (size_t i = at; i < words.size(); ++i) {
+    const Word& word = words[i];
+    if (i == at && word.text == "--" && !word.quoted) return word.text;
+    const bool at_an_end = i == at || i + 1 == words.size();
+    if ((at_an_end || word.text.starts_with("--")) && names_an_option(spec, word)) return word.text.substr(0, word.text.find('='));
+  }
+  return "";
+}
+
 // Whoever has mistyped an option before the - does not mean all that as text.
 bool is_meant_as_input(const CommandSpec& spec, const std::vector<Word>& words, size_t at) {
-  if (at + 1 >= words.size() || words[at].quoted || words.back().quoted || words.back().text != "-") return false;
-  const std::string& first = words[at].text;
-  if (first.size() < 2 || first[0] != '-') return false;
-  return !match_option(spec, first).options.empty() || find_program_option(first.substr(0, first.find('='))) != nullptr;
+  return at + 1 < words.size() && !words.back().quoted && words.back().text == "-" && names_an_option(spec, words[at]);
 }
 
 // Editors call their unsaved work #name#.
@@ -257,6 +270,7 @@ std::expected<Command, Refusal> parse_words(const std::vector<Word>& words) {
       if (spec.text_last && command.arguments.empty() && !options_ended) {
         reads_input = is_input_with_options(spec, words, i + 1) || is_meant_as_input(spec, words, i + 1);
         options_ended = !reads_input;
+        if (options_ended) command.option_in_text = option_in_text(spec, words, i + 1);
       }
       if (may_begin_comment(word) && i + 1 < words.size()) command.may_be_comments.push_back(word.text);
       if (word.at_home) command.at_home.insert(command.arguments.size());

@@ -72,6 +72,7 @@ struct Command {
   std::vector<size_t> program_words;
   std::vector<std::string> may_be_comments;  // Arguments with which a comment may have been begun.
   std::set<size_t> at_home{};                // Which arguments are such words.
+  std::string option_in_text{};              // The first word of a text that may have been meant as an option.
 
   bool has(std::string_view option) const { return value(option).has_value(); }
   // The last one given; empty for a flag.
