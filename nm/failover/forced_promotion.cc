@@ -81,9 +81,13 @@ Task<Result<std::string>> ForcedPromotion::choose(std::string pair_name) {
   if (!is_set_back(home) || !is_set_back(backup)) co_return candidate->name;
   // Positions in two logs do not compare, so it is counted which of them lacks less.
   const std::string first = home->name, second = backup->name;
-  CO_ASSIGN_OR_RETURN(const uint64_t first_lacks, co_await count_missing(env_, catalogue_, links_, first));
-  CO_ASSIGN_OR_RETURN(const uint64_t second_lacks, co_await count_missing(env_, catalogue_, links_, second));
-  co_return second_lacks < first_lacks ? second : first;
+  for (const auto count : {count_missing, count_unknown}) {
+    CO_ASSIGN_OR_RETURN(const uint64_t first_lacks, co_await count(env_, catalogue_, links_, first));
+    CO_ASSIGN_OR_RETURN(const uint64_t second_lacks, co_await count(env_, catalogue_, links_, second));
+    if (first_lacks != second_lacks) co_return second_lacks < first_lacks ? second : first;
+    if (first_lacks == 0) break;
+  }
+  co_return first;
 }
 
 Task<Status> ForcedPromotion::bring_hints(std::string server) {

@@ -59,8 +59,9 @@ Task<Status> HintDelivery::salvage(std::string target) {
 // One that was interrupted goes on from what the target has.
 Task<Status> HintDelivery::salvage_file(std::string target, std::string other, Job job) {
   CO_ASSIGN_OR_RETURN(job.from, co_await head_at(links_, target, job.object));
+  Version there;
   if (!other.empty()) {
-    CO_ASSIGN_OR_RETURN(const Version there, co_await head_at(links_, other, job.object));
+    CO_ASSIGN_OR_RETURN(there, co_await head_at(links_, other, job.object));
     if (there > job.from && there >= job.to) co_return Status{};
   }
   Done done;
@@ -78,6 +79,8 @@ Task<Status> HintDelivery::salvage_file(std::string target, std::string other, J
                    target + ", for " + printable(catalogue_->last_path(job.object)) + ": " + done.refused);
   CO_RETURN_IF_ERROR(done.keeper);
   if (!done.upto) done.upto = job.from;
+  // What they go onto may be at the partner alone, from where the file is then rescued.
+  if (done.upto < std::min(job.to, there)) co_return co_await salvage_file(other, "", job);
   if (done.upto != job.to) co_return Status{};
   std::vector<Job> jobs = {job};
   std::vector<Done> ended = {done};

@@ -85,6 +85,10 @@ using Counts = bool (*)(Catalogue* catalogue, const std::string& server, const w
 
 bool any_version(Catalogue*, const std::string&, const wire::NewJob&) { return true; }
 
+bool has_no_version(Catalogue*, const std::string&, const wire::NewJob& missing) {
+  return !from_wire(missing.from());
+}
+
 bool is_only_on_partner(Catalogue* catalogue, const std::string& name, const wire::NewJob& missing) {
   const auto [server, pair, partner, acting] = catalogue->half(name);
   if (partner == nullptr) return false;
@@ -141,6 +145,10 @@ Task<Result<uint64_t>> look_through(Env& env, Catalogue* catalogue, Proposer* pr
 
 Task<Result<uint64_t>> count_missing(Env& env, Catalogue* catalogue, ServerLinks* links, std::string server) {
   return look_through(env, catalogue, nullptr, links, std::move(server));
+}
+
+Task<Result<uint64_t>> count_unknown(Env& env, Catalogue* catalogue, ServerLinks* links, std::string server) {
+  return look_through(env, catalogue, nullptr, links, std::move(server), has_no_version);
 }
 
 Task<Result<uint64_t>> count_only_on_partner(Env& env, Catalogue* catalogue, ServerLinks* links,

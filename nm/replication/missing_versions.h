@@ -19,6 +19,9 @@ class Catalogue;
 // How many files have an announced version that `server` lacks. All pointers outlive it.
 Task<Result<uint64_t>> count_missing(Env& env, Catalogue* catalogue, ServerLinks* links, std::string server);
 
+// Of those, of how many it has no version at all.
+Task<Result<uint64_t>> count_unknown(Env& env, Catalogue* catalogue, ServerLinks* links, std::string server);
+
 // Of those, how many its partner has in a newer version, itself or in its hints. One that a job of `server`
 // tells of already is not counted.
 Task<Result<uint64_t>> count_only_on_partner(Env& env, Catalogue* catalogue, ServerLinks* links,
