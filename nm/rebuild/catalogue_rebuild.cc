@@ -164,6 +164,7 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   settle_lists();
   people_are_known_from_now();
   take_keys();
+  settle_losses();
   if (summary_.onto) end_copy();
   tell_all_names();
   summary_.files = cluster.files;
@@ -188,10 +189,14 @@ void CatalogueRebuild::stamp_absent() {
 
 void CatalogueRebuild::tell_event(std::string kind, std::string text) {
   wire::Event event;
-  event.set_id(store_->cluster.next_event++);
-  event.set_time_us(now_us_);
   event.set_kind(std::move(kind));
   event.set_text(std::move(text));
+  tell_event(std::move(event));
+}
+
+void CatalogueRebuild::tell_event(wire::Event event) {
+  event.set_id(store_->cluster.next_event++);
+  event.set_time_us(now_us_);
   store_->put_event(event.id(), event.SerializeAsString());
 }
 

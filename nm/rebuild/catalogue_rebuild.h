@@ -85,8 +85,14 @@ class CatalogueRebuild {
     std::map<std::string, int64_t> created_us;  // Of those: it tells two users of one name apart.
     bool absent = false;
     bool late = false;  // It knows more than the copy, or may.
+    bool set_back = false;  // Its log is shorter than the copy knows it to have been.
     ServerId id = kNoServer;
     PairId pair = kNoPair;
+  };
+  struct Missing {
+    FileId file = kNoFile;
+    LostVersion lost;
+    bool hinted = false;  // A later comparison may bring it.
   };
   struct Seen;    // One object on one server.
   struct Choice;  // Of all that have it, whose word counts.
@@ -117,6 +123,7 @@ class CatalogueRebuild {
   FileId new_id();
   void stamp_absent();
   void tell_event(std::string kind, std::string text);
+  void tell_event(wire::Event event);
 
   // take_people.cc
   std::optional<uint64_t> start_behind(uint64_t index) const;
@@ -135,7 +142,6 @@ class CatalogueRebuild {
   Status merge_objects();
   void replace_access_list(FileId id, const wire::NameRecord& name);
   void merge_object(const std::vector<Seen>& all);
-  void note_if_lost(const Node& file, PairId pair);
   void put_aside(const std::optional<Node>& old, Node node);
   Status place_names();
 
@@ -164,6 +170,14 @@ class CatalogueRebuild {
   void note_tombstones(FileId id, const std::vector<Seen>& all);
   void queue_unequal_tombstones();
   Status rename_deleted();
+
+  // merge_losses.cc
+  bool is_all_here(PairId pair) const;
+  bool may_be_set_back(const Pair& pair) const;
+  void note_if_lost(const Node& file, PairId pair);
+  void settle_losses();
+  void wait_for_force(Pair& pair);
+  void mark_lost(const Missing& missing);
 
   // merge_trash.cc
   Status keep_unseen_from_trash();
@@ -197,6 +211,8 @@ class CatalogueRebuild {
   std::set<std::string> whole_;  // Servers that have, or had, all that the copy says that they have.
   std::set<ServerId> uncompared_;  // By the copy, their other halves may lack what they have, without a job for it.
   std::map<FileId, std::map<ServerId, Version>> unequal_tombstones_;
+  std::set<PairId> set_back_;  // All their halves are here, and may be older copies.
+  std::map<PairId, std::vector<Missing>> missing_;
   RebuildSummary summary_;
 };
 

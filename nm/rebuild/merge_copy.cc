@@ -118,6 +118,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   const auto buried = store_->deleted_node(id);
   if (choice.newest->object.deleted()) {
     if (buried) note_tombstones(id, all);
+    if (old && old->announced > from_wire(choice.newest->object.head())) note_if_lost(*old, old->pair);
     // It comes back from the pair to which it has moved since.
     const PairId pair = members_[choice.newest->server].pair;
     const Version tombstone = from_wire(choice.newest->object.head());
@@ -140,6 +141,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   }
   auto node = chosen_node(choice);
   if (!node) {
+    if (old && old->kind == NodeKind::kFile && old->announced) note_if_lost(*old, old->pair);
     if (!old || old->kind == NodeKind::kFile || name.meta_version() <= old->meta_version) return;
     ++summary_.gone;
     store_->set_durability(id, 0);
@@ -210,21 +212,6 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   }
   if (old && old->parent == node->parent && old->name == node->name) return store_->update_node(*old, *node);
   put_aside(old, *std::move(node));
-}
-
-// No server has listed its newest version.
-void CatalogueRebuild::note_if_lost(const Node& file, PairId pair) {
-  if (!summary_.absent.empty() || file.state != NodeState::kLive || store_->lost.contains(file.id)) return;
-  for (const auto& [id, server] : store_->servers) {
-    if (server.pair != pair) continue;
-    // Without a promise the acting primary does not wait for them: it gets them only by a later comparison.
-    const bool come_first = !is_filled_by_acting(server) || store_->hint_totals[id].sync_hints > 0;
-    if (come_first && keeps_hints(server) && !store_->hints(id, file.id, file.announced, {}, 1).empty())
-      return;
-  }
-  const auto writer = store_->servers.find(file.announced_by);
-  const std::string& disk = writer != store_->servers.end() ? writer->second.name : store_->pairs[pair].name;
-  store_->put_lost(file.id, {pair, file.announced, disk, now_us_});
 }
 
 // Until every name is known: what has its place now may have moved away.

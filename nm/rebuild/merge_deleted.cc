@@ -139,7 +139,10 @@ Status CatalogueRebuild::drop_unlisted(std::vector<Node>* pending) {
       const bool unborn = node->kind == NodeKind::kFile && !node->announced;
       const bool pair_is_here =
           std::ranges::any_of(members_, [&](const auto& one) { return one.second.pair == node->pair; });
-      if (unborn ? !pair_is_here : !forgotten(*node, {})) continue;
+      if (unborn ? !pair_is_here : !forgotten(*node, {})) {
+        if (node->kind == NodeKind::kFile && pair_is_here) note_if_lost(*node, node->pair);
+        continue;
+      }
       if (node->kind != NodeKind::kFile) {
         names.push_back(*std::move(node));
       } else if (unborn && may_yet_be_born(*node)) {

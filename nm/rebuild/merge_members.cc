@@ -62,9 +62,10 @@ void CatalogueRebuild::merge_members() {
     Server& server = store_->servers[place_member(name, member).id];
     const auto& request = member.request;
     const bool same_store = server.store_id == request.store_id();
-    const bool all_there =
-        request.log_end_lsn() >= number(std::max(server.announced_lsn, server.confirmed_lsn)) &&
-        !request.damaged();
+    const bool is_shorter =
+        request.log_end_lsn() < number(std::max(server.announced_lsn, server.confirmed_lsn));
+    const bool all_there = !is_shorter && !request.damaged();
+    member.set_back = same_store && is_shorter && !request.damaged();
     if (request.empty()) {
       server.in_sync = false;
       store_->set_unfilled(server.id, true);
@@ -87,7 +88,10 @@ void CatalogueRebuild::merge_members() {
     summary_.absent += (summary_.absent.empty() ? "" : ", ") + server.name;
   }
   cluster.next_object = std::max(cluster.next_object, greatest_object_) + kRebuildMargin;
-  for (auto& [id, pair] : store_->pairs) choose_acting(pair);
+  for (auto& [id, pair] : store_->pairs) {
+    if (may_be_set_back(pair)) set_back_.insert(id);
+    choose_acting(pair);
+  }
 }
 
 // Since a copy was made it always may: its partner would not have heard of that, being dead or cut off. A

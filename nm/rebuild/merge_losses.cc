@@ -1,0 +1,82 @@
+// Versions that a copy knows of and no server lists: the servers' folders may be older copies still.
+#include <algorithm>
+
+#include "common/base/path.h"
+#include "nm/catalogue/catalogue.h"
+#include "nm/rebuild/seen_object.h"
+
+namespace understudy {
+
+bool CatalogueRebuild::is_all_here(PairId pair) const {
+  return std::ranges::all_of(store_->servers, [&](const auto& one) {
+    const Server& server = one.second;
+    return server.pair != pair || server.store_id.empty() || members_.contains(server.name);
+  });
+}
+
+// Before the pair's row is changed. After a later epoch than the copy's somebody has decided already.
+bool CatalogueRebuild::may_be_set_back(const Pair& pair) const {
+  bool in_doubt = pair.acting == kNoServer;
+  for (const auto& [name, member] : members_) {
+    if (member.pair != pair.id) continue;
+    if (Epoch{member.request.epoch()} > pair.epoch) return false;
+    in_doubt |= member.set_back;
+  }
+  return in_doubt && is_all_here(pair.id);
+}
+
+// No server has listed its newest version.
+void CatalogueRebuild::note_if_lost(const Node& file, PairId pair) {
+  if (file.state != NodeState::kLive || store_->lost.contains(file.id)) return;
+  bool hinted = false;
+  for (const auto& [id, server] : store_->servers) {
+    if (server.pair != pair || store_->hints(id, file.id, file.announced, {}, 1).empty()) continue;
+    // Without a promise the acting primary does not wait for them: it gets them only by a later comparison.
+    const bool come_first = !is_filled_by_acting(server) || store_->hint_totals[id].sync_hints > 0;
+    if (come_first && keeps_hints(server)) return;
+    hinted |= keeps_hints(server);
+  }
+  const auto writer = store_->servers.find(file.announced_by);
+  const std::string& disk = writer != store_->servers.end() ? writer->second.name : store_->pairs[pair].name;
+  missing_[pair].push_back({file.id, {pair, file.announced, disk, now_us_}, hinted});
+}
+
+// Old copies do not act by themselves: the true folder may yet be found. PROMOTE --force names what they
+// lack.
+void CatalogueRebuild::settle_losses() {
+  for (const auto& [id, files] : missing_) {
+    if (set_back_.contains(id) && !std::ranges::all_of(files, &Missing::hinted)) {
+      wait_for_force(store_->pairs[id]);
+    } else if (is_all_here(id) && unheard_ == nullptr) {  // Else who is away may have them.
+      for (const Missing& missing : files) mark_lost(missing);
+    }
+  }
+}
+
+void CatalogueRebuild::wait_for_force(Pair& pair) {
+  pair.acting = kNoServer;
+  for (auto& [id, server] : store_->servers) {
+    if (server.pair != pair.id) continue;
+    server.in_sync = false;
+    store_->set_unfilled(id, true);
+  }
+}
+
+void CatalogueRebuild::mark_lost(const Missing& missing) {
+  const auto& [file, lost, hinted] = missing;
+  const auto node = store_->node(file);
+  if (!node) return;
+  store_->put_lost(file, lost);
+  if (hinted) return;
+  wire::Event event;
+  event.set_kind("lost");
+  event.set_server(lost.server);
+  event.set_file_id(number(file));
+  event.set_path(path_when_deleted(*store_, *node));
+  *event.mutable_version() = to_wire(lost.version);
+  event.set_text(printable(event.path()) + ": version " + lost.version.to_string() +
+                 " is in the name node's copy, but on no server that has come: it counts as lost");
+  tell_event(std::move(event));
+}
+
+}  // namespace understudy
