@@ -50,7 +50,8 @@ check 'a list of name nodes may have blanks' understudy --nm " $address, $addres
 
 check 'the cluster stops' understudy down
 printf '\xef\xbb\xbfretain-deleted = 30d \r\nnote: ours\r\n  durability = sync\r\n' >"$cluster/name-node-options"
-check 'it starts with options that an editor has saved' understudy up
+check 'it starts with options that an editor has saved, and names a line that is none' \
+  says 'note: ours does not count' understudy up
 check 'and they count' says 'durability sync' understudy STATUS
 check 'it stops again' understudy down
 check 'a flag of the name node takes no word behind it' says '^{' understudy up --metrics-public --json

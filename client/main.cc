@@ -187,6 +187,8 @@ int run_up(const ClientOptions& options, Output& out) {
     const std::string words = name == "--retain-age" || name == "--retain-deleted" ? surprising_time(name, value) : "";
     if (!words.empty()) out.urgent_note("note: " + words);
   }
+  for (const std::string& line : cluster->left_out)
+    out.urgent_note("note: name-node-options: " + printable(line) + " does not count; write name=value, or begin a note with #");
   if (!cluster->not_taken.empty()) {
     out.note("note: nm1 runs already; " + cluster->not_taken + " counts only when given at its start: understudy down, then up");
   }

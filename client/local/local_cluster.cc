@@ -231,9 +231,9 @@ namespace {
 // What `up` was told counts for every later start too: a cluster that was made to write on two machines must not
 // cease to because its name node was killed. One name=value a line, as --config has them.
 
-OptionValues kept_options(const fs::path& data) {
+OptionValues kept_options(const fs::path& data, std::vector<std::string>* left_out) {
   OptionValues options;
-  for (Setting& setting : parse_plain_settings(text_of(data / kOptionsFile))) options["--" + setting.name] = std::move(setting.value);
+  for (Setting& setting : parse_plain_settings(text_of(data / kOptionsFile), left_out)) options["--" + setting.name] = std::move(setting.value);
   return options;
 }
 
@@ -520,7 +520,7 @@ Result<StartedCluster> start_cluster(const UpOptions& options, const WaitForName
   });
   auto known = read_name_nodes(data.string());
   const bool rebuilds = options.name_node_options.contains("--rebuild-from-servers");
-  const OptionValues kept = kept_options(data);
+  const OptionValues kept = kept_options(data, &cluster.left_out);
   OptionValues wanted = kept;
   for (const auto& [name, value] : options.name_node_options) wanted[name] = value;
   if (running_server(name_node, kNameNodeProgram)) {

@@ -45,6 +45,7 @@ struct StartedCluster {
   std::vector<Address> name_nodes;
   std::vector<std::string> started;  // By name; those that were running already are not in it.
   std::string not_taken;             // Options for a name node that runs already.
+  std::vector<std::string> left_out;  // Lines among the kept options that are none.
 };
 // Starts what is not running, and writes DIR/cluster.json. A server that ends at once
 // is an error with its own last words. `wait_for_names` returns when the name nodes at these addresses serve, or gives up.

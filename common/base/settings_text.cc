@@ -93,13 +93,17 @@ std::vector<std::string> split_list(std::string_view list) {
   return items;
 }
 
-std::vector<Setting> parse_plain_settings(std::string_view text) {
+std::vector<Setting> parse_plain_settings(std::string_view text, std::vector<std::string>* left_out) {
   if (text.starts_with(kByteOrderMark)) text.remove_prefix(kByteOrderMark.size());
   std::vector<Setting> settings;
   for (const auto part : std::views::split(text, '\n')) {
     const std::string_view line = trimmed(std::string_view(part));
     const size_t separator = line.find('=');
-    if (separator == line.npos || line.starts_with('#')) continue;
+    if (line.empty() || line.starts_with('#')) continue;
+    if (separator == line.npos) {
+      if (left_out != nullptr) left_out->emplace_back(line);
+      continue;
+    }
     const std::string_view name = trimmed(line.substr(0, separator));
     settings.push_back({plain_name(name), std::string(trimmed(line.substr(separator + 1)))});
   }

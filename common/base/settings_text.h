@@ -36,8 +36,9 @@ std::string find_setting(std::string_view text, const std::string& name);
 std::optional<bool> parse_switch(std::string_view value);
 
 // Of a file that a program wrote, and somebody may have edited: a value is the rest of its line, with all
-// quotes and `#`. A line without `=` is somebody's note, and is left out.
-std::vector<Setting> parse_plain_settings(std::string_view text);
+// quotes and `#`. A line without `=` is somebody's note, and goes to `left_out`, if there is one.
+std::vector<Setting> parse_plain_settings(std::string_view text,
+                                          std::vector<std::string>* left_out = nullptr);
 
 // "a, b" as a and b.
 std::vector<std::string> split_list(std::string_view list);
