@@ -93,6 +93,7 @@ TEST_F(TreesTest, AFolderForAllKeepsItsModeAndAPrivateOneIsNotOpenedSilently) {
     set("/all", {.mode = 01777, .modified = {}});
     set("/home", {.mode = 0700, .modified = {}});
     does(fetch + "/all");
+    EXPECT_THAT(run("SYNC --back --dry-run /t /home").output(), HasSubstr("would get the mode 755"));
     EXPECT_EQ(disk().info("/all")->mode & 07777, 01777u) << fetch;
     EXPECT_THAT(run(fetch + "/home").output(), HasSubstr("chmod 700 takes that back"));
     EXPECT_THAT(run(fetch + "/home").output(), testing::Not(HasSubstr("note")));

@@ -146,9 +146,14 @@ FolderPair top_to_fetch(Tree* tree, const wire::Location& stored, std::string pa
                                       printable_whole(top.local), has));
   } else if ((has & kOfOthers) == 0 && (wanted & kOfOthers) != 0 &&
              !target->list().value_or(std::vector<std::string>()).empty()) {
+    const std::string here_shown = printable_whole(top.local), there_shown = printable_whole(top.remote);
     tree->shell->out.urgent_note(
-        fmt::format("note: {} gets the mode {:o} of {}, and is private no more; chmod {:o} takes that back",
-                    printable_whole(top.local), wanted, printable_whole(top.remote), has));
+        tree->dry_run
+            ? fmt::format("note: {} would get the mode {:o} of {}, and be private no more", here_shown,
+                          wanted, there_shown)
+            : fmt::format(
+                  "note: {} gets the mode {:o} of {}, and is private no more; chmod {:o} takes that back",
+                  here_shown, wanted, there_shown, has));
   }
   return top;
 }

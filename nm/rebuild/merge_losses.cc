@@ -20,6 +20,7 @@ bool CatalogueRebuild::may_be_set_back(const Pair& pair) const {
   for (const auto& [name, member] : members_) {
     if (member.pair != pair.id) continue;
     if (Epoch{member.request.epoch()} > pair.epoch) return false;
+    if (whole_.contains(name) && store_->servers.at(member.id).in_sync) return false;
     in_doubt |= member.set_back;
   }
   return in_doubt && is_all_here(pair.id);
@@ -67,7 +68,6 @@ void CatalogueRebuild::mark_lost(const Missing& missing) {
   const auto node = store_->node(file);
   if (!node) return;
   store_->put_lost(file, lost);
-  if (hinted) return;
   wire::Event event;
   event.set_kind("lost");
   event.set_server(lost.server);
@@ -75,7 +75,8 @@ void CatalogueRebuild::mark_lost(const Missing& missing) {
   event.set_path(path_when_deleted(*store_, *node));
   *event.mutable_version() = to_wire(lost.version);
   event.set_text(printable(event.path()) + ": version " + lost.version.to_string() +
-                 " is in the name node's copy, but on no server that has come: it counts as lost");
+                 " is in the name node's copy, but on no server that has come: it counts as lost" +
+                 (hinted ? ", unless a hint brings it back" : ""));
   tell_event(std::move(event));
 }
 

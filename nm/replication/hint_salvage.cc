@@ -38,6 +38,7 @@ Task<Status> HintDelivery::salvage(std::string target) {
   const std::string other = is_given_up(*partner) ? "" : partner->name;
   if (!other.empty() && !links_->peer(other)) co_return Status{};
   lines_.try_emplace(target, env_);
+  if (!other.empty()) lines_.try_emplace(other, env_);
   const std::array halves = {server->id, partner->id};
   for (const ServerId kept_for : halves) {
     for (JobPages pages(env_, catalogue_, kept_for); catalogue_->hint_totals(kept_for).hints > 0;) {
