@@ -261,12 +261,12 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
     TaskGroup looking(env.executor);
     for (size_t i = 0; i < page.size(); ++i) looking.spawn(look_for(links, source, gone ? "" : target, page[i], &found[i]));
     co_await looking.join();
-    std::vector<Result<Version>> brought_back(page.size());
+    std::vector<Result<BackAgain>> brought_back(page.size());
     std::vector<Task<void>> tasks;
     for (size_t i = 0; i < page.size(); ++i) {
       CO_RETURN_IF_ERROR(found[i].here);
       if (!found[i].is_lost || !found[i].here->deleted()) continue;
-      tasks.push_back(result_into(undelete_again(catalogue, links, proposer, source, page[i].object), &brought_back[i]));
+      tasks.push_back(result_into(undelete_what_is_left(env, catalogue, links, proposer, source, page[i].object), &brought_back[i]));
     }
     co_await side_by_side(&env.executor, std::move(tasks));
     NewJobs names;
@@ -294,9 +294,11 @@ Task<Status> settle_lost(Env& env, Catalogue* catalogue, Proposer* proposer, Ser
         name->set_meta_version(node->meta_version);
       }
       if (here.deleted()) {
-        CO_ASSIGN_OR_RETURN(const Version back, brought_back[i]);
-        here.set_deleted(!back);
-        if (back) *here.mutable_head() = to_wire(back);
+        CO_ASSIGN_OR_RETURN(const BackAgain back, brought_back[i]);
+        here.set_deleted(!back.version);
+        if (back.version) *here.mutable_head() = to_wire(back.version);
+        const auto node = catalogue->node(job.object);
+        item->set_only_checkpoints_since(back.is_older && node && node->announced == back.version && proposer->all_know(kLevelOfKeptMissing));
       }
       // The source has lost it itself, and the target never had it.
       const bool own_loss = same_disk && job.kind == JobKind::kSync;

@@ -1,5 +1,6 @@
 #include "nm/replication/undeletes.h"
 
+#include "common/env/wait_until.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/servers/server_calls.h"
 
@@ -51,6 +52,20 @@ Task<Result<Version>> undelete_again(Catalogue* catalogue, ServerLinks* links, P
   const auto buried = catalogue->deleted_node(file);
   if (!buried || buried->announced < version) co_await remove_again(catalogue, links, proposer, ask);
   co_return Version{};
+}
+
+Task<Result<BackAgain>> undelete_what_is_left(Env& env, Catalogue* catalogue, ServerLinks* links,
+                                              Proposer* proposer, std::string acting, FileId file) {
+  const auto before = catalogue->node(file);
+  CO_ASSIGN_OR_RETURN(const Version back,
+                      co_await undelete_again(catalogue, links, proposer, std::move(acting), file));
+  const Instant end = env.clock.now() + std::chrono::seconds(10);
+  auto node = catalogue->node(file);
+  for (; node && node->announced < back && env.clock.now() < end; node = catalogue->node(file))
+    co_await wait_until(env, {&catalogue->applied()}, end);
+  const bool is_older = back && before && node && node->announced == back &&
+                        (node->size_bytes != before->size_bytes || node->modified_us != before->modified_us);
+  co_return BackAgain{back, is_older};
 }
 
 }  // namespace understudy

@@ -3,6 +3,7 @@
 
 #include <string>
 
+#include "common/env/env.h"
 #include "common/env/task.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/catalogue/proposer.h"
@@ -22,5 +23,15 @@ Task<void> remove_again(Catalogue* catalogue, ServerLinks* links, Proposer* prop
 // error: try again later.
 Task<Result<Version>> undelete_again(Catalogue* catalogue, ServerLinks* links, Proposer* proposer,
                                      std::string acting, FileId file);
+
+struct BackAgain {
+  Version version;
+  bool is_older =
+      false;  // Its size or time is not that which the file's row had, and nobody has written it since.
+};
+// The same where the newest version is lost. It waits a moment for the announcement, which would end a mark
+// of that loss.
+Task<Result<BackAgain>> undelete_what_is_left(Env& env, Catalogue* catalogue, ServerLinks* links,
+                                              Proposer* proposer, std::string acting, FileId file);
 
 }  // namespace understudy
