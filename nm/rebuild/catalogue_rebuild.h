@@ -40,6 +40,7 @@ struct RebuildSummary {
   uint64_t came = 0;       // Names that it did not have,
   uint64_t changed = 0;    // had elsewhere, or of another owner or content,
   uint64_t gone = 0;       // and that were deleted since.
+  uint64_t untraced = 0;   // Of those, files of which no server has a tombstone.
   uint64_t left_groups = 0;  // Memberships that a late server knew to have ended.
   std::string absent;      // Servers that did not come: what only they know comes with them.
   std::string cluster_id;
@@ -148,6 +149,7 @@ class CatalogueRebuild {
   // merge_members.cc
   void merge_members();
   bool may_have_acted(const Server& absent);
+  const Member* whole_partner(const Member& member) const;
   void choose_acting(Pair& pair);
   Version listed_head(const std::string& server, FileId file);
   std::vector<Job> lacking_alone(const Member& acting);
@@ -178,6 +180,7 @@ class CatalogueRebuild {
   void settle_losses();
   void wait_for_force(Pair& pair);
   void mark_lost(const Missing& missing);
+  void queue_unheard_of();
 
   // merge_trash.cc
   Status keep_unseen_from_trash();
@@ -188,6 +191,7 @@ class CatalogueRebuild {
   Status find_unswitched_moves();
   bool is_heard(PairId pair) const;
   const Server* unheard_half() const;
+  bool is_another_pair_older(PairId pair) const;
   bool wait_for_unheard(const Node& file);
   bool is_yet_to_let_go(const Node& known, const Node& found, const std::vector<Seen>& all);
 
@@ -213,6 +217,7 @@ class CatalogueRebuild {
   std::map<FileId, std::map<ServerId, Version>> unequal_tombstones_;
   std::set<PairId> set_back_;  // All their halves are here, and may be older copies.
   std::map<PairId, std::vector<Missing>> missing_;
+  std::vector<FileId> unheard_of_;  // Files whose newest name, or whose deletion, no server knows.
   RebuildSummary summary_;
 };
 

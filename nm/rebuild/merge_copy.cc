@@ -39,6 +39,8 @@ std::string RebuildSummary::words_of_copy() const {
             "servers came "
           : late + " came later than the others since this name node's folder was set back, and brought ";
   text += fmt::format("{}, {} changed, {} deleted since", counted(came, "name"), changed, gone);
+  if (untraced > 0)
+    text += fmt::format(" ({} perhaps only moved, to a pair that is away or an older copy)", untraced);
   if (found > 0)
     text += fmt::format("; under /lost+found, because their folder is unknown or was removed: {}", found);
   if (renamed > 0) text += fmt::format("; renamed, because two had one name: {}", renamed);
@@ -108,7 +110,7 @@ void CatalogueRebuild::replace_access_list(FileId id, const wire::NameRecord& na
 }
 
 void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
-  const Choice choice = choose(all);
+  Choice choice = choose(all);
   const wire::NameRecord name = without_removed_users(*choice.named);
   const FileId id{name.object_id()};
   if (id == kTrashFolder) return;
@@ -139,6 +141,10 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     }
     return;  // Or the copy knows that it came back.
   }
+  // Only the other half may know that it came back.
+  if (buried && choice.held && from_wire(choice.held->object.head()) <= buried->announced &&
+      from_wire(choice.newest->object.head()) > buried->announced)
+    choice.held = choice.newest;
   auto node = chosen_node(choice);
   if (!node) {
     if (old && old->kind == NodeKind::kFile && old->announced) note_if_lost(*old, old->pair);
@@ -151,7 +157,10 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   if (!old) {
     // It was taken for deleted because its pair had it no more, before the one to which it had moved came.
     const bool moved = buried && node->announced == buried->announced && node->pair != buried->pair;
-    if (buried && node->announced <= buried->announced && !moved) return;
+    if (buried && node->announced <= buried->announced && !moved) {
+      if (node->pair == buried->pair && buried->announced_by != kUnknownServer) unheard_of_.push_back(id);
+      return;
+    }
     if (buried) {
       old = store_->dig_up_node(id);
       old->state = NodeState::kUndeleting;  // Its end takes the deletion's row with it.
@@ -163,6 +172,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   // The row of a deleted file has no name.
   const bool newer_name = !old || buried || name.meta_version() > old->meta_version;
   if (!newer_name) {
+    if (node->kind == NodeKind::kFile && name.meta_version() < old->meta_version) unheard_of_.push_back(id);
     node->parent = old->parent;
     node->name = old->name;
     node->owner = old->owner;

@@ -19,6 +19,8 @@ bool CatalogueRebuild::forgotten(const Node& node, const std::vector<Seen>& all)
     return members_[seen.server].pair != node.pair && from_wire(seen.object.head());
   });
   if (node.kind == NodeKind::kFile && moved) return false;
+  // Or to one whose folders are from before that.
+  if (node.kind == NodeKind::kFile && is_another_pair_older(node.pair)) return false;
   // Or no version is left of it, and its name is to say so.
   if (store_->lost.contains(node.id)) return false;
   // Or it is still to be rescued from the half that had it alone.
@@ -43,6 +45,7 @@ void CatalogueRebuild::take_deletion(const std::vector<Seen>& all) {
 
 void CatalogueRebuild::bury(const Node& node, Version tombstone) {
   ++summary_.gone;
+  summary_.untraced += node.announced && !tombstone;
   // A name that was given up has a tombstone too: as its first version, and in the epoch of its making.
   const bool had_versions =
       node.announced || tombstone.counter > 1 || number(tombstone.epoch) > node.meta_version;

@@ -1,4 +1,5 @@
-// Versions that a copy knows of and no server lists: the servers' folders may be older copies still.
+// Versions, names and deletions that a copy knows of and no server lists: the servers' folders may be older
+// copies still.
 #include <algorithm>
 
 #include "common/base/path.h"
@@ -78,6 +79,29 @@ void CatalogueRebuild::mark_lost(const Missing& missing) {
                  " is in the name node's copy, but on no server that has come: it counts as lost" +
                  (hinted ? ", unless a hint brings it back" : ""));
   tell_event(std::move(event));
+}
+
+// Or they would still serve them under their old names. No comparison tells what both halves lack.
+void CatalogueRebuild::queue_unheard_of() {
+  for (const FileId id : unheard_of_) {
+    const auto live = store_->node(id), node = live ? live : store_->deleted_node(id);
+    if (!node || !store_->pairs.contains(node->pair)) continue;
+    const ServerId acting = store_->pairs[node->pair].acting;
+    if (acting == kNoServer || !is_all_here(node->pair)) continue;
+    const auto waiting = store_->job(acting, id);
+    Job job = waiting.value_or(Job{.target = acting,
+                                   .object = id,
+                                   .sequence = store_->cluster.next_job++,
+                                   .kind = JobKind::kMetadata,
+                                   .created_us = now_us_});
+    if (live) {
+      job.meta_version = std::max(job.meta_version, node->meta_version);
+    } else if (!waiting) {
+      job.kind = JobKind::kDelete;
+      job.to = node->announced;
+    }
+    store_->put_job(waiting, job);
+  }
 }
 
 }  // namespace understudy

@@ -104,6 +104,16 @@ bool CatalogueRebuild::may_have_acted(const Server& absent) {
   return partner == members_.end() || Epoch{partner->second.request.epoch()} != pair.epoch;
 }
 
+// One that has all, by the copy.
+const CatalogueRebuild::Member* CatalogueRebuild::whole_partner(const Member& member) const {
+  for (const std::string& name : whole_) {
+    const Member& other = members_.at(name);
+    if (other.pair == member.pair && other.id != member.id && store_->servers.at(other.id).in_sync)
+      return &other;
+  }
+  return nullptr;
+}
+
 // Who served last has what was acknowledged last. With the other half away nobody knows whether it was that
 // one, unless the one that is here has held its epoch all the time.
 void CatalogueRebuild::choose_acting(Pair& pair) {
@@ -116,6 +126,9 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
       best = &member->second;
   }
   if (best == nullptr) return;  // It is settled when one of them comes.
+  const bool passed_over =
+      best->set_back && Epoch{best->request.epoch()} <= pair.epoch && whole_partner(*best) != nullptr;
+  if (passed_over) best = whole_partner(*best);
   Server& first = store_->servers[best->id];
   auto other = store_->servers.find(pair.other_half(best->id));
   const bool other_exists = other != store_->servers.end() && !other->second.store_id.empty();
@@ -146,7 +159,7 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   const bool in_doubt = other_exists && !other_here && (!best->request.serving() || superseded);
   pair.epoch = std::max(pair.epoch, Epoch{best->request.epoch()});
   pair.objects_before = store_->cluster.next_object;
-  if (newest && pair.acting != kNoServer) {
+  if (newest && pair.acting != kNoServer && !passed_over) {
     // But its jobs are dropped, and the last writes never had any: the other half has to be compared.
     auto second = store_->servers.find(pair.other_half(pair.acting));
     if (second == store_->servers.end() || !store_->servers[pair.acting].in_sync) return;
@@ -282,6 +295,7 @@ void CatalogueRebuild::end_copy() {
     for (const Job& job : lacking) store_->put_job(std::nullopt, job);
   }
   queue_unequal_tombstones();
+  queue_unheard_of();
   store_->forget_gaps();
   store_->set_copy(false, true);
 }

@@ -46,6 +46,15 @@ const Server* CatalogueRebuild::unheard_half() const {
   return nullptr;
 }
 
+// That pair knows of a later time than the copy, and another one that is here does not.
+bool CatalogueRebuild::is_another_pair_older(PairId pair) const {
+  if (!summary_.was_older) return false;
+  std::map<PairId, bool> late;
+  for (const auto& [name, member] : members_) late[member.pair] |= member.late;
+  return late[pair] &&
+         std::ranges::any_of(late, [this](const auto& one) { return !one.second && is_heard(one.first); });
+}
+
 // A deletion would have left a tombstone (decision 0017), so a file that its pair has forgotten has moved. It
 // is taken to be at a pair that is away, until that one comes: there nobody can delete it unseen, or write it
 // anew.
