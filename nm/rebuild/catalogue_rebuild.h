@@ -86,6 +86,7 @@ class CatalogueRebuild {
     std::map<std::string, int64_t> created_us;  // Of those: it tells two users of one name apart.
     bool absent = false;
     bool late = false;  // It knows more than the copy, or may.
+    bool had_failed = false;  // By the copy.
     bool set_back = false;  // Its log is shorter than the copy knows it to have been.
     ServerId id = kNoServer;
     PairId pair = kNoPair;

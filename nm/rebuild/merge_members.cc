@@ -65,6 +65,7 @@ void CatalogueRebuild::merge_members() {
     const bool is_shorter =
         request.log_end_lsn() < number(std::max(server.announced_lsn, server.confirmed_lsn));
     const bool all_there = !is_shorter && !request.damaged();
+    member.had_failed = server.failed;
     member.set_back = same_store && is_shorter && !request.damaged();
     if (request.empty()) {
       server.in_sync = false;

@@ -46,13 +46,16 @@ const Server* CatalogueRebuild::unheard_half() const {
   return nullptr;
 }
 
-// That pair knows of a later time than the copy, and another one that is here does not.
+// That pair knows of a later time than the copy, and another one does not, though it ran when the copy was
+// made. A pair that is away is asked first.
 bool CatalogueRebuild::is_another_pair_older(PairId pair) const {
-  if (!summary_.was_older) return false;
-  std::map<PairId, bool> late;
-  for (const auto& [name, member] : members_) late[member.pair] |= member.late;
-  return late[pair] &&
-         std::ranges::any_of(late, [this](const auto& one) { return !one.second && is_heard(one.first); });
+  if (!summary_.was_older || unheard_ != nullptr) return false;
+  std::set<PairId> late, ran;
+  for (const auto& [name, member] : members_) {
+    if (member.late) late.insert(member.pair);
+    if (!member.had_failed && !member.request.empty()) ran.insert(member.pair);
+  }
+  return late.contains(pair) && !std::ranges::includes(late, ran);
 }
 
 // A deletion would have left a tombstone (decision 0017), so a file that its pair has forgotten has moved. It
