@@ -181,7 +181,7 @@ class CatalogueRebuild {
   void settle_losses();
   void wait_for_force(Pair& pair);
   void mark_lost(const Missing& missing);
-  void queue_unheard_of();
+  void queue_missed_changes();
 
   // merge_trash.cc
   Status keep_unseen_from_trash();
@@ -218,7 +218,7 @@ class CatalogueRebuild {
   std::map<FileId, std::map<ServerId, Version>> unequal_tombstones_;
   std::set<PairId> set_back_;  // All their halves are here, and may be older copies.
   std::map<PairId, std::vector<Missing>> missing_;
-  std::vector<FileId> unheard_of_;  // Files whose newest name, or whose deletion, no server knows.
+  std::vector<FileId> missed_changes_;  // Files whose newest name, or whose deletion, no server knows.
   RebuildSummary summary_;
 };
 

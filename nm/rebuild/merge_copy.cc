@@ -158,7 +158,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     // It was taken for deleted because its pair had it no more, before the one to which it had moved came.
     const bool moved = buried && node->announced == buried->announced && node->pair != buried->pair;
     if (buried && node->announced <= buried->announced && !moved) {
-      if (node->pair == buried->pair && buried->announced_by != kUnknownServer) unheard_of_.push_back(id);
+      if (node->pair == buried->pair && buried->announced_by != kUnknownServer) missed_changes_.push_back(id);
       return;
     }
     if (buried) {
@@ -172,7 +172,8 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   // The row of a deleted file has no name.
   const bool newer_name = !old || buried || name.meta_version() > old->meta_version;
   if (!newer_name) {
-    if (node->kind == NodeKind::kFile && name.meta_version() < old->meta_version) unheard_of_.push_back(id);
+    if (node->kind == NodeKind::kFile && name.meta_version() < old->meta_version)
+      missed_changes_.push_back(id);
     node->parent = old->parent;
     node->name = old->name;
     node->owner = old->owner;

@@ -19,18 +19,18 @@ bool CatalogueRebuild::forgotten(const Node& node, const std::vector<Seen>& all)
     return members_[seen.server].pair != node.pair && from_wire(seen.object.head());
   });
   if (node.kind == NodeKind::kFile && moved) return false;
-  // Or to one whose folders are from before that.
-  if (node.kind == NodeKind::kFile && is_another_pair_older(node.pair)) return false;
   // Or no version is left of it, and its name is to say so.
   if (store_->lost.contains(node.id)) return false;
   // Or it is still to be rescued from the half that had it alone.
   if (node.kind == NodeKind::kFile && uncompared_.contains(node.announced_by)) return false;
-  return std::ranges::any_of(whole_, [&](const std::string& name) {
+  const bool unlisted = std::ranges::any_of(whole_, [&](const std::string& name) {
     const Member& member = members_[name];
     const bool keeps_it = node.kind != NodeKind::kFile || (node.pair == member.pair && node.announced);
     return keeps_it && std::ranges::find(all, name, &Seen::server) == all.end() &&
            !store_->job(member.id, node.id);
   });
+  // Or it moved to a pair whose folders are from before that.
+  return unlisted && !(node.kind == NodeKind::kFile && is_another_pair_older(node.pair));
 }
 
 void CatalogueRebuild::take_deletion(const std::vector<Seen>& all) {

@@ -82,8 +82,8 @@ void CatalogueRebuild::mark_lost(const Missing& missing) {
 }
 
 // Or they would still serve them under their old names. No comparison tells what both halves lack.
-void CatalogueRebuild::queue_unheard_of() {
-  for (const FileId id : unheard_of_) {
+void CatalogueRebuild::queue_missed_changes() {
+  for (const FileId id : missed_changes_) {
     const auto live = store_->node(id), node = live ? live : store_->deleted_node(id);
     if (!node || !store_->pairs.contains(node->pair)) continue;
     const ServerId acting = store_->pairs[node->pair].acting;

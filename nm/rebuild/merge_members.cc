@@ -290,13 +290,17 @@ void CatalogueRebuild::end_copy() {
                        partner != store_->servers.end() && !members_.contains(partner->second.name);
     const std::vector<Job> lacking = alone ? lacking_alone(members_[server.name]) : std::vector<Job>();
     const bool keeps = keeps_hints(server);
-    if (keeps && (summary_.was_older || !summary_.late.empty()))
-      is_filled_by_acting(server) ? drop_outdated_hints(server) : drop_hints_of_moved(server);
+    const bool may_be_outdated = keeps && (summary_.was_older || !summary_.late.empty());
+    if (may_be_outdated && is_filled_by_acting(server)) {
+      drop_outdated_hints(server);
+    } else if (may_be_outdated) {
+      drop_hints_of_moved(server);
+    }
     store_->forget_jobs(id, /*hints_too=*/!keeps);
     for (const Job& job : lacking) store_->put_job(std::nullopt, job);
   }
   queue_unequal_tombstones();
-  queue_unheard_of();
+  queue_missed_changes();
   store_->forget_gaps();
   store_->set_copy(false, true);
 }

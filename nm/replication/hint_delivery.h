@@ -83,7 +83,8 @@ class HintDelivery {
   // It fails as the above does, but only for promised hints that go onto what the target has. It queues no job.
   Task<Status> bring_what_it_lost(std::string target);
   // For a half that is not filled and is to act by force: of files whose newest version its partner lacks too, what the hints for
-  // either of them have whole; others go to the partner if that has their base. It fails while the half that is to get one has no room, or a name node is away that keeps a promised one.
+  // either of them have whole; others go to the partner if that has their base.
+  // It fails while the half that is to get one has no room, or a name node is away that keeps a promised one.
   Task<Status> salvage(std::string target);
 
  private:

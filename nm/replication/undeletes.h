@@ -26,10 +26,9 @@ Task<Result<Version>> undelete_again(Catalogue* catalogue, ServerLinks* links, P
 
 struct BackAgain {
   Version version;
-  bool is_older =
-      false;  // Its size or time is not that which the file's row had, and nobody has written it since.
+  bool is_older = false;  // Than the lost one, by size or time.
 };
-// The same where the newest version is lost. It waits a moment for the announcement, which would end a mark
+// The same where the newest version is lost. It waits for the announcement, which would end a mark
 // of that loss.
 Task<Result<BackAgain>> undelete_what_is_left(Env& env, Catalogue* catalogue, ServerLinks* links,
                                               Proposer* proposer, std::string acting, FileId file);

@@ -223,8 +223,8 @@ Status TextStyle::say(const std::string& encoding) {
   if (said.starts_with("CP125")) said.replace(0, 2, "WINDOWS-");
   if (said == "LATIN1" || said == "LATIN-1") said = "ISO-8859-1";
   const std::string found = iconv_name(form_.encoding);
-  // UTF-16 is of either order.
   if (broken_utf8_ && said == found) return {};
+  // UTF-16 is of either order.
   if (!eight_bit_ && (said == found || (form_.encoding != Encoding::kUtf8 && said == "UTF-16"))) return {};
   const auto known = std::ranges::find(kNamed, said, [](const char* name) { return std::string(name); });
   const bool is_unicode = said.starts_with("UTF-");
