@@ -115,6 +115,16 @@ if [ ${#ordinary[@]} != 0 ]; then
   install -m 600 /dev/null mixed/secret
   check "another user's folder that is equal is no failure" understudy SYNC --back --delete /mixed mixed
   check 'a file that cannot be read stays' [ -e mixed/secret ]
+  by_user mkdir -p disk plain/sub && by_user touch plain/sub/file && mkdir -m 700 disk/lost+found
+  understudy -q SYNC plain /plain
+  check "root's lost+found is no failure on the way back" understudy SYNC --back --delete /plain disk
+  check 'nor on the way in' understudy SYNC --delete disk /plain
+  mkdir -p roots partly/sub && chown 65534 partly && by_user mkdir -m 555 sealed
+  for target in roots partly sealed/new; do
+    said=$(understudy SYNC --back --dry-run /plain $target 2>&1)
+    check "a dry run knows that $target cannot be written" [ "$?" = 1 ]
+    check 'and lists nothing as fetched' eval 'grep -q DENIED <<<"$said" && ! grep -q "^get .*file" <<<"$said"'
+  done
   remote=("$bin/understudy" --nm "$(cat "$cluster/nm1/address")" --ca "$cluster/nm1/ca.pem" --user admin WHOAMI)
   UNDERSTUDY_NEW_PASSWORD=set-by-root check "root sets a password in another user's folder" \
     "$bin/understudy-nm" --data "$cluster/nm1" --set-password admin
@@ -123,6 +133,20 @@ if [ ${#ordinary[@]} != 0 ]; then
   (umask 0 && XDG_CONFIG_HOME=$folder/config by_user "${remote[@]}" >/dev/null)
   check "what a client keeps is its user's alone" [ "$(stat -c %a config/understudy)" = 700 ]
 fi
+
+# ---- Folders that stand where files belong go all or none.
+by_user bash -c 'mkdir -p kinds was/one was/two && touch kinds/one kinds/two was/one/a was/two/b && mkfifo was/two/pipe'
+understudy -q SYNC kinds /kinds
+for option in --dry-run --checksum; do
+  said=$(understudy --json SYNC --back --delete $option /kinds was 2>&1)
+  check "SYNC --back --delete $option is held back by a folder that has to stay" grep -q '"held_back":true' <<<"$said"
+  check 'and deletes nothing' [ -e was/one/a -a -e was/two/b ]
+done
+by_user rm was/two/pipe
+check 'without that they make way' eval 'understudy SYNC --back --delete /kinds was && diff -r kinds was'
+check 'a dry run counts what stays' grep -q '"files":2,"folders":1,.*"unchanged":2' <(understudy --json SYNC --back --dry-run /kinds was)
+check 'and tells of a target that it would make' grep -qx 'make nowhere' <(understudy SYNC --back --dry-run /kinds nowhere)
+check 'and of a link that leads nowhere' grep -q EXISTS <(understudy SYNC --dry-run kinds /tree/link 2>&1)
 
 # ---- One bad entry.
 by_user chmod 000 in/sub/deep/file

@@ -81,6 +81,14 @@ TEST_F(UndeleteTree, AFolderThatWentWhenItWasEmptyIsMadeAnew) {
   EXPECT_EQ(does("READ /t/sub/deep/d"), "/in/sub/deep/d");
 }
 
+TEST_F(UndeleteTree, NothingComesBackIntoAFolderThatWasAFileLast) {
+  for (const char* line :
+       {"DELETE /t/sub/deep/d", "DELETEFOLDER /t/sub/deep", "PUT /in/a /t/sub/deep", "DELETE /t/sub/deep"})
+    does(line);
+  for (const char* line : {"UNDELETE -r --dry-run /t", "UNDELETE -r /t"})
+    EXPECT_THAT(fails(line), HasSubstr("/t/sub/deep: is no folder any more"));
+}
+
 TEST_F(UndeleteTree, NothingComesBackThroughALink) {
   for (const char* line : {"DELETE /t/sub/deep/d", "DELETEFOLDER /t/sub/deep", "DELETE /t/a"}) does(line);
   file("/other/other", "");

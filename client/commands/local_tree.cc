@@ -28,7 +28,7 @@ class Unlocked {
 };
 
 // False: something in it stays, and so does it. `gone`: the topmost of what goes.
-bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::string& local,
+bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::string& local, bool dry_run,
                 std::vector<std::string>* gone) {
   auto failed = [&](const Error& error) {
     if (error.code == Code::kNotFound) return true;  // Somebody else was faster.
@@ -38,9 +38,10 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
   const auto info = folder.info(name);
   if (!info) return failed(info.error());
   const bool is_folder = info->kind == FileInfo::Kind::kFolder;
+  Disk& disk = tree->shell->env.disk;
   // What no store can have was never compared with one.
   if (!check_name(name) || info->kind == FileInfo::Kind::kOther ||
-      (is_folder && is_data_folder(tree->shell->env.disk, local))) {
+      (is_folder && (is_data_folder(disk, local) || is_disks_own(disk, local)))) {
     tree->shell->out.note("note: " + printable_whole(local) +
                           " is nothing that the store could have; it stays");
     return false;
@@ -65,13 +66,13 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
     // First: what cannot be read was never stored either.
     const auto names = (*inner)->list();
     if (!names) return failed(names.error());
-    const Unlocked unlocked(inner->get(), tree->dry_run);
+    const Unlocked unlocked(inner->get(), dry_run);
     bool all = true;
     for (const std::string& one : *names)
-      all = remove_all(tree, **inner, one, join_local(local, one), gone) && all;
+      all = remove_all(tree, **inner, one, join_local(local, one), dry_run, gone) && all;
     if (!all) return false;
   }
-  const Status removed = tree->dry_run ? folder.may_remove(name) : folder.remove(name);
+  const Status removed = dry_run ? folder.may_write(name, /*once_opened=*/true) : folder.remove(name);
   if (!removed) return failed(removed.error());
   gone->resize(before);
   gone->push_back(local);
@@ -115,13 +116,28 @@ Result<std::shared_ptr<Folder>> open_target(Env& env, std::string local, bool ma
 bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std::string& local) {
   const Unlocked unlocked(&folder, tree->dry_run);
   std::vector<std::string> gone;
-  const bool all = remove_all(tree, folder, name, local, &gone);
+  const bool all = remove_all(tree, folder, name, local, tree->dry_run, &gone);
   for (const std::string& path : gone) {
     if (tree->dry_run) tree->would("delete", path);
   }
   tree->would_delete |= tree->dry_run && !gone.empty();
   if (!tree->dry_run) tree->removed += gone.size();
   return all;
+}
+
+Status can_make_way(Tree* tree, Folder& folder, const std::string& name, const std::string& local) {
+  std::vector<std::string> gone;
+  if (remove_all(tree, folder, name, local, /*dry_run=*/true, &gone)) return {};
+  return fail(Code::kNotEmpty,
+              "is not fetched, because something in the folder of that name has to stay; move it away");
+}
+
+Status may_make_target(Env& env, std::string local) {
+  while (local.size() > 1 && local.ends_with('/')) local.pop_back();
+  const size_t slash = local.rfind('/');
+  ASSIGN_OR_RETURN(const auto above, folders_of(env).open_folder(local.substr(0, slash + 1) + "."));
+  if (above->may_write(last_name(local), /*once_opened=*/false)) return {};
+  return fail(Code::kDenied, printable(local) + ": cannot be made in that folder");
 }
 
 Status rename_local(const std::shared_ptr<Folder>& top, const std::string& from, const std::string& to,

@@ -21,6 +21,13 @@ Task<void> get_into(Tree* tree, SyncOptions options, FolderPair top, std::shared
 // says so. The folder keeps its mode and time. False: something stays.
 bool remove_local(Tree* tree, Folder& folder, const std::string& name, const std::string& local);
 
+// Whether remove_local() would leave nothing of a folder that stands where a file or link belongs. It tells
+// of what would stay.
+Status can_make_way(Tree* tree, Folder& folder, const std::string& name, const std::string& local);
+
+// For a dry run: whether open_target() could make it.
+Status may_make_target(Env& env, std::string local);
+
 // The folder in which `path` stands below `folder`, through no link. Of `new_folders` it makes those on the
 // way.
 Result<std::shared_ptr<Folder>> open_above(std::shared_ptr<Folder> folder, const std::string& path,

@@ -442,6 +442,11 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
                        " is the data folder of a server or cluster; left out");
       co_return;
     }
+    if (is_disks_own(disk_, local)) {
+      shell_->out.note("note: " + printable_whole(local) +
+                       " is the file system's own, and cannot be read; left out");
+      co_return;
+    }
     PutFolder deeper{
         .local = local, .remote = remote, .attributes = info.attributes(), .device = folder->device};
     if (differs == Difference::kKind) deeper.in_the_way = kind_there;
@@ -588,7 +593,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
                          " is not: a disk that is not mounted looks like that; nothing was deleted"};
     co_return;
   }
-  ++tree_.folders;
+  tree_.folders += !options_.dry_run || folder.id != 0;
   const uint64_t above = std::exchange(folder.device, (*open)->device());
   if (!folder.top && folder.device != above) mounted_[folder.local] = above;
   if (!there.empty()) folder.traits = tree_.disks.traits_of(**open);
@@ -798,6 +803,8 @@ Task<Status> put_tree(Shell* shell, std::string local, std::string path, SyncOpt
   auto location = co_await looking;
   if (!location && location.error().code != Code::kNotFound)
     co_return std::unexpected(std::move(location).error());
+  if (!location && options.dry_run && co_await shell->session.look_up(path, false))
+    co_return fail(Code::kExists, printable(path) + " is a link that leads nowhere, not a folder");
   // A name without a content makes way when the folder is made, unless somebody is writing it.
   if (location && location->pending()) location = fail(Code::kNotFound, "");
   if (location && location->kind() != wire::KIND_FOLDER) {

@@ -17,6 +17,8 @@
 namespace understudy::client {
 namespace {
 
+constexpr char kHeldBack[] = "--delete was held back, because ";
+
 class SyncBack {
  public:
   SyncBack(Shell* shell, SyncOptions options, Tree* tree, std::set<std::string> unsettled)
@@ -25,6 +27,8 @@ class SyncBack {
   Task<void> run(std::string path, uint64_t id, std::string local, std::shared_ptr<Folder> target);
   // Behind run(): fetches, and then deletes what that has found.
   Task<void> fetch_and_delete(FolderPair top, std::shared_ptr<Folder> target);
+  // Behind a dry run(): whether a real one would leave something out.
+  bool would_miss_some() const { return misses_some_; }
 
  private:
   // A folder that both have, or that is yet to be made here: then `above` is not set.
@@ -49,11 +53,22 @@ class SyncBack {
   Task<bool> would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
                          std::string remote);
   Task<Status> foresee(StoredEntry stored, FileInfo here, DiskTraits traits, Foreseen::Line* line,
-                       std::string remote);
+                       std::string remote, Status writable);
   void met(const StoredEntry& stored, const Error& error) {
     if (nobody_answered(error) && unsettled_.contains(stored.pair)) tree_->away.give_up(stored.pair);
   }
+  Task<void> try_pair(StoredEntry stored, std::string remote);
+  Task<void> foresee_entry(Folder* folder, DiskTraits traits, const StoredEntry* stored,
+                           std::optional<FileInfo> info, std::string local, std::string remote);
+  Status foresee_way(Folder* folder, const StoredEntry& stored, const std::optional<FileInfo>& info,
+                     const std::string& local);
+  void cannot_fetch(const std::string& local, const Status& why) {
+    misses_some_ |= !why;
+    tree_->check(local, why);
+  }
   void cannot_read(const Deeper& at, Error error);
+  void hold_back_for(size_t failed);
+  bool folders_can_make_way(const FolderPair& top, const std::shared_ptr<Folder>& target);
   Task<bool> fetch(FolderPair top, std::shared_ptr<Folder> target, SyncOptions options);
   Task<void> remove_extras(std::shared_ptr<Folder> target);
   Task<Status> remove_extra(std::shared_ptr<Folder> folder, Deeper at, std::vector<std::string> names);
@@ -65,6 +80,8 @@ class SyncBack {
   std::vector<Deeper> deeper_;
   std::vector<std::pair<Deeper, std::vector<std::string>>> extras_;
   bool fetched_ = false;
+  bool misses_some_ = false;
+  std::set<std::string> tried_;  // Of the unsettled pairs.
   std::vector<std::string>
       closed_;  // The ways to folders that could not be read, and that the fetch may open.
   std::optional<bool> versions_missing_;  // Whether some may be; asked once.
@@ -150,15 +167,65 @@ Task<bool> SyncBack::would_bring(const StoredEntry* stored, FileInfo here, DiskT
                                  std::string local, std::string remote) {
   bool brings = !tree_->away.is_given_up(stored->pair);
   if (brings) brings = co_await differs(stored, here, traits, local, remote);
-  if (brings) brings = !co_await stays(stored, std::move(here), std::move(local), std::move(remote));
-  co_return !tree_->away.leaves_out(stored->pair) && brings;
+  if (brings) brings = !co_await stays(stored, here, std::move(local), std::move(remote));
+  if (tree_->away.leaves_out(stored->pair)) co_return false;
+  if (!brings && stored->kind == wire::KIND_FILE) tree_->unchanged_file(here.size_bytes);
+  if (!brings && stored->kind == wire::KIND_LINK) ++tree_->links;
+  co_return brings;
+}
+
+// A real run asks such a pair for each of its files.
+Task<void> SyncBack::try_pair(StoredEntry stored, std::string remote) {
+  if (!unsettled_.contains(stored.pair) || !tried_.insert(stored.pair).second) co_return;
+  auto asking = shell_->session.stat(std::move(remote), false);
+  const auto answer = co_await asking;
+  if (!answer) met(stored, answer.error());
 }
 
 Task<Status> SyncBack::foresee(StoredEntry stored, FileInfo here, DiskTraits traits, Foreseen::Line* line,
-                               std::string remote) {
-  tree_->would_if(co_await would_bring(&stored, std::move(here), traits, line->path, std::move(remote)),
-                  line);
+                               std::string remote, Status writable) {
+  const bool brings = co_await would_bring(&stored, std::move(here), traits, line->path, std::move(remote));
+  if (brings) cannot_fetch(line->path, writable);
+  tree_->would_if(brings && writable, line);
   co_return Status{};
+}
+
+// Of all but a folder that is here too. `folder`: null if it is yet to be made. Both pointers outlive it.
+Task<void> SyncBack::foresee_entry(Folder* folder, DiskTraits traits, const StoredEntry* stored,
+                                   std::optional<FileInfo> info, std::string local, std::string remote) {
+  if (stored->kind == wire::KIND_LINK && !traits.links) co_return tree_->check(local, no_links());
+  if (stored->kind == wire::KIND_FILE) co_await try_pair(*stored, remote);
+  const bool files = info && info->kind == FileInfo::Kind::kFile && stored->kind == wire::KIND_FILE;
+  if (files && (options_.checksum || stored->unsure || stored->lost_bytes ||
+                tree_->doubts.has(stored->pair) || versions_missing_ == true)) {
+    co_await ask_for_missing_versions();
+    auto asking = foresee(*stored, *info, traits, tree_->foreseen.add("get", local), remote,
+                          folder->may_write(stored->name, /*once_opened=*/true));
+    co_return co_await tree_->spawn_read(local, std::move(asking), options_.checksum ? info->size_bytes : 0);
+  }
+  if (!info && tree_->away.leaves_out(stored->pair)) co_return;
+  if (info && !co_await would_bring(stored, *info, traits, local, remote)) co_return;
+  const bool is_folder = stored->kind == wire::KIND_FOLDER;
+  const Status clear = foresee_way(folder, *stored, info, local);
+  if (clear) tree_->would(is_folder ? "make" : "get", local);
+  if (!clear && is_folder) deeper_.pop_back();
+  cannot_fetch(local, clear);
+}
+
+// As GET -r would find it.
+Status SyncBack::foresee_way(Folder* folder, const StoredEntry& stored, const std::optional<FileInfo>& info,
+                             const std::string& local) {
+  if (folder == nullptr) return {};
+  RETURN_IF_ERROR(folder->may_write(stored.name, /*once_opened=*/true));
+  if (!info || info->kind == stored.info.kind) return {};
+  if (info->kind == FileInfo::Kind::kFolder && options_.remove) {
+    tree_->would_delete = true;
+    RETURN_IF_ERROR(can_make_way(tree_, *folder, stored.name, local));
+  } else {
+    RETURN_IF_ERROR(clear_the_way(*folder, stored.name, /*dry_run=*/true));
+  }
+  tree_->would("delete", local);
+  return {};
 }
 
 // An old spelling that stayed here would replace the new one in the store, on the way back.
@@ -193,6 +260,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     }
     names = *std::move(listed);
   }
+  tree_->folders += folder && options_.dry_run;
   const DiskTraits traits = folder && options_.dry_run ? tree_->disks.traits_of(*folder) : DiskTraits();
   std::map<std::string, std::string> without_place;
   if (folder)
@@ -213,7 +281,7 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
     if (!check_name(stored.name) || (listed && !is_folder && !options_.dry_run)) continue;
     std::string local = join_local(at.local, stored.name), remote = join_remote(at.remote, stored.name);
     if (const auto why = without_place.find(stored.name); why != without_place.end()) {
-      if (options_.dry_run) tree_->check(local, taken_for(why->second));
+      if (options_.dry_run) cannot_fetch(local, taken_for(why->second));
       continue;
     }
     std::optional<FileInfo> info;
@@ -229,28 +297,8 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
         !same_mode(info->attributes(), stored.info.attributes, traits.mode_bits(kFolderModeTaken)))
       tree_->would("get", local);
     if (!options_.dry_run || both || stored.pending) continue;
-    if (stored.kind == wire::KIND_LINK && !traits.links) {
-      tree_->check(local, no_links());
-      continue;
-    }
-    const bool files = info && info->kind == FileInfo::Kind::kFile && stored.kind == wire::KIND_FILE;
-    if (files && (options_.checksum || stored.unsure || stored.lost_bytes || tree_->doubts.has(stored.pair) ||
-                  versions_missing_ == true)) {
-      co_await ask_for_missing_versions();
-      auto asking = foresee(stored, *info, traits, tree_->foreseen.add("get", local), remote);
-      co_await tree_->spawn_read(local, std::move(asking), options_.checksum ? info->size_bytes : 0);
-      continue;
-    }
-    if (!info && tree_->away.leaves_out(stored.pair)) continue;
-    if (info && !co_await would_bring(&stored, *info, traits, local, remote)) continue;
-    // As GET -r would find it.
-    bool in_the_way = info && info->kind == FileInfo::Kind::kFolder;
-    if (in_the_way && options_.remove) in_the_way = !remove_local(tree_, *folder, stored.name, local);
-    const Status clear = in_the_way ? clear_the_way(*folder, stored.name, true) : Status();
-    const bool other_kind = info && info->kind != FileInfo::Kind::kFolder && info->kind != stored.info.kind;
-    if (clear && (in_the_way || other_kind)) tree_->would("delete", local);
-    if (clear) tree_->would(is_folder ? "make" : "get", local);
-    tree_->check(local, clear);
+    co_await foresee_entry(folder.get(), traits, &stored, std::move(info), std::move(local),
+                           std::move(remote));
   }
   if (!options_.remove || at.spared) co_return;
   extra.insert(extra.end(), here, names.end());
@@ -272,10 +320,20 @@ Task<void> SyncBack::compare(std::shared_ptr<Folder> folder, Deeper at, StoredFo
 }
 
 void SyncBack::cannot_read(const Deeper& at, Error error) {
-  if (options_.dry_run && options_.remove && error.code == Code::kDenied)
-    error.message += "; if the store's mode opens it, the real run deletes in it too";
+  if (options_.dry_run && error.code == Code::kDenied) {
+    error.message += options_.remove
+                         ? "; if the store's mode opens it, the real run deletes in it too"
+                         : "; if the store's mode opens it, the real run replaces what differs in it";
+  }
   if (options_.dry_run || fetched_) return tree_->check(at.local, std::unexpected(std::move(error)));
   closed_.push_back(at.way);
+}
+
+void SyncBack::hold_back_for(size_t failed) {
+  tree_->deletions_wait = true;
+  if (tree_->failures.empty()) return;  // It has ended the command.
+  tree_->held_back = {tree_->failures.back().code, kHeldBack + counted(failed, "name") +
+                                                       " could not be fetched, as listed; all else is done"};
 }
 
 // False: nothing is to be deleted.
@@ -286,15 +344,13 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
     tree_->stopped->message += "; --delete deletes only when all is fetched";
   if (tree_->stopped || (extras_.empty() && tree_->folders_spared.empty() && closed_.empty()))
     co_return false;
-  const std::string held_back = "--delete was held back, because ";
+  const std::string held_back = kHeldBack;
   if (tree_->outdated > 0) {
     tree_->stopped = {Code::kUnavailable, held_back + "the newest version of " +
                                               counted(tree_->outdated, "file") +
                                               " is missing; all else is done: see STATUS, and try again"};
   } else if (const size_t failed = tree_->failures.size() - tree_->without_harm; failed > 0) {
-    tree_->held_back = {
-        tree_->failures.back().code,
-        held_back + counted(failed, "name") + " could not be fetched, as listed; all else is done"};
+    hold_back_for(failed);
   } else if (!tree_->doubts.who_knows_more_names().empty()) {
     shell_->out.urgent_note("note: " + held_back +
                             "that server may have files that are not listed; start it, or REPLACE it; if "
@@ -313,10 +369,25 @@ Task<bool> SyncBack::fetch(FolderPair top, std::shared_ptr<Folder> target, SyncO
   co_return false;
 }
 
+// All or none: what is in one may be the earlier name of the file for which another has to stay.
+bool SyncBack::folders_can_make_way(const FolderPair& top, const std::shared_ptr<Folder>& target) {
+  const size_t way_begins = join_local(top.local, "x").size() - 1;
+  const size_t blocked = std::erase_if(tree_->folders_spared, [&](const std::string& local) {
+    const auto above = open_above(target, local.substr(way_begins), {});
+    const Status can = above ? can_make_way(tree_, **above, last_name(local), local) : Status();
+    tree_->check(local, can);
+    return !can;
+  });
+  if (blocked == 0) return true;
+  hold_back_for(blocked);
+  return false;
+}
+
 Task<void> SyncBack::fetch_and_delete(FolderPair top, std::shared_ptr<Folder> target) {
   SyncOptions options = options_;
   options.spare_folders = true;
-  if (!co_await fetch(top, target, options)) {
+  const bool fetched = co_await fetch(top, target, options);
+  if (!fetched || !folders_can_make_way(top, target)) {
     for (const std::string& local : tree_->folders_spared)
       tree_->check(
           local, fail(Code::kNotEmpty, "is not fetched, because the folder of that name is not deleted yet"));
@@ -415,6 +486,7 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
   auto settling = settle(&shell->session);
   CO_ASSIGN_OR_RETURN(const Settled settled, co_await settling);
   CO_ASSIGN_OR_RETURN(auto target, open_target(shell->env, local, /*make=*/!options.dry_run));
+  if (!target) CO_RETURN_IF_ERROR(may_make_target(shell->env, local));
   if (options.remove && target) {
     // Somebody who deletes everything says so by another command.
     StoredFolder there;
@@ -440,14 +512,15 @@ Task<Status> sync_back(Shell* shell, std::string path, std::string local, SyncOp
     const uint32_t bits = tree.disks.traits_of(*target).mode_bits(kFolderModeTaken);
     if (here && !same_mode(here->attributes(), top.attributes, bits)) tree.would("get", local);
   }
+  if (!target) tree.would("make", local);
   if (options.renames && target) co_await follow_renames(&tree, top, target, settled.but);
   SyncBack back(shell, options, &tree, settled.but);
   if (options.dry_run || options.remove) co_await back.run(path, location.file_id(), local, target);
   if (options.dry_run) {
     co_await tree.finish();
     tree.stop_for_away_pairs();
-    tree.deletions_wait =
-        tree.would_delete && (tree.spared + tree.outdated > 0 || !tree.doubts.who_knows_more_names().empty());
+    tree.deletions_wait = tree.would_delete && (tree.spared + tree.outdated > 0 || back.would_miss_some() ||
+                                                !tree.doubts.who_knows_more_names().empty());
     if (tree.deletions_wait)
       shell->out.urgent_note("note: a real run would hold --delete back now, and say why");
   } else if (options.remove) {

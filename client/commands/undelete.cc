@@ -74,6 +74,7 @@ class TreeReturn {
   std::map<std::string, bool> places_{{"/", true}};  // Folders, and whether anything can come back into them.
   std::map<std::string, int64_t> staying_;  // Removed folders that do not come back, and when they went.
   std::set<std::string> came_;              // Those that did.
+  std::set<std::string> files_to_come_;     // Of a dry run.
   std::map<std::string, Result<wire::Location>> ahead_;  // What look_ahead() has found.
   uint64_t stay_ = 0;                                    // Files.
   Tree tree_;                                            // Last: its tasks use the rest.
@@ -197,7 +198,7 @@ Task<void> TreeReturn::make_places(std::set<std::string> folders) {
     const auto& there = ahead_.at(folder);
     if (!places_[folder_of(folder)]) {
       places_[folder] = false;
-    } else if (there && there->kind() != wire::KIND_FOLDER) {
+    } else if (there ? there->kind() != wire::KIND_FOLDER : files_to_come_.contains(folder)) {
       note_place(folder,
                  fail(Code::kNotFolder,
                       printable_whole(folder) +
@@ -252,6 +253,7 @@ Task<Status> TreeReturn::bring(std::string path, Entry entry) {
   if (!back) stay_ += entry.files;
   CO_RETURN_IF_ERROR(back);
   if (tree_.dry_run) tree_.would("undelete", path);
+  if (tree_.dry_run && !entry.is_folder) files_to_come_.insert(path);
   if (!back->text().empty()) {
     shell_->out.urgent_note("note: " + printable_whole(path) + ": " + back->text());
     ++tree_.outdated;

@@ -1,5 +1,8 @@
 #include "client/files/data_folder.h"
 
+#include "client/files/local_io.h"
+#include "client/files/quick_check.h"
+
 namespace understudy::client {
 
 bool is_data_folder(Disk& disk, const std::string& folder) {
@@ -16,6 +19,12 @@ bool is_data_folder(Disk& disk, const std::string& folder) {
   };
   if (name_node("") || (has_file("cluster.json") && name_node("nm1/"))) return true;
   return has_file("store") && has_file("lock") && has_folder("segments");
+}
+
+bool is_disks_own(Disk& disk, const std::string& folder) {
+  if (last_name(folder) != kLostAndFound) return false;
+  const auto names = disk.list(folder);
+  return !names && names.error().code == Code::kDenied;
 }
 
 }  // namespace understudy::client

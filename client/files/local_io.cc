@@ -181,7 +181,7 @@ Status clear_the_way(Folder& folder, const std::string& name, bool dry_run) {
   if (dry_run) {
     ASSIGN_OR_RETURN(auto inner, folder.open_folder(name));
     ASSIGN_OR_RETURN(const auto names, inner->list());
-    removed = names.empty() ? folder.may_remove(name) : fail(Code::kNotEmpty, "");
+    removed = names.empty() ? folder.may_write(name, /*once_opened=*/true) : fail(Code::kNotEmpty, "");
   } else {
     removed = folder.remove(name);
   }

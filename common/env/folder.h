@@ -55,8 +55,9 @@ class Folder {
   // Replaces what is no folder. `into` is of the same Folders, and may be this one.
   virtual Status rename(const std::string& from, Folder& into, const std::string& to) = 0;
   virtual Status remove(const std::string& name) = 0;  // A file, a link or an empty folder.
-  // DENIED where the folder's mode forbids that, and is not the user's to change.
-  virtual Status may_remove(const std::string& name) = 0;
+  // Whether that name may be made or removed. `once_opened`: also if the user has to change the folder's mode
+  // first.
+  virtual Status may_write(const std::string& name, bool once_opened) = 0;
   virtual Status set_attributes(const Attributes& attributes) = 0;  // Of the folder itself.
   virtual uint64_t device() = 0;                                    // Tells file systems apart.
   virtual FileSystem file_system() = 0;

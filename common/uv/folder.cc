@@ -132,10 +132,11 @@ class UvFolder final : public Folder {
     return done(result, name);
   }
 
-  Status may_remove(const std::string& name) override {
+  Status may_write(const std::string& name, bool once_opened) override {
     if (faccessat(folder_.number, ".", W_OK | X_OK, AT_EACCESS) == 0) return {};
     struct stat about;
-    const bool own = errno == EACCES && fstat(folder_.number, &about) == 0 && about.st_uid == geteuid();
+    const bool own =
+        once_opened && errno == EACCES && fstat(folder_.number, &about) == 0 && about.st_uid == geteuid();
     return own ? Status() : error(name);
   }
 

@@ -248,7 +248,7 @@ class SimFolder final : public Folder {
     return view().rename(in(from), static_cast<const SimFolder&>(into).in(to));
   }
   Status remove(const std::string& name) override { return view().remove(in(name)); }
-  Status may_remove(const std::string&) override { return {}; }
+  Status may_write(const std::string&, bool) override { return {}; }
   Status set_attributes(const Attributes& attributes) override { return set_known(path_, attributes); }
   uint64_t device() override { return 1; }
   FileSystem file_system() override { return process_.host().disk.file_system(); }
