@@ -206,6 +206,7 @@ Task<Status> NameNode::go_on_alone() {
               "they kept for a storage server that is away");
   me_.group = group_after(me_.group, me_.number, env_.clock.wall());
   CO_RETURN_IF_ERROR(co_await write_member_file(env_, options_.folder, me_));
+  raft_->apply_the_rest();  // Only the log is durable before a change is acknowledged.
   CO_RETURN_IF_ERROR(catalogue_->keep_hints_of(me_.id));
   CO_RETURN_IF_ERROR(catalogue_->set_copy(true, true));
   CO_RETURN_IF_ERROR(co_await close_log());

@@ -354,6 +354,11 @@ void RaftNode::fail_for_good(Error error) {
   if (hooks_.fatal) hooks_.fatal(std::move(error));
 }
 
+void RaftNode::apply_the_rest() {
+  for (uint64_t index = applied_index() + 1; index <= last_index(); ++index) apply(raft_->log().at(index));
+  fall_silent(is_stopping().error());
+}
+
 void RaftNode::fall_silent(const Error& answer) {
   failed_ = true;
   for (auto& proposal : std::exchange(queue_, {})) proposal.promise.try_set(std::unexpected(answer));

@@ -149,6 +149,9 @@ class RaftNode {
 
   // Takes no part any more: what was proposed and is not in the log yet never gets there.
   void abandon() { fall_silent({Code::kUnavailable, "outcome unknown: the name node's catalogue failed"}); }
+  // Takes no part any more, and applies all that its log has: nobody is left to tell what of it was
+  // committed.
+  void apply_the_rest();
   // Refuses further proposals and waits for those under way.
   Task<void> close();
 
