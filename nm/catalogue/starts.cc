@@ -21,6 +21,26 @@ uint64_t first_count_at(int64_t now_us) {
   return seconds <= 0 ? 0 : std::min(static_cast<uint64_t>(seconds) << kCountsInSecondLog2, kCountMax);
 }
 
+bool never_gave(const CatalogueStore& store, FileId id) {
+  const uint64_t count = number(id) & kObjectCountMask;
+  if (count >= store.cluster.next_object) return true;
+  return std::ranges::any_of(store.starts, [count](const StartRow& row) {
+    return row.objects_before <= count && count < row.objects_from;
+  });
+}
+
+// A mark is up to a second old. A name that lies beyond the mark's start may also be of a later start, whose
+// mark was yet to be told; but then the catalogue has it.
+bool has_unknown_name(CatalogueStore& store, const wire::NameRecord& name, wire::LogMark mark, bool alone) {
+  mark.set_index(name.meta_version());
+  if (stands_in_log(store, mark, alone)) return false;
+  const FileId id{name.object_id()};
+  auto node = store.node(id);
+  // That a name is gone is told with any index.
+  if (!node && name.kind() != wire::KIND_NONE) node = store.deleted_node(id);
+  return node ? node->meta_version < name.meta_version() : never_gave(store, id);
+}
+
 }  // namespace
 
 void Catalogue::note_start(const wire::NoteStart& command, Change& change) {
@@ -62,7 +82,7 @@ bool is_behind(CatalogueStore& store, const wire::RegisterRequest& request, cons
     if (listed->second.absent) return true;
     if (mark.start() == listed->second.start && mark.index() <= listed->second.index) return false;
   }
-  return !stands_in_log(store, mark, alone);
+  return !stands_in_log(store, mark, alone) || has_unknown_name(store, request.newest_name(), mark, alone);
 }
 
 bool stands_in_log(const CatalogueStore& store, const wire::LogMark& mark, bool alone) {
@@ -141,13 +161,7 @@ Bytes Catalogue::user_marks() {
   return all;
 }
 
-bool Catalogue::never_gave(FileId id) const {
-  const uint64_t count = number(id) & kObjectCountMask;
-  if (count >= store_->cluster.next_object) return true;
-  return std::ranges::any_of(store_->starts, [count](const StartRow& row) {
-    return row.objects_before <= count && count < row.objects_from;
-  });
-}
+bool Catalogue::never_gave(FileId id) const { return understudy::never_gave(*store_, id); }
 
 // A restore forgets where the starts before it began to count.
 bool Catalogue::gave_since_restore(FileId id) const {

@@ -117,11 +117,13 @@ Task<Result<UntoldCopies::Items>> UntoldCopies::find(PairId id, std::string acti
   co_return found;
 }
 
-// A deletion or a return that was begun is ended by the name node itself.
+// A deletion or a return that was begun is ended by the name node itself. One that it has not begun is from
+// after a snapshot of its folder.
 bool UntoldCopies::is_untold(PairId id, const wire::AnnounceItem& item) {
   const auto node = catalogue_->node(FileId{item.file_id()});
-  return node && node->kind == NodeKind::kFile && node->pair == id && item.kind() != wire::CHANGE_DELETE &&
-         (node->state == NodeState::kLive || node->state == NodeState::kPending) &&
+  return node && node->kind == NodeKind::kFile && node->pair == id &&
+         (node->state == NodeState::kLive ||
+          (node->state == NodeState::kPending && item.kind() != wire::CHANGE_DELETE)) &&
          from_wire(item.version()) > node->announced;
 }
 

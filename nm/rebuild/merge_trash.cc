@@ -16,7 +16,9 @@ constexpr uint32_t kChildrenAtOnce = 1000;
 Status CatalogueRebuild::keep_unseen_from_trash() {
   uint64_t known_there = 0;
   for (const auto& [name, member] : members_) {
-    if (member.late) known_there = std::max(known_there, member.mark.index());
+    // Its mark may be a second older than its names.
+    if (member.late)
+      known_there = std::max({known_there, member.mark.index(), member.request.newest_name().meta_version()});
   }
   if (known_there == 0) return {};
   // Whoever changed the log that was lost saw what a server has that was away then.

@@ -16,7 +16,7 @@ constexpr size_t kWaitingMax = 256;  // Versions: writing them holds everybody u
 constexpr size_t kWaitForCheckpointMax = 20'000;  // Records.
 
 // lsn is the position of a record in the log. flags: index_rows.h. dead.bucket: index_space.cc. targets: index_past.cc,
-// names: index_names.cc; an index that was made without these has them for what came since.
+// names, newest_name: index_names.cc; an index that was made without these has them for what came since.
 constexpr const char* kSchema = R"sql(
 CREATE TABLE IF NOT EXISTS changes(lsn INTEGER PRIMARY KEY, end_lsn INTEGER, file_id INTEGER, epoch INTEGER,
   counter INTEGER, parent_epoch INTEGER, parent_counter INTEGER, client INTEGER, sequence INTEGER,
@@ -43,6 +43,7 @@ CREATE TABLE IF NOT EXISTS chunks(file_id INTEGER, hash BLOB, lsn INTEGER, size 
   PRIMARY KEY(file_id, hash)) WITHOUT ROWID;
 CREATE TABLE IF NOT EXISTS names(folder_id INTEGER, name TEXT, file_id INTEGER, meta_version INTEGER,
   PRIMARY KEY(folder_id, name)) WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS newest_name(one INTEGER PRIMARY KEY, id INTEGER, kind INTEGER, meta_version INTEGER);
 CREATE TABLE IF NOT EXISTS arriving(file_id INTEGER PRIMARY KEY, move INTEGER);
 CREATE TABLE IF NOT EXISTS meta(key TEXT PRIMARY KEY, value BLOB) WITHOUT ROWID;
 )sql";
@@ -127,6 +128,7 @@ Status IndexDb::save_summary() {
   put_fixed(value, number(epoch_seen_));
   put_fixed(value, number(epoch_served_));
   for (uint64_t digest : digests_) put_fixed(value, digest);
+  RETURN_IF_ERROR(save_newest_name());
   return statement("INSERT OR REPLACE INTO meta VALUES('summary', ?1)").bind_blob(value).run();
 }
 
@@ -149,6 +151,7 @@ Status IndexDb::restore_summary() {
   epoch_served_ = Epoch{served};
   auto any = statement("SELECT 1 FROM checkpoints LIMIT 1");
   ASSIGN_OR_RETURN(has_checkpoints_, any.step());
+  RETURN_IF_ERROR(restore_newest_name());
   RETURN_IF_ERROR(restore_arriving());
   return restore_staged();
 }
@@ -244,6 +247,7 @@ Status IndexDb::apply_version(const VersionRow& row) {
     if (row.meta_version > object.meta_version) waiting_.names.push_back({row.place, row.file, row.meta_version});
     object.meta_version = row.meta_version;
     object.name_lsn = row.lsn;
+    note_newest_name(object);
   }
   count(object, 1);
   if (!waits) return put_objects({&object});
@@ -280,6 +284,7 @@ Status IndexDb::apply_name(const NameRow& row) {
   object.kind = row.kind;
   object.meta_version = row.meta_version;
   object.name_lsn = row.lsn;
+  note_newest_name(object);
   count(object, 1);
   return put_objects({&object});
 }

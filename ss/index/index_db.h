@@ -45,6 +45,13 @@ struct ObjectRow {
   std::optional<VersionRow> head;
 };
 
+// The name with the greatest meta_version that has ever come.
+struct NewestName {
+  FileId id = kNoFile;
+  uint32_t kind = 0;  // wire::NodeKind
+  uint64_t meta_version = 0;
+};
+
 // Files that came with one move of a partition, and are not the pair's yet: what they would add to totals and digests.
 struct ArrivingFiles {
   uint32_t partition = 0;
@@ -216,6 +223,7 @@ class IndexDb {
   Result<Bytes> state(std::string_view key);
   Epoch epoch_seen() const { return epoch_seen_; }
   Epoch epoch_served() const { return epoch_served_; }
+  const NewestName& newest_name() const { return newest_name_; }
 
   // Versions and objects that were looked up one by one, ever.
   uint64_t lookups() const { return lookups_; }
@@ -284,6 +292,9 @@ class IndexDb {
   Status put_state(std::string_view key, BytesView value);
   Status save_summary();
   Status restore_summary();
+  void note_newest_name(const ObjectRow& object);
+  Status save_newest_name();
+  Status restore_newest_name();
   Status reapply();
   // Takes the object out of (-1) or into (+1) totals and digests.
   void count(const ObjectRow& object, int sign);
@@ -297,6 +308,8 @@ class IndexDb {
   PartitionDigests digests_{};
   Epoch epoch_seen_ = kNoEpoch;
   Epoch epoch_served_ = kNoEpoch;
+  NewestName newest_name_;
+  uint64_t newest_name_saved_ = 0;
   Lsn synced_ = kNoLsn;
   uint64_t last_versions_ = 0;
   std::map<FileId, Lsn> staged_;

@@ -78,4 +78,26 @@ Result<bool> IndexDb::learn_name(FileId file, uint64_t meta_version, const Folde
   return true;
 }
 
+void IndexDb::note_newest_name(const ObjectRow& object) {
+  if (object.meta_version > newest_name_.meta_version)
+    newest_name_ = {object.id, object.kind, object.meta_version};
+}
+
+Status IndexDb::save_newest_name() {
+  if (std::exchange(newest_name_saved_, newest_name_.meta_version) == newest_name_.meta_version) return {};
+  auto put = statement("INSERT OR REPLACE INTO newest_name VALUES(1, ?1, ?2, ?3)");
+  return put.bind(number(newest_name_.id)).bind(newest_name_.kind).bind(newest_name_.meta_version).run();
+}
+
+Status IndexDb::restore_newest_name() {
+  auto get = statement("SELECT id, kind, meta_version FROM newest_name");
+  ASSIGN_OR_RETURN(const bool found, get.step());
+  newest_name_ = {};
+  if (found)
+    newest_name_ = {FileId{get.column_uint64(0)}, static_cast<uint32_t>(get.column_uint64(1)),
+                    get.column_uint64(2)};
+  newest_name_saved_ = newest_name_.meta_version;
+  return {};
+}
+
 }  // namespace understudy

@@ -333,6 +333,7 @@ wire::RegisterRequest NameNodeLink::registration() {
   request.set_damaged(state_->store->damaged_at_start());
   request.set_moves_partitions(true);
   request.set_epoch_seen(number(fence.greatest_seen()));
+  *request.mutable_newest_name() = state_->store->newest_name();
   request.set_serving(fence.serving() != kNoEpoch);
   request.set_empty(state_->store->empty());
   request.set_cluster_id(state_->cluster_id);

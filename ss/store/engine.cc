@@ -156,6 +156,15 @@ bool StoreEngine::empty() const {
   return core_.index().totals().versions == 0 && core_.index().epoch_seen() == kNoEpoch;
 }
 
+wire::NameRecord StoreEngine::newest_name() const {
+  const NewestName& newest = core_.index().newest_name();
+  wire::NameRecord name;
+  name.set_object_id(number(newest.id));
+  name.set_kind(static_cast<wire::NodeKind>(newest.kind));
+  name.set_meta_version(newest.meta_version);
+  return name;
+}
+
 Task<void> StoreEngine::scrub(ScrubOptions options) {
   if (core_.damage_at_start().past_lost) tasks_.spawn(past_repair_.keep());
   co_await scrubber_.run(options);

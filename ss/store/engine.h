@@ -44,6 +44,7 @@ class StoreEngine final : public FileStore {
   Lsn durable_lsn() const override { return core_.log().durable_end(); }
   Epoch greatest_epoch() const override { return core_.index().epoch_seen(); }
   Epoch served_epoch() const override { return core_.index().epoch_served(); }
+  wire::NameRecord newest_name() const override;
   uint64_t file_count() const override { return core_.index().totals().files; }
   uint64_t byte_count() const override { return core_.index().totals().bytes; }
   uint64_t divergent_count() const override { return core_.index().totals().divergent; }

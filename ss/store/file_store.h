@@ -196,6 +196,7 @@ class FileStore {
   virtual Lsn durable_lsn() const = 0;                             // End of what is durable.
   virtual Epoch greatest_epoch() const = 0;                        // Served or applied under; durable.
   virtual Epoch served_epoch() const = 0;                          // The last one served under; 0: never.
+  virtual wire::NameRecord newest_name() const = 0;                // As RegisterRequest tells it.
   virtual uint64_t file_count() const = 0;
   virtual uint64_t byte_count() const = 0;
   virtual uint64_t divergent_count() const = 0;
