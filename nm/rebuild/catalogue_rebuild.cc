@@ -200,9 +200,26 @@ void CatalogueRebuild::tell_event(wire::Event event) {
   store_->put_event(event.id(), event.SerializeAsString());
 }
 
+// Of a server that was away at a rebuild only the name was known, and its pair was guessed from that.
+void CatalogueRebuild::drop_guessed_pair(const std::string& name, const Member& member) {
+  const Server* known = store_->server_named(name);
+  if (known == nullptr || !known->store_id.empty() || known->replaced || member.absent) return;
+  const Pair& guessed = store_->pairs[known->pair];
+  const std::string home = home_of(member.request);
+  if (guessed.name == home || guessed.other_half(known->id) != kNoServer) return;
+  const Pair* real = store_->pair_named(home);
+  if (real != nullptr && (home == name ? real->home : real->backup) != kNoServer) return;
+  // SETPLACE may have named it since.
+  auto used = store_->db().statement("SELECT 1 FROM nodes WHERE pair = ?1 LIMIT 1");
+  const auto is_there = [&](const auto& place) { return place.second == guessed.id; };
+  if (used.bind(number(guessed.id)).step().value_or(true) || std::ranges::any_of(store_->folder_places, is_there)) return;
+  store_->erase_pair(guessed.id);
+}
+
 // Its rows, and those of its pair.
 CatalogueRebuild::Member& CatalogueRebuild::place_member(const std::string& name, Member& member) {
   auto& cluster = store_->cluster;
+  drop_guessed_pair(name, member);
   const Server* known = store_->server_named(name);
   if (known != nullptr) {
     member.id = known->id;
@@ -325,7 +342,10 @@ CatalogueRebuild::Choice CatalogueRebuild::choose(const std::vector<Seen>& all) 
   }
   // The newest version that anybody has says whether it is deleted: one that was undeleted goes onto its tombstone.
   choice.newest = &*std::ranges::max_element(all, {}, [](const Seen& seen) { return from_wire(seen.object.head()); });
-  if (choice.held && choice.held->object.deleted()) choice.held = choice.newest;
+  // Or it has moved on to a pair whose acting primary is an older copy.
+  const bool moved_on = choice.held && members_[choice.held->server].pair != members_[choice.newest->server].pair &&
+                        from_wire(choice.newest->object.head()) > from_wire(choice.held->object.head());
+  if (choice.held && (choice.held->object.deleted() || moved_on)) choice.held = choice.newest;
   return choice;
 }
 
@@ -356,10 +376,14 @@ std::optional<Node> CatalogueRebuild::chosen_node(const Choice& choice) {
 void CatalogueRebuild::note_old_copies(const std::vector<Seen>& all, const Choice& choice) {
   const Seen* kept = choice.newest->object.deleted() ? choice.newest : choice.held;
   if (kept == nullptr) return;
-  const Version newest = from_wire(kept->object.head());
+  const PairId pair = members_[kept->server].pair;
+  Version newest;  // Its acting primary may be an older copy.
+  for (const Seen& seen : all) {
+    if (members_[seen.server].pair == pair) newest = std::max(newest, from_wire(seen.object.head()));
+  }
   for (const Seen& seen : all) {
     const Version head = from_wire(seen.object.head());
-    if (!head || head > newest || members_[seen.server].pair == members_[kept->server].pair) continue;
+    if (!head || head > newest || members_[seen.server].pair == pair) continue;
     auto note = scratch_->statement("INSERT OR REPLACE INTO old_copies VALUES(?1, ?2, ?3, ?4)");
     note.bind(seen.object.name().object_id()).bind_text(seen.server).bind(number(head.epoch)).bind(head.counter);
     (void)note.run();  // Damage shows when they are read.
@@ -371,7 +395,7 @@ void CatalogueRebuild::insert_object(const std::vector<Seen>& all) {
   note_old_copies(all, choice);
   if (choice.newest->object.deleted()) {
     ++summary_.deleted;
-    return;
+    return tell_absent_of_deletion(*choice.newest);
   }
   const auto& name = choice.named->object.name();
   const FileId id{name.object_id()};
@@ -466,7 +490,7 @@ void CatalogueRebuild::insert_named(Node node) {
     // One of them was renamed or removed, and nobody who is here was told: the newer one keeps the name.
     Node loser = node.meta_version > there->meta_version ? *there : node;
     loser.name = recovered_name(loser);
-    loser.meta_version = summary_.index;
+    note_own_change(loser);
     ++summary_.renamed;
     if (loser.id != there->id) {
       store_->insert_node(loser);
@@ -475,6 +499,12 @@ void CatalogueRebuild::insert_named(Node node) {
     store_->update_node(*there, loser);
   }
   store_->insert_node(node);
+}
+
+// It is newer than what it was made of, and no more: a server that comes later may know where the name has gone.
+void CatalogueRebuild::note_own_change(Node& node) {
+  node.meta_version = std::min(node.meta_version + 1, summary_.index);
+  changed_here_.insert(node.id);
 }
 
 FileId CatalogueRebuild::new_id() { return make_file_id(store_->cluster.next_object++); }
@@ -499,7 +529,7 @@ void CatalogueRebuild::bring_back(FileId id) {
   if (!old) return;
   Node node = *old;
   node.parent = lost_and_found();
-  node.meta_version = summary_.index;
+  note_own_change(node);
   if (store_->child(node.parent, node.name)) node.name += fmt::format(" ({:016x})", number(id));
   store_->update_node(*old, node);
   ++summary_.found;
@@ -580,16 +610,16 @@ void CatalogueRebuild::tell_all_names() {
   auto names = store_->names();
   if (const auto root = store_->node(kRootFolder); root && root->meta_version != 0) names.emplace_back(root->id, root->meta_version);
   tell_old_copies();
-  std::vector<std::pair<FileId, PairId>> files;  // That got another name or place here.
   {
-    auto rows = store_->db().statement("SELECT id, pair FROM nodes WHERE kind = 1 AND meta_version = ?1 ORDER BY id");
+    auto rows = store_->db().statement("SELECT id FROM nodes WHERE kind = 1 AND meta_version = ?1 ORDER BY id");
     rows.bind(summary_.index);
-    while (rows.step().value_or(false)) files.emplace_back(FileId{rows.column_uint64(0)}, PairId{rows.column_uint64(1)});
+    while (rows.step().value_or(false)) changed_here_.insert(FileId{rows.column_uint64(0)});
   }
   for (const auto& [id, server] : store_->servers) {
     for (const auto& [object, meta_version] : names) tell(server, object, meta_version);
-    for (const auto& [object, pair] : files) {
-      if (pair == server.pair) tell(server, object, summary_.index);
+    for (const FileId object : changed_here_) {
+      const auto node = store_->node(object);
+      if (node && node->kind == NodeKind::kFile && node->pair == server.pair) tell(server, object, node->meta_version);
     }
   }
 }

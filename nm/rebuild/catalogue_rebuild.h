@@ -103,6 +103,7 @@ class CatalogueRebuild {
   CatalogueRebuild() = default;
   Status open_scratch(Env& env, std::string path);
   void make_members();
+  void drop_guessed_pair(const std::string& name, const Member& member);
   Member& place_member(const std::string& name, Member& member);
   void take_registration(Server& server, const Member& member);
   Status for_each_object(bool in_steps, const EachObject& each);
@@ -118,6 +119,7 @@ class CatalogueRebuild {
   void tell_old_copies();
   void take_root(const wire::NameRecord& name);
   void insert_named(Node node);
+  void note_own_change(Node& node);
   void settle_folders();
   void bring_back(FileId id);
   FileId lost_and_found();
@@ -150,10 +152,12 @@ class CatalogueRebuild {
   // merge_members.cc
   void merge_members();
   bool may_have_acted(const Server& absent);
-  const Member* whole_partner(const Member& member) const;
+  const Member* whole_beside_old_copy(const Pair& pair) const;
   void choose_acting(Pair& pair);
+  wire::ListedObject listed_object(const std::string& server, FileId file);
   Version listed_head(const std::string& server, FileId file);
   std::vector<Job> lacking_alone(const Member& acting);
+  std::vector<Job> unheard_deletions(const Server& server);
   void take_keys();
   bool is_filled_by_acting(const Server& server);
   bool keeps_hints(const Server& server);
@@ -173,12 +177,15 @@ class CatalogueRebuild {
   void note_tombstones(FileId id, const std::vector<Seen>& all);
   void queue_unequal_tombstones();
   Status rename_deleted();
+  void tell_absent_of_deletion(const Seen& tombstone);
+  bool is_yet_to_be_deleted(const std::vector<Seen>& all, const Choice& choice);
 
   // merge_losses.cc
   bool is_all_here(PairId pair) const;
   bool may_be_set_back(const Pair& pair) const;
   void note_if_lost(const Node& file, PairId pair);
   void settle_losses();
+  bool leave_to_comparison(const Missing& missing);
   void wait_for_force(Pair& pair);
   void mark_lost(const Missing& missing);
   void queue_missed_changes();
@@ -212,13 +219,15 @@ class CatalogueRebuild {
   bool saw_arriving_ = false;
   std::set<uint64_t> unswitched_;    // Moves whose copies are passed over.
   const Server* unheard_ = nullptr;  // Of a pair that is away, and may have got files.
+  std::set<FileId> changed_here_;  // Names that the servers are to be told of anew.
   std::vector<FileId> retold_;       // Names that had a user who is gone.
   std::set<std::string> whole_;  // Servers that have, or had, all that the copy says that they have.
   std::set<ServerId> uncompared_;  // By the copy, their other halves may lack what they have, without a job for it.
   std::map<FileId, std::map<ServerId, Version>> unequal_tombstones_;
   std::set<PairId> set_back_;  // All their halves are here, and may be older copies.
   std::map<PairId, std::vector<Missing>> missing_;
-  std::vector<FileId> missed_changes_;  // Files whose newest name, or whose deletion, no server knows.
+  std::vector<FileId> missed_changes_;  // Files whose newest name, or whose deletion, their holder lacks.
+  std::vector<Job> lost_returns_;  // Of acting primaries that lack an UNDELETE.
   RebuildSummary summary_;
 };
 

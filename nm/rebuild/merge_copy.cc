@@ -154,6 +154,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     return store_->erase_node(*old);
   }
   if (old && is_yet_to_let_go(*old, *node, all)) return;
+  if (!old && !buried && is_yet_to_be_deleted(all, choice)) return;
   if (!old) {
     // It was taken for deleted because its pair had it no more, before the one to which it had moved came.
     const bool moved = buried && node->announced == buried->announced && node->pair != buried->pair;
@@ -172,8 +173,6 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   // The row of a deleted file has no name.
   const bool newer_name = !old || buried || name.meta_version() > old->meta_version;
   if (!newer_name) {
-    if (node->kind == NodeKind::kFile && name.meta_version() < old->meta_version)
-      missed_changes_.push_back(id);
     node->parent = old->parent;
     node->name = old->name;
     node->owner = old->owner;
@@ -193,6 +192,8 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     note_removed(*node, name);
     if (name.kind() == wire::KIND_FOLDER) store_->set_durability(id, static_cast<uint8_t>(name.durability()));
   }
+  if (choice.held && choice.held->object.name().meta_version() < node->meta_version)
+    missed_changes_.push_back(id);
   if (old) {
     node->created_us = old->created_us;
     node->access_generation =
@@ -248,7 +249,7 @@ Status CatalogueRebuild::place_names() {
       // One of them was renamed or removed, and nobody who is here was told: the newer one keeps the name.
       Node loser = there->meta_version > node.meta_version ? node : *there;
       loser.name = recovered_name(loser);
-      loser.meta_version = summary_.index;
+      note_own_change(loser);
       ++summary_.renamed;
       if (loser.id == node.id) {
         node = loser;

@@ -103,6 +103,32 @@ void CatalogueRebuild::queue_unequal_tombstones() {
   }
 }
 
+// A rebuilt catalogue has no row of a deleted file, and nor has any after a PURGE. Then only the job tells
+// what became of the copy that a late half brings, if its partner is away by that time.
+void CatalogueRebuild::tell_absent_of_deletion(const Seen& tombstone) {
+  const Member& member = members_[tombstone.server];
+  const ServerId other = store_->pairs[member.pair].other_half(member.id);
+  const auto listed = store_->listed.find(other);
+  if (listed == store_->listed.end() || !listed->second.absent) return;
+  store_->put_job(std::nullopt, {.target = other,
+                                 .object = FileId{tombstone.object.name().object_id()},
+                                 .sequence = store_->cluster.next_job++,
+                                 .kind = JobKind::kDelete,
+                                 .from = {},
+                                 .to = from_wire(tombstone.object.head()),
+                                 .created_us = now_us_});
+}
+
+// Of a name that the catalogue has no row of.
+bool CatalogueRebuild::is_yet_to_be_deleted(const std::vector<Seen>& all, const Choice& choice) {
+  const Version newest = from_wire(choice.newest->object.head());
+  return std::ranges::any_of(all, [&](const Seen& seen) {
+    const auto job = store_->job(members_[seen.server].id, FileId{seen.object.name().object_id()});
+    if (!job || job->kind != JobKind::kDelete) return false;
+    return newest ? job->to > newest : job->meta_version > choice.named->object.name().meta_version();
+  });
+}
+
 // An upload may be under way, or a half that is away may have its first version.
 bool CatalogueRebuild::may_yet_be_born(const Node& file) {
   if (file.state != NodeState::kPending) return false;

@@ -50,9 +50,32 @@ void CatalogueRebuild::settle_losses() {
     if (set_back_.contains(id) && !std::ranges::all_of(files, &Missing::hinted)) {
       wait_for_force(store_->pairs[id]);
     } else if (is_all_here(id) && unheard_ == nullptr) {  // Else who is away may have them.
-      for (const Missing& missing : files) mark_lost(missing);
+      for (const Missing& missing : files) {
+        if (!leave_to_comparison(missing)) mark_lost(missing);
+      }
     }
   }
+}
+
+// The acting primary stands at a tombstone, and would refuse every write of the file. Once the halves are
+// compared, such a job brings back what is left, and tells of the loss (nm/replication/lost_versions.h).
+bool CatalogueRebuild::leave_to_comparison(const Missing& missing) {
+  const Pair& pair = store_->pairs[missing.lost.pair];
+  const auto acting = store_->servers.find(pair.acting),
+             other = store_->servers.find(pair.other_half(pair.acting));
+  if (missing.hinted || acting == store_->servers.end() || other == store_->servers.end() ||
+      other->second.in_sync || !members_.contains(other->second.name))
+    return false;
+  const wire::ListedObject there = listed_object(acting->second.name, missing.file);
+  if (!there.deleted()) return false;
+  lost_returns_.push_back({.target = pair.acting,
+                           .object = missing.file,
+                           .sequence = store_->cluster.next_job++,
+                           .kind = JobKind::kWrite,
+                           .from = from_wire(there.head()),
+                           .to = missing.lost.version,
+                           .created_us = now_us_});
+  return true;
 }
 
 void CatalogueRebuild::wait_for_force(Pair& pair) {
@@ -83,6 +106,7 @@ void CatalogueRebuild::mark_lost(const Missing& missing) {
 
 // Or they would still serve them under their old names. No comparison tells what both halves lack.
 void CatalogueRebuild::queue_missed_changes() {
+  for (const Job& job : lost_returns_) store_->put_job(store_->job(job.target, job.object), job);
   for (const FileId id : missed_changes_) {
     const auto live = store_->node(id), node = live ? live : store_->deleted_node(id);
     if (!node || !store_->pairs.contains(node->pair)) continue;

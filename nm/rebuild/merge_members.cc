@@ -105,14 +105,16 @@ bool CatalogueRebuild::may_have_acted(const Server& absent) {
   return partner == members_.end() || Epoch{partner->second.request.epoch()} != pair.epoch;
 }
 
-// One that has all, by the copy.
-const CatalogueRebuild::Member* CatalogueRebuild::whole_partner(const Member& member) const {
-  for (const std::string& name : whole_) {
-    const Member& other = members_.at(name);
-    if (other.pair == member.pair && other.id != member.id && store_->servers.at(other.id).in_sync)
-      return &other;
+// A half that has all, by the copy, while its partner's folder is older than that.
+const CatalogueRebuild::Member* CatalogueRebuild::whole_beside_old_copy(const Pair& pair) const {
+  const Member* whole = nullptr;
+  bool has_old_copy = false;
+  for (const auto& [name, member] : members_) {
+    if (member.pair != pair.id) continue;
+    has_old_copy |= member.set_back && Epoch{member.request.epoch()} <= pair.epoch;
+    if (whole_.contains(name) && store_->servers.at(member.id).in_sync) whole = &member;
   }
-  return nullptr;
+  return has_old_copy ? whole : nullptr;
 }
 
 // Who served last has what was acknowledged last. With the other half away nobody knows whether it was that
@@ -127,9 +129,9 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
       best = &member->second;
   }
   if (best == nullptr) return;  // It is settled when one of them comes.
-  const bool passed_over =
-      best->set_back && Epoch{best->request.epoch()} <= pair.epoch && whole_partner(*best) != nullptr;
-  if (passed_over) best = whole_partner(*best);
+  const Member* in_its_place = whole_beside_old_copy(pair);
+  const bool passed_over = in_its_place != nullptr;
+  if (passed_over) best = in_its_place;
   Server& first = store_->servers[best->id];
   auto other = store_->servers.find(pair.other_half(best->id));
   const bool other_exists = other != store_->servers.end() && !other->second.store_id.empty();
@@ -177,12 +179,16 @@ void CatalogueRebuild::choose_acting(Pair& pair) {
   store_->set_unfilled(other->first, true);
 }
 
-Version CatalogueRebuild::listed_head(const std::string& server, FileId file) {
+wire::ListedObject CatalogueRebuild::listed_object(const std::string& server, FileId file) {
   auto row = scratch_->statement("SELECT content FROM seen WHERE id = ?1 AND server = ?2");
   row.bind(number(file)).bind_text(server);
   wire::ListedObject object;
   if (row.step().value_or(false)) (void)object.ParseFromString(Bytes(row.column_bytes(0)));
-  return from_wire(object.head());
+  return object;
+}
+
+Version CatalogueRebuild::listed_head(const std::string& server, FileId file) {
+  return from_wire(listed_object(server, file).head());
 }
 
 // By any server, with this version or a later one.
@@ -214,6 +220,18 @@ std::vector<Job> CatalogueRebuild::lacking_alone(const Member& acting) {
     if (node && node->pair == acting.pair &&
         (!acting.late || listed_head(acting.request.server(), job.object) < job.to))
       kept.push_back(job);
+  });
+  return kept;
+}
+
+// Of which nothing else is left in the catalogue, and which that server may still have to hear of.
+std::vector<Job> CatalogueRebuild::unheard_deletions(const Server& server) {
+  std::vector<Job> kept;
+  const bool is_here = members_.contains(server.name);
+  for_each_job(*store_, server.id, [&](const Job& job) {
+    if (job.kind != JobKind::kDelete || store_->node(job.object) || store_->deleted_node(job.object)) return;
+    const Version head = listed_head(server.name, job.object);
+    if (!is_here || !job.to || (head && head < job.to)) kept.push_back(job);
   });
   return kept;
 }
@@ -288,7 +306,8 @@ void CatalogueRebuild::end_copy() {
     const auto partner = store_->servers.find(store_->pairs[server.pair].other_half(id));
     const bool alone = is_filled_by_acting(server) && store_->pairs[server.pair].acting == id &&
                        partner != store_->servers.end() && !members_.contains(partner->second.name);
-    const std::vector<Job> lacking = alone ? lacking_alone(members_[server.name]) : std::vector<Job>();
+    std::vector<Job> kept = unheard_deletions(server);
+    if (alone) std::ranges::copy(lacking_alone(members_[server.name]), std::back_inserter(kept));
     const bool keeps = keeps_hints(server);
     const bool may_be_outdated = keeps && (summary_.was_older || !summary_.late.empty());
     if (may_be_outdated && is_filled_by_acting(server)) {
@@ -297,7 +316,7 @@ void CatalogueRebuild::end_copy() {
       drop_hints_of_moved(server);
     }
     store_->forget_jobs(id, /*hints_too=*/!keeps);
-    for (const Job& job : lacking) store_->put_job(std::nullopt, job);
+    for (const Job& job : kept) store_->put_job(store_->job(id, job.object), job);
   }
   queue_unequal_tombstones();
   queue_missed_changes();

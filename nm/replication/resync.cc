@@ -473,6 +473,8 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
     if (file.keeps_less()) keep_less_.insert(id);
     add_set_aside_events(*catalogue_, target_, unlisted(file, diverged[file.file_id()]), rescue_.fates(), &settled);
     auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, id);
+    // It carries a deletion out by itself.
+    if (job && job->kind == JobKind::kDelete && !catalogue_->node(id)) continue;
     // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.
     const auto& had = diverged[file.file_id()].versions();
     if (job && job->to && (had.empty() || job->to <= from_wire(had[0]) || job->kind == JobKind::kDelete)) jobs.push_back(*job);
