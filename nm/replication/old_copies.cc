@@ -57,17 +57,10 @@ Task<Result<wire::SetAsideDone>> keep_beside(Rescue* rescue, Catalogue* catalogu
   co_return kept;
 }
 
-}  // namespace
-
-Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                                std::string server, Job job) {
-  auto node = catalogue->node(job.object);
-  if (!node) node = catalogue->deleted_node(job.object);
-  const Pair* pair = catalogue->half(server).pair;
-  if (!node || pair == nullptr || node->pair == pair->id) co_return Status{};
-  // The versions of one epoch stand in one line.
-  if (job.from.epoch == node->announced.epoch && job.from <= node->announced) co_return Status{};
-  auto kept = co_await keep_beside(rescue, catalogue, links, server, *node);
+// An error other than UNAVAILABLE is only logged.
+Task<Status> keep_and_tell(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+                           std::string server, Node file) {
+  auto kept = co_await keep_beside(rescue, catalogue, links, server, std::move(file));
   if (!kept && kept.error().code == Code::kUnavailable)
     co_return fail(Code::kUnavailable,
                    "it may have versions of a file that belongs to another pair: " + kept.error().message);
@@ -77,6 +70,36 @@ Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* 
   told.mutable_add_events();
   add_set_aside_events(*catalogue, server, *kept, rescue->fates(), &told);
   co_return co_await propose_with_events(proposer, std::move(told));
+}
+
+// Live or deleted.
+std::optional<Node> of_another_pair(Catalogue* catalogue, const std::string& server, FileId file) {
+  auto node = catalogue->node(file);
+  if (!node) node = catalogue->deleted_node(file);
+  const Pair* pair = catalogue->half(server).pair;
+  return node && pair != nullptr && node->pair != pair->id ? node : std::nullopt;
+}
+
+}  // namespace
+
+Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+                                std::string server, Job job) {
+  const auto node = of_another_pair(catalogue, server, job.object);
+  if (!node) co_return Status{};
+  // The versions of one epoch stand in one line.
+  if (job.from.epoch == node->announced.epoch && job.from <= node->announced) co_return Status{};
+  co_return co_await keep_and_tell(rescue, catalogue, proposer, links, std::move(server), *node);
+}
+
+Task<void> drop_strays(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+                       std::string server, std::vector<FileId> files) {
+  std::vector<FileId> kept;
+  for (const FileId file : files) {
+    const auto node = of_another_pair(catalogue, server, file);
+    if (node && co_await keep_and_tell(rescue, catalogue, proposer, links, server, *node))
+      kept.push_back(file);
+  }
+  if (!kept.empty()) (void)co_await drop_old_copies(catalogue, links, std::move(server), std::move(kept));
 }
 
 bool keeps_name(const Catalogue& catalogue, PairId pair, const Node& file) {

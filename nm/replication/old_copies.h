@@ -28,6 +28,11 @@ bool keeps_name(const Catalogue& catalogue, PairId pair, const Node& file);
 Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
                                 std::string server, Job job);
 
+// Both at once, for copies that a comparison has found and no job tells of: a restore forgets which
+// partitions have left. What does not go now waits for the next comparison.
+Task<void> drop_strays(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+                       std::string server, std::vector<FileId> files);
+
 // Ends when the server keeps nothing of these; what is its pair's stays. Catalogue and links outlive it.
 Task<Status> drop_old_copies(Catalogue* catalogue, ServerLinks* links, std::string server,
                              std::vector<FileId> files);

@@ -269,7 +269,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   std::set<uint64_t> ids;
   for (const auto& [id, file] : *here) ids.insert(id);
   for (const auto& [id, file] : *there) ids.insert(id);
-  std::map<std::string, std::vector<FileId>> left_behind;  // By the half that has them.
+  std::map<std::string, std::vector<FileId>> left_behind, strays;  // By the half that has them.
   std::vector<FileId> came_back;  // At the target, while the source was away.
   std::vector<Rescue::Ahead> lost_deleted;
   uint32_t looked_at = 0;
@@ -291,8 +291,13 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
     if (has_versions && is_another_pairs(FileId{id}, pair_id, in_log)) {
       // A half lets go of a partition once, so a copy that reached it later would stay for good.
       const PartitionPlace place = catalogue_->places().place(pair_id, partition_of(FileId{id}));
-      if (place.left != 0 && place.let_go == place.left && !(source_view.head && target_view.head))
-        left_behind[source_view.head ? source : target_].push_back(FileId{id});
+      if (source_view.head && target_view.head) continue;
+      const std::string& half = source_view.head ? source : target_;
+      if (place.left != 0 && place.let_go == place.left) {
+        left_behind[half].push_back(FileId{id});
+      } else if (!catalogue_->is_moving(pair_id, place.partition)) {
+        strays[half].push_back(FileId{id});
+      }
       continue;
     }
     // A deletion that the log has stands, although the acting primary is yet to hear of it.
@@ -320,6 +325,10 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   CO_RETURN_IF_ERROR(co_await undelete_at_source(source, std::move(came_back)));
   // Or at the next comparison: nothing else depends on it.
   for (auto& [half, files] : left_behind) (void)co_await drop_old_copies(catalogue_, links_, half, std::move(files));
+  for (auto& [half, files] : strays) {
+    Rescue rescue(&env_.executor, half, catalogue_, proposer_, links_, worker_of_);
+    co_await drop_strays(&rescue, catalogue_, proposer_, links_, half, std::move(files));
+  }
   CO_RETURN_IF_ERROR(co_await keep_for_undelete(source, std::move(lost_deleted)));
   const ListedHalf acts{source, here}, returns{target_, there};
   CO_RETURN_IF_ERROR(co_await queue_lost_names(catalogue_, proposer_, links_, acts, returns));
