@@ -41,7 +41,7 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
   Disk& disk = tree->shell->env.disk;
   // What no store can have was never compared with one.
   if (!check_name(name) || info->kind == FileInfo::Kind::kOther ||
-      (is_folder && (is_data_folder(disk, local) || is_disks_own(disk, local)))) {
+      (is_folder && (is_data_folder(disk, local) || is_disks_own(tree->shell->env, local)))) {
     tree->shell->out.note("note: " + printable_whole(local) +
                           " is nothing that the store could have; it stays");
     return false;
@@ -135,8 +135,11 @@ Status can_make_way(Tree* tree, Folder& folder, const std::string& name, const s
 Status may_make_target(Env& env, std::string local) {
   while (local.size() > 1 && local.ends_with('/')) local.pop_back();
   const size_t slash = local.rfind('/');
-  ASSIGN_OR_RETURN(const auto above, folders_of(env).open_folder(local.substr(0, slash + 1) + "."));
-  if (above->may_write(last_name(local), /*once_opened=*/false)) return {};
+  const auto above = folders_of(env).open_folder(local.substr(0, slash + 1) + ".");
+  if (!above && above.error().code == Code::kNotFound && slash != std::string::npos && slash > 0)
+    return may_make_target(env, local.substr(0, slash));
+  if (!above) return std::unexpected(above.error());
+  if ((*above)->may_write(last_name(local), /*once_opened=*/false)) return {};
   return fail(Code::kDenied, printable(local) + ": cannot be made in that folder");
 }
 

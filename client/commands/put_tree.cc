@@ -442,7 +442,7 @@ Task<void> PutTree::put_entry(const PutFolder* folder, std::string name, FileInf
                        " is the data folder of a server or cluster; left out");
       co_return;
     }
-    if (is_disks_own(disk_, local)) {
+    if (is_disks_own(shell_->env, local)) {
       shell_->out.note("note: " + printable_whole(local) +
                        " is the file system's own, and cannot be read; left out");
       co_return;

@@ -92,6 +92,14 @@ bool may_lack_versions(const wire::PairStatus& pair) {
   return !pair.serving() || std::ranges::any_of(pair.members(), lacks);
 }
 
+// A mode is set in place.
+Status may_replace(Folder& folder, const StoredEntry& stored, const std::optional<FileInfo>& here) {
+  if (here && stored.kind == wire::KIND_FILE &&
+      difference(stored.info, entry_of(*here)) <= Difference::kAttributes)
+    return {};
+  return folder.may_write(stored.name, /*once_opened=*/true);
+}
+
 Status went_away() {
   return fail(Code::kConflict, "its folder in the store went away meanwhile; nothing in it was deleted");
 }
@@ -200,7 +208,7 @@ Task<void> SyncBack::foresee_entry(Folder* folder, DiskTraits traits, const Stor
                 tree_->doubts.has(stored->pair) || versions_missing_ == true)) {
     co_await ask_for_missing_versions();
     auto asking = foresee(*stored, *info, traits, tree_->foreseen.add("get", local), remote,
-                          folder->may_write(stored->name, /*once_opened=*/true));
+                          may_replace(*folder, *stored, info));
     co_return co_await tree_->spawn_read(local, std::move(asking), options_.checksum ? info->size_bytes : 0);
   }
   if (!info && tree_->away.leaves_out(stored->pair)) co_return;
@@ -216,7 +224,7 @@ Task<void> SyncBack::foresee_entry(Folder* folder, DiskTraits traits, const Stor
 Status SyncBack::foresee_way(Folder* folder, const StoredEntry& stored, const std::optional<FileInfo>& info,
                              const std::string& local) {
   if (folder == nullptr) return {};
-  RETURN_IF_ERROR(folder->may_write(stored.name, /*once_opened=*/true));
+  RETURN_IF_ERROR(may_replace(*folder, stored, info));
   if (!info || info->kind == stored.info.kind) return {};
   if (info->kind == FileInfo::Kind::kFolder && options_.remove) {
     tree_->would_delete = true;

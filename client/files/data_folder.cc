@@ -2,6 +2,7 @@
 
 #include "client/files/local_io.h"
 #include "client/files/quick_check.h"
+#include "common/env/folder.h"
 
 namespace understudy::client {
 
@@ -21,10 +22,12 @@ bool is_data_folder(Disk& disk, const std::string& folder) {
   return has_file("store") && has_file("lock") && has_folder("segments");
 }
 
-bool is_disks_own(Disk& disk, const std::string& folder) {
+bool is_disks_own(Env& env, const std::string& folder) {
   if (last_name(folder) != kLostAndFound) return false;
-  const auto names = disk.list(folder);
-  return !names && names.error().code == Code::kDenied;
+  const auto open = folders_of(env).open_folder(folder);
+  if (!open) return false;
+  const auto names = (*open)->list();
+  return !names && names.error().code == Code::kDenied && !(*open)->may_write(".", /*once_opened=*/true);
 }
 
 }  // namespace understudy::client

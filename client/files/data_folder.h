@@ -11,7 +11,7 @@ namespace understudy::client {
 // changes with whatever is stored: no tree takes it along, and none replaces it.
 bool is_data_folder(Disk& disk, const std::string& folder);
 
-// A file system's `lost+found`, which only root may read.
-bool is_disks_own(Disk& disk, const std::string& folder);
+// A file system's `lost+found`: it is not the user's, who may not read it.
+bool is_disks_own(Env& env, const std::string& folder);
 
 }  // namespace understudy::client
