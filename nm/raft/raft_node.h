@@ -149,9 +149,8 @@ class RaftNode {
 
   // Takes no part any more: what was proposed and is not in the log yet never gets there.
   void abandon() { fall_silent({Code::kUnavailable, "outcome unknown: the name node's catalogue failed"}); }
-  // Takes no part any more, and applies all that its log has: nobody is left to tell what of it was
-  // committed.
-  void apply_the_rest();
+  // Takes no part any more, and applies what its log has, committed or not, while `goes_on` says so.
+  void apply_the_rest(const std::function<bool(uint64_t index)>& goes_on);
   // Refuses further proposals and waits for those under way.
   Task<void> close();
 
