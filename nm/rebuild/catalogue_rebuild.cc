@@ -524,12 +524,13 @@ FileId CatalogueRebuild::lost_and_found() {
   return lost_and_found_ = folder.id;
 }
 
-void CatalogueRebuild::bring_back(FileId id) {
+void CatalogueRebuild::bring_back(FileId id, bool for_good) {
   auto old = store_->node(id);
   if (!old) return;
   Node node = *old;
   node.parent = lost_and_found();
   note_own_change(node);
+  if (for_good) node.meta_version = summary_.index;
   if (store_->child(node.parent, node.name)) node.name += fmt::format(" ({:016x})", number(id));
   store_->update_node(*old, node);
   ++summary_.found;

@@ -121,7 +121,8 @@ class CatalogueRebuild {
   void insert_named(Node node);
   void note_own_change(Node& node);
   void settle_folders();
-  void bring_back(FileId id);
+  // To /lost+found. `for_good`: whatever a server that comes later knows of it.
+  void bring_back(FileId id, bool for_good = false);
   FileId lost_and_found();
   void tell_all_names();
   FileId new_id();
@@ -145,6 +146,7 @@ class CatalogueRebuild {
   // merge_copy.cc
   Status merge_objects();
   void replace_access_list(FileId id, const wire::NameRecord& name);
+  const Seen* rival_name(const Node& known, const std::vector<Seen>& all, const Choice& choice);
   void merge_object(const std::vector<Seen>& all);
   void put_aside(const std::optional<Node>& old, Node node);
   Status place_names();

@@ -109,13 +109,27 @@ void CatalogueRebuild::replace_access_list(FileId id, const wire::NameRecord& na
   put_access_list(id, name);
 }
 
+// An earlier merge has changed the name by itself, under the very number of a change that it did not know of.
+const CatalogueRebuild::Seen* CatalogueRebuild::rival_name(const Node& known, const std::vector<Seen>& all,
+                                                           const Choice& choice) {
+  if (choice.named->object.name().meta_version() != known.meta_version) return nullptr;
+  const auto found = std::ranges::find_if(all, [&](const Seen& seen) {
+    const wire::NameRecord& name = seen.object.name();
+    return members_[seen.server].late && name.meta_version() == known.meta_version && !name.shortened() &&
+           check_name(name.name()) && (name.name() != known.name || FileId{name.folder_id()} != known.parent);
+  });
+  return found == all.end() ? nullptr : &*found;
+}
+
 void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
   Choice choice = choose(all);
+  auto old = store_->node(FileId{choice.named->object.name().object_id()});
+  const Seen* rival = old ? rival_name(*old, all, choice) : nullptr;
+  if (rival != nullptr) choice.named = rival;
   const wire::NameRecord name = without_removed_users(*choice.named);
   const FileId id{name.object_id()};
   if (id == kTrashFolder) return;
   if (id == kRootFolder) return take_root(name);
-  auto old = store_->node(id);
   note_old_copies(all, choice);
   const auto buried = store_->deleted_node(id);
   if (choice.newest->object.deleted()) {
@@ -171,7 +185,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     (void)came.bind(number(id)).bind(number(node->parent)).run();  // Damage shows when they are read.
   }
   // The row of a deleted file has no name.
-  const bool newer_name = !old || buried || name.meta_version() > old->meta_version;
+  const bool newer_name = !old || buried || rival != nullptr || name.meta_version() > old->meta_version;
   if (!newer_name) {
     node->parent = old->parent;
     node->name = old->name;
@@ -185,6 +199,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     if (name.owner() != told.owner() ||
         name.readers_size() + name.writers_size() != told.readers_size() + told.writers_size())
       retold_.push_back(id);
+    if (rival != nullptr) note_own_change(*node);
     node->owner = name.owner();
     if (old) store_->people().give_requests(id, old->owner, node->owner);
     replace_access_list(id, name);

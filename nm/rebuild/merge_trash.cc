@@ -46,7 +46,7 @@ Status CatalogueRebuild::keep_what_came(uint64_t since) {
     if (!found) return {};
     const FileId folder{rows.column_uint64(1)};
     if (folder != last.first) last = {folder, was_removed_since(folder)};
-    if (last.second) bring_back(FileId{rows.column_uint64(0)});
+    if (last.second) bring_back(FileId{rows.column_uint64(0)}, /*for_good=*/true);
   }
 }
 
@@ -71,7 +71,7 @@ Status CatalogueRebuild::keep_what_was_written(uint64_t since) {
         const bool is_new = node.meta_version >= since && node.meta_version != summary_.index &&
                             std::max(node.created_us, node.placed_us) > removed_us;
         if (is_new || number(node.announced.epoch) >= since) {
-          bring_back(node.id);
+          bring_back(node.id, /*for_good=*/true);
         } else if (node.kind == NodeKind::kFolder) {
           folders.emplace_back(node.id, removed_us);
         }
