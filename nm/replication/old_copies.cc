@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "common/base/log.h"
+#include "common/env/side_by_side.h"
 #include "common/wire/moves.pb.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/replication/queue_jobs.h"
@@ -57,19 +58,16 @@ Task<Result<wire::SetAsideDone>> keep_beside(Rescue* rescue, Catalogue* catalogu
   co_return kept;
 }
 
-// An error other than UNAVAILABLE is only logged.
-Task<Status> keep_and_tell(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+Task<Status> keep_and_tell(Rescue rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
                            std::string server, Node file) {
-  auto kept = co_await keep_beside(rescue, catalogue, links, server, std::move(file));
-  if (!kept && kept.error().code == Code::kUnavailable)
-    co_return fail(Code::kUnavailable,
-                   "it may have versions of a file that belongs to another pair: " + kept.error().message);
-  if (!kept) log_warning("an old copy on " + server + " goes uncompared: " + kept.error().to_string());
-  if (!kept || kept->versions().empty()) co_return Status{};
+  CO_ASSIGN_OR_RETURN(const auto kept,
+                      co_await keep_beside(&rescue, catalogue, links, server, std::move(file)));
+  if (kept.versions().empty()) co_return Status{};
   wire::Command told;
   told.mutable_add_events();
-  add_set_aside_events(*catalogue, server, *kept, rescue->fates(), &told);
-  co_return co_await propose_with_events(proposer, std::move(told));
+  add_set_aside_events(*catalogue, server, kept, rescue.fates(), &told);
+  const Status noted = co_await propose_with_events(proposer, std::move(told));
+  co_return noted ? noted : fail(Code::kUnavailable, noted.error().message);
 }
 
 // Live or deleted.
@@ -88,16 +86,27 @@ Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* 
   if (!node) co_return Status{};
   // The versions of one epoch stand in one line.
   if (job.from.epoch == node->announced.epoch && job.from <= node->announced) co_return Status{};
-  co_return co_await keep_and_tell(rescue, catalogue, proposer, links, std::move(server), *node);
+  const Status kept = co_await keep_and_tell(*rescue, catalogue, proposer, links, server, *node);
+  if (!kept && kept.error().code == Code::kUnavailable)
+    co_return fail(Code::kUnavailable,
+                   "it may have versions of a file that belongs to another pair: " + kept.error().message);
+  if (!kept) log_warning("an old copy on " + server + " goes uncompared: " + kept.error().to_string());
+  co_return Status{};
 }
 
-Task<void> drop_strays(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+Task<void> drop_strays(Env& env, Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
                        std::string server, std::vector<FileId> files) {
+  std::vector<Status> outcomes(files.size(), fail(Code::kNotFound, ""));
+  std::vector<Task<void>> tasks;
+  for (size_t i = 0; i < files.size(); ++i) {
+    if (const auto node = of_another_pair(catalogue, server, files[i]))
+      tasks.push_back(
+          result_into(keep_and_tell(*rescue, catalogue, proposer, links, server, *node), &outcomes[i]));
+  }
+  co_await side_by_side(&env.executor, std::move(tasks));
   std::vector<FileId> kept;
-  for (const FileId file : files) {
-    const auto node = of_another_pair(catalogue, server, file);
-    if (node && co_await keep_and_tell(rescue, catalogue, proposer, links, server, *node))
-      kept.push_back(file);
+  for (size_t i = 0; i < files.size(); ++i) {
+    if (outcomes[i]) kept.push_back(files[i]);
   }
   if (!kept.empty()) (void)co_await drop_old_copies(catalogue, links, std::move(server), std::move(kept));
 }

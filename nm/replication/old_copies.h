@@ -29,8 +29,8 @@ Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* 
                                 std::string server, Job job);
 
 // Both at once, for copies that a comparison has found and no job tells of: a restore forgets which
-// partitions have left. What does not go now waits for the next comparison.
-Task<void> drop_strays(Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
+// partitions have left. What cannot be kept whole stays, until the next comparison.
+Task<void> drop_strays(Env& env, Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
                        std::string server, std::vector<FileId> files);
 
 // Ends when the server keeps nothing of these; what is its pair's stays. Catalogue and links outlive it.

@@ -327,7 +327,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   for (auto& [half, files] : left_behind) (void)co_await drop_old_copies(catalogue_, links_, half, std::move(files));
   for (auto& [half, files] : strays) {
     Rescue rescue(&env_.executor, half, catalogue_, proposer_, links_, worker_of_);
-    co_await drop_strays(&rescue, catalogue_, proposer_, links_, half, std::move(files));
+    co_await drop_strays(env_, &rescue, catalogue_, proposer_, links_, half, std::move(files));
   }
   CO_RETURN_IF_ERROR(co_await keep_for_undelete(source, std::move(lost_deleted)));
   const ListedHalf acts{source, here}, returns{target_, there};
