@@ -207,9 +207,8 @@ Task<Status> NameNode::go_on_alone() {
               "they kept for a storage server that is away");
   me_.group = group_after(me_.group, me_.number, env_.clock.wall());
   CO_RETURN_IF_ERROR(co_await write_member_file(env_, options_.folder, me_));
-  // Only the log is durable before a change is acknowledged. Without servers there would be nobody to ask.
-  const uint64_t in_doubt = first_in_doubt(raft_->raft().log(), raft_->applied_index());
-  raft_->apply_the_rest([&](uint64_t index) { return index < in_doubt || !catalogue_->has_servers(); });
+  // Only the log is durable before a change is acknowledged.
+  raft_->apply_the_rest(entries_in_doubt(raft_->raft().log(), raft_->applied_index()));
   CO_RETURN_IF_ERROR(catalogue_->keep_hints_of(me_.id));
   CO_RETURN_IF_ERROR(catalogue_->set_copy(true, true));
   CO_RETURN_IF_ERROR(co_await close_log());

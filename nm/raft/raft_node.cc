@@ -354,9 +354,12 @@ void RaftNode::fail_for_good(Error error) {
   if (hooks_.fatal) hooks_.fatal(std::move(error));
 }
 
-void RaftNode::apply_the_rest(const std::function<bool(uint64_t index)>& goes_on) {
-  for (uint64_t index = applied_index() + 1; index <= last_index() && goes_on(index); ++index)
-    apply(raft_->log().at(index));
+void RaftNode::apply_the_rest(const std::set<uint64_t>& left_out) {
+  for (uint64_t index = applied_index() + 1; index <= last_index(); ++index) {
+    raft::Entry entry = raft_->log().at(index);
+    if (left_out.contains(index)) entry.bytes = std::make_shared<const Bytes>();
+    apply(entry);
+  }
   fall_silent(is_stopping().error());
 }
 

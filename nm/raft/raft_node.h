@@ -13,6 +13,7 @@
 #include <deque>
 #include <functional>
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -149,8 +150,8 @@ class RaftNode {
 
   // Takes no part any more: what was proposed and is not in the log yet never gets there.
   void abandon() { fall_silent({Code::kUnavailable, "outcome unknown: the name node's catalogue failed"}); }
-  // Takes no part any more, and applies what its log has, committed or not, while `goes_on` says so.
-  void apply_the_rest(const std::function<bool(uint64_t index)>& goes_on);
+  // Takes no part any more, and applies what its log has, committed or not: `left_out` as empty commands.
+  void apply_the_rest(const std::set<uint64_t>& left_out);
   // Refuses further proposals and waits for those under way.
   Task<void> close();
 
