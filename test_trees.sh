@@ -120,14 +120,14 @@ if [ ${#ordinary[@]} != 0 ]; then
   check "root's lost+found is no failure on the way back" understudy SYNC --back --delete /plain disk
   check 'nor on the way in' understudy SYNC --delete disk /plain
   by_user mkdir -m 0 disk/sub/lost+found
-  check "one's own still is" grep -q DENIED <(understudy SYNC disk /disk 2>&1)
+  check "one's own still is" grep -q 'DENIED: disk/sub/lost+found' <(understudy SYNC disk /disk 2>&1)
   mkdir -p moded/sub && by_user cp -p plain/sub/file same && chmod 600 same && mv same moded/sub/file
   check 'a mode needs no right to the folder' grep -qx 'get moded/sub/file' <(understudy SYNC --back --dry-run /plain moded)
   mkdir -p roots partly/sub && chown 65534 partly && by_user mkdir -m 555 sealed
   for target in roots partly sealed/new; do
     said=$(understudy SYNC --back --dry-run /plain $target 2>&1)
     check "a dry run knows that $target cannot be written" [ "$?" = 1 ]
-    check 'and lists nothing as fetched' eval 'grep -q DENIED <<<"$said" && ! grep -q "^get .*file" <<<"$said"'
+    check 'and lists nothing as fetched' eval 'grep -q "DENIED: $target" <<<"$said" && ! grep -q "^get .*file" <<<"$said"'
   done
   remote=("$bin/understudy" --nm "$(cat "$cluster/nm1/address")" --ca "$cluster/nm1/ca.pem" --user admin WHOAMI)
   UNDERSTUDY_NEW_PASSWORD=set-by-root check "root sets a password in another user's folder" \
@@ -144,13 +144,13 @@ understudy -q SYNC kinds /kinds
 for option in --dry-run --checksum; do
   said=$(understudy --json SYNC --back --delete $option /kinds was 2>&1)
   check "SYNC --back --delete $option is held back by a folder that has to stay" grep -q '"held_back":true' <<<"$said"
-  check 'and deletes nothing' [ -e was/one/a -a -e was/two/b ]
 done
+check 'and deletes nothing' [ -e was/one/a -a -e was/two/b ]
 by_user rm was/two/pipe
 check 'without that they make way' eval 'understudy SYNC --back --delete /kinds was && diff -r kinds was'
 check 'a dry run counts what stays' grep -q '"files":2,"folders":1,.*"unchanged":2' <(understudy --json SYNC --back --dry-run /kinds was)
 check 'and tells of a target that it would make' grep -qx 'make no/such/place' <(understudy SYNC --back --dry-run /kinds no/such/place)
-check 'and of a link that leads nowhere' grep -q EXISTS <(understudy SYNC --dry-run kinds /tree/link 2>&1)
+check 'and of a link that leads nowhere' grep -q 'EXISTS: /tree/link' <(understudy SYNC --dry-run kinds /tree/link 2>&1)
 
 # ---- One bad entry.
 by_user chmod 000 in/sub/deep/file

@@ -115,7 +115,8 @@ class RestoredAges {
       const std::string folder = path.substr(0, path.rfind('/') + 1);
       if (const auto other = files.lower_bound(folder); other != files.end())
         does("as " + user + ": READ " + other->first);
-      EXPECT_THAT(does("as " + user + ": READ " + path), StartsWith("error: ")) << path << " is not listed";
+      EXPECT_THAT(does("as " + user + ": READ " + path), StartsWith("error: NOT_FOUND"))
+          << path << " is not listed";
     }
     return files;
   }

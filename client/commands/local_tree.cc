@@ -38,10 +38,10 @@ bool remove_all(Tree* tree, Folder& folder, const std::string& name, const std::
   const auto info = folder.info(name);
   if (!info) return failed(info.error());
   const bool is_folder = info->kind == FileInfo::Kind::kFolder;
-  Disk& disk = tree->shell->env.disk;
+  Env& env = tree->shell->env;
   // What no store can have was never compared with one.
   if (!check_name(name) || info->kind == FileInfo::Kind::kOther ||
-      (is_folder && (is_data_folder(disk, local) || is_disks_own(tree->shell->env, local)))) {
+      (is_folder && (is_data_folder(env.disk, local) || is_disks_own(env, local)))) {
     tree->shell->out.note("note: " + printable_whole(local) +
                           " is nothing that the store could have; it stays");
     return false;

@@ -7,7 +7,8 @@
 namespace understudy {
 namespace {
 
-constexpr int64_t kLeadsCutOffUs = 5'000'000;  // Longer than any leader does.
+// A leader steps down after Raft::silence_max() without a majority. This leaves room for slow disks.
+constexpr int64_t kLeadsCutOffUs = 5'000'000;
 
 bool only_makes_names(const wire::Command& command) {
   if (command.has_together()) return std::ranges::all_of(command.together().commands(), only_makes_names);

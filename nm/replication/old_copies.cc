@@ -94,8 +94,8 @@ Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* 
   co_return Status{};
 }
 
-Task<void> drop_strays(Env& env, Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                       std::string server, std::vector<FileId> files) {
+Task<void> drop_found_copies(Env& env, Rescue* rescue, Catalogue* catalogue, Proposer* proposer,
+                             ServerLinks* links, std::string server, std::vector<FileId> files) {
   std::vector<Status> outcomes(files.size(), fail(Code::kNotFound, ""));
   std::vector<Task<void>> tasks;
   for (size_t i = 0; i < files.size(); ++i) {

@@ -30,8 +30,8 @@ Task<Status> keep_what_diverged(Rescue* rescue, Catalogue* catalogue, Proposer* 
 
 // Both at once, for copies that a comparison has found and no job tells of: a restore forgets which
 // partitions have left. What cannot be kept whole stays, until the next comparison.
-Task<void> drop_strays(Env& env, Rescue* rescue, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                       std::string server, std::vector<FileId> files);
+Task<void> drop_found_copies(Env& env, Rescue* rescue, Catalogue* catalogue, Proposer* proposer,
+                             ServerLinks* links, std::string server, std::vector<FileId> files);
 
 // Ends when the server keeps nothing of these; what is its pair's stays. Catalogue and links outlive it.
 Task<Status> drop_old_copies(Catalogue* catalogue, ServerLinks* links, std::string server,

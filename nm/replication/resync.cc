@@ -269,7 +269,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   std::set<uint64_t> ids;
   for (const auto& [id, file] : *here) ids.insert(id);
   for (const auto& [id, file] : *there) ids.insert(id);
-  std::map<std::string, std::vector<FileId>> left_behind, strays;  // By the half that has them.
+  std::map<std::string, std::vector<FileId>> left_behind, found_copies;  // By the half that has them.
   std::vector<FileId> came_back;  // At the target, while the source was away.
   std::vector<Rescue::Ahead> lost_deleted;
   uint32_t looked_at = 0;
@@ -296,7 +296,7 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
       if (place.left != 0 && place.let_go == place.left) {
         left_behind[half].push_back(FileId{id});
       } else if (!catalogue_->is_moving(pair_id, place.partition)) {
-        strays[half].push_back(FileId{id});
+        found_copies[half].push_back(FileId{id});
       }
       continue;
     }
@@ -325,9 +325,9 @@ Task<Status> Resync::compare_listed(std::string source, const Listed* here, cons
   CO_RETURN_IF_ERROR(co_await undelete_at_source(source, std::move(came_back)));
   // Or at the next comparison: nothing else depends on it.
   for (auto& [half, files] : left_behind) (void)co_await drop_old_copies(catalogue_, links_, half, std::move(files));
-  for (auto& [half, files] : strays) {
+  for (auto& [half, files] : found_copies) {
     Rescue rescue(&env_.executor, half, catalogue_, proposer_, links_, worker_of_);
-    co_await drop_strays(env_, &rescue, catalogue_, proposer_, links_, half, std::move(files));
+    co_await drop_found_copies(env_, &rescue, catalogue_, proposer_, links_, half, std::move(files));
   }
   CO_RETURN_IF_ERROR(co_await keep_for_undelete(source, std::move(lost_deleted)));
   const ListedHalf acts{source, here}, returns{target_, there};
@@ -482,7 +482,7 @@ Task<Status> Resync::set_aside(std::string source, wire::SetAsideRequest aside, 
     if (file.keeps_less()) keep_less_.insert(id);
     add_set_aside_events(*catalogue_, target_, unlisted(file, diverged[file.file_id()]), rescue_.fates(), &settled);
     auto job = acting == nullptr ? std::nullopt : catalogue_->job(acting->id, id);
-    // It carries a deletion out by itself.
+    // A deletion that the log has still stands, and only this job makes the acting primary carry it out.
     if (job && job->kind == JobKind::kDelete && !catalogue_->node(id)) continue;
     // A job for something newer than the target's head stays: that may be lost, and settle_lost() tells.
     const auto& had = diverged[file.file_id()].versions();
