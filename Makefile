@@ -44,7 +44,7 @@ CXXFLAGS := -std=c++23 $(MODE_FLAGS) $(MACHINE_FLAGS) -Wall -Wextra -Werror -Wno
 # Nothing of ours throws, so a fifth of a compilation need not be spent on what would follow. The files that catch what
 # libraries throw are compiled with exceptions, and without the precompiled header.
 NO_THROW := -fno-exceptions
-CATCHING := $(foreach source,common/base/log nm/main ss/main bench/main,$(OUT)/$(source).o)
+CATCHING := $(foreach source,common/base/log_files nm/main ss/main bench/main,$(OUT)/$(source).o)
 LDFLAGS := -fuse-ld=lld-19 -pthread $(MODE_FLAGS)
 # Programs allocate with jemalloc: a tenth less processor time for a small put (docs/decisions/0001).
 # The sanitizers bring their own.
@@ -56,12 +56,14 @@ TEST_LDLIBS := -lgmock -lgtest -lgtest_main
 PROTOS := $(wildcard common/wire/*.proto)
 PROTO_OBJECTS := $(PROTOS:%.proto=$(OUT)/proto/%.pb.o)
 PROTO_HEADERS := $(PROTOS:%.proto=$(OUT)/proto/%.pb.h)
-LIBRARY_SOURCES := $(filter-out %/main.cc,$(wildcard common/*/*.cc nm/*.cc nm/*/*.cc nm/*/*/*.cc ss/*.cc ss/*/*.cc client/*.cc client/*/*.cc))
+LIBRARY_SOURCES := $(filter-out %/main.cc client/program/%,$(wildcard common/*/*.cc nm/*.cc nm/*/*.cc nm/*/*/*.cc ss/*.cc ss/*/*.cc client/*.cc client/*/*.cc))
 # Much of a compilation is spent on what all sources include, so a folder's sources are compiled together, TOGETHER at a time;
 # names in their anonymous namespaces are unique in the folder. TOGETHER=1 compiles each by itself.
 TOGETHER ?= 5
 together = $(patsubst %.cc,%.o,$(shell OUT='$(OUT)' TOGETHER='$(TOGETHER)' scripts/together.sh $(1)))
-LIBRARY_OBJECTS := $(call together,$(filter-out common/base/log.cc,$(LIBRARY_SOURCES))) $(OUT)/common/base/log.o
+# These need spdlog. Each is an object of its own, which a program takes only if it calls it.
+APART := common/base/log_files.cc common/uv/server_process.cc
+LIBRARY_OBJECTS := $(call together,$(filter-out $(APART),$(LIBRARY_SOURCES))) $(APART:%.cc=$(OUT)/%.o)
 # The HTTP parser: a library, or where Debian has none yet its C sources.
 LLHTTP := $(wildcard /usr/lib/*/libllhttp.a)
 LDLIBS += $(if $(LLHTTP),-l:libllhttp.a)
@@ -169,7 +171,7 @@ install: build  ## the programs into $(DESTDIR)$(PREFIX)/bin
 
 .PHONY: package
 package: build  ## Debian packages of client and servers, into $(BUILD)/packages
-	@BIN=$(BIN) scripts/package.sh $(BUILD)/packages
+	@BIN=$(BIN) CONTAINED='$(CONTAINED) $(CONTAINED_TOO)' scripts/package.sh $(BUILD)/packages
 
 .PHONY: clean
 clean:  ## forget what was built
@@ -303,9 +305,20 @@ $(OUT)/fuzz/%: $(OUT)/tests/fuzz/%.o $(SIM_OBJECTS) $(OUT)/libunderstudy.a
 	@$(CXX) $(LDFLAGS) -fsanitize=fuzzer -o $@ $< $(SIM_OBJECTS) $(OUT)/libunderstudy.a -lgmock -lgtest $(LDLIBS)
 
 # Every command pays for loading the client's libraries, so it contains the dearest of them (docs/decisions/0001).
-CONTAINED := $(if $(filter release tuned,$(MODE)),protobuf sqlite3)
-archive_of = $(firstword $(wildcard /usr/lib/$(shell uname -m)-linux-gnu/lib$(1).a) -l$(1))
-$(BIN)/understudy: private LDLIBS := $(filter-out $(CONTAINED:%=-l%),$(LDLIBS)) $(foreach one,$(CONTAINED),$(call archive_of,$(one)))
+ifneq ($(filter release tuned,$(MODE)),)
+  archives_of = $(foreach one,$(1),$(wildcard /usr/lib/$(shell uname -m)-linux-gnu/lib$(one).a))
+  CONTAINED := $(call archives_of,protobuf sqlite3 edit tinfo bsd md jemalloc_pic)
+  CLIENT_OBJECTS := $(OUT)/client/program/lazy_descriptors.o
+  CLIENT_LDFLAGS := -Wl,--as-needed,--wrap=_ZN6google8protobuf8internal20AddDescriptorsRunnerC1EPKNS1_15DescriptorTableE
+  # A shared fmt would load the C++ library all the same.
+  ifneq ($(wildcard /usr/lib/*/libfmt.so.9),)
+    CLIENT_OBJECTS += $(OUT)/client/program/contained_fmt.o
+    CLIENT_LDFLAGS += -static-libstdc++ -static-libgcc
+    CONTAINED_TOO = /usr/include/fmt/format-inl.h $(shell $(CXX) -print-file-name=libstdc++.a)
+  endif
+  $(BIN)/understudy: $(CLIENT_OBJECTS)
+  $(BIN)/understudy: private LDLIBS := $(CLIENT_OBJECTS) $(CLIENT_LDFLAGS) $(CONTAINED) $(LDLIBS)
+endif
 
 parts_of = $(filter $(OUT)/together/common-% $(OUT)/together/$(1:bench=client)-%,$(LIBRARY_OBJECTS)) $(PROTO_OBJECTS) \
   $(if $(filter bench,$(1)),$(BENCH_OBJECTS))

@@ -271,7 +271,7 @@ int run(const std::vector<std::string>& arguments) {
   options.data = typed_path(options.data);
   options.ca = typed_path(options.ca);
   Output out(options.json, options.quiet);
-  (void)log_open({.level = LogLevel::kOff});  // Standard error cannot fail to open.
+  log_off();
   if (options.help || options.version) {
     std::string text = options.version ? fmt::format("understudy {}\n", kVersion) : options_help();
     text.pop_back();

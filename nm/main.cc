@@ -346,7 +346,7 @@ int run(int argc, char** argv) {
     std::fprintf(stderr, "error: %s\n", checked.error().to_string().c_str());
     return 2;
   }
-  (void)log_open({.level = LogLevel::kOff});  // Standard error cannot fail to open.
+  log_off();
   if (!flags.set_password.empty()) {
     Result<std::string> said;
     {

@@ -2,6 +2,7 @@
 # Debian packages of the programs in $BIN, into $1: `make package`. debhelper makes them; it is installed if it is missing.
 #
 # DEBFULLNAME, DEBEMAIL: who builds them; by default who made the last commit.
+# CONTAINED: a file of each library that the client contains.
 set -euo pipefail
 cd "$(dirname "${BASH_SOURCE[0]}")/.."
 target=$1
@@ -28,13 +29,16 @@ git rev-parse -q --verify HEAD >/dev/null 2>&1 && version+=+$(date -u -d "@$seco
 export SOURCE_DATE_EPOCH=$seconds
 maintainer="${DEBFULLNAME:-$(git log -1 --format=%an 2>/dev/null || id -un)} <${DEBEMAIL:-$(git log -1 --format=%ae 2>/dev/null || echo "$(id -un)@$(uname -n)")}>"
 sed -i "s|@MAINTAINER@|$maintainer|" "$work/debian/control"
-# The libraries that the client contains. SQLite is in the public domain.
-contained=$(dpkg-query -W -f '${source:Package} (= ${source:Version}), ' libprotobuf-dev libsqlite3-dev)
-sed -i "s|@CONTAINED@|${contained%, }|" "$work/debian/control"
+# The libraries that the client contains, each with its terms.
+contained=$(for file in ${CONTAINED:-}; do dpkg-query -S "$(realpath "$file")"; done | cut -d: -f1 | sort -u)
+sources=$(for package in $contained; do dpkg-query -W -f '${source:Package} (= ${source:Version})\n' "$package"; done | sort -u)
+sed -i "s|@CONTAINED@|${sources//$'\n'/, }|" "$work/debian/control"
 {
   cat packaging/debian/copyright
-  printf '\nFiles: protobuf\nCopyright: Google Inc. and others\nLicense: BSD-3-Clause\n The client contains Protocol Buffers.\n .\n'
-  sed 's/^[[:space:]]*$/./; s/^/ /' /usr/share/doc/libprotobuf-dev/copyright
+  for package in $contained; do
+    printf '\nFiles: %s\nCopyright: its authors\nLicense: %s\n The client contains parts of this library, under these terms.\n .\n' "$package" "$package"
+    sed 's/^[[:space:]]*$/./; s/^/ /' "/usr/share/doc/$package/copyright"
+  done
 } >"$work/debian/understudy.copyright"
 for unit in packaging/systemd/*.service; do
   sed -e '/^@COMMON@$/{r packaging/systemd/common' -e 'd}' "$unit" >"$work/systemd/${unit##*/}"

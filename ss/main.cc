@@ -238,7 +238,7 @@ int run_main(int argc, char** argv) {
     return kExitUsage;
   }
   if (arguments.check || arguments.rebuild_index) {
-    (void)log_open({.level = LogLevel::kOff});
+    log_off();
     Status ended;
     UvRuntime runtime;
     runtime.run(arguments.check ? check_folder(&runtime, server.folder, &ended) : rebuild_index(&runtime, server.folder, &ended));
@@ -270,7 +270,7 @@ int run_main(int argc, char** argv) {
   const DescriptorShares descriptors = share_descriptors();
   server.clients_max = descriptors.clients;
   server.spare_descriptors = descriptors.spare;
-  (void)log_open({.level = LogLevel::kOff});  // Standard error cannot fail to open.
+  log_off();
   Status ended;
   {
     UvRuntime runtime;

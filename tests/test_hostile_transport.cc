@@ -49,7 +49,7 @@ constexpr bool kMemoryIsOurs = true;
 class HostileTransport : public ::testing::Test {
  public:
   void SetUp() override {
-    (void)log_open({.level = LogLevel::kOff});
+    log_off();
     const char* base = getenv("TMPDIR");
     folder_ = std::string(base ? base : "/tmp") + "/understudy-hostile-XXXXXX";
     ASSERT_NE(mkdtemp(folder_.data()), nullptr);

@@ -49,7 +49,7 @@ const std::vector<std::pair<std::string, Names>> kLayers = {
 const std::vector<Names> kFloors = {
     {"nm/core/raft/", "nm/core/", "nm/catalogue/", "nm/raft/", "nm/servers/", "nm/access/", "nm/replication/", "nm/failover/", "nm/moves/", "nm/calls/", "nm/rebuild/", "nm/"},
     {"ss/core/", "ss/index/", "ss/store/", "ss/documents/", "ss/serving/", "ss/links/", "ss/calls/", "ss/"},
-    {"client/session/", "client/terminal/", "client/files/", "client/shell/", "client/commands/", "client/local/", "client/"},
+    {"client/session/", "client/terminal/", "client/files/", "client/shell/", "client/commands/", "client/local/", "client/program/", "client/"},
 };
 
 // The files that own a library: nobody else includes its headers. A header path is matched by its beginning.
@@ -62,7 +62,7 @@ const std::vector<std::pair<std::string, std::string>> kOwners = {
     {"zstd.h", "common/base/compression\\.cc"},
     {"llhttp.h", "common/http/http_parser\\.cc"},
     {"iconv.h", "common/base/charset\\.cc"},
-    {"spdlog/", "common/base/log\\.cc"},
+    {"spdlog/", "common/base/log_files\\.cc"},
     {"histedit.h", "client/terminal/line_editor\\.cc"},
     {"editline/", "client/terminal/line_editor\\.cc"},
     {"readline/", "client/terminal/line_editor\\.cc"},

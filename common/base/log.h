@@ -1,5 +1,5 @@
 // One log line: a level, an event in words, and fields. Nothing is decided by a
-// log and no test quotes one. spdlog is behind it (log.cc alone includes it).
+// log and no test quotes one. spdlog is behind it (log_files.cc alone includes it).
 //
 //   log_info("registered ss1 store=...");  with fmt: log_info(fmt::format(...))
 #pragma once
@@ -26,6 +26,11 @@ struct LogOptions {
 // Call once, before anything logs; without it, warnings and errors go to standard error.
 // INVALID: the file cannot be opened.
 [[nodiscard]] Status log_open(const LogOptions& options);
+// In place of log_open(): nothing is logged.
+void log_off();
+// How log_open() takes the lines over.
+using LogWrite = void (*)(LogLevel level, std::string_view message);
+void log_write_by(LogWrite write, LogLevel level);
 void log_flush();
 // Goes on in a new file of that name if somebody moved the old one away (logrotate).
 void log_open_anew();

@@ -1,0 +1,20 @@
+#!/usr/bin/env bash
+# What every command pays for before it begins: the client loads few libraries (docs/decisions/0001-libraries.md).
+. "$(dirname "${BASH_SOURCE[0]}")/scripts/drill.sh"
+
+loads_no() { # LIBRARY
+  local loaded
+  loaded=$(ldd "$bin/understudy") && [[ $loaded == *libssl.so* ]] && ! grep "$1" <<<"$loaded"
+}
+
+check 'the client loads no library for logs' loads_no libspdlog
+for library in libprotobuf libsqlite3 libedit libjemalloc libfmt libstdc++; do
+  if [[ $bin == */asan/* || $bin == */tsan/* || $bin == */quick/* ]]; then
+    skip "it contains $library: only in optimized builds"
+  elif [[ $library == libfmt || $library == libstdc++ ]] && ! compgen -G '/usr/lib/*/libfmt.so.9' >/dev/null; then
+    skip "it contains $library: only with fmt 9"
+  else
+    check "it contains $library" loads_no "$library"
+  fi
+done
+finish
