@@ -64,6 +64,20 @@ TEST(IndexWritesTest, LateIsAsGoodAsAtOnce) {
         heads[file] = parent;
         feed({row.end, AsideRow{file, parent, {row.version}, false}});
         break;
+      case 4 ... 60: {
+        // Also of a folder, which has no version.
+        const FileId named = random() % 2 == 0 ? file : FileId{5000 + random() % 50};
+        const uint32_t kind = named == file ? wire::KIND_FILE : wire::KIND_FOLDER;
+        const NameRow name{
+            Lsn{10 * n + 5}, named, kind, n + random() % 2, {FileId{9999}, fmt::format("g{}", n)}};
+        feed({row.end, name});
+        if (random() % 8 != 0) break;
+        EXPECT_EQ(lazy->file_named(name.place.folder, name.place.name).value().value().id, named);
+        break;
+      }
+      case 61 ... 70:
+        if (parent) feed({row.end, TrimRow{.file = file, .versions = {{row.version, row.lsn, false}}}});
+        break;
       default: break;
     }
   }
@@ -72,6 +86,27 @@ TEST(IndexWritesTest, LateIsAsGoodAsAtOnce) {
   EXPECT_TRUE(IndexDb::open(runtime.env(), folder + "/lazy", "store").value()->dump().value() ==
               eager->dump().value());
   eager.reset();
+  std::filesystem::remove_all(folder);
+}
+
+// GIVE -r and renames bring a name for each file, and a purge asks for each file again once it is deleted.
+TEST(IndexWritesTest, WhatHasJustChangedIsNotLookedUpAgain) {
+  std::string folder = testing::TempDir() + "index_writes.XXXXXX";
+  ASSERT_NE(mkdtemp(folder.data()), nullptr);
+  UvRuntime runtime;
+  auto index = IndexDb::open(runtime.env(), folder + "/index", "store").value();
+  constexpr uint64_t kFiles = 500;
+  const auto name = [](uint64_t n) {
+    return NameRow{Lsn{10 * n}, FileId{n}, wire::KIND_FILE, n, {FileId{9999}, "f"}};
+  };
+  for (uint64_t n = 1; n <= kFiles; ++n) ASSERT_TRUE(index->apply({Lsn{10 * n + 10}, name(n)}));
+  ASSERT_TRUE(index->commit());
+  const uint64_t before = index->lookups();
+  for (uint64_t n = 1; n <= kFiles; ++n) EXPECT_EQ(index->object(FileId{n}).value().value().meta_version, n);
+  EXPECT_EQ(index->lookups(), before);
+  ASSERT_TRUE(index->apply({Lsn{10 * kFiles + 20}, TrimRow{.names = {name(7)}}}));
+  EXPECT_FALSE(index->object(FileId{7}).value());
+  index.reset();
   std::filesystem::remove_all(folder);
 }
 

@@ -12,7 +12,6 @@ namespace {
 
 constexpr std::string_view kIndexFormat = "4";
 constexpr std::string_view kStatePrefix = "state.";
-constexpr size_t kWaitingMax = 256;  // Versions: writing them holds everybody up for a millisecond or two.
 constexpr size_t kWaitForCheckpointMax = 20'000;  // Records.
 
 // lsn is the position of a record in the log. flags: index_rows.h. dead.bucket: index_space.cc. targets: index_past.cc,
@@ -164,8 +163,10 @@ Status IndexDb::apply(const IndexRecord& record) {
 }
 
 Status IndexDb::apply_rows(const IndexRecord& record) {
-  // A version changes its own file only, and a chunk none.
-  if (!std::holds_alternative<VersionRow>(record.row) && !std::holds_alternative<ChunkRow>(record.row)) looked_up_.fill(std::nullopt);
+  // These say themselves which objects they change.
+  const bool is_frequent = std::holds_alternative<VersionRow>(record.row) || std::holds_alternative<ChunkRow>(record.row) ||
+                           std::holds_alternative<NameRow>(record.row) || std::holds_alternative<TrimRow>(record.row);
+  if (!is_frequent) looked_up_.fill(std::nullopt);
   struct Changing {
     bool& flag;
     explicit Changing(bool& f) : flag(f) { flag = true; }
@@ -251,8 +252,7 @@ Status IndexDb::apply_version(const VersionRow& row) {
   }
   count(object, 1);
   if (!waits) return put_objects({&object});
-  waiting_.objects.insert_or_assign(row.file, std::move(object));
-  return waiting_.changes.size() < kWaitingMax ? Status() : settle();
+  return let_wait(std::move(object));
 }
 
 Status IndexDb::apply_chunk(const ChunkRow& row) {
@@ -280,13 +280,13 @@ Status IndexDb::apply_name(const NameRow& row) {
   if (row.meta_version < object.meta_version) return {};
   if (known) count(object, -1);
   forget_left_places(row);
-  if (is_found_by_name(row.kind)) RETURN_IF_ERROR(put_names({{row.place, row.object, row.meta_version}}));
+  if (is_found_by_name(row.kind)) waiting_.names.push_back({row.place, row.object, row.meta_version});
   object.kind = row.kind;
   object.meta_version = row.meta_version;
   object.name_lsn = row.lsn;
   note_newest_name(object);
   count(object, 1);
-  return put_objects({&object});
+  return let_wait(std::move(object));
 }
 
 Status IndexDb::apply_aside(const AsideRow& row) {

@@ -238,6 +238,7 @@ class IndexDb {
  private:
   explicit IndexDb(std::unique_ptr<SqliteDb> db) : db_(std::move(db)) {}
   // ---- What was fed, and is not in the tables yet (index_writes.cc).
+  static constexpr size_t kWaitingMax = 256;  // Rows of a table: writing them holds everybody up for a millisecond or two.
   struct WaitingName {
     FolderName place;
     FileId file;
@@ -250,6 +251,7 @@ class IndexDb {
   };
   // It sees all that was fed. Who asks db_ instead looks at what waits too.
   SqliteStatement statement(std::string_view sql);
+  Status let_wait(ObjectRow object);
   Status settle();
   Status write(Waiting rows);
   const ObjectRow* waiting(FileId file) const;
@@ -319,7 +321,7 @@ class IndexDb {
   uint64_t records_since_checkpoint_ = 0;
   uint32_t checkpoints_under_way_ = 0;
   uint64_t lookups_ = 0;
-  std::array<std::optional<ObjectRow>, 64> looked_up_;  // Lately, until they change.
+  std::array<std::optional<ObjectRow>, 1024> looked_up_;  // Or changed, lately. Calls for many take some hundred files.
   std::array<std::optional<FileId>, kPartitions> highest_;  // Of the ids in the tables, by partition. Read when needed.
   FolderCache folders_{20'000};
   bool changing_ = false;

@@ -149,6 +149,8 @@ Result<std::vector<NameRow>> IndexDb::removed_names(uint64_t upto, size_t count_
 }
 
 Status IndexDb::apply_trim(const TrimRow& trim) {
+  slot_of(trim.file).reset();
+  for (const auto& name : trim.names) slot_of(name.object).reset();
   // With its own name goes the last of a file that is another pair's now.
   if (std::ranges::find(trim.names, trim.file, &NameRow::object) != trim.names.end()) RETURN_IF_ERROR(forget_head(trim.file));
   for (const auto& trimmed : trim.versions) RETURN_IF_ERROR(trim_version(trim.file, trimmed));

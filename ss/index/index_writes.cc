@@ -1,5 +1,5 @@
-// The rows of new versions wait in memory, and go into the tables many at a time, table by table: between two
-// requests the processor's cache loses SQLite's pages and code.
+// The rows of new versions and names wait in memory, and go into the tables many at a time, table by table:
+// between two requests the processor's cache loses SQLite's pages and code.
 #include <algorithm>
 
 #include "ss/index/index_rows.h"
@@ -11,12 +11,22 @@ SqliteStatement IndexDb::statement(std::string_view sql) {
   return db_->statement(sql);
 }
 
+// Whoever has changed a file asks for it again soon: to copy it, or to see what retention may take.
+Status IndexDb::let_wait(ObjectRow object) {
+  const FileId id = object.id;
+  slot_of(id) = object;
+  waiting_.objects.insert_or_assign(id, std::move(object));
+  const size_t rows = std::max({waiting_.changes.size(), waiting_.objects.size(), waiting_.names.size()});
+  return rows < kWaitingMax ? Status() : settle();
+}
+
 Status IndexDb::settle() {
   if (waiting_.changes.empty() && waiting_.objects.empty() && waiting_.names.empty()) return {};
   Status written = write(std::exchange(waiting_, {}));
   if (written) return {};
   // So that nothing is answered from memory alone.
   highest_ = {};
+  looked_up_.fill(std::nullopt);
   written_ = covered_;
   db_->give_up(written.error());
   return written;

@@ -155,6 +155,7 @@ Bytes version_head(const wire::LocalVersion& local, size_t body_size) {
   wire::LocalVersion left = local;
   strip_content(*left.mutable_version());
   const uint64_t needed = record_size(left.ByteSizeLong());
+  if (record_size(head.size() + body_size) >= needed) return head;
   wire::LocalVersion padded = local;
   for (size_t fill = 1; record_size(head.size() + body_size) < needed; ++fill) {
     padded.set_padding(Bytes(fill, '\0'));
