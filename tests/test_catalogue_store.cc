@@ -152,10 +152,16 @@ TEST_F(CatalogueStoreTest, NamesAndDeletionsThatWaitAreSeen) {
       auto deleted = store.deleted_at(path({.parent = folder, .name = name}));
       return deleted ? number(deleted->id) : 0;
     });
-    if (pick(50) == 0) {
+    if (const uint64_t look = pick(20); look < 3) {
+      const FileId listed = folders[pick(folders.size())];
       same([&](CatalogueStore& store) {
         std::string all;
-        for (const Node& node : store.children(folder, "", 10)) all += text(node) + "\n";
+        if (look == 0) return std::to_string(store.has_children(listed));
+        if (look == 1) {
+          for (const auto& one : store.names_in(listed, "", 10)) all += one.name + "\n";
+          return all;
+        }
+        for (const Node& node : store.children(listed, "", 10)) all += text(node) + "\n";
         return all;
       });
     }
@@ -164,6 +170,46 @@ TEST_F(CatalogueStoreTest, NamesAndDeletionsThatWaitAreSeen) {
   for (const char* name : {"nodes", "deleted"})
     same([&](CatalogueStore& store) { return table(store, name); });
   same([](CatalogueStore& store) { return store.cluster.files; });
+}
+
+// Walks of trees list folders between their changes.
+TEST_F(CatalogueStoreTest, AListingWritesOnlyWhatItHasTo) {
+  CatalogueStore& store = *stores_[0];
+  SqliteDb& db = store.db();
+  const auto rows = [&](const std::string& name) {
+    auto count = db.statement("SELECT count(*) FROM " + name);
+    return count.step().value() ? count.column_uint64(0) : 0;
+  };
+  const uint64_t nodes = rows("nodes");
+  store.insert_node({.id = FileId{1000}, .parent = FileId{100}, .name = "a", .state = NodeState::kPending});
+  store.put_job(std::nullopt, {.target = ServerId{1}, .object = FileId{1000}, .sequence = 1});
+  EXPECT_TRUE(store.children(FileId{101}, "", 10).empty());
+  EXPECT_EQ(rows("nodes"), nodes);
+  store.write_finished();
+  EXPECT_EQ(store.children(FileId{100}, "", 10).size(), 1u);
+  EXPECT_EQ(rows("jobs"), 0u);
+  store.write_back();
+  EXPECT_EQ(rows("jobs"), 1u);
+}
+
+TEST_F(CatalogueStoreTest, AQueueThatKeepsItsLengthIsWrittenOnlyAtACommit) {
+  constexpr uint64_t kFew = 40, kLength = 30, kAll = 20 * kFew;
+  JobTable jobs(&stores_[0]->db(), [](const Error& error) { ADD_FAILURE() << error.message; }, kFew);
+  jobs.load(0);
+  const auto job = [](uint64_t n) { return Job{.target = ServerId{1}, .object = FileId{n}, .sequence = n}; };
+  for (uint64_t n = 1; n <= kLength; ++n) jobs.put(job(n), /*is_new=*/true);
+  jobs.write_back(kLength);
+  const std::string committed = table(*stores_[0], "jobs");
+  for (uint64_t n = kLength + 1; n <= kAll; ++n) {
+    jobs.put(job(n), /*is_new=*/true);
+    jobs.erase(job(n - kLength));
+  }
+  EXPECT_EQ(table(*stores_[0], "jobs"), committed);
+  jobs.write_back(kLength);
+  jobs.load(kLength);
+  const std::vector<Job> left = jobs.page(ServerId{1}, 0, kAll, /*names=*/false);
+  ASSERT_EQ(left.size(), kLength);
+  EXPECT_EQ(left.front().sequence, kAll - kLength + 1);
 }
 
 TEST_F(CatalogueStoreTest, AnswersThatWaitAreFound) {

@@ -46,6 +46,37 @@ TEST_F(LargeFolders, AClientWaitsForACallThatGetsOn) {
   EXPECT_GT(world_.now() - began, client::kNameNodeSilence);
 }
 
+TEST_F(LargeFolders, AWalkThatChangesNamesLetsTheQueuesCatchUp) {
+  fill(12, 1000);
+  for (const char* half : {"ss1", "ss1_backup"})
+    world_.host(half).disk.set_latency({10us, 10us}, {8ms, 8ms}, {10us, 10us});
+  CommandRun& run = cluster_.client("alice").begin("GIVE -r /t bob");
+  run.end_input();
+  uint64_t most = 0;
+  const auto ended = [&] {
+    most = std::max(most, cluster_.catalogue()->jobs_queued());
+    return run.ended();
+  };
+  ASSERT_TRUE(world_.run_until(ended, 10min));
+  EXPECT_EQ(run.output(), "/t belongs to bob now, with 12012 in it\n");
+  EXPECT_LT(most, JobTable::kFewMax);
+}
+
+TEST_F(LargeFolders, AWalkThatChangesNamesDoesNotWaitForAHalfThatIsAway) {
+  fill(7, 1000);
+  const auto time_to_give = [&](const std::string& to, const std::string& from) {
+    const Instant began = world_.now();
+    EXPECT_EQ(output("GIVE -r /t " + to, from), "/t belongs to " + to + " now, with 7007 in it\n");
+    return world_.now() - began;
+  };
+  const Duration with_both = time_to_give("bob", "alice");
+  perform("WAIT");
+  ASSERT_TRUE(cluster_.stop("ss1_backup"));
+  ASSERT_TRUE(
+      world_.run_until([&] { return !cluster_.catalogue()->half("ss1_backup").server->in_sync; }, 1min));
+  EXPECT_LT(time_to_give("alice", "bob"), 2 * with_both);
+}
+
 TEST_F(LargeFolders, NobodyIsAskedAboutFilesThatMayNotBeRead) {
   fill(1, 50);
   ASSERT_EQ(output("VIEW", "bob"), "you have no files; VIEW -a shows everybody's\n");

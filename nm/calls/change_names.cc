@@ -12,6 +12,7 @@
 #include "nm/calls/delete_files.h"
 #include "nm/calls/name_commands.h"
 #include "nm/calls/namespace_calls.h"
+#include "nm/calls/queue_pace.h"
 #include "nm/calls/tree_guard.h"
 #include "nm/calls/trees.h"
 #include "nm/catalogue/catalogue.h"
@@ -144,6 +145,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   }
   for (auto& [pair, of_pair] : of_pairs) ending.spawn(remove_all(pair, of_pair, request.request(), user));
   co_await ending.join();
+  co_await let_queues_catch_up(env_, catalogue_, static_cast<uint64_t>(request.changes_size()));
   co_return reply;
 }
 

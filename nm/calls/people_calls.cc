@@ -11,6 +11,7 @@
 #include "nm/failover/failover_driver.h"
 #include "nm/servers/server_calls.h"
 #include "nm/calls/answers.h"
+#include "nm/calls/queue_pace.h"
 #include "nm/calls/trees.h"
 
 namespace understudy {
@@ -297,7 +298,9 @@ Task<Result<uint64_t>> PeopleCalls::give_all_in(FileId top, std::string from, st
     CO_ASSIGN_OR_RETURN(auto outcome, co_await proposer_->propose(std::move(command)));
     count += outcome.count();
     failover_->wake_workers();
+    const uint64_t given = outcome.count();
     if (telling) telling = (co_await taken_.end(std::move(outcome), {})).has_value();
+    co_await let_queues_catch_up(env_, catalogue_, given);
   }
   co_return count;
 }

@@ -423,6 +423,8 @@ class Catalogue {
   uint64_t files_lacked_by_both(const Pair& pair);
   std::optional<Job> job(ServerId target, FileId object) { return answered(store_->job(target, object)); }
   Lag lag(ServerId target);
+  uint64_t jobs_queued() const { return store_->count_jobs(); }  // For all servers,
+  uint64_t jobs_of_those_in_sync() const;                        // and for those that keep up as a rule.
   // What of a target's jobs was queued by `then` and is in `scope`: a file, a folder with all
   // in it, or kRootFolder for everything. Looks at one page of the queue, behind the sequence `after`.
   static constexpr uint32_t kJobsInPage = 1000;

@@ -17,6 +17,8 @@ void PeopleStore::load() {
   has_limits_ = step(any);
   auto groups = db_->statement("SELECT 1 FROM user_groups LIMIT 1");
   has_groups_ = step(groups);
+  auto requests = db_->statement("SELECT 1 FROM access_requests LIMIT 1");
+  has_requests_ = step(requests);
 }
 
 std::optional<FileId> PeopleStore::object_with(std::string_view user, std::optional<FileId> from) {

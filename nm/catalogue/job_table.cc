@@ -173,10 +173,21 @@ JobTable::Row& JobTable::change(const Key& key, bool is_new) {
   return row;
 }
 
+// Of jobs that came and went only their keys are left.
+void JobTable::forget_passed() {
+  waiting_.clear();
+  for (const auto& [key, row] : rows_) {
+    if (row.waits) waiting_.push_back(key);
+  }
+}
+
 void JobTable::put(const Job& job, bool is_new) {
   change({job.target, job.object}, is_new).job = job;
   if (all_here_) order_[{job.target, job.sequence}] = job.object;
-  if (rows_.size() > few_max_ || waiting_.size() > 4 * few_max_) write();
+  // Rows that are to be erased do not count: to write for their sake would store all others, to be erased
+  // next.
+  if ((all_here_ ? order_.size() : rows_.size()) > few_max_) write();
+  if (waiting_.size() > 4 * few_max_) forget_passed();
 }
 
 void JobTable::erase(const Job& job) {

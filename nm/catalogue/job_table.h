@@ -20,8 +20,9 @@ class JobTable {
  public:
   // What an SQL error is told to.
   using Note = std::function<void(const Error&)>;
+  static constexpr size_t kFewMax = 8000;
   // few_max: how many are few.
-  JobTable(SqliteDb* db, Note note, size_t few_max = 8000)
+  JobTable(SqliteDb* db, Note note, size_t few_max = kFewMax)
       : db_(db), note_(std::move(note)), few_max_(few_max) {}
 
   // Memory again as SQLite has it, where there are `count` jobs.
@@ -50,7 +51,7 @@ class JobTable {
     bool waits = false;      // To be written.
   };
   Row& change(const Key& key, bool is_new);
-  void leave_order(const Row& row);
+  void forget_passed();
   void insert(const Job& job);
 
   SqliteDb* db_;

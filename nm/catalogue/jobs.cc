@@ -48,10 +48,18 @@ void Catalogue::queue(Job wanted) {
   store_->put_job(waiting, job);
 }
 
+uint64_t Catalogue::jobs_of_those_in_sync() const {
+  uint64_t jobs = 0;
+  for (const auto& [id, lag] : store_->lags) {
+    const auto target = store_->servers.find(id);
+    if (target != store_->servers.end() && target->second.in_sync) jobs += lag.jobs;
+  }
+  return jobs;
+}
+
 uint64_t Catalogue::names_settled() {
   constexpr uint64_t kLookedAtMax = 20'000;
-  uint64_t jobs = 0;
-  for (const auto& [id, lag] : store_->lags) jobs += lag.jobs;
+  const uint64_t jobs = jobs_queued();
   if (jobs == 0) return applied_index();
   if (jobs > kLookedAtMax || !store_->owed_names.empty()) return 0;
   const uint64_t oldest = answered(store_->oldest_meta_version());

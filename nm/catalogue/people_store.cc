@@ -167,6 +167,7 @@ void PeopleStore::give(FileId object, std::string_view from, std::string_view to
 }
 
 void PeopleStore::give_requests(FileId object, std::string_view from, std::string_view to) {
+  if (!has_requests_) return;
   auto update = db_->statement("UPDATE access_requests SET owner = ?3 WHERE object = ?1 AND owner = ?2");
   update.bind(number(object)).bind_text(from).bind_text(to);
   run(update);
@@ -213,6 +214,7 @@ void PeopleStore::put_access(FileId object, const AccessRow& row) {
 }
 
 void PeopleStore::erase_access(FileId object, std::string_view user) {
+  if (!has_lists_) return;
   auto erase = db_->statement("DELETE FROM access WHERE object = ?1 AND user = ?2");
   erase.bind(number(object)).bind_text(user);
   run(erase);
@@ -263,6 +265,7 @@ uint64_t PeopleStore::count_requests_of(std::string_view user, uint32_t limit) {
 }
 
 uint64_t PeopleStore::put_request(const AccessRequestRow& request) {
+  has_requests_ = true;
   auto put = db_->statement("INSERT OR REPLACE INTO access_requests VALUES(?1,?2,?3,?4,?5,?6)");
   request.id == 0 ? put.bind_null() : put.bind(request.id);
   put.bind(number(request.object)).bind_text(request.user).bind_text(request.owner);
@@ -279,15 +282,14 @@ void PeopleStore::erase_request(uint64_t id) {
 }
 
 void PeopleStore::forget(FileId object) {
-  auto access = db_->statement("DELETE FROM access WHERE object = ?1");
-  access.bind(number(object));
-  run(access);
-  auto requests = db_->statement("DELETE FROM access_requests WHERE object = ?1");
-  requests.bind(number(object));
-  run(requests);
-  auto reads = db_->statement("DELETE FROM reads WHERE object = ?1");
-  reads.bind(number(object));
-  run(reads);
+  const auto erase = [&](std::string_view sql) {
+    auto rows = db_->statement(sql);
+    rows.bind(number(object));
+    run(rows);
+  };
+  if (has_lists_) erase("DELETE FROM access WHERE object = ?1");
+  if (has_requests_) erase("DELETE FROM access_requests WHERE object = ?1");
+  erase("DELETE FROM reads WHERE object = ?1");
   if (has_limits_) erase_limits(object);
 }
 

@@ -176,6 +176,7 @@ class PeopleStore {
   bool has_lists_ = false;
   bool has_limits_ = false;
   bool has_groups_ = false;
+  bool has_requests_ = false;
 };
 
 // The step that makes its tables (store.cc).

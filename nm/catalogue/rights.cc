@@ -376,8 +376,8 @@ void Catalogue::set_owner(const wire::SetOwner& command, Change& change) {
   }
   for (uint64_t id : command.objects()) {
     auto node = store_->node(FileId{id});
-    if (command.has_top() && !is_under(FileId{id}, top)) continue;
-    if (node && node->owner == command.from() && right_of(*node, change.user) == Right::kOwn)
+    if (!node || (command.has_top() && node->id != top && !is_under(node->parent, top))) continue;
+    if (node->owner == command.from() && right_of(*node, change.user) == Right::kOwn)
       nodes.push_back(*std::move(node));
   }
   std::set<std::string> before;

@@ -164,7 +164,7 @@ constexpr uint64_t kFormat = 1 + std::size(kSteps);
 // So many nodes wait in memory at the most, and so many names are remembered there.
 constexpr size_t kWaitingMax = 10'000;
 constexpr size_t kNamesMax = 4 * kWaitingMax;
-constexpr size_t kFilesReadMax = 512;
+constexpr size_t kFilesReadMax = 4096;  // Some calls for many, between their looks and their commands.
 
 constexpr const char* kNodeColumns =
     "id, parent, name, kind, state, owner, pair, access_generation, created_us, modified_us, mode, link_target, "
@@ -279,6 +279,7 @@ void CatalogueStore::rollback() {
 void CatalogueStore::forget_waiting() {
   read_ = {};
   nodes_.clear();
+  changed_folders_.clear();
   names_.clear();
   deletions_.clear();
   deleted_paths_.clear();
@@ -413,9 +414,13 @@ void CatalogueStore::write_finished() {
   write_deletions(Which::kFinished);
 }
 
-void CatalogueStore::settle() {
+void CatalogueStore::settle_names() {
   write_nodes(Which::kAll);
   write_deletions(Which::kAll);
+}
+
+void CatalogueStore::settle() {
+  settle_names();
   jobs_.write();
   answers_.write();
 }
@@ -513,7 +518,8 @@ std::optional<Node> CatalogueStore::stored_child(FileId parent, std::string_view
   const bool any = step(find);
   if (any && find.column_bytes(2) == name) {
     Node found = node_of(find);
-    if (!nodes_.empty() && read_.files.size() < kFilesReadMax) read_.files.emplace(NameKey{parent, found.name}, found);
+    if (read_.files.size() >= kFilesReadMax) read_.files.clear();
+    if (!nodes_.empty()) read_.files.emplace(NameKey{parent, found.name}, found);
     return placed(std::move(found));
   }
   if (!nodes_.empty() && read_.gaps.size() < kWaitingMax)
@@ -528,14 +534,14 @@ std::optional<Node> CatalogueStore::child(FileId parent, std::string_view name) 
   std::optional<Node> found = stored_child(parent, name);
   // One that waits has another name by now.
   if (found && !waiting(found->id)) return found;
-  if (names_.size() >= kNamesMax) settle();
+  if (names_.size() >= kNamesMax) settle_names();
   if (names_.size() >= kNamesMax) names_.clear();
   names_.emplace(NameKey{parent, std::string(name)}, kNoFile);
   return std::nullopt;
 }
 
 bool CatalogueStore::has_children(FileId folder) {
-  auto find = settled("SELECT 1 FROM nodes WHERE parent = ?1 LIMIT 1");
+  auto find = settled_in(folder, "SELECT 1 FROM nodes WHERE parent = ?1 LIMIT 1");
   find.bind(number(folder));
   return step(find);
 }
@@ -543,7 +549,7 @@ bool CatalogueStore::has_children(FileId folder) {
 std::vector<Node> CatalogueStore::children(FileId folder, std::string_view after, uint32_t limit) {
   static const std::string sql =
       fmt::format("SELECT {} FROM nodes WHERE parent = ?1 AND name > ?2 ORDER BY name LIMIT ?3", kNodeColumns);
-  auto find = settled(sql);
+  auto find = settled_in(folder, sql);
   find.bind(number(folder)).bind_text(after).bind(uint64_t{limit});
   std::vector<Node> found;
   while (step(find)) found.push_back(placed(node_of(find)));
@@ -551,7 +557,7 @@ std::vector<Node> CatalogueStore::children(FileId folder, std::string_view after
 }
 
 std::vector<CatalogueStore::Name> CatalogueStore::names_in(FileId folder, std::string_view after, uint32_t limit) {
-  auto find = settled("SELECT id, name, kind FROM nodes WHERE parent = ?1 AND name > ?2 ORDER BY name LIMIT ?3");
+  auto find = settled_in(folder, "SELECT id, name, kind FROM nodes WHERE parent = ?1 AND name > ?2 ORDER BY name LIMIT ?3");
   find.bind(number(folder)).bind_text(after).bind(uint64_t{limit});
   std::vector<Name> found;
   while (step(find)) {
@@ -582,8 +588,8 @@ std::vector<Node> CatalogueStore::unsettled(NodeState state, int64_t created_bef
     const std::optional<Node>& node = one.second.node;
     return node && node->state == state && node->created_us < created_before_us;
   };
-  if (std::ranges::any_of(nodes_, is_asked_for)) settle();
-  for (;; settle()) {
+  if (std::ranges::any_of(nodes_, is_asked_for)) settle_names();
+  for (;; settle_names()) {
     auto find = db_->statement(sql);
     find.bind(static_cast<uint64_t>(state)).bind(static_cast<uint64_t>(created_before_us)).bind(uint64_t{limit});
     find.bind(static_cast<uint64_t>(after.time_us)).bind(number(after.file));
@@ -618,6 +624,8 @@ void CatalogueStore::change_node(const Node& old, std::optional<Node> now) {
   auto [at, fresh] = nodes_.try_emplace(old.id);
   WaitingNode& waiting = at->second;
   if (fresh) waiting.stored = true;
+  changed_folders_.insert(old.parent);
+  if (now) changed_folders_.insert(now->parent);
   const bool renamed = !now || old.parent != now->parent || old.name != now->name;
   if (renamed) names_[NameKey{old.parent, old.name}] = kNoFile;
   waiting.renamed = waiting.renamed || renamed;
@@ -627,11 +635,12 @@ void CatalogueStore::change_node(const Node& old, std::optional<Node> now) {
   } else {
     waiting.node = std::move(now);
   }
-  if (nodes_.size() >= kWaitingMax) settle();
+  if (nodes_.size() >= kWaitingMax) settle_names();
 }
 
 void CatalogueStore::write_nodes(Which which) {
   read_ = {};
+  if (!changed_folders_.empty()) changed_folders_.clear();
   if (nodes_.empty()) return;
   // All names that are free by now, first.
   for (auto& [id, waiting] : nodes_) {
@@ -664,14 +673,16 @@ void CatalogueStore::write_nodes(Which which) {
   auto bind = [&](SqliteStatement& put, size_t i) { bind_node(put, *fresh[i], home_of(*fresh[i])); };
   if (!error_) note(db_->insert_rows(sql, 20, fresh.size(), bind));
   std::erase_if(nodes_, is_written);
+  for (const auto& [id, waiting] : nodes_) changed_folders_.insert(waiting.node->parent);
   std::erase_if(names_, [this](const auto& name) { return !nodes_.contains(name.second); });
 }
 
 void CatalogueStore::insert_node(const Node& node) {
   nodes_[node.id].node = node;
+  changed_folders_.insert(node.parent);
   names_[NameKey{node.parent, node.name}] = node.id;
   count_node(node, 1);
-  if (nodes_.size() >= kWaitingMax) settle();
+  if (nodes_.size() >= kWaitingMax) settle_names();
 }
 
 void CatalogueStore::update_node(const Node& old, const Node& node) {
@@ -765,7 +776,8 @@ void CatalogueStore::forget_hinted(const Job& job) {
 
 void CatalogueStore::restart_jobs(ServerId target) {
   hinted_ranges.erase(target);
-  auto update = settled("UPDATE jobs SET from_epoch = 0, from_counter = 0 WHERE target = ?1 AND (from_epoch != 0 OR from_counter != 0)");
+  jobs_.write();
+  auto update = db_->statement("UPDATE jobs SET from_epoch = 0, from_counter = 0 WHERE target = ?1 AND (from_epoch != 0 OR from_counter != 0)");
   update.bind(number(target));
   run(update);
   jobs_.load(count_jobs());

@@ -5,7 +5,8 @@
 // written inside the transaction that the owner has open.
 //
 // Nodes, deletions, jobs and answers that change stand in memory until settle(), at the latest at the next commit: what comes and
-// goes in between never is written. Looks at a single one see them; whatever else looks or writes by SQL settles before.
+// goes in between never is written. Looks at a single one see them; whatever else looks or writes by SQL settles before,
+// as far as it concerns them: a listing writes no jobs, and no nodes unless one of its folder waits.
 //
 // An SQL error here is damage (a full disk is met at the commit only): the first one
 // is kept in error(), later calls do nothing, and the owner stops.
@@ -17,6 +18,7 @@
 #include <set>
 #include <string>
 #include <unordered_map>
+#include <unordered_set>
 #include <vector>
 
 #include "common/sqlite/sqlite_db.h"
@@ -235,6 +237,7 @@ class CatalogueStore {
   std::vector<Job> jobs_of_names(ServerId target, uint64_t after_sequence, uint32_t limit) {
     return jobs_.page(target, after_sequence, limit, /*names=*/true);
   }
+  uint64_t count_jobs() const;  // For all servers.
   int64_t oldest_job_us(ServerId target);
   // The smallest one that some server lacks; none: 0.
   uint64_t oldest_meta_version() { return jobs_.oldest_meta_version(); }
@@ -316,10 +319,16 @@ class CatalogueStore {
   bool note(const Status& status);
   bool step(SqliteStatement& statement);
   void run(SqliteStatement& statement);
-  // Behind settle().
+  // The rows of nodes and deletions are in the transaction.
+  void settle_names();
+  // Behind settle_names().
   SqliteStatement settled(std::string_view sql) {
-    settle();
+    settle_names();
     return db_->statement(sql);
+  }
+  // For one that looks at the children of that folder alone.
+  SqliteStatement settled_in(FileId folder, std::string_view sql) {
+    return changed_folders_.contains(folder) ? settled(sql) : db_->statement(sql);
   }
   // A node that changed; its row may be another, or none.
   struct WaitingNode {
@@ -335,7 +344,6 @@ class CatalogueStore {
   void write_deletions(Which which);
   void hide(const Node& node);
   void forget_deletion(FileId id) { deletions_[id].reset(); }
-  uint64_t count_jobs() const;
   void forget_waiting();
   void count_node(const Node& node, int by);
   void count_moving(const Node& node, int by);
@@ -358,6 +366,7 @@ class CatalogueStore {
   JobTable jobs_;
   AnswerTable answers_;
   std::map<FileId, WaitingNode> nodes_;
+  std::unordered_set<FileId> changed_folders_;  // Where those are, and were. Never iterated.
   // What was read while those wait: until they are written the table does not change.
   struct Read {
     // Names that the table does not have. New files mostly come in the order of theirs.

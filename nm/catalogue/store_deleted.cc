@@ -109,7 +109,7 @@ void CatalogueStore::hide(const Node& node) {
 
 void CatalogueStore::hide_node(const Node& node) {
   hide(node);
-  settle();  // What was noted when it was deleted counts again.
+  settle_names();  // What was noted when it was deleted counts again.
 }
 
 void CatalogueStore::bury_node(const Node& node, const DeletedFile& deleted) {
@@ -133,7 +133,7 @@ std::optional<Node> CatalogueStore::dig_up_node(FileId id) {
 }
 
 std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path, std::string_view owner) {
-  if (deleted_paths_.contains(path)) settle();
+  if (deleted_paths_.contains(path)) settle_names();
   while (true) {
     auto find = db_->statement("SELECT " DELETED_COLUMNS
                                " FROM deleted WHERE path = ?1 AND ?2 IN ('', owner) AND " BURIED
@@ -142,7 +142,7 @@ std::optional<DeletedFile> CatalogueStore::deleted_at(std::string_view path, std
     if (!step(find)) return std::nullopt;
     auto found = deleted_of(find);
     if (!waiting(found.id) && !deletions_.contains(found.id)) return found;
-    settle();
+    settle_names();
   }
 }
 
@@ -185,7 +185,7 @@ std::optional<std::vector<DeletedFile>> CatalogueStore::deleted_around(const std
 }
 
 std::optional<int64_t> CatalogueStore::oldest_deleted_us(int64_t after_us) {
-  if (!deletions_.empty()) settle();
+  if (!deletions_.empty()) settle_names();
   auto find = db_->statement("SELECT deleted_us FROM deleted WHERE deleted_us > ?1 AND " BURIED
                              "ORDER BY deleted_us LIMIT 1");
   find.bind(static_cast<uint64_t>(after_us));
