@@ -4,6 +4,7 @@
 # CLIENTS (default "1 32"; empty for the big file alone).  ROUNDS (default 7).  BIG_MIB (default 256; 0 for none).
 # OPERATIONS (default "put overwrite delete read-once stat-once"), beside sync puts and whole commands.  More in conditions.sh.
 # COLD_FILES: also reads from among so many files whose contents are not in the page cache.
+# TREE_FILES: also GIVE -r, SYNC --renames and PURGE of a tree of so many small files, until both halves know; each file is an operation.
 set -euo pipefail
 [ $# = 1 ] && [ -x "$1/understudy-bench" ] || { echo "error: use: $0 FOLDER, a folder with other programs" >&2; exit 2; }
 . "$(dirname "${BASH_SOURCE[0]}")/ratios.sh"
@@ -12,11 +13,38 @@ builds=("$bin" "$(cd "$1" && pwd)")
 trap 'stop_all || true; rm -rf "$folder"' EXIT
 . "$(dirname "${BASH_SOURCE[0]}")/conditions.sh"
 
+rate_of() { # NAME OPERATIONS COMMAND…
+  local began=${EPOCHREALTIME/[.,]/}
+  "${@:3}" >/dev/null
+  echo "{\"op\":\"$1\",\"clients\":1,\"ops_per_s\":$(($2 * 10 ** 8 / (${EPOCHREALTIME/[.,]/} - began)))e-2}"
+}
+
 # As a shell script puts files: a process for each.
 commands() {
-  local began=${EPOCHREALTIME/[.,]/} n
-  for ((n = 0; n < 30; n++)); do understudy -q PUT "$0" "/command$n"; done
-  echo "{\"op\":\"command\",\"clients\":1,\"ops_per_s\":$((n * 10 ** 8 / (${EPOCHREALTIME/[.,]/} - began)))e-2}"
+  local n
+  for ((n = 0; n < $1; n++)); do understudy -q PUT "$0" "/command$n"; done
+}
+
+on_both() { understudy -q "$@" && understudy -q WAIT; }
+
+# In folders of 100, with contents that differ.
+make_tree() {
+  local n
+  for ((n = 0; n < TREE_FILES; n++)); do
+    ((n % 100 != 0)) || mkdir -p "$folder/tree/here/$((n / 100))"
+    printf '%1000d' $n >"$folder/tree/here/$((n / 100))/$n"
+  done
+}
+
+whole_tree() {
+  on_both PUT -r "$folder/tree" /tree
+  mv "$folder/tree/here" "$folder/tree/there"
+  rate_of rename "$TREE_FILES" on_both SYNC --renames --delete "$folder/tree" /tree
+  mv "$folder/tree/there" "$folder/tree/here"
+  understudy -q ADDUSER heir <<<'a long enough password'
+  rate_of give "$TREE_FILES" on_both GIVE -r /tree heir
+  understudy -q DELETEFOLDER -r /tree
+  rate_of purge "$TREE_FILES" on_both PURGE -a
 }
 
 cold_reads() {
@@ -29,6 +57,7 @@ cold_reads() {
   done
 }
 
+[ -z "${TREE_FILES:-}" ] || make_tree
 for ((round = 0; round < ${ROUNDS:-7}; round++)); do
   for build in $((round % 2)) $((1 - round % 2)); do
     bin=${builds[$build]} cluster=$folder/$build
@@ -37,10 +66,11 @@ for ((round = 0; round < ${ROUNDS:-7}; round++)); do
       measure --clients "$clients" --files-once 8000 ${OPERATIONS:-put overwrite delete read-once stat-once}
       measure --sync --clients "$clients" put
     done >>"$cluster.json"
-    [ -z "${CLIENTS-1}" ] || commands >>"$cluster.json"
+    [ -z "${CLIENTS-1}" ] || rate_of command 100 commands 100 >>"$cluster.json"
     [ "${BIG_MIB:-}" = 0 ] || measure --clients 1 --big-bytes $((${BIG_MIB:-256} << 20)) big |
       sed -n '/"op":"big/s/"mib_per_s"/"clients":1,"ops_per_s"/p' >>"$cluster.json"
     [ -z "${COLD_FILES:-}" ] || cold_reads >>"$cluster.json"
+    [ -z "${TREE_FILES:-}" ] || whole_tree >>"$cluster.json"
     understudy down >&2
     rm -rf "$cluster"
   done
