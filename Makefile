@@ -305,20 +305,24 @@ $(OUT)/fuzz/%: $(OUT)/tests/fuzz/%.o $(SIM_OBJECTS) $(OUT)/libunderstudy.a
 	@$(CXX) $(LDFLAGS) -fsanitize=fuzzer -o $@ $< $(SIM_OBJECTS) $(OUT)/libunderstudy.a -lgmock -lgtest $(LDLIBS)
 
 # Every command pays for loading the client's libraries, so it contains the dearest of them (docs/decisions/0001).
+NOT_LOADED := spdlog
 ifneq ($(filter release tuned,$(MODE)),)
-  archives_of = $(foreach one,$(1),$(wildcard /usr/lib/$(shell uname -m)-linux-gnu/lib$(one).a))
-  CONTAINED := $(call archives_of,protobuf sqlite3 edit tinfo bsd md jemalloc_pic)
+  LIBRARY_FOLDER := /usr/lib/$(shell uname -m)-linux-gnu
+  CONTAINED := $(wildcard $(patsubst %,$(LIBRARY_FOLDER)/lib%.a,protobuf sqlite3 jemalloc_pic))
+  NOT_LOADED += $(subst _pic,,$(CONTAINED:$(LIBRARY_FOLDER)/lib%.a=%))
   CLIENT_OBJECTS := $(OUT)/client/program/lazy_descriptors.o
-  CLIENT_LDFLAGS := -Wl,--as-needed,--wrap=_ZN6google8protobuf8internal20AddDescriptorsRunnerC1EPKNS1_15DescriptorTableE
+  CLIENT_LDFLAGS := -Wl,--wrap=_ZN6google8protobuf8internal20AddDescriptorsRunnerC1EPKNS1_15DescriptorTableE
   # A shared fmt would load the C++ library all the same.
-  ifneq ($(wildcard /usr/lib/*/libfmt.so.9),)
+  ifneq ($(findstring .so.9.,$(realpath $(LIBRARY_FOLDER)/libfmt.so)),)
+    NOT_LOADED += fmt
     CLIENT_OBJECTS += $(OUT)/client/program/contained_fmt.o
     CLIENT_LDFLAGS += -static-libstdc++ -static-libgcc
     CONTAINED_TOO = /usr/include/fmt/format-inl.h $(shell $(CXX) -print-file-name=libstdc++.a)
   endif
-  $(BIN)/understudy: $(CLIENT_OBJECTS)
-  $(BIN)/understudy: private LDLIBS := $(CLIENT_OBJECTS) $(CLIENT_LDFLAGS) $(CONTAINED) $(LDLIBS)
 endif
+$(BIN)/understudy: $(CLIENT_OBJECTS)
+$(BIN)/understudy: private LDLIBS := $(CLIENT_OBJECTS) $(CLIENT_LDFLAGS) $(CONTAINED) $(filter-out $(NOT_LOADED:%=-l%),$(LDLIBS) $(PROGRAM_LDLIBS))
+$(BIN)/understudy: private PROGRAM_LDLIBS :=
 
 parts_of = $(filter $(OUT)/together/common-% $(OUT)/together/$(1:bench=client)-%,$(LIBRARY_OBJECTS)) $(PROTO_OBJECTS) \
   $(if $(filter bench,$(1)),$(BENCH_OBJECTS))
@@ -326,7 +330,7 @@ define PROGRAM_RULE
 $(patsubst %-client,%,$(1:%/main.cc=$(BIN)/understudy-%)): $(OUT)/$(1:.cc=.o) $(if $(filter bench/%,$(1)),$(BENCH_OBJECTS)) $(OUT)/libunderstudy.a
 	@mkdir -p $$(@D)
 	@echo "  LD  $$@"
-	@$(CXX) $(LDFLAGS) -o $$@ $(call parts_of,$(1:%/main.cc=%)) $$< $(OUT)/libunderstudy.a $$(LDLIBS) $(PROGRAM_LDLIBS)
+	@$(CXX) $(LDFLAGS) -o $$@ $(call parts_of,$(1:%/main.cc=%)) $$< $(OUT)/libunderstudy.a $$(LDLIBS) $$(PROGRAM_LDLIBS)
 endef
 $(foreach main,$(MAINS),$(eval $(call PROGRAM_RULE,$(main))))
 

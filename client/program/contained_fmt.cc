@@ -2,8 +2,6 @@
 // of format-inl.h, and the templates that format.h leaves to the library.
 #include <fmt/format-inl.h>
 
-#if FMT_VERSION / 10000 == 9
-
 namespace fmt::detail {
 
 template void vformat_to<char>(buffer<char>&, string_view, format_args, locale_ref);
@@ -14,5 +12,3 @@ template dragonbox::decimal_fp<float> dragonbox::to_decimal<float>(float) noexce
 template dragonbox::decimal_fp<double> dragonbox::to_decimal<double>(double) noexcept;
 
 }  // namespace fmt::detail
-
-#endif
