@@ -37,13 +37,14 @@ make_tree() {
 }
 
 whole_tree() {
+  on_both PURGE -a # What the deletions before have left.
   on_both PUT -r "$folder/tree" /tree
   mv "$folder/tree/here" "$folder/tree/there"
   rate_of rename "$TREE_FILES" on_both SYNC --renames --delete "$folder/tree" /tree
   mv "$folder/tree/there" "$folder/tree/here"
-  understudy -q ADDUSER heir <<<'a long enough password'
+  UNDERSTUDY_NEW_PASSWORD='a long enough password' understudy -q ADDUSER heir
   rate_of give "$TREE_FILES" on_both GIVE -r /tree heir
-  understudy -q DELETEFOLDER -r /tree
+  on_both DELETEFOLDER -r /tree
   rate_of purge "$TREE_FILES" on_both PURGE -a
 }
 
