@@ -57,6 +57,7 @@ inline VersionRow change_of(const SqliteStatement& row, int at = 0) {
 // As change_of() will give it.
 inline VersionRow as_in_table(VersionRow row) {
   row.rescued = false;
+  row.given_up = false;
   row.arriving = 0;
   row.tag.clear();
   row.target = {};
