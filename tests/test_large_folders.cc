@@ -46,7 +46,7 @@ TEST_F(LargeFolders, AClientWaitsForACallThatGetsOn) {
   EXPECT_GT(world_.now() - began, client::kNameNodeSilence);
 }
 
-TEST_F(LargeFolders, AWalkThatChangesNamesLetsTheQueuesCatchUp) {
+TEST_F(LargeFolders, AWalkThatChangesNamesLetsTheQueuesShrink) {
   fill(12, 1000);
   for (const char* half : {"ss1", "ss1_backup"})
     world_.host(half).disk.set_latency({10us, 10us}, {8ms, 8ms}, {10us, 10us});

@@ -3,7 +3,6 @@
 // (--wrap in the Makefile). A message that is printed, as by `inspect`, registers its descriptor then.
 namespace understudy::client {
 
-// NOLINTNEXTLINE(misc-use-internal-linkage): the linker calls it.
 void leave_descriptors_unread(void* runner, const void* table) __asm__(
     "__wrap__ZN6google8protobuf8internal20AddDescriptorsRunnerC1EPKNS1_15DescriptorTableE");
 void leave_descriptors_unread(void*, const void*) {}

@@ -146,7 +146,7 @@ Task<Result<wire::ChangeNamesReply>> NamespaceCalls::change_names(wire::ChangeNa
   for (auto& [pair, of_pair] : of_pairs) ending.spawn(remove_all(pair, of_pair, request.request(), user));
   co_await ending.join();
   const auto changed = std::ranges::count(reply.changes(), 0u, &wire::ChangeNamesReply::Change::code);
-  co_await let_queues_catch_up(env_, catalogue_, static_cast<uint64_t>(changed));
+  co_await let_queues_shrink(env_, catalogue_, static_cast<uint64_t>(changed));
   co_return reply;
 }
 

@@ -300,7 +300,7 @@ Task<Result<uint64_t>> PeopleCalls::give_all_in(FileId top, std::string from, st
     failover_->wake_workers();
     const uint64_t given = outcome.count();
     if (telling) telling = (co_await taken_.end(std::move(outcome), {})).has_value();
-    co_await let_queues_catch_up(env_, catalogue_, given);
+    co_await let_queues_shrink(env_, catalogue_, given);
   }
   co_return count;
 }
