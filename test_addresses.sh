@@ -77,16 +77,18 @@ last_server_is_dialled_ahead() {
   start nm nm1 --listen 10.0.0.1:0
   start ss ss1 --name ss1 --listen 10.0.0.1:0 --nm "$(address_of nm1)" --join-token "$cluster/nm1/join-token"
   until_true 30 client PUT "$script" /file || return 1
-  kill -STOP "$(pid_of nm1)"
-  # Whoever answered there first would be believed. That dial would come before the name node's.
-  "$bin/understudy" --nm "$(address_of nm1)" --trust-first READ /file &
-  until_true 20 has_dialled $! nm1 && ! has_dialled $! ss1
-  local held_back=$?
-  kill -KILL $!
+  kill -STOP "$(pid_of nm1)" "$(pid_of ss1)" # Else ss1 would hang up on plaintext at once.
+  # With these, whoever answered there would be believed. That dial would come before the name node's.
+  local trusting held_back=0
+  for trusting in --trust-first --insecure=force; do
+    "$bin/understudy" --nm "$(address_of nm1)" $trusting READ /file &
+    until_true 20 has_dialled $! nm1 && ! has_dialled $! ss1 || held_back=1
+    kill -KILL $!
+  done
   "$bin/understudy" --data "$cluster" --nm "$(address_of nm1)" READ /file >"$folder/read" &
   until_true 20 has_dialled $! ss1
   local dialled=$?
-  kill -CONT "$(pid_of nm1)"
+  kill -CONT "$(pid_of nm1)" "$(pid_of ss1)"
   wait $! && cmp "$script" "$folder/read" && [ $held_back$dialled = 00 ] || return 1
 }
 status=2
@@ -94,7 +96,7 @@ if unshare -n true 2>/dev/null; then
   unshare -n env bin="$bin" folder="$folder" slower="$slower" script="${BASH_SOURCE[0]}" bash -c "$(declare -f); last_server_is_dialled_ahead" >/dev/null 2>&1
   status=$?
 fi
-if [ $status = 2 ]; then skip 'no network of its own may be made here'; else check "the last command's storage server is dialled before the name node answers, but not by --trust-first" test $status = 0; fi
+if [ $status = 2 ]; then skip 'no network of its own may be made here'; else check "the last command's storage server is dialled before the name node answers, but not with --trust-first or --insecure" test $status = 0; fi
 
 # ss1 gets a PID namespace of its own, as in a container, and its partner the boot id of another machine.
 if unshare -pf --mount-proc true 2>/dev/null; then
