@@ -64,6 +64,16 @@ TEST_F(SqliteDbTest, ValuesComeBack) {
   EXPECT_EQ(get(3), "nothing");
 }
 
+TEST_F(SqliteDbTest, AStatementIsCompiledOnceWhateverIsBound) {
+  ASSERT_TRUE(db_->execute("CREATE TABLE kinds(kind, id); CREATE INDEX some ON kinds(id) WHERE kind = 1"));
+  for (uint64_t kind = 0; kind < 10; ++kind)
+    ASSERT_TRUE(db_->statement("SELECT id FROM kinds WHERE kind = ?1").bind(kind).run());
+  auto counts = db_->statement("SELECT run, reprep FROM sqlite_stmt WHERE sql LIKE 'SELECT id FROM kinds%'");
+  ASSERT_TRUE(counts.step().value_or(false));
+  EXPECT_EQ(counts.column_uint64(0), 10U);
+  EXPECT_EQ(counts.column_uint64(1), 0U);
+}
+
 TEST_F(SqliteDbTest, ALogOfAnotherTimeIsRefused) {
   commit(1);
   reopen();

@@ -195,6 +195,8 @@ Result<std::unique_ptr<SqliteDb>> SqliteDb::open_by(const std::string& vfs, std:
   }
   sqlite3_extended_result_codes(handle, 1);
   sqlite3_busy_timeout(handle, 5000);
+  // Else a statement is compiled anew at each run, if its bound values might fit a partial index.
+  sqlite3_db_config(handle, SQLITE_DBCONFIG_ENABLE_QPSG, 1, nullptr);
   if (options.read_only || options.beside_owner) db->checkpoint_at_close(false);
   if (options.read_only) return db;
   const std::optional<Stamp> in_file = options.only_writer ? db->stamp_in_file() : std::nullopt;
