@@ -44,8 +44,11 @@ LIST
 debian=$(. /etc/os-release 2>/dev/null; echo "${VERSION_ID:-}")
 # The HTTP parser: Debian 12 has it as C sources only.
 if [ "$debian" = 12 ]; then packages="$packages node-llhttp"; else packages="$packages libllhttp-dev"; fi
-# Faster ciphers than its OpenSSL has.
-if [ "$debian" = 12 ] && [ "$(dpkg --print-architecture 2>/dev/null)" = amd64 ]; then packages="$packages libipsec-mb-dev libgcrypt20-dev"; fi
+# Faster ciphers than OpenSSL has.
+if [ "$(dpkg --print-architecture 2>/dev/null)" = amd64 ]; then
+  packages="$packages libgcrypt20-dev"
+  [ "$debian" != 12 ] || packages="$packages libipsec-mb-dev"
+fi
 
 packages=${PACKAGES:-$packages}
 

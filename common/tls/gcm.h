@@ -1,4 +1,4 @@
-// Private to common/tls: AES-128-GCM by a library that is faster than OpenSSL 3.0 on some processors. Each
+// Private to common/tls: AES-128-GCM by a library that is faster than OpenSSL on some processors. Each
 // assumes the order that wide_aes.cc holds its callers to: a key, then for each record begin(), its text, and
 // its tag.
 #pragma once
@@ -9,8 +9,9 @@
 #include <cstdint>
 #include <memory>
 
-// Later releases of OpenSSL were not compared with them.
-#if defined(__x86_64__) && !OPENSSL_VERSION_PREREQ(3, 1)
+// Those of Debian 12 and 13. Other releases of OpenSSL were not tried, and may call a cipher differently.
+#if defined(__x86_64__) && OPENSSL_VERSION_MAJOR == 3 && \
+    (OPENSSL_VERSION_MINOR == 0 || OPENSSL_VERSION_MINOR == 5)
 #define UNDERSTUDY_WIDE_AES
 #endif
 
@@ -38,7 +39,18 @@ class Gcm {
   virtual bool end(bool seals, uint8_t* tag) = 0;
 };
 
-// With AES instructions of so many bits. Null where the processor or the build lacks them.
+#ifdef UNDERSTUDY_WIDE_AES
+inline bool has_aes_512() {
+  return __builtin_cpu_supports("vaes") && __builtin_cpu_supports("vpclmulqdq") &&
+         __builtin_cpu_supports("avx512vl") && __builtin_cpu_supports("avx512bw") &&
+         __builtin_cpu_supports("avx512dq") && __builtin_cpu_supports("bmi2");
+}
+// From 3.1 on it uses those instructions itself.
+inline bool openssl_needs_help() { return OPENSSL_VERSION_MINOR == 0 || !has_aes_512(); }
+#endif
+
+// With AES instructions of so many bits. Null where the processor or the build lacks them, or OpenSSL needs
+// no help.
 std::unique_ptr<Gcm> make_gcm_512();
 std::unique_ptr<Gcm> make_gcm_256();
 

@@ -37,8 +37,9 @@ class Gcm256 final : public Gcm {
 
 std::unique_ptr<Gcm> make_gcm_256() {
   // In FIPS mode the library may refuse nonces that it did not make.
-  static const bool kCan = __builtin_cpu_supports("vaes") && __builtin_cpu_supports("avx2") &&
-                           gcry_check_version("1.10.0") != nullptr && !gcry_fips_mode_active();
+  static const bool kCan = openssl_needs_help() && __builtin_cpu_supports("vaes") &&
+                           __builtin_cpu_supports("avx2") && gcry_check_version("1.10.0") != nullptr &&
+                           !gcry_fips_mode_active();
   gcry_cipher_hd_t cipher = nullptr;
   if (!kCan || gcry_cipher_open(&cipher, GCRY_CIPHER_AES128, GCRY_CIPHER_MODE_GCM, 0) != 0) return nullptr;
   return std::make_unique<Gcm256>(cipher);

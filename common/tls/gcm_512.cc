@@ -1,7 +1,7 @@
 // AES-128-GCM by Intel's ipsec-mb.
 #include "common/tls/gcm.h"
 
-#if !defined(UNDERSTUDY_WIDE_AES) || !__has_include(<intel-ipsec-mb.h>)
+#if !defined(UNDERSTUDY_WIDE_AES) || OPENSSL_VERSION_PREREQ(3, 1) || !__has_include(<intel-ipsec-mb.h>)
 
 std::unique_ptr<understudy::Gcm> understudy::make_gcm_512() { return nullptr; }
 
@@ -61,12 +61,7 @@ class Gcm512 final : public Gcm {
 
 }  // namespace
 
-std::unique_ptr<Gcm> make_gcm_512() {
-  const bool can = __builtin_cpu_supports("vaes") && __builtin_cpu_supports("vpclmulqdq") &&
-                   __builtin_cpu_supports("avx512vl") && __builtin_cpu_supports("avx512bw") &&
-                   __builtin_cpu_supports("avx512dq") && __builtin_cpu_supports("bmi2");
-  return can ? std::make_unique<Gcm512>() : nullptr;
-}
+std::unique_ptr<Gcm> make_gcm_512() { return has_aes_512() ? std::make_unique<Gcm512>() : nullptr; }
 
 }  // namespace understudy
 

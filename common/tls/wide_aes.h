@@ -1,4 +1,4 @@
-// AES-128-GCM with the instructions of 256 or 512 bits that OpenSSL 3.0 does not use. Another library
+// AES-128-GCM with the instructions of 256 or 512 bits that OpenSSL does not use. Another library
 // computes it (gcm.h), and OpenSSL gets it as one more provider; handshakes, records and nonces stay
 // OpenSSL's (docs/decisions/0015-tls.md).
 #pragma once
