@@ -11,8 +11,6 @@ namespace {
 constexpr size_t kRecordPlainMax = 16 << 10;
 constexpr size_t kRecordOverhead = 22;
 constexpr size_t kScratchSize = 64 << 10;
-// RFC 8446, 5.5: AES-GCM stays far on the safe side of 2^24.5 records under one key.
-constexpr uint64_t kBytesPerKey = 64ull << 30;
 
 // To look costs less than to clear.
 void forget_errors() {
@@ -21,8 +19,8 @@ void forget_errors() {
 
 }  // namespace
 
-TlsEngine::TlsEngine(std::shared_ptr<TlsContext> context, Side side)
-    : context_(std::move(context)), side_(side), ssl_(SSL_new(context_->ssl())) {
+TlsEngine::TlsEngine(std::shared_ptr<TlsContext> context, Side side, uint64_t bytes_per_key)
+    : context_(std::move(context)), side_(side), bytes_per_key_(bytes_per_key), ssl_(SSL_new(context_->ssl())) {
   CHECK(ssl_);
   BIO* bio = BIO_new(bio_method());
   CHECK(bio);
@@ -155,7 +153,7 @@ void TlsEngine::reserve_output(size_t plain_bytes) {
 Status TlsEngine::write(BytesView plain) {
   CHECK(established_);
   forget_errors();
-  if (written_under_key_ > kBytesPerKey) {
+  if (written_under_key_ > bytes_per_key_) {
     if (SSL_key_update(ssl_.get(), SSL_KEY_UPDATE_NOT_REQUESTED) != 1) return std::unexpected(failed());
     written_under_key_ = 0;
   }

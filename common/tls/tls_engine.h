@@ -13,7 +13,9 @@ namespace understudy {
 class TlsEngine {
  public:
   enum class Side : uint8_t { kClient, kServer };
-  TlsEngine(std::shared_ptr<TlsContext> context, Side side);
+  // RFC 8446, 5.5: AES-GCM stays far on the safe side of 2^24.5 records under one key.
+  static constexpr uint64_t kBytesPerKey = 64ull << 30;
+  TlsEngine(std::shared_ptr<TlsContext> context, Side side, uint64_t bytes_per_key = kBytesPerKey);
   ~TlsEngine();
   TlsEngine(const TlsEngine&) = delete;
   TlsEngine& operator=(const TlsEngine&) = delete;
@@ -47,6 +49,7 @@ class TlsEngine {
 
   std::shared_ptr<TlsContext> context_;
   Side side_;
+  uint64_t bytes_per_key_;
   TlsPeerFacts facts_;
   SslPointer ssl_;
   Bytes input_;
