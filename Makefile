@@ -29,11 +29,12 @@ else ifeq ($(MODE),tuned)
 else ifeq ($(MODE),counting)
   MODE_FLAGS := -O2 -DNDEBUG -fprofile-generate
 else ifeq ($(MODE),asan)
-  MODE_FLAGS := -O1 -g -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
+  # Reports need line numbers only. All else for a debugger would be some 40 GB, because each test is a program.
+  MODE_FLAGS := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 else ifeq ($(MODE),tsan)
-  MODE_FLAGS := -O1 -g -fsanitize=thread -fno-omit-frame-pointer
+  MODE_FLAGS := -O1 -g1 -fsanitize=thread -fno-omit-frame-pointer
 else ifeq ($(MODE),fuzz)
-  MODE_FLAGS := -O1 -g -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
+  MODE_FLAGS := -O1 -g1 -fsanitize=fuzzer-no-link,address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 else
   $(error MODE is release, quick, tuned, asan, tsan or fuzz)
 endif
