@@ -29,7 +29,7 @@ else ifeq ($(MODE),tuned)
 else ifeq ($(MODE),counting)
   MODE_FLAGS := -O2 -DNDEBUG -fprofile-generate
 else ifeq ($(MODE),asan)
-  # Reports need line numbers only. All else for a debugger would be some 40 GB, because each test is a program.
+  # Reports need line numbers only. Full debug information, in each test program, would add some 40 GB.
   MODE_FLAGS := -O1 -g1 -fsanitize=address,undefined -fno-sanitize-recover=all -fno-omit-frame-pointer
 else ifeq ($(MODE),tsan)
   MODE_FLAGS := -O1 -g1 -fsanitize=thread -fno-omit-frame-pointer

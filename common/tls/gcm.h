@@ -45,7 +45,7 @@ inline bool has_aes_512() {
          __builtin_cpu_supports("avx512vl") && __builtin_cpu_supports("avx512bw") &&
          __builtin_cpu_supports("avx512dq") && __builtin_cpu_supports("bmi2");
 }
-// From 3.1 on it uses those instructions itself.
+// From 3.1 on, OpenSSL uses the instructions of 512 bits itself.
 inline bool openssl_needs_help() { return OPENSSL_VERSION_MINOR == 0 || !has_aes_512(); }
 #endif
 
