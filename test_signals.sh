@@ -121,4 +121,11 @@ wait $terminal
 unnoted=$(pid_of nm1)
 mv "$cluster/nm1/pid" "$folder/pid"
 check 'down stops a server without a pid file' eval 'understudy down && until_true 10 ended "$unnoted"'
+
+# ---- Under an emulator a process is not its program. The loader stands in for one.
+loader=$(ldd "$bin/understudy-nm" | awk '$1 ~ /^\/.*\/ld-/ { print $1 }')
+"$loader" "$bin/understudy-nm" --data "$cluster/nm1" --listen 127.0.0.1:0 2>/dev/null &
+emulated=$!
+check 'a server starts by way of another program' until_true 20 grep -qsx $emulated "$cluster/nm1/pid"
+check 'down stops it too' eval 'understudy down && until_true 10 ended $emulated'
 finish

@@ -26,7 +26,8 @@ server_pids() {
   while IFS= read -r -d '' file; do
     [ -s "$file" ] || continue
     read -r pid <"$file"
-    [[ $(readlink "/proc/$pid/exe") != "$bin"/* ]] || echo "$pid"
+    # Under an emulator only its command line tells.
+    if [[ $(readlink "/proc/$pid/exe") == "$bin"/* ]] || grep -qsaF -- "$bin/understudy-" "/proc/$pid/cmdline"; then echo "$pid"; fi
   done < <(find "$folder" -name pid -print0 2>/dev/null)
 }
 stop_all() {

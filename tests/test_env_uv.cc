@@ -95,7 +95,7 @@ pid_t start_child() {
 }
 
 uint64_t child_start_time(pid_t child) {
-  std::ifstream stat("/proc/" + std::to_string(child) + "/stat");
+  std::ifstream stat("/proc/" + std::to_string(child) + "/task/" + std::to_string(child) + "/stat");
   std::string word;
   for (int i = 0; i < 22; ++i) stat >> word;
   return std::stoull(word);
@@ -141,6 +141,15 @@ TEST(UvRuntimeTest, ProvesADeathAndNothingElse) {
   ASSERT_GT(child, 0);
   UvRuntime runtime;
   runtime.run(child_dies(runtime.env(), child));
+}
+
+bool is_emulated = false;
+
+TEST(UvRuntimeTest, UnderAnEmulatorItTellsTheStartTimeThatOthersSee) {
+  is_emulated = true;
+  UvRuntime runtime;
+  is_emulated = false;
+  EXPECT_EQ(runtime.env().processes.self().start_time, child_start_time(getpid()));
 }
 
 Task<void> catch_signal(UvRuntime* runtime) {
@@ -436,6 +445,14 @@ TEST(UvRuntimeTest, EndsCleanlyInTheMiddle) {
 }  // namespace understudy
 
 // In the place of the C library's.
+extern "C" FILE* fopen(const char* path, const char* mode) {
+  static char made_up[] = "1 (test) 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 0 7 0";
+  const std::string name = path;
+  if (understudy::is_emulated && (name == "/proc/self/stat" || name == "/proc/" + std::to_string(getpid()) + "/stat"))
+    return fmemopen(made_up, sizeof made_up, "r");
+  return fopen64(path, mode);
+}
+
 extern "C" int fdatasync(int file) {
   if (understudy::read_permits != nullptr) {
     understudy::reads_before_sync = understudy::reads.load();

@@ -86,9 +86,11 @@ bool is_server_of(pid_t pid, const fs::path& folder, std::string_view program) {
   std::error_code error;
   std::string process = "/proc/" + std::to_string(pid);
   std::string name = fs::read_symlink(process + "/exe", error).filename().string();
-  if (error || (name != program && name != std::string(program) + " (deleted)")) return false;
-  std::string arguments = text_of(process + "/cmdline");
-  return arguments.contains(std::string(1, '\0') + folder.string() + std::string(1, '\0'));
+  if (error) return false;
+  const std::string arguments = text_of(process + "/cmdline"), data = '\0' + folder.string() + '\0';
+  if (name == program || name == std::string(program) + " (deleted)") return arguments.contains(data);
+  // An emulator, or the like, runs it.
+  return arguments.contains('/' + std::string(program) + '\0' + "--data" + data);
 }
 
 // The server of that data folder, if it runs and has said so.

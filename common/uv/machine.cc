@@ -119,10 +119,10 @@ ProcessIdentity identity_of_self() {
   std::string boot = read_proc("/proc/sys/kernel/random/boot_id");
   struct stat space;
   self.pid = static_cast<uint64_t>(getpid());
-  self.start_time = start_time("self");
-  if (boot.size() < 36 || stat("/proc/self/ns/pid", &space) != 0 || self.start_time == 0) return self;
+  if (boot.size() < 36 || stat("/proc/self/ns/pid", &space) != 0) return self;
   self.machine = boot.substr(0, 36) + "/" + std::to_string(space.st_ino);
-  if (!start_times_are_comparable()) self.start_time = 0;
+  // An emulator such as QEMU makes up /proc/self/stat. With another time than others see, the process would count as dead.
+  if (start_times_are_comparable()) self.start_time = start_time("self/task/" + std::to_string(self.pid));
   return self;
 }
 
