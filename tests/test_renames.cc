@@ -10,6 +10,7 @@ namespace {
 using client::guess_renames;
 using client::LoneFile;
 using client::RenameGuess;
+using ::testing::AllOf;
 using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
@@ -169,6 +170,24 @@ TEST_F(RenamesTest, PowerCutsAmidTheRenamesLoseNothing) {
   does("GET -r /t /out");
   for (int i = 0; i < kFiles; ++i)
     ASSERT_EQ(local(fmt::format("/out/more/{}", i)), fmt::format("file {}", i));
+}
+
+TEST_F(RenamesTest, AFileThatIsSavedAtTheNewPathDuringTheComparisonIsKept) {
+  does("MOVE /t/a /t/z");
+  does("MOVE /t/sub/c /t/y");
+  for (const char* half : {"ss1", "ss1_backup"}) world_.net().set_link("alice", half, {500ms, 500ms});
+  auto& syncing = cluster_.client("alice").begin("SYNC --back --delete --renames /t /out");
+  world_.run_for(400ms);
+  ASSERT_TRUE(local("/out/a"));
+  file("/out/z", "new work");
+  ASSERT_TRUE(world_.run_until([&] { return syncing.ended(); }, 120s));
+  EXPECT_EQ(syncing.status(), 1);
+  EXPECT_THAT(syncing.output(), AllOf(HasSubstr("/out/z: was changed here"), HasSubstr("1 file renamed")));
+  EXPECT_EQ(local("/out/z"), "new work");
+  EXPECT_EQ(local("/out/a"), "/in/a");
+  does("SYNC --back --delete --renames /t /out");
+  EXPECT_EQ(local("/out/z"), "/in/a");
+  EXPECT_FALSE(local("/out/a"));
 }
 
 TEST_F(RenamesTest, WhileAContentCannotBeComparedNothingIsDeleted) {

@@ -155,6 +155,11 @@ Status replaced(const std::string& remote) {
               printable(remote) + ": was replaced in the store meanwhile; run the command again");
 }
 
+Status saved_here() {
+  return fail(Code::kConflict,
+              "was changed here while the store's file came, and is kept; another run replaces it");
+}
+
 bool is_folder(const Result<FileInfo>& here) { return here && here->kind == FileInfo::Kind::kFolder; }
 
 // With --delete a folder makes way with all that is in it.
@@ -236,10 +241,8 @@ Task<Status> get_file(Tree* tree, SyncOptions options, std::shared_ptr<Place> pl
     modified = attributes_of(entry).modified;
   CO_ASSIGN_OR_RETURN(auto* file, co_await sink.file());
   if (was_saved_since(*place, name, before,
-                      {FileInfo::Kind::kFile, downloaded->size_bytes, downloaded->attributes, {}})) {
-    co_return fail(Code::kConflict,
-                   "was changed here while the store's file came, and is kept; another run replaces it");
-  }
+                      {FileInfo::Kind::kFile, downloaded->size_bytes, downloaded->attributes, {}}))
+    co_return saved_here();
   // Some file systems flush whatever takes another file's place.
   if (downloaded->same_as_replaced && set_in_place(*place, name, downloaded->attributes)) {
     tree->moved(downloaded->size_bytes);
@@ -365,6 +368,8 @@ Task<Status> get_entries(Tree* tree, SyncOptions options, const Settled* settled
         tree->check(join_remote(place->remote, name), valid);
       } else if (const auto why = without_place.find(name); why != without_place.end()) {
         tree->check(local, taken_for(why->second));
+      } else if (tree->saved_meanwhile.contains(local)) {
+        tree->check(local, saved_here());
       } else if (entry.kind() == wire::KIND_LINK && !place->traits.links) {
         tree->check_harmless(local, no_links());
       } else if (entry.kind() == wire::KIND_FOLDER) {

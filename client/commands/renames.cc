@@ -30,6 +30,7 @@ class Renamer {
   std::string in_target(const LoneFile& file) const {
     return target_ ? join_local(top_.local, file.path) : join_remote(top_.remote, file.path);
   }
+  bool is_taken_here(RenameGuess guess) const;
   Task<Status> make_stored_folders();
   Task<std::vector<RenameGuess>> right_ones(std::span<const RenameGuess> guesses);
   Task<Status> compare(RenameGuess guess, std::vector<RenameGuess>* right);
@@ -42,6 +43,15 @@ class Renamer {
   NameChanges moves_;
   Tree own_;  // Of its failures only one that ends all counts. Last: its tasks use the rest.
 };
+
+// By another local file: on a disk that ignores letter case the new path may lead to the file itself.
+bool Renamer::is_taken_here(RenameGuess guess) const {
+  if (!target_) return false;
+  const auto now = sync_->shell->env.disk.info(in_target(of_source()[guess.to]));
+  const LoneFile& file = of_target()[guess.from];
+  return now && now->kind == FileInfo::Kind::kFile &&
+         (now->size_bytes != file.size_bytes || now->attributes().modified != file.modified);
+}
 
 // One request after the other, so that each folder finds the one above it.
 Task<Status> Renamer::make_stored_folders() {
@@ -91,6 +101,8 @@ Task<void> Renamer::rename(RenameGuess guess) {
     const std::string here = join_local(top_.local, (target_ ? from : to).path);
     const uint32_t bits = sync_->disks.traits_of(folder_of(here)).mode_bits(target_ ? kModeTaken : kModeBits);
     sync_->would_rename(in_target(from), in_target(to), same_mode({from.mode, {}}, {to.mode, {}}, bits));
+  } else if (is_taken_here(guess)) {
+    sync_->saved_meanwhile.insert(in_target(to));
   } else if (target_) {
     if (rename_local(target_, from.path, to.path, lone_.new_folders)) ++sync_->renamed;
   } else {
@@ -104,8 +116,9 @@ Task<void> Renamer::rename(RenameGuess guess) {
 
 Task<Status> Renamer::run(std::set<std::string> unsettled) {
   std::vector<RenameGuess> guesses = guess_renames(of_target(), of_source());
-  std::erase_if(guesses,
-                [&](RenameGuess guess) { return unsettled.contains(lone_.listed[stored_of(guess)].pair); });
+  std::erase_if(guesses, [&](RenameGuess guess) {
+    return unsettled.contains(lone_.listed[stored_of(guess)].pair) || is_taken_here(guess);
+  });
   for (size_t at = 0; at < guesses.size() && !own_.stopped; at += kComparedInARow) {
     const auto some = std::span(guesses).subspan(at, std::min(kComparedInARow, guesses.size() - at));
     const std::vector<RenameGuess> right = co_await right_ones(some);

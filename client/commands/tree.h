@@ -211,6 +211,7 @@ struct Tree {
   std::optional<Error> held_back;  // Why nothing was deleted, though all else is done.
   size_t without_harm = 0;         // Of the failures, those that leave no content out: see check_harmless().
   std::vector<std::string> folders_spared;  // Local ones that stand where a file or link belongs.
+  std::set<std::string> saved_meanwhile;    // Local files, at paths that a renamed one was to get.
   uint64_t files = 0, folders = 0, links = 0, bytes = 0;
   uint64_t unchanged = 0;  // Of the files.
   uint64_t outdated = 0;   // Of the files: their newest version is missing,
