@@ -1,5 +1,6 @@
 // Two engines side by side, with the test in the name node's place: versions and
 // chunks handed over, digests compared, a diverged branch set aside.
+#include "ss/core/purge.h"
 #include "tests/store_fixture.h"
 
 namespace understudy {
@@ -397,6 +398,24 @@ TEST_F(StoreReplicaTest, WhatDivergedIsSetAsideAndStays) {
     ASSERT_TRUE(opened == 0 ? one_.reopen() : one_.rebuild());
     EXPECT_EQ(one_.dump(), before);
   }
+}
+
+TEST_F(StoreReplicaTest, WhatWasSetAsideCountsUntilItsFileIsPurged) {
+  for (const uint64_t file : {1, 2}) {
+    for (const char* content : {"stays", "goes", "goes too"}) one_.put(file, content);
+    EXPECT_EQ(set_aside(one_, file, {Epoch{3}, 1}), fmt::format("f{} 3.3 3.2", file));
+  }
+  one_.epoch = 8;
+  one_.remove(1);
+  EXPECT_EQ(one_->divergent_count(), 4u);
+  Change purge = one_.change(1);
+  purge.attributes.modified = FileTime{kPurgedUs};
+  ASSERT_TRUE(one_.await(one_->remove(std::move(purge))));
+  EXPECT_EQ(one_->divergent_count(), 2u);
+  ASSERT_TRUE(one_.reopen());
+  EXPECT_EQ(one_->divergent_count(), 2u);
+  ASSERT_TRUE(one_.rebuild());
+  EXPECT_EQ(one_->divergent_count(), 2u);
 }
 
 TEST_F(StoreReplicaTest, WhatWasSetAsideIsListedByPartition) {

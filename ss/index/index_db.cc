@@ -134,6 +134,7 @@ Status IndexDb::save_summary() {
 Status IndexDb::restore_summary() {
   highest_ = {};
   waiting_ = {};
+  purged_aside_.reset();
   folders_.clear();
   looked_up_.fill(std::nullopt);
   auto get = statement("SELECT value FROM meta WHERE key = 'summary'");
@@ -345,6 +346,7 @@ Status IndexDb::put_aside(FileId file, Version version) {
 }
 
 void IndexDb::count(const ObjectRow& object, int sign) {
+  note_if_purged(object);
   const uint64_t move = arriving(object.id);
   ArrivingFiles* coming = move == 0 ? nullptr : &arriving_[move];
   if (object.head && !object.head->deleted()) {

@@ -34,6 +34,13 @@ struct IndexTotals {
   uint64_t versions = 0;   // All there are.
 };
 
+// Versions set aside whose files are purged.
+struct PurgedAside {
+  std::set<FileId> changed;  // To be counted anew.
+  std::map<FileId, uint64_t> by_file;
+  uint64_t versions = 0;
+};
+
 // What is known of a file, folder or link.
 struct ObjectRow {
   FileId id = kNoFile;
@@ -218,6 +225,8 @@ class IndexDb {
   Result<std::vector<std::pair<std::string, Bytes>>> states();
 
   const IndexTotals& totals() const { return totals_; }
+  // Versions set aside, but for those of purged files (index_purged.cc).
+  Result<uint64_t> aside_count();
   const PartitionDigests& digests() const { return digests_; }
   // Empty if the key was never set.
   Result<Bytes> state(std::string_view key);
@@ -289,6 +298,7 @@ class IndexDb {
   Status set_aside(ObjectRow& object, Version version, bool rescued);
   Result<bool> is_aside(FileId file, Version version);
   Status put_aside(FileId file, Version version);
+  void note_if_purged(const ObjectRow& object);
   Status put_target(Lsn lsn, Version version, std::string_view tag);
   Status note_target(const VersionRow& row);
   Status put_state(std::string_view key, BytesView value);
@@ -317,6 +327,7 @@ class IndexDb {
   std::map<FileId, Lsn> staged_;
   std::unordered_map<FileId, uint64_t> arriving_files_;  // Never iterated.
   std::map<uint64_t, ArrivingFiles> arriving_;           // By move.
+  std::optional<PurgedAside> purged_aside_;  // Read when needed.
   std::vector<IndexRecord> uncommitted_;
   uint64_t records_since_checkpoint_ = 0;
   uint32_t checkpoints_under_way_ = 0;

@@ -116,6 +116,7 @@ Status IndexDb::forget_head(FileId file) {
 
 Status IndexDb::forget_aside(FileId file, Version version) {
   totals_.divergent -= std::min<uint64_t>(totals_.divergent, 1);
+  if (purged_aside_ && purged_aside_->by_file.contains(file)) purged_aside_->changed.insert(file);
   return statement("DELETE FROM aside WHERE file_id = ?1 AND epoch = ?2 AND counter = ?3")
       .bind(number(file))
       .bind(number(version.epoch))

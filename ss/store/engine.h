@@ -47,7 +47,7 @@ class StoreEngine final : public FileStore {
   wire::NameRecord newest_name() const override;
   uint64_t file_count() const override { return core_.index().totals().files; }
   uint64_t byte_count() const override { return core_.index().totals().bytes; }
-  uint64_t divergent_count() const override { return core_.index().totals().divergent; }
+  uint64_t divergent_count() const override { return core_.index().aside_count().value_or(core_.index().totals().divergent); }
 
   Task<Status> begin_epoch(Epoch epoch) override;
   Task<Result<VersionInfo>> put(Change change, Bytes content) override {
