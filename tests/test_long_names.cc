@@ -72,6 +72,20 @@ TEST_F(LongNames, AListingGoesOnBehindAPathThatOnlyALinkLeadsTo) {
   EXPECT_THAT(perform("VIEW -a"), testing::HasSubstr("/zzz"));
 }
 
+TEST_F(LongNames, ALinkToAFolderWillDoForAFolderThatIsToExist) {
+  start();
+  perform("CREATEFOLDER /d");
+  put("/f", "content");
+  link("/to-folder", "/d");
+  link("/to-file", "/f");
+  perform("CREATEFOLDER -p /to-folder");
+  for (const char* line : {"CREATEFOLDER /to-folder", "CREATEFOLDER -p /to-file"}) {
+    auto& command = cluster_.client("alice").begin(line);
+    ASSERT_TRUE(world_.run_until([&] { return command.ended(); }, 1min));
+    EXPECT_THAT(command.output(), testing::HasSubstr("EXISTS")) << line;
+  }
+}
+
 TEST_F(LongNames, WhatWasDeletedThroughALinkComesBackThatWay) {
   start();
   perform("CREATEFOLDER -p /d/sub");

@@ -455,7 +455,7 @@ Task<Status> run_wait(Shell* shell, Command command) {
     if (now >= until) {
       co_return fail(Code::kUnavailable,
                      fmt::format("WAIT ran out: {}, {} are not yet on both halves{}; see STATUS",
-                                 counted(reply.files_left(), "file"), format_size(reply.bytes_left()),
+                                 counted(reply.files_left(), "change"), format_size(reply.bytes_left()),
                                  reply.why().empty() ? "" : " (" + reply.why() + ")"));
     }
   }

@@ -264,8 +264,10 @@ Task<Status> run_append(Shell* shell, Command command) {
     } else if (!command.option_in_text.empty()) {
       shell->out.urgent_note("note: " + printable(command.option_in_text) + " is appended as text; options, and --, go before the file");
     }
+    const bool has_nul = text.contains('\0');
     auto appending = shell->session.append_text(path, std::move(text), command.value("--encoding").value_or(""));
     reply = co_await appending;
+    if (reply && has_nul) shell->out.urgent_note("note: with that NUL the file may no longer count as a text; UNDO takes it back");
   }
   if (!reply) co_return std::unexpected(std::move(reply).error());
   shell->out.done(done_line("appended to", path, *reply), version_object(path, *reply));

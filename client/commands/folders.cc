@@ -181,7 +181,12 @@ Task<Status> run_create_folder(Shell* shell, Command command) {
   request.set_parents(command.has("-p"));
   request.set_exist_ok(command.has("-p"));
   auto creating = shell->session.change(wire::CREATE_FOLDER, request);
-  CO_RETURN_IF_ERROR(co_await creating);
+  if (auto made = co_await creating; !made) {
+    if (made.error().code != Code::kExists || !command.has("-p")) co_return std::unexpected(std::move(made).error());
+    // A link to a folder will do.
+    const auto there = co_await shell->session.look_up(path, true);
+    if (!there || there->kind() != wire::KIND_FOLDER) co_return std::unexpected(std::move(made).error());
+  }
   shell->out.done("created folder " + printable(path), Json().text("path", path));
   co_return Status{};
 }

@@ -142,7 +142,7 @@ Task<Status> run_checkpoint(Shell* shell, Command command) {
   std::string tag = command.arguments[1];
   auto naming = shell->session.checkpoint(path, tag);
   CO_ASSIGN_OR_RETURN(auto reply, co_await naming);
-  shell->out.done("checkpoint " + printable(tag) + " of " + printable(path) + ", version " + version_text(reply.version()),
+  shell->out.done("checkpoint " + printable(tag) + " of " + printable(path) + ", version " + version_text(reply.version()) + also_on(reply),
                   version_object(path, reply).text("tag", tag));
   co_return Status{};
 }

@@ -275,7 +275,8 @@ Task<Status> answer(Shell* shell, Command command, bool approve) {
   request.set_approve(approve);
   auto changing = shell->session.change(wire::ANSWER_REQUEST, request);
   CO_ASSIGN_OR_RETURN(auto reply, co_await changing);
-  shell->out.done(fmt::format("request {} of {} is {}", id, printable(reply.path()), approve ? "approved" : "denied"),
+  const std::string what = reply.path().empty() ? "something that is deleted" : printable(reply.path());
+  shell->out.done(fmt::format("request {} of {} is {}", id, what, approve ? "approved" : "denied"),
                   Json().count("id", id).text("path", reply.path()).truth("approved", approve));
   co_return Status{};
 }
