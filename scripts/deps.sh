@@ -6,6 +6,11 @@
 set -eu
 exec >&2
 
+if [ "$(getconf LONG_BIT 2>/dev/null)" = 32 ]; then
+  echo "error: this is a 32-bit system, and Understudy needs 64 bits; on a Raspberry Pi, install the 64-bit edition"
+  exit 1
+fi
+
 # One a line, with what it is for.
 packages=$(sed 's/ *#.*//' <<'LIST'
 clang-19              # the compiler (g++ 12 miscompiles coroutines)
