@@ -116,6 +116,7 @@ Task<void> Renamer::rename(RenameGuess guess) {
 
 Task<Status> Renamer::run(std::set<std::string> unsettled) {
   std::vector<RenameGuess> guesses = guess_renames(of_target(), of_source());
+  // A path that is taken already is left to the SYNC: its folder may be here in another spelling.
   std::erase_if(guesses, [&](RenameGuess guess) {
     return unsettled.contains(lone_.listed[stored_of(guess)].pair) || is_taken_here(guess);
   });
