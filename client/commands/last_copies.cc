@@ -55,7 +55,8 @@ Task<Result<ReadAnswer>> what_is_left(Tree* tree, std::string remote) {
 
 }  // namespace
 
-FileOnBothSides both_sides(const StoredEntry& stored, FileInfo here, std::string local, std::string remote) {
+FileOnBothSides both_sides(const StoredEntry& stored, std::optional<FileInfo> here, std::string local,
+                           std::string remote) {
   FileOnBothSides file{std::move(local),
                        std::move(remote),
                        stored.pair,

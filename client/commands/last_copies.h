@@ -19,7 +19,8 @@ struct FileOnBothSides {
   bool lost = false;  // Its newest version is.
 };
 
-FileOnBothSides both_sides(const StoredEntry& stored, FileInfo here, std::string local, std::string remote);
+FileOnBothSides both_sides(const StoredEntry& stored, std::optional<FileInfo> here, std::string local,
+                           std::string remote);
 
 // Whether who answered lacks the newest version of a file that was listed.
 bool lacks_listed(const ReadAnswer& answer, Version listed);

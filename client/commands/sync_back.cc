@@ -49,6 +49,7 @@ class SyncBack {
   Task<bool> differs(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
                      std::string remote);
   Task<bool> stays(const StoredEntry* stored, FileInfo here, std::string local, std::string remote);
+  Task<Status> tell_if_outdated(StoredEntry stored, std::string local, std::string remote);
   Task<void> ask_for_missing_versions();
   Task<bool> would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits, std::string local,
                          std::string remote);
@@ -136,11 +137,12 @@ Task<bool> SyncBack::differs(const StoredEntry* stored, FileInfo here, DiskTrait
   const bool look = stored->kind == wire::KIND_FILE && here.kind == FileInfo::Kind::kFile &&
                     (stored->unsure || wanted.size_bytes == here.size_bytes);
   if ((!options_.checksum && !stored->unsure) || !look) co_return !alike;
-  auto comparing = options_.checksum
-                       ? same_content(tree_, std::move(local), std::move(remote),
-                                      {stored->version, stored->pair, kNoFile, stored->info.size_bytes},
-                                      traits.mode_bits(kModeTaken))
-                       : same_on_server(shell_, here, traits, std::move(remote), kModeTaken);
+  auto comparing =
+      options_.checksum
+          ? same_content(tree_, std::move(local), std::move(remote),
+                         {stored->version, stored->pair, FileId{stored->id}, stored->info.size_bytes},
+                         traits.mode_bits(kModeTaken))
+          : same_on_server(shell_, here, traits, std::move(remote), kModeTaken);
   auto same = co_await comparing;
   if (!same) met(*stored, same.error());
   co_return !same || !*same;
@@ -169,6 +171,17 @@ Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string
   if (!answer) met(*stored, answer.error());
   if (!answer) co_return false;
   co_return co_await local_file_stays(tree_, file, &*answer);
+}
+
+// Of a stored file that no local one stands against.
+Task<Status> SyncBack::tell_if_outdated(StoredEntry stored, std::string local, std::string remote) {
+  auto reading = shell_->session.read(remote, {.length = 1});
+  auto answer = co_await reading;
+  if (!answer || answer->file != FileId{stored.id}) co_return Status{};
+  auto telling =
+      local_file_stays(tree_, both_sides(stored, {}, std::move(local), std::move(remote)), &*answer);
+  (void)co_await telling;
+  co_return Status{};
 }
 
 Task<bool> SyncBack::would_bring(const StoredEntry* stored, FileInfo here, DiskTraits traits,
@@ -218,6 +231,9 @@ Task<void> SyncBack::foresee_entry(Folder* folder, DiskTraits traits, const Stor
   if (clear) tree_->would(is_folder ? "make" : "get", local);
   if (!clear && is_folder) deeper_.pop_back();
   cannot_fetch(local, clear);
+  const bool may_be_outdated = stored->absent || stored->lost_bytes || unsettled_.contains(stored->pair);
+  if (clear && !info && stored->kind == wire::KIND_FILE && may_be_outdated)
+    co_await tree_->spawn_read(local, tell_if_outdated(*stored, local, std::move(remote)), 0);
 }
 
 // As GET -r would find it.
