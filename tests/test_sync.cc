@@ -333,11 +333,12 @@ TEST_F(SyncTest, AFileThatNeverRestsIsStoredAndTold) {
   world_.host("alice").disk.set_latency({}, {}, {5ms, 5ms});
   auto& command = cluster_.client("alice").begin("PUT -r /in /t");
   for (int i = 0; i < 10'000 && !command.ended(); ++i) {
-    file("/in/a", std::to_string(i));
+    for (const char* path : {"/in/a", "/in/sub/c"}) file(path, std::to_string(i));
     world_.run_for(1ms);
   }
   ASSERT_TRUE(command.ended());
   EXPECT_EQ(command.status(), 1);
+  EXPECT_THAT(command.output(), HasSubstr("CONFLICT: 2 files stored amid changes, as listed"));
   EXPECT_THAT(command.output(),
               HasSubstr("/in/a: changed each time it was read, and is stored as it was read last"));
   EXPECT_EQ(does("READ /t/b"), "/in/b");

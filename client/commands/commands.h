@@ -24,6 +24,7 @@ bool is_young(Env& env, const FileInfo& info);
 class SourceTree;
 Task<Result<wire::VersionReply>> put_local_file(Shell* shell, std::string local, std::string path, UploadOptions options,
                                                 const SourceTree* of_tree, bool* changed);
+constexpr std::string_view kStoredAsReadLast = ": changed each time it was read, and is stored as it was read last; put it again when it rests";
 Status changed_meanwhile(const std::string& local);
 // Where a GET is to go. A name that ends in a slash is made, if it is not there.
 Result<bool> is_local_folder(Env& env, const std::string& local);

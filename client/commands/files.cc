@@ -162,7 +162,7 @@ Task<Status> run_put(Shell* shell, Command command) {
 }
 
 Status changed_meanwhile(const std::string& local) {
-  return fail(Code::kConflict, printable_whole(local) + ": changed each time it was read, and is stored as it was read last; put it again when it rests");
+  return fail(Code::kConflict, printable_whole(local) + std::string(kStoredAsReadLast));
 }
 
 bool is_young(Env& env, const FileInfo& info) {

@@ -191,8 +191,13 @@ struct Tree {
     if (stopped) return std::unexpected(of_all(*stopped));
     if (held_back) return std::unexpected(*held_back);
     if (failures.empty()) return {};
-    const char* how = dry_run ? " would be left out, as listed" : " left out, as listed; all else is done";
-    return fail(failures.back().code, counted(failures.size(), "name") + how);
+    const size_t restless = std::ranges::count_if(
+        failures, [](const Error& error) { return error.message.ends_with(kStoredAsReadLast); });
+    std::string what;
+    if (restless < failures.size())
+      what = counted(failures.size() - restless, "name") + (dry_run ? " would be left out" : " left out");
+    if (restless > 0) what += (what.empty() ? "" : ", ") + counted(restless, "file") + " stored amid changes";
+    return fail(failures.back().code, what + (dry_run ? ", as listed" : ", as listed; all else is done"));
   }
 
   Shell* shell;
