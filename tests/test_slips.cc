@@ -76,7 +76,9 @@ TEST_F(Slips, SkippedFilesOfASyncTreeAreNotTakenForSafe) {
   EXPECT_THAT(run("PUT -r /in /t", "sync-bob").output(), testing::Not(HasSubstr("note")));
   world_.kill(*world_.find_process("ss1_backup"));
   does("PUT -r /in /u");
+  const Instant began = world_.now();
   EXPECT_THAT(run("PUT -r /in /u", "sync-bob").output(), HasSubstr("may be on one machine only"));
+  EXPECT_LT(world_.now() - began, 500ms) << "it has waited for the half that is away";
 }
 
 TEST_F(Slips, AFileThatIsTakenForAFolderIsNotWrittenOver) {

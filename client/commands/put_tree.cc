@@ -732,6 +732,7 @@ Task<void> note_if_on_one_half(Shell* shell, std::string path) {
   wire::WaitRequest request;
   request.set_path(std::move(path));
   request.set_wait_ms(kWithin.count());
+  request.set_only_for_whole_pairs(true);
   auto asking = shell->session.ask<wire::WaitReply>(wire::WAIT, request.SerializeAsString(), kWithin);
   if (const auto reply = co_await asking; !reply || !reply->done())
     shell->out.urgent_note(

@@ -111,7 +111,7 @@ class ClusterCalls {
   struct Goals {
     FileId scope = kNoFile;
     std::set<FileId> then;  // Further scopes: what a link leads to, and what was moved out.
-    bool is_further = false, lost = false;
+    bool is_further = false, lost = false, only_for_whole_pairs = false;
     uint64_t moves_seen = 0;  // An index of the log.
     std::map<PairId, Goal> at;
     std::optional<PairsOfTree> tree;  // Looked at only while a pair lacks a half.

@@ -144,6 +144,7 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   if (goals.scope == kNoFile || (!goals.is_further && !catalogue_->path_of(goals.scope))) {
     CO_ASSIGN_OR_RETURN(goals, goals_for(request.path()));
   }
+  goals.only_for_whole_pairs = request.only_for_whole_pairs();
   while (true) {
     CO_ASSIGN_OR_RETURN(wire::WaitReply reply, co_await wait_for_scope(&goals, end));
     follow_moves(&goals);
@@ -176,7 +177,8 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait_for_scope(Goals* outliving, Ins
   wire::WaitReply all;
   all.set_done(true);
   for (PairId id : pairs) {
-    auto one = co_await wait_for_pair(id, scope, end, &goals.at[id]);
+    const Instant until = goals.only_for_whole_pairs && !is_whole(id) ? env_.clock.now() : end;
+    auto one = co_await wait_for_pair(id, scope, until, &goals.at[id]);
     if (!one) co_return std::unexpected(one.error());
     if (all.done() && !one->done()) all.clear_why();
     all.set_done(all.done() && one->done());
