@@ -137,7 +137,12 @@ TEST_F(UndeleteTree, ADryRunKnowsWhatComesBackWithAFolder) {
 
 TEST_F(UndeleteTree, APartOfARemovedFolderIsNotCalledGone) {
   does("DELETEFOLDER -r /t");
-  EXPECT_THAT(fails("UNDELETE -r /t/sub"), HasSubstr("/t was removed with all that was in it"));
+  EXPECT_THAT(fails("UNDELETE -r /t/sub"),
+              HasSubstr("/t was removed with all that was in it; UNDELETE -r that"));
+  does("CREATEFOLDER /t");
+  EXPECT_THAT(fails("UNDELETE -r /t/sub"), HasSubstr("UNDELETE without -r brings this part of it back"));
+  does("UNDELETE /t/sub");
+  EXPECT_EQ(does("READ /t/sub/c"), "/in/sub/c");
 }
 
 TEST_F(UndeleteTree, TheFolderMayBeNamedThroughALink) {

@@ -365,9 +365,12 @@ Task<Status> TreeReturn::run(std::string top, int64_t since_us) {
   const auto there = co_await shell_->session.look_up(top_, false);
   if (!there && there.error().code != Code::kNotFound) co_return std::unexpected(there.error());
   if (!there && !removed_above_.empty()) {
+    const bool is_made_anew = (co_await shell_->session.look_up(removed_above_, false)).has_value();
     co_return fail(Code::kNotFound,
-                   fmt::format("{}: {} was removed with all that was in it; UNDELETE -r that folder",
-                               printable(top_), printable(removed_above_)));
+                   fmt::format("{}: {}{} was removed with all that was in it; {}", printable(top_),
+                               is_made_anew ? "an earlier " : "", printable(removed_above_),
+                               is_made_anew ? "UNDELETE without -r brings this part of it back"
+                                            : "UNDELETE -r that folder"));
   }
   if (!removed_above_.empty()) {
     shell_->out.urgent_note("note: what went with an earlier " + printable_whole(removed_above_) +
