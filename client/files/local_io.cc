@@ -58,6 +58,7 @@ Task<Result<std::optional<std::string>>> StandardInput::next_line() {
       if (last && at_ == end) co_return std::optional<std::string>();
       std::string line = buffer_.substr(at_, end - at_);
       at_ = last ? end : end + 1;
+      ++lines_taken_;
       co_return std::optional<std::string>(std::move(line));
     }
     buffer_.erase(0, std::exchange(at_, 0));

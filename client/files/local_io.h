@@ -20,6 +20,7 @@ class StandardInput {
   Task<Result<Bytes>> read();
   // Without its newline; nothing at the end. INVALID for a line of more than 16 MiB.
   Task<Result<std::optional<std::string>>> next_line();
+  uint64_t lines_taken() const { return lines_taken_; }
   // A whole one has been read already.
   bool has_line() const { return buffer_.find('\n', at_) != Bytes::npos; }
   // What has been read already and not taken; it may end inside a line.
@@ -30,6 +31,7 @@ class StandardInput {
   Console& console_;
   Bytes buffer_;
   size_t at_ = 0;  // What stands before it in buffer_ was taken already.
+  uint64_t lines_taken_ = 0;
   bool ended_ = false;
 };
 

@@ -26,6 +26,12 @@ Error with_hint(Error error, const std::vector<Word>& words) {
   return error;
 }
 
+// A line that is no command may have nothing else to be found by.
+Refusal in_line(Refusal refusal, uint64_t line) {
+  refusal.error.message += " (line " + std::to_string(line) + ")";
+  return refusal;
+}
+
 }  // namespace
 
 int exit_status(const Error& error) { return error.code == Code::kUnavailable ? 3 : 1; }
@@ -128,11 +134,11 @@ Task<int> Shell::run_script(bool keep_going) {
     if (!line) {
       refusal.error = std::move(line).error();
     } else if (auto words = split_line(**line); !words) {
-      refusal = std::move(words).error();
+      refusal = in_line(std::move(words).error(), input.lines_taken());
     } else if (words->empty()) {
       continue;
     } else if (auto command = parse_command(*words); !command) {
-      refusal = std::move(command).error();
+      refusal = in_line(std::move(command).error(), input.lines_taken());
       if (opens_edit_lines(*words)) {
         auto skipping = skip_edit_lines();
         co_await skipping;
