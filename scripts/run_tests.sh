@@ -124,8 +124,10 @@ done
 run_all() { # NICENESS TEST…
   printf '%s\n' "${@:2}" | nice -n "$1" xargs -r -P "${JOBS:-2}" -I{} bash -c 'run_one "$1"' run_one {}
 }
+# Simulated disks and lines make and free large buffers all the time. Left alone, glibc has their pages faulted in anew.
+keep_pages=$(printf 'glibc.malloc.%s:' hugetlb=1 tcache_count=4096 mmap_threshold=$((32 << 20)) trim_threshold=$((256 << 20)))
 # In a pipe, not in the background: so ^C ends both.
-{ run_all 7 "${long[@]}" "${short[@]}" >&3 | run_all 0 "${waiting[@]}"; } 3>&1
+{ GLIBC_TUNABLES=${keep_pages%:} run_all 7 "${long[@]}" "${short[@]}" >&3 | run_all 0 "${waiting[@]}"; } 3>&1
 
 # Once more, for whoever sees only the end.
 for counts in "$RESULTS"/*.counts; do
