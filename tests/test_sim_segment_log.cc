@@ -134,10 +134,12 @@ TEST_P(SimSegmentLog, APowerCutAtEveryPointAndAnotherInTheRecovery) {
 }
 
 TEST_P(SimSegmentLog, EveryCallFailsOnce) {
-  for (Code code : {Code::kInternal, Code::kNoSpace}) {
+  // Which records share a sync, and which were written ahead of it, depends on the seed.
+  for (uint64_t seed = 0; seed < 40; ++seed) {
+    const Code code = seed % 2 == 0 ? Code::kInternal : Code::kNoSpace;
     for (uint64_t n = 1;; ++n) {
-      SCOPED_TRACE(std::string(code_name(code)) + " at call " + std::to_string(n));
-      SimWorld world(n);
+      SCOPED_TRACE(std::string(code_name(code)) + " at call " + std::to_string(n) + " seed " + std::to_string(seed));
+      SimWorld world(seed * 1000 + n);
       SimHost& host = world.host("ss1");
       host.disk.put("/data/placeholder", "");
       Story story;

@@ -243,10 +243,10 @@ Status LogWriter::has_space(uint64_t bytes) {
 
 uint64_t LogWriter::zeros_behind(Lsn base) {
   const Lsn end = end_of(writing_), limit{number(base) + options_.segment_size};
-  // What encode() only copies can be written once more without them.
+  // What encode() only copies can be written once more without them. What was written ahead would only be synced once more.
   const bool small = size_of(writing_) <= std::min(options_.prepared_bytes / 4, options_.write_ahead_min - 1) &&
                      std::ranges::none_of(writing_, [](const Pending& record) { return record.body.size() > kCopyMax; });
-  if (!small || !ahead_.empty() || end <= prepared_ || end >= limit || unprepared_ == base) return 0;
+  if (!small || written_ > 0 || !ahead_.empty() || end <= prepared_ || end >= limit || unprepared_ == base) return 0;
   auto space = env_.disk.space(files_->folder());
   if (!space || space->free_bytes < options_.free_bytes_min + kPreparedShare * options_.prepared_bytes) return 0;
   return std::min(options_.prepared_bytes, number(limit) - number(end));
