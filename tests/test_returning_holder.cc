@@ -261,18 +261,20 @@ TEST_P(ReturningHolder, ItHoldsAgainSoonAfterItsDiskWasFull) {
   EXPECT_TRUE(world_.run_until([&] { return backup().in_sync; }, 4min)) << "as long as the filling takes";
 }
 
-TEST_P(ReturningHolder, ItHoldsAgainIfRoomComesRightBehindTheRefusalOfASlowCopy) {
-  world_.host("ss1", world_.host("nm").machine);
-  start_with({"--heartbeat-interval", "100ms"});
+// A batch that goes at a limited rate ends long after its first refusal.
+TEST_P(ReturningHolder, ItHoldsAgainIfItHasRoomBeforeASlowCopyEndsAsRefused) {
+  start_two_machines();
   leave_ballast_behind();
   come_back();
   SimDisk& disk = world_.host("ss1_backup").disk;
   disk.leave_free(0);
+  world_.run_for(55s);
+  disk.leave_free(100'000'000);
   const auto has_refused = [&] {
     return std::ranges::count(cluster_.events(), "refused", &wire::Event::kind) > 0;
   };
-  ASSERT_TRUE(world_.run_until(has_refused, 5min));
-  disk.leave_free(100'000'000);
+  ASSERT_FALSE(has_refused());
+  ASSERT_TRUE(world_.run_until(has_refused, 1min));
   const Instant began = world_.now();
   EXPECT_EQ(sync_put("/new", "new"), "on ss1_backup");
   EXPECT_LT(world_.now() - began, 5s);

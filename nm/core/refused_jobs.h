@@ -39,6 +39,10 @@ class RefusedJobs {
     Version tombstone{};  // Of a deletion, which is not to wait for what was refused before it.
     bool small = false;   // What it leaves on the disk for a while is less than half of kAmpleRoom.
   };
+  struct Full {
+    Instant at{};
+    uint64_t free_bytes = 0;
+  };
   void refuse(FileId object, std::string why, Attempt attempt, Instant now);
   // Room comes and goes then, so the waits of the others begin anew when they are next refused.
   void taken(FileId object) { taken_ += refused_.erase(object); }
@@ -62,10 +66,6 @@ class RefusedJobs {
     std::optional<Instant> small_since;
     Version tombstone{};
     uint64_t taken = 0;  // Of others, by then.
-  };
-  struct Full {
-    Instant at{};
-    uint64_t free_bytes = 0;
   };
   std::optional<Full> full_;
   uint64_t taken_ = 0;

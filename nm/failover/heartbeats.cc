@@ -26,7 +26,7 @@ wire::HeartbeatReply Heartbeats::answer(const wire::HeartbeatRequest& request,
       monitor_->heartbeat(request.server(), request.incarnation(), Epoch{request.epoch()}, env_.clock.now());
   reply.set_register_again(answer.register_again);
   reply.set_lease_epoch(number(answer.lease_epoch));
-  links_->heard(request);
+  links_->heard(request, env_.clock.now());
   std::optional<Instant> uploading_since;
   if (request.has_long_upload_ms()) uploading_since = env_.clock.now() - bounded_ms(request.long_upload_ms());
   monitor_->uploading(request.server(), uploading_since);

@@ -515,19 +515,12 @@ RefusedJobs::Attempt ReplicationWorker::attempt() const {
   return {env_.clock.now(), links_->room(target_)};
 }
 
-void ReplicationWorker::note_if_full() {
-  const ServerLink* link = links_->find(target_);
-  if (link != nullptr && link->last_heartbeat.has_space() && refuses_content(link->last_heartbeat))
-    refused_.saw_full(env_.clock.now(), links_->room(target_).free_bytes);
-}
-
 // It stays in the queue, and others go before it.
 void ReplicationWorker::refuse(const Job& job, const std::string& why, RefusedJobs::Attempt attempt) {
   const bool first = refused_.size() == 0;
   attempt.tombstone = tombstone_of(job);
   attempt.small = !is_big_job(job);
   refused_.refuse(job.object, why, attempt, env_.clock.now());
-  note_if_full();
   if (!first) return;
   const auto path = catalogue_->path_of(job.object);
   const std::string what = path ? printable(*path) : "a file that has no name any more";
@@ -556,7 +549,8 @@ Task<void> ReplicationWorker::offer_again(wire::Command told) {
       if (server == nullptr || !catalogue_->job(server->id, object)) refused_.taken(object);  // Deleted meanwhile.
     }
     const uint64_t free_bytes = attempt().room.free_bytes;
-    note_if_full();
+    const ServerLink* link = links_->find(target_);
+    if (link != nullptr && link->last_full) refused_.saw_full(link->last_full->at, link->last_full->free_bytes);
     // Then the whole queue is read.
     if (std::exchange(free_before, free_bytes) < free_bytes || after == kNoFile) wake();
   }

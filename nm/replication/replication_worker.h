@@ -147,7 +147,6 @@ class ReplicationWorker {
   Task<void> repair_all(std::string source, std::vector<Job> jobs);
   Task<void> repair(std::string source, Job job);
   RefusedJobs::Attempt attempt() const;
-  void note_if_full();
   void refuse(const Job& job, const std::string& why, RefusedJobs::Attempt attempt);
   Task<void> offer_again(wire::Command told);
   static wire::JobDone as_done(const Job& job);

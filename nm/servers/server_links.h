@@ -4,12 +4,14 @@
 
 #include <map>
 #include <memory>
+#include <optional>
 #include <set>
 #include <string>
 
 #include "common/base/types.h"
 #include "common/wire/understudy.pb.h"
 #include "nm/core/refused_jobs.h"
+#include "nm/core/told_space.h"
 
 namespace understudy {
 
@@ -31,6 +33,7 @@ struct ServerLink {
   Instant late_until{};                   // Its heartbeats count as late, because a side heartbeat came.
   uint64_t carried_bytes = 0;             // In both directions, at the last of those.
   Instant full_until{};                   // Until then its line counts as full.
+  std::optional<RefusedJobs::Full> last_full{};  // Its disk, by its heartbeats.
   int64_t clock_ahead_us = 0;             // Of this machine's, about, when that came:
   wire::HeartbeatRequest last_heartbeat;  // For STATUS and WAIT; its capability_key decides which key signs (capabilities.cc).
 };
@@ -73,10 +76,11 @@ class ServerLinks {
     for (const auto& [name, link] : links_) near += link.last_heartbeat.clock_us() != 0 && std::abs(link.clock_ahead_us) <= us;
     return near;
   }
-  void heard(const wire::HeartbeatRequest& heartbeat) {
+  void heard(const wire::HeartbeatRequest& heartbeat, Instant now) {
     ServerLink* link = find(heartbeat.server());
     if (link == nullptr) return;
     link->last_heartbeat = heartbeat;
+    if (heartbeat.has_space() && refuses_content(heartbeat)) link->last_full = {now, heartbeat.disk_free_bytes()};
     damaged_[link->server] = heartbeat.scrub().damaged() > heartbeat.scrub().lost();
   }
   // The end of its log at its last heartbeat, which moves while it takes something. 0: it is not here.
