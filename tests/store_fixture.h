@@ -18,10 +18,13 @@ class StoreOnHost {
  public:
   StoreOnHost(sim::SimWorld& world, std::string host) : world_(world), host_(world.host(host)) {}
 
-  // The error that opening gave, if it did.
-  Status open() {
+  void begin_to_open() {
     opened_ = std::make_shared<Opened>();
     process_ = &world_.start(host_, "store", [opened = opened_, options = options](Env& env) { return live(env, opened, options); });
+  }
+  // The error that opening gave, if it did.
+  Status open() {
+    begin_to_open();
     world_.run_until([&] { return opened_->done || !process_->alive(); }, std::chrono::minutes(1));
     if (opened_->store) return {};
     return std::unexpected(opened_->error.value_or(Error{Code::kUnavailable, "the process died"}));

@@ -41,5 +41,31 @@ TEST(IndexAtStart, OneWhoseLastSyncFailedIsMadeAnew) {
   EXPECT_EQ(ss.get(1), "first");
 }
 
+Task<void> put_one(StoreOnHost* ss, uint64_t file) { (void)co_await (*ss)->put(ss->change(file), "x"); }
+
+// The page cache still shows what a failed sync has left, and a start commits a long replay in parts.
+TEST(IndexAtStart, ItCoversNothingThatIsYetToBeWrittenAnew) {
+  constexpr uint64_t kFiles = 8200;
+  sim::SimWorld world(1);
+  StoreOnHost ss(world, "ss1");
+  ASSERT_TRUE(ss.open());
+  ss.put(1, "first");
+  world.run_for(std::chrono::seconds(10));
+  ss.disk().fail_call(sim::DiskCall::kSync, 1);
+  for (uint64_t file = 2; file <= kFiles; ++file) ss.spawn(put_one(&ss, file));
+  world.run_for(std::chrono::seconds(1));
+  ss.kill();
+  const auto wal_bytes = [&] { return ss.disk().peek("/data/index.db-wal").value_or("").size(); };
+  const size_t before = wal_bytes();
+  ss.begin_to_open();
+  ASSERT_TRUE(world.run_until([&] { return wal_bytes() > before + 500'000; }, std::chrono::minutes(1)));
+  ASSERT_TRUE(ss.reopen());
+  ASSERT_EQ(ss.get(100), "x");
+  ss.put(1, "second");
+  world.power_cut(ss.host());
+  ASSERT_TRUE(ss.open());
+  EXPECT_EQ(ss.get(100), "x");
+}
+
 }  // namespace
 }  // namespace understudy

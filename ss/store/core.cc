@@ -28,6 +28,31 @@ constexpr size_t kSpaceAskedEvery = 32;  // Records.
 // The state that says before which position a loss of the first segments was noted.
 constexpr std::string_view kLogBegins = "log_begins";
 
+// Feeds the index at a start. Both pointers outlive it.
+struct IndexReplay {
+  IndexDb* index;
+  Disk* disk;
+  size_t commit_at = kUncommittedMax;
+
+  Status operator()(const LogRecord& record) {
+    // The next start takes what the index covers for durable, and the log's end may be in the page cache
+    // only.
+    if (index->uncommitted() >= commit_at && index->covered() <= record.durable_lsn)
+      RETURN_IF_ERROR(commit());
+    ASSIGN_OR_RETURN(const IndexRecord decoded, decode_index_record(record));
+    if (!std::holds_alternative<std::monostate>(decoded.row)) return index->apply(decoded);
+    index->cover(decoded.end);
+    return {};
+  }
+  // What a full disk refuses stays in memory, for reading it.
+  Status commit() {
+    Status committed = index->commit();
+    while (draw_reserve_after(*disk, committed)) committed = index->commit();
+    commit_at = index->uncommitted() + kUncommittedMax;
+    return committed || committed.error().code == Code::kNoSpace ? Status() : committed;
+  }
+};
+
 }  // namespace
 
 StoreCore::StoreCore(Env& env, FileStoreOptions options)
@@ -110,24 +135,8 @@ Task<Status> StoreCore::open_log() {
   options.patience = kWaitForDisk;
   // The rest of the store is not held back by it: it is read from the partner (repair.cc).
   options.damaged = [this](Lsn from, Lsn to) { note_damage(from, to); };
-  IndexDb* index = index_.get();
-  Disk* on = &env_.disk;
-  CO_ASSIGN_OR_RETURN(
-      log_,
-      co_await SegmentLog::open(env_, options, index_->covered(), [index, on](LogRecord record) -> Status {
-        auto decoded = decode_index_record(record);
-        if (!decoded) return std::unexpected(decoded.error());
-        if (std::holds_alternative<std::monostate>(decoded->row)) {
-          index->cover(decoded->end);
-          return {};
-        }
-        RETURN_IF_ERROR(index->apply(*decoded));
-        if (index->uncommitted() % kUncommittedMax != 0) return {};
-        // What a full disk refuses stays in memory, for reading it.
-        auto committed = index->commit();
-        while (draw_reserve_after(*on, committed)) committed = index->commit();
-        return committed || committed.error().code == Code::kNoSpace ? Status() : committed;
-      }));
+  auto opening = SegmentLog::open(env_, options, index_->covered(), IndexReplay{index_.get(), &env_.disk});
+  CO_ASSIGN_OR_RETURN(log_, co_await opening);
   // Behind the damage the log may say that an earlier loss was made good.
   if (!damage_at_start_.unknown.empty())
     CO_RETURN_IF_ERROR(index_->apply({index_->covered(), StateRow{std::string(kPastLost), "yes"}}));
