@@ -1,6 +1,6 @@
 // The segment log on the simulated disk: the power goes, or a call fails, at every
 // point of a story in turn, and what was acknowledged is always there.
-#include <gtest/gtest.h>
+#include <gmock/gmock.h>
 
 #include "common/segment_log/segment_log.h"
 #include "tests/sim/sim_world.h"
@@ -161,6 +161,25 @@ TEST_P(SimSegmentLog, EveryCallFailsOnce) {
       }
     }
   }
+}
+
+TEST(SimSegmentLogStart, AnEndThatLeavesThePageCacheBehindItsReplayIsNotTakenForDurable) {
+  SimWorld world(1);
+  SimHost& host = world.host("ss1");
+  host.disk.put("/data/placeholder", "");
+  Story story;
+  const auto write = [&story](Env& env) { return write_log(env, &story, Mode::kPlain); };
+  world.start(host, "writer", write);
+  ASSERT_TRUE(world.run_until([&] { return story.opened; }, 10s));
+  host.disk.fail_call(DiskCall::kSync, 1, Code::kInternal);
+  world.run_for(10s);
+  world.kill(*world.find_process("writer"));
+  world.start(host, "writer", write);
+  ASSERT_TRUE(world.run_until([&] { return story.found == kAtOnce; }, 10s));
+  const std::string segment = "/data/log/" + segment_name(kNoLsn);
+  host.disk.put(segment, host.disk.peek(segment).value().substr(0, kSegmentHeaderSize) + Bytes(4000, '\0'));
+  world.run_for(10s);
+  EXPECT_THAT(story.refused, testing::HasSubstr("start again"));
 }
 
 std::string name_of(const testing::TestParamInfo<Mode>& info) {

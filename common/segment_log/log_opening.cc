@@ -21,6 +21,7 @@ struct Tail {
   Lsn end = kNoLsn;
   Lsn rewrite_from = kNoLsn;  // From here on nothing is known to have reached the disk.
   bool unreadable = false;    // The disk could not read something of this segment.
+  bool has_gaps = false;      // Its replay stepped over damage.
 };
 
 // Opening, one segment after the other.
@@ -45,6 +46,7 @@ struct Opening {
   Task<Result<Tail>> replay_packed(Lsn base, Lsn from);
   Task<Result<Tail>> replay_segment(Lsn base, Lsn from, std::optional<Lsn> next_base);
   Task<Result<bool>> rewrite(Lsn base, Tail tail);
+  Task<Status> check_rewritten(Lsn base, Tail tail);
   Task<Result<LogEnd>> run(Lsn from);
 };
 
@@ -211,6 +213,7 @@ Task<Result<Tail>> Opening::replay_segment(Lsn base, Lsn from, std::optional<Lsn
   LogReader reader(file, path, base, start, size);
   reader.try_again_after([this](bool first) { return wait_for_disk(first); });
   Lsn durable = from > base ? from : base;
+  bool has_gaps = false;
   while (true) {
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());
     if (record) {
@@ -226,6 +229,7 @@ Task<Result<Tail>> Opening::replay_segment(Lsn base, Lsn from, std::optional<Lsn
     }
     if (!damage) break;
     const uint64_t at = reader.offset();
+    has_gaps = true;
     CO_RETURN_IF_ERROR(co_await step_over(&reader));
     // Only what the disk cannot read is damage without anything behind it.
     if (!next_base && reader.at_file_end() && !options->may_lose_end) {
@@ -249,7 +253,7 @@ Task<Result<Tail>> Opening::replay_segment(Lsn base, Lsn from, std::optional<Lsn
     if (!zeros) log_info(fmt::format("{}: cutting off a torn tail of {} bytes", path, size - end_offset));
     CO_RETURN_IF_ERROR(file->truncate(end_offset));
   }
-  co_return Tail{end, durable, !header_read || reader.met_unreadable()};
+  co_return Tail{end, durable, !header_read || reader.met_unreadable(), has_gaps};
 }
 
 // True: the disk can read all of it, and of the block that the next append would go to.
@@ -278,6 +282,18 @@ Task<Result<bool>> Opening::rewrite(Lsn base, Tail tail) {
   CO_RETURN_IF_ERROR(co_await sync);
   CO_RETURN_IF_ERROR(co_await sync_folder_aside(env, files->folder()));
   co_return readable;
+}
+
+// What a failed sync has left in the page cache may have gone from there since it was replayed.
+Task<Status> Opening::check_rewritten(Lsn base, Tail tail) {
+  CO_ASSIGN_OR_RETURN(auto file, files->open(base));
+  const Lsn from = std::max(tail.rewrite_from, Lsn{number(base) + kSegmentHeaderSize});
+  LogReader reader(file, files->path(base), base, from, number(tail.end) - number(base));
+  while (!reader.at_file_end()) {
+    CO_ASSIGN_OR_RETURN(const auto record, co_await reader.next());
+    if (!record) co_return fail(Code::kUnavailable, files->path(base) + ": its end changed while it was read; start again");
+  }
+  co_return Status{};
 }
 
 Task<Result<LogEnd>> Opening::run(Lsn from) {
@@ -309,6 +325,7 @@ Task<Result<LogEnd>> Opening::run(Lsn from) {
   }
   CO_ASSIGN_OR_RETURN(const bool readable, co_await rewrite(bases.back(), tail));
   LogEnd found{tail.end, tail.unreadable || !readable};
+  if (!found.segment_is_closed && !tail.has_gaps) CO_RETURN_IF_ERROR(co_await check_rewritten(bases.back(), tail));
   // Records begin at multiples of eight; a file whose end was lost may end anywhere.
   if (found.segment_is_closed) found.end = Lsn{number(bases.back()) + (number(tail.end) - number(bases.back()) + 7) / 8 * 8};
   co_return found;
