@@ -219,7 +219,7 @@ Task<Status> SegmentLog::mend_frame(Lsn base, Unreadable unreadable) {
   CO_ASSIGN_OR_RETURN(auto file, files_->open(base));
   CO_ASSIGN_OR_RETURN(const bool readable, co_await is_readable(file, 0, kSegmentHeaderSize));
   if (!readable) co_return co_await mend_elsewhere(base, {}, {}, unreadable);
-  const Status written = co_await write_and_sync(file, {{0, encode_segment_header({options_.store_id, base})}});
+  const Status written = co_await write_and_sync(files_->path(base), {{0, encode_segment_header({options_.store_id, base})}});
   if (written) files_->note_mended_frame(base);
   co_return written;
 }
@@ -258,7 +258,9 @@ Task<bool> SegmentLog::fails_widely(Lsn lsn) {
   co_return failed == kSamples / 2;
 }
 
-Task<Status> SegmentLog::write_and_sync(std::shared_ptr<File> file, std::vector<std::pair<uint64_t, Bytes>> writes) {
+Task<Status> SegmentLog::write_and_sync(std::string path, std::vector<std::pair<uint64_t, Bytes>> writes) {
+  // Opened anew: Linux tells each open file once of an error, and the writer must hear of those of its records.
+  CO_ASSIGN_OR_RETURN(const auto file, env_.disk.open(path, OpenMode::kReadWrite));
   for (auto& [offset, bytes] : writes) {
     std::vector<Bytes> pieces;
     pieces.push_back(std::move(bytes));
@@ -267,7 +269,7 @@ Task<Status> SegmentLog::write_and_sync(std::shared_ptr<File> file, std::vector<
   }
   auto sync = file->sync();
   auto synced = co_await sync;
-  // The same file may be the one that is being appended to, and its error was told here only.
+  // It may be the segment that is being appended to.
   if (!synced) writer_.give_up(synced.error());
   co_return synced;
 }
@@ -287,7 +289,7 @@ Task<Status> SegmentLog::put_back(Lsn in_segment, Stretches unneeded, std::map<L
   if (!readable) co_return co_await mend_elsewhere(base, std::move(unneeded), std::move(records), unreadable);
   std::vector<std::pair<uint64_t, Bytes>> writes;
   for (auto& [lsn, bytes] : records) writes.emplace_back(number(lsn) - number(base), std::move(bytes));
-  co_return co_await write_and_sync(file, std::move(writes));
+  co_return co_await write_and_sync(files_->path(base), std::move(writes));
 }
 
 // A closed segment is written anew, as a packed one, with what came back.
