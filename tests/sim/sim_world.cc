@@ -5,6 +5,7 @@
 #include <cstdlib>
 #include <ranges>
 
+#include "tests/sim/shuffled.h"
 #include "tests/sim/sim_file.h"
 
 namespace understudy::sim {
@@ -147,7 +148,7 @@ void SimProcess::spawn(Task<void> task) {
 }
 
 SimWorld::SimWorld(uint64_t seed)
-    : root_random_(seed), latency_random_(root_random_.split("world")), now_(kStart) {
+    : root_random_(shuffled(seed)), latency_random_(root_random_.split("world")), now_(kStart) {
   net_ = std::make_unique<SimNet>(*this, random("net"));
   log_set_hook(log_hook, this);
 }
