@@ -175,8 +175,10 @@ Task<bool> SyncBack::stays(const StoredEntry* stored, FileInfo here, std::string
 
 // Of a stored file that no local one stands against.
 Task<Status> SyncBack::tell_if_outdated(StoredEntry stored, std::string local, std::string remote) {
+  if (tree_->away.is_given_up(stored.pair)) co_return Status{};
   auto reading = shell_->session.read(remote, {.length = 1});
   auto answer = co_await reading;
+  if (!answer) met(stored, answer.error());
   if (!answer || answer->file != FileId{stored.id}) co_return Status{};
   auto telling =
       local_file_stays(tree_, both_sides(stored, {}, std::move(local), std::move(remote)), &*answer);
