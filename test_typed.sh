@@ -36,9 +36,9 @@ check 'whose files are there' cmp "$HOME/again" "$HOME/tree/note"
 check 'and nothing is called ~' test ! -e '~'
 check 'in quotes it is a name like any other' script 'SYNC --back / "~"'
 check 'such a folder stays in use' script 'GET /note ~/here'
+check 'and gets the file' test -s './~/here'
 check 'a script names the line whose quote is open' says 'not closed (line 3)$' script $'PWD\n\nREAD "note'
 check 'and one that is no command, behind an edit' says '(line 4)$' script $'WRITE /note 0\n0 A\nETIRW\nFOO'
-check 'and gets the file' test -s './~/here'
 rm -r './~'
 
 check 'one WRITE tells of lines that it did not use' says 'behind its end' \

@@ -48,7 +48,7 @@ class RefusedJobs {
   void taken(FileId object) { taken_ += refused_.erase(object); }
   // Somebody else may have filled its disk during an attempt. Ample room after that ends the wait of small
   // jobs, also if it is less than they began with.
-  void saw_full(Instant now, uint64_t free_bytes) { full_ = {now, free_bytes}; }
+  void saw_full(Instant at, uint64_t free_bytes) { full_ = {at, free_bytes}; }
   bool has(FileId object) const { return refused_.contains(object); }
   bool is_waiting(FileId object, Instant now, const Room& room, Version tombstone = {}) const;
 
