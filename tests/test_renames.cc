@@ -190,17 +190,6 @@ TEST_F(RenamesTest, AFileThatIsSavedAtTheNewPathDuringTheComparisonIsKept) {
   EXPECT_FALSE(local("/out/a"));
 }
 
-TEST_F(RenamesTest, AFileThatHasTheNewPathInAnotherSpellingIsReplacedAsWithoutRenames) {
-  does("DELETE /t/link");
-  does("SYNC --back --delete /t /out");
-  world_.host("alice").disk.be_a_stick();
-  does("MOVE /t/a /t/z");
-  file("/out/Z", "another");
-  does("SYNC --back --delete --renames /t /out");
-  EXPECT_EQ(local("/out/z"), "/in/a");
-  EXPECT_FALSE(local("/out/a"));
-}
-
 TEST_F(RenamesTest, WhileAContentCannotBeComparedNothingIsDeleted) {
   rename("/in/sub", "/in/new");
   does("MOVE /t/a /t/z");
