@@ -182,6 +182,30 @@ TEST(SimSegmentLogStart, AnEndThatLeavesThePageCacheBehindItsReplayIsNotTakenFor
   EXPECT_THAT(story.refused, testing::HasSubstr("start again"));
 }
 
+// A repair puts one record in the place of several that are not needed.
+TEST(SimSegmentLogStart, TheLastDurablePositionMayLieInsideARecord) {
+  SimWorld world(1);
+  SimHost& host = world.host("ss1");
+  Bytes segment = encode_segment_header({StoreId(32, 'a'), kNoLsn});
+  segment += encode_record(Lsn{segment.size()}, 1, "1", body_of(1, Mode::kPlain));
+  const Bytes body = body_of(2, Mode::kPlain);
+  RecordHeader header;
+  header.head_size = 1;
+  header.body_size = static_cast<uint32_t>(body.size());
+  header.type = 1;
+  header.lsn = Lsn{segment.size()};
+  header.durable_lsn = Lsn{segment.size() - 64};
+  append_record_header(segment, header, payload_checksum("2", checksum(body)));
+  segment += "2" + body;
+  segment.resize(number(header.lsn) + record_size(header.payload_size()));
+  host.disk.put("/data/log/" + segment_name(kNoLsn), segment);
+  Story story{.begun = 2, .acknowledged = 2};
+  world.start(host, "writer", [&story](Env& env) { return write_log(env, &story, Mode::kPlain); });
+  world.run_for(10s);
+  EXPECT_EQ(story.refused + story.wrong, "");
+  EXPECT_EQ(story.acknowledged, kRecords);
+}
+
 std::string name_of(const testing::TestParamInfo<Mode>& info) {
   static const char* const names[] = {"Plain", "Ahead", "Direct", "Mixed"};
   return names[static_cast<int>(info.param)];

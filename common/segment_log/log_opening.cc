@@ -3,6 +3,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <deque>
 
 #include "common/base/amounts.h"
 #include "common/base/log.h"
@@ -21,7 +22,7 @@ struct Tail {
   Lsn end = kNoLsn;
   Lsn rewrite_from = kNoLsn;  // From here on nothing is known to have reached the disk.
   bool unreadable = false;    // The disk could not read something of this segment.
-  bool has_gaps = false;      // Its replay stepped over damage.
+  std::optional<Lsn> first_in_doubt{};  // Of the records from there on, and behind all damage.
 };
 
 // Opening, one segment after the other.
@@ -213,11 +214,13 @@ Task<Result<Tail>> Opening::replay_segment(Lsn base, Lsn from, std::optional<Lsn
   LogReader reader(file, path, base, start, size);
   reader.try_again_after([this](bool first) { return wait_for_disk(first); });
   Lsn durable = from > base ? from : base;
-  bool has_gaps = false;
+  std::deque<Lsn> in_doubt;  // `durable` itself may lie inside damage, or in what has taken its place.
   while (true) {
     CO_ASSIGN_OR_RETURN(auto record, co_await reader.next());
     if (record) {
       durable = std::max(durable, record->durable_lsn);
+      in_doubt.push_back(record->lsn);
+      while (in_doubt.front() < durable) in_doubt.pop_front();
       CO_RETURN_IF_ERROR(replay(*std::move(record)));
       continue;
     }
@@ -229,7 +232,7 @@ Task<Result<Tail>> Opening::replay_segment(Lsn base, Lsn from, std::optional<Lsn
     }
     if (!damage) break;
     const uint64_t at = reader.offset();
-    has_gaps = true;
+    in_doubt.clear();
     CO_RETURN_IF_ERROR(co_await step_over(&reader));
     // Only what the disk cannot read is damage without anything behind it.
     if (!next_base && reader.at_file_end() && !options->may_lose_end) {
@@ -253,7 +256,8 @@ Task<Result<Tail>> Opening::replay_segment(Lsn base, Lsn from, std::optional<Lsn
     if (!zeros) log_info(fmt::format("{}: cutting off a torn tail of {} bytes", path, size - end_offset));
     CO_RETURN_IF_ERROR(file->truncate(end_offset));
   }
-  co_return Tail{end, durable, !header_read || reader.met_unreadable(), has_gaps};
+  co_return Tail{end, durable, !header_read || reader.met_unreadable(),
+                 in_doubt.empty() ? std::nullopt : std::optional(in_doubt.front())};
 }
 
 // True: the disk can read all of it, and of the block that the next append would go to.
@@ -287,8 +291,7 @@ Task<Result<bool>> Opening::rewrite(Lsn base, Tail tail) {
 // What a failed sync has left in the page cache may have gone from there since it was replayed.
 Task<Status> Opening::check_rewritten(Lsn base, Tail tail) {
   CO_ASSIGN_OR_RETURN(auto file, files->open(base));
-  const Lsn from = std::max(tail.rewrite_from, Lsn{number(base) + kSegmentHeaderSize});
-  LogReader reader(file, files->path(base), base, from, number(tail.end) - number(base));
+  LogReader reader(file, files->path(base), base, *tail.first_in_doubt, number(tail.end) - number(base));
   while (!reader.at_file_end()) {
     CO_ASSIGN_OR_RETURN(const auto record, co_await reader.next());
     if (!record) co_return fail(Code::kUnavailable, files->path(base) + ": its end changed while it was read; start again");
@@ -325,7 +328,7 @@ Task<Result<LogEnd>> Opening::run(Lsn from) {
   }
   CO_ASSIGN_OR_RETURN(const bool readable, co_await rewrite(bases.back(), tail));
   LogEnd found{tail.end, tail.unreadable || !readable};
-  if (!found.segment_is_closed && !tail.has_gaps) CO_RETURN_IF_ERROR(co_await check_rewritten(bases.back(), tail));
+  if (!found.segment_is_closed && tail.first_in_doubt) CO_RETURN_IF_ERROR(co_await check_rewritten(bases.back(), tail));
   // Records begin at multiples of eight; a file whose end was lost may end anywhere.
   if (found.segment_is_closed) found.end = Lsn{number(bases.back()) + (number(tail.end) - number(bases.back()) + 7) / 8 * 8};
   co_return found;
