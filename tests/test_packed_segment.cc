@@ -332,7 +332,7 @@ struct FivePacked {
   ClosedSegment segment;
   std::string path;
 
-  Task<void> make(Env& env) {
+  Task<void> make_unpacked(Env& env) {
     CO_ASSERT(env.disk.make_folder("/data/log"));
     log = (co_await SegmentLog::open(env, options(), kNoLsn, [](LogRecord) { return Status(); })).value();
     for (int n = 0; n < 5; ++n) places.push_back(log->append({.type = 1, .head = std::to_string(n), .body = kBody}));
@@ -340,6 +340,9 @@ struct FivePacked {
     log->append({.type = 1, .head = "behind"});
     CO_ASSERT(co_await log->flush());
     segment = log->closed_segments()->front();
+  }
+  Task<void> make(Env& env) {
+    co_await make_unpacked(env);
     CO_ASSERT(co_await pack());
     path = "/data/log/" + packed_name(segment.base, segment.end);
   }
@@ -415,6 +418,30 @@ TEST(PackedSegment, WhatComesBackCountsOverAValidChecksum) {
   world.start(world.host("ss1"), "worker", [&](Env& env) { return put_back_over_a_valid_record(env, other, &read); });
   world.run_for(20s);
   EXPECT_EQ(read, other);
+}
+
+Task<void> put_back_one(FivePacked* five) { (void)co_await five->put_back(2, FivePacked::kBody); }
+
+Task<void> pack_amid_a_repair(Env& env, SimDisk* disk, std::string* seen) {
+  FivePacked five;
+  co_await five.make_unpacked(env);
+  disk->set_latency({}, {}, {1s, 1s});
+  TaskGroup repairing(env.executor);
+  repairing.spawn(put_back_one(&five));
+  co_await sleep_for(env, 1ms);
+  disk->set_latency({}, {}, {});
+  CO_ASSERT(co_await five.pack());
+  co_await repairing.join();
+  *seen = co_await seen_in(five.log.get(), five.segment.base, five.places);
+}
+
+TEST(PackedSegment, ARepairThatBeganBeforeItDoesNotWriteIntoIt) {
+  SimWorld world(1);
+  SimHost& host = world.host("ss1");
+  std::string seen;
+  world.start(host, "worker", [&](Env& env) { return pack_amid_a_repair(env, &host.disk, &seen); });
+  world.run_for(20s);
+  EXPECT_EQ(seen, "01234");
 }
 
 TEST(PackedSegment, Names) {

@@ -27,6 +27,11 @@ std::unexpected<Error> damaged(const std::string& path, uint64_t offset, std::st
   return fail(Code::kCorrupt, fmt::format("{}: offset {}: {}", path, offset, what));
 }
 
+// Not by the writer's descriptor: Linux tells each of an error once, and the writer must hear of those of its records.
+Result<std::shared_ptr<File>> open_for_mending(Env& env, const std::string& path) {
+  return env.disk.open(path, OpenMode::kReadWrite);
+}
+
 }  // namespace
 
 SegmentLog::SegmentLog(Env& env, SegmentLogOptions options, std::unique_ptr<SegmentFiles> files, Lsn end)
@@ -216,10 +221,10 @@ Task<Result<bool>> SegmentLog::header_is_whole(Lsn base) {
 
 Task<Status> SegmentLog::mend_frame(Lsn base, Unreadable unreadable) {
   if (files_->is_packed(base)) co_return co_await mend_elsewhere(base, {}, {}, unreadable);
-  CO_ASSIGN_OR_RETURN(auto file, files_->open(base));
+  CO_ASSIGN_OR_RETURN(auto file, open_for_mending(env_, files_->path(base)));
   CO_ASSIGN_OR_RETURN(const bool readable, co_await is_readable(file, 0, kSegmentHeaderSize));
   if (!readable) co_return co_await mend_elsewhere(base, {}, {}, unreadable);
-  const Status written = co_await write_and_sync(files_->path(base), {{0, encode_segment_header({options_.store_id, base})}});
+  const Status written = co_await write_and_sync(file, {{0, encode_segment_header({options_.store_id, base})}});
   if (written) files_->note_mended_frame(base);
   co_return written;
 }
@@ -258,9 +263,7 @@ Task<bool> SegmentLog::fails_widely(Lsn lsn) {
   co_return failed == kSamples / 2;
 }
 
-Task<Status> SegmentLog::write_and_sync(std::string path, std::vector<std::pair<uint64_t, Bytes>> writes) {
-  // Opened anew: Linux tells each open file once of an error, and the writer must hear of those of its records.
-  CO_ASSIGN_OR_RETURN(const auto file, env_.disk.open(path, OpenMode::kReadWrite));
+Task<Status> SegmentLog::write_and_sync(std::shared_ptr<File> file, std::vector<std::pair<uint64_t, Bytes>> writes) {
   for (auto& [offset, bytes] : writes) {
     std::vector<Bytes> pieces;
     pieces.push_back(std::move(bytes));
@@ -282,14 +285,14 @@ Task<Status> SegmentLog::put_back(Lsn in_segment, Stretches unneeded, std::map<L
   if (first < begin() || number(last) + records.rbegin()->second.size() > number(durable_end())) {
     co_return fail(Code::kInvalid, fmt::format("{}: nothing durable at {}", options_.folder, number(first)));
   }
-  CO_ASSIGN_OR_RETURN(auto file, files_->open(base));
+  CO_ASSIGN_OR_RETURN(auto file, open_for_mending(env_, files_->path(base)));
   const uint64_t first_at = number(first) - number(base);
   const uint64_t end_at = number(last) - number(base) + records.rbegin()->second.size();
   CO_ASSIGN_OR_RETURN(const bool readable, co_await is_readable(file, first_at, end_at));
   if (!readable) co_return co_await mend_elsewhere(base, std::move(unneeded), std::move(records), unreadable);
   std::vector<std::pair<uint64_t, Bytes>> writes;
   for (auto& [lsn, bytes] : records) writes.emplace_back(number(lsn) - number(base), std::move(bytes));
-  co_return co_await write_and_sync(files_->path(base), std::move(writes));
+  co_return co_await write_and_sync(file, std::move(writes));
 }
 
 // A closed segment is written anew, as a packed one, with what came back.

@@ -162,7 +162,7 @@ class SegmentLog {
  private:
   SegmentLog(Env& env, SegmentLogOptions options, std::unique_ptr<SegmentFiles> files, Lsn end);
   Task<Result<uint64_t>> write_packed(Lsn base, Lsn end, PackOptions options);
-  Task<Status> write_and_sync(std::string path, std::vector<std::pair<uint64_t, Bytes>> writes);
+  Task<Status> write_and_sync(std::shared_ptr<File> file, std::vector<std::pair<uint64_t, Bytes>> writes);
   Task<Status> write_mended(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable);
   Task<Status> mend_elsewhere(Lsn base, Stretches unneeded, std::map<Lsn, Bytes> records, Unreadable unreadable);
   // Whether the disk can read the blocks in which [from, to) lies.
