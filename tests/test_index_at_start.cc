@@ -41,6 +41,22 @@ TEST(IndexAtStart, OneWhoseLastSyncFailedIsMadeAnew) {
   EXPECT_EQ(ss.get(1), "first");
 }
 
+// As behind a start that ended because it could not sync a folder that was just written to.
+TEST(IndexAtStart, ItsWriteAheadLogIsWrittenAnewBeforeItIsBelieved) {
+  const std::string path = std::string(kIndex) + "-wal";
+  sim::SimWorld world(1);
+  StoreOnHost ss(world, "ss1");
+  ASSERT_TRUE(ss.open());
+  ss.put(1, "first");
+  world.run_for(std::chrono::seconds(2));
+  ss.kill();
+  ss.disk().fail_sync(*ss.disk().find(path), ss.disk().sync_mark());
+  const Bytes cached = ss.disk().peek(path).value();
+  ASSERT_FALSE(ss.disk().find(path)->durable.starts_with(cached));
+  ASSERT_TRUE(ss.open());
+  EXPECT_TRUE(ss.disk().find(path)->durable.starts_with(cached));
+}
+
 Task<void> put_one(StoreOnHost* ss, uint64_t file) { (void)co_await (*ss)->put(ss->change(file), "x"); }
 
 // The page cache still shows what a failed sync has left, and a start commits a long replay in parts.

@@ -385,7 +385,7 @@ Status IndexDb::commit() {
 // once it is checkpointed, which can be all the space that the next commit needs.
 Status IndexDb::reapply() {
   db_->rollback();
-  (void)db_->checkpoint_here();
+  if (Status synced = db_->checkpoint_here(); !synced && synced.error().code == Code::kInternal) return synced;
   Lsn covered = covered_;
   RETURN_IF_ERROR(restore_summary());
   for (const auto& record : uncommitted_) RETURN_IF_ERROR(apply_rows(record));

@@ -6,6 +6,7 @@
 #include "common/base/disk_marks.h"
 #include "common/base/log.h"
 #include "common/env/env_util.h"
+#include "common/sqlite/settle_log.h"
 #include "ss/core/compaction.h"
 #include "ss/store/folder.h"
 
@@ -73,7 +74,12 @@ Task<Status> StoreCore::open() {
   reserve_.open();
   co_await ages_.open();
   const std::string index = options_.folder + "/index.db";
-  if (options_.rebuild_index) CO_RETURN_IF_ERROR(IndexDb::remove(env_, index));
+  Status settled;
+  if (!options_.rebuild_index) settled = co_await settle_log(env_, index);
+  // Not after NO_SPACE: such a disk would not take a new index either.
+  const bool is_in_doubt = !settled && settled.error().code == Code::kInternal;
+  if (is_in_doubt) log_warning(settled.error().message + "; the index is built again from the log");
+  if (options_.rebuild_index || is_in_doubt) CO_RETURN_IF_ERROR(IndexDb::remove(env_, index));
   const Status opened = co_await open_index_and_log();
   if (opened || failure_ || opened.error().code != Code::kCorrupt) co_return opened;
   if (index_ && !opened.error().message.contains(index + ": ")) co_return opened;  // It is the log.
