@@ -147,7 +147,9 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::force(wire::PromoteRequest req
   CO_ASSIGN_OR_RETURN(const std::string name, co_await choose(pair_name));
   const auto [candidate, of, partner, acting] = catalogue_->half(name);
   const bool waits = failover_->damaged_halves().files_awaited(*candidate) > 0;
-  const std::string other = waits || (acting != nullptr && acting != candidate) ? partner->name : "";
+  // Of two that were set back, the one that registers last is still named to act.
+  const bool other_acted = acting != nullptr && acting != candidate && !is_set_back(acting);
+  const std::string other = waits || other_acted ? partner->name : "";
   const bool damaged = failover_->is_damaged(name, candidate->incarnation);
   const ServerId id = candidate->id;
   const bool has_partner = partner != nullptr;
