@@ -41,20 +41,33 @@ TEST(IndexAtStart, OneWhoseLastSyncFailedIsMadeAnew) {
   EXPECT_EQ(ss.get(1), "first");
 }
 
-// As behind a start that ended because it could not sync a folder that was just written to.
-TEST(IndexAtStart, ItsWriteAheadLogIsWrittenAnewBeforeItIsBelieved) {
+// Its last sync failed unheard, and so may one of the start. Returns whether the index was made anew.
+bool start_behind_a_failed_sync(uint64_t failing_sync, Code code) {
   const std::string path = std::string(kIndex) + "-wal";
   sim::SimWorld world(1);
   StoreOnHost ss(world, "ss1");
-  ASSERT_TRUE(ss.open());
+  EXPECT_TRUE(ss.open());
   ss.put(1, "first");
   world.run_for(std::chrono::seconds(2));
   ss.kill();
-  ss.disk().fail_sync(*ss.disk().find(path), ss.disk().sync_mark());
-  const Bytes cached = ss.disk().peek(path).value();
-  ASSERT_FALSE(ss.disk().find(path)->durable.starts_with(cached));
-  ASSERT_TRUE(ss.open());
-  EXPECT_TRUE(ss.disk().find(path)->durable.starts_with(cached));
+  const auto log = ss.disk().find(path);
+  ss.disk().fail_sync(*log, ss.disk().sync_mark());
+  const Bytes cached = log->content;
+  EXPECT_FALSE(log->durable.starts_with(cached));
+  ss.disk().fail_call(sim::DiskCall::kSync, failing_sync, code);
+  if (!ss.open()) return false;
+  const bool is_new = ss.disk().find(path) != log;
+  EXPECT_TRUE(is_new || log->durable.starts_with(cached)) << code_name(code) << " at sync " << failing_sync;
+  EXPECT_EQ(ss.get(1), "first");
+  return is_new;
+}
+
+TEST(IndexAtStart, ItsWriteAheadLogIsBelievedOnlyOnceItIsWrittenAnew) {
+  for (const Code code : {Code::kInternal, Code::kCorrupt}) {
+    int made_anew = 0;
+    for (uint64_t sync = 1; sync <= 10; ++sync) made_anew += start_behind_a_failed_sync(sync, code);
+    EXPECT_EQ(made_anew, 1) << code_name(code);
+  }
 }
 
 Task<void> put_one(StoreOnHost* ss, uint64_t file) { (void)co_await (*ss)->put(ss->change(file), "x"); }

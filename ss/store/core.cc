@@ -76,8 +76,9 @@ Task<Status> StoreCore::open() {
   const std::string index = options_.folder + "/index.db";
   Status settled;
   if (!options_.rebuild_index) settled = co_await settle_log(env_, index);
-  // Not after NO_SPACE: such a disk would not take a new index either.
-  const bool is_in_doubt = !settled && settled.error().code == Code::kInternal;
+  // A full disk would not take a new index either, and a wrong mode is told when the index is opened.
+  const bool is_in_doubt =
+      !settled && (settled.error().code == Code::kInternal || settled.error().code == Code::kCorrupt);
   if (is_in_doubt) log_warning(settled.error().message + "; the index is built again from the log");
   if (options_.rebuild_index || is_in_doubt) CO_RETURN_IF_ERROR(IndexDb::remove(env_, index));
   const Status opened = co_await open_index_and_log();
