@@ -36,6 +36,14 @@ class ReturningHolder : public OnePair, public testing::WithParamInterface<std::
     cluster_.start("ss1_backup", arguments);
     world_.run_for(3s);
   }
+  void come_back_to_a_disk_that_is_full_for(Duration time) {
+    leave_ballast_behind();
+    come_back();
+    SimDisk& disk = world_.host("ss1_backup").disk;
+    disk.leave_free(0);
+    world_.run_for(time);
+    disk.leave_free(100'000'000);
+  }
   // Its look-ups fill caches.
   Catalogue& catalogue() { return const_cast<Catalogue&>(*cluster_.catalogue()); }
   const Server& backup() { return *cluster_.catalogue()->server("ss1_backup"); }
@@ -249,12 +257,7 @@ TEST_P(ReturningHolder, AWriteThatItRefusedEndsOnceThereIsRoom) {
 
 TEST_P(ReturningHolder, ItHoldsAgainSoonAfterItsDiskWasFull) {
   start_two_machines();
-  leave_ballast_behind();
-  come_back();
-  SimDisk& disk = world_.host("ss1_backup").disk;
-  disk.leave_free(0);
-  world_.run_for(1min);
-  disk.leave_free(100'000'000);
+  come_back_to_a_disk_that_is_full_for(1min);
   const Instant began = world_.now();
   EXPECT_EQ(sync_put("/new", "new"), "on ss1_backup");
   EXPECT_LT(world_.now() - began, 5s);
@@ -264,12 +267,7 @@ TEST_P(ReturningHolder, ItHoldsAgainSoonAfterItsDiskWasFull) {
 // A batch that goes at a limited rate ends long after its first refusal.
 TEST_P(ReturningHolder, ItHoldsAgainIfItHasRoomBeforeASlowCopyEndsAsRefused) {
   start_two_machines();
-  leave_ballast_behind();
-  come_back();
-  SimDisk& disk = world_.host("ss1_backup").disk;
-  disk.leave_free(0);
-  world_.run_for(55s);
-  disk.leave_free(100'000'000);
+  come_back_to_a_disk_that_is_full_for(55s);
   const auto has_refused = [&] {
     return std::ranges::count(cluster_.events(), "refused", &wire::Event::kind) > 0;
   };

@@ -243,7 +243,7 @@ Status LogWriter::has_space(uint64_t bytes) {
 
 uint64_t LogWriter::zeros_behind(Lsn base) {
   const Lsn end = end_of(writing_), limit{number(base) + options_.segment_size};
-  // What encode() only copies can be written once more without them. What was written ahead would only be synced once more.
+  // What encode() only copies can be written once more without them. Not what was written ahead: that would repeat its failed sync.
   const bool small = size_of(writing_) <= std::min(options_.prepared_bytes / 4, options_.write_ahead_min - 1) &&
                      std::ranges::none_of(writing_, [](const Pending& record) { return record.body.size() > kCopyMax; });
   if (!small || written_ > 0 || !ahead_.empty() || end <= prepared_ || end >= limit || unprepared_ == base) return 0;
