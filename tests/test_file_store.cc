@@ -1,5 +1,6 @@
 // The storage server's engine on the simulated disk: files, versions, uploads,
 // restarts, retries, damage and full disks. Replication is in test_store_replica.cc.
+#include "common/env/aside.h"
 #include "tests/store_fixture.h"
 
 namespace understudy {
@@ -486,6 +487,23 @@ TEST_F(FileStoreTest, AFailedSyncAcknowledgesNothingAndIsTold) {
   EXPECT_NE(story, "");
   EXPECT_EQ(ss_.get(1), "before");
   EXPECT_EQ(ss_.put(2, "no"), "UNAVAILABLE");
+}
+
+Task<Result<VersionInfo>> stage_and_append(StoreOnHost* ss, Bytes first, ChunkRefs rest) {
+  CO_ASSIGN_OR_RETURN(const ChunkRefInfo staged, co_await (*ss)->stage(FileId{1}, std::move(first)));
+  rest.insert(rest.begin(), staged);
+  co_return co_await (*ss)->commit(ss->change(1), std::move(rest), /*append=*/true);
+}
+
+TEST_F(FileStoreTest, ACommitNoticesAChunkThatIsRefusedWhileTheOthersAreChecked) {
+  ASSERT_EQ(ss_.put(1, ""), "3.1");
+  const ChunkRefInfo small = ss_.await(ss_->stage(FileId{1}, "z")).value();
+  world_.run_for(10ms);
+  ss_.disk().set_latency({}, {}, {});
+  ss_.disk().fail_call(sim::DiskCall::kWrite, 1, Code::kNoSpace);
+  const auto done = ss_.await(stage_and_append(&ss_, some_bytes(1, 100'000), ChunkRefs(16 * kChunksInTurn, small)));
+  EXPECT_EQ(StoreOnHost::told(done), "NO_SPACE");
+  EXPECT_EQ(ss_.get(1), "");
 }
 
 TEST_F(FileStoreTest, AnnouncesWhatItMade) {

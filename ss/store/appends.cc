@@ -171,6 +171,7 @@ Lsn StoreCore::append_chunk(FileId file, HashedChunk chunk, LogWriter::Done done
         } else {
           // The place holds something else soon.
           pins_.drop(row->file, row->hash, row->lsn);
+          ++refusals_;
           room_.note_refused_chunk(status.error());
         }
         if (done) done(status);

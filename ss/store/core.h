@@ -142,7 +142,7 @@ class StoreCore {
   StoredVersionRef in_flight(FileId file, RequestId request) const;
   // A small chunk that is not durable yet: the next append to its file builds on it. Null: no such one.
   const Bytes* chunk_in_flight(Lsn lsn) const;
-  // Goes up when the disk refuses a version. Its number and its position are then given out again.
+  // Goes up when the disk refuses a version or a chunk. Its position and number are given out again.
   uint64_t refusals() const { return refusals_; }
 
   // ---- Appending. What is fed to the index is fed when it is durable.
