@@ -87,6 +87,25 @@ TEST_F(StoreSpaceTest, AFileOverwrittenManyTimesStaysSmall) {
   EXPECT_EQ(ss_.tags(1), "mark 3.300");
 }
 
+TEST_F(StoreSpaceTest, ContentThatLooksLikeAListOfChunksHidesNone) {
+  open({.versions = 1});
+  ChunkRefs chunks;
+  Bytes content;
+  for (uint64_t n = 0; n < 2 * kTopListMax; ++n) {
+    content += some_bytes(n, 100);
+    chunks.push_back(ss_.await(ss_->stage(FileId{1}, some_bytes(n, 100))).value());
+  }
+  ASSERT_TRUE(ss_.await(ss_->commit(ss_.change(1), chunks, /*append=*/false)));
+  ss_->unpin(FileId{1}, chunks);
+  ASSERT_EQ(ss_.checkpoint(1, "kept"), "3.1");
+  ASSERT_EQ(ss_.upload(1, "a chunk to be freed"), "3.3");
+  ASSERT_EQ(ss_.put(1, "between"), "3.4");
+  ASSERT_EQ(ss_.upload(1, build_list({{}}, chunks).lists[0].bytes), "3.5");
+  world_.run_for(10s);
+  ASSERT_EQ(ss_.get(1, {Epoch{3}, 3}), "NOT_FOUND");
+  EXPECT_TRUE(ss_.get(1, {Epoch{3}, 1}) == content);
+}
+
 // That a version's content was taken makes the record of an empty one longer.
 TEST_F(StoreSpaceTest, SmallVersionsThatAreTrimmedHideNobody) {
   ss_.options.segment_size = 16 << 10;

@@ -240,7 +240,8 @@ Task<Status> ChunkFreer::note_named(FileId file, ChunkRefs entries, uint32_t lev
     Turns turns(env_, kChunksInTurn);
     for (const auto& ref : entries) {
       if (turns.is_over(level == 0 ? 1 : kListSizeMin)) co_await turns.others();
-      if (!walk_.named.insert(ref.hash).second || level == 0) continue;
+      walk_.named.insert(ref.hash);
+      if (level == 0 || !walk_.lists_read.insert(ref.hash).second) continue;
       CO_ASSIGN_OR_RETURN(ChunkRefs more, co_await contents_.read_list(file, ref, level - 1));
       below.insert(below.end(), more.begin(), more.end());
     }

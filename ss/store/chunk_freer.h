@@ -60,6 +60,8 @@ class ChunkFreer {
   struct Walk {
     FileId file = kNoFile;
     std::set<ChunkHash> named;
+    // Apart from those: a file's own bytes may look like a list.
+    std::set<ChunkHash> lists_read;
     size_t versions = 0;  // That were read,
     ChunkRefs last_top;   // and the list of the last one.
     std::deque<Lsn> fresh;
