@@ -250,6 +250,25 @@ TEST_F(StoreReplicaTest, ACheckpointFillsTheEmptyHeadThatItNames) {
   for (const uint64_t file : {1, 2}) EXPECT_TRUE(two_.get(file) == contents[file - 1]) << file;
 }
 
+TEST_F(StoreReplicaTest, RetentionKeepsWhatACheckpointNamesThatMayYetCome) {
+  const Version named{Epoch{3}, 1};
+  one_.put(1, "named");
+  replicate(one_, two_, 1);
+  one_.checkpoint(1, "kept");
+  wire::VersionRecord empty = fetch(one_, 1, named).versions(0);
+  empty.clear_inline_content();
+  empty.set_trimmed(true);
+  empty.set_given_up(true);
+  ASSERT_EQ(apply(two_, empty), "APPLIED");
+  for (const char* content : {"a", "b", "c"}) one_.put(1, content);
+  replicate(one_, two_, 1, from_wire(empty.version()));
+  two_->set_retention({.versions = 1});
+  two_->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
+  world_.run_for(std::chrono::seconds(10));
+  ASSERT_EQ(two_.get(1, {Epoch{3}, 3}), "NOT_FOUND");
+  EXPECT_EQ(two_.get(1, named), "named");
+}
+
 TEST_F(StoreReplicaTest, OutOfOrderIsRefused) {
   one_.put(1, "a");
   one_.put(1, "b");

@@ -332,7 +332,8 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
   const int64_t youngest_us = start_us();
   for (const auto& row : rows) {
     const bool may_be_read = pins_unknown && row.end <= end_at_start_ && row.size_bytes > kChunkSizeMax;
-    if (row.checkpoint() && !row.trimmed) {
+    const bool owed = row.trimmed && core_.may_be_owed(row);
+    if (row.checkpoint() && (!row.trimmed || owed)) {
       named->insert(row.version);
       named->insert(row.parent);
     }
@@ -345,7 +346,7 @@ Result<std::vector<PastVersion>> Trimmer::past_of(const std::vector<VersionRow>&
                     .checkpoint = row.checkpoint(),
                     .named = named->contains(row.version),
                     .trimmed = row.trimmed,
-                    .owed = row.trimmed && core_.may_be_owed(row),
+                    .owed = owed,
                     .being_read = may_be_read || read_pins_.is_read(file, row.version),
                     .carries_name = object && object->name_lsn == row.lsn});
   }
