@@ -66,6 +66,26 @@ class PatchedFiles : public SlowLines, public testing::WithParamInterface<std::s
   }
 };
 
+// The list of the first one's hint leaves out what its version before has.
+TEST_P(PatchedFiles, HintsOfTwoFilesShareNoListOfChunks) {
+  for (const char* name : {"/f", "/g"}) write(name, some_bytes(2, 48 * kMiB));
+  sent();
+  overwrite(0);
+  sent();
+  world_.kill(*world_.find_process("ss1_backup"));
+  // In a short chunk, so that both go in one batch.
+  BytesView rest = BytesView(tree_["/f"]).substr(cut_chunk(tree_["/f"]));
+  while (cut_chunk(rest) > 300'000) rest.remove_prefix(cut_chunk(rest));
+  overwrite(48 * kMiB - rest.size() + 100);
+  write("/g", tree_["/f"]);
+  for (const char* line : {"PUT /tree/f /t/f", "PUT /tree/g /t/g"}) end(begin(line));
+  world_.run_for(2min);
+  world_.kill(*world_.find_process("ss1"));
+  cluster_.start("ss1_backup");
+  world_.run_for(30s);
+  fetched();
+}
+
 TEST_P(PatchedFiles, OneChangeCostsFarLessThanAChunk) {
   fetched();
   const std::function<void(Bytes&)> changes[] = {

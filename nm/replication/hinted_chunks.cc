@@ -142,7 +142,9 @@ Task<Result<wire::VersionRecord>> HintWriter::parent_of(wire::VersionRecord vers
 }
 
 Task<Result<std::vector<Lsn>>> HintWriter::keep(wire::VersionRecord version) {
-  file_id_ = version.file_id();
+  if (std::exchange(file_id_, version.file_id()) != version.file_id()) {
+    for (const ChunkHash& list : std::exchange(lists_of_file_, {})) stored_.erase(list);
+  }
   before_ = {};
   over_budget_ = false;
   last_lists_ = std::exchange(lists_, {});
@@ -262,6 +264,7 @@ Task<Status> HintWriter::store(ChunkRefInfo ref, uint32_t level, Bytes bytes) {
   const SemaphoreTurn turn(&storing_);
   if (wanted_ && !wanted_()) co_return fail(Code::kUnavailable, "they are not needed any more");
   CO_RETURN_IF_ERROR(count(ref, bytes.size()));
+  if (level > 0) lists_of_file_.push_back(ref.hash);
   if (weighing_) co_return Status{};
   wire::HintChunk head;
   head.set_file_id(file_id_);
