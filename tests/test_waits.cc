@@ -98,6 +98,38 @@ TEST_P(Waits, WhatIsMovedMeanwhileIsStillWaitedFor) {
   EXPECT_GT(end(wait), 15s);
 }
 
+TEST_P(Waits, WhatIsMovedOutIsWaitedForWhenItsFolderIsMadeAnew) {
+  end(begin("CREATEFOLDER /t"));
+  for (const char* line : {"MOVE /big /t/a", "MOVE /big /t/b"}) {
+    put_big(20s);
+    end(begin(line));
+  }
+  const CommandRun& wait = cluster_.client("admin").begin("WAIT /t");
+  world_.run_for(2300ms);
+  for (const char* line : {"MOVE /t/a /done", "DELETEFOLDER -r /t", "CREATEFOLDER /t"}) end(begin(line));
+  EXPECT_GT(end(wait), 10s);
+}
+
+TEST_P(Waits, WhatIsMovedOutAndBackIsStillWaitedFor) {
+  for (const char* name : {"ss2", "ss2_backup"}) cluster_.start(name);
+  world_.run_for(3s);
+  end(begin("CREATEFOLDER /t"));
+  SimClient& admin = cluster_.client("admin");
+  for (const char* line : {"SETPLACE / ss1", "SETPLACE /t ss2"}) end(admin.begin(line));
+  put_big(20s);
+  end(begin("MOVE /big /t/big"));
+  for (const char* from : {"nm", "ss2"})
+    world_.net().set_link(from, "ss2_backup", {.bytes_per_second = 500'000});
+  world_.host("alice").disk.put("/small", some_bytes(2, 350'000));
+  end(begin("PUT /small /t/small"));
+  const CommandRun& wait = admin.begin("WAIT /t");
+  for (const char* line : {"MOVE /t/big /out", "MOVE /out /t/big"}) {
+    world_.run_for(200ms);
+    end(begin(line));
+  }
+  EXPECT_GT(end(wait), 10s);
+}
+
 TEST_P(Waits, OneFileMayTakeLongerThanTheTimeout) {
   put_big(45s);
   EXPECT_GT(end(begin("WAIT")), 40s);

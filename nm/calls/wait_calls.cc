@@ -131,7 +131,9 @@ void ClusterCalls::follow_moves(Goals* goals) {
     const auto is_scope = [goals](FileId id) { return id == goals->scope || goals->then.contains(id); };
     const bool was_inside = std::ranges::any_of(move.from, is_scope);
     const auto moved = was_inside ? catalogue_->node(move.node) : std::nullopt;
-    if (!moved || moved->kind == NodeKind::kLink || is_inside(moved->id)) continue;
+    if (!moved || moved->kind == NodeKind::kLink) continue;
+    // One that has been outside may have been passed over, although it is back.
+    if (is_inside(moved->id) && is_inside(move.to)) continue;
     goals->then.insert(goals->then.size() < kMovedOneByOne ? moved->id : moved->parent);
     if (goals->then.size() > 2 * kMovedOneByOne) goals->then = {kRootFolder};
   }
@@ -142,7 +144,10 @@ Task<Result<wire::WaitReply>> ClusterCalls::wait(wire::WaitRequest request) {
   // It stays with what had the path when it began.
   Goals goals = take_goals(request.token());
   if (goals.scope == kNoFile || (!goals.is_further && !catalogue_->path_of(goals.scope))) {
+    if (goals.scope != kNoFile) follow_moves(&goals);
+    auto moved_out = std::move(goals.then);
     CO_ASSIGN_OR_RETURN(goals, goals_for(request.path()));
+    goals.then.merge(moved_out);
   }
   goals.only_for_whole_pairs = request.only_for_whole_pairs();
   while (true) {
