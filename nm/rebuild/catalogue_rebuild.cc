@@ -113,6 +113,13 @@ Status CatalogueRebuild::add_server(const wire::RegisterRequest& request, Bytes 
   return {};
 }
 
+Result<bool> CatalogueRebuild::forget_if_changed(const wire::RegisterRequest& request) {
+  const wire::RegisterRequest& before = members_.at(request.server()).request;
+  if (before.store_id() == request.store_id() && before.log_end_lsn() == request.log_end_lsn()) return false;
+  RETURN_IF_ERROR(scratch_->statement("DELETE FROM seen WHERE server = ?1").bind_text(request.server()).run());
+  return true;
+}
+
 Status CatalogueRebuild::add_absent(const std::string& name) {
   RETURN_IF_ERROR(check_name(name));
   Member& member = members_[name];
@@ -154,6 +161,7 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   take_people();
   cluster.time_us = std::max(cluster.time_us, now_us);
   CO_RETURN_IF_ERROR(summary_.onto ? merge_objects() : for_each_object(true, [this](const auto& all) { insert_object(all); }));
+  retell_names();
   keep_arrivals();
   settle_folders();
   CO_RETURN_IF_ERROR(keep_unseen_from_trash());
@@ -397,13 +405,15 @@ void CatalogueRebuild::insert_object(const std::vector<Seen>& all) {
     ++summary_.deleted;
     return tell_absent_of_deletion(*choice.newest);
   }
-  const auto& name = choice.named->object.name();
+  const wire::NameRecord name = without_removed_users(*choice.named);
   const FileId id{name.object_id()};
   if (id == kTrashFolder) return;
+  retell_if_changed(*choice.named, name);
   if (id == kRootFolder) return take_root(name);
   if (name.kind() == wire::KIND_FOLDER) store_->set_durability(id, static_cast<uint8_t>(name.durability()));
   auto node = chosen_node(choice);
   if (!node) return;
+  node->owner = name.owner();
   put_access_list(id, name);
   note_users(name);
   note_removed(*node, name);

@@ -63,6 +63,8 @@ class CatalogueRebuild {
 
   // INVALID, CONFLICT: it cannot be of this cluster. Again: the later one counts. `key`: of its certificate; none without TLS.
   Status add_server(const wire::RegisterRequest& request, Bytes key);
+  // Before that: what a server has listed is forgotten, and true, if it comes again with another log.
+  Result<bool> forget_if_changed(const wire::RegisterRequest& request);
   // One that may come later, with what it has.
   Status add_absent(const std::string& name);
   // What a server remembers of the name node, after add_server().
@@ -139,8 +141,10 @@ class CatalogueRebuild {
   void take_people();
   void take_user(const wire::UserMark& mark, const std::optional<UserRow>& user);
   void take_groups(const wire::UserMark& mark);
+  void take_names_from_removed();
   void take_deleted_from_removed();
   wire::NameRecord without_removed_users(const Seen& named);
+  void retell_if_changed(const Seen& named, const wire::NameRecord& name);
   void retell_names();
 
   // merge_copy.cc
@@ -193,6 +197,8 @@ class CatalogueRebuild {
   void queue_missed_changes();
 
   // merge_trash.cc
+  void note_unseen(const Node& node);  // In its folder.
+  std::optional<Node> removed_above(FileId folder);  // Or that itself.
   Status keep_unseen_from_trash();
   Status keep_what_came(uint64_t since);
   Status keep_what_was_written(uint64_t since);
@@ -213,6 +219,7 @@ class CatalogueRebuild {
   const Member* witness_ = nullptr;               // Who heard of them last, if that is news.
   std::optional<int64_t> restored_us_;            // If the witness comes late: when the others came.
   std::set<std::string> removed_since_;           // Names that may have been another user's.
+  std::set<std::string, std::less<>> outlived_;   // Users whom the catalogue had, and who are known to be removed.
   uint64_t greatest_ = 0;  // Epoch, version or meta_version.
   uint64_t greatest_object_ = 16;
   int64_t now_us_ = 0;
@@ -222,7 +229,7 @@ class CatalogueRebuild {
   std::set<uint64_t> unswitched_;    // Moves whose copies are passed over.
   const Server* unheard_ = nullptr;  // Of a pair that is away, and may have got files.
   std::set<FileId> changed_here_;  // Names that the servers are to be told of anew.
-  std::vector<FileId> retold_;       // Names that had a user who is gone.
+  std::set<FileId> retold_;        // Names that had a user who is gone.
   std::set<std::string> whole_;  // Servers that have, or had, all that the copy says that they have.
   std::set<ServerId> uncompared_;  // By the copy, their other halves may lack what they have, without a job for it.
   std::map<FileId, std::map<ServerId, Version>> unequal_tombstones_;

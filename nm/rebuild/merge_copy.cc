@@ -82,6 +82,7 @@ Result<std::unique_ptr<CatalogueRebuild>> CatalogueRebuild::begin_onto(Env& env,
 
 Status CatalogueRebuild::merge_objects() {
   unheard_ = unheard_half();
+  take_names_from_removed();
   RETURN_IF_ERROR(find_unswitched_moves());
   // Deletions first: the paths of what can be undeleted are those of the copy.
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { take_deletion(all); }));
@@ -99,7 +100,6 @@ Status CatalogueRebuild::merge_objects() {
     else
       bury(*waiting, {});
   }
-  retell_names();
   return {};
 }
 
@@ -181,8 +181,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       old->state = NodeState::kUndeleting;  // Its end takes the deletion's row with it.
     }
     ++summary_.came;
-    auto came = scratch_->statement("INSERT OR REPLACE INTO came VALUES(?1, ?2)");
-    (void)came.bind(number(id)).bind(number(node->parent)).run();  // Damage shows when they are read.
+    note_unseen(*node);
   }
   // The row of a deleted file has no name.
   const bool newer_name = !old || buried || rival != nullptr || name.meta_version() > old->meta_version;
@@ -195,10 +194,8 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     node->meta_version = old->meta_version;
     node->placed_us = old->placed_us;
   } else {
-    const wire::NameRecord& told = choice.named->object.name();
-    if (name.owner() != told.owner() ||
-        name.readers_size() + name.writers_size() != told.readers_size() + told.writers_size())
-      retold_.push_back(id);
+    retell_if_changed(*choice.named, name);
+    if (old && old->parent != node->parent && !removed_above(old->parent)) note_unseen(*node);
     if (rival != nullptr) note_own_change(*node);
     node->owner = name.owner();
     if (old) store_->people().give_requests(id, old->owner, node->owner);

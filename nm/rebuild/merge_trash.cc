@@ -12,6 +12,17 @@ constexpr uint32_t kChildrenAtOnce = 1000;
 
 }  // namespace
 
+void CatalogueRebuild::note_unseen(const Node& node) {
+  auto came = scratch_->statement("INSERT OR REPLACE INTO came VALUES(?1, ?2)");
+  (void)came.bind(number(node.id)).bind(number(node.parent)).run();  // Damage shows when they are read.
+}
+
+std::optional<Node> CatalogueRebuild::removed_above(FileId folder) {
+  auto top = store_->node(folder);
+  while (top && top->parent != kTrashFolder && top->parent != kNoFile) top = store_->node(top->parent);
+  return top && top->parent == kTrashFolder ? top : std::nullopt;
+}
+
 // No folders may be in a circle any more.
 Status CatalogueRebuild::keep_unseen_from_trash() {
   uint64_t known_there = 0;
@@ -33,9 +44,8 @@ Status CatalogueRebuild::keep_unseen_from_trash() {
 // For folders that were removed here, from that index on.
 Status CatalogueRebuild::keep_what_came(uint64_t since) {
   const auto was_removed_since = [&](FileId folder) {
-    auto top = store_->node(folder);
-    while (top && top->parent != kTrashFolder && top->parent != kNoFile) top = store_->node(top->parent);
-    return top && top->parent == kTrashFolder && top->meta_version >= since;
+    const auto top = removed_above(folder);
+    return top && top->meta_version >= since;
   };
   // What is in a folder that came goes with that.
   auto rows = scratch_->statement(

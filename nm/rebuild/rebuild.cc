@@ -255,6 +255,10 @@ Result<Reply> Rebuild::register_server(Session* session, const wire::RegisterReq
     return fail(Code::kUnavailable, "the catalogue is being rebuilt, and " + printable(name) +
                                         " is not named in --rebuild-from-servers: name it there, or wait");
   }
+  if (listed_.contains(name)) {
+    ASSIGN_OR_RETURN(const bool changed, catalogue_->forget_if_changed(request));
+    if (changed) listed_.erase(name);
+  }
   RETURN_IF_ERROR(catalogue_->add_server(request, session->peer->identity().key));
   progress_at_ = env_.clock.now();
   wire::RegisterReply reply;

@@ -8,6 +8,15 @@
 #include "nm/rebuild/seen_object.h"
 
 namespace understudy {
+namespace {
+
+// The mark is of that user's removal, or of a later user of the name.
+bool tells_of_removal(const wire::UserMark& mark, const UserRow& user) {
+  if (mark.created_us() == 0 || user.removed || user.name == kFirstUser) return false;
+  return mark.removed() ? mark.created_us() >= user.created_us : mark.created_us() > user.created_us;
+}
+
+}  // namespace
 
 void CatalogueRebuild::add_mark(const std::string& server, const wire::KeepMarkReply& kept) {
   Member& member = members_[server];
@@ -90,9 +99,9 @@ void CatalogueRebuild::take_people() {
   for (const wire::UserMark& mark : witness_->people.users()) {
     // What the others had told was raised by one, so this one's next generation bears the same number.
     const auto user = store_->people().user(mark.name());
-    if (user && user->generation == mark.generation() && !user->password.empty() &&
-        checksum(user->password) != mark.password())
-      take_user(mark, user);
+    const bool other_password = user && user->generation == mark.generation() && !user->password.empty() &&
+                                checksum(user->password) != mark.password();
+    if (other_password || (user && tells_of_removal(mark, *user))) take_user(mark, user);
     take_groups(mark);
   }
 }
@@ -104,11 +113,12 @@ void CatalogueRebuild::take_user(const wire::UserMark& mark, const std::optional
   const bool another =
       user ? mark.created_us() != 0 && mark.created_us() != user->created_us : mark.generation() > 1;
   if (another && name != kFirstUser) removed_since_.insert(name);
+  if (user && tells_of_removal(mark, *user)) outlived_.insert(name);
   if (mark.removed() || removed_since_.contains(name)) store_->people().forget_requests_of(name);
   UserRow row = user.value_or(
       UserRow{.name = name, .administrator = false, .generation = 0, .created_us = now_us_, .password = {}});
   if (mark.created_us() != 0) row.created_us = mark.created_us();
-  row.generation = mark.generation() + 1;
+  row.generation = std::max(row.generation, mark.generation()) + 1;
   row.removed = mark.removed();
   row.administrator = mark.administrator();
   if (mark.leaving()) {
@@ -142,7 +152,7 @@ void CatalogueRebuild::take_groups(const wire::UserMark& mark) {
 wire::NameRecord CatalogueRebuild::without_removed_users(const Seen& named) {
   wire::NameRecord name = named.object.name();
   const Member& member = members_[named.server];
-  if (!member.late) return name;
+  if (summary_.onto && !member.late) return name;
   auto is_gone = [&](const std::string& who) {
     const auto user = who == kFirstUser ? std::nullopt : store_->people().user_ever(who);
     if (!user || user->removed) return user.has_value();
@@ -162,16 +172,50 @@ wire::NameRecord CatalogueRebuild::without_removed_users(const Seen& named) {
   return name;
 }
 
+// `name` takes the place of what the catalogue had.
+void CatalogueRebuild::retell_if_changed(const Seen& named, const wire::NameRecord& name) {
+  const wire::NameRecord& told = named.object.name();
+  if (name.owner() != told.owner() ||
+      name.readers_size() + name.writers_size() != told.readers_size() + told.writers_size())
+    retold_.insert(FileId{name.object_id()});
+  else
+    retold_.erase(FileId{name.object_id()});
+}
+
 // When all have their places: the new number is not to decide between two of one name. Nor is it to stand
 // above what a server knows that is yet to come.
 void CatalogueRebuild::retell_names() {
-  if (!summary_.absent.empty()) return;
+  const auto is_absent = [](const auto& member) { return member.second.absent; };
+  if (!summary_.absent.empty() || std::ranges::any_of(members_, is_absent)) return;
   for (const FileId id : retold_) {
     const auto old = store_->node(id);
     if (!old) continue;
     Node node = *old;
     node.meta_version = summary_.index;
     store_->update_node(*old, node);
+  }
+}
+
+// The same for the names of the copy, before the servers' newer ones take their places.
+void CatalogueRebuild::take_names_from_removed() {
+  if (outlived_.empty()) return;
+  std::vector<std::pair<FileId, std::string>> theirs;
+  for (const char* sql :
+       {"SELECT id, owner FROM nodes WHERE state != 3", "SELECT object, user FROM access"}) {
+    auto rows = store_->db().statement(sql);
+    while (rows.step().value_or(false)) {  // Damage shows at the next statement.
+      if (outlived_.contains(rows.column_bytes(1)))
+        theirs.emplace_back(FileId{rows.column_uint64(0)}, rows.column_bytes(1));
+    }
+  }
+  for (const auto& [id, user] : theirs) {
+    store_->people().give(id, user, kFirstUser);
+    store_->people().erase_access(id, user);
+    if (auto removed = store_->removed_folder(id); removed && removed->owner == user) {
+      removed->owner = kFirstUser;
+      store_->put_removed(*removed);
+    }
+    retold_.insert(id);
   }
 }
 
