@@ -126,6 +126,13 @@ TEST_F(BusyLines, OnTheNarrowestLineAWaitHasNothingSentTwice) {
   EXPECT_LT(end(begin("WAIT /t")), 265s) << "with a WAIT for everything it takes 252 s";
 }
 
+TEST_F(BusyLines, AWaitOutlastsABatchThatTakesLongerThanItsTimeout) {
+  make_tree(8, 60'000);
+  world_.net().set_link("nm", "ss1_backup", {.bytes_per_second = 40'000});
+  end(begin("PUT -r /tree /t"));
+  EXPECT_GT(end(begin_as("hasty-bob", "WAIT")), 10s);
+}
+
 class BusyQueue : public BusyLines, public testing::WithParamInterface<const char*> {
  protected:
   BusyQueue() : BusyLines(GetParam()) { narrow("ss1_backup"); }

@@ -35,7 +35,10 @@ bool is_full(const ServerLink* link) {
 
 uint64_t ClusterCalls::progress_of(const std::string& half) {
   const bool stuck = is_full(links_->find(half)) || failover_->worker(half)->refused().size() > 0;
-  return stuck ? 0 : links_->taken_lsn(half);
+  if (stuck) return 0;
+  // On a very narrow line a single call outlasts a client's timeout.
+  const bool is_coming = links_->line_is_full(half, env_.clock.now());
+  return links_->taken_lsn(half) + (is_coming ? links_->find(half)->carried_bytes : 0);
 }
 
 ClusterCalls::Goals ClusterCalls::take_goals(uint64_t token) {
