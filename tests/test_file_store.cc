@@ -489,6 +489,15 @@ TEST_F(FileStoreTest, AFailedSyncAcknowledgesNothingAndIsTold) {
   EXPECT_EQ(ss_.put(2, "no"), "UNAVAILABLE");
 }
 
+// The name node tries again when a heartbeat tells of room, and rests long if that is refused too.
+TEST_F(FileStoreTest, RoomThatHasComeCountsAtOnce) {
+  ss_.disk().leave_free(10 << 20);
+  world_.run_for(1s);
+  EXPECT_EQ(ss_.put(1, "one"), "NO_SPACE");
+  ss_.disk().set_quota(std::nullopt);
+  EXPECT_EQ(ss_.put(1, "one"), "3.1");
+}
+
 Task<Result<VersionInfo>> stage_and_append(StoreOnHost* ss, Bytes first, ChunkRefs rest) {
   CO_ASSIGN_OR_RETURN(const ChunkRefInfo staged, co_await (*ss)->stage(FileId{1}, std::move(first)));
   rest.insert(rest.begin(), staged);

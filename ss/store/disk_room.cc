@@ -27,6 +27,8 @@ void DiskRoom::look() {
   known_until_ = now + kSpaceKnownFor;
   if (log_ != nullptr) counted_ = log_->durable_end();
   if (auto space = env_.disk.space(folder_)) space_ = *space;
+  // Nothing is to be refused once a heartbeat has told of room.
+  if (space_ && space_->free_bytes < kContentLeavesFree) known_until_ = {};
 }
 
 bool DiskRoom::is_in_doubt() {
