@@ -144,6 +144,8 @@ Status ClientCalls::find_in_folder(Request* request, const NamedPlace& place, co
       !fence.check_capability(file, asker.map_version)) {
     return fail(Code::kNotFound, "that file may be elsewhere");
   }
+  // It may have moved, and its own list was all that let the asker in there. No folder's capability tells of that.
+  RETURN_IF_ERROR(state_->guard.still_counts(file, 0));
   request->set_file_id(number(file));
   return {};
 }
