@@ -515,6 +515,25 @@ TEST_F(FileStoreTest, ACommitNoticesAChunkThatIsRefusedWhileTheOthersAreChecked)
   EXPECT_EQ(ss_.get(1), "");
 }
 
+TEST_F(FileStoreTest, ARefusedChunkCostsOnlyTheUploadThatHadIt) {
+  ss_->set_retention({.versions = 1});
+  ss_->set_trim_limits({.all = Lsn{UINT64_MAX}}, Lsn{UINT64_MAX});
+  ss_.disk().fail_call(sim::DiskCall::kWrite, 1, Code::kNoSpace);
+  const ChunkRefs chunks = {ss_.await(ss_->stage(FileId{1}, some_bytes(1, 100'000))).value()};
+  world_.run_for(1s);
+  const auto commit = [&](uint64_t file) {
+    return StoreOnHost::told(ss_.await(ss_->commit(ss_.change(file), chunks, /*append=*/false)));
+  };
+  EXPECT_EQ(commit(2), "NOT_FOUND");
+  EXPECT_EQ(commit(1), "NO_SPACE");
+  ASSERT_TRUE(ss_.await(ss_->stage(FileId{1}, some_bytes(1, 100'000))));
+  ss_->unpin(FileId{1}, chunks);  // The first upload ends.
+  world_.run_for(5s);
+  EXPECT_EQ(commit(1), "3.1");
+  ss_->unpin(FileId{1}, chunks);
+  EXPECT_EQ(ss_.engine().core().pins().size(), 0u);
+}
+
 TEST_F(FileStoreTest, AnnouncesWhatItMade) {
   ss_.put(1, "one");
   auto first = ss_->announceable(kNoLsn, 10);

@@ -150,7 +150,7 @@ Future<Status> StoreCore::append_aside(FileId file, StoredVersionRef keep, std::
                        {{}, AsideRow{file, kept, std::move(versions), rescued}});
 }
 
-Lsn StoreCore::append_chunk(FileId file, HashedChunk chunk, LogWriter::Done done) {
+Lsn StoreCore::append_chunk(FileId file, HashedChunk chunk) {
   wire::ChunkRecord record;
   record.set_file_id(number(file));
   record.set_hash(chunk.hash.bytes.data(), chunk.hash.bytes.size());
@@ -162,20 +162,17 @@ Lsn StoreCore::append_chunk(FileId file, HashedChunk chunk, LogWriter::Done done
   if (entry.body.size() < kChunkSizeMin)
     entry.shared_body = std::make_shared<Bytes>(std::exchange(entry.body, {}));
   auto small = entry.shared_body;
-  row->lsn =
-      log_->append(std::move(entry), [this, row, size, done = std::move(done)](const Status& status) mutable {
-        chunks_in_flight_.erase(row->lsn);
-        if (status) {
-          feed_index({Lsn{number(row->lsn) + size}, *row});
-          pins_.unpin(row->file, row->hash);
-        } else {
-          // The place holds something else soon.
-          pins_.drop(row->file, row->hash, row->lsn);
-          ++refusals_;
-          room_.note_refused_chunk(status.error());
-        }
-        if (done) done(status);
-      });
+  row->lsn = log_->append(std::move(entry), [this, row, size](const Status& status) {
+    chunks_in_flight_.erase(row->lsn);
+    if (status) {
+      feed_index({Lsn{number(row->lsn) + size}, *row});
+      pins_.unpin(row->file, row->hash);
+    } else {
+      // The place holds something else soon.
+      if (pins_.drop(row->file, row->hash, row->lsn, status.error())) ++refusals_;
+      room_.note_refused_chunk(status.error());
+    }
+  });
   pins_.pin(file, row->hash, {row->lsn, row->size});
   if (small) chunks_in_flight_[row->lsn] = std::move(small);
   return row->lsn;

@@ -118,7 +118,6 @@ class Changes {
   TypedText typed_text_;
   // Held from an append's look at the head until its version is appended, and not while that becomes durable.
   FileGates appending_;
-  std::optional<Error> chunk_refused_;  // Of a staged chunk, for the commit that misses it.
 };
 
 }  // namespace understudy

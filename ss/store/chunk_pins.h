@@ -14,6 +14,7 @@
 
 #include "common/base/chunk_hash.h"
 #include "common/base/chunk_list.h"
+#include "common/base/result.h"
 #include "common/base/types.h"
 
 namespace understudy {
@@ -43,6 +44,10 @@ class ChunkPins {
     ++placed(file, hash, place).holders;
   }
   void unpin(FileId file, const ChunkHash& hash) {
+    if (auto refused = refused_.find({file, hash}); refused != refused_.end()) {
+      if (--refused->second.holders == 0) refused_.erase(refused);
+      return;
+    }
     auto found = pins_.find({file, hash});
     if (found == pins_.end()) return;
     if (found->second.holders > 0) --found->second.holders;
@@ -54,10 +59,22 @@ class ChunkPins {
     set_until(file, placed(file, hash, place), until);
     kept_.emplace_back(until, Key{file, hash});
   }
-  // The append was refused: the place holds something else soon.
-  void drop(FileId file, const ChunkHash& hash, Lsn lsn) {
+  // The append, which is one of its holders, was refused: the place holds something else soon. True: it had others.
+  bool drop(FileId file, const ChunkHash& hash, Lsn lsn, Error why) {
     auto found = pins_.find({file, hash});
-    if (found != pins_.end() && found->second.place.lsn == lsn) erase(found);
+    if (found == pins_.end() || found->second.place.lsn != lsn) return false;
+    const bool had_others = found->second.holders > 1;
+    if (had_others) {
+      Refused& refused = refused_[found->first];
+      refused = {refused.holders + found->second.holders - 1, std::move(why)};
+    }
+    erase(found);
+    return had_others;
+  }
+  // The disk's error, until those who held the chunk then have let go.
+  Status check_not_refused(FileId file, const ChunkHash& hash) const {
+    auto refused = refused_.find({file, hash});
+    return refused == refused_.end() ? Status() : std::unexpected(refused->second.why);
   }
   // Tells of which files.
   std::set<FileId> forget_idle(Instant now) {
@@ -158,6 +175,12 @@ class ChunkPins {
     if (outlived_.contains(file) && !holds(file)) outlived_.erase(file);
   }
   std::map<Key, Pin> pins_;
+  // Their holders are still to unpin them, and that is not to cost a newer pin.
+  struct Refused {
+    uint32_t holders = 0;
+    Error why;
+  };
+  std::map<Key, Refused> refused_;
   // Of a file's pins, those that are kept, and those that may be lists. An upload holds millions that are neither, and
   // nobody is to go through them.
   Counts kept_of_, lists_of_;

@@ -58,11 +58,11 @@ Task<void> Contents::verify_stored(FileId file, ChunkRefInfo ref) {
 }
 
 // Appended unless it is stored already.
-Result<ChunkPlace> Contents::store_once(FileId file, HashedChunk chunk, LogWriter::Done done) {
+Result<ChunkPlace> Contents::store_once(FileId file, HashedChunk chunk) {
   const auto size = static_cast<uint32_t>(chunk.bytes.size());
   ASSIGN_OR_RETURN(auto place, whole_place_of(file, chunk.hash));
   if (place && place->size == size) return *place;
-  return ChunkPlace{core_.append_chunk(file, std::move(chunk), std::move(done)), size};
+  return ChunkPlace{core_.append_chunk(file, std::move(chunk)), size};
 }
 
 Task<Result<Bytes>> Contents::read_chunk(FileId file, ChunkRefInfo ref, Through through) {

@@ -61,7 +61,7 @@ class Contents {
   // unnoticed, store_once() stores it anew.
   Task<void> verify_stored(FileId file, ChunkRefInfo ref);
   // Appended unless it is stored already.
-  Result<ChunkPlace> store_once(FileId file, HashedChunk chunk, LogWriter::Done done);
+  Result<ChunkPlace> store_once(FileId file, HashedChunk chunk);
   Result<std::optional<ChunkPlace>> place_of(FileId file, const ChunkHash& hash);
   // Nothing if it is damaged where it stands: the same bytes are better stored once more.
   Result<std::optional<ChunkPlace>> whole_place_of(FileId file, const ChunkHash& hash);

@@ -142,7 +142,7 @@ class StoreCore {
   StoredVersionRef in_flight(FileId file, RequestId request) const;
   // A small chunk that is not durable yet: the next append to its file builds on it. Null: no such one.
   const Bytes* chunk_in_flight(Lsn lsn) const;
-  // Goes up when the disk refuses a version or a chunk. Its position and number are given out again.
+  // Goes up when the disk refuses a version or a staged chunk. Its position and number are given out again.
   uint64_t refusals() const { return refusals_; }
 
   // ---- Appending. What is fed to the index is fed when it is durable.
@@ -157,7 +157,7 @@ class StoreCore {
   Future<Status> append_aside(FileId file, StoredVersionRef keep, std::vector<Version> versions,
                               bool rescued);
   // Pinned until it is durable, and so in the index.
-  Lsn append_chunk(FileId file, HashedChunk chunk, LogWriter::Done done);
+  Lsn append_chunk(FileId file, HashedChunk chunk);
   Future<Status> append_trim(wire::TrimRecord record);
 
   // ---- What is being trimmed: a record that takes something of the file is on its way.

@@ -161,10 +161,7 @@ Task<Result<ChunkRefInfo>> Changes::stage(FileId file, Bytes bytes, FileStore::N
   }
   // Nobody waits for its sync here: it comes before its version in the log, and is
   // durable with that at the latest. If the append is refused, the pin goes with it.
-  CO_ASSIGN_OR_RETURN(ChunkPlace place,
-                      contents_.store_once(file, std::move(hashed[0]), [this](const Status& status) {
-                        if (!status) chunk_refused_ = status.error();
-                      }));
+  CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0])));
   core_.pins().pin(file, info.hash, place);
   co_return info;
 }
@@ -200,7 +197,7 @@ Task<Result<uint64_t>> Changes::check_stored(FileId file, const ChunkRefs* chunk
     CO_ASSIGN_OR_RETURN(auto place, contents_.whole_place_of(file, chunk.hash));
     if (!place || place->size != chunk.size) {
       // Why, if the disk refused it behind the back of whoever staged it.
-      if (chunk_refused_) co_return std::unexpected(*std::exchange(chunk_refused_, std::nullopt));
+      CO_RETURN_IF_ERROR(core_.pins().check_not_refused(file, chunk.hash));
       co_return fail(Code::kNotFound,
                      fmt::format("{}: chunk {} of {} is not stored here", name_of(file), i, chunks->size()));
     }
@@ -276,7 +273,7 @@ Task<Result<VersionInfo>> Changes::commit(Change change, ChunkRefs chunks, bool 
       CO_ASSIGN_OR_RETURN(const Head head, core_.head_of(change.file));
       CO_RETURN_IF_ERROR(check_change(change, head));
       const ChunkRefInfo first = small[0].ref();
-      CO_RETURN_IF_ERROR(contents_.store_once(change.file, std::move(small[0]), nullptr));
+      CO_RETURN_IF_ERROR(contents_.store_once(change.file, std::move(small[0])));
       content.stored.insert(content.stored.begin(), first);
       content.new_bytes += first.size;
     }
@@ -302,7 +299,7 @@ Status Changes::append_content(FileId file, Content& content, wire::VersionRecor
     const ChunkRefInfo ref = chunk.ref();
     *new_bytes += ref.size;
     added.push_back(ref);
-    RETURN_IF_ERROR(contents_.store_once(file, std::move(chunk), nullptr));
+    RETURN_IF_ERROR(contents_.store_once(file, std::move(chunk)));
   }
   for (const auto& ref : added) size += ref.size;
   BuiltList built = content.built ? *std::move(content.built) : build_list(std::move(content.spine), added);
@@ -311,7 +308,7 @@ Status Changes::append_content(FileId file, Content& content, wire::VersionRecor
     if (place) continue;
     *new_bytes += list.bytes.size();
     const uint64_t sum = checksum(list.bytes);
-    core_.append_chunk(file, {std::move(list.bytes), list.ref.hash, sum}, nullptr);
+    core_.append_chunk(file, {std::move(list.bytes), list.ref.hash, sum});
   }
   for (const auto& ref : built.top) {
     auto* chunk = record.add_chunks();

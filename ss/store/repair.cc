@@ -329,7 +329,7 @@ Task<Result<Bytes>> Repair::bring_lost_chunk(FileId file, ChunkRefInfo ref) {
     co_return fail(Code::kCorrupt, "what the partner sent is not that chunk");
   CO_RETURN_IF_ERROR(core_.has_room());
   auto hashed = co_await contents_.hash_chunks(bytes, /*whole=*/true);
-  CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0]), nullptr));
+  CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0])));
   auto durable = core_.log().durable(Lsn{number(place.lsn) + 1});
   CO_RETURN_IF_ERROR(co_await durable);
   wire::Event event;

@@ -103,7 +103,7 @@ Task<Status> ReplicaTarget::store_chunk(FileId file, ChunkHash hash, uint32_t le
   core_.pins().forget_idle(env_.clock.now());
   if (level > 0) CO_RETURN_IF_ERROR(hold_all_under(file, hashed[0].bytes, level));
   // Durable with its version at the latest, as in stage().
-  CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0]), nullptr));
+  CO_ASSIGN_OR_RETURN(ChunkPlace place, contents_.store_once(file, std::move(hashed[0])));
   if (!enclosed) core_.pins().keep(file, hash, place, env_.clock.now());
   co_return Status{};
 }
