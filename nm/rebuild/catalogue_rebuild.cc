@@ -25,7 +25,7 @@ constexpr const char* kScratchSchema = R"sql(
 CREATE TABLE seen(id INTEGER, server TEXT, content BLOB, PRIMARY KEY(id, server)) WITHOUT ROWID;
 CREATE TABLE placed(id INTEGER PRIMARY KEY, meta_version INTEGER, folder INTEGER, name TEXT);
 CREATE TABLE renamed_deleted(id INTEGER PRIMARY KEY, meta_version INTEGER, name BLOB);
-CREATE TABLE came(id INTEGER PRIMARY KEY, folder INTEGER);
+CREATE TABLE came(id INTEGER PRIMARY KEY, folder INTEGER, removed_at INTEGER);
 CREATE TABLE in_tree(id INTEGER PRIMARY KEY);
 CREATE TABLE old_copies(id INTEGER, server TEXT, epoch INTEGER, counter INTEGER, PRIMARY KEY(id, server)) WITHOUT ROWID;
 )sql";
@@ -65,7 +65,8 @@ std::string RebuildSummary::to_string() const {
 }
 
 std::string RebuildSummary::words_of_users() const {
-  return users == 0 ? "" : fmt::format("; users whose passwords are to be set (PASSWD): {} ({}{})", users, user_names, users > 10 ? ", ..." : "");
+  const std::string text = disowned == 0 ? "" : fmt::format("; names taken from removed users (what they owned belongs to admin): {}", disowned);
+  return users == 0 ? text : text + fmt::format("; users whose passwords are to be set (PASSWD): {} ({}{})", users, user_names, users > 10 ? ", ..." : "");
 }
 
 Result<std::unique_ptr<CatalogueRebuild>> CatalogueRebuild::begin(Env& env, std::string path, std::string scratch) {
@@ -161,10 +162,10 @@ Task<Result<RebuildSummary>> CatalogueRebuild::finish(int64_t now_us) {
   take_people();
   cluster.time_us = std::max(cluster.time_us, now_us);
   CO_RETURN_IF_ERROR(summary_.onto ? merge_objects() : for_each_object(true, [this](const auto& all) { insert_object(all); }));
-  retell_names();
   keep_arrivals();
   settle_folders();
   CO_RETURN_IF_ERROR(keep_unseen_from_trash());
+  retell_names();
   CO_RETURN_IF_ERROR(rename_deleted());
   take_deleted_from_removed();
   CO_RETURN_IF_ERROR(measure_removed(*store_));

@@ -31,6 +31,7 @@ struct RebuildSummary {
   uint64_t renamed = 0;    // Two had one name.
   uint64_t users = 0;      // Without their passwords.
   std::string user_names;  // Of them, some.
+  uint64_t disowned = 0;   // Names that had a removed user as their owner, or in their list.
   bool people_known = false;  // Who was removed, and whose password was changed.
   uint64_t index = 0;      // The catalogue is as if commands up to here had made it.
   // Onto an older copy.
@@ -197,8 +198,8 @@ class CatalogueRebuild {
   void queue_missed_changes();
 
   // merge_trash.cc
-  void note_unseen(const Node& node);  // In its folder.
-  std::optional<Node> removed_above(FileId folder);  // Or that itself.
+  Status note_removed_folders();
+  void note_came(const Node& node, FileId from);  // Into its folder.
   Status keep_unseen_from_trash();
   Status keep_what_came(uint64_t since);
   Status keep_what_was_written(uint64_t since);
@@ -228,6 +229,7 @@ class CatalogueRebuild {
   bool saw_arriving_ = false;
   std::set<uint64_t> unswitched_;    // Moves whose copies are passed over.
   const Server* unheard_ = nullptr;  // Of a pair that is away, and may have got files.
+  std::map<FileId, uint64_t> removed_at_;  // The copy's folders under the trash, with the index of the removal.
   std::set<FileId> changed_here_;  // Names that the servers are to be told of anew.
   std::set<FileId> retold_;        // Names that had a user who is gone.
   std::set<std::string> whole_;  // Servers that have, or had, all that the copy says that they have.

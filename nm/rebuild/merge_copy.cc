@@ -83,6 +83,7 @@ Result<std::unique_ptr<CatalogueRebuild>> CatalogueRebuild::begin_onto(Env& env,
 Status CatalogueRebuild::merge_objects() {
   unheard_ = unheard_half();
   take_names_from_removed();
+  RETURN_IF_ERROR(note_removed_folders());
   RETURN_IF_ERROR(find_unswitched_moves());
   // Deletions first: the paths of what can be undeleted are those of the copy.
   RETURN_IF_ERROR(for_each_object(false, [this](const auto& all) { take_deletion(all); }));
@@ -181,7 +182,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
       old->state = NodeState::kUndeleting;  // Its end takes the deletion's row with it.
     }
     ++summary_.came;
-    note_unseen(*node);
+    note_came(*node, kNoFile);
   }
   // The row of a deleted file has no name.
   const bool newer_name = !old || buried || rival != nullptr || name.meta_version() > old->meta_version;
@@ -195,7 +196,7 @@ void CatalogueRebuild::merge_object(const std::vector<Seen>& all) {
     node->placed_us = old->placed_us;
   } else {
     retell_if_changed(*choice.named, name);
-    if (old && old->parent != node->parent && !removed_above(old->parent)) note_unseen(*node);
+    if (old && !buried && old->parent != node->parent) note_came(*node, old->parent);
     if (rival != nullptr) note_own_change(*node);
     node->owner = name.owner();
     if (old) store_->people().give_requests(id, old->owner, node->owner);

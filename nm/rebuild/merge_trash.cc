@@ -12,15 +12,27 @@ constexpr uint32_t kChildrenAtOnce = 1000;
 
 }  // namespace
 
-void CatalogueRebuild::note_unseen(const Node& node) {
-  auto came = scratch_->statement("INSERT OR REPLACE INTO came VALUES(?1, ?2)");
-  (void)came.bind(number(node.id)).bind(number(node.parent)).run();  // Damage shows when they are read.
+// While the tree is still that of the copy.
+Status CatalogueRebuild::note_removed_folders() {
+  auto rows = store_->db().statement(
+      "WITH RECURSIVE below(id, at) AS (SELECT id, meta_version FROM nodes WHERE parent = ?1 AND kind = 2 "
+      "UNION ALL SELECT n.id, b.at FROM below b CROSS JOIN nodes n ON n.parent = b.id WHERE n.kind = 2) "
+      "SELECT id, at FROM below");
+  rows.bind(number(kTrashFolder));
+  while (true) {
+    ASSIGN_OR_RETURN(bool found, rows.step());
+    if (!found) return {};
+    removed_at_[FileId{rows.column_uint64(0)}] = rows.column_uint64(1);
+  }
 }
 
-std::optional<Node> CatalogueRebuild::removed_above(FileId folder) {
-  auto top = store_->node(folder);
-  while (top && top->parent != kTrashFolder && top->parent != kNoFile) top = store_->node(top->parent);
-  return top && top->parent == kTrashFolder ? top : std::nullopt;
+void CatalogueRebuild::note_came(const Node& node, FileId from) {
+  const auto removed = removed_at_.find(from);
+  auto came = scratch_->statement("INSERT OR REPLACE INTO came VALUES(?1, ?2, ?3)");
+  came.bind(number(node.id))
+      .bind(number(node.parent))
+      .bind(removed == removed_at_.end() ? 0 : removed->second);
+  (void)came.run();  // Damage shows when they are read.
 }
 
 // No folders may be in a circle any more.
@@ -44,12 +56,15 @@ Status CatalogueRebuild::keep_unseen_from_trash() {
 // For folders that were removed here, from that index on.
 Status CatalogueRebuild::keep_what_came(uint64_t since) {
   const auto was_removed_since = [&](FileId folder) {
-    const auto top = removed_above(folder);
-    return top && top->meta_version >= since;
+    auto top = store_->node(folder);
+    while (top && top->parent != kTrashFolder && top->parent != kNoFile) top = store_->node(top->parent);
+    return top && top->parent == kTrashFolder && top->meta_version >= since;
   };
-  // What is in a folder that came goes with that.
+  // What is in a folder that came goes with that. What came from such a folder was seen there.
   auto rows = scratch_->statement(
-      "SELECT id, folder FROM came WHERE folder NOT IN (SELECT id FROM came) ORDER BY folder, id");
+      "WITH unseen AS (SELECT id, folder FROM came WHERE removed_at < ?1) "
+      "SELECT id, folder FROM unseen WHERE folder NOT IN (SELECT id FROM unseen) ORDER BY folder, id");
+  rows.bind(since);
   std::pair<FileId, bool> last{kNoFile, false};
   while (true) {
     ASSIGN_OR_RETURN(bool found, rows.step());

@@ -171,6 +171,7 @@ Task<Status> Rebuild::run() {
     co_await changed;
   }
   CO_RETURN_IF_ERROR(failure_);
+  finishing_ = true;
   CO_RETURN_IF_ERROR(co_await found_group());
   if (options_.onto) CO_RETURN_IF_ERROR(catalogue_->keep_only(listed_));
   CO_ASSIGN_OR_RETURN(auto summary, co_await catalogue_->finish(env_.clock.wall().time_since_epoch().count()));
@@ -255,6 +256,7 @@ Result<Reply> Rebuild::register_server(Session* session, const wire::RegisterReq
     return fail(Code::kUnavailable, "the catalogue is being rebuilt, and " + printable(name) +
                                         " is not named in --rebuild-from-servers: name it there, or wait");
   }
+  if (finishing_) return fail(Code::kUnavailable, "the name node is about to start; try again");
   if (listed_.contains(name)) {
     ASSIGN_OR_RETURN(const bool changed, catalogue_->forget_if_changed(request));
     if (changed) listed_.erase(name);

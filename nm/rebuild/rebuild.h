@@ -84,6 +84,7 @@ class Rebuild {
   std::unique_ptr<CatalogueRebuild> catalogue_;
   std::set<std::string> listed_;
   std::set<std::string> being_listed_;
+  bool finishing_ = false;  // What was listed stays as it is.
   Status failure_;
   Notifier changed_;
   PeerCrowd crowd_;

@@ -185,6 +185,7 @@ void CatalogueRebuild::retell_if_changed(const Seen& named, const wire::NameReco
 // When all have their places: the new number is not to decide between two of one name. Nor is it to stand
 // above what a server knows that is yet to come.
 void CatalogueRebuild::retell_names() {
+  summary_.disowned = retold_.size();
   const auto is_absent = [](const auto& member) { return member.second.absent; };
   if (!summary_.absent.empty() || std::ranges::any_of(members_, is_absent)) return;
   for (const FileId id : retold_) {
