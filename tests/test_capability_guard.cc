@@ -124,6 +124,8 @@ TEST_F(CapabilityGuardTest, RaisedGenerationsAreForgottenWhenNothingOlderCanCome
   guard_.raise(FileId{5000}, 1, now_);
   EXPECT_EQ(guard_.raised(), 2u);
   EXPECT_FALSE(guard_.still_counts(FileId{1000}, 1));
+  guard_.learn_time(1, now_ + 11min);
+  EXPECT_EQ(guard_.raised(), 0u) << "a heartbeat is enough";
 }
 
 TEST_F(CapabilityGuardTest, WhatIsTakenFromAUserEndsForAllFiles) {

@@ -145,7 +145,7 @@ Status ClientCalls::find_in_folder(Request* request, const NamedPlace& place, co
     return fail(Code::kNotFound, "that file may be elsewhere");
   }
   // It may have moved, and its own list was all that let the asker in there. No folder's capability tells of that.
-  RETURN_IF_ERROR(state_->guard.still_counts(file, 0));
+  if (!state_->guard.still_counts(file, 0)) return fail(Code::kNotFound, "that file's access has just changed");
   request->set_file_id(number(file));
   return {};
 }

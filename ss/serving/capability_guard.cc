@@ -13,6 +13,7 @@ void CapabilityGuard::learn_time(int64_t time_us, Instant sent) {
   if (time_us == 0 || sent < known_at_) return;
   known_time_us_ = time_us;
   known_at_ = sent;
+  files_.forget_old(sent);
 }
 
 int64_t CapabilityGuard::time_us(Instant now) const {

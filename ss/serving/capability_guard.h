@@ -62,12 +62,15 @@ class CapabilityGuard {
   template <class Of>
   class Raised {
    public:
-    void raise(const Of& of, uint64_t to, Instant now) {
+    void forget_old(Instant now) {
       while (!order_.empty() && now - order_.front().first > kRaisedKept) {
         auto [at, old] = std::move(order_.front());
         order_.pop_front();
         if (auto known = all_.find(old); known != all_.end() && known->second.at == at) all_.erase(known);
       }
+    }
+    void raise(const Of& of, uint64_t to, Instant now) {
+      forget_old(now);
       One& one = all_[of];
       one = {std::max(one.to, to), now};
       order_.emplace_back(now, of);
