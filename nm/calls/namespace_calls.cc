@@ -349,9 +349,10 @@ Task<Result<wire::ChangeReply>> NamespaceCalls::go_on_removing(wire::CommandOutc
   reply.set_raft_index(begun.raft_index());
   reply.set_count(1);
   const AtWork::Busy busy(&removing_, reply.object_id());
+  // With its name gone, a link's repeated DELETE looks like a file's.
+  if (begun.repeat()) co_await until_link_unused(begun);
+  if (came_back(begun)) co_return reply;  // Also one of many, while it waited for the others.
   if (begun.repeat()) {
-    co_await until_link_unused(begun);  // With its name gone, a link's repeated DELETE looks like a file's.
-    if (came_back(begun)) co_return reply;
     auto node = catalogue_->node(FileId{reply.object_id()});
     if (node && node->state != NodeState::kDeleting) {
       // The first one was refused at the primary, and its answer was lost.
