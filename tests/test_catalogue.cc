@@ -623,6 +623,25 @@ TEST_F(CatalogueReplayTest, AFullDiskLosesNothing) {
   EXPECT_EQ(content(), first);
 }
 
+TEST_F(CatalogueTest, AFullDiskLosesNoChangeOfAKey) {
+  auto change_key = [this](const char* from, const char* to) {
+    Command c;
+    c.mutable_set_server_key()->set_server("ss1");
+    c.mutable_set_server_key()->set_instead_of(from);
+    c.mutable_set_server_key()->set_key(to);
+    c.add_events()->set_text(to);
+    done(c);
+  };
+  change_key("", "first");
+  ASSERT_TRUE(catalogue_->commit());
+  host_.disk.set_quota(1);
+  change_key("first", "second");
+  change_key("second", "third");
+  ASSERT_EQ(catalogue_->server_key("ss1")->key, "third");
+  ASSERT_FALSE(catalogue_->commit());
+  EXPECT_EQ(catalogue_->events(0, 10).size(), 3u);
+}
+
 // ---- Durability and hints --------------------------------------------------------------------
 
 TEST_F(CatalogueTest, DurabilityIsThatOfTheNearestFolderThatSaysSo) {

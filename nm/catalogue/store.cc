@@ -284,6 +284,7 @@ void CatalogueStore::forget_waiting() {
   deletions_.clear();
   deleted_paths_.clear();
   answers_.clear();
+  server_keys_.clear();
 }
 
 Status CatalogueStore::reload() {
