@@ -301,6 +301,26 @@ TEST_F(FollowingPushesTest, ThoseOfAnEpochThatIsOverCountInNoOther) {
   EXPECT_EQ(writes_->waiting(), 0u);
 }
 
+Task<Result<VersionInfo>> put_after(StoreOnHost* ss, Duration pause, Change change) {
+  co_await sleep_for(ss->process().env(), pause);
+  if (number(change.epoch) != ss->epoch) co_return fail(Code::kStaleEpoch, "it is over");
+  co_return co_await (*ss)->put(std::move(change), "late");
+}
+
+TEST_F(SyncWritesTest, AChangeOfAnEpochThatIsOverEndsNoOther) {
+  put(1, "one", true);
+  const auto last = std::make_shared<Waiting>();
+  for (const Duration pause : {1s, 2s}) {
+    Change change = ss_.change(1);
+    change.sync = true;
+    ss_.spawn(wait_for(last, writes_->carry(FileId{1}, change.epoch, true, false, put_after(&ss_, pause, change))));
+    world_.run_for(100ms);
+    if (pause == 1s) serve(4);
+  }
+  world_.run_for(3s);
+  EXPECT_EQ(last->answer, "4.1 on ss1_backup");
+}
+
 TEST_F(SyncWritesTest, AnEpochThatEndsLeavesTheOutcomeUnknown) {
   put(1, "one", true);
   holders_->allow(false);

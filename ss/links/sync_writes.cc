@@ -37,12 +37,12 @@ bool may_pass(Code code) {
 // Counts a change under way: while there is one, the file's entry stays.
 class SyncWrites::ChangeUnderWay {
  public:
-  ChangeUnderWay(SyncWrites* writes, FileId file) : writes_(writes), file_(file) { ++writes_->open(file_).changes; }
+  ChangeUnderWay(SyncWrites* writes, FileId file) : writes_(writes), file_(file), round_(writes->round_) { ++writes_->open(file_).changes; }
   ChangeUnderWay(const ChangeUnderWay&) = delete;
   ChangeUnderWay& operator=(const ChangeUnderWay&) = delete;
   ~ChangeUnderWay() {
     auto at = writes_->files_.find(file_);
-    if (at == writes_->files_.end() || at->second.changes == 0) return;  // Of an epoch that is over.
+    if (round_ != writes_->round_ || at == writes_->files_.end()) return;  // Of an epoch that is over.
     --at->second.changes;
     writes_->close_if_settled(file_);
   }
@@ -50,6 +50,7 @@ class SyncWrites::ChangeUnderWay {
  private:
   SyncWrites* writes_;
   FileId file_;
+  uint64_t round_;
 };
 
 SyncWrites::SyncWrites(Env& env, FileStore* store, EpochFence* fence, SecondHolders* holders)
