@@ -174,11 +174,16 @@ Task<TrashCalls::Gone> TrashCalls::delete_files(std::vector<Node> files, bool pu
   std::map<PairId, std::vector<Node>> of_pairs;
   for (Node& node : files) of_pairs[node.pair].push_back(std::move(node));
   for (auto& [id, nodes] : of_pairs) {
-    // What was in a folder that is forgotten cannot come back; a deleted file can, until its acting primary
+    // What is in a folder that is forgotten cannot come back; a deleted file can, until its acting primary
     // has purged it. That one knows only of the returns that it has seen itself.
     const bool may_return = folder == kNoFile;
     const uint64_t deleted_at_index = may_return ? catalogue_->applied_index() : 0;
-    if (may_return) std::erase_if(nodes, [this](const Node& node) { return !still_deleted(node); });
+    std::erase_if(nodes, [&](const Node& node) {
+      if (may_return) return !still_deleted(node);
+      // It leaves the folder if a DELETE of its own ends, and may be brought back then.
+      const auto now = catalogue_->node(node.id);
+      return !now || now->access_generation != node.access_generation;
+    });
     const auto [pair, acting, other] = catalogue_->halves(id);
     if (nodes.empty() || pair == nullptr) continue;
     const std::string name = pair->name;
