@@ -79,10 +79,10 @@ TEST_P(PatchedFiles, HintsOfTwoFilesShareNoListOfChunks) {
   overwrite(48 * kMiB - rest.size() + 100);
   write("/g", tree_["/f"]);
   for (const char* line : {"PUT /tree/f /t/f", "PUT /tree/g /t/g"}) end(begin(line));
-  world_.run_for(2min);
+  const ServerId backup = cluster_.catalogue()->server("ss1_backup")->id;
+  ASSERT_TRUE(world_.run_until([&] { return cluster_.catalogue()->hint_totals(backup).hints == 2; }, 2min));
   world_.kill(*world_.find_process("ss1"));
   cluster_.start("ss1_backup");
-  world_.run_for(30s);
   fetched();
 }
 

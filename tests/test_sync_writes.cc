@@ -309,16 +309,20 @@ Task<Result<VersionInfo>> put_after(StoreOnHost* ss, Duration pause, Change chan
 
 TEST_F(SyncWritesTest, AChangeOfAnEpochThatIsOverEndsNoOther) {
   put(1, "one", true);
-  const auto last = std::make_shared<Waiting>();
-  for (const Duration pause : {1s, 2s}) {
+  const auto begin_after = [this](Duration pause) {
     Change change = ss_.change(1);
     change.sync = true;
-    ss_.spawn(wait_for(last, writes_->carry(FileId{1}, change.epoch, true, false, put_after(&ss_, pause, change))));
+    auto waiting = std::make_shared<Waiting>();
+    ss_.spawn(wait_for(waiting, writes_->carry(FileId{1}, change.epoch, /*sync=*/true, /*of_many=*/false, put_after(&ss_, pause, change))));
     world_.run_for(100ms);
-    if (pause == 1s) serve(4);
-  }
-  world_.run_for(3s);
-  EXPECT_EQ(last->answer, "4.1 on ss1_backup");
+    return waiting;
+  };
+  const auto old = begin_after(1s);
+  serve(4);
+  const auto next = begin_after(2s);
+  ASSERT_TRUE(world_.run_until([&] { return next->answer.has_value(); }, 1min));
+  EXPECT_EQ(old->answer, "STALE_EPOCH");
+  EXPECT_EQ(next->answer, "4.1 on ss1_backup");
 }
 
 TEST_F(SyncWritesTest, AnEpochThatEndsLeavesTheOutcomeUnknown) {

@@ -65,7 +65,7 @@ std::string RebuildSummary::to_string() const {
 }
 
 std::string RebuildSummary::words_of_users() const {
-  const std::string text = disowned == 0 ? "" : fmt::format("; names taken from removed users (what they owned belongs to admin): {}", disowned);
+  const std::string text = taken == 0 ? "" : fmt::format("; names taken from removed users (what they owned belongs to admin): {}", taken);
   return users == 0 ? text : text + fmt::format("; users whose passwords are to be set (PASSWD): {} ({}{})", users, user_names, users > 10 ? ", ..." : "");
 }
 

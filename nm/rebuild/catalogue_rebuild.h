@@ -31,7 +31,7 @@ struct RebuildSummary {
   uint64_t renamed = 0;    // Two had one name.
   uint64_t users = 0;      // Without their passwords.
   std::string user_names;  // Of them, some.
-  uint64_t disowned = 0;   // Names that had a removed user as their owner, or in their list.
+  uint64_t taken = 0;      // Names that had a removed user as their owner, or in their list.
   bool people_known = false;  // Who was removed, and whose password was changed.
   uint64_t index = 0;      // The catalogue is as if commands up to here had made it.
   // Onto an older copy.
@@ -64,7 +64,7 @@ class CatalogueRebuild {
 
   // INVALID, CONFLICT: it cannot be of this cluster. Again: the later one counts. `key`: of its certificate; none without TLS.
   Status add_server(const wire::RegisterRequest& request, Bytes key);
-  // Before that: what a server has listed is forgotten, and true, if it comes again with another log.
+  // Before a listed server is added again. True: it has another log now, and has to be listed anew.
   Result<bool> forget_if_changed(const wire::RegisterRequest& request);
   // One that may come later, with what it has.
   Status add_absent(const std::string& name);
@@ -220,7 +220,7 @@ class CatalogueRebuild {
   const Member* witness_ = nullptr;               // Who heard of them last, if that is news.
   std::optional<int64_t> restored_us_;            // If the witness comes late: when the others came.
   std::set<std::string> removed_since_;           // Names that may have been another user's.
-  std::set<std::string, std::less<>> outlived_;   // Users whom the catalogue had, and who are known to be removed.
+  std::set<std::string, std::less<>> removed_users_;  // The catalogue had them, and a server knows them to be removed.
   uint64_t greatest_ = 0;  // Epoch, version or meta_version.
   uint64_t greatest_object_ = 16;
   int64_t now_us_ = 0;

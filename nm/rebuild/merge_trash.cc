@@ -60,7 +60,8 @@ Status CatalogueRebuild::keep_what_came(uint64_t since) {
     while (top && top->parent != kTrashFolder && top->parent != kNoFile) top = store_->node(top->parent);
     return top && top->parent == kTrashFolder && top->meta_version >= since;
   };
-  // What is in a folder that came goes with that. What came from such a folder was seen there.
+  // What is in a folder that came goes with that. What only moved between folders that were removed here
+  // was seen by their remover.
   auto rows = scratch_->statement(
       "WITH unseen AS (SELECT id, folder FROM came WHERE removed_at < ?1) "
       "SELECT id, folder FROM unseen WHERE folder NOT IN (SELECT id FROM unseen) ORDER BY folder, id");

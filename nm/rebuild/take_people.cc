@@ -113,7 +113,7 @@ void CatalogueRebuild::take_user(const wire::UserMark& mark, const std::optional
   const bool another =
       user ? mark.created_us() != 0 && mark.created_us() != user->created_us : mark.generation() > 1;
   if (another && name != kFirstUser) removed_since_.insert(name);
-  if (user && tells_of_removal(mark, *user)) outlived_.insert(name);
+  if (user && tells_of_removal(mark, *user)) removed_users_.insert(name);
   if (mark.removed() || removed_since_.contains(name)) store_->people().forget_requests_of(name);
   UserRow row = user.value_or(
       UserRow{.name = name, .administrator = false, .generation = 0, .created_us = now_us_, .password = {}});
@@ -185,27 +185,28 @@ void CatalogueRebuild::retell_if_changed(const Seen& named, const wire::NameReco
 // When all have their places: the new number is not to decide between two of one name. Nor is it to stand
 // above what a server knows that is yet to come.
 void CatalogueRebuild::retell_names() {
-  summary_.disowned = retold_.size();
+  std::erase_if(retold_, [this](FileId id) { return !store_->node(id); });
+  summary_.taken = retold_.size();
   const auto is_absent = [](const auto& member) { return member.second.absent; };
   if (!summary_.absent.empty() || std::ranges::any_of(members_, is_absent)) return;
   for (const FileId id : retold_) {
-    const auto old = store_->node(id);
-    if (!old) continue;
-    Node node = *old;
+    const Node old = *store_->node(id);
+    Node node = old;
     node.meta_version = summary_.index;
-    store_->update_node(*old, node);
+    store_->update_node(old, node);
   }
 }
 
-// The same for the names of the copy, before the servers' newer ones take their places.
+// The copy has not heard of a DELUSER either. This comes before the servers' newer names, which may know who
+// got them.
 void CatalogueRebuild::take_names_from_removed() {
-  if (outlived_.empty()) return;
+  if (removed_users_.empty()) return;
   std::vector<std::pair<FileId, std::string>> theirs;
   for (const char* sql :
        {"SELECT id, owner FROM nodes WHERE state != 3", "SELECT object, user FROM access"}) {
     auto rows = store_->db().statement(sql);
     while (rows.step().value_or(false)) {  // Damage shows at the next statement.
-      if (outlived_.contains(rows.column_bytes(1)))
+      if (removed_users_.contains(rows.column_bytes(1)))
         theirs.emplace_back(FileId{rows.column_uint64(0)}, rows.column_bytes(1));
     }
   }

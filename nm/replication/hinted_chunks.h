@@ -133,7 +133,7 @@ class HintWriter final : private ChunkTarget {
   std::optional<ChunkHash> suspect_, unreadable_;
   Lsn first_{UINT64_MAX};
   std::map<ChunkHash, Lsn> stored_;
-  std::vector<ChunkHash> lists_of_file_;  // Among those. They leave out what its target has, so no other file may use them.
+  std::vector<ChunkHash> lists_of_file_;  // Among those. They leave out what the version before has, which another file may lack.
   StoredChunks contents_;
   std::map<ChunkHash, wire::Patch> patches_;  // Of the chunks that have come and are not stored yet.
   // Of the version that is being kept: the one before it, down to `level`, by level.

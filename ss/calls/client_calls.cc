@@ -144,7 +144,7 @@ Status ClientCalls::find_in_folder(Request* request, const NamedPlace& place, co
       !fence.check_capability(file, asker.map_version)) {
     return fail(Code::kNotFound, "that file may be elsewhere");
   }
-  // It may have moved, and its own list was all that let the asker in there. No folder's capability tells of that.
+  // It may have just moved to where only its own list let the asker in. A folder's capability outlasts that.
   if (!state_->guard.still_counts(file, 0)) return fail(Code::kNotFound, "that file's access has just changed");
   request->set_file_id(number(file));
   return {};
