@@ -248,6 +248,24 @@ TEST(Mending, OneWhoseStartFindsItsLogDamagedIsToldToJoinAnew) {
   EXPECT_THAT(ended->error().message, Not(HasSubstr("--rebuild-from-servers")));
 }
 
+// It would take itself for a group of one, and lead beside the others' leader.
+TEST(Mending, OneWhoseLogHasLostTheJoinsOfTheOthersDoesNotGoOnAlone) {
+  Group group;
+  group.perform("CREATEFOLDER /late");
+  group.world.run_for(10s);
+  group.stop("nm");
+  const std::string path =
+      "/data/raft/log/" + group.disk("nm").find("/data/raft/log")->entries.begin()->first;
+  Bytes log = *group.disk("nm").peek(path);
+  std::fill(log.begin() + 200, log.begin() + static_cast<ptrdiff_t>(log.find("/early")), '\1');
+  group.disk("nm").put(path, log);
+  group.start("nm");
+  group.world.run_for(3s);
+  const auto ended = group.cluster.result("nm");
+  ASSERT_TRUE(ended && !*ended);
+  EXPECT_THAT(ended->error().message, HasSubstr("--join"));
+}
+
 TEST(Mending, OneThatWasTakenOutMeanwhileIsToldToJoinAnew) {
   for (const bool taken_out : {true, false}) {
     Group group;

@@ -306,6 +306,39 @@ TEST_F(RaftNodeTest, AFailingDiskIsFatalAndNothingIsAcknowledged) {
 }
 
 // The power fails at every point where the disk could have been cut, each time in a world of its own.
+// Entries 2 to 4 of a new leader take the place of entry 2 of an old one.
+Task<Status> write_replaced_entry(Env& env, RaftDiskOptions options) {
+  RaftDisk::Found found;
+  CO_ASSIGN_OR_RETURN(auto disk, co_await RaftDisk::open(env, std::move(options), &found));
+  disk->on_written([](uint64_t) {});
+  const auto entry = [](uint64_t index, uint64_t term, const char* text) {
+    return raft::Entry{.index = index, .term = term, .kind = raft::EntryKind::kCommand, .bytes = std::make_shared<const Bytes>(text)};
+  };
+  const std::vector entries{entry(2, 2, "never committed"), entry(2, 3, "committed"), entry(3, 3, "third"), entry(4, 3, "fourth")};
+  for (uint64_t n = 0; n < entries.size(); ++n) {
+    disk->write({.number = n + 1, .entries = {entries[n]}});
+    while (!disk->idle()) co_await sleep_for(env, 1ms);
+  }
+  co_return Status{};
+}
+
+TEST_F(RaftNodeTest, DamageDoesNotBringBackAnEntryThatWasReplaced) {
+  RaftNodeOptions options = small_options();
+  options.had_others = true;
+  sim::SimProcess& writer = world_.start(host_, "writer");
+  const RaftDiskOptions on_disk{.folder = options.folder,
+                                .self = {.id = 1, .role = raft::Role::kVoter, .address = "1"},
+                                .segment_size = options.segment_size};
+  ASSERT_TRUE(world_.await(writer, write_replaced_entry(writer.env(), on_disk)));
+  world_.kill(writer);
+  const std::string path = "/nm/raft/log/" + host_.disk.find("/nm/raft/log")->entries.begin()->first;
+  ASSERT_TRUE(host_.disk.flip_bit(path, host_.disk.peek(path)->rfind("committed")));
+  start(options);
+  ASSERT_TRUE(node_.refused);
+  EXPECT_TRUE(node_.refused->message.contains("--join")) << node_.refused->message;
+  EXPECT_TRUE(machine_.applied.empty());
+}
+
 TEST(RaftNodePowerCut, AtEveryWriteNothingAcknowledgedIsLost) {
   for (uint64_t point = 1; point < 150; ++point) {
     SCOPED_TRACE("power cut at disk call " + std::to_string(point));

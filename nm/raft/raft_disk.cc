@@ -138,12 +138,18 @@ Task<Status> RaftDisk::load(Found* found) {
   SegmentLogOptions log_options{.folder = options_.folder + "/log",
                                 .store_id = store_id_,
                                 .segment_size = options_.segment_size,
-                                .damaged = [this](Lsn, Lsn) { damaged_ = true; }};
+                                .damaged = [this](Lsn, Lsn) { damaged_ = behind_damage_ = true; }};
   auto opened = co_await SegmentLog::open(env_, log_options, replay_from_, [this, found](LogRecord record) {
     return replay(std::move(record), found);
   });
   if (!opened) co_return std::unexpected(opened.error());
   log_ = *std::move(opened);
+  const bool names_others = found->membership().size() > 1;
+  if (begins_anew_ && options_.had_others && !names_others)
+    co_return fail(Code::kCorrupt, options_.folder + "/log: is damaged where it named the other name nodes");
+  if (doubted_index_ != 0 && (names_others || options_.had_others))
+    co_return fail(Code::kCorrupt,
+                   fmt::format("{}/log: is damaged behind entry {}", options_.folder, doubted_index_));
   if (begins_anew_) {
     CO_RETURN_IF_ERROR(co_await options_.make_durable());
     CO_RETURN_IF_ERROR(co_await write_descriptor(found->snapshot, replay_from_));
@@ -265,6 +271,10 @@ Status RaftDisk::replay(LogRecord record, Found* found) {
     replay_from_ = record.lsn;
   }
   while (!entries.empty() && entries.back().index >= entry.index) entries.pop_back(), positions_.pop_back();
+  // A new leader's first entries may have stood there, in place of those before. In one term none is
+  // replaced.
+  if (std::exchange(behind_damage_, false) && !entries.empty() && entries.back().term != entry.term)
+    doubted_index_ = entries.back().index;
   positions_.push_back({record.lsn, entry.index});
   entry.bytes = std::make_shared<const Bytes>(std::move(record.body));
   entries.push_back(std::move(entry));

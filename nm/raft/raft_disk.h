@@ -32,6 +32,7 @@ struct RaftDiskOptions {
   std::string folder;
   raft::Member self;   // The only voter of a group that is made here.
   bool joins = false;  // Where there is nothing, no group is made: this member gets everything from others.
+  bool had_others = false;     // Whatever the log says.
   std::string database_id;     // Empty: any.
   uint64_t applied_index = 0;  // The database has all up to here.
   uint64_t segment_size = 16 << 20;
@@ -117,8 +118,10 @@ class RaftDisk {
   std::function<void(uint64_t)> done_;
   bool refused_ = false;
   bool told_full_ = false;
-  bool damaged_ = false;      // Opening found something in the log damaged.
-  bool begins_anew_ = false;  // The log is to begin anew behind the damage.
+  bool damaged_ = false;        // Opening found something in the log damaged.
+  bool behind_damage_ = false;  // The next record is the first one behind that.
+  uint64_t doubted_index_ = 0;  // An entry that the damage may have replaced.
+  bool begins_anew_ = false;    // The log is to begin anew behind the damage.
   TaskGroup tasks_;
 };
 

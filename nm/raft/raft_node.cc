@@ -32,6 +32,7 @@ RaftDiskOptions disk_options(const RaftNodeOptions& options) {
   return {.folder = options.folder,
           .self = {.id = options.id, .role = raft::Role::kVoter, .address = options.address},
           .joins = options.joins,
+          .had_others = options.had_others,
           .database_id = options.database_id,
           .applied_index = options.applied_index,
           .segment_size = options.segment_size,
