@@ -190,6 +190,31 @@ TEST_F(RenamesTest, AFileThatIsSavedAtTheNewPathDuringTheComparisonIsKept) {
   EXPECT_FALSE(local("/out/a"));
 }
 
+TEST_F(RenamesTest, AFileThatIsSavedAtItsOldPathDuringTheComparisonIsKept) {
+  does("MOVE /t/a /t/z");
+  does("MOVE /t/sub/c /t/y");
+  for (const char* half : {"ss1", "ss1_backup"}) world_.net().set_link("alice", half, {500ms, 500ms});
+  auto& syncing = cluster_.client("alice").begin("SYNC --back --delete --renames /t /out");
+  world_.run_for(400ms);
+  ASSERT_TRUE(local("/out/a"));
+  file("/out/a", "new work");
+  ASSERT_TRUE(world_.run_until([&] { return syncing.ended(); }, 120s));
+  EXPECT_EQ(syncing.status(), 1);
+  EXPECT_THAT(syncing.output(), AllOf(HasSubstr("/out/a: was changed here"), HasSubstr("1 file renamed")));
+  EXPECT_EQ(local("/out/a"), "new work");
+  EXPECT_EQ(local("/out/z"), "/in/a");
+}
+
+// What a check of the file system leaves of a damaged disk.
+TEST_F(RenamesTest, NothingFollowsIntoALostAndFoundThatIsAllThereIs) {
+  file("/disk/a", "one");
+  does("SYNC /disk /d");
+  ASSERT_TRUE(disk().make_folder("/disk/lost+found"));
+  rename("/disk/a", "/disk/lost+found/#12");
+  EXPECT_THAT(fails("SYNC --delete --renames /disk /d"), HasSubstr("nothing was deleted"));
+  EXPECT_EQ(does("READ /d/a"), "one");
+}
+
 TEST_F(RenamesTest, WhileAContentCannotBeComparedNothingIsDeleted) {
   rename("/in/sub", "/in/new");
   does("MOVE /t/a /t/z");

@@ -580,13 +580,7 @@ Task<void> PutTree::put_entries(PutFolder folder, StoredFolder there) {
     tree_.check(folder.local, folder.top ? listed : tree_.unless_vanished_here(folder.local, listed));
     co_return;
   }
-  const auto is_nobodys_data = [&](const std::string& name) {
-    // A restore that was killed may have left nothing else.
-    if (name == kLostAndFound || is_temporary_name(name)) return true;
-    const auto info = (*open)->info(name);
-    return info && info->kind == FileInfo::Kind::kOther;
-  };
-  if (folder.top && options_.remove && std::ranges::all_of(*names, is_nobodys_data) &&
+  if (folder.top && options_.remove && is_nobodys_data(**open, *names) &&
       !std::ranges::includes(*names, names_in(there), std::less<>())) {
     tree_.stopped = {Code::kNotEmpty,
                      printable_whole(folder.local) + " is empty, and " + printable_whole(folder.remote) +
@@ -743,7 +737,7 @@ Task<Status> PutTree::run(PutFolder top) {
   const std::string path = top.remote, local = top.local;
   in_tree_.set_id(top.id);
   tree_.source.emplace(shell_->env, local);
-  if (options_.renames && top.id != 0) {
+  if (options_.renames && top.id != 0 && !tree_.source->looks_empty()) {
     const FolderPair both{.local = local, .remote = path, .id = top.id};
     co_await follow_renames(&tree_, both, nullptr, unsettled_);
   }

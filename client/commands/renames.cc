@@ -30,7 +30,9 @@ class Renamer {
   std::string in_target(const LoneFile& file) const {
     return target_ ? join_local(top_.local, file.path) : join_remote(top_.remote, file.path);
   }
+  bool differs_here(const std::string& local, const LoneFile& file) const;
   bool is_taken_here(RenameGuess guess) const;
+  void keep_saved(std::span<const RenameGuess> compared, std::vector<RenameGuess>* right);
   Task<Status> make_stored_folders();
   Task<std::vector<RenameGuess>> right_ones(std::span<const RenameGuess> guesses);
   Task<Status> compare(RenameGuess guess, std::vector<RenameGuess>* right);
@@ -44,13 +46,30 @@ class Renamer {
   Tree own_;  // Of its failures only one that ends all counts. Last: its tasks use the rest.
 };
 
-// By another local file: on a disk that ignores letter case the new path may lead to the file itself.
-bool Renamer::is_taken_here(RenameGuess guess) const {
-  if (!target_) return false;
-  const auto now = sync_->shell->env.disk.info(in_target(of_source()[guess.to]));
-  const LoneFile& file = of_target()[guess.from];
+bool Renamer::differs_here(const std::string& local, const LoneFile& file) const {
+  const auto now = sync_->shell->env.disk.info(local);
   return now && now->kind == FileInfo::Kind::kFile &&
          (now->size_bytes != file.size_bytes || now->attributes().modified != file.modified);
+}
+
+// By another local file: on a disk that ignores letter case the new path may lead to the file itself.
+bool Renamer::is_taken_here(RenameGuess guess) const {
+  return target_ && differs_here(in_target(of_source()[guess.to]), of_target()[guess.from]);
+}
+
+// A local file that was saved since it was listed is not renamed, and as a failure it holds the deletions
+// back.
+void Renamer::keep_saved(std::span<const RenameGuess> compared, std::vector<RenameGuess>* right) {
+  std::set<size_t> saved;
+  for (const RenameGuess guess : compared) {
+    const LoneFile& file = of_target()[guess.from];
+    if (!differs_here(in_target(file), file)) continue;
+    saved.insert(guess.from);
+    sync_->check(
+        in_target(file),
+        fail(Code::kConflict, "was changed here while it was compared, and is kept; another run deletes it"));
+  }
+  std::erase_if(*right, [&](RenameGuess guess) { return saved.contains(guess.from); });
 }
 
 // One request after the other, so that each folder finds the one above it.
@@ -122,7 +141,8 @@ Task<Status> Renamer::run(std::set<std::string> unsettled) {
   });
   for (size_t at = 0; at < guesses.size() && !own_.stopped; at += kComparedInARow) {
     const auto some = std::span(guesses).subspan(at, std::min(kComparedInARow, guesses.size() - at));
-    const std::vector<RenameGuess> right = co_await right_ones(some);
+    std::vector<RenameGuess> right = co_await right_ones(some);
+    if (target_ && !sync_->dry_run) keep_saved(some, &right);
     if (at == 0 && !target_ && !sync_->dry_run && !own_.stopped)
       CO_RETURN_IF_ERROR(co_await make_stored_folders());
     for (const RenameGuess guess : right) {

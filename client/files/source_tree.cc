@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "client/files/quick_check.h"
 #include "common/base/path.h"
 
 namespace understudy::client {
@@ -21,6 +22,22 @@ Result<std::unique_ptr<FileSource>> file_in(Env& env, Folder& folder, const std:
 }
 
 }  // namespace
+
+bool is_nobodys_data(Folder& folder, const std::vector<std::string>& names) {
+  return std::ranges::all_of(names, [&](const std::string& name) {
+    // A restore that was killed may have left nothing else.
+    if (name == kLostAndFound || is_temporary_name(name)) return true;
+    const auto info = folder.info(name);
+    return info && info->kind == FileInfo::Kind::kOther;
+  });
+}
+
+bool SourceTree::looks_empty() const {
+  const auto top = open_folder(top_);
+  if (!top) return false;
+  const auto names = (*top)->list();
+  return names && is_nobodys_data(**top, *names);
+}
 
 Result<std::unique_ptr<Folder>> SourceTree::open_folder(const std::string& local) const {
   auto top = folders_of(env_).open_folder(top_);
