@@ -229,7 +229,7 @@ class NameNode : public Proposer {
   void recognise(Session* session);
   Task<Result<wire::LoginReply>> login(wire::LoginRequest request, Session* session);
   Task<Result<wire::ChangeReply>> logout(wire::LogoutRequest request, Session* session);
-  Task<Result<wire::ChangeReply>> set_password(wire::SetPasswordRequest request, Session* session);
+  Task<Result<wire::ChangeReply>> set_password(wire::SetPasswordRequest request, std::string user, Session* session);
   wire::WhoAmIReply who_am_i(const wire::WhoAmIRequest& request, Session* session);
   Task<wire::StatusReply> status(wire::StatusRequest request);
   Task<Result<wire::ExplainReply>> explain(wire::ExplainRequest request, std::string user);

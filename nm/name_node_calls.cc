@@ -108,6 +108,9 @@ struct NameNode::Calls {
                                             node->forced_promotion_.get(), node->trust_.get(), node->group_.get(),
                                             node->moves_.get(), node->balancer_.get()));
     if (part == nullptr) return refused(without_certificates().error());
+    // Nobody's name stands for the name node itself, which may do everything.
+    constexpr bool kAsksAsUser = (... || (std::is_same_v<std::decay_t<More>, std::string> || std::is_same_v<More, Caller>));
+    if (kAsksAsUser && session->caller.user.empty()) return refused(node->sessions_->check(&session->caller).error());
     return with(part, method, std::move(message), about<std::decay_t<More>>(session)...);
   }
   template <class Wanted>
@@ -132,9 +135,19 @@ struct NameNode::Calls {
   // For what depends on which servers are there.
   template <auto kMethod>
   static Task<Result<Reply>> with_servers_heard(NameNode* node, Session* session, Bytes message) {
-    co_await node->failover_->until_servers_are_heard();
     auto answering = by<kMethod>(node, session, std::move(message));
+    co_await node->failover_->until_servers_are_heard();
     co_return co_await answering;
+  }
+
+  // Capabilities that are signed after a session has ended are newer than those that the storage servers refuse.
+  template <auto kAnswer>
+  static Task<Result<Reply>> with_capabilities(NameNode* node, Session* session, Bytes message) {
+    Caller caller = session->caller;
+    auto answering = kAnswer(node, session, std::move(message));
+    auto answer = co_await answering;
+    if (answer) CO_RETURN_IF_ERROR(node->sessions_->check_not_ended(std::move(caller)));
+    co_return answer;
   }
 
   // A small or busy machine takes longer to hash a password than a client waits for a silent name node.
@@ -158,6 +171,7 @@ struct NameNode::Calls {
   static Task<Result<Reply>> answer_proven(NameNode* node, Session* session, const Row* row, Bytes message) {
     if (row->who == Asker::kNames) CO_RETURN_IF_ERROR(co_await node->wait_for_voucher());
     CO_RETURN_IF_ERROR(co_await node->raft_->barrier());
+    CO_RETURN_IF_ERROR(node->admit(session, row->who));  // It may have logged out meanwhile.
     auto answering = row->answer(node, session, std::move(message));
     co_return co_await answering;
   }
@@ -180,8 +194,8 @@ struct NameNode::Calls {
 const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::HELLO, Asker::kAnybody, by<&NameNode::hello>},
     // Names.
-    {wire::LOCATE, Asker::kNames, by<&NamespaceCalls::locate>},
-    {wire::LOCATE_FILES, Asker::kNames, in_step_with_trash<&NamespaceCalls::locate_files>},
+    {wire::LOCATE, Asker::kNames, with_capabilities<by<&NamespaceCalls::locate>>},
+    {wire::LOCATE_FILES, Asker::kNames, with_capabilities<in_step_with_trash<&NamespaceCalls::locate_files>>},
     {wire::CHANGE_NAMES, Asker::kNames, by<&NamespaceCalls::change_names>},
     {wire::CREATE_FOLDER, Asker::kNames, by<&NamespaceCalls::create_folder>},
     {wire::CREATE_LINK, Asker::kNames, by<&NamespaceCalls::create_link>},
@@ -194,8 +208,8 @@ const NameNode::Calls::Row NameNode::Calls::kRows[] = {
     {wire::SET_DURABILITY, Asker::kNames, by<&NamespaceCalls::set_durability>},
     {wire::SET_PLACE, Asker::kNames, by<&NamespaceCalls::set_place>},
     {wire::LIST_FOLDER, Asker::kNames, by<&NamespaceCalls::list_folder>},
-    {wire::LIST_FOLDERS, Asker::kNames, by<&NamespaceCalls::list_folders>},
-    {wire::VIEW, Asker::kNames, by<&NamespaceCalls::view>},
+    {wire::LIST_FOLDERS, Asker::kNames, with_capabilities<by<&NamespaceCalls::list_folders>>},
+    {wire::VIEW, Asker::kNames, with_capabilities<by<&NamespaceCalls::view>>},
     {wire::SEARCH, Asker::kNames, by<&NamespaceCalls::search>},
     // The cluster.
     {wire::STATUS, Asker::kUser, by<&NameNode::status>},
@@ -264,8 +278,9 @@ Task<Result<Reply>> NameNode::dispatch(Session* session, uint16_t type, Bytes me
     }
   }
   if (!known) return refused({Code::kInvalid, "message type " + std::to_string(type) + " is not a name node's"});
-  const bool looks = row->who == Asker::kUser || row->who == Asker::kNames;
-  const bool proves = looks && has_others() && (!is_change(type) || type == wire::LOCATE);
+  const bool looks = row->who == Asker::kUser || row->who == Asker::kNames || type == wire::LIST_TOKENS;
+  const bool may_commit_nothing = !is_change(type) || type == wire::LOCATE || type == wire::PURGE;
+  const bool proves = looks && has_others() && may_commit_nothing;
   if (proves || (row->who == Asker::kNames && !vouched_for())) return Calls::answer_proven(this, session, row, std::move(message));
   if (has_others() && type != wire::HELLO && row->who != Asker::kServer) return Calls::answer_refusals_proven(this, session, row, std::move(message));
   return row->answer(this, session, std::move(message));
@@ -358,7 +373,7 @@ Status NameNode::admit(Session* session, Asker who) {
   if (who == Asker::kServer) return is_client ? fail(Code::kDenied, "only storage servers may ask for that") : Status{};
   if (!is_client) return fail(Code::kDenied, "only clients may ask for that");
   recognise(session);
-  if (who == Asker::kLeaver && sessions_->may_live_on(session->leaver())) return {};
+  if (who == Asker::kLeaver && sessions_->check_not_ended(session->leaver())) return {};
   if (session->caller.user.empty() && session->token_refused) return std::unexpected(*session->token_refused);
   RETURN_IF_ERROR(sessions_->check(&session->caller));
   if (who == Asker::kUser || who == Asker::kNames || catalogue_->is_administrator(session->caller.user)) return {};
@@ -374,8 +389,8 @@ Task<Result<wire::LoginReply>> NameNode::login(wire::LoginRequest request, Sessi
   co_return reply;
 }
 
-Task<Result<wire::ChangeReply>> NameNode::set_password(wire::SetPasswordRequest request, Session* session) {
-  return people_->set_password(std::move(request), session->caller.user, login_from(session->peer));
+Task<Result<wire::ChangeReply>> NameNode::set_password(wire::SetPasswordRequest request, std::string user, Session* session) {
+  return people_->set_password(std::move(request), std::move(user), login_from(session->peer));
 }
 
 Task<Result<wire::ChangeReply>> NameNode::logout(wire::LogoutRequest request, Session* session) {

@@ -242,6 +242,48 @@ TEST_F(HostileIdentity, TokensThatAreOver) {
   EXPECT_EQ(word(ask(third, wire::WHO_AM_I, wire::WhoAmIRequest())), "UNAUTHENTICATED");
 }
 
+// A name node that starts holds calls about names until a storage server has come.
+TEST_F(HostileIdentity, ACallThatWaitsGainsNothingByALogout) {
+  start();
+  ASSERT_TRUE(run("ben", "WHOAMI"));
+  for (const char* name : {"ss1", "ss1_backup", "nm"}) world_.kill(*world_.find_process(name));
+  cluster_.start("nm");
+  world_.run_for(500ms);
+  Talk talk = connect("nm:7400", token_of("ben"));
+  wire::SetAccessRequest share;
+  share.set_path("/a.txt");
+  share.set_user("ben");
+  share.set_right(wire::RIGHT_WRITE);
+  auto sharing = talk.peer->call(wire::SET_ACCESS, share.SerializeAsString(), {}, 20s);
+  auto leaving = talk.peer->call(wire::LOGOUT, {}, {}, 20s);
+  world_.run_for(200ms);
+  for (const char* name : {"ss1", "ss1_backup"}) cluster_.start(name);
+  EXPECT_EQ(word(world_.await(*talk.process, wait(std::move(sharing)))), "UNAUTHENTICATED");
+  EXPECT_EQ(word(world_.await(*talk.process, wait(std::move(leaving)))), "done");
+  ASSERT_TRUE(run("ann", "INFO /a.txt"));
+  EXPECT_THAT(said_, HasSubstr("owner only"));
+}
+
+// Such a capability would be newer than what the storage servers were told to refuse.
+TEST_F(HostileIdentity, ASessionThatEndsWhileItsNamesAreMadeGetsNoCapability) {
+  start();
+  wire::LocateRequest one;
+  one.set_path("/one");
+  one.set_create(wire::LocateRequest::IF_MISSING);
+  wire::LocateFilesRequest many;
+  many.add_paths("/many");
+  for (const auto& [user, type, request] :
+       {std::tuple{"ann", uint16_t{wire::LOCATE}, one.SerializeAsString()},
+        {"ben", uint16_t{wire::LOCATE_FILES}, many.SerializeAsString()}}) {
+    ASSERT_TRUE(run(user, "WHOAMI"));
+    Talk talk = connect("nm:7400", token_of(user));
+    auto leaving = talk.peer->call(wire::LOGOUT, {}, {}, 20s);
+    auto locating = talk.peer->call(type, request, {}, 20s);
+    EXPECT_EQ(word(world_.await(*talk.process, wait(std::move(locating)))), "UNAUTHENTICATED") << user;
+    EXPECT_EQ(word(world_.await(*talk.process, wait(std::move(leaving)))), "done");
+  }
+}
+
 TEST_F(HostileIdentity, AnExpiredTokenEndsItsSessionAndDoesNothingElse) {
   start({"--session-life", "1h"});
   for (const bool stays_connected : {true, false}) {

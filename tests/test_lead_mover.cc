@@ -68,6 +68,15 @@ TEST_F(LeadMoverTest, ALeaderThatIsCutFromBothHalvesGivesWay) {
                           "look at the network"));
 }
 
+// The others may have a leader by now, at which something was deleted.
+TEST_F(LeadMoverTest, ALeaderThatIsCutOffDoesNotSayThatNothingIsLeftToPurge) {
+  begin();
+  for (const char* other : {"nm2", "nm3"}) cut("nm", other);
+  const CommandRun& purge = cluster_.client("alice").begin("PURGE");
+  ASSERT_TRUE(world_.run_until([&] { return purge.ended() || cluster_.leader() != "nm"; }, 10s));
+  EXPECT_FALSE(purge.ended()) << purge.output();
+}
+
 TEST_F(LeadMoverTest, WhoLosesNobodyLeads) {
   begin();
   cut("nm", "ss1");

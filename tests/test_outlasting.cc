@@ -173,7 +173,20 @@ TEST_F(Outlasting, ALogoutWhoseAnswerWasLostIsNotCalledRefused) {
     world_.net().heal("nm", user);
     ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 2min));
     EXPECT_THAT(run.output(), HasSubstr(told));
+    EXPECT_EQ(run.output().contains("may not have been told"), user == "alice") << run.output();
   }
+}
+
+TEST_F(Outlasting, WhoEndsSessionsHearsOfAPairThatCouldNotBeTold) {
+  ASSERT_TRUE(cluster_.add_users({"ben", "carl"}));
+  as("ben", "VIEW");
+  for (const char* half : {"ss1", "ss1_backup"}) world_.kill(*world_.find_process(half));
+  EXPECT_THAT(as("ben", "LOGOUT"), HasSubstr("a server of ss1 could not be told"));
+  EXPECT_THAT(as("alice", "DELUSER ben"), HasSubstr("a server of ss1 could not be told"));
+  CommandRun& run = cluster_.client("alice").begin("PASSWD carl");
+  for (int times = 0; times < 2; ++times) run.type("another-one\n");
+  ASSERT_TRUE(world_.run_until([&] { return run.ended(); }, 60s));
+  EXPECT_THAT(run.output(), HasSubstr("a server of ss1 could not be told"));
 }
 
 TEST_F(Outlasting, ANameThatHasGoneDuringASleepIsMadeAgain) {

@@ -24,13 +24,15 @@ std::optional<wire::SessionToken> text_of_token(const Bytes& token) {
 }  // namespace
 
 Account::Account(Env& env, SessionOptions* options, Links* links, NameNodes* name_nodes,
-                 RequestNumbers* numbers, std::function<void()> entered)
+                 RequestNumbers* numbers, std::function<void()> entered,
+                 std::function<void(std::string)> note)
     : env_(env),
       options_(options),
       links_(links),
       name_nodes_(name_nodes),
       numbers_(numbers),
-      entered_(std::move(entered)) {
+      entered_(std::move(entered)),
+      note_(std::move(note)) {
   if (!options_->token.empty()) take_token(options_->token);
   // This machine's clock may not show the name node's time.
   links_->on_token_left([this](Duration left) {
@@ -87,6 +89,12 @@ Task<Status> Account::login(std::string user, std::string password) {
   co_return Status{};
 }
 
+// The name node names a pair that did not hear of the end of a session.
+void Account::note_untold(const Reply& ended) {
+  wire::ChangeReply reply;
+  if (reply.ParseFromString(ended.message) && !reply.text().empty()) note_("note: " + reply.text());
+}
+
 Task<Status> Account::logout(bool all) {
   options_->password.clear();
   wire::LogoutRequest request;
@@ -98,6 +106,7 @@ Task<Status> Account::logout(bool all) {
   if (!left && (all || left.error().code != Code::kUnauthenticated)) {
     co_return std::unexpected(std::move(left).error());
   }
+  if (left) note_untold(*left);
   options_->token.clear();
   links_->set_token({});
   renew_at_us_ = INT64_MAX;
@@ -130,7 +139,8 @@ Task<Status> Account::set_password(std::string user, std::string old_password, s
   request.set_old_password(std::move(old_password));
   request.set_password(password);
   auto changing = ask(wire::SET_PASSWORD, request.SerializeAsString());
-  CO_RETURN_IF_ERROR(co_await changing);
+  CO_ASSIGN_OR_RETURN(const Reply changed, co_await changing);
+  note_untold(changed);
   if (options_->keeper) options_->keeper->password_changed(user);
   if (user != options_->user) co_return Status{};
   // It ended the session too.
@@ -195,8 +205,11 @@ Task<Result<Reply>> Account::ask(uint16_t type, Bytes request, Duration patience
     }
   }
   // The session is looked at before a first answer is looked for.
-  if (is_refused() && !refusal_will_do)
-    co_return std::unexpected(waiting.unless_sent(std::move(answer).error()));
+  if (!is_refused()) co_return answer;
+  Error refusal = waiting.unless_sent(answer.error());
+  if (!refusal_will_do) co_return std::unexpected(std::move(refusal));
+  if (refusal.code != Code::kUnauthenticated)
+    note_("note: the storage servers may not have been told: what the session began ends within a minute");
   co_return answer;
 }
 

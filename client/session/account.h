@@ -21,9 +21,10 @@ inline Error garbled() {
 class Account {
  public:
   // All outlive it; user, token and password in `options` follow what happens here. `entered` is called
-  // when somebody logged in or out: what was known before may be another's.
+  // when somebody logged in or out: what was known before may be another's. `note` is told what the user
+  // should know.
   Account(Env& env, SessionOptions* options, Links* links, NameNodes* name_nodes, RequestNumbers* numbers,
-          std::function<void()> entered);
+          std::function<void()> entered, std::function<void(std::string)> note);
 
   // Asks the name nodes as this user, who is logged in again if that is needed and can be.
   Task<Result<Reply>> ask(uint16_t type, Bytes request, Duration patience = Duration(0));
@@ -38,6 +39,7 @@ class Account {
 
  private:
   void take_token(const Bytes& token);
+  void note_untold(const Reply& ended);
   Task<Status> enter(wire::LoginRequest request);
   Task<Status> replace_token(Bytes refused);
   Task<Status> follow_renewal(Bytes refused, Error refusal);
@@ -49,6 +51,7 @@ class Account {
   NameNodes* name_nodes_;
   RequestNumbers* numbers_;
   std::function<void()> entered_;
+  std::function<void(std::string)> note_;
   int64_t renew_at_us_ = INT64_MAX;  // By this machine's clock; about is enough.
   int64_t renew_before_us_ = 0;      // Before the token's end.
   bool entering_ = false;

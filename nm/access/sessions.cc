@@ -105,9 +105,9 @@ Result<Caller> Sessions::caller(BytesView token) {
   return caller;
 }
 
-bool Sessions::may_live_on(Caller caller) {
+Status Sessions::check_not_ended(Caller caller) {
   caller.expires_us = INT64_MAX;
-  return check(&caller).has_value();
+  return check(&caller);
 }
 
 Status Sessions::check(Caller* caller) {

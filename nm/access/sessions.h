@@ -65,7 +65,7 @@ class Sessions {
   // Whom it was given to, whether it holds or not. UNAUTHENTICATED: forged, or its key is gone.
   Result<Caller> bearer(BytesView token);
   // Nobody has ended that session, so a renewal of its token may hold.
-  bool may_live_on(Caller caller);
+  Status check_not_ended(Caller caller);
   // No token of the caller's session holds any more, or of any of the caller's sessions.
   Task<Result<wire::CommandOutcome>> end(Caller caller, bool all);
   // Whether it still holds, which it may not a moment later.

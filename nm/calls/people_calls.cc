@@ -109,7 +109,7 @@ Task<Result<wire::ChangeReply>> PeopleCalls::remove_user(wire::RemoveUserRequest
   locked.mutable_set_password()->mutable_password()->set_leaving(proposer_->all_know(kLevelOfWholeRemovals));
   auto lock = co_await proposer_->propose(std::move(locked));
   if (!lock) co_return std::unexpected(lock.error());
-  CO_RETURN_IF_ERROR(co_await session_over(*std::move(lock), 0));
+  CO_ASSIGN_OR_RETURN(const auto ended, co_await session_over(*std::move(lock), 0));
   uint64_t count = 0;
   // What was under way when the name was locked may still have made something.
   for (int pass = 0; pass < 2; ++pass) {
@@ -132,7 +132,9 @@ Task<Result<wire::ChangeReply>> PeopleCalls::remove_user(wire::RemoveUserRequest
       }
     }
   }
-  co_return co_await end_removal(std::move(request), user, count);
+  auto reply = co_await end_removal(std::move(request), user, count);
+  if (reply) reply->set_text(ended.text());
+  co_return reply;
 }
 
 Task<Result<wire::ChangeReply>> PeopleCalls::end_removal(wire::RemoveUserRequest request, std::string user, uint64_t count) {
