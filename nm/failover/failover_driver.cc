@@ -40,7 +40,7 @@ FailoverDriver::FailoverDriver(Env& env, MonitorSettings settings, Catalogue* ca
       monitor_(settings, env.clock.now()),
       metrics_(env),
       changed_(env.executor),
-      workers_(env, catalogue, proposer, links, delivery, direct),
+      workers_(env, catalogue, proposer, links, delivery, [this](const Server& half) { return !half.in_sync || damaged_halves_.is_held(half); }, direct),
       heartbeats_(env, catalogue, links, &monitor_),
       settled_names_(env, catalogue),
       returning_(env, settings.failure_timeout, catalogue, proposer, links, &workers_, std::bind_front(&FailoverDriver::take_place, this)),

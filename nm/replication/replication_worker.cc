@@ -42,7 +42,7 @@ Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job
 }  // namespace
 
 ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer,
-                                     ServerLinks* links, HintDelivery* delivery, WorkerOf worker_of, bool direct)
+                                     ServerLinks* links, HintDelivery* delivery, WorkerOf worker_of, InDoubt in_doubt, bool direct)
     : env_(env),
       target_(std::move(target)),
       catalogue_(catalogue),
@@ -50,6 +50,7 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       links_(links),
       delivery_(delivery),
       worker_of_(std::move(worker_of)),
+      in_doubt_(std::move(in_doubt)),
       direct_(direct),
       changed_(env.executor),
       finished_(env.executor),
@@ -334,7 +335,10 @@ Task<void> ReplicationWorker::carry(Intake* intake, std::vector<Job> jobs) {
   if (ok && source == target_) {
     // What the log says is gone is gone here too, also if only the other half knew.
     TaskGroup removing(env_.executor);
-    for (const Job& job : versions) removing.spawn(end_at_primary(job, &ok));
+    for (const Job& job : versions) {
+      // The others were taken before it came to act, and tell what it lacks.
+      if (job.kind == JobKind::kDelete) removing.spawn(end_at_primary(job, &ok));
+    }
     co_await removing.join();
   } else if (ok && !versions.empty()) {
     auto rest = co_await carry_hinted(versions);
@@ -584,6 +588,12 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   if (!there) co_return;
   auto here = co_await call_server<wire::MemberStatReply>(links_, source, wire::MEMBER_STAT, ask);
   if (!here) co_return;
+  // What such a source lacks is neither lost nor the target's own. The next comparison finds out.
+  if (const Server* from = catalogue_->server(source); from != nullptr && in_doubt_(*from)) {
+    set_compared(false);
+    co_await sleep_for(env_, kRetryAfter);
+    co_return;
+  }
   // No purge goes onto a tombstone of the target's own.
   if (is_purge(*catalogue_, job) && apart_since(half_view(*here), half_view(*there)) && there->divergent_size() == there->came_back_size()) {
     auto dropping = drop_old_copies(catalogue_, links_, target_, {job.object});

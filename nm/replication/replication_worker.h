@@ -34,14 +34,17 @@ class Catalogue;
 class HintDelivery;
 struct Job;
 struct Lag;
+struct Server;
 
 class ReplicationWorker {
  public:
   using WorkerOf = std::function<ReplicationWorker*(const std::string& server)>;
+  // It may have lost versions that it had, and is not told to serve.
+  using InDoubt = std::function<bool(const Server& server)>;
 
   // All pointers outlive the worker.
   ReplicationWorker(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                    HintDelivery* delivery, WorkerOf worker_of, bool direct);
+                    HintDelivery* delivery, WorkerOf worker_of, InDoubt in_doubt, bool direct);
 
   // Until destroyed.
   Task<void> run();
@@ -166,6 +169,7 @@ class ReplicationWorker {
   AsideTeller aside_{catalogue_, proposer_, links_};
   HintDelivery* delivery_;
   WorkerOf worker_of_;
+  InDoubt in_doubt_;
   bool direct_;              // The target fetches from the source itself,
   Instant relay_until_{};    // unless it could not a moment ago.
   std::string relayed_why_;

@@ -17,12 +17,13 @@ class ReplicationWorkers {
  public:
   // All pointers outlive it.
   ReplicationWorkers(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                     HintDelivery* delivery, bool direct)
+                     HintDelivery* delivery, ReplicationWorker::InDoubt in_doubt, bool direct)
       : env_(env),
         catalogue_(catalogue),
         proposer_(proposer),
         links_(links),
         delivery_(delivery),
+        in_doubt_(std::move(in_doubt)),
         direct_(direct),
         tasks_(env.executor) {}
 
@@ -33,7 +34,8 @@ class ReplicationWorkers {
     auto& worker = workers_[server];
     if (!worker) {
       worker = std::make_unique<ReplicationWorker>(env_, server, catalogue_, proposer_, links_, delivery_,
-                                                   std::bind_front(&ReplicationWorkers::of, this), direct_);
+                                                   std::bind_front(&ReplicationWorkers::of, this), in_doubt_,
+                                                   direct_);
       worker->set_resync_rate(resync_rate_);
       tasks_.spawn(worker->run());
     }
@@ -49,6 +51,7 @@ class ReplicationWorkers {
   Proposer* proposer_;
   ServerLinks* links_;
   HintDelivery* delivery_;
+  ReplicationWorker::InDoubt in_doubt_;
   bool direct_;  // The replication path.
   uint64_t resync_rate_ = 0;
   std::map<std::string, std::unique_ptr<ReplicationWorker>> workers_;
