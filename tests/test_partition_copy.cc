@@ -182,6 +182,38 @@ TEST_F(PartitionCopies, EndAlthoughRetentionIsFasterThanTheirRate) {
   EXPECT_EQ(move("ss2", 2min), "ss2");
 }
 
+// The first copy is of a line that the source has left. With it goes the name that the target got meanwhile.
+TEST_F(PartitionCopies, ThatAreMadeAnewEndWithTheNewestName) {
+  uint16_t last_at_target = 0;
+  cluster_.watch_answers([&](const std::string& server, uint16_t type, const Reply&) {
+    if (server == "ss2_backup") last_at_target = type;
+  });
+  const auto until_target_takes = [&](uint16_t type) {
+    last_at_target = 0;
+    return world_.run_until([&] { return last_at_target == type; }, 2min);
+  };
+  begin({"--move-rate", "2000000"}, 8);
+  slow_down({"ss1_backup"});
+  ASSERT_TRUE(put(noise(4 << 20, 2)));
+  move("ss2", 0s);
+  ASSERT_TRUE(until_target_takes(wire::STORE_CHUNK) && until_target_takes(wire::APPLY));
+  for (const char* half : {"ss1", "ss2_backup"}) world_.kill(*world_.find_process(half));
+  world_.net().set_link("nm", "ss1_backup", {});
+  world_.host("alice").disk.put("/other", noise(4 << 20, 3));
+  ASSERT_TRUE(run("PUT /other /a").contains("put /a"));
+  cluster_.start("ss1");
+  world_.run_for(5s);  // A hand-back during the second copy would have it compare once more.
+  cluster_.start("ss2_backup");
+  ASSERT_TRUE(until_target_takes(wire::STORE_CHUNK));
+  ASSERT_TRUE(run("MOVE /a /b").starts_with("moved"));
+  ASSERT_EQ(move("ss2", 2min, "/b"), "ss2");
+  run("WAIT");
+  const Node file = const_cast<Catalogue*>(cluster_.catalogue())->find("/b").value();
+  for (const char* half : {"ss2", "ss2_backup"})
+    EXPECT_EQ(cluster_.server(half)->state()->store->member_stat(file.id).value().meta_version(),
+              file.meta_version);
+}
+
 // The reader knows only the folder, and the server at which it found the file there.
 TEST_F(PartitionCopies, HideNoFileFromWhoeverReadItByNameWhileTheNameNodeIsAway) {
   cluster_.start("nm");

@@ -14,11 +14,11 @@ Task<Result<VersionRecords>> deleted_apart(Catalogue* catalogue, ServerLinks* li
   VersionRecords apart;
   for (const auto& [id, file] : *at_other) {
     const auto there = at_acting->find(id);
-    if (!file.deleted() || there == at_acting->end() || !there->second.deleted()) continue;
+    if (!file.deleted() || there == at_acting->end()) continue;
     HalfView acting = half_view(there->second), own = half_view(file);
     acting.deleted = own.deleted = false;
     const HalvesPlan plan = compare_halves(acting, own);
-    if (!plan.set_aside || !catalogue->deleted_node(FileId{id})) continue;
+    if (!plan.set_aside || !(catalogue->deleted_node(FileId{id}) || catalogue->node(FileId{id}))) continue;
     HeaderPages line(links, other, FileId{id}, plan.keep, own.head), with_damaged = line;
     with_damaged.list_damaged();
     auto headers = co_await line.all();

@@ -1,5 +1,6 @@
 // Files that each half of a pair has deleted by itself. No comparison makes their lines equal, so the half
-// that does not act may alone have versions for an UNDELETE.
+// that does not act may alone have versions for an UNDELETE. After an UNDELETE that lasts until its job is
+// done.
 #pragma once
 
 #include <map>

@@ -129,7 +129,8 @@ Task<Status> drop_old_copies(Catalogue* catalogue, ServerLinks* links, std::stri
   wire::DropCopiesRequest request;
   request.set_index(catalogue->applied_index());
   for (FileId file : files) {
-    const auto node = catalogue->node(file);
+    auto node = catalogue->node(file);
+    if (!node) node = catalogue->deleted_node(file);
     if (!node || (node->kind == NodeKind::kFile && node->pair != pair->id))
       request.add_file_ids(number(file));
   }

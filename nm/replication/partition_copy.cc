@@ -100,9 +100,16 @@ Task<Status> PartitionCopy::run() {
 }
 
 Task<Status> PartitionCopy::compare() {
+  // The other half first: what comes to both meanwhile is then not taken for its own.
+  Listing at_other;
+  if (const Server* other = catalogue_->half(source_).partner; other != nullptr && !other->store_id.empty()) {
+    other_ = other->name;
+    CO_ASSIGN_OR_RETURN(at_other, co_await list(other_, 0, 0));
+  }
   CO_ASSIGN_OR_RETURN(Listing here, co_await list(source_, 0, 0));
   looked_upto_ = here.lsn;
-  CO_RETURN_IF_ERROR(co_await look_at_other_half(&here));
+  CO_ASSIGN_OR_RETURN(apart_,
+                      co_await deleted_apart(catalogue_, links_, &here.files, other_, &at_other.files));
   std::map<uint64_t, Wanted> wanted;
   for (const auto& [id, file] : here.files) have_[id] = from_wire(file.head());
   for (const std::string& target : targets_) {
@@ -131,17 +138,6 @@ Task<Status> PartitionCopy::compare() {
     have_[id] = file.from;
     differing_.push_back(file);
   }
-  co_return Status{};
-}
-
-Task<Status> PartitionCopy::look_at_other_half(const Listing* here) {
-  const Server* other = catalogue_->half(source_).partner;
-  const bool any_deleted =
-      std::ranges::any_of(here->files, [](const auto& one) { return one.second.deleted(); });
-  if (other == nullptr || other->store_id.empty() || !any_deleted) co_return Status{};
-  other_ = other->name;
-  CO_ASSIGN_OR_RETURN(const Listing there, co_await list(other_, 0, 0));
-  CO_ASSIGN_OR_RETURN(apart_, co_await deleted_apart(catalogue_, links_, &here->files, other_, &there.files));
   co_return Status{};
 }
 
@@ -334,9 +330,16 @@ Task<Status> PartitionCopy::relay(std::vector<Wanted>* wanted) {
     came[number(file.file)] = file;
     if (goes_on) left.push_back(file);
   }
+  const auto anew = apply.anew();
+  const uint64_t named_upto = catalogue_->applied_index();
   std::set<uint64_t> misfits;
   CO_RETURN_IF_ERROR(co_await this->apply(std::move(apply), std::move(enclosed), &misfits));
   fetch_.carried(size, slowest_, size > fetch_.bytes / 2);
+  // A name that the queue has brought meanwhile went with the first copy.
+  wire::ApplyRequest renamed;
+  renamed.set_arriving(move_.begun);
+  for (const uint64_t id : anew) add_name(FileId{id}, named_upto, &renamed);
+  CO_RETURN_IF_ERROR(co_await this->apply(std::move(renamed), {}, &misfits));
   for (const auto& [id, file] : came) {
     if (!misfits.contains(id)) {
       comes_in_parts_ |= file.from > have_[id];

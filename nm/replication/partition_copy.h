@@ -85,7 +85,6 @@ class PartitionCopy {
   Status check_room() const;
   Task<Result<Listing>> list(std::string server, uint64_t arriving, uint64_t behind_lsn);
   Task<Status> compare();
-  Task<Status> look_at_other_half(const Listing* here);
   Task<Status> bring_all(std::vector<Wanted> wanted);
   Task<Status> bring(std::vector<Wanted>* wanted);
   Task<Status> relay(std::vector<Wanted>* wanted);
