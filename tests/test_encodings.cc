@@ -169,6 +169,23 @@ TEST_F(EncodingsTest, ABrokenByteLeavesATextUtf8) {
   }
 }
 
+TEST_F(EncodingsTest, AMarkSaysUtf8WhateverIsBrokenBehindIt) {
+  save("\uFEFFOne \xE9.");
+  EXPECT_EQ(write(0, 0, "Été"), "done");
+  EXPECT_EQ(saved(), "\uFEFFÉté One \xE9.");
+}
+
+TEST_F(EncodingsTest, WhatIsTypedBehindAnOpenSentenceIsReadAsUtf8) {
+  save(in("UTF-16LE", "\uFEFFOne. Really?"));
+  wire::EditOpenRequest open;
+  open.set_file_id(kText);
+  open.set_epoch(7);
+  open.set_sentence(1);
+  ASSERT_TRUE(ask<wire::EditOpenReply>(client(), wire::EDIT_OPEN, open));
+  EXPECT_TRUE(says(append("!! Yes."), "LOCKED"));
+  EXPECT_EQ(append("I agree."), "done");
+}
+
 // iconv holds their letters back, to join them with the marks that follow.
 TEST_F(EncodingsTest, HebrewAndVietnameseKeepEveryByte) {
   save(in("WINDOWS-1258", "Xin chào các anh\r\n"));
@@ -287,6 +304,9 @@ TEST_F(EncodingsTest, EndsOfLinesStayAsTheyAre) {
   EXPECT_EQ(write(0, 1, "A\nb\r\nc."), "done");
   EXPECT_EQ(append("Three.\n"), "done");
   EXPECT_EQ(saved(), "One. A\r\nb\r\nc.\r\nTwo.\r\nThree.\r\n");
+  save("Caf\xE9.\r\n");
+  EXPECT_EQ(append("D\xE9j\xE0.\n"), "done");
+  EXPECT_EQ(saved(), "Caf\xE9.\r\nD\xE9j\xE0.\r\n") << "typed in the file's own encoding";
   save("One.\rTwo.\r");
   EXPECT_EQ(append("Three.\n"), "done");
   EXPECT_EQ(saved(), "One.\rTwo.\rThree.\r");

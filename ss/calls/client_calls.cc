@@ -305,7 +305,7 @@ Task<Result<Reply>> ClientCalls::hello(Peer* peer, Bytes message) {
 
 Status ClientCalls::may_append(const Change& change, BytesView beginning) const {
   if (state_->edits.none()) return {};
-  auto status = state_->edits.may_append(change.file, beginning);
+  auto status = state_->edits.may_append(change.file, beginning, change.typed);
   if (!status && state_->store->answered(change.file, change.request)) return {};
   return status;
 }

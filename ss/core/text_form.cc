@@ -196,7 +196,7 @@ TextStyle::TextStyle(TextForm form, const TextTraits& traits, uint64_t size_byte
   if (form_.encoding != Encoding::kUtf8) return;
   beyond_ascii_ = traits.beyond_ascii();
   eight_bit_ = traits.beyond_utf8 > 0;
-  broken_utf8_ = eight_bit_ && traits.is_mostly_utf8();
+  broken_utf8_ = eight_bit_ && (form_.mark_size > 0 || traits.is_mostly_utf8());
   wide_closers_ = traits.wide_closers && (form_.mark_size > 0 || !traits.has_false_closers());
   no_text_ = traits.zeros || (eight_bit_ && traits.controls) || form.if_no_text == kIso2022 ||
              form.if_no_text == kAsianUtf16;
@@ -251,10 +251,8 @@ Result<Bytes> TextStyle::typed(BytesView text) const {
     // Whoever types in an older encoding may have the file in it too, unless that is known to be in another.
     const bool may_be_its_own = form_ == TextForm{.if_no_text = form_.if_no_text} && named_ == nullptr &&
                                 (eight_bit_ || !beyond_ascii_);
-    if (may_be_its_own) return Bytes(text);
-    return fail(Code::kInvalid, printable(text) + " is not valid UTF-8");
-  }
-  if (named_ != nullptr) {
+    if (!may_be_its_own) return fail(Code::kInvalid, printable(text) + " is not valid UTF-8");
+  } else if (named_ != nullptr) {
     if (auto possible = convert_text(text, "UTF-8", named_); !possible) {
       const BytesView rest = text.substr(possible.error());
       return fail(Code::kInvalid, printable(rest.substr(0, first_character(Encoding::kUtf8, rest).size)) +

@@ -130,6 +130,9 @@ Task<Result<wire::EditOpenReply>> EditSessions::open(ConnectionId owner, wire::E
       before != sessions_.end() && before->second.file == file && before->second.user == request.user()) {
     end(before->first, {});
   }
+  // Its writer may have been out of reach when that was told.
+  if (const auto ended = ended_.find(WriteId{request.session()}); ended != ended_.end() && ended->second.for_good)
+    co_return fail(Code::kConflict, is_over(ended->second.why));
   if (sessions_.size() >= kSessionsMax || text_bytes_ >= kTextBytesMax) {
     co_return fail(Code::kUnavailable, "too many sentences are open; try again later");
   }
@@ -190,7 +193,7 @@ Result<EditSessions::Session*> EditSessions::find(ConnectionId owner, uint64_t s
   auto at = sessions_.find(WriteId{session});
   if (at == sessions_.end() || at->second.owner != owner) {
     auto ended = ended_.find(WriteId{session});
-    return fail(Code::kConflict, is_over(ended == ended_.end() ? "" : ended->second));
+    return fail(Code::kConflict, is_over(ended == ended_.end() ? "" : ended->second.why));
   }
   return &at->second;
 }
@@ -296,10 +299,10 @@ Task<Result<std::optional<VersionInfo>>> EditSessions::commit_in_turn(Connection
   co_return *std::move(merged);
 }
 
-Status EditSessions::may_append(FileId file, BytesView beginning) const {
+Status EditSessions::may_append(FileId file, BytesView beginning, bool typed) const {
   if (!open_in(file)) return {};
   ASSIGN_OR_RETURN(VersionInfo head, store_->info(file, {}));
-  const Encoding encoding = sessions_.at(locks_.of_file(file).front()).style.encoding();
+  const Encoding encoding = typed ? Encoding::kUtf8 : sessions_.at(locks_.of_file(file).front()).style.encoding();
   return locks_.may_append(file, head.size_bytes, first_character(encoding, beginning).closes());
 }
 
@@ -337,8 +340,10 @@ Status EditSessions::break_lock(FileId file, uint64_t sentence) {
 // Else its writer would take the sentence again after a failover.
 void EditSessions::end_for_good(WriteId id, std::string why) {
   const auto at = sessions_.find(id);
-  if (at != sessions_.end() && on_dropped_) on_dropped_(at->second.owner, static_cast<uint64_t>(id), at->second.file, is_over(why));
+  if (at == sessions_.end()) return;
+  if (on_dropped_) on_dropped_(at->second.owner, static_cast<uint64_t>(id), at->second.file, is_over(why));
   end(id, std::move(why));
+  ended_.at(id).for_good = true;
 }
 
 void EditSessions::end(WriteId id, std::string why) {
@@ -356,7 +361,7 @@ void EditSessions::end(WriteId id, std::string why) {
     ended_order_.pop_front();
   }
   ended_order_.push_back(id);
-  ended_[id] = std::move(why);
+  ended_[id] = {.why = std::move(why)};
 }
 
 void EditSessions::connection_closed(ConnectionId owner) {

@@ -50,7 +50,7 @@ class EditSessions {
 
   Status may_replace(FileId file) const { return locks_.may_replace(file); }
   // `beginning`: of what is appended.
-  Status may_append(FileId file, BytesView beginning) const;
+  Status may_append(FileId file, BytesView beginning, bool typed) const;
   // Whether may_append() has anything to say of the file.
   bool open_in(FileId file) const { return !locks_.may_replace(file).has_value(); }
   bool none() const { return sessions_.empty(); }
@@ -121,7 +121,11 @@ class EditSessions {
   PendingSplices pending_;
   // Why sessions ended that their writers do not know the end of; the last few.
   static constexpr size_t kEndedMax = 1024;
-  std::map<WriteId, std::string> ended_;
+  struct Ended {
+    std::string why;
+    bool for_good = false;  // Its sentence is not opened again.
+  };
+  std::map<WriteId, Ended> ended_;
   std::deque<WriteId> ended_order_;
 };
 
