@@ -1,6 +1,7 @@
 // What a half's segments lose comes back from its partner, all of it: afterwards the half serves alone.
 #include <fmt/format.h>
 
+#include "common/segment_log/log_format.h"
 #include "ss/store/check.h"
 #include "tests/one_pair_fixture.h"
 #include "tests/sim/some_bytes.h"
@@ -438,6 +439,45 @@ TEST_F(DamagedSegments, APackThatWasCutShortIsFoundAtTheStart) {
   world_.run_for(10s);
   world_.kill(*world_.find_process("ss1_backup"));
   EXPECT_TRUE(read("alice", "/big") == big);
+}
+
+TEST_F(DamagedSegments, TheSegmentBehindTheLastPackIsMissedWithoutAnIndexToo) {
+  stop_with_a_pack_of(some_text(1, 1'000'000));
+  SimDisk& disk = world_.host("ss1").disk;
+  for (std::string last; (last = disk.find("/data/segments")->entries.rbegin()->first).ends_with(".log");)
+    ASSERT_TRUE(disk.remove("/data/segments/" + last));
+  remove_index("ss1");
+  cluster_.start("ss1");
+  ASSERT_TRUE(world_.run_until([&] { return events("in-sync") > 0; }, 1min));
+  EXPECT_TRUE(cluster_.server("ss1")->state()->store->damaged_at_start());
+  world_.kill(*world_.find_process("ss1_backup"));
+  EXPECT_EQ(read("alice", "/behind"), "two");
+}
+
+// As if memory had failed before the record's checksum was made.
+TEST_F(DamagedSegments, AChunkThatIsKnownNotToFitItsHashIsNotServed) {
+  start({"--compress", "off"});
+  const Bytes content = some_bytes(1, 300'000);
+  put("/f", content);
+  perform("WAIT");
+  for (const char* half : {"ss1_backup", "ss1"}) stop(half);
+  SimDisk& disk = world_.host("ss1").disk;
+  Bytes log = *disk.peek(first_segment("ss1"));
+  RecordHeader header;
+  uint64_t at = kSegmentHeaderSize;
+  while (decode_record_header(BytesView(log).substr(at, kRecordHeaderSize), Lsn{at}, header) &&
+         header.body_size < 10'000)
+    at += record_size(header.payload_size());
+  const Bytes other =
+      encode_record(Lsn{at}, header.type, log.substr(at + kRecordHeaderSize, header.head_size),
+                    Bytes(header.body_size, 'x'));
+  disk.put(first_segment("ss1"), log.replace(at, other.size(), other));
+  ASSERT_TRUE(disk.remove("/data/scrub"));
+  cluster_.start("ss1");
+  ASSERT_TRUE(world_.run_until([&] { return events("damaged") > 0; }, 1min));
+  CommandRun& get = cluster_.client("alice").begin("GET /f /back");
+  ASSERT_TRUE(world_.run_until([&] { return get.ended(); }, 2min));
+  EXPECT_NE(get.status(), 0) << get.output();
 }
 
 TEST_F(DamagedSegments, APackThatWasCutShortIsCompressedAgain) {

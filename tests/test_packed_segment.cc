@@ -378,6 +378,39 @@ TEST(PackedSegment, WhatHasNotComeBackStaysKnownAsDamage) {
   EXPECT_EQ(seen_after(4, {3, 4, 1}), "0(12)3(4) 0(12)34 01(2)34 ");
 }
 
+// Record 1 is a piece of another log, with a record for the place of record 3.
+Task<void> damage_a_stored_log(Env& env, SimDisk* disk, uint64_t size, std::string* seen) {
+  CO_ASSERT(env.disk.make_folder("/data/log"));
+  SegmentLogOptions roomy = options();
+  roomy.segment_size = 1 << 20;
+  auto log = (co_await SegmentLog::open(env, roomy, kNoLsn, [](LogRecord) { return Status(); })).value();
+  std::vector<Lsn> places{log->append({.type = 1, .head = "0"})};
+  const uint64_t small = record_size(1);
+  const Lsn third{number(places[0]) + small + record_size(1 + size) + small};
+  Bytes foreign = Bytes(7, 'x') + encode_record(size > 100'000 ? Lsn{number(places[0]) + 4096} : third, 1, "foreign", "");
+  foreign.resize(size, 'x');
+  for (int n = 1; n < 5; ++n) places.push_back(log->append({.type = 1, .head = std::to_string(n), .body = n == 1 ? foreign : ""}));
+  log->close_last_segment();
+  log->append({.type = 1, .head = "behind"});
+  CO_ASSERT(co_await log->flush());
+  const ClosedSegment segment = log->closed_segments()->front();
+  const auto stays = [](LogRecord&) { return true; };
+  CO_ASSERT(co_await log->pack(segment.base, segment.end, {.stays = stays}));
+  CO_ASSERT(disk->flip_bit("/data/log/" + packed_name(segment.base, segment.end), kPackedHeaderSize + small + 1));
+  *seen = co_await seen_in(log.get(), segment.base, places);
+}
+
+TEST(PackedSegment, BehindDamageNoContentPassesForRecords) {
+  for (const uint64_t size : {20'000, 200'000}) {
+    SimWorld world(1);
+    SimHost& host = world.host("ss1");
+    std::string seen;
+    world.start(host, "worker", [&](Env& env) { return damage_a_stored_log(env, &host.disk, size, &seen); });
+    world.run_for(20s);
+    EXPECT_EQ(seen, "0(1)234") << size;
+  }
+}
+
 // So many whole records are left, and no byte of another.
 Task<void> cut_and_open(Env& env, SimDisk* disk, size_t left, std::string* seen) {
   FivePacked five;

@@ -625,6 +625,26 @@ TEST_F(StoreSpaceTest, MuchDamageThatNothingNeedsIsMended) {
   EXPECT_EQ(ss_.get(3), "behind");
 }
 
+TEST_F(StoreSpaceTest, ATrimThatStoodBehindOtherDamageIsSaidAgain) {
+  ss_.options.segment_size = 64 << 20;
+  ASSERT_TRUE(ss_.open());
+  retain({.deleted = 0s});
+  const std::string log = "/data/segments/0000000000000000.log";
+  for (const uint64_t file : {1, 2}) {
+    ss_.upload(file, some_bytes(file, 100'000));
+    ss_.remove(file);
+    world_.run_for(10s);
+  }
+  ASSERT_EQ(trims().back().file_id(), 2u);
+  ss_.put(3, "behind");
+  const Bytes bytes = *ss_.disk().peek(log);
+  for (const size_t at : {size_t{5000}, bytes.rfind(trims().back().SerializeAsString())}) ASSERT_TRUE(ss_.disk().flip_bit(log, at));
+  ss_.spawn(ss_->scrub({.bytes_per_second = 64 << 20}));
+  world_.run_until([&] { return ss_->scrub_status().last_end_us() != 0; }, 1h);
+  EXPECT_EQ(ss_->scrub_status().damaged(), 0u);
+  expect_rebuilt();
+}
+
 TEST_F(StoreSpaceTest, WhoReadsAVersionPieceByPieceComesToItsEnd) {
   open({.versions = 1});
   const Bytes big = some_bytes(1, 3'000'000);

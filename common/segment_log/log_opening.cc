@@ -33,6 +33,7 @@ struct Opening {
   SegmentLog::Replay replay;
   Duration waited{};  // For blocks that the disk could not read.
   Instant failed_at{};
+  Lsn packed_at = kNoLsn;  // The latest of the packs that were replayed: so far the log has reached.
 
   // False: no longer.
   Task<bool> wait_for_disk(bool first);
@@ -171,6 +172,7 @@ Task<Result<Tail>> Opening::replay_packed(Lsn base, Lsn from) {
     co_return fail(Code::kCorrupt, fmt::format("{}: belongs to store {}, not {}", segment.path, header.store_id,
                                                options->store_id));
   }
+  packed_at = std::max(packed_at, header.packed_at);
   LogReader reader(segment.file, segment.path, segment.packed, std::max(from, base));
   reader.try_again_after([this](bool first) { return wait_for_disk(first); });
   while (true) {
@@ -324,7 +326,7 @@ Task<Result<LogEnd>> Opening::run(Lsn from) {
     if (!options->may_lose_end) co_return fail(Code::kCorrupt, files->path(bases.back()) + ": the segment behind it is missing");
     bases.push_back(tail.end);
     CO_RETURN_IF_ERROR(co_await create_segment(bases.back()));
-    CO_ASSIGN_OR_RETURN(tail, co_await replay_segment(bases.back(), from, std::nullopt));
+    CO_ASSIGN_OR_RETURN(tail, co_await replay_segment(bases.back(), std::max(from, packed_at), std::nullopt));
   }
   CO_ASSIGN_OR_RETURN(const bool readable, co_await rewrite(bases.back(), tail));
   LogEnd found{tail.end, tail.unreadable || !readable};

@@ -110,15 +110,17 @@ Task<Result<std::optional<LogRecord>>> LogReader::next() {
   }
 }
 
+// A file's content may be a piece of another log. In a pack its records would have valid checksums.
 Task<Status> LogReader::skip_damage() {
-  for (uint64_t offset = offset_ + 8; offset + kRecordHeaderSize <= file_size_; offset += 8) {
+  const bool is_large = packed_ && packed_->has_large_record_at(offset_);
+  for (uint64_t offset = is_large ? packed_->mark_behind(offset_).offset : offset_ + 8; offset + kRecordHeaderSize <= file_size_; offset += 8) {
     // Nearly every place fails here, without a coroutine.
     if (holds(offset, kRecordHeaderSize)) {
       const Lsn lsn = lsn_in_header(view(offset, kRecordHeaderSize));
       if (packed_ ? lsn < position_ || lsn >= packed_->header.end : lsn != Lsn{base_ + offset}) continue;
     }
     CO_ASSIGN_OR_RETURN(auto record, co_await record_at(offset));
-    if (!record) continue;
+    if (!record || (packed_ && record->lsn >= packed_->mark_behind(offset).lsn)) continue;
     offset_ = offset;
     position_ = record->lsn;
     co_return Status{};

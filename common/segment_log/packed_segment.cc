@@ -70,6 +70,17 @@ uint64_t PackedTable::offset_before(Lsn lsn) const {
   return above == marks.begin() ? kPackedHeaderSize : std::prev(above)->offset;
 }
 
+PackedTable::Mark PackedTable::mark_behind(uint64_t offset) const {
+  const auto above = std::ranges::upper_bound(marks, offset, {}, &Mark::offset);
+  return above == marks.end() ? Mark{header.end, header.table_at} : *above;
+}
+
+// Small records get a mark before they take two blocks.
+bool PackedTable::has_large_record_at(uint64_t offset) const {
+  return !recovered && std::ranges::binary_search(marks, offset, {}, &Mark::offset) &&
+         mark_behind(offset).offset - offset > 2 * kBlockSize;
+}
+
 Task<Result<std::shared_ptr<const PackedTable>>> load_packed(std::shared_ptr<File> file, std::string path) {
   CO_ASSIGN_OR_RETURN(uint64_t size, file->size());
   auto read_header = file->read(0, kPackedHeaderSize);

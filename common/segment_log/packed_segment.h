@@ -65,6 +65,10 @@ struct PackedTable {
   std::optional<Block> block_of(Lsn lsn) const;
   // Where to begin reading for the records from `lsn` on.
   uint64_t offset_before(Lsn lsn) const;
+  // The first mark behind that place of the file, or one for the end of the records.
+  Mark mark_behind(uint64_t offset) const;
+  // A record begins there that reaches up to the next mark, if the table can tell.
+  bool has_large_record_at(uint64_t offset) const;
 };
 
 // CORRUPT: no packed segment, or damaged. INVALID: a newer format.

@@ -101,6 +101,10 @@ Task<Result<Bytes>> Contents::read_chunk_here(FileId file, ChunkRefInfo ref, Thr
     co_return fail(Code::kCorrupt, fmt::format("{}: no chunk {} at {}", name_of(file), ref.hash.to_hex(),
                                                number(place->lsn)));
   }
+  // The record's checksum may be of bytes that were wrong already.
+  if (mender_->is_damaged(place->lsn) && chunk_hash(record->body) != ref.hash)
+    co_return fail(Code::kCorrupt,
+                   fmt::format("{}: chunk {} does not fit its hash", name_of(file), ref.hash.to_hex()));
   co_return std::move(record->body);
 }
 

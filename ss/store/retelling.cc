@@ -63,12 +63,14 @@ Task<Status> Retelling::repeat_small_records() {
 // What retention took, for all that still stands in front of `before` as it was: a TRIM record may have
 // been among what is lost, and an index that is rebuilt from the log would give it all back.
 Task<Status> Retelling::repeat_trims(Lsn before) {
-  if (before <= trims_said_before_) co_return Status{};
+  const bool goes_on = before <= trims_said_before_;
+  if (goes_on && before <= trims_said_for_) co_return Status{};
+  const Lsn from = std::max(core_.log().begin(), goes_on ? trims_said_for_ : kNoLsn);
   const Lsn upto = core_.log().durable_end();
   std::map<FileId, wire::TrimRecord> missing;
-  for (Lsn base : core_.log().segment_bases(core_.log().begin())) {
+  for (Lsn base : core_.log().segment_bases(from)) {
     if (base >= before) break;
-    auto opened = co_await core_.log().open_segment(base, kNoLsn, upto);
+    auto opened = co_await core_.log().open_segment(base, from, upto);
     if (!opened)
       continue;  // It was packed meanwhile, or is damaged itself: what is not there comes back by nothing.
     std::unique_ptr<LogReader> reader = *std::move(opened);
@@ -86,7 +88,8 @@ Task<Status> Retelling::repeat_trims(Lsn before) {
     }
   }
   for (const auto& [file, record] : missing) CO_RETURN_IF_ERROR(co_await append_trims_in_parts(record));
-  trims_said_before_ = upto;
+  if (!goes_on) trims_said_before_ = upto;
+  trims_said_for_ = before;
   co_return Status{};
 }
 

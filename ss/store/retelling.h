@@ -28,7 +28,9 @@ class Retelling {
   StoreCore& core_;
   Env& env_;
   Contents& contents_;
+  // The trims that stood in front of the first were said again, for the records in front of the second.
   Lsn trims_said_before_ = kNoLsn;
+  Lsn trims_said_for_ = kNoLsn;
 };
 
 }  // namespace understudy
