@@ -150,7 +150,9 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::force(wire::PromoteRequest req
   // Of two that were set back, the one that registers last is still named to act.
   const bool other_acted = acting != nullptr && acting != candidate && !is_set_back(acting);
   const std::string other = waits || other_acted ? partner->name : "";
-  const bool damaged = failover_->is_damaged(name, candidate->incarnation);
+  // A log that lost its last records tells of no damage.
+  const bool damaged =
+      failover_->is_damaged(name, candidate->incarnation) || failover_->damaged_halves().is_held(*candidate);
   const ServerId id = candidate->id;
   const bool has_partner = partner != nullptr;
   // Nothing happened, and the client asks again by itself.

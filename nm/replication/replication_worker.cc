@@ -274,6 +274,11 @@ uint64_t ReplicationWorker::carried_bytes() const {
   return bytes;
 }
 
+bool ReplicationWorker::is_in_doubt(const std::string& source) const {
+  const Server* server = catalogue_->server(source);
+  return server != nullptr && in_doubt_(*server);
+}
+
 std::string ReplicationWorker::acting_half() const {
   const Server* acting = catalogue_->half(target_).acting;
   return acting == nullptr ? "" : acting->name;
@@ -589,8 +594,9 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   auto here = co_await call_server<wire::MemberStatReply>(links_, source, wire::MEMBER_STAT, ask);
   if (!here) co_return;
   // What such a source lacks is neither lost nor the target's own. The next comparison finds out.
-  if (const Server* from = catalogue_->server(source); from != nullptr && in_doubt_(*from)) {
-    set_compared(false);
+  const Server* target = catalogue_->server(target_);
+  const bool is_uncompared = target != nullptr && !target->in_sync && !compared_ && !rest_compared_;
+  if (is_in_doubt(source) || (is_uncompared && !is_purge(*catalogue_, job))) {
     co_await sleep_for(env_, kRetryAfter);
     co_return;
   }

@@ -80,6 +80,7 @@ class ReplicationWorker {
   // Versions of one of them are queued.
   bool holds_versions_back() const { return holds_versions_back_; }
   bool is_compared() const { return compared_; }
+  bool is_in_doubt(const std::string& source) const;
   // Why bytes go through here although the path is direct; empty: they do not.
   const std::string& relayed_why() const { return relayed_why_; }
   // What it did not take, and is offered again later.

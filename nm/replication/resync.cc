@@ -76,6 +76,7 @@ Task<Status> Resync::run() {
   std::string source = acting->name;
   incarnation_ = server->incarnation;
   epoch_ = pair->epoch;
+  doubts_ = worker_->doubts();
   const ServerId target_id = server->id;
   // What moved away or came with a move is settled first: only then do both halves list what is the pair's.
   if (!catalogue_->places().empty() || !catalogue_->moves().empty()) {
@@ -87,20 +88,19 @@ Task<Status> Resync::run() {
     std::optional<Paused> paused(worker_);
     co_await worker_->idle();
     CO_RETURN_IF_ERROR(co_await worker_->hints()->bring_what_partner_lost(target_));
-    doubts_ = worker_->doubts();
     CO_RETURN_IF_ERROR(co_await compare(source));
     progress_.compared = true;
     if (!last_there_.empty() || !left_.empty()) {
       std::set<FileId> files = left_;
       for (const auto& [id, file] : last_there_) files.insert(FileId{id});
-      if (worker_->doubts() != doubts_) co_return fail(Code::kUnavailable, target_ + " went away during its resync");
+      CO_RETURN_IF_ERROR(check_compared(source));
       held_back_.emplace(worker_, std::move(files));
       paused.reset();
       CO_RETURN_IF_ERROR(co_await compare_listed(source, &last_here_, &last_there_, BigOnes::kNow));
     }
     // Else the source is compared when the two have changed places.
     if (left_.empty()) CO_RETURN_IF_ERROR(co_await settle(source));
-    if (!left_.empty() && worker_->doubts() != doubts_) co_return fail(Code::kUnavailable, target_ + " went away during its resync");
+    if (!left_.empty()) CO_RETURN_IF_ERROR(check_compared(source));
     held_back_.emplace(worker_, left_);
     backlog.emplace(catalogue_, target_id);
   }
@@ -116,13 +116,21 @@ Task<Status> Resync::run() {
   }
 }
 
+// Either half may have started anew, with less than it had.
+Status Resync::check_compared(const std::string& source) const {
+  if (worker_->doubts() == doubts_ && !worker_->is_in_doubt(source)) return {};
+  return fail(Code::kUnavailable, target_ + " or its partner went away during its resync");
+}
+
 // When all heads are compared, and nothing is in the target's line alone.
 Task<Status> Resync::settle(std::string source) {
   AsideCopies copies(env_, catalogue_, proposer_, links_, worker_of_, &rescued_);
   const Status even = co_await copies.even_out(source, target_);
   if (copies.no_room() != kNoFile) not_set_aside_ = copies.no_room();
   CO_RETURN_IF_ERROR(even);
+  CO_RETURN_IF_ERROR(check_compared(source));
   CO_RETURN_IF_ERROR(co_await settle_lost(env_, catalogue_, proposer_, links_, source, target_, /*gone=*/false));
+  CO_RETURN_IF_ERROR(check_compared(source));
   worker_->set_compared(true);
   co_return Status{};
 }

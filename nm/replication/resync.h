@@ -103,6 +103,7 @@ class Resync {
   Task<void> bring_one_back(std::string source, Rescue::Ahead file, std::unique_ptr<LineWindow::Share> share, Status* reached);
   Task<Status> set_aside(std::string source, wire::SetAsideRequest aside, std::map<uint64_t, wire::SetAsideDone> diverged);
   void sum_up_rescued(wire::Command* command);
+  Status check_compared(const std::string& source) const;
   Task<Status> until_jobs_done(std::string source, Backlog backlog);
 
   Env& env_;
