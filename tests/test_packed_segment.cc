@@ -398,6 +398,9 @@ Task<void> damage_a_stored_log(Env& env, SimDisk* disk, uint64_t size, std::stri
   CO_ASSERT(co_await log->pack(segment.base, segment.end, {.stays = stays}));
   CO_ASSERT(disk->flip_bit("/data/log/" + packed_name(segment.base, segment.end), kPackedHeaderSize + small + 1));
   *seen = co_await seen_in(log.get(), segment.base, places);
+  // Written anew, with the damage as it stands.
+  CO_ASSERT(co_await log->put_back(places[4], {}, {{places[4], encode_record(places[4], 1, "4", "")}}));
+  *seen += " " + co_await seen_in(log.get(), segment.base, places);
 }
 
 TEST(PackedSegment, BehindDamageNoContentPassesForRecords) {
@@ -407,7 +410,7 @@ TEST(PackedSegment, BehindDamageNoContentPassesForRecords) {
     std::string seen;
     world.start(host, "worker", [&](Env& env) { return damage_a_stored_log(env, &host.disk, size, &seen); });
     world.run_for(20s);
-    EXPECT_EQ(seen, "0(1)234") << size;
+    EXPECT_EQ(seen, "0(1)234 0(1)234") << size;
   }
 }
 

@@ -326,7 +326,11 @@ Task<Result<LogEnd>> Opening::run(Lsn from) {
     if (!options->may_lose_end) co_return fail(Code::kCorrupt, files->path(bases.back()) + ": the segment behind it is missing");
     bases.push_back(tail.end);
     CO_RETURN_IF_ERROR(co_await create_segment(bases.back()));
-    CO_ASSIGN_OR_RETURN(tail, co_await replay_segment(bases.back(), std::max(from, packed_at), std::nullopt));
+    CO_ASSIGN_OR_RETURN(tail, co_await replay_segment(bases.back(), from, std::nullopt));
+  }
+  if (options->may_lose_end && packed_at > tail.end) {
+    lose(tail.end, packed_at);
+    tail = {packed_at, packed_at, /*unreadable=*/true};
   }
   CO_ASSIGN_OR_RETURN(const bool readable, co_await rewrite(bases.back(), tail));
   LogEnd found{tail.end, tail.unreadable || !readable};

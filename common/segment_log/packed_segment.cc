@@ -175,8 +175,9 @@ void PackedWriter::place(const Added& added) {
   pending_.resize(start + size, '\0');
 }
 
-Task<Status> PackedWriter::add_damaged(Bytes bytes) {
+Task<Status> PackedWriter::add_damaged(Lsn from, Bytes bytes) {
   co_await place_added();
+  if (bytes.size() > kBlockSize) marks_.push_back({from, size()});
   pending_ += bytes;
   marked_behind_large_ = true;
   if (pending_.size() >= kWriteSize) co_return co_await flush();

@@ -85,8 +85,8 @@ class PackedWriter {
   // In order of position. INTERNAL: the one before takes more than its place.
   // `compressed`: if not empty, what its body was just decompressed from.
   Task<Status> add(LogRecord record, Bytes compressed = {});
-  // What is damaged, as it stands: it stays known to be so.
-  Task<Status> add_damaged(Bytes bytes);
+  // What is damaged from that position on, as it stands: it stays known to be so.
+  Task<Status> add_damaged(Lsn from, Bytes bytes);
   // Everything is durable when it returns.
   Task<Status> finish();
   // Once it is finished.

@@ -336,7 +336,7 @@ Task<Status> SegmentLog::write_mended(Lsn base, Stretches unneeded, std::map<Lsn
           if (unreadable == Unreadable::kSpare && reader.met_unreadable(offset, offset + size)) {
             co_return fail(Code::kConflict, segment.path + ": the disk cannot read a part that has not come back");
           }
-          CO_RETURN_IF_ERROR(co_await writer.add_damaged(std::exchange(no_record, Bytes(kRecordHeaderSize, '\0'))));
+          CO_RETURN_IF_ERROR(co_await writer.add_damaged(rest, std::exchange(no_record, Bytes(kRecordHeaderSize, '\0'))));
         }
         if (!comes) break;
         LogRecord one = decoded(*back++);
