@@ -704,7 +704,7 @@ Task<void> NameNode::keep_house() {
     }
     vouched_.notify_all();
     watch_events();
-    co_await take_password(env_, options_.folder, this);
+    co_await take_password(env_, options_.folder, this, std::bind_front(&PeopleCalls::password_changed, people_.get()));
     more = vouched_for() && co_await names_->keep_house();
     co_await capabilities_->keep_house();
     co_await read_notes_->keep_house();

@@ -10,6 +10,7 @@
 #include "common/wire/call.h"
 #include "common/wire/identity.pb.h"
 #include "common/wire/name_nodes.pb.h"
+#include "nm/access/password_file.h"
 #include "nm/catalogue/catalogue.h"
 #include "nm/core/command_level.h"
 #include "ss/storage_server.h"
@@ -282,6 +283,18 @@ TEST_F(HostileIdentity, ASessionThatEndsWhileItsNamesAreMadeGetsNoCapability) {
     EXPECT_EQ(word(world_.await(*talk.process, wait(std::move(locating)))), "UNAUTHENTICATED") << user;
     EXPECT_EQ(word(world_.await(*talk.process, wait(std::move(leaving)))), "done");
   }
+}
+
+TEST_F(HostileIdentity, APasswordFromTheNameNodesFolderDropsOpenSentencesToo) {
+  start();
+  cluster_.client("ann").begin("WRITE /a.txt 0");
+  world_.run_for(1s);
+  ASSERT_TRUE(run("observer", "LOCKS"));
+  ASSERT_THAT(said_, HasSubstr("ann"));
+  SimProcess& setter = world_.start(world_.host("nm"), "set-password");
+  ASSERT_TRUE(world_.await(setter, leave_password(setter.env(), "/data", "ann", "another-one")));
+  ASSERT_TRUE(run("observer", "LOCKS"));
+  EXPECT_EQ(said_, "no sentence is open\n");
 }
 
 TEST_F(HostileIdentity, AnExpiredTokenEndsItsSessionAndDoesNothingElse) {

@@ -4,6 +4,7 @@
 
 #include "common/tls/certificates.h"
 #include "common/tls/tls_net.h"
+#include "common/wire/call.h"
 #include "nm/core/authority_name.h"
 #include "nm/name_node.h"
 #include "nm/raft/raft_node.h"
@@ -273,6 +274,50 @@ Task<int> failed_handshakes(Env& env, Address address) {
     co_await sleep_for(env, 1s);
   }
   co_return failed;
+}
+
+Task<Status> greet_as_partner(Env& env, Address address, Bytes pem) {
+  TlsCredentials credentials;
+  TlsMaterial old;
+  old.believe_first = true;
+  CO_ASSIGN_OR_RETURN(const auto blocks, parse_pem(pem));
+  for (const PemBlock& block : blocks)
+    (block.label == kPemPrivateKey ? old.private_key : old.certificates.emplace_back()) = block.content;
+  CO_RETURN_IF_ERROR(credentials.set(std::move(old)));
+  TlsNet tls(env, &credentials);
+  CO_ASSIGN_OR_RETURN(auto connection, co_await tls.connect(address, 1s));
+  Peer peer(env, std::move(connection), nullptr);
+  TaskGroup running(env.executor);
+  running.spawn(peer.run());
+  wire::HelloRequest hello;
+  hello.set_protocol_version(1);
+  hello.set_role(wire::HelloRequest::STORAGE_SERVER);
+  hello.set_name("ss1_backup");
+  CO_RETURN_IF_ERROR(co_await call<wire::HelloReply>(&peer, wire::HELLO, hello, 1s));
+  co_return Status{};
+}
+
+TEST_F(NewAuthority, AKeyThatWasReplacedIsNoPartnersAnyMore) {
+  SimProcess& thief = world_.start(world_.host("thief"), "thief");
+  const Bytes pem = file_of("ss1_backup", "server.pem");
+  const auto greet = [&] {
+    return world_.await(thief, greet_as_partner(thief.env(), cluster_.server("ss1")->address(), pem));
+  };
+  stop({"ss1_backup"});
+  EXPECT_TRUE(greet());
+  perform("REPLACE ss1_backup");
+  world_.run_for(2s);
+  const Status refused = greet();
+  ASSERT_FALSE(refused);
+  EXPECT_EQ(refused.error().code, Code::kDenied);
+}
+
+// As a script says it whose variable is not set.
+TEST_F(NewAuthority, AnEmptyIdRevokesNoToken) {
+  const Bytes token = file_of("nm", "join-token");
+  EXPECT_THAT(refusal("REVOKETOKEN \"\""), HasSubstr("INVALID"));
+  world_.run_for(5s);
+  EXPECT_EQ(file_of("nm", "join-token"), token);
 }
 
 // It cannot tell that the token is old while one name node is silent.

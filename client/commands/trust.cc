@@ -63,7 +63,8 @@ Task<Status> run_join_tokens(Shell* shell, Command) {
 
 Task<Status> run_revoke_token(Shell* shell, Command command) {
   bool all = command.has("--all");
-  if (all != command.arguments.empty()) co_return fail(Code::kInvalid, "use: REVOKETOKEN id, or REVOKETOKEN --all");
+  // On the wire no id means all.
+  if (all != command.arguments.empty() || (!all && command.arguments[0].empty())) co_return fail(Code::kInvalid, "use: REVOKETOKEN id, or REVOKETOKEN --all");
   wire::RevokeTokenRequest request;
   *request.mutable_request() = shell->session.next_request();
   if (!all) request.set_id(command.arguments[0]);

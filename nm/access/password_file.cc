@@ -72,7 +72,7 @@ Task<Result<std::string>> leave_password(Env& env, std::string folder, std::stri
                  "the name node has not answered yet; it takes the new password when it can (see its log)");
 }
 
-Task<void> take_password(Env& env, std::string folder, Proposer* proposer) {
+Task<void> take_password(Env& env, std::string folder, Proposer* proposer, TellServers tell_servers) {
   if (!env.disk.info(folder + kAsked)) co_return;
   auto content = co_await read_small_file(env, folder + kAsked, kSizeMax);
   wire::Command command;
@@ -87,6 +87,10 @@ Task<void> take_password(Env& env, std::string folder, Proposer* proposer) {
                     " was set by whoever has the name node's folder");
     auto outcome = co_await proposer->propose(command);
     if (!outcome) done = std::unexpected(outcome.error());
+    if (outcome) {
+      const auto told = co_await tell_servers(*std::move(outcome));
+      if (told && !told->text().empty()) log_warning(told->text());
+    }
   }
   if (!done && done.error().code == Code::kNoSpace) co_return;  // It waits until there is room.
   log_warning(done ? command.events(0).text() : "a new password was not set: " + done.error().to_string());

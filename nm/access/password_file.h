@@ -5,6 +5,7 @@
 // change, and leaves an answer.
 #pragma once
 
+#include <functional>
 #include <string>
 
 #include "common/env/env.h"
@@ -18,8 +19,9 @@ namespace understudy {
 Task<Result<std::string>> leave_password(Env& env, std::string folder, std::string user,
                                          std::string password);
 
-// The name node's side: does nothing if no such file is there.
-Task<void> take_password(Env& env, std::string folder, Proposer* proposer);
+using TellServers = std::function<Task<Result<wire::ChangeReply>>(wire::CommandOutcome)>;
+// The name node's side: does nothing if no such file is there. `tell_servers` is awaited before the answer.
+Task<void> take_password(Env& env, std::string folder, Proposer* proposer, TellServers tell_servers);
 // That of one who follows. Left there, it would undo a later password whenever this one came to lead.
 Task<void> refuse_password(Env& env, std::string folder, std::string leader);
 

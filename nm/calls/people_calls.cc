@@ -82,6 +82,10 @@ Task<Result<wire::ChangeReply>> PeopleCalls::set_password(wire::SetPasswordReque
   // The old password that was checked may have been taken away since.
   if (user == request.user() && proposer_->all_know(kLevelOfCheckedPasswords)) command.mutable_set_password()->set_of_generation(before->generation);
   CO_ASSIGN_OR_RETURN(auto outcome, co_await change(std::move(command), request.request(), user));
+  co_return co_await password_changed(std::move(outcome));
+}
+
+Task<Result<wire::ChangeReply>> PeopleCalls::password_changed(wire::CommandOutcome outcome) {
   TaskGroup remembering(env_.executor);
   remembering.spawn(marks_->tell_all());
   auto reply = co_await session_over(std::move(outcome), 0);

@@ -47,6 +47,8 @@ class PeopleCalls {
   Task<Result<wire::ChangeReply>> set_owner(wire::SetOwnerRequest request, std::string user, Progress progress);
   Task<Result<wire::ChangeReply>> set_group(wire::SetGroupRequest request, std::string user);
   wire::ListGroupsReply list_groups(const wire::ListGroupsRequest& request);
+  // The storage servers remember it, and end what the older sessions began.
+  Task<Result<wire::ChangeReply>> password_changed(wire::CommandOutcome outcome);
   // After a command that ended log-ins: one session's, or all of the user's (0).
   Task<Result<wire::ChangeReply>> session_over(wire::CommandOutcome ended, uint64_t session);
 

@@ -239,6 +239,10 @@ Task<Result<Reply>> ClientCalls::handle(Peer* peer, uint16_t type, const Bytes& 
     case wire::STORE_CHUNK:
     case wire::APPLY:
       if (!client(peer).partner) return refuse(Code::kDenied, "only the other half of the pair may ask for this");
+      if (!peer->identity().has_one_of(state_->partner_keys)) {
+        peer->close();  // A partner that has renewed its key since comes again with the new one.
+        return refuse(Code::kUnavailable, "the key of this connection counts no more");
+      }
       if (type == wire::APPLY) return replica_calls_->apply_call(message, /*pushed=*/true);
       return replica_calls_->handle(peer, type, message, std::move(body));
     case wire::FETCH_LENT: return replica_calls_->handle(peer, type, message, std::move(body));

@@ -169,7 +169,8 @@ Status check_partner(const ServerState& state, const Peer& peer, const std::stri
   if (state.partner.empty() || name != state.partner) {
     return fail(Code::kDenied, printable(name) + " is not the other half of this server's pair");
   }
-  if (!peer.identity().may_be(PeerIdentity::Role::kStorageServer, name)) {
+  const PeerIdentity& identity = peer.identity();
+  if (!identity.may_be(PeerIdentity::Role::kStorageServer, name) || !identity.has_one_of(state.partner_keys)) {
     return fail(Code::kDenied, printable(name) + " has not proven to be that server");
   }
   return {};

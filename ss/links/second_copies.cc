@@ -29,6 +29,7 @@ constexpr Duration kChunkTimeout = 10s;
 void SecondCopies::learn(const wire::SecondCopy& route) {
   route_ = route;
   state_->partner = route.other().server();
+  state_->partner_keys.assign(route.other().keys().begin(), route.other().keys().end());
   state_->relayed = route.in_sync() && !route.direct();
   if (is_other_half()) hint_room_.reset();
   const bool hints = !is_other_half() && route.refusal().empty() && state_->fence.serving() != kNoEpoch;

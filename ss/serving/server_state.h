@@ -141,6 +141,7 @@ struct ServerState {
   std::string cluster_id;
   std::string pair;     // As the name node says,
   std::string partner;  // and its other half; empty: none yet.
+  std::vector<Bytes> partner_keys;  // That its name belongs to.
   bool relayed = false;  // That one is in sync, and gets what it lacks through the name node.
 
   SyncWrites* sync_writes = nullptr;  // These are set before anything is served.
