@@ -131,6 +131,18 @@ TEST_F(TreeListsTest, WhatAFolderTakesBackEndsForAllThatWasCopied) {
   EXPECT_EQ(right("/many/b", "ben"), Right::kWrite) << "by its own list";
 }
 
+// One that has just opened its catalogue knows of no limit, and does nothing.
+TEST_F(TreeListsTest, AMemberThatHasSeenTheLastLimitGoAppliesAsTheOthers) {
+  make("/many", NodeKind::kFolder, "ann");
+  make("/many/before", NodeKind::kFile, "ann");
+  let("/many", "ben", wire::RIGHT_READ);
+  follow();
+  move("/many/before", "/before");
+  const uint64_t before = catalogue_->find("/many")->meta_version;
+  let("/many", "ben", wire::RIGHT_READ);
+  EXPECT_EQ(catalogue_->find("/many")->meta_version, before);
+}
+
 TEST_F(TreeListsTest, AnothersFileInAFolderIsItsOwnersOnceItIsMoved) {
   make("/ann", NodeKind::kFolder, "ann");
   make("/f", NodeKind::kFile, "ben");

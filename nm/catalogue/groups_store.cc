@@ -13,8 +13,7 @@ void PeopleStore::load() {
   last_user_.reset();
   auto lists = db_->statement("SELECT 1 FROM access LIMIT 1");
   has_lists_ = step(lists);
-  auto any = db_->statement("SELECT 1 FROM access_limits LIMIT 1");
-  has_limits_ = step(any);
+  look_for_limits();
   auto groups = db_->statement("SELECT 1 FROM user_groups LIMIT 1");
   has_groups_ = step(groups);
   auto requests = db_->statement("SELECT 1 FROM access_requests LIMIT 1");
@@ -54,11 +53,18 @@ void PeopleStore::put_limit(FileId object, std::string_view user, Right most) {
   has_limits_ = true;
 }
 
+// Exactly, because the effect of a command depends on it.
+void PeopleStore::look_for_limits() {
+  auto any = db_->statement("SELECT 1 FROM access_limits LIMIT 1");
+  has_limits_ = step(any);
+}
+
 void PeopleStore::erase_limits(FileId object) {
   if (!has_limits_) return;
   auto erase = db_->statement("DELETE FROM access_limits WHERE object = ?1");
   erase.bind(number(object));
   run(erase);
+  look_for_limits();
 }
 
 void PeopleStore::erase_limits_of(std::string_view user) {
@@ -66,6 +72,7 @@ void PeopleStore::erase_limits_of(std::string_view user) {
   auto erase = db_->statement("DELETE FROM access_limits WHERE user = ?1");
   erase.bind_text(user);
   run(erase);
+  look_for_limits();
 }
 
 bool PeopleStore::has_group(std::string_view name) {

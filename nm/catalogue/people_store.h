@@ -162,6 +162,7 @@ class PeopleStore {
   void put_key(std::string_view pair, const KeyRow& key);
 
  private:
+  void look_for_limits();
   bool step(SqliteStatement& statement);
   void run(SqliteStatement& statement);
   void note_changed(std::string_view user) {
