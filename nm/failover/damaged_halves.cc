@@ -101,7 +101,8 @@ Task<void> DamagedHalves::step(std::string server, Incarnation incarnation) {
     held_[server].may_be_whole = false;
     if (*whole) release(server);
   } else if (held.in_vain || !partner_may_take_over(server)) {
-    const Status back = co_await delivery_->bring_what_it_lost(server);
+    Status back = co_await delivery_->bring_what_it_lost(server);
+    if (back) back = co_await delivery_->salvage(server, /*damaged=*/true);
     if (find(server, incarnation) == nullptr) co_return;
     if (!back) co_return co_await wait_again(server, back.error());
     const auto queued = co_await queue_missing(env_, catalogue_, proposer_, links_, server);

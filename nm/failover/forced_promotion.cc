@@ -164,7 +164,7 @@ Task<Result<wire::PromoteReply>> ForcedPromotion::force(wire::PromoteRequest req
     const Status back = co_await delivery_->bring_what_it_lost(name);
     if (!back) co_return hints_wait(name, back.error());
   }
-  if (const Status saved = co_await delivery_->salvage(name); !saved)
+  if (const Status saved = co_await delivery_->salvage(name, damaged); !saved)
     co_return hints_wait(name, saved.error());
   uint64_t maybe_lost = catalogue_->lag(id).files;
   const bool looked = damaged || !catalogue_->contents_known(id);
