@@ -475,7 +475,10 @@ Task<Result<wire::RegisterReply>> NameNode::register_server(wire::RegisterReques
 
 wire::SecondCopy NameNode::second_copy_for(const std::string& server) {
   wire::SecondCopy route = sync_->second_copy(server);
-  if (ServerLink* link = links_.find(server)) link->partner_told = route.other().server();
+  if (ServerLink* link = links_.find(server)) {
+    link->partner_told = route.other().server();
+    link->partner_store_told = route.other().store_id();
+  }
   return route;
 }
 

@@ -29,11 +29,14 @@ Bytes salt_of(Random& random) {
   return salt;
 }
 
-Task<void> answer_and_remove(Env& env, std::string folder, Bytes answer) {
-  auto answered = co_await replace_small_file(env, folder + kAnswered, std::move(answer), kSecretFileMode);
-  if (!answered) log_warning("an answer could not be left: " + answered.error().to_string());
+void remove_request(Env& env, const std::string& folder) {
   (void)env.disk.remove(folder + kAsked);
   (void)env.disk.sync_folder(folder);
+}
+
+Task<void> leave_answer(Env& env, std::string folder, Bytes answer) {
+  auto answered = co_await replace_small_file(env, folder + kAnswered, std::move(answer), kSecretFileMode);
+  if (!answered) log_warning("an answer could not be left: " + answered.error().to_string());
 }
 
 }  // namespace
@@ -80,28 +83,32 @@ Task<void> take_password(Env& env, std::string folder, Proposer* proposer, TellS
   Status done = content ? Status() : std::unexpected(content.error());
   if (done && (!set->ParseFromString(*content) || set->password().hash().empty()))
     done = fail(Code::kInvalid, "new-password holds no password");
+  wire::CommandOutcome outcome;
   if (done) {
     auto* event = command.add_events();
     event->set_kind("password");
     event->set_text("the password of " + printable(set->name()) +
                     " was set by whoever has the name node's folder");
-    auto outcome = co_await proposer->propose(command);
-    if (!outcome) done = std::unexpected(outcome.error());
-    if (outcome) {
-      const auto told = co_await tell_servers(*std::move(outcome));
-      if (told && !told->text().empty()) log_warning(told->text());
-    }
+    auto applied = co_await proposer->propose(command);
+    if (applied) outcome = *std::move(applied);
+    if (!applied) done = std::unexpected(applied.error());
   }
   if (!done && done.error().code == Code::kNoSpace) co_return;  // It waits until there is room.
   log_warning(done ? command.events(0).text() : "a new password was not set: " + done.error().to_string());
-  co_await answer_and_remove(env, std::move(folder), done ? Bytes(kDone) : Bytes(done.error().message));
+  remove_request(env, folder);  // Before the wait, in which another name node may come to lead.
+  if (done) {
+    const auto told = co_await tell_servers(std::move(outcome));
+    if (told && !told->text().empty()) log_warning(told->text());
+  }
+  co_await leave_answer(env, std::move(folder), done ? Bytes(kDone) : Bytes(done.error().message));
 }
 
 Task<void> refuse_password(Env& env, std::string folder, std::string leader) {
   if (!env.disk.info(folder + kAsked)) co_return;
   std::string why = "this name node does not lead; give --set-password the folder of the one at " + leader;
   log_warning("a new password was not set: " + why);
-  co_await answer_and_remove(env, std::move(folder), std::move(why));
+  remove_request(env, folder);
+  co_await leave_answer(env, std::move(folder), std::move(why));
 }
 
 }  // namespace understudy

@@ -146,7 +146,8 @@ Task<bool> ReplicationWorker::carry_versions(std::string source, std::vector<Job
   const uint64_t doubts = doubts_;
   const std::string pair_name = pair->name;
   const ServerLink* from = links_->find(source);
-  const bool is_expected = from != nullptr && from->partner_told == target_;
+  const bool is_expected =
+      from != nullptr && from->partner_told == target_ && from->partner_store_told == server->store_id;
   // What is to come slowly comes by way of here, where it is counted.
   if (direct_ && !is_limited() && is_expected && env_.clock.now() >= relay_until_) {
     bool unreachable = false;

@@ -29,7 +29,8 @@ struct ServerLink {
   Epoch copies_told_in = kNoEpoch;        // nm/failover/untold_copies.h.
   bool no_room_for_copies = false;        // In the log, at the last try.
   bool address_unreached = false;         // address_checks.h.
-  std::string partner_told{};             // It lets no other server fetch from it.
+  std::string partner_told{};             // It lets no other server fetch from it,
+  std::string partner_store_told{};       // nor one with a new disk, which has a new key.
   Instant late_until{};                   // Its heartbeats count as late, because a side heartbeat came.
   uint64_t carried_bytes = 0;             // In both directions, at the last of those.
   Instant full_until{};                   // Until then its line counts as full.
