@@ -205,6 +205,19 @@ TEST_F(RenamesTest, AFileThatIsSavedAtItsOldPathDuringTheComparisonIsKept) {
   EXPECT_EQ(local("/out/z"), "/in/a");
 }
 
+TEST_F(RenamesTest, SoAreFilesAtBothPathsAndAFolderAtTheOldOne) {
+  does("MOVE /t/a /t/z");
+  for (const char* half : {"ss1", "ss1_backup"}) world_.net().set_link("alice", half, {500ms, 500ms});
+  auto& syncing = cluster_.client("alice").begin("SYNC --back --delete --renames /t /out");
+  world_.run_for(400ms);
+  ASSERT_TRUE(disk().remove("/out/a"));
+  for (const char* path : {"/out/a/x", "/out/z"}) file(path, "new work");
+  ASSERT_TRUE(world_.run_until([&] { return syncing.ended(); }, 120s));
+  EXPECT_EQ(syncing.status(), 1);
+  for (const char* path : {"/out/a/x", "/out/z"}) EXPECT_EQ(local(path), "new work") << syncing.output();
+  EXPECT_THAT(syncing.output(), AllOf(HasSubstr("/out/a: was changed"), HasSubstr("/out/z: was changed")));
+}
+
 // What a check of the file system leaves of a damaged disk.
 TEST_F(RenamesTest, NothingFollowsIntoALostAndFoundThatIsAllThereIs) {
   file("/disk/a", "one");

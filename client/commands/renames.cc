@@ -12,6 +12,11 @@ namespace {
 // while.
 constexpr size_t kComparedInARow = 65536;
 
+bool is_as_listed(const FileInfo& now, const LoneFile& file) {
+  return now.kind == FileInfo::Kind::kFile && now.size_bytes == file.size_bytes &&
+         now.attributes().modified == file.modified;
+}
+
 class Renamer {
  public:
   Renamer(Tree* sync, FolderPair top, std::shared_ptr<Folder> target, LoneFiles lone)
@@ -30,7 +35,6 @@ class Renamer {
   std::string in_target(const LoneFile& file) const {
     return target_ ? join_local(top_.local, file.path) : join_remote(top_.remote, file.path);
   }
-  bool differs_here(const std::string& local, const LoneFile& file) const;
   bool is_taken_here(RenameGuess guess) const;
   void keep_saved(std::span<const RenameGuess> compared, std::vector<RenameGuess>* right);
   Task<Status> make_stored_folders();
@@ -46,30 +50,30 @@ class Renamer {
   Tree own_;  // Of its failures only one that ends all counts. Last: its tasks use the rest.
 };
 
-bool Renamer::differs_here(const std::string& local, const LoneFile& file) const {
-  const auto now = sync_->shell->env.disk.info(local);
-  return now && now->kind == FileInfo::Kind::kFile &&
-         (now->size_bytes != file.size_bytes || now->attributes().modified != file.modified);
-}
-
 // By another local file: on a disk that ignores letter case the new path may lead to the file itself.
 bool Renamer::is_taken_here(RenameGuess guess) const {
-  return target_ && differs_here(in_target(of_source()[guess.to]), of_target()[guess.from]);
+  if (!target_) return false;
+  const auto now = sync_->shell->env.disk.info(in_target(of_source()[guess.to]));
+  return now && now->kind == FileInfo::Kind::kFile && !is_as_listed(*now, of_target()[guess.from]);
 }
 
-// A local file that was saved since it was listed is not renamed, and as a failure it holds the deletions
-// back.
+// What was saved at either local path since the listing stays, and as a failure it holds the deletions back.
 void Renamer::keep_saved(std::span<const RenameGuess> compared, std::vector<RenameGuess>* right) {
-  std::set<size_t> saved;
+  std::set<size_t> kept;
   for (const RenameGuess guess : compared) {
+    if (is_taken_here(guess)) {
+      kept.insert(guess.from);
+      sync_->saved_meanwhile.insert(in_target(of_source()[guess.to]));
+    }
     const LoneFile& file = of_target()[guess.from];
-    if (!differs_here(in_target(file), file)) continue;
-    saved.insert(guess.from);
+    const auto now = sync_->shell->env.disk.info(in_target(file));
+    if (!now || is_as_listed(*now, file)) continue;
+    kept.insert(guess.from);
     sync_->check(
         in_target(file),
         fail(Code::kConflict, "was changed here while it was compared, and is kept; another run deletes it"));
   }
-  std::erase_if(*right, [&](RenameGuess guess) { return saved.contains(guess.from); });
+  std::erase_if(*right, [&](RenameGuess guess) { return kept.contains(guess.from); });
 }
 
 // One request after the other, so that each folder finds the one above it.
