@@ -76,6 +76,14 @@ check 'and ends nobody' all_run
 printf 'durabilty = sync\n' >"$folder/conf"
 refused 'a setting that is none' 2 '^error: INVALID: .*conf, line 1: durabilty: no such setting; durability is one' "$nm" --data "$folder/e4" --config "$folder/conf"
 
+# ---- What a script says whose variable is not set.
+unset_in_nm() { timeout 10 "$nm" --data "$folder/e5" --listen 127.0.0.1:0 "$@"; }
+refused 'a switch with an empty value is not on' 2 '^error: INVALID: --alone: nothing stands behind' unset_in_nm --alone=
+refused 'nor at a storage server' 2 '^error: INVALID: --insecure: nothing' timeout 10 "$ss" --name s --data "$folder/e5" --nm "$(cat "$cluster/nm1/address")" --insecure=
+refused 'an empty value does not take the next option' 2 '^error: INVALID: --durability' unset_in_nm --notify= --durability=none
+refused 'an empty --set-password starts no server' 2 'names no user' unset_in_nm --set-password ''
+refused 'an empty pair is not any' 1 'name a pair' understudy SETPLACE / ''
+
 # ---- What a script that asks for JSON relies on.
 refused 'an option that is none, as JSON' 2 '^\{"error":\{"code":"INVALID",' understudy --json --frob PWD
 refused 'a missing file, as JSON' 1 '^\{"error":\{"code":"NOT_FOUND",' understudy --json READ /none

@@ -59,6 +59,7 @@ check 'it stops again' understudy down
 check 'a flag of the name node takes no word behind it' says '^{' understudy up --metrics-public --json
 understudy down >/dev/null
 check 'but it takes a no' says 'say --metrics-public' understudy up --metrics-public=no --metrics 0.0.0.0:0
+check 'an empty value is neither' is_bad_usage 'takes true or false' up --data "$cluster" --metrics-public=
 check 'and a yes' understudy up --metrics-public=true
 understudy down >/dev/null
 

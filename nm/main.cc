@@ -18,6 +18,7 @@
 #include "common/base/version.h"
 #include "common/cli/allocator.h"
 #include "common/cli/amount_options.h"
+#include "common/cli/arguments.h"
 #include "common/cli/config_file.h"
 #include "common/cli/manual_page.h"
 #include "common/http/status_pages.h"
@@ -289,7 +290,8 @@ int run(int argc, char** argv) {
                  "SERVER[,SERVER...]: every name node's disk is lost; rebuild the catalogue from these storage servers");
   app.add_option("--rebuild-without", flags.rebuild_without, "SERVER[,SERVER...] that cannot come now, and may later");
   app.add_option("--set-password", flags.set_password,
-                 "USER: sets this user's password and ends, for when nobody can log in; the name node may run or not");
+                 "USER: sets this user's password and ends, for when nobody can log in; the name node may run or not")
+      ->check([](const std::string& user) { return std::string(user.empty() ? "names no user" : ""); });
   app.add_option("--retain-versions", flags.retain_versions, "Older versions kept of each file; 0: all")->transform(as_count());
   app.add_option("--retain-age", flags.retain_age, "Older versions go after so long, however few; all: none does");
   app.add_option("--retain-deleted", flags.retain_deleted, "How long a deleted file can come back; all: for ever");
@@ -334,7 +336,7 @@ int run(int argc, char** argv) {
       ->transform(as_size())->check(CLI::Range(uint64_t{64} << 10, uint64_t{1} << 40));
   app.add_option("--audit-files", flags.audit_files_max, "Older audit trails that are kept")->transform(as_count())->check(CLI::Range(0, 1000));
   try {
-    app.parse(argc, argv);
+    parse_arguments(app, argc, argv);
   } catch (const CLI::ParseError& error) {
     // CLI11 reports --help and --version this way too.
     if (error.get_exit_code() == 0) return app.exit(error);

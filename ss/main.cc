@@ -17,6 +17,7 @@
 #include "common/base/version.h"
 #include "common/cli/allocator.h"
 #include "common/cli/amount_options.h"
+#include "common/cli/arguments.h"
 #include "common/cli/config_file.h"
 #include "common/cli/manual_page.h"
 #include "common/http/status_pages.h"
@@ -230,7 +231,7 @@ int run_main(int argc, char** argv) {
       ->transform(as_size())->check(CLI::Range(uint64_t{64} << 10, uint64_t{1} << 40));
   app.add_option("--audit-files", flags.audit_files_max, "Older audit trails that are kept")->transform(as_count())->check(CLI::Range(0, 1000));
   try {
-    app.parse(argc, argv);
+    parse_arguments(app, argc, argv);
   } catch (const CLI::ParseError& error) {
     // CLI11 reports --help and --version this way too.
     if (error.get_exit_code() == 0) return app.exit(error);

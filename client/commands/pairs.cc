@@ -89,6 +89,7 @@ Task<Status> run_retire(Shell* shell, Command command) {
 Task<Status> run_set_place(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(std::string path, shell->path(command.arguments[0]));
   const std::string& pair = command.arguments[1];
+  if (pair.empty()) co_return fail(Code::kInvalid, "name a pair, or say: any");
   wire::SetPlaceRequest request;
   request.set_path(path);
   if (pair != "any") request.set_pair(pair);

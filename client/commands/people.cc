@@ -112,7 +112,7 @@ Task<Status> run_del_user(Shell* shell, Command command) {
   CO_ASSIGN_OR_RETURN(auto reply, co_await removing);
   std::string text = "removed user " + request.name();
   if (reply.count() > 0) text += fmt::format("; {} of theirs belong to {} now", reply.count(), request.give_to());
-  if (!reply.text().empty()) shell->out.urgent_note("note: " + reply.text());
+  if (!reply.text().empty()) shell->out.note("note: " + reply.text());
   shell->out.done(text, Json().text("user", request.name()).text("given_to", request.give_to()).count("given", reply.count()));
   co_return Status{};
 }

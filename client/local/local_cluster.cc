@@ -366,7 +366,7 @@ Result<UpOptions> parse_up(std::vector<std::string> arguments, std::string data)
   for (size_t i = 0; i < arguments.size(); ++i) {
     if (const std::string flag(kMetricsPublic); arguments[i] == flag || arguments[i].starts_with(flag + "=")) {
       const auto on = parse_switch(arguments[i].substr(std::min(flag.size() + 1, arguments[i].size())));
-      if (!on) return fail(Code::kInvalid, flag + " takes true or false, or stands alone");
+      if (!on || arguments[i].ends_with('=')) return fail(Code::kInvalid, flag + " takes true or false, or stands alone");
       options.name_node_options[flag] = *on ? flag : "false";  // As older programs keep it.
       continue;
     }

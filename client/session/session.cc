@@ -679,7 +679,7 @@ Task<CallOutcome> Session::edit_commit(Edit edit, wire::RequestNumber number) {
   const bool same = located && located->epoch() == edit.location.epoch();
   wire::Location location = same ? *located : edit.location;
   if (located) location.set_durability(located->durability());
-  if (!located) locations_.note_no_answer(edit.path);
+  if (!located && located.error().code != Code::kUnauthenticated) locations_.note_no_answer(edit.path);
   Bytes message = primary_.filled(request)(location);
   auto outcome = co_await call_for_edit(edit, wire::EDIT_COMMIT, std::move(message));
   wire::VersionReply reply;
