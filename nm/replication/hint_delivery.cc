@@ -521,22 +521,43 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
   const ServerId id = server->id, source = partner->id;
   for (JobPages pages(env_, catalogue_, source);;) {
     const std::vector<Job> missing = co_await pages.next();
-    if (missing.empty()) co_return Status{};
+    if (missing.empty()) co_return co_await bring_lost_before_deletion(target, id);
     std::vector<Job> jobs;
     for (const Job& one : missing) {
       const auto job = one.kind == JobKind::kDelete ? std::nullopt : catalogue_->job(id, one.object);
       auto is_lost = [&](const Hint& hint) { return hint.version > job->from && hint.version <= one.to; };
       if (job && std::ranges::any_of(catalogue_->hints(id, one.object), is_lost)) jobs.push_back(*job);
     }
-    if (jobs.empty()) continue;
-    CO_RETURN_IF_ERROR(check_keepers(id, jobs));
-    while (!jobs.empty()) {
-      CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, jobs, Passing::kLostByPartner));
-      CO_RETURN_IF_ERROR(none_left_out(done));
-      CO_RETURN_IF_ERROR(co_await end_jobs(target, jobs, done));
-      jobs = going_on(std::move(jobs), done);
-    }
+    if (!jobs.empty()) CO_RETURN_IF_ERROR(co_await bring_lost(target, id, std::move(jobs)));
   }
+}
+
+// A deletion ends the job that told what the partner lacks. It can have lost something only before the epoch of its tombstone.
+Task<Status> HintDelivery::bring_lost_before_deletion(std::string target, ServerId id) {
+  for (JobPages pages(env_, catalogue_, id); catalogue_->hint_totals(id).sync_hints > 0;) {
+    const std::vector<Job> page = co_await pages.next();
+    if (page.empty()) break;
+    std::vector<Job> jobs;
+    for (const Job& job : page) {
+      const Version promised = job.kind == JobKind::kDelete ? catalogue_->last_promised(id, job.object) : Version{};
+      if (!promised || promised.epoch >= job.to.epoch) continue;
+      CO_ASSIGN_OR_RETURN(const AtPartner there, co_await at_partner(target, id, job));
+      if (there == AtPartner::kLost) jobs.push_back(job);
+    }
+    if (!jobs.empty()) CO_RETURN_IF_ERROR(co_await bring_lost(target, id, std::move(jobs)));
+  }
+  co_return Status{};
+}
+
+Task<Status> HintDelivery::bring_lost(std::string target, ServerId id, std::vector<Job> jobs) {
+  CO_RETURN_IF_ERROR(check_keepers(id, jobs));
+  while (!jobs.empty()) {
+    CO_ASSIGN_OR_RETURN(const auto done, co_await bring_past_own(target, id, jobs, Passing::kLostByPartner));
+    CO_RETURN_IF_ERROR(none_left_out(done));
+    CO_RETURN_IF_ERROR(co_await end_jobs(target, jobs, done));
+    jobs = going_on(std::move(jobs), done);
+  }
+  co_return Status{};
 }
 
 Task<Status> HintDelivery::bring_what_it_lost(std::string target) {

@@ -150,6 +150,8 @@ class HintDelivery {
   Task<void> restore_pages(std::string target, ServerId id, JobPages* pages, Passing passing, Restored* restored);
   Task<Status> try_to_restore(std::string target, bool by_force);
   Task<Status> try_what_partner_lost(std::string target);
+  Task<Status> bring_lost_before_deletion(std::string target, ServerId id);
+  Task<Status> bring_lost(std::string target, ServerId id, std::vector<Job> jobs);
   // `other`: the partner; empty if its disk is given up.
   Task<Status> salvage_file(std::string target, std::string other, Job job);
   Task<Result<Done>> bring_first_whole(std::string target, Job job);
