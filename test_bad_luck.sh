@@ -80,6 +80,8 @@ refused 'a setting that is none' 2 '^error: INVALID: .*conf, line 1: durabilty: 
 unset_in_nm() { timeout 10 "$nm" --data "$folder/e5" --listen 127.0.0.1:0 "$@"; }
 refused 'a switch with an empty value is not on' 2 '^error: INVALID: --alone: nothing stands behind' unset_in_nm --alone=
 refused 'nor at a storage server' 2 '^error: INVALID: --insecure: nothing' timeout 10 "$ss" --name s --data "$folder/e5" --nm "$(cat "$cluster/nm1/address")" --insecure=
+printf 'insecure=\n' >"$folder/conf"
+refused 'nor in a file of settings' 2 '^error: INVALID: insecure has an empty value' unset_in_nm --config "$folder/conf"
 refused 'an empty value does not take the next option' 2 '^error: INVALID: --durability' unset_in_nm --notify= --durability=none
 refused 'an empty --set-password starts no server' 2 'names no user' unset_in_nm --set-password ''
 refused 'an empty pair is not any' 1 'name a pair' understudy SETPLACE / ''

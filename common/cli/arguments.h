@@ -23,7 +23,7 @@ inline void parse_arguments(CLI::App& app, int argc, char** argv) {
     if (option != nullptr) arguments.emplace_back();
   }
   std::ranges::reverse(arguments);
-  app.name(argv[0]);
+  if (app.get_name().empty()) app.name(argv[0]);
   app.parse(std::move(arguments));
 }
 

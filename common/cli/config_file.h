@@ -33,6 +33,8 @@ class ConfigFile final : public CLI::Config {
       item.name = setting.name;
       item.inputs = {setting.value};
       if (app_->get_option("--" + setting.name)->get_expected_min() == 0) {
+        if (setting.value.empty())
+          throw CLI::ConfigError(setting.name + " has an empty value; say yes or no");
         const std::optional<bool> on = parse_switch(setting.value);
         if (on == false) continue;
         if (on) item.inputs = {"{}"};  // CLI11's word for a flag without a value.

@@ -532,17 +532,15 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
   }
 }
 
-// A deletion ends the job that told what the partner lacks. It can have lost something only before the epoch of its tombstone.
+// A deletion ends the job that told what the partner lacks. Its own row tells that the tombstone has missed a version.
 Task<Status> HintDelivery::bring_lost_before_deletion(std::string target, ServerId id) {
   for (JobPages pages(env_, catalogue_, id); catalogue_->hint_totals(id).sync_hints > 0;) {
     const std::vector<Job> page = co_await pages.next();
     if (page.empty()) break;
     std::vector<Job> jobs;
     for (const Job& job : page) {
-      const Version promised = job.kind == JobKind::kDelete ? catalogue_->last_promised(id, job.object) : Version{};
-      if (!promised || promised.epoch >= job.to.epoch) continue;
-      CO_ASSIGN_OR_RETURN(const AtPartner there, co_await at_partner(target, id, job));
-      if (there == AtPartner::kLost) jobs.push_back(job);
+      if (job.kind != JobKind::kDelete || !catalogue_->last_promised(id, job.object)) continue;
+      if (const auto deletion = catalogue_->deletion(job.object); deletion && deletion->missed) jobs.push_back(job);
     }
     if (!jobs.empty()) CO_RETURN_IF_ERROR(co_await bring_lost(target, id, std::move(jobs)));
   }

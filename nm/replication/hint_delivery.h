@@ -84,7 +84,7 @@ class HintDelivery {
   Task<Status> bring_what_it_lost(std::string target);
   // For a half that is not filled and is to act by force: of files whose newest version its partner lacks too, what the hints for
   // either of them have whole; others go to the partner if that has their base.
-  // The same for one that is `damaged`, if its partner's disk was given up.
+  // The same for one that is `damaged`, if its partner's disk was given up or is not filled.
   // It fails while the half that is to get one has no room, or a name node is away that keeps a promised one.
   Task<Status> salvage(std::string target, bool damaged);
 

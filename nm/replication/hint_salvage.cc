@@ -35,7 +35,8 @@ Task<Result<Version>> head_at(ServerLinks* links, std::string half, FileId file)
 Task<Status> HintDelivery::salvage(std::string target, bool damaged) {
   const auto [server, pair, partner, acting] = catalogue_->half(target);
   if (partner == nullptr) co_return Status{};
-  if (catalogue_->contents_known(server->id) && !(damaged && is_given_up(*partner))) co_return Status{};
+  const bool is_alone = is_given_up(*partner) || !catalogue_->contents_known(partner->id);
+  if (catalogue_->contents_known(server->id) && !(damaged && is_alone)) co_return Status{};
   const std::string other = is_given_up(*partner) ? "" : partner->name;
   if (!other.empty() && !links_->peer(other)) co_return Status{};
   lines_.try_emplace(target, env_);
