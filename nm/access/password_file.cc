@@ -90,8 +90,8 @@ Task<void> take_password(Env& env, std::string folder, Proposer* proposer, TellS
     event->set_text("the password of " + printable(set->name()) +
                     " was set by whoever has the name node's folder");
     auto applied = co_await proposer->propose(command);
-    if (applied) outcome = *std::move(applied);
     if (!applied) done = std::unexpected(applied.error());
+    outcome = std::move(applied).value_or(wire::CommandOutcome());
   }
   if (!done && done.error().code == Code::kNoSpace) co_return;  // It waits until there is room.
   log_warning(done ? command.events(0).text() : "a new password was not set: " + done.error().to_string());
