@@ -108,7 +108,7 @@ struct NameNode::Calls {
                                             node->forced_promotion_.get(), node->trust_.get(), node->group_.get(),
                                             node->moves_.get(), node->balancer_.get()));
     if (part == nullptr) return refused(without_certificates().error());
-    // Nobody's name stands for the name node itself, which may do everything.
+    // An empty user stands for the name node itself, which may do everything.
     constexpr bool kAsksAsUser = (... || (std::is_same_v<std::decay_t<More>, std::string> || std::is_same_v<More, Caller>));
     if (kAsksAsUser && session->caller.user.empty()) return refused(node->sessions_->check(&session->caller).error());
     return with(part, method, std::move(message), about<std::decay_t<More>>(session)...);

@@ -532,7 +532,7 @@ Task<Status> HintDelivery::try_what_partner_lost(std::string target) {
   }
 }
 
-// A deletion ends the job that told what the partner lacks. Its own row tells that the tombstone has missed a version.
+// A deletion ends the job that told what the partner lacks. The deletion's row then names the version that was missed.
 Task<Status> HintDelivery::bring_lost_before_deletion(std::string target, ServerId id) {
   for (JobPages pages(env_, catalogue_, id); catalogue_->hint_totals(id).sync_hints > 0;) {
     const std::vector<Job> page = co_await pages.next();
