@@ -132,7 +132,7 @@ struct NameNode::Calls {
     co_return co_await answering;
   }
 
-  // For what depends on which servers are there.
+  // For what depends on which servers are there. The handler takes its user before the wait, in which that one may log out.
   template <auto kMethod>
   static Task<Result<Reply>> with_servers_heard(NameNode* node, Session* session, Bytes message) {
     auto answering = by<kMethod>(node, session, std::move(message));

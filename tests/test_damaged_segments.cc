@@ -477,7 +477,8 @@ TEST_F(DamagedSegments, AChunkThatIsKnownNotToFitItsHashIsNotServed) {
   ASSERT_TRUE(world_.run_until([&] { return events("damaged") > 0; }, 1min));
   CommandRun& get = cluster_.client("alice").begin("GET /f /back");
   ASSERT_TRUE(world_.run_until([&] { return get.ended(); }, 2min));
-  EXPECT_NE(get.status(), 0) << get.output();
+  EXPECT_NE(get.status(), 0);
+  EXPECT_TRUE(get.output().contains("does not fit its hash")) << get.output();
 }
 
 TEST_F(DamagedSegments, APackThatWasCutShortIsCompressedAgain) {

@@ -252,7 +252,8 @@ TEST(Mending, OneWhoseStartFindsItsLogDamagedIsToldToJoinAnew) {
 TEST(Mending, OneWhoseLogHasLostTheJoinsOfTheOthersDoesNotGoOnAlone) {
   Group group;
   group.perform("CREATEFOLDER /late");
-  group.world.run_for(10s);
+  const auto knows_others = [&] { return !group.disk("nm").peek("/data/levels").value_or("").empty(); };
+  ASSERT_TRUE(group.world.run_until(knows_others, 10s));
   group.stop("nm");
   const std::string path =
       "/data/raft/log/" + group.disk("nm").find("/data/raft/log")->entries.begin()->first;
@@ -260,9 +261,10 @@ TEST(Mending, OneWhoseLogHasLostTheJoinsOfTheOthersDoesNotGoOnAlone) {
   std::fill(log.begin() + 200, log.begin() + static_cast<ptrdiff_t>(log.find("/early")), '\1');
   group.disk("nm").put(path, log);
   group.start("nm");
-  group.world.run_for(3s);
+  const auto is_refused = [&] { return !group.cluster.result("nm").value_or(Status()); };
+  ASSERT_TRUE(group.world.run_until(is_refused, 10s));
   const auto ended = group.cluster.result("nm");
-  ASSERT_TRUE(ended && !*ended);
+  EXPECT_THAT(ended->error().message, HasSubstr("where it named the other name nodes"));
   EXPECT_THAT(ended->error().message, HasSubstr("--join"));
 }
 

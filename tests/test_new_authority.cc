@@ -2,6 +2,7 @@
 // out by it.
 #include <gmock/gmock.h>
 
+#include "common/env/side_by_side.h"
 #include "common/tls/certificates.h"
 #include "common/tls/tls_net.h"
 #include "common/wire/call.h"
@@ -276,7 +277,8 @@ Task<int> failed_handshakes(Env& env, Address address) {
   co_return failed;
 }
 
-Task<Status> greet_as_partner(Env& env, Address address, Bytes pem) {
+// It greets, and fetches when `go_on` is set.
+Task<Status> fetch_as_partner(Env& env, Address address, Bytes pem, Future<Unit> go_on) {
   TlsCredentials credentials;
   TlsMaterial old;
   old.believe_first = true;
@@ -294,22 +296,36 @@ Task<Status> greet_as_partner(Env& env, Address address, Bytes pem) {
   hello.set_role(wire::HelloRequest::STORAGE_SERVER);
   hello.set_name("ss1_backup");
   CO_RETURN_IF_ERROR(co_await call<wire::HelloReply>(&peer, wire::HELLO, hello, 1s));
+  co_await go_on;
+  CO_RETURN_IF_ERROR(co_await call<wire::FetchReply>(&peer, wire::FETCH, wire::FetchRequest(), 1s));
   co_return Status{};
 }
 
 TEST_F(NewAuthority, AKeyThatWasReplacedIsNoPartnersAnyMore) {
   SimProcess& thief = world_.start(world_.host("thief"), "thief");
   const Bytes pem = file_of("ss1_backup", "server.pem");
-  const auto greet = [&] {
-    return world_.await(thief, greet_as_partner(thief.env(), cluster_.server("ss1")->address(), pem));
+  Promise<Unit> replaced(thief.env().executor);
+  const auto fetch = [&](Promise<Unit>* go_on) {
+    return fetch_as_partner(thief.env(), cluster_.server("ss1")->address(), pem, go_on->future());
+  };
+  const auto fetch_at_once = [&] {
+    Promise<Unit> now(thief.env().executor);
+    now.try_set(Unit{});
+    return world_.await(thief, fetch(&now));
   };
   stop({"ss1_backup"});
-  EXPECT_TRUE(greet());
+  Status from_before = fail(Code::kInternal, "it has not ended");
+  thief.spawn(result_into(fetch(&replaced), &from_before));
+  EXPECT_TRUE(fetch_at_once());
   perform("REPLACE ss1_backup");
-  world_.run_for(2s);
-  const Status refused = greet();
+  const auto& keys = cluster_.server("ss1")->state()->partner_keys;
+  ASSERT_TRUE(world_.run_until([&] { return keys == std::vector<Bytes>{""}; }, 10s));
+  const Status refused = fetch_at_once();
   ASSERT_FALSE(refused);
   EXPECT_EQ(refused.error().code, Code::kDenied);
+  replaced.try_set(Unit{});
+  EXPECT_TRUE(
+      world_.run_until([&] { return !from_before && from_before.error().code == Code::kUnavailable; }, 10s));
 }
 
 // As a script says it whose variable is not set.

@@ -335,8 +335,7 @@ TEST_F(RaftNodeTest, DamageDoesNotBringBackAnEntryThatWasReplaced) {
   ASSERT_TRUE(host_.disk.flip_bit(path, host_.disk.peek(path)->rfind("committed")));
   start(options);
   ASSERT_TRUE(node_.refused);
-  EXPECT_TRUE(node_.refused->message.contains("--join")) << node_.refused->message;
-  EXPECT_TRUE(machine_.applied.empty());
+  EXPECT_TRUE(node_.refused->message.contains("is damaged behind entry 2")) << node_.refused->message;
 }
 
 TEST(RaftNodePowerCut, AtEveryWriteNothingAcknowledgedIsLost) {

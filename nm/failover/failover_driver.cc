@@ -40,7 +40,7 @@ FailoverDriver::FailoverDriver(Env& env, MonitorSettings settings, Catalogue* ca
       monitor_(settings, env.clock.now()),
       metrics_(env),
       changed_(env.executor),
-      workers_(env, catalogue, proposer, links, delivery, std::bind_front(&FailoverDriver::is_in_doubt, this), direct),
+      workers_(env, catalogue, proposer, links, delivery, std::bind_front(&FailoverDriver::may_have_lost, this), direct),
       heartbeats_(env, catalogue, links, &monitor_),
       settled_names_(env, catalogue),
       returning_(env, settings.failure_timeout, catalogue, proposer, links, &workers_, std::bind_front(&FailoverDriver::take_place, this)),
@@ -313,12 +313,12 @@ void FailoverDriver::registered(const wire::RegisterRequest& request, bool new_i
   perform(monitor_.registered(request.server(), request.incarnation(), holds, env_.clock.now()));
   // The partner was compared with what this one may have lost since.
   const auto [server, pair, partner, acting] = catalogue_->half(request.server());
-  if (partner != nullptr && acting == server && is_in_doubt(*server)) workers_.of(partner->name)->set_compared(false);
+  if (partner != nullptr && acting == server && may_have_lost(*server)) workers_.of(partner->name)->set_compared(false);
   workers_.wake_all();
 }
 
 // One that has gone on serving has lost nothing: its registration was overtaken by a later position of its log.
-bool FailoverDriver::is_in_doubt(const Server& server) const {
+bool FailoverDriver::may_have_lost(const Server& server) const {
   const Pair* pair = catalogue_->pair(server.pair);
   return !is_in_sync(server) && (pair == nullptr || pair->acting != server.id || !monitor_.serving(pair->name));
 }

@@ -88,7 +88,7 @@ class FailoverDriver {
   // As the log says, unless it is held back as damaged.
   bool is_in_sync(const Server& server) const { return server.in_sync && !damaged_halves_.is_held(server); }
   // It may have lost versions that it had: no other half is measured by it.
-  bool is_in_doubt(const Server& server) const;
+  bool may_have_lost(const Server& server) const;
   bool is_alive(const std::string& server) const;
   // MemberFailed is on its way into the log.
   bool is_being_failed(const std::string& server) const { return being_failed_.contains(server); }

@@ -147,9 +147,9 @@ Task<Status> RaftDisk::load(Found* found) {
   const bool names_others = found->membership().size() > 1;
   if (begins_anew_ && options_.had_others && !names_others)
     co_return fail(Code::kCorrupt, options_.folder + "/log: is damaged where it named the other name nodes");
-  if (doubted_index_ != 0 && (names_others || options_.had_others))
+  if (maybe_replaced_ != 0 && (names_others || options_.had_others))
     co_return fail(Code::kCorrupt,
-                   fmt::format("{}/log: is damaged behind entry {}", options_.folder, doubted_index_));
+                   fmt::format("{}/log: is damaged behind entry {}", options_.folder, maybe_replaced_));
   if (begins_anew_) {
     CO_RETURN_IF_ERROR(co_await options_.make_durable());
     CO_RETURN_IF_ERROR(co_await write_descriptor(found->snapshot, replay_from_));
@@ -274,7 +274,7 @@ Status RaftDisk::replay(LogRecord record, Found* found) {
   // A new leader's first entries may have stood there, in place of those before. In one term none is
   // replaced.
   if (std::exchange(behind_damage_, false) && !entries.empty() && entries.back().term != entry.term)
-    doubted_index_ = entries.back().index;
+    maybe_replaced_ = entries.back().index;
   positions_.push_back({record.lsn, entry.index});
   entry.bytes = std::make_shared<const Bytes>(std::move(record.body));
   entries.push_back(std::move(entry));

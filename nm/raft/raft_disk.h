@@ -118,10 +118,10 @@ class RaftDisk {
   std::function<void(uint64_t)> done_;
   bool refused_ = false;
   bool told_full_ = false;
-  bool damaged_ = false;        // Opening found something in the log damaged.
-  bool behind_damage_ = false;  // The next record is the first one behind that.
-  uint64_t doubted_index_ = 0;  // An entry that the damage may have replaced.
-  bool begins_anew_ = false;    // The log is to begin anew behind the damage.
+  bool damaged_ = false;         // Opening found something in the log damaged.
+  bool behind_damage_ = false;   // The next record is the first one behind that.
+  uint64_t maybe_replaced_ = 0;  // An entry that the damage may have replaced.
+  bool begins_anew_ = false;     // The log is to begin anew behind the damage.
   TaskGroup tasks_;
 };
 

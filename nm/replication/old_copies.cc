@@ -70,10 +70,13 @@ Task<Status> keep_and_tell(Rescue rescue, Catalogue* catalogue, Proposer* propos
   co_return noted ? noted : fail(Code::kUnavailable, noted.error().message);
 }
 
-// Live or deleted.
-std::optional<Node> of_another_pair(Catalogue* catalogue, const std::string& server, FileId file) {
+std::optional<Node> live_or_deleted(Catalogue* catalogue, FileId file) {
   auto node = catalogue->node(file);
-  if (!node) node = catalogue->deleted_node(file);
+  return node ? node : catalogue->deleted_node(file);
+}
+
+std::optional<Node> of_another_pair(Catalogue* catalogue, const std::string& server, FileId file) {
+  const auto node = live_or_deleted(catalogue, file);
   const Pair* pair = catalogue->half(server).pair;
   return node && pair != nullptr && node->pair != pair->id ? node : std::nullopt;
 }
@@ -129,8 +132,7 @@ Task<Status> drop_old_copies(Catalogue* catalogue, ServerLinks* links, std::stri
   wire::DropCopiesRequest request;
   request.set_index(catalogue->applied_index());
   for (FileId file : files) {
-    auto node = catalogue->node(file);
-    if (!node) node = catalogue->deleted_node(file);
+    const auto node = live_or_deleted(catalogue, file);
     if (!node || (node->kind == NodeKind::kFile && node->pair != pair->id))
       request.add_file_ids(number(file));
   }

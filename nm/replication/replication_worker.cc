@@ -42,7 +42,7 @@ Version tombstone_of(const Job& job) { return job.kind == JobKind::kDelete ? job
 }  // namespace
 
 ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer,
-                                     ServerLinks* links, HintDelivery* delivery, WorkerOf worker_of, InDoubt in_doubt, bool direct)
+                                     ServerLinks* links, HintDelivery* delivery, WorkerOf worker_of, MayHaveLost may_have_lost, bool direct)
     : env_(env),
       target_(std::move(target)),
       catalogue_(catalogue),
@@ -50,7 +50,7 @@ ReplicationWorker::ReplicationWorker(Env& env, std::string target, Catalogue* ca
       links_(links),
       delivery_(delivery),
       worker_of_(std::move(worker_of)),
-      in_doubt_(std::move(in_doubt)),
+      may_have_lost_(std::move(may_have_lost)),
       direct_(direct),
       changed_(env.executor),
       finished_(env.executor),
@@ -274,9 +274,9 @@ uint64_t ReplicationWorker::carried_bytes() const {
   return bytes;
 }
 
-bool ReplicationWorker::is_in_doubt(const std::string& source) const {
+bool ReplicationWorker::may_have_lost(const std::string& source) const {
   const Server* server = catalogue_->server(source);
-  return server != nullptr && in_doubt_(*server);
+  return server != nullptr && may_have_lost_(*server);
 }
 
 std::string ReplicationWorker::acting_half() const {
@@ -596,7 +596,7 @@ Task<void> ReplicationWorker::repair(std::string source, Job job) {
   // What such a source lacks is neither lost nor the target's own. The next comparison finds out.
   const Server* target = catalogue_->server(target_);
   const bool is_uncompared = target != nullptr && !target->in_sync && !compared_ && !rest_compared_;
-  if (is_in_doubt(source) || (is_uncompared && !is_purge(*catalogue_, job))) {
+  if (may_have_lost(source) || (is_uncompared && !is_purge(*catalogue_, job))) {
     co_await sleep_for(env_, kRetryAfter);
     co_return;
   }

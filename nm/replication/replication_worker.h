@@ -40,11 +40,11 @@ class ReplicationWorker {
  public:
   using WorkerOf = std::function<ReplicationWorker*(const std::string& server)>;
   // It may have lost versions that it had, and is not told to serve.
-  using InDoubt = std::function<bool(const Server& server)>;
+  using MayHaveLost = std::function<bool(const Server& server)>;
 
   // All pointers outlive the worker.
   ReplicationWorker(Env& env, std::string target, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                    HintDelivery* delivery, WorkerOf worker_of, InDoubt in_doubt, bool direct);
+                    HintDelivery* delivery, WorkerOf worker_of, MayHaveLost may_have_lost, bool direct);
 
   // Until destroyed.
   Task<void> run();
@@ -80,7 +80,7 @@ class ReplicationWorker {
   // Versions of one of them are queued.
   bool holds_versions_back() const { return holds_versions_back_; }
   bool is_compared() const { return compared_; }
-  bool is_in_doubt(const std::string& source) const;
+  bool may_have_lost(const std::string& source) const;
   // Why bytes go through here although the path is direct; empty: they do not.
   const std::string& relayed_why() const { return relayed_why_; }
   // What it did not take, and is offered again later.
@@ -170,7 +170,7 @@ class ReplicationWorker {
   AsideTeller aside_{catalogue_, proposer_, links_};
   HintDelivery* delivery_;
   WorkerOf worker_of_;
-  InDoubt in_doubt_;
+  MayHaveLost may_have_lost_;
   bool direct_;              // The target fetches from the source itself,
   Instant relay_until_{};    // unless it could not a moment ago.
   std::string relayed_why_;

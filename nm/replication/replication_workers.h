@@ -17,13 +17,13 @@ class ReplicationWorkers {
  public:
   // All pointers outlive it.
   ReplicationWorkers(Env& env, Catalogue* catalogue, Proposer* proposer, ServerLinks* links,
-                     HintDelivery* delivery, ReplicationWorker::InDoubt in_doubt, bool direct)
+                     HintDelivery* delivery, ReplicationWorker::MayHaveLost may_have_lost, bool direct)
       : env_(env),
         catalogue_(catalogue),
         proposer_(proposer),
         links_(links),
         delivery_(delivery),
-        in_doubt_(std::move(in_doubt)),
+        may_have_lost_(std::move(may_have_lost)),
         direct_(direct),
         tasks_(env.executor) {}
 
@@ -34,8 +34,8 @@ class ReplicationWorkers {
     auto& worker = workers_[server];
     if (!worker) {
       worker = std::make_unique<ReplicationWorker>(env_, server, catalogue_, proposer_, links_, delivery_,
-                                                   std::bind_front(&ReplicationWorkers::of, this), in_doubt_,
-                                                   direct_);
+                                                   std::bind_front(&ReplicationWorkers::of, this),
+                                                   may_have_lost_, direct_);
       worker->set_resync_rate(resync_rate_);
       tasks_.spawn(worker->run());
     }
@@ -51,7 +51,7 @@ class ReplicationWorkers {
   Proposer* proposer_;
   ServerLinks* links_;
   HintDelivery* delivery_;
-  ReplicationWorker::InDoubt in_doubt_;
+  ReplicationWorker::MayHaveLost may_have_lost_;
   bool direct_;  // The replication path.
   uint64_t resync_rate_ = 0;
   std::map<std::string, std::unique_ptr<ReplicationWorker>> workers_;

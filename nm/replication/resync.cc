@@ -118,7 +118,7 @@ Task<Status> Resync::run() {
 
 // Either half may have started anew, with less than it had.
 Status Resync::check_compared(const std::string& source) const {
-  if (worker_->doubts() == doubts_ && !worker_->is_in_doubt(source)) return {};
+  if (worker_->doubts() == doubts_ && !worker_->may_have_lost(source)) return {};
   return fail(Code::kUnavailable, target_ + " or its partner went away during its resync");
 }
 
